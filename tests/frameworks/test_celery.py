@@ -28,6 +28,7 @@ APPLICATIONS = {
     "programs.configured": ["configured"],
     "programs.inspection": ["inspection"],
     "programs.sentry": ["sentry"],
+    "programs.threads": ["threads"],
     "shop.celery": ["django"],
 }
 PROGRAMS = {
@@ -36,6 +37,7 @@ PROGRAMS = {
     for module in modules
     for name in re.findall(r"@program\ndef (\w+)", (PROJECT / f"programs/{module}.py").read_text())
 }
+THREAD_PROGRAMS = [name for name in PROGRAMS if name.startswith("threads.")]
 
 
 class Client:
@@ -103,8 +105,12 @@ def adapter(request, tmp_path_factory):
         yield client
 
 
-@pytest.mark.parametrize("program", PROGRAMS)
+@pytest.mark.parametrize("program", [name for name in PROGRAMS if name not in THREAD_PROGRAMS])
 def test_program_behaves_as_under_celery(adapter, reference, program):
+    compare(adapter, reference, program)
+
+
+def compare(adapter, reference, program):
     adapter.start(program)
     reference.start(program)
     actual, expected = adapter.reply(program), reference.reply(program)

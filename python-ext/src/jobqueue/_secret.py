@@ -82,7 +82,7 @@ class Secret(str):
             data = b64decode(self[_PREFIX_SIZE:], validate=True)
             data = cipher.decrypt(data[:_NONCE_SIZE], data[_NONCE_SIZE:], prefix.encode())
             _core.register_secret(data)
-            for listener in reveal_listeners:
+            for listener in reveal_listeners.copy():  # other threads may change the list
                 listener()
             return data.decode(errors="surrogateescape")
         except (ValueError, import_module("cryptography.exceptions").InvalidTag):

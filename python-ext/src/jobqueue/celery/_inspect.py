@@ -195,7 +195,7 @@ class Inspection:
         jobs = [job for job in self._held_jobs if job.reserved_by == worker["id"]]
         surely_running = {job.id for job in jobs if job.id in reported or self._is_caller(job)}
         jobs.sort(key=lambda job: (job.id not in surely_running, -job.priority, job.enqueued_at))
-        count = max(_concurrency_of(worker), len(surely_running))
+        count = max(_concurrency_of(worker), worker["running"], len(surely_running))
         return _WorkerJobs(running=jobs[:count], prefetched=jobs[count:])
 
     @cached_property

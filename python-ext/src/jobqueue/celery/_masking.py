@@ -4,63 +4,75 @@
 A task reads a jobqueue.Secret with reveal(), and the value can then appear in an exception.
 
 Celery has no hook between a task's exception and its storage, and overwriting the result would be
-too late for a waiting client. Two public methods of the backend object are therefore wrapped, from
-a task's first reveal() until its end. Hooks and signals get the original exception.
+too late for a waiting client. Two public methods of the backend object are therefore wrapped at the
+first reveal(). Hooks and signals get the original exception.
 """
 from __future__ import annotations
 
 import io
 import pickle
 import threading
+from contextvars import ContextVar
+from functools import partial
 from typing import Any
 
 from .._core import Job
 from .._secret import reveal_listeners
+
+# Threads can share a backend, so its wrappers stay and look up the calling task.
+_current: ContextVar[BackendMasking | None] = ContextVar("masking", default=None)
+_wrap_lock = threading.Lock()
 
 
 class BackendMasking:
     """A context manager for one run of a task."""
 
     def __init__(self, job: Job, backend: Any) -> None:
-        self._job, self._backend = job, backend
-        self._originals: dict[str, Any] = {}
-        self._lock = threading.Lock()
+        self.job, self._backend = job, backend
+        self.has_secrets = False
 
     def __enter__(self) -> None:
-        reveal_listeners.append(self._wrap)
+        self._token = _current.set(self)
+        reveal_listeners.append(self._on_reveal)
 
     def __exit__(self, *details: object) -> None:
-        reveal_listeners.remove(self._wrap)
-        for name, method in self._originals.items():
-            setattr(self._backend, name, method)
+        reveal_listeners.remove(self._on_reveal)
+        _current.reset(self._token)
 
-    def _wrap(self) -> None:
-        """Replaces the backend's two methods with those below, unless that is already done."""
-        with self._lock:
-            for name in {"store_result", "prepare_exception"} - self._originals.keys():
-                self._originals[name] = getattr(self._backend, name)
-                setattr(self._backend, name, getattr(self, name))
-
-    def store_result(self, *args: Any, **options: Any) -> Any:
-        if options.get("traceback"):
-            options["traceback"] = _masked(self._job, options["traceback"])
-        return self._originals["store_result"](*args, **options)
-
-    def prepare_exception(self, *args: Any, **options: Any) -> Any:
-        """Masks Celery's storable form of an exception: a dict, or with pickle an exception."""
-        prepared = self._originals["prepare_exception"](*args, **options)
-        if isinstance(prepared, dict):
-            return {**prepared, "exc_message": _masked(self._job, prepared["exc_message"])}
-        return _masked(self._job, prepared)
+    def _on_reveal(self) -> None:
+        self.has_secrets = True
+        backend = self._backend
+        with _wrap_lock:
+            if getattr(backend.store_result, "func", None) is not _store_result:
+                backend.store_result = partial(_store_result, backend.store_result)
+                backend.prepare_exception = partial(_prepare_exception, backend.prepare_exception)
 
 
-def _masked(job: Job, value: Any) -> Any:
+def _store_result(original: Any, *args: Any, **options: Any) -> Any:
+    if options.get("traceback"):
+        options["traceback"] = _masked(options["traceback"])
+    return original(*args, **options)
+
+
+def _prepare_exception(original: Any, *args: Any, **options: Any) -> Any:
+    """Masks Celery's storable form of an exception: a dict, or with pickle an exception."""
+    prepared = original(*args, **options)
+    if isinstance(prepared, dict):
+        return {**prepared, "exc_message": _masked(prepared["exc_message"])}
+    return _masked(prepared)
+
+
+def _masked(value: Any) -> Any:
     """Returns the value itself if it contains no secret, and otherwise a masked copy.
 
     A round trip through pickle reaches the strings at any depth of any object. Pickling replaces
     each string that has a secret by an index into `replacements`, and unpickling inserts the masked
     string from there. A value that cannot be pickled is reduced to masked text.
     """
+    masking = _current.get()
+    if not masking or not masking.has_secrets:
+        return value
+    job = masking.job
     replacements: list[str | bytes] = []
 
     class Pickler(pickle.Pickler):

@@ -11,6 +11,7 @@ from . import _settings
 from ._beat import Scheduler, job_name
 from ._handler import TaskHandler
 from ._node import find_step_errors
+from ._threads import ThreadTaskHandler
 
 if TYPE_CHECKING:
     from ._worker import CeleryWorker
@@ -32,9 +33,11 @@ def register_application(worker: CeleryWorker, runs_beat: bool) -> None:
 
 
 def _register_celery_tasks(worker: CeleryWorker) -> None:
+    pool = worker.threads or worker
+    handler_class = ThreadTaskHandler if worker.threads else TaskHandler
     for name, task in sorted(worker.app.tasks.items()):
-        handler = TaskHandler(worker, task)
-        worker.handle(name, handler.run, failed=handler.failed, **_task_options(worker, task))
+        handler = handler_class(worker, task)
+        pool.handle(name, handler.run, failed=handler.failed, **_task_options(worker, task))
 
 
 def _task_options(worker: CeleryWorker, task: Any) -> dict[str, Any]:
@@ -64,9 +67,10 @@ def _register_jobqueue_tasks(worker: CeleryWorker) -> None:
 def _register_schedules(worker: CeleryWorker) -> list[str]:
     """Schedules the entries of beat_schedule. Returns an error for each unsupported one."""
     errors, scheduler = [], Scheduler(worker.app)
+    pool = worker.threads or worker
     for key, entry in sorted(scheduler.schedule.items()):
         try:
-            worker.handle(job_name(entry), partial(scheduler.run_entry, entry))
+            pool.handle(job_name(entry), partial(scheduler.run_entry, entry))
             worker._core.schedule((job_name(entry), None, {}), scheduler.options_of(entry))
         except ValueError as error:
             errors.append(f'beat_schedule["{key}"]: {error}; {_settings.KEEP_BEAT}')

@@ -185,8 +185,6 @@ def _prefork_options(app: Any, command_line: dict[str, Any], concurrency: int) -
         maximum = int(sizes[0])
         minimum = int(sizes[1]) if len(sizes) > 1 else 0
         options |= {"max_processes": maximum, "processes": minimum or 1}
-    if app.conf.get("worker_disable_prefetch"):
-        options["prefetch"] = 0
     return options
 
 
@@ -199,8 +197,12 @@ def worker_options(worker: Any, queue_count: int) -> dict[str, Any]:
     app, command_line = worker.app, worker.options
     # These suit the solo pool: no child processes and no time limit.
     options: dict[str, Any] = {"preload": "auto", "processes": 0, "timeout": 0}
-    if worker.pool_cls != "solo":
+    if worker.pool_cls == "threads":
+        options["processes"] = 1
+    elif worker.pool_cls != "solo":
         options |= _prefork_options(app, command_line, worker.concurrency)
+    if app.conf.get("worker_disable_prefetch"):
+        options["prefetch"] = 0
     if command_line.get("hostname"):
         options["name"] = worker.hostname
     if command_line.get("logfile"):
@@ -221,8 +223,8 @@ def find_errors(app: Any, pool: str, runs_beat: bool) -> Iterator[str]:
     """Yields a message for each unsupported feature that must keep the worker from starting."""
     if str(app.conf.result_backend).startswith("rpc"):
         yield RPC
-    if pool not in ("prefork", "solo"):
-        yield f'the pool "{pool}" is not supported; remove --pool or worker_pool to use processes'
+    if pool not in ("prefork", "solo", "threads"):
+        yield f'the pool "{pool}" is not supported; use prefork, threads or solo'
     if (monkey := sys.modules.get("gevent.monkey")) and monkey.is_module_patched("socket"):
         yield "gevent is not supported; do not apply its monkey patches in the worker"
     if app.conf.task_protocol != 2:

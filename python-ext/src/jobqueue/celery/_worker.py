@@ -19,10 +19,12 @@ import os
 import signal
 import socket
 from collections.abc import Callable
+from contextlib import nullcontext
 from typing import Any
 
 from celery import signals
 from celery.app import trace
+from celery.result import denied_join_result
 from celery.utils.nodenames import default_nodename, host_format
 from kombu.asynchronous.timer import Timer
 
@@ -37,6 +39,7 @@ from ._node import Node
 from ._old_broker import CHECK_SECONDS, BacklogCheck
 from ._rate_limits import remove_former_rate_limits, store_rate_limits
 from ._registration import register_application
+from ._threads import ThreadPool
 
 _SAVE_RETRY_SECONDS = 0.1
 
@@ -79,6 +82,7 @@ class CeleryWorker(Worker):
 
         # Set while the worker starts.
         self._node: Node | None = None  # exists during run()
+        self.threads: ThreadPool | None = None  # run_next() stays in the calling thread
         self._start_error: BaseException | None = None  # from a bootstep, for example
         self._has_registered_tasks = False
         self._has_custom_logging = False
@@ -93,7 +97,7 @@ class CeleryWorker(Worker):
         pool = options.get("pool") or options.get("pool_cls") or app.conf.worker_pool
         self.pool_cls = _settings.pool_name(pool)  # Celery's Django support reads this
         concurrency = options.get("concurrency") or app.conf.worker_concurrency
-        self.concurrency = int(concurrency or 0) or os.cpu_count()
+        self.concurrency = int(concurrency or 0) or os.cpu_count() or 1
         self._runs_beat = bool(app.conf.get("jobqueue_beat", not self._is_celery_command))
 
     def task_signal_handler(self, number: int) -> Any:
@@ -112,6 +116,8 @@ class CeleryWorker(Worker):
         self._set_up(_settings.as_names(queues))
         served = self._served_queues()
         self._core.configure(_settings.worker_options(self, len(served)) | self._pool_options)
+        if self.pool_cls == "threads":
+            self.threads = ThreadPool(self, self.concurrency)
         self._register_tasks()
         self._node = Node(self)
         try:
@@ -119,7 +125,9 @@ class CeleryWorker(Worker):
                 self._save_settings(served)
                 self.before_start()
             self._core.set_master_timer(self._on_master_timer)
-            code = super()._run_worker(served, overrides, output)
+            # This flag is global, so concurrent tasks cannot each set and restore it.
+            with denied_join_result() if self.threads else nullcontext():
+                code = super()._run_worker(served, overrides, output)
         finally:  # not reached in a child
             self._core.set_master_timer(None)
             self._node.stop()

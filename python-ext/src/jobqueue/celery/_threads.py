@@ -1,0 +1,58 @@
+# SPDX-License-Identifier: MIT
+# mypy: disable-error-code="import"
+"""Celery's threads pool: one child whose async handlers each wait for a thread."""
+from __future__ import annotations
+
+import asyncio
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any
+
+from celery.app import trace
+
+from .._core import Job
+from .._job_log import current_job
+from ..worker import Handler, Worker
+from ._handler import TaskHandler
+
+_MAX_THREADS = 1000  # the limit of async_concurrency
+
+
+class ThreadPool:
+    """Its threads start on first use, so it can be created before the fork."""
+
+    def __init__(self, worker: Worker, size: int) -> None:
+        if size > _MAX_THREADS:
+            raise ValueError(f"cannot run {size} threads; set a concurrency up to {_MAX_THREADS}")
+        self._worker, self._size = worker, size
+        self._executor = ThreadPoolExecutor(size)
+
+    def handle(self, name: str, handler: Handler, **options: Any) -> None:
+        """Like Worker.handle(), but the handler and its failure hook run in the threads."""
+        if "failed" in options:
+            options["failed"] = self._in_thread(options["failed"])
+        options |= {"async_concurrency": self._size, "threaded": True}
+        self._worker.handle(name, self._in_thread(handler), **options)
+
+    def _in_thread(self, function: Handler) -> Handler:
+        # As in Celery, a thread keeps its own context variables. With a copy of the job's, Django
+        # would create new cache clients for each task.
+        def call(job: Job | None, *args: Any) -> None:
+            current_job.set(job)
+            try:
+                function(*args)
+            finally:
+                current_job.set(None)
+
+        async def wait(*args: Any) -> None:
+            loop = asyncio.get_running_loop()
+            await loop.run_in_executor(self._executor, call, current_job.get(), *args)
+
+        return wait
+
+
+class ThreadTaskHandler(TaskHandler):
+    """As in Celery's threads pool, a task has no time limits and cannot be terminated."""
+
+    def _trace(self, job: Job, request: Any) -> Any:
+        call = self.task, request.id, request.args, request.kwargs, request.request_dict
+        return trace.trace_task(*call, app=self.app, hostname=request.hostname)
