@@ -15,6 +15,7 @@ final class Peers extends ApplicationBenchmark
     public function run(): array
     {
         $results = parent::run() + (new Mail($this->build, $this->store, $this->quick))->run();
+        $results += (new Celery($this->build, $this->store, $this->quick))->run();
         return $this->store->name === 'redis'
             ? $results + (new Laravel($this->build, $this->store, $this->quick))->run()
             : $results;
@@ -24,7 +25,7 @@ final class Peers extends ApplicationBenchmark
     {
         /* Each comparison is a method that returns the rates of jobqueue and of the peer. */
         $comparisons = match ($this->store->name) {
-            'redis' => ['laravel', 'messenger', 'celery', 'bullmq'],
+            'redis' => ['laravel', 'messenger', 'bullmq'],
             'postgres' => ['laravel', 'messenger', 'graphile', 'dbos', 'dbosAsync'],
             'mariadb' => ['laravel'],
         };
@@ -48,15 +49,6 @@ final class Peers extends ApplicationBenchmark
         return [
             $this->symfonyRate('jobqueue'),
             $this->symfonyRate($this->store->name === 'redis' ? 'redis' : 'doctrine'),
-        ];
-    }
-
-    private function celery(): array
-    {
-        $celery = ['C_FORCE_ROOT=1', 'PYTHONWARNINGS=ignore', ...$this->python('applications/celery_app.py')];
-        return [
-            $this->scriptRate([...$celery, 'jobqueue']),
-            $this->scriptRate([...$celery, 'celery'], workers: self::PROCESSES),
         ];
     }
 

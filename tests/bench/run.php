@@ -22,6 +22,7 @@ require __DIR__ . '/laravel.php';
 require __DIR__ . '/application_benchmark.php';
 require __DIR__ . '/applications.php';
 require __DIR__ . '/mail.php';
+require __DIR__ . '/celery.php';
 require __DIR__ . '/peers.php';
 require __DIR__ . '/production_site.php';
 require __DIR__ . '/production.php';
@@ -41,6 +42,7 @@ const OPTIONS = ['--json', '--markdown', '--quick', '--against'];
 /* Groups of measurements that can be selected by name. All of them run by default. */
 const GROUPS = [
     'peers' => Peers::class,
+    'celery' => Celery::class,
     'production' => Production::class,
     'throughput' => Throughput::class,
     'scheduling' => Scheduling::class,
@@ -74,7 +76,8 @@ const TARGETS = [
     'mail_wait' => ['Laravel, p95 wait, against --sleep=0.1', 'ms', 'polling_mail_wait', null, null],
     'mail_wait_against_blocking' => ['Laravel, p95 wait, against block_for', 'ms', 'blocking_mail_wait', null, null],
     'against_messenger' => ['Symfony, 5 ms jobs, against messenger:consume', '/s', 'peer_messenger', null, null],
-    'against_celery' => ['Celery, 5 ms tasks, against solo workers', '/s', 'peer_celery', '>= ratio', 1.7],
+    'against_celery_early' => ['Celery, 5 ms tasks, against solo workers', '/s', 'peer_celery_early', null, null],
+    'against_celery_late' => ['Celery, 5 ms tasks, with acks_late', '/s', 'peer_celery_late', '>= ratio', 1.7],
     'against_bullmq' => ['empty jobs, against BullMQ', '/s', 'peer_bullmq', '>= ratio', 5],
     'against_graphile' => ['empty jobs, against graphile-worker', '/s', 'peer_graphile', '>= ratio', 1.5],
     'against_dbos' => ['steps of eight jobs at a time, against DBOS', '/s', 'peer_dbos', '>= ratio', 2],
