@@ -237,6 +237,11 @@ def test_the_worker_of_celerys_test_helpers_runs_the_jobs():
     assert app.queue.stats("celery").backlog == 0
 
 
+def test_the_workers_of_celerys_fixtures_run_the_tasks(project):
+    plugins = "-pcelery.contrib.pytest", "-pjobqueue.pytest_plugin", "-pno:cacheprovider"
+    assert "4 passed" in project.run("pytest", *plugins, FIXTURES / "fixture_cases.py")
+
+
 def test_ping_finds_only_live_workers(project):
     control = project.app.control
     assert control.ping() == []
@@ -589,7 +594,7 @@ def test_revoke_names_an_unknown_signal(app):
         app.control.revoke("id", terminate=True, signal="SIGNONE")
 
 
-@pytest.mark.parametrize("command", ["rate_limit note 1/s", "cancel_consumer celery", "shutdown"])
+@pytest.mark.parametrize("command", ["rate_limit note 1/s", "cancel_consumer celery"])
 def test_an_unsupported_control_command_fails(project, command):
     output = project.run("celery", "-Aapplication", "control", *command.split(), code=69)
     assert f'remote control command "{command.split()[0]}"' in output

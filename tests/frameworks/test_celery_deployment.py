@@ -226,6 +226,23 @@ def test_celery_control_terminates_with_any_signal(project, name):
         wait_until(lambda: project.queue.jobs(state="dead", reason="cancelled"))
 
 
+@pytest.mark.parametrize("pool", ["prefork", "solo"])
+def test_shutdown_ends_the_selected_workers_after_their_tasks(project, pool):
+    """Rule L6."""
+    with (
+        running(project, *WORKER, "-nbusy@host", "-c2", f"--pool={pool}") as busy,
+        running(project, *WORKER, "-nidle@host", "-Qother", f"--pool={pool}") as idle,
+    ):
+        result = occupy(project)
+        wait_until(lambda: len(project.app.control.ping()) == 2)
+        assert project.app.control.shutdown(destination=["idle@host"]) is None
+        assert idle.wait(90) == 0
+        assert [worker["state"] for worker in project.queue.workers()] == ["running"]
+        assert "busy@host: OK" in project.run(*CELERY, "control", "shutdown")
+        (project.directory / "gate").touch()
+        assert (busy.wait(90), result.state) == (0, "SUCCESS")
+
+
 SCHEDULE = {
     "beat_schedule": {"entry": {"task": "note", "schedule": 1, "args": ["tick"]}},
     "task_serializer": "pickle",

@@ -6,6 +6,8 @@
  * The table at the end gives each method's name, its function, whether it returns ONE value or a
  * list of MANY, and its parameters (table.h). A function finds its arguments in `call`.
  */
+#include <jobqueue/control.h>
+
 #include "api/admin/cancelled_batches.h"
 #include "api/operations/table.h"
 #include "core/queue.h"
@@ -37,6 +39,12 @@ static int refuse_batch_retries(operation_call *call)
         jobq__cancelled_batch_set(call->handle->store, call->id.string, call->reason.string));
 }
 
+/* For Celery's control.shutdown(). */
+static int stop_worker(operation_call *call)
+{
+    return jobq_queue_stop_worker(call->handle, call->worker.string);
+}
+
 /* clang-format off */
 const jobq_operation jobq__adapter_operations[] = {
     {"advance_time", advance_time, ONE,
@@ -45,6 +53,7 @@ const jobq_operation jobq__adapter_operations[] = {
     {"undo_writes", undo_writes, ONE, {REQUIRED(label, EXACT_INT)}},
     {"refuse_batch_retries", refuse_batch_retries, ONE,
      {REQUIRED(id, STRING), NULLABLE(reason, STRING)}},
+    {"stop_worker", stop_worker, ONE, {REQUIRED(worker, STRING)}},
     {0},
 };
 /* clang-format on */

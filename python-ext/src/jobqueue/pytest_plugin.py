@@ -15,6 +15,22 @@ from .worker import Worker
 
 __all__ = ["empty_job_stores", "job_tester", "job_worker"]
 
+# Celery's fixtures that start a worker, and those that provide its application.
+_CELERY_WORKERS = {"celery_worker": "celery_app", "celery_session_worker": "celery_session_app"}
+
+
+def pytest_fixture_setup(fixturedef: Any, request: Any) -> None:
+    """Sends the tasks of switched applications to the worker of Celery's fixture while it runs."""
+    app_fixture = _CELERY_WORKERS.get(request.fixturename)
+    if app_fixture not in fixturedef.argnames:
+        return
+    from .celery import CeleryMixin
+
+    app = request.getfixturevalue(app_fixture)
+    patch = pytest.MonkeyPatch()
+    patch.setattr(CeleryMixin, "_fixture_app", None if isinstance(app, CeleryMixin) else app)
+    request.addfinalizer(patch.undo)
+
 
 def _celery_application() -> Any:
     """Returns the current Celery application if it uses jobqueue, or else None.

@@ -7,6 +7,8 @@ Celery's workers would have sent. A node is a worker name, such as celery@host.
 """
 from __future__ import annotations
 
+from contextlib import suppress
+from functools import partial
 from signal import SIGTERM, Signals
 from typing import Any
 
@@ -16,8 +18,10 @@ from kombu.exceptions import OperationalError
 from kombu.matcher import match
 from kombu.utils.functional import maybe_list
 
-from ..errors import StoreError
+from ..errors import NotFound, StoreError
 from . import _inspect, _revocation
+
+_COMMANDS = "revoke", "terminate", "shutdown", *_inspect.COMMANDS
 
 
 def _signal_number(signal: Any) -> int:
@@ -32,7 +36,7 @@ def _signal_number(signal: Any) -> int:
 
 
 class Control(control.Control):
-    """app.control. It supports revoke(), terminate(), purge(), ping() and most of inspect()."""
+    """app.control, with revoke(), terminate(), shutdown(), purge(), ping() and most of inspect()."""
 
     def broadcast(
         self,
@@ -41,26 +45,32 @@ class Control(control.Control):
         destination: Any = None,
         *args: Any,
         **options: Any,
-    ) -> list[dict[str, Any]] | None:
-        """Runs a command in the calling process, and returns a reply for each selected node.
+    ) -> Any:
+        """Runs a command in the calling process, and returns the nodes' replies if asked to.
 
         A revocation applies to all workers, even if none is running. Raises kombu's
         OperationalError if the store is unavailable, and NotImplementedError for other commands.
         """
-        arguments = {**options, **(arguments or {})}
-        is_revocation = command in ("revoke", "terminate")
-        if not is_revocation and command not in _inspect.COMMANDS:
+        if fixture_app := self.app._fixture_app:
+            return fixture_app.control.broadcast(command, arguments, destination, *args, **options)
+        if command not in _COMMANDS:
             raise NotImplementedError(
                 f'jobqueue does not support Celery\'s remote control command "{command}", only '
-                f"revoke, terminate, {', '.join(_inspect.COMMANDS)}; see `jobqueue help` for others"
+                f"{', '.join(_COMMANDS)}; see `jobqueue help` for others"
             )
+        arguments = {**options, **(arguments or {})}
         try:
-            if is_revocation:
+            if command in ("revoke", "terminate"):
                 self._revoke_and_cancel(**{"terminate": command == "terminate", **arguments})
                 if not options.get("reply"):
                     return None
             inspection = _inspect.Inspection(self.app)
-            answer = _revocation_reply if is_revocation else getattr(inspection, command)
+            if command in _inspect.COMMANDS:
+                answer = getattr(inspection, command)
+            elif command == "shutdown":
+                answer = partial(_shut_down, inspection)
+            else:
+                answer = _revocation_reply
             nodes = _select_nodes(sorted(inspection.nodes), destination, **options)
             replies = [{node: answer(node, **arguments)} for node in nodes]
         except StoreError as error:
@@ -68,7 +78,7 @@ class Control(control.Control):
         if callback := options.get("callback"):
             for reply in replies:
                 callback(reply)
-        return replies
+        return replies if options.get("reply") else None
 
     def _revoke_and_cancel(
         self, task_id: Any, terminate: bool, signal: Any = None, **_: Any
@@ -82,6 +92,13 @@ class Control(control.Control):
                 self.app.backend.mark_as_revoked(str(id), "revoked")
             # `hard` also interrupts the job if it is running.
             self.app.queue._cancel_unless_ended(_revocation.job_ids(id), hard=bool(terminate))
+
+
+def _shut_down(inspection: _inspect.Inspection, node: str, **_: Any) -> dict[str, str]:
+    for worker in inspection.nodes[node]:
+        with suppress(NotFound):  # it has just exited
+            inspection.app.queue._administer("stop_worker", worker["id"])
+    return {"ok": "shutting down"}
 
 
 def _revocation_reply(node: str, task_id: Any, **_: Any) -> dict[str, str]:

@@ -36,6 +36,9 @@ class CeleryMixin(_Base):
     control_cls = Control
     task_cls: Any
     _has_warned_of_events = False  # that Celery's monitoring events are not supported
+    # The plain application of a running celery_worker fixture (pytest_plugin.py). Its worker cannot
+    # read the store, so tasks and control commands go through that application's broker.
+    _fixture_app: Any = None
 
     def __init_subclass__(cls, *args: Any, **options: Any) -> None:
         super().__init_subclass__(*args, **options)
@@ -83,6 +86,12 @@ class CeleryMixin(_Base):
         )
 
     connection_for_read = connection_for_write
+
+    def producer_or_acquire(self, *args: Any, **options: Any) -> Any:
+        """Returns the context manager for the producer that publishes a task."""
+        if self._fixture_app:
+            return self._fixture_app.producer_or_acquire(*args, **options)
+        return super().producer_or_acquire(*args, **options)
 
     def send_task(self, name: str, *args: Any, **options: Any) -> Any:
         """Celery's send_task(), through which every task is published.

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import inspect
 from typing import Any
+from unittest import mock
 
 from celery import Task, signals
 from kombu.serialization import prepare_accept_content
@@ -36,6 +37,8 @@ class JobTester(testing.JobTester):
 
         signals.task_failure.connect(collect_error)
         self._at_exit.callback(signals.task_failure.disconnect, collect_error)
+        # The fixture celery_session_worker may still run, and must not get this test's tasks.
+        self._at_exit.enter_context(mock.patch.object(self.worker.app, "_fixture_app", None))
         return super().__enter__()
 
     def _is_expected(self, attempt: Attempt) -> bool:
