@@ -44,6 +44,7 @@ class Project:
             [sys.executable, "-m", *command],
             cwd=self.directory,
             env={
+                "C_FORCE_ROOT": "1",
                 **os.environ,
                 "SETTINGS": json.dumps(self.settings),
                 "PYTHONPATH": path,
@@ -218,6 +219,7 @@ def test_the_length_and_the_purge_of_a_queue_include_blocked_tasks(app):
     [
         ({"broker": "redis://host", "task_queue_max_priority": 10}, "159"),
         ({"broker": "amqp://"}, "951"),
+        ({"broker_write_url": "amqp://"}, "951"),
         ({"task_queue_max_priority": 10}, "951"),
         ({}, "159"),
     ],

@@ -15,7 +15,6 @@ from typing import Any
 from urllib.parse import quote, urlencode, urlsplit
 
 import celery
-from celery import signals
 from celery.exceptions import ImproperlyConfigured
 from celery.utils.nodenames import node_format
 from celery.utils.time import rate
@@ -35,7 +34,6 @@ _MAX_PRIORITY = 9
 _STORE_DEFAULTS = {"max_payload": 64 << 20, "keep_dead": 14 * 86400}
 # Settings such as broker_user override parts of broker_url, so the URL alone would be wrong.
 _BROKER_SETTINGS = "user", "password", "port", "vhost", "transport"
-_UNSENT_SIGNALS = "task_rejected", "task_unknown", "worker_before_create_process"
 
 
 class NoStore(ImproperlyConfigured, ConnectionError):
@@ -147,7 +145,7 @@ def job_priority(app: Any, queue_name: str, priority: Any) -> int:
     broker counts as RabbitMQ if the queue declares a maximum, and otherwise as Redis.
     """
     given = max(int(priority or 0), 0)
-    scheme = str(app.conf.broker_url).partition(":")[0]
+    scheme = str(app.conf.broker_write_url).partition(":")[0]
     # This searches for substrings, because a list of URLs gives a scheme such as "['redis".
     is_redis_broker = "redis" in scheme or "sentinel" in scheme
     maximum = None if is_redis_broker else _declared_max_priority(app, queue_name)
@@ -177,7 +175,7 @@ def _prefork_options(app: Any, command_line: dict[str, Any], concurrency: int) -
     options = {
         "processes": concurrency,
         "recycle_jobs": int(tasks or 0),
-        "timeout": command_line.get("time_limit") or 0,
+        "timeout": command_line.get("time_limit") or app.conf.task_time_limit or 0,
     }
     if sys.platform == "linux":  # forking is unsafe on macOS
         options |= {"preload": True, "check_connections": False}
@@ -258,13 +256,10 @@ def asks_for_events(conf: Any) -> bool:
     return bool(conf.worker_send_task_events or conf.task_send_sent_event)
 
 
-def find_warnings(app: Any, runs_beat: bool) -> Iterator[str]:
-    """Yields a message for each unsupported feature that the worker can start without.
-
-    These are not errors, because libraries enable them even if the application does not use them.
-    """
-    if asks_for_events(app.conf):
-        yield EVENTS
-    for name in _UNSENT_SIGNALS + (("beat_init",) if runs_beat else ()):
-        if (signal := getattr(signals, name, None)) and signal.receivers:
-            yield f"Celery's signal {name} has a receiver, but jobqueue never sends it"
+def check_user(conf: Any) -> None:
+    """Raises ValueError if a message could run any code as root, which Celery also refuses."""
+    accepts_pickle = {"pickle", "application/x-python-serialize"} & set(conf.accept_content)
+    if accepts_pickle and os.geteuid() == 0 and not os.environ.get("C_FORCE_ROOT"):
+        raise ValueError(
+            "a worker that accepts pickle must not run as root; change the user or set C_FORCE_ROOT"
+        )

@@ -40,6 +40,7 @@ from ._old_broker import CHECK_SECONDS, BacklogCheck
 from ._rate_limits import remove_former_rate_limits, store_rate_limits
 from ._registration import register_application
 from ._threads import ThreadPool
+from ._warnings import find_warnings
 
 _SAVE_RETRY_SECONDS = 0.1
 
@@ -71,7 +72,6 @@ class CeleryWorker(Worker):
         self.app = app
         self.options = options or {}
         self.hostname = host_format(default_nodename(self.options.get("hostname")))
-        self.soft_time_limit = self.options.get("soft_time_limit")
         self.timer = Timer()
         self.steps: list[Any] = []  # the bootsteps
 
@@ -98,6 +98,7 @@ class CeleryWorker(Worker):
         self.pool_cls = _settings.pool_name(pool)  # Celery's Django support reads this
         concurrency = options.get("concurrency") or app.conf.worker_concurrency
         self.concurrency = int(concurrency or 0) or os.cpu_count() or 1
+        self.soft_time_limit = options.get("soft_time_limit") or app.conf.task_soft_time_limit
         self._runs_beat = bool(app.conf.get("jobqueue_beat", not self._is_celery_command))
 
     def task_signal_handler(self, number: int) -> Any:
@@ -147,6 +148,7 @@ class CeleryWorker(Worker):
         trace.setup_worker_optimizations(app, self.hostname)
         signals.celeryd_init.send(self.hostname, instance=self, conf=app.conf, options=options)
         self._read_settings()  # again, because a receiver may have changed them
+        _settings.check_user(app.conf)
         try:
             app.amqp.queues.select(queues)
             app.amqp.queues.deselect(_settings.as_names(options.get("exclude_queues")))
@@ -207,7 +209,7 @@ class CeleryWorker(Worker):
         self.hostname = _settings.node_name(self._core.name(), socket.gethostname())
 
     def _start_node(self, node: Node) -> None:
-        for warning in _settings.find_warnings(self.app, self._runs_beat):
+        for warning in find_warnings(self.app, self.options, self._runs_beat):
             log.warning("%s", warning)
         if _settings.is_redis(self.app.conf.broker_read_url):
             # Warn of tasks that remain in the broker which Celery used before jobqueue.
