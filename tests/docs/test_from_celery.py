@@ -6,6 +6,7 @@ import shlex
 import subprocess
 import sys
 import time
+from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
@@ -13,6 +14,7 @@ from celery import Celery
 
 ROOT = Path(__file__).resolve().parents[2]
 GUIDE = ROOT / "doc/switching/celery.md"
+SAMPLES = re.findall(r"^```.*?\n(.*?)^```", GUIDE.read_text(), re.S | re.M)
 
 
 @pytest.fixture
@@ -33,10 +35,30 @@ def broker(tmp_path, monkeypatch):
         redis.terminate()
 
 
+def arguments_of(command):
+    """Splits a command line that starts with "python"."""
+    return [sys.executable, *shlex.split(command, comments=True)[1:]]
+
+
 def run(command):
-    """Runs a command line that starts with "python", and returns its output."""
-    arguments = [sys.executable, *shlex.split(command)[1:]]
-    return subprocess.check_output(arguments, text=True, stderr=subprocess.STDOUT)
+    return subprocess.check_output(arguments_of(command), text=True, stderr=subprocess.STDOUT)
+
+
+@contextmanager
+def running(command, log):
+    with open(log, "w") as output:
+        with subprocess.Popen(arguments_of(command), stdout=output, stderr=output) as process:
+            try:
+                yield process
+            finally:
+                process.kill()
+
+
+def wait_for_invoices(log, expected):
+    deadline = time.monotonic() + 90
+    while sorted(re.findall(r"sent invoice (\w+)", Path(log).read_text())) != expected:
+        assert time.monotonic() < deadline, Path(log).read_text()
+        time.sleep(0.02)
 
 
 def publish_backlog(broker):
@@ -53,7 +75,7 @@ def publish_backlog(broker):
 
 
 def test_the_switched_application_runs_the_moved_backlog(broker):
-    application, work, move = re.findall(r"^```.*?\n(.*?)^```", GUIDE.read_text(), re.S | re.M)
+    application, work, move, _ = SAMPLES
     Path("shop.py").write_text(application)
     publish_backlog(broker)
     assert '5 in "celery"' in run(f"{work} --stop-when-empty")
@@ -62,6 +84,33 @@ def test_the_switched_application_runs_the_moved_backlog(broker):
     output = run(f"{work} --stop-when-empty")
     assert sorted(re.findall(r"sent invoice (\d)", output)) == ["1", "3", "4", "6"], output
     assert "delayed" in run(f"python -m jobqueue show later --dsn={broker}")
+
+
+def test_going_back_runs_the_waiting_delayed_and_failed_tasks(broker, monkeypatch):
+    application, work, _, steps = SAMPLES
+    drain, retry, stats, shutdown = steps.splitlines()
+    monkeypatch.setenv("JOBQUEUE_DSN", broker)  # both releases have the same environment
+    Path("previous.py").write_text(application.replace("jobqueue.celery", "celery"))
+    Path("shop.py").write_text(application.replace("print(", "undefined("))
+    run("""python -c 'import shop; shop.send_invoice.delay("failed")'""")
+    assert "NameError" in run(f"{work} --stop-when-empty")
+    Path("shop.py").write_text(application)
+    run("""python -c 'import shop; shop.send_invoice.delay("waiting")'""")
+    run("""python -c 'import shop; shop.send_invoice.apply_async(["delayed"], countdown=3600)'""")
+
+    with (
+        running("python -m celery -A previous worker -P solo --without-mingle", "previous.log"),
+        running(drain.removesuffix("&"), "drain.log") as worker,
+    ):
+        run(retry)
+        wait_for_invoices("drain.log", ["failed", "waiting"])
+        assert "celery" in run(stats)
+        run(retry.replace("--all", "--all --state=delayed"))
+        wait_for_invoices("drain.log", ["delayed", "failed", "waiting"])
+        run(shutdown)
+        assert worker.wait(90) == 0
+        run("""python -c 'import previous; previous.send_invoice.delay("new")'""")
+        wait_for_invoices("previous.log", ["new"])
 
 
 def test_celery_worker_runs_the_task_of_the_readme(broker):
