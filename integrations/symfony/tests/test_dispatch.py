@@ -45,6 +45,15 @@ def test_a_dispatch_joins_the_transaction(make_app, worker, database):
         assert sorted(app.run(TRANSACTIONS)) == sorted(COMMITTED)
 
 
+def test_a_commit_returns_what_it_does_without_the_bundle(pool):
+    """DBAL 3 reports success or failure in the result."""
+    ours, plain = pool.run(
+        """$plain = Doctrine\\DBAL\\DriverManager::getConnection($this->db->getParams());
+        return array_map(fn ($db) => [$db->beginTransaction(), $db->commit()], [$this->db, $plain])"""
+    )
+    assert ours == plain
+
+
 @pytest.mark.parametrize("database", DATABASES)
 def test_a_dispatch_joins_if_the_dsn_names_the_same_database(pool, database):
     pool.use_database(database, as_store=True)

@@ -18,6 +18,8 @@ use Doctrine\DBAL\Driver\Middleware\AbstractConnectionMiddleware;
  */
 final class CommitCallbacks extends AbstractConnectionMiddleware
 {
+    use TransactionMethods;
+
     /** @var list<\Closure> run in order after a commit, and discarded by a rollback */
     public array $callbacks = [];
 
@@ -38,18 +40,20 @@ final class CommitCallbacks extends AbstractConnectionMiddleware
         $this->runRollbackCallbacks();
     }
 
-    public function beginTransaction(mixed ...$arguments): void
+    protected function afterBegin(): void
     {
-        parent::beginTransaction(...$arguments);
         $this->owner->lockSqliteStore($this->getNativeConnection());
         $this->owner->current = \WeakReference::create($this);
     }
 
-    public function commit(mixed ...$arguments): void
+    /** @param \Closure(): ?bool $commit fails by throwing, or in DBAL 3 also by returning false */
+    protected function commitWithCallbacks(\Closure $commit): bool
     {
         $callbacks = $this->endTransaction();
         try {
-            parent::commit(...$arguments);
+            if ($commit() === false) {
+                return false;
+            }
             $this->rollbackCallbacks = [];
         } finally {
             $this->runRollbackCallbacks(); // None is left unless the commit has failed.
@@ -67,13 +71,14 @@ final class CommitCallbacks extends AbstractConnectionMiddleware
         if ($error) {
             throw $error;
         }
+
+        return true;
     }
 
-    public function rollBack(mixed ...$arguments): void
+    protected function beforeRollBack(): void
     {
         $this->endTransaction();
         $this->runRollbackCallbacks();
-        parent::rollBack(...$arguments);
     }
 
     /**
