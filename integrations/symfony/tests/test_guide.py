@@ -46,6 +46,11 @@ SKELETON = {
 DOCTRINE = {
     "config/packages/doctrine.yaml": "doctrine: {dbal: {url: 'sqlite:///%kernel.project_dir%/var/app.db'}}"
 }
+# Symfony 6.4 ignores the #[AsMessage] of the guides.
+ROUTING = {
+    "config/packages/routing.yaml": r"""framework:
+        {messenger: {routing: {App\SyncShop: async, App\ShipOrder: async}}}"""
+}
 SHOP = {
     **DOCTRINE,
     "config/packages/security.yaml": r"""security:
@@ -62,9 +67,11 @@ SHOP = {
     "src/Shop.php": r"""<?php namespace App;
         use Symfony\Component\{Console, Messenger};
         #[Console\Attribute\AsCommand('app:shop')]
-        final class Shop {
-            public function __construct(private Messenger\MessageBusInterface $bus, private \Doctrine\DBAL\Connection $db) {}
-            public function __invoke(): int {
+        final class Shop extends Console\Command\Command {
+            public function __construct(private Messenger\MessageBusInterface $bus, private \Doctrine\DBAL\Connection $db) {
+                parent::__construct();
+            }
+            protected function execute($input, $output): int {
                 $this->db->beginTransaction();
                 $this->bus->dispatch(new SendInvoice(1));
                 $this->db->rollBack();
@@ -95,7 +102,7 @@ def files_of(page):
 
 def documented_files():
     pages = [START, *DOC.glob("guides/*.md")]
-    return {name: text for page in pages for name, text in files_of(page).items()}
+    return ROUTING | {name: text for page in pages for name, text in files_of(page).items()}
 
 
 def dispatch_and_work():
@@ -267,33 +274,72 @@ def test_bad_configuration_is_explained(site, config, error):
     assert error in " ".join(site.shell("! php bin/console jobqueue:work 2>&1").split())
 
 
-def test_switching_drains_the_old_transport_and_its_failed_messages(site):
-    dsns = dict(re.findall(r"^(\w+)=(.*)", blocks("ini", SWITCHING)[0], re.M))
-    site.env.update({name: dsn.removeprefix("jobqueue:") for name, dsn in dsns.items()})
-    files = {**first_example(), **DOCTRINE, **files_of(SWITCHING)}
-    site.write(
-        files,
-        lambda text: text.replace(
-            'echo "sending',
-            r'throw new \Symfony\Component\Messenger\Exception\UnrecoverableMessageHandlingException(); echo "',
-        ),
-    )
+def deploy(site, messenger_yaml):
+    """Writes a release, which has the bundle only if it uses it. All share one environment."""
+    site.env["MESSENGER_TRANSPORT_DSN"] = "doctrine://default?auto_setup=0"
+    files = {
+        "config/packages/messenger.yaml": messenger_yaml,
+        "src/Letters.php": (Path(__file__).parent / "fixtures/Letters.php").read_text(),
+    }
+    if "jobqueue:" not in messenger_yaml:
+        files["config/bundles.php"] = re.sub(r".*JobQueue.*", "", SKELETON["config/bundles.php"])
+    site.write(DOCTRINE | files)
+
+
+def stock_configuration():
+    return blocks("yaml", SWITCHING)[0].replace("jobqueue:", "").partition("old_async")[0]
+
+
+def fail_letters(site, transport, *texts):
     site.shell(
-        """for command in messenger:setup-transports app:invoice 'messenger:consume async --limit=1' app:invoice
-        do php bin/console $command; done"""
+        f"""php bin/console app:send {transport} {" ".join(texts)}
+        BROKEN='{" ".join(texts)}' php bin/console messenger:consume {transport} -l {len(texts)}"""
     )
-    site.env.update(dsns)
-    site.write(files)
-    start, drain = blocks("sh", SWITCHING)
+
+
+def delivered(site):
+    path = site.directory / "delivered"
+    return sorted(path.read_text().split()) if path.exists() else []
+
+
+def test_switching_drains_the_old_transport_and_its_failed_messages(site):
+    deploy(site, stock_configuration())
+    site.shell("php bin/console messenger:setup-transports")
+    fail_letters(site, "async", "failed")
+    site.shell("php bin/console app:send async waiting delayed")
+
+    deploy(site, blocks("yaml", SWITCHING)[0])
+    start, drain, *_ = blocks("sh", SWITCHING)
     setup, work = start.strip().splitlines()
-    site.shell(f"{setup}; php bin/console app:invoice")
+    site.shell(f"{setup}; php bin/console app:send async new")
     # --stop-when-empty could stop early: Doctrine's transport seems empty while SQLite is locked.
-    with site.start(*work.split()[1:]) as log:
-        wait_until(lambda: log().count("sending invoice 7") >= 2)
-    assert log().count("sending invoice 7") == 2
-    assert site.shell(drain).count("sending invoice 7") == 1
+    with site.start(*work.split()[1:]):
+        wait_until(lambda: len(delivered(site)) >= 3)
+    site.shell(drain)
+    assert delivered(site) == ["delayed", "failed", "new", "waiting"]
     with closing(sqlite3.connect(site.directory / "var/app.db")) as database:
         assert database.execute("SELECT * FROM messenger_messages").fetchall() == []
+
+
+def test_going_back_loses_no_waiting_delayed_or_failed_message(site):
+    switched, reverted = blocks("yaml", SWITCHING)
+    deploy(site, switched)
+    site.shell("php bin/console messenger:setup-transports")
+    fail_letters(site, "async", "failed", "failing")
+    fail_letters(site, "old_async", "foreign")
+    site.shell("php bin/console app:send async waiting delayed")
+
+    deploy(site, reverted)
+    *_, drain, count = blocks("sh", SWITCHING)
+    site.shell(f"php bin/console app:send async new; export BROKEN=failing; {drain.strip()} -l 5")
+    assert delivered(site) == ["delayed", "failed", "foreign", "new", "waiting"]
+    counts = site.shell(f"{count.strip()} --json")
+    assert set(re.findall(r'"(?:ready|delayed|reserved|dead)":(\d+)', counts)) == {"0"}
+
+    deploy(site, stock_configuration())
+    site.php.pop()  # the extension
+    site.shell("php bin/console messenger:failed:retry --force")
+    assert delivered(site) == ["delayed", "failed", "failing", "foreign", "new", "waiting"]
 
 
 def test_a_pool_without_tables_names_the_setup_command(site):
