@@ -2,7 +2,7 @@
 # ./dev matrix interpreters: the PHP and Python suites on versions that are newer than those of Debian 12.
 # ./dev matrix php-8.5 runs one of them. micromamba installs the interpreters from conda-forge into build/interpreters/.
 # ./dev matrix trixie tests PHP 8.4.
-# ./dev matrix symfony runs the Symfony suite on Symfony 8, which needs PHP 8.4 or later.
+# ./dev matrix symfony runs the Symfony suite on Symfony 6.4, and on 8, which needs PHP 8.4 or later.
 # shellcheck shell=bash disable=SC1091,SC2034
 
 INTERPRETER_VERSIONS=(python-3.12 python-3.13 python-3.14 php-8.5)
@@ -32,14 +32,22 @@ matrix_php() {
     use_php "$1" "$log" && matrix_step "$1: the phpt tests pass" "$log" "$ROOT/phpt/run" sqlite
 }
 
-# Without the servers' addresses, the suite runs on SQLite. PHPStan checks the bundle against Symfony 7.4 only.
+# run_symfony_suite MAJOR_VERSION LOG: PHPStan checks the bundle against Symfony 7.4 only.
+run_symfony_suite() {
+    SYMFONY_VERSION=$1 JOBQUEUE_TEST_STORES=sqlite matrix_step "symfony: the suite passes on Symfony $1" "$2" \
+        "$PYTHON" -B -m pytest -q -rfEs -p no:cacheprovider -p tests.selection integrations/symfony/tests -k 'not phpstan'
+}
+
 matrix_symfony() {
-    local log=$BUILD/logs/matrix-symfony.log
-    need_packages test
-    use_php php-8.5 "$log" || return
-    unset JOBQUEUE_TEST_REDIS JOBQUEUE_TEST_POSTGRES JOBQUEUE_TEST_MARIADB
-    SYMFONY_VERSION=8 JOBQUEUE_BUILD=$BUILD matrix_step "symfony: the suite passes on Symfony 8" "$log" \
-        "$PYTHON" -B -m pytest -q -p no:cacheprovider "$ROOT/integrations/symfony/tests" -k 'not phpstan'
+    local log=$BUILD/logs/matrix-symfony.log failed=0
+    . "$ROOT/tools/dev/suites.sh"
+    need_packages test libraries composer
+    build_all
+    export_test_environment
+    cd "$ROOT" || return
+    run_symfony_suite 6 "$log" || failed=1
+    use_php php-8.5 "$log" && run_symfony_suite 8 "$log" || failed=1
+    return $failed
 }
 
 matrix_interpreters() {

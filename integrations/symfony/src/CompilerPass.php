@@ -34,7 +34,7 @@ final class CompilerPass implements CompilerPassInterface
         $container->getDefinition('jobqueue.pool_planner')->addArgument($hasBatchHandlers);
         $container->getDefinition('jobqueue.pool_runner')->addArgument($hasBatchHandlers);
         $this->replaceErrorListener($container);
-        $this->addFailureTransports($container);
+        $this->addTransports($container);
         $this->addConnections($container);
         if (function_exists('Sentry\withScope')) {
             $this->addSentryReporter($container);
@@ -140,17 +140,19 @@ final class CompilerPass implements CompilerPassInterface
         );
     }
 
-    /** Tells the service Transports which failure transports exist, and which transports they serve. */
-    private function addFailureTransports(ContainerBuilder $container): void
+    /** Tells the service Transports which transports exist, and which failure transport each has. */
+    private function addTransports(ContainerBuilder $container): void
     {
+        /** @var list<array{alias?: string, is_failure_transport?: bool}> $tags */
+        $tags = array_merge(...array_values($container->findTaggedServiceIds('messenger.receiver')));
+        $container->getDefinition('jobqueue.transports')->addArgument(array_column($tags, 'alias'));
+
         $listener = 'messenger.failure.send_failed_message_to_failure_transport_listener';
         if (!$container->hasDefinition($listener)) {
             return;
         }
         $failureTransportBySource = $container->getDefinition($listener)->getArgument(0);
 
-        /** @var list<array{alias?: string, is_failure_transport?: bool}> $tags */
-        $tags = array_merge(...array_values($container->findTaggedServiceIds('messenger.receiver')));
         $failureTags = array_filter($tags, static fn(array $tag) => $tag['is_failure_transport'] ?? false);
         $failureTransportNames = array_column($failureTags, 'alias');
 

@@ -40,12 +40,14 @@ final class Transports
 
     /**
      * @param ServiceProviderInterface<object> $receivers
+     * @param list<string> $configuredNames in the order of the configuration. Symfony 6.4 sorts those of $receivers.
      * @param list<string> $failureNames the names of the failure transports
      * @param ServiceProviderInterface<object>|null $failureTransports by the name of the transport that they serve
      * @param list<string> $withOwnFailureTransport the names of the transports that have the setting failure_transport
      */
     public function __construct(
         private readonly ServiceProviderInterface $receivers,
+        private readonly array $configuredNames,
         private readonly array $failureNames = [],
         ?ServiceProviderInterface $failureTransports = null,
         array $withOwnFailureTransport = [],
@@ -76,7 +78,7 @@ final class Transports
     {
         // The locator also lists each transport under its service id.
         return array_filter(
-            array_keys($this->receivers->getProvidedServices()),
+            array_unique([...$this->configuredNames, ...array_keys($this->receivers->getProvidedServices())]),
             static fn(string $id) => !str_starts_with($id, 'messenger.transport.'),
         );
     }

@@ -21,6 +21,11 @@ DEADLINE_SECONDS = 90
 STOCK, TRANSPORT, POOL = "stock", "transport", "pool"
 
 
+def needs_symfony_7(feature):
+    is_lacking = os.environ.get("SYMFONY_VERSION") == "6"
+    return pytest.mark.skipif(is_lacking, reason=f"Symfony 6.4 lacks {feature}")
+
+
 def differential(scenario):
     """Makes a test that runs the scenario with each worker.
 

@@ -72,8 +72,13 @@ def test_a_handler_that_throws_fails_the_rest_of_its_batch(pool, size):
     send(pool, "a", *["throw"] * (size - 1))
     pool.send("gc_collect_cycles()", stamps="new Stamp\\RedeliveryStamp(2)")
     pool.work_until_empty("async")
-    assert (len(pool.events("Handled")), pool.count("failed")) == (2, size - 1)
-    assert len(pool.events("Failed")) == 3 * (size - 1)
+    # If a full batch throws, some releases of Messenger also fail its acknowledged messages.
+    fails_all = size == 10 and pool.run(
+        "return method_exists(Symfony\\Component\\Messenger\\Worker::class, 'failHeldAcks')"
+    )
+    handled, failed = (1, size) if fails_all else (2, size - 1)
+    assert (len(pool.events("Handled")), pool.count("failed")) == (handled, failed)
+    assert len(pool.events("Failed")) == 3 * failed
 
 
 def test_sigterm_flushes_the_batch(pool):

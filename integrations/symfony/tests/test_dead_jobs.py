@@ -4,7 +4,7 @@ import os
 import subprocess
 
 import pytest
-from symfony_app import POOL, TRANSPORT, differential, wait_until
+from symfony_app import POOL, TRANSPORT, differential, needs_symfony_7, wait_until
 
 FAIL = "throw new Exception\\UnrecoverableMessageHandlingException('boom')"
 FAIL_ONCE = f"if ($this->first()) {FAIL}; $this->note('retried')"
@@ -132,6 +132,7 @@ def test_retrying_all_messages_keeps_the_order_of_an_ordered_group(pool):
     assert pool.notes() == list(range(6))
 
 
+@needs_symfony_7("the choice to skip a failed message")
 def test_the_interactive_retry_offers_each_message_once(pool):
     ids = fail(pool, FAIL, FAIL, FAIL)
     command = pool.console("messenger:failed:retry", stdin=subprocess.PIPE)

@@ -4,7 +4,7 @@ import signal
 import time
 
 import pytest
-from symfony_app import POOL, STOCK, TRANSPORT, differential, wait_until
+from symfony_app import POOL, STOCK, TRANSPORT, differential, needs_symfony_7, wait_until
 
 FAIL = "throw new RuntimeException('boom')"
 FAIL_FOR_GOOD = "throw new Exception\\UnrecoverableMessageHandlingException('boom')"
@@ -142,7 +142,12 @@ def test_a_message_is_redelivered_after_a_crash(make_app, worker):
 
 
 @pytest.mark.parametrize(
-    "worker, options", [(TRANSPORT, []), (TRANSPORT, ["--keepalive=1"]), (POOL, [])]
+    "worker, options",
+    [
+        (TRANSPORT, []),
+        pytest.param(TRANSPORT, ["--keepalive=1"], marks=needs_symfony_7("--keepalive")),
+        (POOL, []),
+    ],
 )
 def test_a_long_message_is_not_delivered_again(make_app, worker, options):
     with make_app(worker) as app:

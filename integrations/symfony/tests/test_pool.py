@@ -5,7 +5,7 @@ import signal
 import time
 
 import pytest
-from symfony_app import wait_until
+from symfony_app import needs_symfony_7, wait_until
 
 CRASH = "posix_kill(getmypid(), SIGKILL)"
 ENDLESS_QUERY = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i FROM n) SELECT count(*) FROM n"
@@ -232,6 +232,7 @@ def test_the_queue_is_named_after_the_transport_and_accepts_large_messages(pool)
         (["nope"], 'The transport "nope" does not exist. Use: async, high,'),
         (["sync"], "is synchronous"),
         ([], "Name a transport, pass --all, or configure jobqueue.pools"),
+        (["async", "--processes=many"], "--processes must be an integer"),
         (["async", "--all"], "cannot be combined"),
         (["async", "plain"], "same DSN"),
         (["async", "--processes=0"], "at least 1, got 0"),
@@ -289,6 +290,7 @@ def test_an_option_of_messenger_consume_is_accepted(pool, option):
     assert "WARNING" not in pool.work_until_empty("async", option)
 
 
+@needs_symfony_7("--keepalive")
 def test_keepalive_warns_about_a_transport_that_needs_it(pool):
     assert 'no effect on "doctrine"' in pool.work_until_empty("doctrine", "--keepalive")
 

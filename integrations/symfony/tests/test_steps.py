@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
 """Handlers use durable steps, under messenger:consume and jobqueue:work."""
 import pytest
-from symfony_app import POOL, STOCK, TRANSPORT, php_string, wait_until
+from symfony_app import POOL, STOCK, TRANSPORT, needs_symfony_7, php_string, wait_until
 
 CHARGE = "$this->steps->step('charge', function () { $this->note('charged'); return 42; })"
 WAIT = "$this->steps->waitFor('go')"
@@ -215,10 +215,11 @@ def test_a_checkpoint_renews_the_retries_of_its_step(make_app):
         ("DomainException()", "", [1, 2, 3, 4, 4]),
         ("DomainException()", "tries: 2, backoff: 2500", [1, 1, 1, 2, 2]),
         ("Exception\\UnrecoverableMessageHandlingException()", "", [1, 1, 1, 1, 1]),
-        (
+        pytest.param(
             "Exception\\RecoverableMessageHandlingException(retryDelay: 500_000)",
             "",
             [1, 2, 3, 4, 5],
+            marks=needs_symfony_7("retryDelay"),
         ),
     ],
 )

@@ -41,17 +41,17 @@ framework:
         transports:
             async:
                 dsn: '%env(TEST_DSN)%async'
-                retry_strategy: { max_retries: 2, delay: 0, jitter: 0 }
+                retry_strategy: { max_retries: 2, delay: 0 }
             high: '%env(TEST_DSN)%high'
             limited: { dsn: '%env(TEST_DSN)%limited', rate_limiter: slow }
             failed:
                 dsn: '%env(TEST_FAILURE_DSN)%'
-                retry_strategy: { delay: 2000, jitter: 0 }
+                retry_strategy: { delay: 2000 }
             first: { dsn: '%env(TEST_DSN)%first', failure_transport: second, retry_strategy: { max_retries: 0 } }
             second:
                 dsn: '%env(TEST_DSN)%second'
                 failure_transport: third
-                retry_strategy: { max_retries: 1, delay: 0, jitter: 0 }
+                retry_strategy: { max_retries: 1, delay: 0 }
             third: { dsn: '%env(TEST_DSN)%third', failure_transport: third, retry_strategy: { max_retries: 0 } }
             plain: { dsn: '%env(TEST_PLAIN_DSN)%', retry_strategy: { delay: 200000 } }
             doctrine: 'doctrine://messages?queue_name=other'

@@ -10,8 +10,6 @@ use Doctrine\ORM\EntityManagerInterface;
 use JobQueue\Symfony\Steps;
 use JobQueue\Symfony\Testing\MessageRunner;
 use Psr\Container\ContainerInterface;
-use Symfony\Component\Console\Attribute\Argument;
-use Symfony\Component\Console\Attribute\AsCommand;
 use Symfony\Component\DependencyInjection\Attribute\Autoconfigure;
 use Symfony\Component\DependencyInjection\Attribute\Autowire;
 use Symfony\Component\EventDispatcher\EventDispatcherInterface;
@@ -20,7 +18,6 @@ use Symfony\Component\Messenger\MessageBusInterface;
 use Symfony\Contracts\Service\ResetInterface;
 
 /** Runs PHP code from the tests, as a command or as a message handler. The code can use this object's members. */
-#[AsCommand('app:run')]
 #[Autoconfigure(public: true)]
 final class Script implements ResetInterface
 {
@@ -38,13 +35,6 @@ final class Script implements ResetInterface
         private readonly Steps $steps,
         private readonly MessageRunner $runner,
     ) {}
-
-    public function __invoke(#[Argument] string $code): int
-    {
-        echo json_encode($this->run($code));
-
-        return 0;
-    }
 
     #[AsMessageHandler]
     public function handle(Run|Sync $message): mixed
