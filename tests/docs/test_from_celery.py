@@ -120,3 +120,10 @@ def test_celery_worker_runs_the_task_of_the_readme(broker):
     Path("shop.py").write_text(application.replace("redis://localhost", broker))
     run("python -c 'import shop; shop.send_invoice.delay(7)'")
     assert "sent invoice 7" in run("python -m celery -A shop worker")
+
+
+@pytest.mark.slow
+def test_sqlalchemys_pool_reconnects_in_a_child(broker):
+    Path("shop.py").write_text((ROOT / "tests/docs/templates/celery_pool.py").read_text())
+    run("python -m celery -A shop call ping")
+    assert "+PONG" in run("python -m jobqueue work --app=shop:app --stop-when-empty")

@@ -192,8 +192,8 @@ def test_celery_worker_applies_its_options(project):
 
 
 def test_celery_worker_logs_why_it_cannot_start(project):
-    assert 'pool "threads"' in project.run(*WORKER, "-Pthreads", "--logfile=log", code=2)
-    assert 'pool "threads"' in (project.directory / "log").read_text()
+    assert "1001 threads" in project.run(*WORKER, "-Pthreads", "-c1001", "--logfile=log", code=2)
+    assert "1001 threads" in (project.directory / "log").read_text()
 
 
 def test_celery_worker_executes_itself_again_after_sighup(project):
