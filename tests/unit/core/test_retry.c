@@ -812,7 +812,7 @@ static void fail_on_crash_spares_unstarted_jobs_and_jobs_with_steps(void **state
     jobq__disposition disposition;
 
     (void)state;
-    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(spared); i++) {
+    for (size_t i = 0; i < sizeof(spared) / sizeof(spared[0]); i++) {
         jobq__retry_decide(&policy, &fresh, &spared[i], NOW, /* random */ 0, &disposition);
         assert_int_not_equal(disposition.op, JOBQ_OP_DEAD);
     }
