@@ -70,7 +70,7 @@ final class Configuration
         foreach (['memory_limit', 'bus', 'ready_file'] as $name) {
             $pool->scalarNode($name);
         }
-        foreach (['reset', 'preload', 'prefetch', 'rolling_restart'] as $name) {
+        foreach (['reset', 'preload', 'prefetch'] as $name) {
             $pool->booleanNode($name);
         }
     }

@@ -15,7 +15,6 @@ use JobQueue\Symfony\Pool\ApplicationFiles;
 use JobQueue\Symfony\Pool\DisconnectCheck;
 use JobQueue\Symfony\Pool\PoolPlanner;
 use JobQueue\Symfony\Pool\PoolRunner;
-use JobQueue\Symfony\Pool\StopWorkersListener;
 use JobQueue\Symfony\Pool\WorkerMode;
 use JobQueue\Symfony\Steps\ChildDispatcher;
 use JobQueue\Symfony\Steps\ChildMiddleware;
@@ -212,10 +211,6 @@ final class JobQueueSymfonyBundle extends AbstractBundle
             ->args([service('jobqueue.transports')])
             ->tag('console.command')
             ->tag('kernel.event_listener', ['event' => ConsoleEvents::COMMAND, 'method' => 'replaceHelp'])
-            ->set('jobqueue.stop_workers_listener', StopWorkersListener::class)
-            ->args([service('jobqueue.transports'), service('logger')])
-            ->tag('kernel.event_listener', ['event' => ConsoleEvents::TERMINATE])
-            ->tag('monolog.logger', ['channel' => 'messenger'])
             ->set('jobqueue.worker_mode', WorkerMode::class)
             ->set('jobqueue.application_files', ApplicationFiles::class)
             ->args([service('kernel')])

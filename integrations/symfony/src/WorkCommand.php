@@ -85,10 +85,6 @@ final class WorkCommand extends Command
             'Reserve messages in advance (if omitted, unless the application has a batch handler)',
         ],
         'ready-file' => ['string', 'A file that exists while the worker accepts messages, for readiness probes'],
-        'rolling-restart' => [
-            'flag',
-            'After messenger:stop-workers, start the new code at once while running messages finish',
-        ],
     ];
 
     private const SHORTCUTS = [
@@ -196,8 +192,6 @@ final class WorkCommand extends Command
         if ($input->getOption('keepalive') !== false) {
             $this->warnOfIgnoredKeepalive($io, $pollingPools);
         }
-        // A polling pool looks for restart requests in all of the application's stores.
-        $stores = $pollingPools ? array_column($this->transports->onePerStore(), 'store') : [];
 
         // A process with open connections cannot safely be forked.
         $this->transports->close();
@@ -213,12 +207,11 @@ final class WorkCommand extends Command
                     $io,
                     $pools[$name],
                     $options,
-                    $stores,
                 ),
             );
         } else {
             $onlyPool = reset($pools);
-            $run = fn(): int => $this->runner->run($io, $onlyPool, $onlyPool->workerOptions(), $stores);
+            $run = fn(): int => $this->runner->run($io, $onlyPool, $onlyPool->workerOptions());
         }
 
         return $this->runToEnd($run, $reload);

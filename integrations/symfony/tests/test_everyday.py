@@ -55,17 +55,8 @@ def test_the_first_message_after_an_idle_timeout_succeeds(make_app, worker, data
         assert (app.notes(), app.events("Failed")) == ([7], [])
 
 
-@pytest.mark.parametrize("name", ["null", "'jobqueue:work --rolling-restart'"])
-def test_a_restart_request_in_the_store_reaches_a_transport_of_another_kind(pool, name):
-    worker = pool.work("async", "doctrine", "--rolling-restart")
+def test_a_restart_request_in_the_store_reaches_a_transport_of_another_kind(pool):
+    worker = pool.work("async", "doctrine")
     wait_until(lambda: len(pool.events("Started")) == 2)
-    pool.run(f"$this->transports->get('async')->store->restartWorkers(name: {name})")
-    wait_until(lambda: len(pool.events("Started")) == 4)
-    worker.terminate()
+    pool.run("$this->transports->get('async')->store->restartWorkers()")
     worker.output()
-
-
-def test_stop_workers_fails_if_it_cannot_reach_a_store(pool):
-    pool.console("messenger:stop-workers").output()
-    pool.env["TEST_DSN"] = "jobqueue:redis://127.0.0.1:1?queue="
-    assert "Cannot restart the workers" in pool.console("messenger:stop-workers").output(1)

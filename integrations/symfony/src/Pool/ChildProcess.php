@@ -11,7 +11,9 @@ use JobQueue\Internal\WorkerInternals;
 use JobQueue\Job;
 use JobQueue\Symfony\Transport;
 use JobQueue\Worker as NativeWorker;
+use Psr\Cache\CacheItemPoolInterface;
 use Psr\Log\LoggerInterface;
+use Symfony\Component\Messenger\EventListener\StopWorkerOnRestartSignalListener;
 
 /**
  * Drives Messenger's worker in one child process of jobqueue:work.
@@ -30,6 +32,9 @@ final class ChildProcess
 
     private readonly Batch $batch;
 
+    /** When the application was booted, which for a forked child happened in the master. */
+    private readonly float $startedAt;
+
     /** Whether this child has had no job since the last call of beforeNextJob(). */
     private bool $noJobSinceLastCheck = false;
 
@@ -42,12 +47,13 @@ final class ChildProcess
         private readonly array $transportNames,
         private readonly NativeWorker $native,
         private readonly SteppedWorker $messenger,
-        private readonly RestartRequests $restarts,
+        private readonly CacheItemPoolInterface $restartSignal,
         private readonly ApplicationFiles $files,
         private readonly LoggerInterface $logger,
         private readonly PoolSettings $settings,
     ) {
         $this->batch = new Batch($transports, $messenger, $settings, $logger);
+        $this->startedAt = microtime(true);
     }
 
     public function start(): void
@@ -161,7 +167,9 @@ final class ChildProcess
     /** Whether messenger:stop-workers has asked for a restart since the application was booted. */
     private function wasStopWorkersRun(): bool
     {
-        return $this->restarts->inCache();
+        return $this->restartSignal
+            ->getItem(StopWorkerOnRestartSignalListener::RESTART_REQUESTED_TIMESTAMP_KEY)
+            ->get() > $this->startedAt;
     }
 
     /** Runs a turn without a message, which dispatches WorkerRunningEvent. Throws if a listener of that event does. */

@@ -24,7 +24,6 @@ final class Poller
         private readonly ChildProcess $child,
         private readonly NativeWorker $native,
         private readonly SteppedWorker $messenger,
-        private readonly RestartRequests $restarts,
         private readonly LoggerInterface $logger,
         private readonly PoolSettings $settings,
     ) {}
@@ -32,12 +31,7 @@ final class Poller
     public function handlePollJob(Job $job): mixed
     {
         $this->child->beginJob($job);
-        // NativeWorker looks for restart requests only in the private queue's store, where no command writes them.
-        if ($this->restarts->inStores()) {
-            $this->native->restart();
-        } else {
-            $this->poll($job);
-        }
+        $this->poll($job);
 
         return null; // A poll has no result.
     }

@@ -7,7 +7,6 @@ namespace JobQueue\Symfony\Pool;
 
 use JobQueue\Event;
 use JobQueue\OpenTelemetry\WorkerTracing;
-use JobQueue\Queue;
 use JobQueue\Symfony\LongWaitEvent;
 use JobQueue\Symfony\Transport;
 use JobQueue\Worker as NativeWorker;
@@ -55,8 +54,6 @@ final class Pool
      * @param array<string, Transport> $transports by name, highest priority first; different queues of one store. Empty
      *     to poll (see PollStore).
      * @param array<string, mixed> $options options of JobQueue\Worker
-     * @param array<Queue> $otherStores the application's stores, in which a polling pool looks for restart requests,
-     *     because no command writes them to its private store
      * @throws \ValueError if an option is invalid
      */
     public function __construct(
@@ -67,10 +64,8 @@ final class Pool
         private readonly LoggerInterface $logger,
         PoolSettings $settings,
         array $options,
-        array $otherStores,
     ) {
         $this->transportNames = array_combine(array_column($transports, 'queue'), array_keys($transports));
-        $restarts = new RestartRequests($restartSignal, $otherStores);
         if ($this->isPolling()) {
             $this->pollStore = new PollStore();
             $store = $this->pollStore->queue;
@@ -90,13 +85,13 @@ final class Pool
             $this->transportNames,
             $this->native,
             $messenger,
-            $restarts,
+            $restartSignal,
             $files,
             $logger,
             $settings,
         );
         $this->handler = $this->isPolling()
-            ? (new Poller($this->child, $this->native, $messenger, $restarts, $logger, $settings))->handlePollJob(...)
+            ? (new Poller($this->child, $this->native, $messenger, $logger, $settings))->handlePollJob(...)
             : $this->child->handleMessageJob(...);
     }
 

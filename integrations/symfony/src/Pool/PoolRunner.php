@@ -6,7 +6,6 @@ declare(strict_types=1);
 namespace JobQueue\Symfony\Pool;
 
 use JobQueue\Event;
-use JobQueue\Queue;
 use JobQueue\Symfony\Limits;
 use JobQueue\Symfony\Transport;
 use JobQueue\Symfony\Transports;
@@ -55,9 +54,8 @@ final class PoolRunner
      * Runs one pool with this process as its master, and returns the exit status.
      *
      * @param array<string, mixed> $options those of JobQueue\Worker
-     * @param list<Queue> $stores the application's stores, in which a polling pool looks for restart requests
      */
-    public function run(SymfonyStyle $io, PoolSettings $settings, array $options, array $stores): int
+    public function run(SymfonyStyle $io, PoolSettings $settings, array $options): int
     {
         // If a child can be killed during a query, DisconnectCheck makes PostgreSQL cancel that query.
         $this->mode->killsChildren = $settings->timeout > 0 || $settings->drain > 0;
@@ -81,7 +79,6 @@ final class PoolRunner
         // Delete the stored limits that have been removed from the configuration.
         $this->limits->removeUnlisted($settings->transports);
         $jobqueueTransports = array_filter($receivers, static fn(object $receiver) => $receiver instanceof Transport);
-        $isPolling = $jobqueueTransports === [];
         $pool = new Pool(
             $jobqueueTransports,
             $messenger,
@@ -90,7 +87,6 @@ final class PoolRunner
             $this->logger,
             $settings,
             $options,
-            otherStores: $isPolling ? $stores : [],
         );
         $io->getErrorStyle()->writeln(
             sprintf('Consuming messages from "%s". Use -vv to log them.', implode('", "', $settings->transports)),

@@ -46,7 +46,6 @@ final class PoolSettings
         public readonly bool $reset = true,
         public readonly ?bool $preload = null,
         public readonly ?string $readyFile = null,
-        public readonly bool $rollingRestart = false,
         public readonly bool $prefetch = true,
         public readonly string $recycleScope = 'pool',
         public readonly bool $polls = false,
@@ -98,9 +97,6 @@ final class PoolSettings
                 'preload' => $this->preload ?? 'auto',
                 'prefetch' => $this->prefetch ? null : 0,
                 'readyFile' => $this->readyFile,
-                'rollingRestart' => $this->rollingRestart,
-                // messenger:stop-workers finds the pool by this name.
-                'name' => $this->rollingRestart ? StopWorkersListener::WORKER_NAME : null,
             ],
             static fn(mixed $value) => $value !== null,
         );
