@@ -210,10 +210,6 @@ const jobq__option jobq__options[] = {
     {"drain", JOBQ__TYPE_SECONDS, W, ADVANCED, FIELD(drain_ms), RANGE_0(0, 315619200, "no limit"),
      .default_value = "0",
      .description = "how long running jobs may continue after a stop request"},
-    {"rolling_restart", JOBQ__TYPE_BOOL, W, ADVANCED, FIELD(rolling_restart),
-     FORMAT("true or false"), .default_value = "false",
-     .description =
-         "on a restart request or HUP, start the new code at once while running jobs finish"},
     {"max_reserve_failures", JOBQ__TYPE_INT, W, ADVANCED, FIELD(max_reserve_failures),
      RANGE_0(0, 1000000, "no limit"), .default_value = "0",
      .description = "consecutive failed store calls after which the worker stops"},

@@ -305,9 +305,10 @@ static const jobq__command commands[] = {
         .example = "restart --queue=mail",
         .arguments = "",
         .summary = "ask workers to restart; running jobs finish",
-        .details = "Run this after a deployment. A worker with --rolling-restart starts the new "
-                   "code at once. Other workers exit after their running jobs, and a process "
-                   "manager such as systemd or Supervisor must start them again.",
+        .details =
+            "Run this after a deployment. Workers exit as soon as no job runs. Until "
+            "then, those with several processes start the new code beside the old. A process "
+            "manager such as systemd or Supervisor must start them again.",
         .exit_codes = "0 success, 1 a queue or name matches no live worker",
         .if_missing = JOBQ__IF_MISSING_FAIL_IF_DEFAULT,
         .run = jobq__cmd_restart,

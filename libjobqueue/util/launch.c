@@ -39,6 +39,7 @@ static char program[PATH_MAX];     /* Linux: the path that was passed to exec, p
 static char interpreter[PATH_MAX]; /* other systems: a replacement for argv[0], set by Python */
 static char directory[PATH_MAX];   /* the working directory, with symbolic links resolved */
 static char pwd[PATH_MAX];         /* the same directory as $PWD names it */
+static pid_t pid;
 static jobq__fd_identity inherited[JOBQ__LAUNCH_FD_LIMIT];
 
 /* ---- recording ------------------------------------------------------------------------------- */
@@ -102,6 +103,7 @@ __attribute__((constructor)) static void record_directory_and_fds(void)
     const char *value = getenv("PWD");
     struct stat named, actual;
 
+    pid = getpid();
     if (!getcwd(directory, sizeof(directory)))
         memcpy(directory, ".", 2);
     if (value && value[0] == '/' && stat(value, &named) == 0 && stat(".", &actual) == 0 &&
@@ -207,6 +209,11 @@ const char *jobq__launch_directory(void)
 const char *jobq__launch_pwd(void)
 {
     return pwd[0] ? pwd : NULL;
+}
+
+bool jobq__launch_is_forked(void)
+{
+    return getpid() != pid;
 }
 
 bool jobq__launch_inherited(int fd)

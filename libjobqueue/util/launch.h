@@ -20,6 +20,9 @@ char **jobq__launch_command(const char **program_out);
 /* The environment, with `entry` ("NAME=value", borrowed) added or replaced. */
 char **jobq__launch_environment(char *entry);
 
+/* Whether this process was forked since, so that the command is that of an ancestor. */
+bool jobq__launch_is_forked(void);
+
 /* The working directory, with symbolic links resolved. */
 const char *jobq__launch_directory(void);
 /* The value of PWD if it named that directory, otherwise NULL. It may contain symbolic links. */

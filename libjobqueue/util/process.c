@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "util/fd.h"
@@ -150,4 +151,11 @@ int jobq__thread_start(pthread_t *thread_out, void *(*run)(void *), void *argume
     error = pthread_create(thread_out, NULL, run, argument);
     pthread_sigmask(SIG_SETMASK, &previous, NULL);
     return error;
+}
+
+pid_t jobq__process_exited_child(void)
+{
+    siginfo_t info = {0};
+
+    return waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) == 0 ? info.si_pid : 0;
 }

@@ -11,6 +11,7 @@
 
 #include <pthread.h>
 #include <stddef.h>
+#include <sys/types.h>
 
 /* The callback of the jobq__process_each_* functions. `id` is a descriptor or a thread id. A result
  * other than 0 ends the iteration, and the function returns it. If Linux has no /proc mounted,
@@ -47,5 +48,8 @@ char *jobq__process_title(size_t *size_out);
 /* Returns a path with which to start this program again: the executable's, which it writes to
  * `path`, or "/proc/self/exe" if that file has been deleted or replaced. */
 const char *jobq__process_executable(char *path, size_t size);
+
+/* Returns the pid of a child that has exited, without reaping it, or 0. */
+pid_t jobq__process_exited_child(void);
 
 #endif

@@ -18,7 +18,6 @@
 #include "worker/common/options.h"
 #include "worker/common/readiness.h"
 #include "worker/inline/inline.h"
-#include "worker/pools/pools.h"
 #include <jobqueue/sys/binding.h>
 #include <string.h>
 
@@ -79,10 +78,6 @@ static void adjust_to_launch(jobq_conf *conf)
         conf->s.preload = false;
     else if (conf->is_work_command && !jobq__conf_is_set(conf, preload))
         conf->s.preload = JOBQ__PRELOAD_AUTO;
-    /* rolling_restart would make SIGHUP restart the worker. Under `work --reload` that signal must
-     * stop it, because it is what a closed terminal sends. */
-    if (jobq__pools_is_reload_mode())
-        conf->s.rolling_restart = false;
 }
 
 static void inherit_connection_options(jobq_conf *conf, const jobq_conf *connection)

@@ -27,11 +27,11 @@
 #include <string.h>
 #include <unistd.h>
 
-/* Rejects processes=0 for a named pool, and with rolling_restart. While its job runs, an inline
- * worker can neither report to a supervisor nor act on a restart request. */
+/* Rejects processes=0 for a named pool. While its job runs, an inline worker can neither report to
+ * a supervisor nor act on a restart request. */
 static int check_inline(const jobq_conf *conf)
 {
-    char rolling[JOBQ__OPTION_NAME_SIZE], processes[JOBQ__OPTION_NAME_SIZE];
+    char processes[JOBQ__OPTION_NAME_SIZE];
     const char *pool_name = jobq__channel_open(); /* NULL without a supervisor */
 
     /* A supervisor of a single worker, as with `work --reload`, calls it JOBQ__UNNAMED_POOL. */
@@ -39,19 +39,13 @@ static int check_inline(const jobq_conf *conf)
         return jobq__error_invalid(
             "processes", "%s must be at least 1 in a pool, on a store other than memory",
             jobq__conf_format_merged_name(conf, "processes", processes, sizeof(processes)));
-    if (!conf->s.rolling_restart)
-        return 0;
-    return jobq__error_invalid(
-        "rolling_restart", "%s needs a pool: %s must be at least 1, on a store other than memory",
-        jobq__conf_format_merged_name(conf, "rolling_restart", rolling, sizeof(rolling)),
-        jobq__conf_format_merged_name(conf, "processes", processes, sizeof(processes)));
+    return 0;
 }
 
 /* Returns this process's JOBQ_ROLE_*, or an error code. The master also sets *code_out. */
 static int start_role(jobq_worker *worker, int *code_out)
 {
-    const bool is_supervised = jobq__channel_open() != NULL;
-    const int rc = is_supervised ? jobq__channel_join(worker) : 0;
+    const int rc = jobq_worker_is_supervised() ? jobq__channel_join(worker) : 0;
 
     if (rc < 0)
         return rc;
@@ -79,9 +73,7 @@ int jobq_worker_start(jobq_worker *worker, const char *const *queues, size_t cou
     if (rc < 0)
         return rc;
 
-    /* With rolling_restart, this process becomes a supervisor and runs the worker as a subprocess.
-     * The call then returns JOBQ_POOLS_ENDED, once that worker has stopped for good. */
-    rc = jobq__pools_supervise_if_rolling(worker, code_out);
+    rc = jobq__pools_check_assigned(code_out);
     if (rc < 0)
         return rc;
     if (rc == JOBQ_POOLS_ENDED)

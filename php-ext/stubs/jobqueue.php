@@ -1491,7 +1491,8 @@ final class Queue implements QueueInterface
 
     /**
      * Asks the running workers to restart. They finish their jobs and exit with code 0, so that their
-     * process manager starts them again. A worker with rollingRestart starts the new code itself.
+     * process manager starts them again. While a long job delays that, a worker with several processes executes
+     * its command line again, so that the new code takes the other jobs.
      *
      * $queue and $name limit the request to the workers that serve that queue and have that name.
      * @throws NotFound $queue or $name is given, and no live worker matches
@@ -1933,7 +1934,6 @@ final class Worker
      * @param \DateInterval|int|float|null $recycleTime replace a child after it has run for this long (default 0)
      * @param \DateInterval|int|float|null $stopWhenEmptyFor stop after being idle for this long; set it above the longest backoff to include retries (default 0)
      * @param \DateInterval|int|float|null $drain how long running jobs may continue after a stop request (default 0)
-     * @param ?bool $rollingRestart on a restart request or HUP, start the new code at once while running jobs finish (default false)
      * @param ?int $maxReserveFailures consecutive failed store calls after which the worker stops (default 0)
      * @param \DateInterval|int|float|null $unknownHandlerTimeout how long a job waits for a worker with a matching handler before it is marked dead (default 3600)
      * @param ?string $errors store the full exception of a failed job, or only its class name (default full)
@@ -1951,7 +1951,7 @@ final class Worker
      * @param ?bool $once like max_jobs=1 with stop_when_empty: run one job, or exit at once if none is ready (default false)
      * @throws \ValueError an option is unknown, is not a worker option, or is out of range
      */
-    public function __construct(Queue $queue, ?int $tries = null, \DateInterval|int|float|null $timeout = null, \DateInterval|int|float|array|string|null $backoff = null, ?int $processes = null, ?int $maxProcesses = null, ?int $maxJobs = null, \DateInterval|int|float|null $maxTime = null, ?int $recycleMemory = null, ?int $maxMemory = null, ?bool $stopWhenEmpty = null, mixed $output = null, ?bool $verbose = null, ?int $maxCrashes = null, ?int $maxReleases = null, array|string|null $dontRetry = null, array|string|null $retryOn = null, ?bool $failOnTimeout = null, \DateInterval|int|float|null $keepDone = null, \DateInterval|int|float|null $keepDead = null, ?bool $jobLog = null, int|float|null $jitter = null, \DateInterval|int|float|null $scaleDownAfter = null, array|string|null $weights = null, \DateInterval|int|float|null $longWait = null, \DateInterval|int|float|null $timeoutGrace = null, \DateInterval|int|float|null $lease = null, \DateInterval|int|float|null $sleep = null, \DateInterval|int|float|null $rest = null, ?int $recycleJobs = null, \DateInterval|int|float|null $recycleTime = null, \DateInterval|int|float|null $stopWhenEmptyFor = null, \DateInterval|int|float|null $drain = null, ?bool $rollingRestart = null, ?int $maxReserveFailures = null, \DateInterval|int|float|null $unknownHandlerTimeout = null, ?string $errors = null, ?string $name = null, ?bool $force = null, int|string|null $prefetch = null, bool|string|null $preload = null, ?bool $checkConnections = null, ?string $sharedSockets = null, ?string $readyFile = null, ?int $memory = null, ?bool $once = null) {}
+    public function __construct(Queue $queue, ?int $tries = null, \DateInterval|int|float|null $timeout = null, \DateInterval|int|float|array|string|null $backoff = null, ?int $processes = null, ?int $maxProcesses = null, ?int $maxJobs = null, \DateInterval|int|float|null $maxTime = null, ?int $recycleMemory = null, ?int $maxMemory = null, ?bool $stopWhenEmpty = null, mixed $output = null, ?bool $verbose = null, ?int $maxCrashes = null, ?int $maxReleases = null, array|string|null $dontRetry = null, array|string|null $retryOn = null, ?bool $failOnTimeout = null, \DateInterval|int|float|null $keepDone = null, \DateInterval|int|float|null $keepDead = null, ?bool $jobLog = null, int|float|null $jitter = null, \DateInterval|int|float|null $scaleDownAfter = null, array|string|null $weights = null, \DateInterval|int|float|null $longWait = null, \DateInterval|int|float|null $timeoutGrace = null, \DateInterval|int|float|null $lease = null, \DateInterval|int|float|null $sleep = null, \DateInterval|int|float|null $rest = null, ?int $recycleJobs = null, \DateInterval|int|float|null $recycleTime = null, \DateInterval|int|float|null $stopWhenEmptyFor = null, \DateInterval|int|float|null $drain = null, ?int $maxReserveFailures = null, \DateInterval|int|float|null $unknownHandlerTimeout = null, ?string $errors = null, ?string $name = null, ?bool $force = null, int|string|null $prefetch = null, bool|string|null $preload = null, ?bool $checkConnections = null, ?string $sharedSockets = null, ?string $readyFile = null, ?int $memory = null, ?bool $once = null) {}
 
     /**
      * Registers the handler for a job name and version.
@@ -2099,7 +2099,6 @@ final class Worker
      * @param \DateInterval|int|float|null $recycleTime replace a child after it has run for this long (default 0)
      * @param \DateInterval|int|float|null $stopWhenEmptyFor stop after being idle for this long; set it above the longest backoff to include retries (default 0)
      * @param \DateInterval|int|float|null $drain how long running jobs may continue after a stop request (default 0)
-     * @param ?bool $rollingRestart on a restart request or HUP, start the new code at once while running jobs finish (default false)
      * @param ?int $maxReserveFailures consecutive failed store calls after which the worker stops (default 0)
      * @param \DateInterval|int|float|null $unknownHandlerTimeout how long a job waits for a worker with a matching handler before it is marked dead (default 3600)
      * @param ?string $errors store the full exception of a failed job, or only its class name (default full)
@@ -2117,7 +2116,7 @@ final class Worker
      * @param ?bool $once like max_jobs=1 with stop_when_empty: run one job, or exit at once if none is ready (default false)
      * @throws \LogicException a worker is already running in this process, or the caller is inside a Fiber
      */
-    public function run(array|string $queues = [], ?int $tries = null, \DateInterval|int|float|null $timeout = null, \DateInterval|int|float|array|string|null $backoff = null, ?int $processes = null, ?int $maxProcesses = null, ?int $maxJobs = null, \DateInterval|int|float|null $maxTime = null, ?int $recycleMemory = null, ?int $maxMemory = null, ?bool $stopWhenEmpty = null, mixed $output = null, ?bool $verbose = null, ?int $maxCrashes = null, ?int $maxReleases = null, array|string|null $dontRetry = null, array|string|null $retryOn = null, ?bool $failOnTimeout = null, \DateInterval|int|float|null $keepDone = null, \DateInterval|int|float|null $keepDead = null, ?bool $jobLog = null, int|float|null $jitter = null, \DateInterval|int|float|null $scaleDownAfter = null, array|string|null $weights = null, \DateInterval|int|float|null $longWait = null, \DateInterval|int|float|null $timeoutGrace = null, \DateInterval|int|float|null $lease = null, \DateInterval|int|float|null $sleep = null, \DateInterval|int|float|null $rest = null, ?int $recycleJobs = null, \DateInterval|int|float|null $recycleTime = null, \DateInterval|int|float|null $stopWhenEmptyFor = null, \DateInterval|int|float|null $drain = null, ?bool $rollingRestart = null, ?int $maxReserveFailures = null, \DateInterval|int|float|null $unknownHandlerTimeout = null, ?string $errors = null, ?string $name = null, ?bool $force = null, int|string|null $prefetch = null, bool|string|null $preload = null, ?bool $checkConnections = null, ?string $sharedSockets = null, ?string $readyFile = null, ?int $memory = null, ?bool $once = null): int {}
+    public function run(array|string $queues = [], ?int $tries = null, \DateInterval|int|float|null $timeout = null, \DateInterval|int|float|array|string|null $backoff = null, ?int $processes = null, ?int $maxProcesses = null, ?int $maxJobs = null, \DateInterval|int|float|null $maxTime = null, ?int $recycleMemory = null, ?int $maxMemory = null, ?bool $stopWhenEmpty = null, mixed $output = null, ?bool $verbose = null, ?int $maxCrashes = null, ?int $maxReleases = null, array|string|null $dontRetry = null, array|string|null $retryOn = null, ?bool $failOnTimeout = null, \DateInterval|int|float|null $keepDone = null, \DateInterval|int|float|null $keepDead = null, ?bool $jobLog = null, int|float|null $jitter = null, \DateInterval|int|float|null $scaleDownAfter = null, array|string|null $weights = null, \DateInterval|int|float|null $longWait = null, \DateInterval|int|float|null $timeoutGrace = null, \DateInterval|int|float|null $lease = null, \DateInterval|int|float|null $sleep = null, \DateInterval|int|float|null $rest = null, ?int $recycleJobs = null, \DateInterval|int|float|null $recycleTime = null, \DateInterval|int|float|null $stopWhenEmptyFor = null, \DateInterval|int|float|null $drain = null, ?int $maxReserveFailures = null, \DateInterval|int|float|null $unknownHandlerTimeout = null, ?string $errors = null, ?string $name = null, ?bool $force = null, int|string|null $prefetch = null, bool|string|null $preload = null, ?bool $checkConnections = null, ?string $sharedSockets = null, ?string $readyFile = null, ?int $memory = null, ?bool $once = null): int {}
 
     /**
      * Runs at most one job in this process, without output, and returns whether there was one.
@@ -2139,8 +2138,7 @@ final class Worker
     /**
      * Acts like `jobqueue restart`, but on this worker only. Handlers and listeners may call it.
      *
-     * With rollingRestart, the command line is executed again and takes over while the running jobs finish.
-     * Otherwise the worker stops after the running jobs, and run() returns 0.
+     * run() then returns 0 as soon as no job runs.
      */
     public function restart(): void {}
 
@@ -2178,13 +2176,6 @@ final class QueueInternals
      * the driver, host, port and database name, or the SQLite file, and does not connect.
      */
     public static function usesDatabase(\JobQueue\Queue $queue, #[\SensitiveParameter] string $dsn): bool {}
-
-    /**
-     * For a loop that takes no jobs from this store: returns a number that grows with each restart request for all
-     * workers or for those with this name, or -1 if the store is unavailable.
-     *
-     */
-    public static function restartVersion(\JobQueue\Queue $queue, ?string $name = null): int {}
 
     /**
      * For a framework's cancelled batch: makes every retry skip the jobs with the tag "batch:$id" and report $reason

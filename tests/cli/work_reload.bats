@@ -57,7 +57,7 @@ start_reloader() {
 
 @test "a restart request restarts the worker, and SIGHUP stops it" {
     write_script handler <<<'exit 0'
-    start_reloader --rolling-restart
+    start_reloader
     run_jobqueue 0 restart
     wait_for_worker 2
     kill -HUP "$PID"

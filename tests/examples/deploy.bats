@@ -157,14 +157,15 @@ END
     ./jobqueue push mail.send
     retry_until grep -q 'mail.send runs in .*/releases/2' log
     deploy_release 3
-    supervisorctl signal HUP jobqueue
+    ./jobqueue restart
     retry_until grep -q '^Stopping: restart requested' log
     ./jobqueue push mail.send
     retry_until grep -q 'mail.send runs in .*/releases/3' log
 
+    [ "$(supervisorctl pid jobqueue)" = "$pid" ]
     touch releases/1/finish
     retry_until grep -q 'Processed: slow.job slow-1' log
-    [ "$(supervisorctl pid jobqueue)" = "$pid" ]
+    retry_until worker_replaced "$pid"
     supervisorctl stop jobqueue
     grep -q 'stopped: jobqueue (exit status 0)' supervisord.log
     run ! grep -E 'warning|error' log

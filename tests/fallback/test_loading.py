@@ -67,7 +67,7 @@ def test_php_child_gets_the_options_and_arguments():
     assert json.loads(line) == ["7", "script", "", "a b"]
 
 
-@pytest.mark.parametrize("options", [[], ["--rolling-restart", "--preload=true"]], ids=" ".join)
+@pytest.mark.parametrize("options", [[], ["--reload", "--preload=true"]], ids=" ".join)
 def test_python_is_started_through_its_launcher(tmp_path, monkeypatch, options):
     venv.create("venv", symlinks=True)
     monkeypatch.setenv("LAUNCHER", f"{tmp_path}/venv/bin/python")

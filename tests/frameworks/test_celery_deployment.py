@@ -67,7 +67,6 @@ def wait_for_liveness_files(project):
         WORKER,
         (*WORKER, "--pool=solo"),
         (*WORK, "--preload=false"),
-        (*WORK, "--rolling-restart"),
         ("jobqueue", "work", "--app=extended:worker"),
     ],
     ids=lambda command: command[-1],
@@ -101,17 +100,19 @@ def test_the_probes_fail_if_the_main_process_is_stuck_or_dead(project, pool, num
         assert not (project.directory / "timer").exists()
 
 
-def test_a_replaced_worker_leaves_the_files_of_its_successor(project):
+def test_a_rolling_restart_keeps_the_probes_the_pid_file_and_waiting_tasks(project):
     project.settings["include"] = ["probes"]
-    with running(project, *WORK, "--rolling-restart"):
+    options = "--concurrency=2", "--pidfile=pid", "--purge", "--beat"
+    with running(project, *CELERY, "worker", *options) as worker:
+        wait_until(project.queue.workers)
         occupy(project)
-        old = int((project.directory / "ready").read_text())
         project.queue.restart_workers()
         project.app.send_task("note", ["new"]).get(90, interval=0.02)
-        (project.directory / "gate").touch()
-        wait_until(lambda: not Path(f"/proc/{old}").exists())
-        assert int((project.directory / "ready").read_text()) != old
+        assert int((project.directory / "ready").read_text()) != worker.pid
+        assert int((project.directory / "pid").read_text()) == worker.pid
         wait_for_liveness_files(project)
+        (project.directory / "gate").touch()
+        assert worker.wait(90) == 0
 
 
 def test_a_worker_is_ready_only_when_it_has_reached_its_store(project):

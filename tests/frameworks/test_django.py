@@ -720,8 +720,7 @@ def test_new_code_takes_jobs_during_a_rolling_restart(project):
     project.run(
         """
         command = [sys.executable, sys.argv[0], "jobqueue"]
-        os.environ["PWD"] = os.getcwd()
-        worker = subprocess.Popen([*command, "work", "--rolling-restart", "--prefetch=0"])
+        worker = subprocess.Popen([*command, "work", "--processes=2"])
         try:
             long = wait_for_note.enqueue("new")
             while refreshed(long).status == "READY":
@@ -729,7 +728,7 @@ def test_new_code_takes_jobs_during_a_rolling_restart(project):
             subprocess.run([*command, "restart"], check=True)
             note.enqueue("new")
             backend.queue.wait(long.id, 50)
-            assert refreshed(long).attempts == 1 and worker.poll() is None
+            assert refreshed(long).attempts == 1 and worker.wait(50) == 0
         finally:
             worker.terminate()
         assert worker.wait() == 0

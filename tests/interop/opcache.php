@@ -27,10 +27,14 @@ $worker = new JobQueue\Worker(new JobQueue\Queue());
 foreach ($handlers as $name => $handler) {
     $worker->handle($name, fn() => file_put_contents("$site/ledger", json_encode($handler()) . "\n", FILE_APPEND));
 }
+$worker->handle('long', function () use ($site) {
+    file_put_contents("$site/ledger", "null\n", FILE_APPEND);
+    sleep(600);
+});
 exit(
     $argv[1] === 'pools'
         ? JobQueue\Pools::run(
-            ['main' => ['rolling_restart' => true]],
+            ['main' => ['max_processes' => 2]],
             fn($name, $queues, $options) => $worker->run($queues, ...$options),
         )
         : JobQueue\Console::run($argv, $worker)

@@ -104,7 +104,6 @@ class Site:
     def restart(self):
         time.sleep(1)  # Laravel's flag is a time in seconds
         self.console("queue:restart" if self.framework == "laravel" else "messenger:stop-workers")
-        self.wait_for_exit()
 
     def run(self, name="short"):
         """Pushes a job, and returns the release that starts it."""
@@ -151,10 +150,9 @@ def site(tmp_path):
     [
         "artisan queue:work",
         "artisan jobqueue:start",
-        "artisan jobqueue:work --rolling-restart",
+        "artisan jobqueue:work",
         "bin/console messenger:consume async other",
         "bin/console jobqueue:work async other",
-        "bin/console jobqueue:work async other --rolling-restart",
     ],
 )
 def test_restart_follows_the_link(site, command):
@@ -162,16 +160,33 @@ def test_restart_follows_the_link(site, command):
     for release in 2, 3:
         site.switch_link()
         site.restart()
+        site.wait_for_exit()
         shutil.rmtree(site.root / f"releases/{release - 1}")
         assert site.run() == release
     assert site.exit_codes() == ["0", "0"]
 
 
-def test_rolling_restart_follows_a_link_that_a_shell_has_resolved(site):
-    site.start("artisan jobqueue:start", wrapper="sh -c 'exec {}'", rolling_restart=True)
-    site.switch_link()
+@pytest.mark.parametrize("deployment", ["update_in_place", "switch_link"])
+@pytest.mark.parametrize(
+    "command",
+    [
+        "artisan jobqueue:start",
+        "artisan jobqueue:work --processes=2 --max-time=3600",
+        "bin/console jobqueue:work async --processes=2",
+        "bin/console jobqueue:work async other --processes=2",
+    ],
+)
+def test_long_job_does_not_delay_a_restart(site, command, deployment):  # rule L4
+    wrapper = f"env PWD={site.current} {{}}" if deployment == "switch_link" else "{}"
+    site.start(command, wrapper, processes=2, max_processes=2)
+    site.run("long")
+    getattr(site, deployment)()
     site.restart()
-    assert site.run() == 2
+    site.wait_until(lambda: "as process" in site.log())
+    assert (site.run(), site.exit_codes()) == (2, [])
+    site.open_gate()
+    site.wait_for_exit()
+    assert (site.run(), site.exit_codes()) == (2, ["0"]) and "2 long" not in site.ledger()
 
 
 @pytest.mark.parametrize(

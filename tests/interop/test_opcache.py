@@ -107,19 +107,13 @@ def test_settings_apply_if_the_user_turns_it_on(site):
 
 
 @pytest.mark.parametrize("deployment", ["edit", "link"])
-@pytest.mark.parametrize(
-    "command, by",
-    [
-        ("app.php pools", "store"),
-        ("app.php work --rolling-restart", "store"),
-        ("jobqueue work --rolling-restart", "signal"),
-    ],
-)
-def test_restart_loads_new_code_even_with_the_old_timestamps(site, command, by, deployment):
+@pytest.mark.parametrize("command", ["app.php pools", "jobqueue work --processes=2"])
+def test_restart_loads_new_code_even_with_the_old_timestamps(site, command, deployment):
     site.start(command, f"file_cache={site.root}")
     assert site.result("booted") == site.result("load") == cached(1)
+    site.result("long")
     site.edit(2) if deployment == "edit" else site.deploy()
-    site.queue.restart_workers() if by == "store" else site.process.send_signal(signal.SIGHUP)
+    site.restart()
     site.wait_until(lambda: site.result("booted") == cached(2))
     site.wait_until(lambda: site.result("load") == cached(2))
 

@@ -206,9 +206,9 @@ def test_killed_pool_and_pool_at_its_limit_start_again(site):
 
 @slow
 def test_broken_release_backs_off_while_other_pools_run(site):
-    site.start("work", "--rolling-restart")
+    site.start()
     site.deploy({"a": {"processes": -1}})
-    site.queue.restart_workers(name="a")
+    os.kill(site.master("a"), signal.SIGTERM)
     site.wait_for_log("before its worker started; starting it again in 2 s")
     site.queue.push("short", queue="b")
     site.wait_until(lambda: site.ledger() == ["1 short"] * 3)
@@ -218,66 +218,53 @@ def test_broken_release_backs_off_while_other_pools_run(site):
 
 
 # rule W7
-def test_restart_of_one_pool_ends_the_command_after_all_running_jobs(site):
+def test_restart_of_one_pool_ends_an_idle_command(site):
+    site.start()
+    site.queue.restart_workers(name="a")
+    assert site.process.wait(60) == 0
+
+
+def test_busy_pool_with_one_process_delays_only_itself(site):
     site.start()
     site.run("b", "long")
-    site.queue.restart_workers(name="a")
-    site.wait_for_log("exiting after the running jobs")
-    site.process.terminate()  # counts as the first stop signal
-    site.wait_for_log("Waiting for 1 running job")
+    site.deploy()
+    site.restart()
+    site.run("a")
+    assert 'starting pool "b"' not in site.log()
     site.open_gate()
     assert site.process.wait(60) == 0 and site.ledger()[-1] == "1 end"
-    assert site.log().count("watching") == 2
 
 
 @slow
-@pytest.mark.parametrize("language", PROGRAMS)
-def test_rolling_restart_applies_new_code_and_new_pools(site, language):
-    site.start("work", "--rolling-restart", program=PROGRAMS[language])
+def test_rolling_restart_applies_new_code_and_new_pools(site):
+    site.start("work", "--processes=2", "--drain=0.1")
+    site.run("a", "long")
     site.deploy(named("a", "c"))
-    site.queue.restart_workers()
+    site.restart()
     site.run("c")
-    site.wait_for_log("(a) watching", 2)
     site.run("a")
-    site.wait_until(lambda: site.names() == ["a", "c"])
+    site.wait_until(lambda: site.names() == ["a", "a", "c"])
     site.deploy(named("d"))
-    site.queue.restart_workers(name="a")
+    site.queue.restart_workers(name="c")
     site.run("d")
-    site.wait_until(lambda: site.names() == ["d"])
+    site.wait_until(lambda: site.names() == ["a", "d"])
+    site.open_gate()
+    assert site.process.wait(60) == 0 and site.ledger()[-1] == "1 end"
     assert "error" not in site.log()
-    site.finish()
 
 
 @slow
 def test_restart_changes_between_pools_and_a_single_worker(site):
-    site.start("work", "--rolling-restart")
-    site.deploy(named("single"))
-    site.queue.restart_workers()
-    site.run("default")
-    site.wait_until(lambda: len(site.queue.workers()) == 1)
-    site.deploy()
-    site.queue.restart_workers()
-    site.run("a")
-    site.run("b")
-    assert "error" not in site.log()
-    site.finish()
-
-
-@slow
-def test_rolling_restart_does_not_wait_for_old_jobs(site):
-    site.start("work", "--rolling-restart", "--drain=0.1")
+    site.start()
     site.run("a", "long")
-    site.run("b", "long")
-    site.deploy(named("a"))
-    site.process.send_signal(signal.SIGHUP)
-    site.wait_for_log("(a) watching", 2)
-    site.run("a")
-    site.deploy(named("a"))
-    site.queue.restart_workers()
-    site.wait_for_log("(a) watching", 3)
-    site.run("a")
-    site.open_gate()
-    site.wait_until(lambda: site.ledger().count("1 end") == 2)
+    site.deploy(named("single"))
+    site.restart()
+    site.run("default")
+    site.deploy(named("b", "c"))
+    site.restart()
+    site.run("b")
+    site.run("c")
+    assert "error" not in site.log()
     site.finish()
 
 

@@ -17,6 +17,8 @@ from pathlib import Path
 import jobqueue
 import pytest
 
+pytestmark = pytest.mark.slow
+
 HANDLER = """#!/bin/sh
 echo "@RELEASE@ $JOBQUEUE_NAME" >>$SITE/ledger
 [ $JOBQUEUE_NAME = long ] || exit 0
@@ -98,7 +100,7 @@ class Site:
     def launch(self, *options, command=COMMANDS["python"], cwd=None, env={}, **popen):
         with open(self.root / "log", "w") as log:
             self.process = subprocess.Popen(
-                [*command, self.dsn, "--rolling-restart", f"--ready-file={self.ready}", *options],
+                [*command, self.dsn, "--processes=2", f"--ready-file={self.ready}", *options],
                 cwd=cwd or self.current,
                 env={**os.environ, "SITE": str(self.root), "PWD": str(self.current), **env},
                 stdout=log,
@@ -107,7 +109,7 @@ class Site:
             )
 
     def start(self, *options, **arguments):
-        """Starts the worker and occupies its only child."""
+        """Starts the worker and occupies one of its two children."""
         self.launch(*options, **arguments)
         self.run("long")
 
@@ -120,8 +122,14 @@ class Site:
 
     def roll(self, name="short"):
         self.deploy()
-        self.queue.restart_workers()
+        self.restart()
         self.run(name)
+
+    def restart(self):
+        """Requests a restart, and waits until a new process is loading."""
+        count = self.log().count("starting ")
+        self.queue.restart_workers()
+        self.wait_for_log("starting ", count + 1)
 
     def ledger(self):
         return (self.root / "ledger").read_text().splitlines()
@@ -179,28 +187,32 @@ def test_new_code_takes_jobs_while_old_jobs_finish(site, language, preload):
     """Also shows that `drain` does not apply, and that the environment is the original one."""
     site.start("--drain=0.1", f"--preload={str(preload).lower()}", command=COMMANDS[language])
     site.roll("long")
-    site.deploy()
-    site.process.send_signal(signal.SIGHUP)
-    site.wait_for_log(RESTARTED, 2)
-    site.run("short")
+    site.roll()
     site.wait_until(site.ready.exists)
     assert "hunter2" not in Path(f"/proc/{site.newest_master()}/cmdline").read_text()
 
     site.open_gate()
-    site.wait_for_log("Stopping: restart requested", 2)
+    assert site.process.wait(60) == 0 and not site.ready.exists()
     assert sorted(site.ledger()[3:]) == ["1 end", "2 end"]
+    assert site.log().count(RESTARTED) == 2
+
+
+def test_command_stays_while_the_new_code_has_a_job(site):
+    site.start()
+    (old_job,) = site.queue.jobs(state="reserved")
+    site.roll("long")
+    site.queue.cancel(old_job.id)
+    site.wait_until(lambda: len(site.queue.workers()) == 1)
     shutil.rmtree(site.root / "releases/1")
-    assert site.ready.exists()
-    site.roll()
-    parent = Path(f"/proc/{site.newest_master()}/stat").read_text().split()[3]
-    assert int(parent) == site.process.pid
-    site.finish()
-    assert site.log().count(RESTARTED) == 3
+    site.run("short")
+    assert site.ready.exists() and site.log().count(RESTARTED) == 1
+    site.open_gate()
+    assert site.process.wait(60) == 0 and site.ledger()[-1] == "2 end"
 
 
 @pytest.mark.parametrize("language", ["php", "python"])
 def test_handler_restarts_its_worker(site, language):
-    site.start("--processes=2", command=COMMANDS[language])
+    site.start(command=COMMANDS[language])
     site.deploy()
     site.queue.push("restart")
     site.wait_for_log(RESTARTED)
@@ -209,10 +221,26 @@ def test_handler_restarts_its_worker(site, language):
 
 
 @pytest.mark.parametrize("language", ["php", "python"])
-def test_restart_without_the_option_stops_the_worker(site, language):
-    site.launch("--rolling-restart=false", command=COMMANDS[language])
+def test_idle_worker_exits(site, language):
+    site.launch(command=COMMANDS[language])
     site.queue.push("restart")
     assert site.process.wait(60) == 0 and "Stopping: restart requested" in site.log()
+
+
+@pytest.mark.parametrize("option", ["--processes=1", "--once", "--stop-when-empty"])
+def test_serial_or_finite_worker_gets_no_successor(site, option):
+    site.queue.push("long")
+    site.launch(option, "--drain=3")
+    site.wait_until(site.ledger)
+    site.queue.restart_workers()
+    assert site.process.wait(60) == 13 and RESTARTED not in site.log()
+
+
+def test_sigterm_only_stops(site):
+    site.start("--drain=3")
+    site.process.terminate()
+    site.queue.restart_workers()
+    assert site.process.wait(60) == 13 and RESTARTED not in site.log()
 
 
 def test_selected_restart_happens_once(site):
@@ -236,7 +264,7 @@ def test_old_pool_does_not_restore_its_declared_schedules(site):
     site.deploy(declare.format(1))
     site.start()
     site.deploy(declare.format(2))
-    site.queue.restart_workers()
+    site.restart()
     site.run("short")
     site.wait_until(old_dispatcher)
     os.kill(old_dispatcher(), signal.SIGKILL)  # a new dispatcher normally stores the declarations
@@ -245,34 +273,31 @@ def test_old_pool_does_not_restore_its_declared_schedules(site):
     assert [schedule["cron"] for schedule in site.queue.schedules()] == ["0 2 1 1 *"]
 
 
-@pytest.mark.parametrize("language", COMMANDS)
-def test_inline_worker_is_refused(site, language):
-    site.launch("--processes=0", command=COMMANDS[language])
-    assert site.process.wait(60) == 2 and "--rolling-restart needs a pool" in site.log()
-
-
 # ---- finding the new release ---------------------------------------------------------------------
 
 
-def test_absolute_path_through_the_link(site):
-    site.start(command=[*PHP, f"{site.current}/app.php", "work"], cwd="/")
+@pytest.mark.parametrize("cwd", ["/", None], ids=["elsewhere", "in-the-release"])
+def test_script_names_the_link(site, cwd):
+    site.start(command=[*PHP, f"{site.current}/app.php", "work"], cwd=cwd, env={"PWD": "/"})
     site.roll()
-    assert "warning" not in site.log()
+    assert f", in {cwd or site.current}\n" in site.log() and "warning" not in site.log()
 
 
-@pytest.mark.parametrize("resolved", ["directory", "PWD", "command"])
-def test_worker_that_cannot_follow_the_link_exits_after_its_jobs(site, resolved):  # rule W7
+@pytest.mark.parametrize("resolved", ["directory", "PWD", "command", "only command"])
+def test_worker_that_cannot_follow_the_link_exits_after_its_jobs(site, resolved):
     release = str(site.current.resolve())
-    arguments = {
-        "directory": {"env": {"PWD": "/"}},
-        "PWD": {"env": {"PWD": release}},
-        "command": {"command": [*PHP, f"{release}/app.php", "work"]},
-    }
-    site.start(**arguments[resolved])
-    assert ("needs the variable PWD" in site.log()) == (resolved == "directory")
+    command = [*PHP, f"{release}/app.php", "work"]
+    add_pwd, edit_command = f"PWD={site.current} ", f"{site.current} instead of {release}"
+    arguments, advice = {
+        "directory": ({"env": {"PWD": "/"}}, add_pwd),
+        "PWD": ({"env": {"PWD": release}}, add_pwd),
+        "command": ({"command": command}, edit_command),
+        "only command": ({"command": command, "cwd": "/"}, edit_command),
+    }[resolved]
+    site.start(**arguments)
     site.deploy()
     site.queue.restart_workers()
-    site.wait_for_log("exiting after the running jobs")
+    site.wait_for_log(advice)
     site.queue.push("short")
     site.open_gate()
     assert site.process.wait(60) == 0 and site.ledger() == ["1 long", "1 end"]
@@ -287,9 +312,9 @@ def test_working_directory_need_not_be_accessible(site):
     site.finish()
 
 
-def test_update_in_place_needs_no_link(site):
-    site.start(env={"PWD": str(site.current.resolve())})
-    site.queue.restart_workers()
+def test_update_in_place_needs_no_pwd(site):
+    site.start(env={"PWD": "/"})
+    site.restart()
     site.run("short")
     site.finish()
 
@@ -307,7 +332,7 @@ def test_virtualenv_of_the_new_release_is_used(site, words):
     install(site.deploy(boot))
     site.start(command=[*(f"{site.current}/{word}" for word in words), "work"], cwd="/")
     install(site.deploy(boot))
-    site.queue.restart_workers()
+    site.restart()
     site.run("short")
 
 
@@ -324,10 +349,10 @@ signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGWINCH])
     site.deploy(boot)
     site.start(command=["sh", "-c", 'exec "$@" 9</dev/null', "sh", *COMMANDS["python"]])
     site.deploy(boot)
-    site.queue.restart_workers()
+    site.restart()
     site.run("short")
     states = [line for line in site.log().splitlines() if line.startswith("state")]
-    assert states == ["state [9] 0 set()"] * 3
+    assert states == ["state [9] 0 set()"] * 2
 
 
 # ---- new code that does not start ----------------------------------------------------------------
@@ -352,32 +377,16 @@ def test_failed_start_ends_the_worker_after_the_old_jobs(site):
     site.queue.restart_workers()
     site.wait_for_log("exited with code 2 before its worker started")
     site.open_gate()
-    assert site.process.wait(60) == 2 and site.ledger() == ["1 long", "1 end"]
+    assert site.process.wait(60) == 0 and site.ledger() == ["1 long", "1 end"]
 
 
 def test_missing_release_is_reported(site):
     site.start()
     site.current.unlink()
     site.queue.restart_workers()
-    site.wait_for_log(f"in {site.current}: No such file or directory; starting it again")
-    site.deploy()
-    site.run("short")
-
-
-@pytest.mark.parametrize("by", ["store", "signal"])
-def test_restart_during_loading_is_not_lost(site, by):
-    site.start()
-    site.deploy(SLOW_BOOT)
-    site.queue.restart_workers()
-    site.wait_until(lambda: "2 loading" in site.ledger())
-    site.deploy()
-    if by == "store":
-        site.queue.restart_workers()
-        (site.root / "loaded").touch()
-    else:  # also replaces a worker that would never finish loading
-        site.process.send_signal(signal.SIGHUP)
-    site.run("short")
-    site.finish()
+    site.wait_for_log(f"{site.current} no longer exists")
+    site.open_gate()
+    assert site.process.wait(60) == 0
 
 
 def test_stop_during_loading(site):
@@ -396,12 +405,6 @@ def test_exit_of_the_new_worker_does_not_wait_for_old_jobs(site):
     site.wait_for_log("exited with code 137")
     site.run("short")
     site.finish()
-
-
-def test_command_ends_with_its_worker(site):
-    site.launch()
-    site.queue.push("stop")
-    assert site.process.wait(60) == 0 and site.log().count("watching") == 1
 
 
 # ---- signals and service managers ----------------------------------------------------------------
@@ -455,7 +458,7 @@ def test_pause_by_signal_outlasts_a_restart(site):
     site.wait_until(lambda: site.ledger() == ["1 long", "2 short"])
 
 
-def test_systemd_sees_one_service_and_a_hung_master(site):
+def test_systemd_sees_one_service(site):
     def received(seconds):
         listener.settimeout(seconds)
         try:
@@ -468,26 +471,18 @@ def test_systemd_sees_one_service_and_a_hung_master(site):
         address = f"@jobqueue-test-{os.getpid()}"
         site.start(env={"NOTIFY_SOCKET": address, "WATCHDOG_USEC": "2000000"})
         site.roll()
-        site.open_gate()
-        site.wait_for_log("Stopping: restart requested")
         messages = list(iter(lambda: received(0), None))
         assert [message for message in messages if message != "WATCHDOG=1"] == ["READY=1"]
-        assert received(30) == "WATCHDOG=1"
-        os.kill(site.newest_master(), signal.SIGSTOP)
-        site.wait_until(lambda: received(2) is None)
-        os.kill(site.newest_master(), signal.SIGCONT)
         assert received(30) == "WATCHDOG=1"
         site.finish()
         assert "STOPPING=1" in iter(lambda: received(0), None)
 
 
-def test_worker_as_pid_1_passes_on_the_exit_code(site):
+def test_worker_as_pid_1(site):
     unshare = ["unshare", "--pid", "--kill-child", "--mount-proc"]
     if subprocess.run([*unshare, "true"]).returncode:
         pytest.skip("cannot create a PID namespace")
     site.start(command=[*unshare, *COMMANDS["python"]])
     site.roll()
     site.open_gate()
-    site.deploy("sys.exit(7)")
-    site.queue.restart_workers()
-    assert site.process.wait(60) == 7
+    assert site.process.wait(60) == 0

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
 """Pausing, resuming and stopping one worker or a host (rule L6)."""
 import os
+import signal
 import socket
 import subprocess
 import time
@@ -8,14 +9,13 @@ import time
 import jobqueue
 import pytest
 from stores import STORES, fresh_store
-from test_pools import PROGRAMS, PoolSite, named
+from test_pools import PROGRAMS, PoolSite
 
 HOST = socket.gethostname()
 PAUSED = "pause of this worker or its host has begun"
 MODES = {
     "forking": [],
     "inline": ["--processes=0"],
-    "rolling": ["--rolling-restart"],
     "reloading": ["--processes=0", "--reload"],
 }
 
@@ -110,14 +110,13 @@ def test_a_paused_worker_outlasts_max_time(site):
 
 
 @pytest.mark.parametrize("language", PROGRAMS)
-def test_the_pause_of_one_pool_survives_a_rolling_restart(site, language):
-    site.deploy(named("a", "b", rolling_restart=True))
+def test_the_pause_of_one_pool_survives_its_process(site, language):
     site.start(program=PROGRAMS[language])
     (old,) = ids(site, "a")
     command(site.dsn, "pause", f"--worker={old}")
     site.wait_for_log(PAUSED)
     job = site.queue.push("short", queue="a")
-    site.queue.restart_workers(name="a")
+    os.kill(site.master("a"), signal.SIGTERM)
     site.wait_for_log(PAUSED, 2)
     site.run("b")
     assert site.queue.find(job).deliveries == 0

@@ -68,11 +68,9 @@ def cpu_seconds(pids):
 
 
 def roles_of(worker):
-    """`worker` is the supervisor that rolling_restart adds above the masters."""
-    roles = {"master": [], "dispatcher": [], "child": []}
-    with suppress(OSError):
-        roles["master"] = processes_of(worker)[1:]
-    for pid in [pid for master in roles["master"] for pid in descendants(master)[1:]]:
+    """During a rolling restart, the new master is listed as a dispatcher."""
+    roles = {"master": [worker], "dispatcher": [], "child": []}
+    for pid in descendants(worker)[1:]:
         with suppress(OSError):
             is_child = Path(f"/proc/{pid}/comm").read_text() == "soak-child\n"
             roles["child" if is_child else "dispatcher"].append(pid)
@@ -131,14 +129,14 @@ class Supervisor:
         roles = roles_of(worker)
         if not roles["child"] or not roles["dispatcher"]:  # it is still starting
             return
+        # Give it a long job to lose, or to delay the restart.
+        self.workload.single.push(self.workload.queue, "slow", seconds=3, queue=name)
+        time.sleep(random.uniform(0.2, 2))
         if fault == "restart":
             self.log("restart", worker=name)
             with suppress(NotFound):  # it may not have registered yet
                 self.workload.queue.restart_workers(name=name)
             return
-        # Give it a long job to lose.
-        self.workload.single.push(self.workload.queue, "slow", seconds=3, queue=name)
-        time.sleep(random.uniform(0.2, 2))
         pids = descendants(worker) if fault == "worker" else roles[fault]
         self.cpu_of_orphans += cpu_seconds(pids[1:]) if fault == "worker" else 0
         self.log("kill", worker=name, target=fault, pids=pids)

@@ -68,7 +68,6 @@ $worker = new Worker(
     lease: 15,
     keepDead: 90,
     memory: 0,
-    rollingRestart: true,
     output: 'summary',
 );
 $worker->on('child.started', fn() => file_put_contents('/proc/self/comm', 'soak-child'));

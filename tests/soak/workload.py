@@ -186,7 +186,6 @@ class Workload:
             lease=LEASE_SECONDS,
             keep_dead=KEEP_DEAD_SECONDS,
             memory=0,  # replacing a child would hide a leak
-            rolling_restart=True,
             output="summary",
         )
         worker.on("child.started", lambda event: Path("/proc/self/comm").write_text("soak-child"))

@@ -98,7 +98,6 @@ final class Settings
         'timeout_grace' => 'a number',
         'drain' => 'a number',
         'lease' => 'a number',
-        'rolling_restart' => 'a boolean',
         'ready_file' => 'a string',
     ];
 

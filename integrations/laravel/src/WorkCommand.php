@@ -36,7 +36,6 @@ final class WorkCommand extends Base
         {--timeout-grace=30 : The number of seconds that failed() and listeners may take after a timeout}
         {--drain=0 : The number of seconds that running jobs may continue after a stop request (0 is unlimited)}
         {--lease= : The number of seconds after which the jobs of a killed worker return (at most 30 by default)}
-        {--rolling-restart : After queue:restart, start new code at once while the running jobs finish}
         {--reload : Restart the worker whenever the code or the configuration changes, for development}
         {--ready-file= : A file that exists while the worker accepts jobs}';
 
@@ -175,7 +174,6 @@ final class WorkCommand extends Base
             'timeoutGrace' => $this->option('timeout-grace'),
             'drain' => $this->option('drain'),
             'lease' => $this->option('lease') ?? min($driver->retryAfter, 30),
-            'rollingRestart' => $this->option('rolling-restart'),
             'readyFile' => $this->option('ready-file'),
         ];
     }

@@ -79,8 +79,7 @@ def test_sentry_gets_one_event_per_failed_attempt(make_app, worker):
 
 def test_start_names_its_pools_and_stops_after_its_release_was_deleted(app):  # noqa: F811
     app.artisan("jobqueue:install")
-    # Only a rolling restart lets the command outlive its release.
-    app.configure({"jobqueue.pools.default.rolling_restart": True})
+    app.configure({"jobqueue.pools.default.max_jobs": 1})
     app.on_boot("app()->terminating(fn () => require base_path('config/jobqueue.php'));")
     first, second = app.skeleton, app.skeleton.with_name("second")
     shutil.copytree(first, second, symlinks=True)
@@ -91,7 +90,7 @@ def test_start_names_its_pools_and_stops_after_its_release_was_deleted(app):  # 
     app.wait_for_loops(1)
     current.unlink()
     current.symlink_to(second)
-    app.artisan("queue:restart")
+    app.php("dispatch(job('a'));")
     wait_until(lambda: app.events().count("WorkerStarting") > 1, "the new pool")
     shutil.rmtree(first)
     supervisor.terminate()

@@ -242,7 +242,7 @@ def test_rolling_restart_takes_jobs_while_an_old_job_finishes(pool):
         "job('a', fn () => [record(RELEASE), RELEASE === 'old' && wait_for_gate(), record('end')])"
     )
     pool.php(f"dispatch({job});")
-    worker = pool.start_worker("--rolling-restart")
+    worker = pool.start_worker("--processes=2")
     pool.wait_for("old")
     pool.on_boot("define('RELEASE', 'new');")
     pool.artisan("queue:restart")
@@ -251,13 +251,11 @@ def test_rolling_restart_takes_jobs_while_an_old_job_finishes(pool):
     pool.open_gate()
     wait_until(lambda: pool.notes().count("end") == 2, "the old job")
     assert pool.notes() == ["a 1", "old", "a 1", "new", "end", "end"]
-    worker.terminate()
     assert worker.status() == 0
 
 
 # rule K12
-@pytest.mark.parametrize("options", [[], ["--rolling-restart"]], ids=["default", "rolling"])
-def test_queue_restart_replaces_the_code_in_opcache(pool, options):
+def test_queue_restart_replaces_the_code_in_opcache(pool):
     def deploy(release):
         pool.on_boot(f"define('RELEASE', '{release}');")
         os.utime(pool.storage / "boot.php", (1, 1))  # OPcache does not store new files
@@ -266,13 +264,12 @@ def test_queue_restart_replaces_the_code_in_opcache(pool, options):
     pool.opcache = ["opcache.validate_timestamps=0", f"opcache.file_cache={pool.storage}"]
     deploy("old")
     pool.php(f"dispatch({job});")
-    worker = pool.start_worker(*options)
+    worker = pool.start_worker()
     pool.wait_for(["old", True])
     deploy("new")
     pool.artisan("queue:restart")
-    if not options:
-        assert worker.status() == 0
-        pool.start_worker()
+    assert worker.status() == 0
+    pool.start_worker()
     pool.php(f"dispatch({job});")
     pool.wait_for(["new", True])
 

@@ -7,7 +7,6 @@
  * TEXT(x) expands to a string and its length. It writes ("emits") its result to call->out. The
  * second argument of jobq__emit_* is a key within a map, and NULL anywhere else.
  */
-#include "api/admin/restarts.h"
 #include "api/operations/table.h"
 #include "core/queue.h"
 
@@ -62,21 +61,6 @@ static int restart_workers(operation_call *call)
     return jobq_queue_restart_selected(call->handle, TEXT(call->queue), TEXT(call->name));
 }
 
-/* Emits a number that grows with each restart request for all workers or for those with this name,
- * or -1 if the store cannot be read. */
-static int read_restart_version(operation_call *call)
-{
-    const int64_t version_for_all = jobq_queue_restart_mark(call->handle).generation;
-    int64_t version_for_name = -1;
-
-    if (version_for_all >= 0)
-        version_for_name = jobq__restart_latest(call->handle->store, /* queues */ NULL, 0,
-                                                jobq__slice(TEXT(call->name)));
-    /* The sum grows whenever either version does. */
-    jobq__emit_int(call->out, NULL, version_for_name < 0 ? -1 : version_for_all + version_for_name);
-    return 0;
-}
-
 /* clang-format off */
 const jobq_operation jobq__store_operations[] = {
     {"migrate", migrate, ONE, {NULL}},
@@ -84,7 +68,6 @@ const jobq_operation jobq__store_operations[] = {
     {"doctor", list_findings, MANY, {NULL}},
     {"workers", list_workers, MANY, {NULL}},
     {"restart_workers", restart_workers, ONE, {ANY_QUEUE, NULLABLE(name, STRING)}},
-    {"restart_version", read_restart_version, ONE, {NULLABLE(name, STRING)}},
     {0},
 };
 /* clang-format on */

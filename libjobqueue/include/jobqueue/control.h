@@ -32,8 +32,8 @@ JOBQ_API int jobq_queue_is_paused(jobq_queue *queue, const char *name, size_t n,
                                   int64_t *until_ms_out);
 
 /* Asks existing workers to restart. They finish their running jobs and exit with code 0, so
- * that a process manager can start them again. A worker with the option `rolling_restart` starts
- * the new code itself.
+ * that a process manager can start them again. While a long job delays that, a worker with several
+ * processes executes its command line again, so that the new code takes the other jobs.
  *
  * Only the workers that serve the queue `queue_name` and whose option `name` is `worker_name` are
  * asked. NULL matches any queue or name. The call does not wait for the workers.

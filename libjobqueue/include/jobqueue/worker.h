@@ -55,9 +55,8 @@ JOBQ_API int jobq_worker_set_output_line(jobq_worker *worker, jobq_line_function
 JOBQ_API void jobq_worker_stop(jobq_worker *worker);
 /* Like jobq_worker_stop, and sets the worker's exit code. The first non-zero code is kept. */
 JOBQ_API void jobq_worker_stop_with_code(jobq_worker *worker, uint8_t exit_code);
-/* Acts like jobq_queue_restart_selected, but on this worker only. With the option
- * `rolling_restart`, the command line is executed again and takes over. Otherwise the worker
- * finishes its running jobs and exits with 0. It may be called wherever jobq_worker_stop may.
+/* Acts like jobq_queue_restart_selected, but on this worker only. It may be called wherever
+ * jobq_worker_stop may.
  * @since 0.1 */
 JOBQ_API void jobq_worker_restart(jobq_worker *worker);
 /* Returns true once the worker has started and is accepting jobs. */

@@ -99,11 +99,8 @@ typedef struct {
     /* The worker's life cycle, written by the dispatcher. */
 
     jobq__shared_mark restart_mark; /* from the worker's start; later requests restart it */
-    /* The latest counters read. At a restart, this becomes the restart_mark of the new worker, so
-     * that the same request does not restart that one too. */
-    jobq__shared_mark seen_mark;
-    jobq__atomic_u32 ready;      /* serving: connected, not draining, not paused */
-    jobq__atomic_u32 registered; /* the worker has registered in the store */
+    jobq__atomic_u32 ready;         /* serving: connected, not draining, not paused */
+    jobq__atomic_u32 registered;    /* the worker has registered in the store */
     /* Describes the paused queues, for the message of JOBQ__STOP_EMPTY. It is written before
      * stop_reason. */
     char stop_detail[384];

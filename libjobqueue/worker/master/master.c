@@ -24,7 +24,6 @@
 #include "worker/common/spawn.h"
 #include "worker/master/preflight.h"
 #include "worker/master/shared_memory.h"
-#include "worker/pools/channel.h"
 
 enum { SUSPENDED_MS = 3000 }; /* a longer iteration means that the master was suspended */
 
@@ -51,7 +50,7 @@ static bool has_children(const jobq__master *master)
 static bool has_shut_down(const jobq__master *master)
 {
     return !master->dispatcher.pid && atomic_load(&master->control_block->dispatcher_done) &&
-           !has_children(master);
+           !has_children(master) && !master->successor.is_active;
 }
 
 static void restart_dispatcher_if_due(jobq__master *master)
@@ -62,15 +61,16 @@ static void restart_dispatcher_if_due(jobq__master *master)
     jobq__dispatcher_restart_if_due(&master->dispatcher, master->now_ms);
 }
 
+bool jobq__master_has_jobs(const jobq__master *master)
+{
+    return (has_children(master) && atomic_load(&master->control_block->assigned_jobs)) ||
+           jobq__master_count_running(master);
+}
+
 static bool is_busy(const jobq__master *master)
 {
-    if (atomic_load(&master->control_block->stop) != JOBQ__SHUTDOWN_NONE ||
-        atomic_load(&master->control_block->assigned_jobs))
-        return true;
-    for (uint32_t i = 0; i < master->control_block->slot_count; i++)
-        if (master->children[i].pid && jobq__slot_running(jobq__master_slot(master, i)))
-            return true;
-    return false;
+    return atomic_load(&master->control_block->stop) != JOBQ__SHUTDOWN_NONE ||
+           jobq__master_has_jobs(master);
 }
 
 /* Sleeps until the next iteration, and meanwhile logs the output of the other processes. While jobs
@@ -106,15 +106,15 @@ static void begin_iteration(jobq__master *master)
     master->wake_ms = now_ms + JOBQ__IDLE_TICK_MS;
 }
 
-/* Reports the pool's state to the supervisor if there is one, and otherwise to systemd, which
- * listens only to the process that it has started. */
-static void publish_state(jobq__master *master)
+/* A rolling restart is not announced, because systemd would start its stop timeout. */
+static void notify_systemd(jobq__master *master)
 {
-    if (master->supervised)
-        jobq__master_sync_with_supervisor(master);
-    else
-        jobq__master_wake_by(
-            master, jobq__notify_tick(&master->notifier, master->control_block, master->now_ms));
+    const jobq__service_state state = {
+        .registered = atomic_load(&master->control_block->registered),
+        .stopping = atomic_load(&master->control_block->stop) != JOBQ__SHUTDOWN_NONE &&
+                    !jobq__master_is_rolling(master)};
+
+    jobq__master_wake_by(master, jobq__notify_report(&master->notifier, state, master->now_ms));
 }
 
 /* Calls the hook master_timer when it is due. The hook returns the delay until its next call, or a
@@ -158,7 +158,12 @@ static int run_loop(jobq__master *master)
         jobq__master_recycle_tick(master);
         jobq__dispatcher_kill_if_hung(&master->dispatcher, master->now_ms);
         jobq__master_supervise_exit(master);
-        publish_state(master);
+        if (master->supervised) {
+            jobq__master_sync_with_supervisor(master);
+        } else {
+            jobq__master_supervise_successor(master);
+            notify_systemd(master); /* which listens only to the process that it has started */
+        }
         restart_dispatcher_if_due(master);
         if (has_shut_down(master))
             return JOBQ_ROLE_MASTER;
@@ -203,6 +208,7 @@ static int prepare_to_fork(jobq__master *master)
     int rc;
 
     jobq_queue_disconnect(worker->queue);
+    jobq__release_init(&master->release);
     jobq__master_recycle_init(master);
     rc = jobq__preflight_check(worker, master->logger, master->no_preload_reason,
                                sizeof(master->no_preload_reason));
@@ -230,10 +236,7 @@ static int start_pool(jobq__master *master)
         return rc;
 
     begin_iteration(master);
-    /* The store counts restart requests, and a "mark" is a reading of its counters. The dispatcher
-     * obeys only requests after restart_mark, and advances seen_mark for this pool's successor. */
     jobq__shared_mark_set(&master->control_block->restart_mark, worker->restart_mark);
-    jobq__shared_mark_set(&master->control_block->seen_mark, worker->restart_mark);
     jobq__notify_begin(&master->notifier, master->now_ms);
     jobq__logger_starting(master->logger);
     /* A pause or stop that the supervisor sent during loading must apply before the first job. */
@@ -270,7 +273,7 @@ int jobq__master_run(jobq_worker *worker, int *code_out)
 {
     static volatile jobq__master inherited __attribute__((unused));
     jobq__master master = {
-        .worker = worker, .spawn_fd = -1, .supervised = jobq__channel_open() != NULL};
+        .worker = worker, .spawn_fd = -1, .supervised = jobq_worker_is_supervised()};
     const int rc = start_pool(&master);
 
     if (rc >= 0) {
@@ -281,6 +284,8 @@ int jobq__master_run(jobq_worker *worker, int *code_out)
         }
         finish_shutdown(&master, code_out);
     }
+    jobq__free(master.successor.supervisor);
+    jobq__release_free(&master.release);
     jobq__master_recycle_free(&master);
     jobq__capture_free(master.capture);
     jobq__logger_free(master.logger);

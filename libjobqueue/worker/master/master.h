@@ -14,7 +14,7 @@
 #include "worker/common/sd_notify.h"
 #include "worker/log/capture.h"
 #include "worker/master/dispatcher_process.h"
-#include "worker/pools/release.h"
+#include "worker/pools/supervisor.h"
 #include "worker/pools/watch.h"
 
 /* The longest sleep of the main loop while jobs are running, and while none are. */
@@ -41,7 +41,8 @@ typedef struct {
     jobq__shared *shared;               /* the shared memory */
     jobq__control_block *control_block; /* its part that describes the whole pool */
     jobq__logger *logger;
-    jobq__capture *capture;  /* logs the stdout and stderr of the other processes */
+    jobq__capture *capture; /* logs the stdout and stderr of the other processes */
+    jobq__release release;
     jobq__notifier notifier; /* for systemd */
     /* The file from which children without `preload` map the shared memory; negative if none. */
     int spawn_fd;
@@ -72,9 +73,15 @@ typedef struct {
     int reported_flags;
     int64_t reported_ms;
 
+    /* Without a supervisor above it, the worker that takes the jobs in a rolling restart: */
+    struct {
+        int64_t start_at_ms;          /* 0 = no restart was requested */
+        jobq__supervisor *supervisor; /* NULL until then */
+        bool is_active;               /* it is running, or will be started again */
+    } successor;
+
     /* Picking up newly deployed code (recycle.c): */
     struct {
-        jobq__release release;
         jobq__watch_list sources; /* the files that this process has loaded */
         bool source_changed;
         bool may_stop_preloading; /* the option preload was `auto` */
@@ -96,6 +103,7 @@ static inline jobq__slot *jobq__master_slot(const jobq__master *master, uint32_t
 {
     return jobq__slot_at(master->shared, i);
 }
+bool jobq__master_has_jobs(const jobq__master *master);
 void jobq__master_wake_dispatcher(const jobq__master *master);
 /* Begins or escalates a shutdown. `level` is a JOBQ__SHUTDOWN_*, and `reason` a JOBQ__STOP_*. */
 void jobq__master_stop(jobq__master *master, uint32_t level, uint32_t reason);
@@ -127,8 +135,10 @@ void jobq__master_recycle_tick(jobq__master *master);
 bool jobq__master_recycle_before_fork(jobq__master *master);
 
 /* restart.c */
-/* Whether this pool stops because new code takes over. */
-bool jobq__master_is_restarting(const jobq__master *master);
+/* Whether this pool is restarting, and new code can take the jobs in the meantime. */
+bool jobq__master_is_rolling(const jobq__master *master);
+/* Starts and monitors that new code, if no supervisor has started this master. */
+void jobq__master_supervise_successor(jobq__master *master);
 /* Stops this pool in favour of the one that the supervisor starts next. */
 void jobq__master_stop_for_restart(jobq__master *master);
 /* Stops after a restart request, and reports the pool's state to the supervisor. */

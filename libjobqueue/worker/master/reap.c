@@ -10,6 +10,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "util/process.h"
 #include "util/str.h"
 #include "worker/master/master.h"
 #include "worker/master/wait_status.h"
@@ -87,12 +88,14 @@ static void give_up(jobq__master *master)
     atomic_store(&master->control_block->dispatcher_done, 1);
 }
 
-static bool is_dispatcher_or_child(const jobq__master *master, pid_t pid)
+static bool is_own_process(const jobq__master *master, pid_t pid)
 {
     for (uint32_t i = 0; i < master->control_block->slot_count; i++)
         if (pid == master->children[i].pid)
             return true;
-    return pid == master->dispatcher.pid;
+    return pid == master->dispatcher.pid ||
+           (master->successor.supervisor &&
+            jobq__supervisor_has_process(master->successor.supervisor, pid));
 }
 
 /* As PID 1, for example in a container, the master inherits all orphaned processes. */
@@ -100,15 +103,8 @@ static void reap_orphans(const jobq__master *master)
 {
     if (getpid() != 1)
         return;
-    for (;;) {
-        siginfo_t info = {0};
-
-        if (waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) != 0 || !info.si_pid)
-            return;
-        if (is_dispatcher_or_child(master, info.si_pid))
-            return; /* the next jobq__master_reap handles it */
-        waitpid(info.si_pid, NULL, WNOHANG);
-    }
+    for (pid_t pid; (pid = jobq__process_exited_child()) > 0 && !is_own_process(master, pid);)
+        waitpid(pid, NULL, WNOHANG);
 }
 
 void jobq__master_reap(jobq__master *master)

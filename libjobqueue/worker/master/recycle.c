@@ -42,7 +42,6 @@ void jobq__master_recycle_init(jobq__master *master)
     if (!is_enabled(master))
         return;
     master->recycle.may_stop_preloading = worker->run_conf->s.preload == JOBQ__PRELOAD_AUTO;
-    jobq__release_init(&master->recycle.release);
     /* The language binding lists the source files that this process has loaded. */
     if (worker->callbacks.list_sources)
         worker->callbacks.list_sources(add_source, &master->recycle.sources);
@@ -50,7 +49,6 @@ void jobq__master_recycle_init(jobq__master *master)
 
 void jobq__master_recycle_free(jobq__master *master)
 {
-    jobq__release_free(&master->recycle.release);
     jobq__watch_list_free(&master->recycle.sources);
 }
 
@@ -68,7 +66,7 @@ static bool has_changed_source(jobq__master *master)
  * master's directory, so only a new master can run a new release. */
 static bool restart_if_new_release(jobq__master *master)
 {
-    if (!jobq__release_is_switched(&master->recycle.release))
+    if (!jobq__release_is_switched(&master->release))
         return false;
     jobq__logger_note(master->logger, "restarting, because a symbolic link leads to a new release");
     jobq__master_stop(master, JOBQ__SHUTDOWN_DRAIN, JOBQ__STOP_RESTART);

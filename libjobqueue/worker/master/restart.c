@@ -1,31 +1,46 @@
 /* SPDX-License-Identifier: MIT
  *
- * The part of a master (the parent process of one pool) that talks to a supervisor. A supervisor
- * (pools/supervisor.h) is the process above the masters, and exists for named pools, rolling
- * restarts and --reload.
+ * A master's part in a restart (rule L4). The restart leads to a "handover": the pool takes no more
+ * jobs, and a supervisor may start the new code while the running ones finish.
  *
- * The master reports its state whenever that changes, and once a second. A restart request leads to
- * a "handover": the pool stops taking jobs, and the master reports JOBQ__REPORT_REPLACED. The
- * supervisor can then start a master with the new code, while this pool finishes its running jobs.
- *
- * The control block is memory that all processes of the pool share.
+ * A master that a supervisor has started reports its state to it. Any other runs a supervisor
+ * itself, but only once a job holds up its restart. A permanent one would cost every worker another
+ * copy of the application.
  */
 #include <unistd.h>
 
+#include "util/launch.h"
+#include "worker/common/handlers.h"
 #include "worker/master/master.h"
 #include "worker/pools/channel.h"
+#include "worker/pools/pools.h"
 
-/* Whether a handover has begun or must begin now. */
-bool jobq__master_is_restarting(const jobq__master *master)
+/* False if the worker was also told to stop for good, as by SIGTERM. */
+static bool is_restarting(const jobq__master *master)
 {
     const jobq__control_block *control_block = master->control_block;
 
-    if (atomic_load(&control_block->handover_begun))
-        return true;
-    /* stop_reason can be set first, for example by the process that finds a restart request in the
-     * store. No handover follows if the worker was also told to stop for good, as by SIGTERM. */
-    return master->supervised && atomic_load(&control_block->stop_reason) == JOBQ__STOP_RESTART &&
-           !atomic_load(&control_block->stop_requested);
+    return !atomic_load(&control_block->stop_requested) &&
+           (atomic_load(&control_block->handover_begun) ||
+            atomic_load(&control_block->stop_reason) == JOBQ__STOP_RESTART);
+}
+
+/* Whether a new worker may run beside this one. Applications rely on a single process to keep their
+ * jobs apart, and its long job would delay the others without a restart too. */
+static bool may_overlap(const jobq__master *master)
+{
+    const jobq__settings *settings = &master->worker->run_conf->s;
+    const bool is_parallel = settings->processes > 1 || settings->max_processes > 1 ||
+                             jobq__worker_max_concurrency(master->worker) > 1;
+
+    return is_parallel && !settings->once && !settings->stop_when_empty &&
+           !jobq__pools_is_reload_mode() && !jobq__launch_is_forked();
+}
+
+bool jobq__master_is_rolling(const jobq__master *master)
+{
+    return is_restarting(master) && may_overlap(master) &&
+           !jobq__release_is_unreachable(&master->release, /* logger */ NULL);
 }
 
 /* Begins the handover, unless it has begun already or the worker is stopping for good. */
@@ -45,16 +60,43 @@ void jobq__master_stop_for_restart(jobq__master *master)
         master->worker->callbacks.master_timer(master->worker->callbacks.user_data);
 }
 
+static void start_successor_if_due(jobq__master *master)
+{
+    const bool paused = atomic_load(&master->control_block->paused) & JOBQ__PAUSED_BY_SIGNAL;
+
+    if (!is_restarting(master) || !may_overlap(master))
+        return;
+    if (!master->successor.start_at_ms)
+        master->successor.start_at_ms = master->now_ms + JOBQ__ROLLING_RESTART_DELAY_MS;
+    if (master->now_ms < master->successor.start_at_ms || !jobq__master_has_jobs(master))
+        return;
+    jobq__master_stop_for_restart(master);
+    master->successor.supervisor = jobq__supervisor_new(master->logger, &master->release, paused);
+}
+
+void jobq__master_supervise_successor(jobq__master *master)
+{
+    int code = 0;
+
+    if (!master->successor.supervisor)
+        start_successor_if_due(master);
+    if (!master->successor.supervisor)
+        return;
+    master->successor.is_active =
+        !jobq__supervisor_tick(master->successor.supervisor, jobq__master_has_jobs(master), &code);
+    jobq__control_block_set_exit_code(master->control_block, code);
+}
+
 /* Begins the handover if a restart was requested, and sends a report if one is due. */
 void jobq__master_sync_with_supervisor(jobq__master *master)
 {
     const jobq__control_block *control_block = master->control_block;
-    int flags = 0;
+    int flags = jobq__master_has_jobs(master) ? JOBQ__REPORT_BUSY : 0;
 
-    if (jobq__master_is_restarting(master)) {
+    if (is_restarting(master))
         jobq__master_stop_for_restart(master);
-        flags |= JOBQ__REPORT_REPLACED;
-    }
+    if (atomic_load(&control_block->handover_begun))
+        flags |= JOBQ__REPORT_REPLACED | (may_overlap(master) ? JOBQ__REPORT_ROLLING : 0);
     /* The pool works once it has registered itself in the store and has a child to run jobs. */
     if (atomic_load(&control_block->registered) && master->any_child_started)
         flags |= JOBQ__REPORT_WORKING;
@@ -64,10 +106,7 @@ void jobq__master_sync_with_supervisor(jobq__master *master)
     if (flags == master->reported_flags &&
         master->now_ms - master->reported_ms < JOBQ__IDLE_TICK_MS)
         return;
-    /* seen_mark says which restart requests this pool has seen. The supervisor passes it to the
-     * next master, so that the same request does not restart that one too. */
-    if (!jobq__channel_report(master->worker, flags,
-                              jobq__shared_mark_get(&control_block->seen_mark)))
+    if (!jobq__channel_report(master->worker, flags))
         return;
     master->reported_flags = flags;
     master->reported_ms = master->now_ms;

@@ -37,21 +37,14 @@ void jobq__master_kill_child(jobq__master *master, uint32_t i)
     kill(process->pid, SIGKILL);
 }
 
-/* In a rolling restart a new pool is already serving the queues, so this pool's jobs may take as
- * long as they need, unless someone also tells the worker to stop. */
-static bool may_drain_indefinitely(const jobq__master *master)
-{
-    return master->worker->run_conf->s.rolling_restart && jobq__master_is_restarting(master) &&
-           !atomic_load(&master->control_block->stop_requested);
-}
-
 /* Escalates to a hard stop when the shutdown timeout has expired. */
 void jobq__master_enforce_drain_timeout(jobq__master *master)
 {
     const int64_t drain_ms = master->worker->run_conf->s.drain_ms;
     const uint32_t stop = atomic_load(&master->control_block->stop);
 
-    if (stop == JOBQ__SHUTDOWN_NONE || may_drain_indefinitely(master))
+    /* In a rolling restart, these jobs delay no others and may take as long as they need. */
+    if (stop == JOBQ__SHUTDOWN_NONE || jobq__master_is_rolling(master))
         return;
     if (!master->stopping_since_ms)
         master->stopping_since_ms = master->now_ms;

@@ -86,8 +86,11 @@ void jobq__master_handle_signals(jobq__master *master)
 {
     int signal_number;
 
-    while ((signal_number = jobq__signals_next()) != 0)
+    while ((signal_number = jobq__signals_next()) != 0) {
         handle_signal(master, signal_number, &master->direct_stop_signals);
+        if (master->successor.supervisor)
+            jobq__supervisor_handle_signal(master->successor.supervisor, signal_number);
+    }
     while (master->supervised && (signal_number = jobq__channel_next_signal()) != 0)
         handle_signal(master, signal_number, &master->relayed_stop_signals);
 }

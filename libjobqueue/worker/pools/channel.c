@@ -4,15 +4,10 @@
  * for each named pool, such as "mail". In the life of that process:
  *
  *     open         finds the socket and the pool's name in an environment variable
- *     join         sends the first report, "report 1 2 40", once the application has loaded
+ *     join         sends the first report, once the application has loaded
  *     report       repeats it when the state changes, and once a second
  *     next_signal  receives a signal that the supervisor passes on, as one byte
  *     leave        may send a last report, which asks not to be restarted
- *
- * In the report, 1 is the state (JOBQ__REPORT_* flags), and "2 40" is the "restart mark". Restart
- * requests raise two counters in the store, and the mark has the values that this worker has seen.
- * The supervisor hands it to the pool's next process. If that finds "3 41" in the store, another
- * restart was requested while it was loading, so its code may be outdated and it restarts too.
  */
 #include "worker/pools/channel.h"
 
@@ -26,12 +21,10 @@
 #include "util/platform.h"
 #include "util/str.h"
 
-/* The variable has these numbers and then the name, as in "5 4711 2 40 81234 mail". */
+/* The variable has these numbers and then the name, as in "5 4711 81234 mail". */
 enum {
     FIELD_FD,
     FIELD_SUPERVISOR, /* its pid */
-    FIELD_GENERATION, /* with the next field, the restart mark */
-    FIELD_CONTROL_VERSION,
     FIELD_INSTANCE,
     FIELDS
 };
@@ -40,7 +33,6 @@ static struct {
     pid_t supervisor; /* 0 = none */
     int fd;
     jobq__fd_identity identity; /* recognizes the socket, in case `fd` is closed and reused */
-    jobq_restart_mark previous_mark;
     char pool[JOBQ__POOL_NAME_SIZE];
 } channel;
 
@@ -81,8 +73,6 @@ const char *jobq__channel_open(void)
         jobq__channel_adopt_instance();
         channel.supervisor = (pid_t)fields[FIELD_SUPERVISOR];
         channel.fd = (int)fields[FIELD_FD];
-        channel.previous_mark =
-            (jobq_restart_mark){fields[FIELD_GENERATION], fields[FIELD_CONTROL_VERSION]};
         jobq__format(channel.pool, sizeof(channel.pool), "%s", pool);
         jobq__fd_identify(channel.fd, &channel.identity);
         fcntl(channel.fd, F_SETFD, FD_CLOEXEC);
@@ -122,8 +112,6 @@ static int option_flags(const jobq__settings *settings)
 {
     int flags = 0;
 
-    if (settings->rolling_restart)
-        flags |= JOBQ__REPORT_ROLLING;
     if (settings->stop_when_empty || settings->stop_when_empty_for_ms || settings->once)
         flags |= JOBQ__REPORT_FINITE; /* the worker ends by design, and must not be restarted */
     if (settings->processes == 0)
@@ -131,37 +119,31 @@ static int option_flags(const jobq__settings *settings)
     return flags;
 }
 
-/* Reports the worker's state (JOBQ__REPORT_*) and the restart requests that it has `seen`.
- * `send_flags` are those of send(). */
-static bool send_report(const jobq_worker *worker, int state_flags, jobq_restart_mark seen,
-                        int send_flags)
+/* `send_flags` are those of send(). */
+static bool send_report(const jobq_worker *worker, int state_flags, int send_flags)
 {
     const int flags = JOBQ__REPORT_STARTED | state_flags | option_flags(&worker->run_conf->s);
     char text[64];
-    const int n = jobq__format(text, sizeof(text), "%d %lld %lld", flags,
-                               (long long)seen.generation, (long long)seen.control_version);
+    const int n = jobq__format(text, sizeof(text), "%d", flags);
 
     return send_line("report", text, (size_t)n, send_flags);
 }
 
 /* Tells the supervisor that the application has loaded and the worker is starting. */
-int jobq__channel_join(jobq_worker *worker)
+int jobq__channel_join(const jobq_worker *worker)
 {
-    /* Obey the restart requests that arrived while the application was loading. */
-    if (channel.previous_mark.generation != JOBQ__RESTART_MARK_UNKNOWN)
-        worker->restart_mark = channel.previous_mark;
     jobq__os_kill_on_parent_exit();
-    if (!send_report(worker, /* state_flags */ 0, worker->restart_mark, /* send_flags */ 0))
+    if (!send_report(worker, /* state_flags */ 0, /* send_flags */ 0))
         return unreachable_error();
     return 0;
 }
 
-bool jobq__channel_report(const jobq_worker *worker, int flags, jobq_restart_mark seen)
+bool jobq__channel_report(const jobq_worker *worker, int flags)
 {
-    return send_report(worker, flags, seen, MSG_DONTWAIT);
+    return send_report(worker, flags, MSG_DONTWAIT);
 }
 
-static bool has_supervisor(void)
+bool jobq_worker_is_supervised(void)
 {
     return jobq__channel_open() != NULL;
 }
@@ -174,8 +156,8 @@ void jobq__channel_leave(const jobq_worker *worker)
     const bool stopped_by_operator =
         control_block && atomic_load(&control_block->stop_reason) == JOBQ__STOP_COMMAND;
 
-    if (stopped_by_operator && has_supervisor())
-        send_report(worker, JOBQ__REPORT_WORKING | JOBQ__REPORT_FINITE, worker->restart_mark,
+    if (stopped_by_operator && jobq_worker_is_supervised())
+        send_report(worker, JOBQ__REPORT_WORKING | JOBQ__REPORT_FINITE,
                     /* send_flags */ 0);
 }
 

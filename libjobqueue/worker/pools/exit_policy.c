@@ -24,13 +24,12 @@ enum {
     EXIT_USAGE = 2
 };
 
-/* Whether the command should now exit with pool->exit_code, the code of the pool's last process.
- * A command with a single worker ends with that worker, and leaves a restart to the service
- * manager. The exception is `has_processes`: an old process is still finishing its jobs after a
- * rolling restart. The command cannot exit then, so the pool is restarted like a named one. */
-bool jobq__pool_ends_command(const jobq__pool *pool, bool has_processes)
+/* A command with a single worker ends with that worker, and leaves a restart to the service
+ * manager. It cannot while an old process is finishing its jobs, so the pool is then restarted like
+ * a named one. */
+static bool ends_command(const jobq__exit_context *context, const jobq__pool *pool)
 {
-    return jobq__pool_is_unnamed(pool) && !has_processes && pool->exit_code != JOBQ__NO_EXIT_CODE;
+    return jobq__pool_is_unnamed(pool) && !context->has_processes;
 }
 
 /* Stops all pools because of a problem with one, and makes the command exit with `code`. */
@@ -50,15 +49,14 @@ jobq__exit_decision jobq__pool_failed(const jobq__exit_context *context, jobq__p
     const bool is_first_usage_error = code == EXIT_USAGE && context->is_first_process;
     jobq__exit_decision decision = {0};
 
-    pool->exit_code = code;
     /* With --reload, the next edit may fix the failure. The exception is a usage error of the very
      * first process, which probably comes from the command line. */
     if (context->is_reload_mode && !is_first_usage_error) {
         jobq__logger_error(context->logger, "%s: %s; waiting for a file change", pool->label,
                            cause);
         jobq__pool_reset(pool, /* start_at_ms */ JOBQ__AT_NEXT_RESTART);
-    } else if (jobq__pool_ends_command(pool, context->has_processes)) {
-        /* the supervisor then stops the command */
+    } else if (ends_command(context, pool)) {
+        decision.exit_code = code;
         jobq__logger_error(context->logger, "%s: %s", pool->label, cause);
     } else if (pool->in_first_startup) {
         decision = fail_command(context, pool, "cannot start", cause, code);
@@ -90,6 +88,8 @@ jobq__exit_decision jobq__pool_exited(const jobq__exit_context *context, jobq__p
 
     if (process->restarting) {
         pool->start_at_ms = context->now_ms;
+        if (worker_started && !process->subprocess.killed_while_loading && !context->is_reload_mode)
+            decision.exit_code = code;
     } else if (flags & JOBQ__REPORT_NO_STORE) {
         /* The store's password may have changed. A new process would inherit the supervisor's old
          * environment, so the service manager must start the whole command again. */
@@ -104,9 +104,8 @@ jobq__exit_decision jobq__pool_exited(const jobq__exit_context *context, jobq__p
         decision.exit_code = code;
     } else if (code != 0) {
         decision = jobq__pool_failed(context, pool, cause, code);
-    } else {
+    } else if (!ends_command(context, pool)) {
         /* A normal exit, as at max_jobs. The pool restarts, but at most once a second. */
-        pool->exit_code = 0;
         pool->start_at_ms = process->started_ms + RETRY_FIRST_MS;
     }
     return decision;

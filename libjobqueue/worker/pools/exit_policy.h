@@ -30,7 +30,4 @@ jobq__exit_decision jobq__pool_exited(const jobq__exit_context *context, jobq__p
 jobq__exit_decision jobq__pool_failed(const jobq__exit_context *context, jobq__pool *pool,
                                       const char *cause, int code);
 
-/* Whether the command should now exit with pool->exit_code, because its only worker has ended. */
-bool jobq__pool_ends_command(const jobq__pool *pool, bool has_processes);
-
 #endif

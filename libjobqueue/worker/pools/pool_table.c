@@ -31,7 +31,6 @@ void jobq__pool_reset(jobq__pool *pool, int64_t start_at_ms)
         pool->current->pool = NULL;
     pool->current = NULL;
     pool->start_at_ms = start_at_ms;
-    pool->exit_code = JOBQ__NO_EXIT_CODE;
 }
 
 static jobq__pool *find_pool(jobq__pool *pools, const char *name)
@@ -46,14 +45,9 @@ void jobq__pool_table_add(jobq__pool *pools, const char *names, int64_t now_ms,
                           bool is_first_startup)
 {
     for (size_t n = strcspn(names, " "); n > 0; n = strcspn(names, " ")) {
-        /* Each process of the pool gets `instance` for its worker id, and ignores the restart
-         * requests that its predecessor has seen (channel.c). The first has no predecessor. */
-        jobq__pool added = {
-            .start_at_ms = now_ms,
-            .exit_code = JOBQ__NO_EXIT_CODE,
-            .instance = (uint32_t)jobq__rng_u64(),
-            .seen_restarts = {JOBQ__RESTART_MARK_UNKNOWN, JOBQ__RESTART_MARK_UNKNOWN},
-            .in_first_startup = is_first_startup};
+        jobq__pool added = {.start_at_ms = now_ms,
+                            .instance = (uint32_t)jobq__rng_u64(),
+                            .in_first_startup = is_first_startup};
         jobq__pool *unused = find_pool(pools, "");
 
         jobq__format(added.name, sizeof(added.name), "%.*s", (int)n, names);
@@ -87,8 +81,9 @@ void jobq__pool_table_restart(jobq__pool *pools, int64_t now_ms)
 {
     for (jobq__pool *pool = pools; pool < pools + JOBQ__POOLS_MAX; pool++) {
         if (pool->current) {
+            if (!pool->current->restarting)
+                jobq__subprocess_signal(&pool->current->subprocess, SIGHUP);
             pool->current->restarting = true;
-            jobq__subprocess_signal(&pool->current->subprocess, SIGHUP);
         } else if (pool->start_at_ms != JOBQ__NOT_SCHEDULED) {
             jobq__pool_reset(pool, now_ms);
         }

@@ -12,7 +12,7 @@
 #include "worker/log/logger.h"
 #include "worker/pools/subprocess.h"
 
-enum { JOBQ__POOL_LABEL_SIZE = JOBQ__POOL_NAME_SIZE + 8, JOBQ__NO_EXIT_CODE = -1 };
+enum { JOBQ__POOL_LABEL_SIZE = JOBQ__POOL_NAME_SIZE + 8 };
 
 /* Special values of start_at_ms. */
 #define JOBQ__NOT_SCHEDULED 0
@@ -35,10 +35,6 @@ typedef struct jobq__pool {
     jobq__pool_process *current;       /* its process, not counting replaced ones; or NULL */
     int64_t start_at_ms;               /* when its next process starts */
     int64_t backoff_ms;                /* the latest backoff */
-    /* How its last process has ended. It is JOBQ__NO_EXIT_CODE while a process runs, and after
-     * an exit that must not end the command, such as one for a restart. */
-    int exit_code;
-    jobq_restart_mark seen_restarts; /* restart requests that its next process must ignore */
     /* A part of the worker id that all its processes share, so that a paused worker stays paused
      * after a restart. */
     uint32_t instance;
@@ -57,8 +53,8 @@ static inline bool jobq__pool_process_has_loaded(const jobq__pool_process *proce
     return process->subprocess.flags != 0;
 }
 
-/* Makes the pool forget its process and exit code, and sets when its next process starts. A process
- * that is still running is left to finish. */
+/* Makes the pool forget its process, and sets when its next process starts. A process that is still
+ * running is left to finish. */
 void jobq__pool_reset(jobq__pool *pool, int64_t start_at_ms);
 
 /* Adds the listed pools that are missing, to start at now_ms. */

@@ -1,11 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * Decides whether this process runs a worker or becomes a supervisor (supervisor.h), which starts
- * workers by executing its own command line again. Three features need a supervisor:
- *
- *     jobq_pools_start                   named "pools": workers with their own queues and options
- *     jobq_pools_watch                   --reload
- *     jobq__pools_supervise_if_rolling   rolling_restart of a single worker, the "unnamed" pool
+ * workers by executing its own command line again. Named pools (jobq_pools_start) and --reload
+ * (jobq_pools_watch) need one from the start.
  *
  * All processes have the same command line, and so reach the same call. It returns
  * JOBQ_POOLS_SELECTED for "run the worker here", or JOBQ_POOLS_ENDED for "exit". With the pools
@@ -109,9 +106,9 @@ static int report_pools_and_check_assigned(const char *name_list, const char *as
 }
 
 /* Acts as the supervisor until all pools have exited. Returns JOBQ_POOLS_ENDED or an error code. */
-static int supervise(const char *name_list, bool rolling, int *exit_code_out)
+static int supervise(const char *name_list, int *exit_code_out)
 {
-    const int rc = jobq__supervisor_run(name_list, rolling, /* files */ NULL, exit_code_out);
+    const int rc = jobq__supervisor_run(name_list, /* files */ NULL, exit_code_out);
 
     return rc < 0 ? rc : JOBQ_POOLS_ENDED;
 }
@@ -164,7 +161,7 @@ int jobq_pools_start(const char *const *names, size_t count, int *result_out)
     if (jobq_worker_is_spawned())
         return select_pool(names, count, getenv(pool_variable), result_out);
     if (!assigned_pool)
-        return supervise(name_list, /* rolling */ false, result_out);
+        return supervise(name_list, result_out);
     rc = report_pools_and_check_assigned(name_list, assigned_pool, result_out);
     return rc == JOBQ_POOLS_SELECTED ? select_pool(names, count, assigned_pool, result_out) : rc;
 }
@@ -183,7 +180,7 @@ int jobq_pools_watch(const char *const *paths, size_t count, const char *const *
         return JOBQ_POOLS_SELECTED;
     for (size_t i = 0; i < count; i++)
         jobq__watch_list_add_tree(&files, paths[i]);
-    rc = jobq__supervisor_run(JOBQ__UNNAMED_POOL, /* rolling */ false, &files, code_out);
+    rc = jobq__supervisor_run(JOBQ__UNNAMED_POOL, &files, code_out);
     jobq__watch_list_free(&files);
     return rc < 0 ? rc : JOBQ_POOLS_ENDED;
 }
@@ -193,23 +190,13 @@ bool jobq__pools_is_reload_mode(void)
     return is_reload_mode;
 }
 
-/* Called before any worker starts. Returns JOBQ_POOLS_SELECTED if this process is to run it. With
- * rolling_restart and no supervisor yet, this process becomes the supervisor instead. */
-int jobq__pools_supervise_if_rolling(jobq_worker *worker, int *code_out)
+int jobq__pools_check_assigned(int *code_out)
 {
     const char *assigned_pool = jobq__channel_open();
 
-    if (runs_named_pool || jobq_worker_is_spawned())
+    if (!assigned_pool || runs_named_pool)
         return JOBQ_POOLS_SELECTED;
-    if (assigned_pool)
-        return report_pools_and_check_assigned(JOBQ__UNNAMED_POOL, assigned_pool, code_out);
-    if (!worker->run_conf->s.rolling_restart)
-        return JOBQ_POOLS_SELECTED;
-
-    /* This process will only supervise, so it needs no connection to the store. */
-    jobq_queue_disconnect(worker->queue);
-    jobq__format(worker->stop_message, sizeof(worker->stop_message), "supervised worker exited");
-    return supervise(JOBQ__UNNAMED_POOL, /* rolling */ true, code_out);
+    return report_pools_and_check_assigned(JOBQ__UNNAMED_POOL, assigned_pool, code_out);
 }
 
 /* Predicts, before the application loads, whether this process will run a worker: either the

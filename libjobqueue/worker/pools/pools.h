@@ -8,12 +8,11 @@
 
 #include <jobqueue/sys/pools.h>
 
-/* Call this before a worker starts. The option rolling_restart needs a supervisor. If there is
- * none, this process becomes the supervisor, and starts the worker by running its own command line
- * again. Returns an error code, or:
+/* Call this before a worker starts. A supervisor may have started this process for a named pool,
+ * while the new code has only a single worker. Returns an error code, or:
  * - JOBQ_POOLS_SELECTED: run the worker in this process.
  * - JOBQ_POOLS_ENDED: nothing is left to do, so exit with *code_out. */
-int jobq__pools_supervise_if_rolling(jobq_worker *worker, int *code_out);
+int jobq__pools_check_assigned(int *code_out);
 /* Whether this process runs under --reload, so that a supervisor watches its source files. */
 bool jobq__pools_is_reload_mode(void);
 

@@ -1,22 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Notices that a deployment has switched a symbolic link to another release, such as /app/current
- * from /app/releases/41 to /app/releases/42. Processes that start workers need to know, because
- * their working directory remains the old release.
+ * Watches the symbolic links that lead to the working directory, or to a path on the command line.
  *
- * jobq__release_init records the paths that lead to the working directory through a link. The
- * release has been switched once one of them resolves to another directory.
- *
- * The working directory has up to two names, both recorded when the process started:
- *
- *     jobq__launch_directory()   /app/releases/41   with all links resolved
- *     jobq__launch_pwd()         /app/current       the variable PWD; NULL if it was unset or wrong
+ * A service manager or wrapper script may have resolved such a link. Deployment tools keep it above
+ * the releases, so the ancestor directories are searched. A link found that way is only watched. No
+ * worker is started through it, since the service may be meant to stay in its directory.
  */
 #include "worker/pools/release.h"
 
 #include <dirent.h>
 #include <errno.h>
-#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -25,36 +18,15 @@
 #include "util/launch.h"
 #include "util/str.h"
 
-/* Whether this process knows the path by which its working directory was entered. Only PWD tells
- * that. A service that runs in "/" needs no PWD, because "/" is never a release. */
-bool jobq__release_has_path(void)
+static void watch_link(jobq__release *release, const char *link, const char *target)
 {
-    return jobq__launch_pwd() || strcmp(jobq__launch_directory(), "/") == 0;
+    jobq__buf_add(&release->links, link, strlen(link) + 1);
+    jobq__buf_add(&release->links, target, strlen(target) + 1);
 }
 
-/* Returns where to start new workers. PWD is preferred, as its link leads to the newest release. */
-const char *jobq__release_directory(void)
+/* Watches the links in `parent`, which ends with a slash, that lead to `path` or above it. */
+static void watch_links_in(jobq__release *release, const char *parent, const char *path)
 {
-    return jobq__launch_pwd() ? jobq__launch_pwd() : jobq__launch_directory();
-}
-
-static bool pwd_has_link(void)
-{
-    return jobq__launch_pwd() && strcmp(jobq__launch_pwd(), jobq__launch_directory()) != 0;
-}
-
-/* Appends `link` + `rest` to the list, whose entries each end with a NUL. */
-static void add_path(jobq__release *release, const char *link, const char *rest)
-{
-    jobq__buf_adds(&release->paths, link);
-    jobq__buf_add(&release->paths, rest, strlen(rest) + 1);
-}
-
-/* Records the links in `parent`, which ends with a slash, that lead to the working directory or
- * above it. For a process in /app/releases/41/api, searching /app/ records /app/current/api. */
-static void find_links(jobq__release *release, const char *parent)
-{
-    const char *directory = jobq__launch_directory();
     DIR *entries = opendir(parent);
     char link[PATH_MAX], target[PATH_MAX];
 
@@ -64,56 +36,97 @@ static void find_links(jobq__release *release, const char *parent)
         if (entry->d_type != DT_LNK && entry->d_type != DT_UNKNOWN)
             continue;
         jobq__format(link, sizeof(link), "%s%s", parent, entry->d_name);
-        if (realpath(link, target) && jobq__path_is_within(directory, target))
-            add_path(release, link, directory + strlen(target));
+        if (realpath(link, target) && jobq__path_is_within(path, target))
+            watch_link(release, link, target);
     }
     closedir(entries);
 }
 
-/* Records the paths to watch. If PWD contains a link, it is the only one.
- *
- * Otherwise a link may still exist, because a shell script can set PWD to the resolved directory.
- * Deployment tools keep their link above the releases, so each ancestor directory is searched. A
- * link found that way is only watched. No worker is started through it, since the service may be
- * meant to stay in its directory. */
-void jobq__release_init(jobq__release *release)
+/* Searches the ancestors of the directory that the first `n` bytes of `path` name. */
+static void watch_links_above(jobq__release *release, const char *path, size_t n)
 {
-    const char *directory = jobq__launch_directory();
     char parent[PATH_MAX];
 
-    if (pwd_has_link()) {
-        add_path(release, jobq__launch_pwd(), "");
+    for (size_t i = 0; i < n; i++) {
+        if (path[i] != '/')
+            continue;
+        jobq__format(parent, sizeof(parent), "%.*s", (int)i + 1, path);
+        watch_links_in(release, parent, path);
+    }
+}
+
+/* Adopts the name by which `path` refers to the working directory, if it has none yet. For the
+ * script /app/current/artisan, that is /app/current. */
+static void adopt_directory_name(jobq__release *release, const char *path)
+{
+    char prefix[PATH_MAX], target[PATH_MAX];
+
+    if (path[0] != '/' || strcmp(release->directory, jobq__launch_directory()) != 0)
         return;
+    for (const char *slash = strchr(path + 1, '/'); slash; slash = strchr(slash + 1, '/')) {
+        jobq__format(prefix, sizeof(prefix), "%.*s", (int)(slash - path), path);
+        if (realpath(prefix, target) && strcmp(target, jobq__launch_directory()) == 0)
+            jobq__format(release->directory, sizeof(release->directory), "%s", prefix);
     }
-    for (const char *slash = strchr(directory, '/'); slash; slash = strchr(slash + 1, '/')) {
-        jobq__format(parent, sizeof(parent), "%.*s", (int)(slash + 1 - directory), directory);
-        find_links(release, parent);
+}
+
+/* Returns PATH for a word of the form --option=PATH, and otherwise the word. */
+static const char *strip_option(const char *word)
+{
+    const char *equals = word[0] == '-' ? strchr(word, '=') : NULL;
+
+    return equals ? equals + 1 : word;
+}
+
+void jobq__release_init(jobq__release *release)
+{
+    const char *resolved = jobq__launch_directory(), *program = NULL;
+    char **words = jobq__launch_command(&program);
+
+    jobq__format(release->directory, sizeof(release->directory), "%s",
+                 jobq__launch_pwd() ? jobq__launch_pwd() : resolved);
+    watch_links_above(release, resolved, strlen(resolved));
+    for (size_t i = 0; words && words[i]; i++) {
+        const char *word = i == 0 ? program : words[i], *path = strip_option(word);
+
+        adopt_directory_name(release, word);
+        if (path[0] == '/')
+            watch_links_above(release, path, (size_t)(strrchr(path, '/') - path));
     }
+    watch_link(release, release->directory, resolved);
+    jobq__free(words);
 }
 
 void jobq__release_free(jobq__release *release)
 {
-    jobq__buf_free(&release->paths);
+    jobq__buf_free(&release->links);
+}
+
+static const char *original_target(const char *link)
+{
+    return link + strlen(link) + 1;
+}
+
+/* Returns the next link that has been switched, or NULL. *offset starts at 0. */
+static const char *next_switched_link(const jobq__release *release, size_t *offset)
+{
+    char target[PATH_MAX];
+
+    while (!release->links.failed && *offset < release->links.n) {
+        const char *link = release->links.p + *offset;
+
+        *offset += strlen(link) + strlen(original_target(link)) + 2;
+        if (realpath(link, target) && strcmp(target, original_target(link)) != 0)
+            return link;
+    }
+    return NULL;
 }
 
 bool jobq__release_is_switched(const jobq__release *release)
 {
-    const jobq__buf *paths = &release->paths;
-    char target[PATH_MAX];
+    size_t offset = 0;
 
-    for (size_t i = 0; !paths->failed && i < paths->n; i += strlen(paths->p + i) + 1)
-        if (realpath(paths->p + i, target) && strcmp(target, jobq__launch_directory()) != 0)
-            return true;
-    return false;
-}
-
-/* `word` may be a path, or have the form --option=PATH. */
-static bool word_refers_to(const char *word, const char *directory)
-{
-    const char *equals = strchr(word, '=');
-
-    return jobq__path_is_within(word, directory) ||
-           (equals && jobq__path_is_within(equals + 1, directory));
+    return next_switched_link(release, &offset) != NULL;
 }
 
 /* Whether the program or an argument is a path inside `directory`. That happens if a script has
@@ -122,26 +135,42 @@ static bool command_line_refers_to(const char *directory)
 {
     const char *program = NULL;
     char **words = jobq__launch_command(&program);
-    bool found;
+    bool found = false;
 
-    if (!words)
-        return false;
-    found = program && word_refers_to(program, directory);
-    for (size_t i = 1; !found && words[i]; i++)
-        found = word_refers_to(words[i], directory);
+    for (size_t i = 0; words && words[i] && !found; i++)
+        found = jobq__path_is_within(i == 0 ? program : strip_option(words[i]), directory);
     jobq__free(words);
     return found;
 }
 
-/* Whether there is a new release that executing the command again would not start. */
-bool jobq__release_is_unreachable(const jobq__release *release)
+bool jobq__release_is_unreachable(const jobq__release *release, jobq__logger *logger)
 {
-    const char *old_release = jobq__launch_directory();
+    static const char effect[] = "exiting after the running jobs, to be started in the new release";
+    char resolved[PATH_MAX];
+    const char *start = realpath(release->directory, resolved) ? resolved : release->directory;
+    const bool exists = access(start, F_OK) == 0 || errno != ENOENT;
+    size_t offset = 0;
 
-    /* A new worker follows the link, but its command line may still name the old release. */
-    if (pwd_has_link())
-        return jobq__release_is_switched(release) && command_line_refers_to(old_release);
-    /* A new worker would start in the old release, even if that was replaced or deleted. */
-    return jobq__release_is_switched(release) ||
-           (access(old_release, F_OK) != 0 && errno == ENOENT);
+    for (const char *link; (link = next_switched_link(release, &offset)) != NULL;) {
+        const char *old = original_target(link);
+
+        if (command_line_refers_to(old)) {
+            jobq__logger_warning(logger,
+                                 "%s. For a rolling restart, write %s instead of %s in the command",
+                                 effect, link, old);
+            return true;
+        }
+        if (jobq__path_is_within(start, old)) {
+            const char *rest = start + strlen(old);
+
+            jobq__logger_warning(logger,
+                                 "%s. For a rolling restart, add Environment=PWD=%s%s to a systemd "
+                                 "unit, or environment=PWD=\"%s%s\" to a supervisord program",
+                                 effect, link, rest, link, rest);
+            return true;
+        }
+    }
+    if (!exists)
+        jobq__logger_warning(logger, "%s: %s no longer exists", effect, start);
+    return !exists;
 }

@@ -4,9 +4,7 @@
  * such a process and talks to it over a socket pair (channel.h). For example:
  *
  * 1. The supervisor starts the process for the pool "mail", which loads the application.
- * 2. The worker sends the line "report 1 2 40". 1 is its state (JOBQ__REPORT_STARTED). 2 and 40 are
- *    counters from the store, which identify the last restart request that it has seen. The pool's
- *    next process inherits them, so that it does not restart for the same request.
+ * 2. The worker sends the line "report 1", where 1 is its state (JOBQ__REPORT_STARTED).
  * 3. To stop the worker, the supervisor writes the number of SIGTERM to the socket, and wakes the
  *    worker with a harmless SIGCHLD.
  *
@@ -25,7 +23,6 @@
 #include "util/error.h"
 #include "util/platform.h"
 #include "util/str.h"
-#include "worker/pools/release.h"
 #include "worker/pools/spawn_worker.h"
 
 /* What these signals mean to a worker. For a restart, it finishes its running jobs and exits. */
@@ -38,7 +35,8 @@ static void write_signal_byte(const jobq__subprocess *process, int signal_number
     send(process->fd, &byte, 1, MSG_NOSIGNAL | MSG_DONTWAIT);
 }
 
-int jobq__subprocess_start(jobq__subprocess *process, const char *pool, bool paused)
+int jobq__subprocess_start(jobq__subprocess *process, const char *pool, const char *directory,
+                           bool paused)
 {
     char variable[256];
     int ends[2];
@@ -47,13 +45,11 @@ int jobq__subprocess_start(jobq__subprocess *process, const char *pool, bool pau
         return jobq__error_set(JOBQ_EIO, "cannot create a socket pair: %s", strerror(errno));
     process->fd = ends[0];
     /* An environment variable for the new process. `instance` becomes part of its worker id. */
-    jobq__format(variable, sizeof(variable), JOBQ__CHANNEL_VARIABLE "=%d %d %lld %lld %u %s",
-                 ends[1], (int)getpid(), (long long)process->seen_restarts.generation,
-                 (long long)process->seen_restarts.control_version, (unsigned)process->instance,
-                 pool);
+    jobq__format(variable, sizeof(variable), JOBQ__CHANNEL_VARIABLE "=%d %d %u %s", ends[1],
+                 (int)getpid(), (unsigned)process->instance, pool);
     if (paused)
         write_signal_byte(process, PAUSE_SIGNAL); /* the worker reads this before its first job */
-    process->pid = jobq__spawn_worker(jobq__release_directory(), variable, ends[1]);
+    process->pid = jobq__spawn_worker(directory, variable, ends[1]);
     close(ends[1]);
     if (process->pid < 0)
         close(ends[0]);
@@ -72,12 +68,9 @@ static bool read_line(int fd, char line[JOBQ__CHANNEL_LINE_SIZE])
     return true;
 }
 
-/* Parses the three numbers of a line such as "report 1 2 40". */
-static void read_report(jobq__subprocess *process, char *text)
+static void read_report(jobq__subprocess *process, const char *text)
 {
-    process->flags = strtoll(text, &text, 10);
-    process->seen_restarts.generation = strtoll(text, &text, 10);
-    process->seen_restarts.control_version = strtoll(text, &text, 10);
+    process->flags = strtoll(text, NULL, 10);
     process->last_report_at_ms = jobq__clock_mono_ms();
 }
 

@@ -13,7 +13,7 @@
 #include "worker/pools/channel.h"
 #include "worker/pools/watch.h"
 
-/* The caller sets `files`, `instance` and `seen_restarts` before it starts the process. */
+/* The caller sets `files` and `instance` before it starts the process. */
 typedef struct {
     pid_t pid;
     int fd;                    /* the supervisor's end of the socket pair */
@@ -25,9 +25,6 @@ typedef struct {
     /* The remaining fields are updated from the messages of the process. */
 
     int64_t flags; /* its last reported state (JOBQ__REPORT_*); 0 while it is still loading */
-    /* The last restart request that the pool has seen. Each process inherits this from the one
-     * before it, so that it obeys only newer requests. */
-    jobq_restart_mark seen_restarts;
     int64_t last_report_at_ms; /* monotonic; reports also serve as a sign of life */
     /* The names of all pools, separated by spaces, or empty if the process has sent none. The
      * supervisor never reloads the configuration, and learns of added or removed pools in this
@@ -38,7 +35,8 @@ typedef struct {
 /* Executes this program's command line again to run `pool`. With `paused`, the worker takes no jobs
  * until it is resumed. Returns 0 or JOBQ_EIO. The caller closes process->fd after reaping the
  * process. */
-int jobq__subprocess_start(jobq__subprocess *process, const char *pool, bool paused);
+int jobq__subprocess_start(jobq__subprocess *process, const char *pool, const char *directory,
+                           bool paused);
 /* Reads the pending messages of the process into its fields, without blocking. */
 void jobq__subprocess_read(jobq__subprocess *process);
 /* Passes a signal on. A process that is still loading the application has no jobs to finish, so

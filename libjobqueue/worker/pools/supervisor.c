@@ -5,20 +5,20 @@
  * itself; supervisor.h says when it is used.
  *
  * A pool outlives its processes. Each process reports its state over a socket (channel.h), and the
- * supervisor reacts. This is a deployment for the pool "mail", with the option rolling_restart:
+ * supervisor reacts.
  *
- * 1. Process 100 is the pool's `current` one. It sees a restart request, and reports that it is
- *    draining: it finishes its jobs, but takes no more.
- * 2. handle_draining calls jobq__pool_reset, which detaches the process and makes the pool due to
- *    start. Process 100 keeps running, but its `pool` is now NULL.
- * 3. start_due_pools starts process 101, which loads the new code and becomes `current`.
- * 4. Process 100 exits, which does not affect the pool. When a current process exits, exit_policy.c
- *    decides whether and when its pool starts again.
+ * After a restart request, the command exits at the first moment when no job runs, because only the
+ * service manager also applies a changed environment or wrapper script. New processes take the jobs
+ * until then:
  *
- * If no pool has rolling_restart, step 2 ends the whole command instead, and the service manager
- * (such as systemd) starts it again.
+ * 1. A process reports that it has seen the request. restart_all tells the others, and all of them
+ *    finish their jobs but take no more.
+ * 2. handle_reports detaches each from its pool, which is then due to start.
+ * 3. If a job is still running after a short delay, start_due_pools starts the new code.
+ * 4. Once no process is busy, restart_all ends the new ones too. If one has just taken a long job,
+ *    this continues with step 2.
  *
- * Start reading at run_loop, near the end.
+ * Start reading at jobq__supervisor_tick, near the end.
  */
 #include "worker/pools/supervisor.h"
 
@@ -30,12 +30,12 @@
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
+#include "util/process.h"
 #include "worker/common/sd_notify.h"
 #include "worker/common/signals.h"
 #include "worker/log/logger.h"
 #include "worker/pools/exit_policy.h"
 #include "worker/pools/pool_table.h"
-#include "worker/pools/release.h"
 
 enum {
     TICK_MS = 300,         /* also the interval at which watched files are polled */
@@ -43,7 +43,7 @@ enum {
     SIGNAL_EXIT_BASE = 128
 };
 
-typedef struct {
+struct jobq__supervisor {
     jobq__pool pools[JOBQ__POOLS_MAX];
     /* A list of all running processes, including replaced ones that are finishing their jobs. */
     jobq__pool_process *processes;
@@ -51,11 +51,15 @@ typedef struct {
     int64_t pool_list_sender; /* the `number` of the process that sent the current list of pools */
 
     jobq__logger *logger;
-    jobq__notifier notifier; /* for systemd */
-    jobq__release release;   /* notices a deployment into a new directory */
+    jobq__notifier notifier;      /* for systemd */
+    const jobq__release *release; /* notices a deployment into a new directory */
     int64_t now_ms;
-    bool any_pool_rolling; /* a pool has the option rolling_restart */
-    bool paused;           /* by SIGUSR2; new processes start paused too */
+    bool paused; /* by SIGUSR2; new processes start paused too */
+
+    /* Restarting */
+    bool exit_when_idle;
+    int64_t start_after_ms; /* no process starts before then */
+    bool master_is_busy;    /* this process is a master that still has jobs of its own */
 
     /* Ending the command */
     bool stopping;              /* no more processes start */
@@ -66,20 +70,14 @@ typedef struct {
     jobq__watch_list *watched_files; /* NULL without --reload */
     int64_t poll_at_ms;
     bool reload_pending; /* the previous poll found a change */
-} supervisor_state;
+};
 
-static bool is_reload_mode(const supervisor_state *supervisor)
+static bool is_reload_mode(const jobq__supervisor *supervisor)
 {
     return supervisor->watched_files != NULL;
 }
 
-/* Whether the process has reported that it takes no more jobs because of a restart request. */
-static bool is_draining_for_restart(const jobq__pool_process *process)
-{
-    return process->subprocess.flags & JOBQ__REPORT_REPLACED;
-}
-
-static void signal_all(supervisor_state *supervisor, int signal_number)
+static void signal_all(jobq__supervisor *supervisor, int signal_number)
 {
     for (jobq__pool_process *process = supervisor->processes; process; process = process->next)
         jobq__subprocess_signal(&process->subprocess, signal_number);
@@ -88,7 +86,7 @@ static void signal_all(supervisor_state *supervisor, int signal_number)
 /* Passes a stop signal on to all pools. A worker finishes its jobs after one stop signal, and
  * interrupts them after two. If apply_decision has already sent SIGTERM because a pool has failed,
  * the user's first signal would count as the second, so it is skipped. */
-static void stop_all(supervisor_state *supervisor, int signal_number)
+static void stop_all(jobq__supervisor *supervisor, int signal_number)
 {
     if (!supervisor->skip_next_stop_signal)
         signal_all(supervisor, signal_number);
@@ -96,41 +94,20 @@ static void stop_all(supervisor_state *supervisor, int signal_number)
     supervisor->stopping = true;
 }
 
-/* Ends the command after the running jobs, so that the service manager starts it again. Unlike this
- * process, the service manager can always find the newly deployed code, and also reruns any wrapper
- * script. */
-static void exit_for_restart(supervisor_state *supervisor, const char *cause)
+static void restart_all(jobq__supervisor *supervisor)
 {
-    jobq__logger_note(supervisor->logger, "%s: exiting after the running jobs, to be started again",
-                      cause);
-    supervisor->stopping = true;
-    signal_all(supervisor, SIGHUP);
+    supervisor->exit_when_idle = true;
+    supervisor->start_after_ms = supervisor->now_ms + JOBQ__ROLLING_RESTART_DELAY_MS;
+    jobq__pool_table_restart(supervisor->pools, supervisor->now_ms);
 }
 
-/* A deployment often switches a link such as /app/current to a new directory, the "release". This
- * process stays in the old one, and can start workers in the new one only if PWD names the link
- * (release.h). */
-static void enable_rolling_restart(supervisor_state *supervisor)
-{
-    if (!supervisor->any_pool_rolling && !jobq__release_has_path())
-        jobq__logger_warning(supervisor->logger,
-                             "a rolling restart needs the variable PWD, so a restart will end this "
-                             "command instead. Set PWD to the working directory as the service "
-                             "manager names it, including any symbolic link");
-    supervisor->any_pool_rolling = true;
-}
-
-/* SIGHUP restarts the pools if any uses rolling restarts, and otherwise ends the command. SIGUSR2
- * pauses the pools, and SIGCONT resumes them. */
-static void handle_signal(supervisor_state *supervisor, int signal_number)
+/* SIGUSR2 pauses the pools, and SIGCONT resumes them. */
+void jobq__supervisor_handle_signal(jobq__supervisor *supervisor, int signal_number)
 {
     if (jobq__is_stop_signal(signal_number)) {
         stop_all(supervisor, signal_number);
     } else if (signal_number == SIGHUP && !supervisor->stopping) {
-        if (supervisor->any_pool_rolling)
-            jobq__pool_table_restart(supervisor->pools, supervisor->now_ms);
-        else
-            stop_all(supervisor, SIGTERM);
+        stop_all(supervisor, SIGTERM);
     } else if (signal_number == SIGUSR2 || signal_number == SIGCONT) {
         supervisor->paused = signal_number == SIGUSR2;
         signal_all(supervisor, signal_number);
@@ -141,7 +118,7 @@ static void handle_signal(supervisor_state *supervisor, int signal_number)
 
 /* Restarts the pools after a watched file has changed. It waits until a poll finds no further
  * changes, because editors and checkouts write in several steps. */
-static void poll_files(supervisor_state *supervisor)
+static void poll_files(jobq__supervisor *supervisor)
 {
     const char *path;
 
@@ -158,22 +135,20 @@ static void poll_files(supervisor_state *supervisor)
     supervisor->reload_pending = path != NULL;
 }
 
-/* Called when a pool's process is draining for a restart. If no pool uses rolling restarts, or PWD
- * is unknown, the whole command exits. A pool with rolling_restart gets its next process at once.
- * Other pools, and all pools under --reload, get theirs after the exit. */
-static void handle_draining(supervisor_state *supervisor, jobq__pool *pool)
+/* Called while a pool's process finishes its jobs because of a restart request. Unless it is
+ * detached here, its successor starts after its exit. */
+static void handle_draining(jobq__supervisor *supervisor, jobq__pool *pool)
 {
-    if (supervisor->stopping || is_reload_mode(supervisor))
-        return;
-    if (!supervisor->any_pool_rolling || !jobq__release_has_path())
-        exit_for_restart(supervisor, "restart requested");
-    else if (pool->current->subprocess.flags & JOBQ__REPORT_ROLLING)
+    if (!pool->current->restarting && !is_reload_mode(supervisor))
+        restart_all(supervisor);
+    pool->current->restarting = true;
+    if (pool->current->subprocess.flags & JOBQ__REPORT_ROLLING)
         jobq__pool_reset(pool, /* start_at_ms */ supervisor->now_ms);
 }
 
 /* A process reports the pools in the configuration that it has loaded, which a deployment may have
  * changed. This adopts that list, unless a newer process has already sent one. */
-static void adopt_pool_list(supervisor_state *supervisor, const jobq__pool_process *process)
+static void adopt_pool_list(jobq__supervisor *supervisor, const jobq__pool_process *process)
 {
     const char *names = process->subprocess.configured_pools;
 
@@ -186,43 +161,41 @@ static void adopt_pool_list(supervisor_state *supervisor, const jobq__pool_proce
 }
 
 /* Reads what the process has reported since the last call, and acts on it. */
-static void handle_reports(supervisor_state *supervisor, jobq__pool_process *process)
+static void handle_reports(jobq__supervisor *supervisor, jobq__pool_process *process)
 {
     jobq__subprocess *subprocess = &process->subprocess;
 
     jobq__subprocess_read(subprocess); /* updates the fields that the process reports */
     adopt_pool_list(supervisor, process);
-    if (subprocess->flags & JOBQ__REPORT_ROLLING)
-        enable_rolling_restart(supervisor);
-    if (is_draining_for_restart(process))
-        process->restarting = true;
-
     if (!process->pool) /* it was replaced, or its pool was removed */
         return;
-    /* The pool's next process must not obey the same restart requests again. */
-    process->pool->seen_restarts = subprocess->seen_restarts;
     if (subprocess->flags & JOBQ__REPORT_WORKING)
         process->pool->in_first_startup = false;
-    if (is_draining_for_restart(process))
+    if (subprocess->flags & JOBQ__REPORT_REPLACED)
         handle_draining(supervisor, process->pool);
 }
 
-static void keep_first_failure(supervisor_state *supervisor, int code)
+static void keep_first_failure(jobq__supervisor *supervisor, int code)
 {
     if (supervisor->exit_code == 0)
         supervisor->exit_code = code;
 }
 
-static jobq__exit_context exit_context(const supervisor_state *supervisor)
+static bool has_processes(const jobq__supervisor *supervisor)
+{
+    return supervisor->processes || supervisor->master_is_busy;
+}
+
+static jobq__exit_context exit_context(const jobq__supervisor *supervisor)
 {
     return (jobq__exit_context){.logger = supervisor->logger,
                                 .now_ms = supervisor->now_ms,
                                 .is_reload_mode = is_reload_mode(supervisor),
                                 .is_first_process = supervisor->start_count <= 1,
-                                .has_processes = supervisor->processes != NULL};
+                                .has_processes = has_processes(supervisor)};
 }
 
-static void apply_decision(supervisor_state *supervisor, jobq__exit_decision decision)
+static void apply_decision(jobq__supervisor *supervisor, jobq__exit_decision decision)
 {
     if (!decision.stop_all_pools) {
         keep_first_failure(supervisor, decision.exit_code);
@@ -235,7 +208,7 @@ static void apply_decision(supervisor_state *supervisor, jobq__exit_decision dec
 
 /* Handles the exit of any process. During a shutdown, the first failure becomes the command's exit
  * code. Otherwise the failure of a process that was already replaced is only logged. */
-static void handle_exit(supervisor_state *supervisor, jobq__pool_process *process, int code)
+static void handle_exit(jobq__supervisor *supervisor, jobq__pool_process *process, int code)
 {
     if (process->pool && !supervisor->stopping) {
         const jobq__exit_context context = exit_context(supervisor);
@@ -249,7 +222,7 @@ static void handle_exit(supervisor_state *supervisor, jobq__pool_process *proces
     if (code == 0 || !jobq__pool_process_has_loaded(process) ||
         process->subprocess.killed_while_loading)
         return;
-    if (supervisor->stopping)
+    if (supervisor->stopping || !has_processes(supervisor))
         keep_first_failure(supervisor, code);
     else
         jobq__logger_error(supervisor->logger, "%s: the old process %d exited with code %d",
@@ -259,7 +232,7 @@ static void handle_exit(supervisor_state *supervisor, jobq__pool_process *proces
 /* Converts a wait status to an exit code, as a shell does. During a shutdown, death by a stop
  * signal counts as success. A service manager may signal every process, and its signal can reach a
  * worker that has already stopped cleanly and removed its signal handlers. */
-static int exit_code_from_status(const supervisor_state *supervisor, int status)
+static int exit_code_from_status(const jobq__supervisor *supervisor, int status)
 {
     if (!WIFSIGNALED(status))
         return WEXITSTATUS(status);
@@ -268,19 +241,15 @@ static int exit_code_from_status(const supervisor_state *supervisor, int status)
     return SIGNAL_EXIT_BASE + WTERMSIG(status);
 }
 
-/* Reaps every child, because as PID 1 this process also inherits the orphans of a container. */
-static void reap(supervisor_state *supervisor)
+static void reap(jobq__supervisor *supervisor)
 {
-    int status;
+    for (jobq__pool_process **link = &supervisor->processes, *process; (process = *link);) {
+        int status = 0;
 
-    for (pid_t pid; (pid = waitpid(-1, &status, WNOHANG)) > 0;) {
-        jobq__pool_process **link = &supervisor->processes, *process;
-
-        while (*link && (*link)->subprocess.pid != pid)
-            link = &(*link)->next;
-        process = *link;
-        if (!process)
+        if (waitpid(process->subprocess.pid, &status, WNOHANG) == 0) {
+            link = &process->next;
             continue;
+        }
         *link = process->next;
         handle_reports(supervisor, process);
         handle_exit(supervisor, process, exit_code_from_status(supervisor, status));
@@ -289,8 +258,25 @@ static void reap(supervisor_state *supervisor)
     }
 }
 
+bool jobq__supervisor_has_process(const jobq__supervisor *supervisor, pid_t pid)
+{
+    for (const jobq__pool_process *process = supervisor->processes; process;
+         process = process->next)
+        if (process->subprocess.pid == pid)
+            return true;
+    return false;
+}
+
+/* As PID 1, for example in a container, this process inherits all orphans. */
+static void reap_orphans(const jobq__supervisor *supervisor)
+{
+    for (pid_t pid; (pid = jobq__process_exited_child()) > 0 &&
+                    !jobq__supervisor_has_process(supervisor, pid);)
+        waitpid(pid, NULL, WNOHANG);
+}
+
 /* Returns NULL after setting the error. */
-static jobq__pool_process *spawn_process(const supervisor_state *supervisor, const jobq__pool *pool)
+static jobq__pool_process *spawn_process(const jobq__supervisor *supervisor, const jobq__pool *pool)
 {
     jobq__pool_process *process = jobq__zalloc(sizeof(*process));
 
@@ -298,17 +284,17 @@ static jobq__pool_process *spawn_process(const supervisor_state *supervisor, con
         jobq__error_nomem();
         return NULL;
     }
-    process->subprocess = (jobq__subprocess){.files = supervisor->watched_files,
-                                             .seen_restarts = pool->seen_restarts,
-                                             .instance = pool->instance};
-    if (jobq__subprocess_start(&process->subprocess, pool->name, supervisor->paused) < 0) {
+    process->subprocess =
+        (jobq__subprocess){.files = supervisor->watched_files, .instance = pool->instance};
+    if (jobq__subprocess_start(&process->subprocess, pool->name, supervisor->release->directory,
+                               supervisor->paused) < 0) {
         jobq__free(process);
         return NULL;
     }
     return process;
 }
 
-static void start_pool(supervisor_state *supervisor, jobq__pool *pool)
+static void start_pool(jobq__supervisor *supervisor, jobq__pool *pool)
 {
     jobq__pool_process *process;
 
@@ -331,39 +317,40 @@ static void start_pool(supervisor_state *supervisor, jobq__pool *pool)
     if (pool->in_first_startup || is_reload_mode(supervisor))
         return;
     jobq__logger_note(supervisor->logger, "starting %s as process %d, in %s", pool->label,
-                      (int)process->subprocess.pid, jobq__release_directory());
+                      (int)process->subprocess.pid, supervisor->release->directory);
 }
 
-static void start_pool_if_due(supervisor_state *supervisor, jobq__pool *pool)
+static void start_due_pools(jobq__supervisor *supervisor)
 {
-    if (pool->start_at_ms == JOBQ__NOT_SCHEDULED || pool->start_at_ms > supervisor->now_ms)
+    if (supervisor->now_ms < supervisor->start_after_ms)
         return;
-    if (jobq__release_is_unreachable(&supervisor->release))
-        exit_for_restart(supervisor,
-                         "the release has changed, but PWD or the command line does not lead "
-                         "to the new one");
-    else
-        start_pool(supervisor, pool);
-}
-
-/* Starts the pools that are due, or stops the command if its single worker has exited. */
-static void start_due_pools(supervisor_state *supervisor)
-{
     for (jobq__pool *pool = supervisor->pools;
          pool < supervisor->pools + JOBQ__POOLS_MAX && !supervisor->stopping; pool++) {
-        if (!jobq__pool_ends_command(pool, supervisor->processes != NULL))
-            start_pool_if_due(supervisor, pool);
-        /* Checked again, because a failed start also counts as an exit. */
-        if (jobq__pool_ends_command(pool, supervisor->processes != NULL)) {
-            supervisor->exit_code = pool->exit_code;
+        if (pool->start_at_ms == JOBQ__NOT_SCHEDULED || pool->start_at_ms > supervisor->now_ms)
+            continue;
+        if (jobq__release_is_unreachable(supervisor->release, supervisor->logger)) {
+            restart_all(supervisor);
             supervisor->stopping = true;
+        } else {
+            start_pool(supervisor, pool);
         }
     }
 }
 
-static bool will_start_a_pool(const supervisor_state *supervisor)
+static bool should_exit_for_restart(const jobq__supervisor *supervisor)
 {
-    if (supervisor->stopping)
+    if (!supervisor->exit_when_idle || supervisor->master_is_busy)
+        return false;
+    for (const jobq__pool_process *process = supervisor->processes; process;
+         process = process->next)
+        if (process->subprocess.flags & JOBQ__REPORT_BUSY)
+            return false;
+    return true;
+}
+
+static bool will_start_a_pool(const jobq__supervisor *supervisor)
+{
+    if (supervisor->stopping || should_exit_for_restart(supervisor))
         return false;
     for (size_t i = 0; i < JOBQ__POOLS_MAX; i++)
         if (supervisor->pools[i].start_at_ms != JOBQ__NOT_SCHEDULED)
@@ -371,7 +358,7 @@ static bool will_start_a_pool(const supervisor_state *supervisor)
     return false;
 }
 
-static bool is_hung(const supervisor_state *supervisor, const jobq__pool_process *process)
+static bool is_hung(const jobq__supervisor *supervisor, const jobq__pool_process *process)
 {
     int64_t silence_ms;
 
@@ -383,7 +370,7 @@ static bool is_hung(const supervisor_state *supervisor, const jobq__pool_process
 
 /* Reports readiness (`registered`) once all pools have started. A hung pool stops the keep-alives
  * for systemd's watchdog. */
-static void notify_systemd(supervisor_state *supervisor)
+static void notify_systemd(jobq__supervisor *supervisor)
 {
     jobq__service_state state = {.registered = true, .stopping = supervisor->stopping};
 
@@ -395,28 +382,62 @@ static void notify_systemd(supervisor_state *supervisor)
     jobq__notify_report(&supervisor->notifier, state, supervisor->now_ms);
 }
 
-static void run_loop(supervisor_state *supervisor)
+bool jobq__supervisor_tick(jobq__supervisor *supervisor, bool master_is_busy, int *code_out)
+{
+    supervisor->now_ms = jobq__clock_mono_ms();
+    supervisor->master_is_busy = master_is_busy;
+    poll_files(supervisor);
+    reap(supervisor);
+    for (jobq__pool_process *process = supervisor->processes; process; process = process->next)
+        handle_reports(supervisor, process);
+    if (should_exit_for_restart(supervisor))
+        restart_all(supervisor);
+    start_due_pools(supervisor);
+    if (supervisor->processes || will_start_a_pool(supervisor))
+        return false;
+    *code_out = supervisor->exit_code;
+    return true;
+}
+
+jobq__supervisor *jobq__supervisor_new(jobq__logger *logger, const jobq__release *release,
+                                       bool paused)
+{
+    jobq__supervisor *supervisor = jobq__zalloc(sizeof(*supervisor));
+
+    if (!supervisor)
+        return NULL;
+    supervisor->logger = logger;
+    supervisor->release = release;
+    supervisor->paused = paused;
+    supervisor->exit_when_idle = true;
+    jobq__logger_share(logger);
+    jobq__pool_table_add(supervisor->pools, JOBQ__UNNAMED_POOL, jobq__clock_mono_ms(),
+                         /* is_first_startup */ false);
+    return supervisor;
+}
+
+static void run_loop(jobq__supervisor *supervisor, int *code_out)
 {
     for (;;) {
-        supervisor->now_ms = jobq__clock_mono_ms();
+        bool has_ended;
+
         for (int signal_number; (signal_number = jobq__signals_next()) != 0;)
-            handle_signal(supervisor, signal_number);
-        poll_files(supervisor);
-        reap(supervisor);
-        for (jobq__pool_process *process = supervisor->processes; process; process = process->next)
-            handle_reports(supervisor, process);
-        start_due_pools(supervisor);
+            jobq__supervisor_handle_signal(supervisor, signal_number);
+        has_ended = jobq__supervisor_tick(supervisor, /* master_is_busy */ false, code_out);
+        reap_orphans(supervisor);
         notify_systemd(supervisor);
-        if (!supervisor->processes && !will_start_a_pool(supervisor))
+        if (has_ended)
             return;
         jobq__logger_tick(supervisor->logger, supervisor->now_ms);
         jobq__fd_wait(jobq__signals_fd(), TICK_MS);
     }
 }
 
-int jobq__supervisor_run(const char *pools, bool rolling, jobq__watch_list *files, int *code_out)
+int jobq__supervisor_run(const char *pools, jobq__watch_list *files, int *code_out)
 {
-    supervisor_state supervisor = {.now_ms = jobq__clock_mono_ms(), .watched_files = files};
+    jobq__release release = {0};
+    jobq__supervisor supervisor = {
+        .now_ms = jobq__clock_mono_ms(), .release = &release, .watched_files = files};
     int rc;
 
     rc = jobq__logger_new(NULL, &supervisor.logger);
@@ -426,15 +447,12 @@ int jobq__supervisor_run(const char *pools, bool rolling, jobq__watch_list *file
     rc = jobq__signals_install(/* pool */ true);
     if (rc == 0) {
         jobq__notify_begin(&supervisor.notifier, supervisor.now_ms);
-        jobq__release_init(&supervisor.release);
-        if (rolling)
-            enable_rolling_restart(&supervisor);
+        jobq__release_init(&release);
         jobq__pool_table_add(supervisor.pools, pools, supervisor.now_ms,
                              /* is_first_startup */ true);
-        run_loop(&supervisor);
-        jobq__release_free(&supervisor.release);
+        run_loop(&supervisor, code_out);
+        jobq__release_free(&release);
         jobq__signals_restore();
-        *code_out = supervisor.exit_code;
     }
     jobq__logger_free(supervisor.logger);
     return rc;

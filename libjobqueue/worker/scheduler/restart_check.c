@@ -53,7 +53,7 @@ static int64_t find_targeted_restart(jobq__scheduler *scheduler, int64_t start_v
 int64_t jobq__restart_check(jobq__scheduler *scheduler, const jobq_control *current,
                             const int64_t *cached)
 {
-    jobq_restart_mark start, seen;
+    jobq_restart_mark start;
     int64_t request_version;
 
     start = update_start_mark(scheduler, current);
@@ -63,11 +63,5 @@ int64_t jobq__restart_check(jobq__scheduler *scheduler, const jobq_control *curr
         return request_version;
     if (current->generation > start.generation || request_version > start.control_version)
         scheduler->input.control.restart = true;
-
-    /* The worker that replaces this one must not restart again for the same requests. */
-    seen =
-        (jobq_restart_mark){.generation = current->generation,
-                            .control_version = jobq__max(request_version, start.control_version)};
-    jobq__shared_mark_set(&scheduler->control_block->seen_mark, seen);
     return request_version;
 }

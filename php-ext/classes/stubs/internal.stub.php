@@ -24,14 +24,6 @@ final class QueueInternals
     public static function usesDatabase(\JobQueue\Queue $queue, #[\SensitiveParameter] string $dsn): bool {}
 
     /**
-     * For a loop that takes no jobs from this store: returns a number that grows with each restart request for all
-     * workers or for those with this name, or -1 if the store is unavailable.
-     *
-     * @implementation-alias jobqueue_administer
-     */
-    public static function restartVersion(\JobQueue\Queue $queue, ?string $name = null): int {}
-
-    /**
      * For a framework's cancelled batch: makes every retry skip the jobs with the tag "batch:$id" and report $reason
      * (up to 255 bytes). Null allows retries again.
      *

@@ -510,7 +510,8 @@ final class Queue implements QueueInterface
 
     /**
      * Asks the running workers to restart. They finish their jobs and exit with code 0, so that their
-     * process manager starts them again. A worker with rollingRestart starts the new code itself.
+     * process manager starts them again. While a long job delays that, a worker with several processes executes
+     * its command line again, so that the new code takes the other jobs.
      *
      * $queue and $name limit the request to the workers that serve that queue and have that name.
      * @throws NotFound $queue or $name is given, and no live worker matches

@@ -138,8 +138,7 @@ final class Worker
     /**
      * Acts like `jobqueue restart`, but on this worker only. Handlers and listeners may call it.
      *
-     * With rollingRestart, the command line is executed again and takes over while the running jobs finish.
-     * Otherwise the worker stops after the running jobs, and run() returns 0.
+     * run() then returns 0 as soon as no job runs.
      */
     public function restart(): void {}
 

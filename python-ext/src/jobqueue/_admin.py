@@ -91,8 +91,9 @@ class AdminMethods(_core.Queue):
         """Asks the running workers to restart: all, or those that serve `queue` and have `name`.
 
         They finish their jobs and exit with code 0, so that their process manager starts them
-        again. A worker with rolling_restart starts the new code itself. Raises NotFound if `queue`
-        or `name` is given and no live worker matches.
+        again. While a long job delays that, a worker with several processes executes its command
+        line again, so that the new code takes the other jobs. Raises NotFound if `queue` or `name`
+        is given and no live worker matches.
         """
         self._administer("restart_workers", queue, name)
 

@@ -69,7 +69,6 @@ class WorkerOptions(TypedDict, total=False):
     recycle_time: Seconds | None
     stop_when_empty_for: Seconds | None
     drain: Seconds | None
-    rolling_restart: bool | None
     max_reserve_failures: int | None
     unknown_handler_timeout: Seconds | None
     errors: Literal["full", "class"] | None

@@ -250,8 +250,7 @@ class Worker:
     def restart(self) -> None:
         """Acts like `jobqueue restart`, but on this worker only. Any of its processes may call it.
 
-        With rolling_restart, the command line is executed again and takes over while the running
-        jobs finish. Otherwise the worker stops after the running jobs, and run() returns 0.
+        run() then returns 0 as soon as no job runs.
         """
         self._core.restart()
 

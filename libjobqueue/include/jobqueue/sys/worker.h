@@ -46,6 +46,11 @@ JOBQ_API void jobq_worker_set_queue(jobq_worker *worker, jobq_queue *queue);
  * @since 0.1 */
 JOBQ_API bool jobq_worker_is_spawned(void);
 
+/* Whether the library has executed the command line again to run a whole worker in this process:
+ * for a named pool, --reload or a rolling restart. The command's first process is still running.
+ * Call it from the main thread. @since 0.1 */
+JOBQ_API bool jobq_worker_is_supervised(void);
+
 /* Names the program that starts this interpreter again, for children and pools. `path` is copied.
  * Does nothing on Linux, which knows the original command. Not thread-safe. @since 0.1 */
 JOBQ_API void jobq_worker_set_interpreter(const char *path);

@@ -347,6 +347,11 @@ static PyObject *worker_is_spawned(core_worker *Py_UNUSED(self), PyObject *Py_UN
     return PyBool_FromLong(jobq_worker_is_spawned());
 }
 
+static PyObject *worker_is_supervised(core_worker *Py_UNUSED(self), PyObject *Py_UNUSED(args))
+{
+    return PyBool_FromLong(jobq_worker_is_supervised());
+}
+
 /* Returns a descriptor that becomes readable when poll() should be called, or -1. */
 static PyObject *worker_fd(core_worker *self, PyObject *Py_UNUSED(args))
 {
@@ -408,6 +413,7 @@ static PyMethodDef methods[] = {
     {"is_replaced", METHOD(worker_is_replaced), METH_NOARGS, NULL},
     {"name", METHOD(worker_name), METH_NOARGS, NULL},
     {"needs_restart", METHOD(worker_needs_restart), METH_NOARGS, NULL},
+    {"is_supervised", METHOD(worker_is_supervised), METH_NOARGS, NULL},
     {"is_spawned", METHOD(worker_is_spawned), METH_NOARGS, NULL},
     {"fd", METHOD(worker_fd), METH_NOARGS, NULL},
     {NULL, NULL, 0, NULL},

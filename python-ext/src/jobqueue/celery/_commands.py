@@ -14,7 +14,7 @@ from contextlib import ExitStack, suppress
 from importlib.metadata import entry_points
 from typing import Any
 
-from celery import beat, platforms
+from celery import beat, platforms, signals
 from celery.apps.beat import Beat
 from celery.exceptions import ImproperlyConfigured
 from kombu.utils.imports import symbol_by_name
@@ -68,15 +68,11 @@ class WorkerCommand:
     def _apply_startup_options(self, cleanup: ExitStack) -> None:
         """Applies --pidfile, --purge and --beat. `cleanup` ends when the worker has stopped."""
         app, options = self.app, self.options
-        # A rolling restart runs the command line again while the old worker finishes its tasks.
-        unrepeatable = [f"--{name}" for name in ("pidfile", "purge", "beat") if options.get(name)]
-        if unrepeatable and app.conf.get("jobqueue_worker", {}).get("rolling_restart"):
-            raise ValueError(
-                f"rolling_restart repeats the command, so remove {', '.join(unrepeatable)}"
-            )
-        if options.get("pidfile"):
+        # In a rolling restart, the first process has purged already and keeps the pid file.
+        is_first = not self._worker._core.is_supervised()
+        if is_first and options.get("pidfile"):
             cleanup.callback(platforms.create_pidlock(options["pidfile"]).release)
-        if options.get("purge"):
+        if is_first and options.get("purge"):
             log.warning("--purge deleted %d waiting tasks", app.control.purge())
         if options.get("beat"):
             # The forked beat process closes its descriptors, so it must inherit no connection.
@@ -89,8 +85,11 @@ class WorkerCommand:
                 ),
             )
             service.start()
-            cleanup.callback(service.join)
-            cleanup.callback(service.stop)
+            running_beat = cleanup.enter_context(ExitStack())
+            running_beat.callback(service.join)
+            running_beat.callback(service.stop)
+            # A rolling restart sends this signal before the new worker starts its own beat.
+            signals.worker_shutdown.connect(lambda **_: running_beat.close(), weak=False)
 
 
 def _scheduler_class(app: Any, name: Any) -> Any:
