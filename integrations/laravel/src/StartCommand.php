@@ -7,6 +7,7 @@ namespace JobQueue\Laravel;
 
 use Illuminate\Console\Command;
 use Illuminate\Support\Arr;
+use Illuminate\Support\Collection;
 use JobQueue\Laravel\Fallback\Fallback;
 use JobQueue\Laravel\Fallback\Listeners;
 use JobQueue\Pools;
@@ -39,7 +40,7 @@ final class StartCommand extends Command
             return WorkCommand::supervise(
                 fn() => Pools::run(
                     $pools->map($this->workerOptions(...))->all(),
-                    fn(string $name) => $this->work($name, $pools[$name]),
+                    fn(string $name) => $this->work($name, $pools),
                 ),
                 $this->option('reload'),
             );
@@ -73,11 +74,16 @@ final class StartCommand extends Command
     }
 
     /** Runs jobqueue:work for one pool, with its settings as options, and returns the exit status. */
-    private function work(string $name, array $pool): int
+    private function work(string $name, Collection $pools): int
     {
+        $pool = $pools[$name];
         $queues = implode(',', $pool['queues']);
         if (!$this->option('json')) {
-            $this->warnOfSettings();
+            if ($name === (string) $pools->keys()->first()) {
+                $this->warnOfSettings();
+                // The worker itself reports an outage of the store.
+                rescue(fn() => $this->warnOfQueuesWithoutPool($pools), report: false);
+            }
             $this->components->info("Starting the pool [$name] for the queues [$queues].");
         }
         $arguments = ['connection' => $pool['connection'], '--name' => $name, '--queue' => $queues];
@@ -86,6 +92,30 @@ final class StartCommand extends Command
         }
 
         return $this->call(WorkCommand::class, $arguments + array_filter(['--json' => $this->option('json')]));
+    }
+
+    /** The previous worker's queues were in its command line, so it is easy to omit one from the pools. */
+    private function warnOfQueuesWithoutPool(Collection $pools): void
+    {
+        $unserved = collect();
+        foreach ($pools->pluck('connection')->unique() as $connection) {
+            $driver = Queue::of($this->laravel, $connection);
+            $store = $driver->native();
+            $served = $pools
+                ->flatMap(fn(array $pool) => array_map($driver->getQueue(...), $pool['queues']))
+                ->concat(collect($store->workers())->pluck('queues')->flatten());
+            foreach (collect($store->queues())->diff($served) as $queue) {
+                if ($store->stats($queue, minutes: 0)->backlog > 0) {
+                    $unserved->push($queue);
+                }
+            }
+        }
+        if ($unserved->isNotEmpty()) {
+            $this->components->warn(
+                "These queues have jobs but no pool: [{$unserved->unique()->implode(',')}]. " .
+                    'Add them to a pool in config/jobqueue.php.',
+            );
+        }
     }
 
     /** These settings come from .env, so they may differ from those that jobqueue:install has seen. */

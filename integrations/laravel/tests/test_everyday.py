@@ -95,3 +95,12 @@ def test_start_names_its_pools_and_stops_after_its_release_was_deleted(app):  # 
     shutil.rmtree(first)
     supervisor.terminate()
     assert supervisor.output().count("Starting the pool [default] for the queues [default]") == 2
+
+
+def test_start_names_the_queues_that_have_jobs_but_no_pool(app):  # noqa: F811
+    app.artisan("jobqueue:install")
+    app.php("foreach (['default', 'high', 'low'] as $name) dispatch(job('a'))->onQueue($name);")
+    supervisor = app.start("jobqueue:start")
+    app.wait_for("a 1")
+    supervisor.terminate()
+    assert "have jobs but no pool: [high,low]" in supervisor.output()
