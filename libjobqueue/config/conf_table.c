@@ -365,8 +365,7 @@ const jobq__option jobq__options[] = {
                     "command also load changed code in new children"},
     {"forward_signals", JOBQ__TYPE_BOOL, W, INTERNAL, FIELD(forward_signals),
      FORMAT("true or false"), .default_value = "false",
-     .description =
-         "pass TERM, INT, QUIT, USR2 and CONT on to the children, for their own signal handlers"},
+     .description = "pass signals other than SIGHUP on to the children, and never force a stop"},
     /* If a worker dies, only a job whose start was stored counts as crashed. Storing it costs a
      * write, so it is normally done only for the last try. Laravel counts the tries itself, and so
      * passes 3 here for --tries=3. */

@@ -211,9 +211,10 @@ static void *run_timer(void *argument)
     while (!atomic_load(&timer->stopping)) {
         const int64_t now = now_ms();
         int64_t due = atomic_load(&timer->due_ms);
+        const int64_t repeat_ms = atomic_load(&timer->repeat_ms);
+        const int64_t next = repeat_ms ? now + repeat_ms : INT64_MAX;
 
-        if (due <= now && atomic_compare_exchange_strong(&timer->due_ms, &due,
-                                                         now + atomic_load(&timer->repeat_ms)))
+        if (due <= now && atomic_compare_exchange_strong(&timer->due_ms, &due, next))
             pthread_kill(timer->target, timer->signal_number);
         sleep_us(MAX_POLL_US);
     }

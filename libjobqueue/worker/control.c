@@ -7,6 +7,11 @@
  * master that supervises them, and a dispatcher that fetches jobs. The control block is the state
  * that these processes share during one run, from a start until the worker stops.
  */
+#include <errno.h>
+#include <string.h>
+
+#include "util/clock.h"
+#include "util/error.h"
 #include "worker/child/child.h"
 #include "worker/common/signals.h"
 #include "worker/inline/inline.h"
@@ -65,6 +70,35 @@ void jobq_worker_remove_timeout(jobq_worker *worker)
     jobq_job_reset_timeout(&worker->job);
 }
 
+void jobq_worker_extend_grace(jobq_worker *worker)
+{
+    const int64_t forever_ms = INT64_MAX / 2; /* leaves room to add a time */
+    jobq__run *run;
+    int64_t deadline_ms;
+
+    if (!worker->child || jobq__worker_is_forked(worker))
+        return;
+    run = jobq__slot_run(worker->child->slot, 0);
+    deadline_ms = atomic_load(&run->deadline_ms);
+    atomic_store(&run->grace_ms, deadline_ms ? deadline_ms - jobq__clock_mono_ms() : forever_ms);
+}
+
+int jobq_worker_set_alarm(jobq_worker *worker, int signal_number, int64_t delay_ms)
+{
+    if (jobq__worker_is_forked(worker))
+        return 0;
+    if (worker->has_alarm)
+        jobq__os_timer_delete(&worker->alarm);
+    worker->has_alarm = false;
+    if (!signal_number)
+        return 0;
+    if (!jobq__os_timer_create(&worker->alarm, signal_number))
+        return jobq__error_set(JOBQ_EIO, "cannot create a timer: %s", strerror(errno));
+    worker->has_alarm = true;
+    jobq__os_timer_set(&worker->alarm, delay_ms, /* repeat_ms */ 0);
+    return 0;
+}
+
 /* Called when a fatal error is about to end this process. `text` becomes the job's error. */
 void jobq_worker_fatal(jobq_worker *worker, const char *text, size_t n)
 {
@@ -97,6 +131,22 @@ static void request_stop(jobq_worker *worker, uint32_t reason)
 void jobq_worker_stop(jobq_worker *worker)
 {
     request_stop(worker, JOBQ__STOP_SIGNAL); /* logged like SIGTERM, as "shutdown requested" */
+}
+
+void jobq_worker_take_over_forced_stop(jobq_worker *worker)
+{
+    worker->has_own_forced_stop = true;
+}
+
+void jobq_worker_force_stop(jobq_worker *worker)
+{
+    if (!worker->shared.control_block)
+        return;
+    jobq__control_block_stop(worker->shared.control_block, JOBQ__SHUTDOWN_HARD, JOBQ__STOP_SIGNAL,
+                             /* number */ 0);
+    jobq_worker_stop(worker);
+    if (worker->inline_state && !jobq__worker_is_forked(worker))
+        jobq__inline_timer_set(&worker->inline_state->timer, JOBQ__DUE_NOW);
 }
 
 void jobq_worker_restart(jobq_worker *worker)
@@ -153,11 +203,13 @@ const char *jobq_worker_stop_reason(const jobq_worker *worker)
     return worker->stop_message;
 }
 
-int jobq_worker_stop_signal(const jobq_worker *worker)
+int jobq_worker_count_stop_signals(const jobq_worker *worker, int signal_number)
 {
     const jobq__control_block *control_block = worker->shared.control_block;
 
-    return control_block ? (int)atomic_load(&control_block->stop_signal) : 0;
+    if (!control_block || signal_number < 0 || signal_number >= JOBQ__STOP_SIGNAL_LIMIT)
+        return 0;
+    return (int)atomic_load(&control_block->stop_signals[signal_number]);
 }
 
 /* Whether a rolling restart has started a new worker that has taken over from this one. */

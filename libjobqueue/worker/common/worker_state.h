@@ -14,6 +14,7 @@
 
 #include "core/job/job.h"
 #include "util/fork.h"
+#include "util/platform.h"
 #include "worker/common/loop_events.h"
 #include "worker/common/stdio_guard.h"
 #include "worker/ipc/shm.h"
@@ -63,6 +64,7 @@ struct jobq_worker {
     jobq_worker_hooks callbacks; /* tell the binding about forks, signals and waits */
     bool runs_failure_hooks;     /* it can run a handler's `failed` callback */
     bool has_resolver;
+    bool has_own_forced_stop;      /* see jobq_worker_take_over_forced_stop */
     bool expects_resolved_options; /* the resolver's handlers have options of their own */
 
     /* ---- used during a call of run() ---- */
@@ -92,6 +94,8 @@ struct jobq_worker {
     /* The master flushed all C streams before the last fork. The child can thus flush them when it
      * exits, without repeating the master's output. */
     bool stdio_flushed;
+    bool has_alarm;
+    jobq__os_timer alarm; /* see jobq_worker_set_alarm */
 
     /* ---- what the application can ask, also after run() has returned ---- */
 
@@ -104,6 +108,12 @@ struct jobq_worker {
 static inline bool jobq__worker_is_forked(const jobq_worker *worker)
 {
     return worker->fork_generation != jobq__fork_generation();
+}
+
+/* Whether a second SIGTERM or SIGINT interrupts the jobs. Frameworks have their own rules. */
+static inline bool jobq__worker_forces_stop(const jobq_worker *worker)
+{
+    return !worker->has_own_forced_stop && !worker->run_conf->s.forward_signals;
 }
 
 #endif

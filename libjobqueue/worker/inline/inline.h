@@ -46,9 +46,6 @@ struct jobq__inline {
     int64_t deadline_at_renewal_ms;
     jobq__heartbeat *heartbeat; /* the thread that renews the lease, or NULL */
 
-    /* Stopping */
-    int stop_signals; /* how many signals such as SIGTERM have arrived */
-
     /* Notifications to systemd */
     int64_t notify_at_ms; /* when the next keep-alive is due */
     jobq__notifier notifier;

@@ -41,16 +41,14 @@ void jobq__inline_begin_drain(struct jobq__inline *state)
     }
 }
 
-/* The first stop signal lets the job finish. A later SIGTERM or SIGINT interrupts it. */
 static void request_stop(struct jobq__inline *state, int signal_number)
 {
-    const bool is_first = state->stop_signals == 0;
-    const uint32_t running_jobs = state->current ? 1 : 0;
+    const jobq__scheduler *scheduler = state->scheduler;
+    const bool is_first = jobq__control_block_stop_by_signal(
+        scheduler->control_block, signal_number, jobq__worker_forces_stop(scheduler->worker));
 
-    state->stop_signals++;
-    jobq__control_block_stop_by_signal(state->scheduler->control_block, signal_number, is_first);
     if (is_first)
-        jobq__logger_draining(state->scheduler->logger, running_jobs);
+        jobq__logger_draining(scheduler->logger, /* running jobs */ state->current ? 1 : 0);
 }
 
 static void log_status(const struct jobq__inline *state)

@@ -34,21 +34,20 @@ bool jobq__control_block_stop(jobq__control_block *control_block, uint32_t level
     return false;
 }
 
-void jobq__control_block_stop_by_signal(jobq__control_block *control_block, int signal_number,
-                                        bool is_first)
+bool jobq__control_block_stop_by_signal(jobq__control_block *control_block, int signal_number,
+                                        bool may_force)
 {
-    const bool interrupts_jobs = !is_first && (signal_number == SIGTERM || signal_number == SIGINT);
+    uint32_t earlier = 0, level = JOBQ__SHUTDOWN_DRAIN;
 
-    /* The worker reports its latest stop signal, but SIGHUP only if that was the first one. */
-    if (is_first || signal_number != SIGHUP)
-        atomic_store(&control_block->stop_signal, (uint32_t)signal_number);
-    if (signal_number == SIGINT)
-        atomic_store(&control_block->got_sigint, 1);
-    if (interrupts_jobs)
-        atomic_store(&control_block->got_second_signal, 1);
-    jobq__control_block_stop(control_block,
-                             interrupts_jobs ? JOBQ__SHUTDOWN_HARD : JOBQ__SHUTDOWN_DRAIN,
-                             JOBQ__STOP_SIGNAL, /* number */ 0);
+    for (size_t i = 0; i < JOBQ__STOP_SIGNAL_LIMIT; i++)
+        earlier += atomic_load(&control_block->stop_signals[i]);
+    atomic_fetch_add(&control_block->stop_signals[signal_number], 1);
+    if (may_force && earlier && (signal_number == SIGTERM || signal_number == SIGINT)) {
+        atomic_store(&control_block->forced_by_signal, 1);
+        level = JOBQ__SHUTDOWN_HARD;
+    }
+    jobq__control_block_stop(control_block, level, JOBQ__STOP_SIGNAL, /* number */ 0);
+    return earlier == 0;
 }
 
 /* Begins to recycle the pool: it starts no more jobs, and exits when the running ones have
@@ -64,8 +63,8 @@ void jobq__control_block_set_interrupted(jobq__control_block *control_block)
 {
     /* The exit code is that of Ctrl-C if a second signal forced the stop and one of the signals was
      * SIGINT. It need not be the second, because pending signals arrive in no particular order. */
-    const bool forced_by_ctrl_c =
-        atomic_load(&control_block->got_sigint) && atomic_load(&control_block->got_second_signal);
+    const bool forced_by_ctrl_c = atomic_load(&control_block->stop_signals[SIGINT]) &&
+                                  atomic_load(&control_block->forced_by_signal);
 
     jobq__control_block_set_exit_code(control_block,
                                       forced_by_ctrl_c ? JOBQ_EXIT_SIGINT : JOBQ_EXIT_INTERRUPTED);

@@ -15,6 +15,8 @@
 #include "core/queue.h"
 #include "worker/ipc/ring.h"
 
+enum { JOBQ__STOP_SIGNAL_LIMIT = 16 }; /* POSIX numbers HUP, INT, QUIT and TERM below this */
+
 /* ---- stopping and pausing -------------------------------------------------------------------- */
 
 /* The levels of a shutdown. */
@@ -87,10 +89,9 @@ typedef struct {
     /* 1 if a signal, an operator or stop() asked for the stop, and 0 at a limit such as max_jobs.
      * With 1, the worker does not wait forever for the store, and no new worker takes over. */
     jobq__atomic_u32 stop_requested;
-    /* A second stop signal interrupts the running jobs. If one of the signals was SIGINT, the
-     * worker then exits with the code of Ctrl-C. */
-    jobq__atomic_u32 got_sigint, got_second_signal;
-    jobq__atomic_u32 stop_signal;    /* the latest signal that asked for the stop, or 0 */
+    jobq__atomic_u32 stop_signals[JOBQ__STOP_SIGNAL_LIMIT]; /* how often each has arrived */
+    jobq__atomic_u32 forced_by_signal; /* 1 = a second signal has caused a hard stop */
+
     jobq__atomic_u32 stop_reason;    /* JOBQ__STOP_* */
     jobq__atomic_i64 stop_number;    /* replaces %lld in the reason's message */
     jobq__atomic_u32 paused;         /* JOBQ__PAUSED_* flags */
@@ -160,9 +161,10 @@ typedef struct {
  * JOBQ__STOP_* reason. Returns true if this call raised the level. */
 bool jobq__control_block_stop(jobq__control_block *control_block, uint32_t level, uint32_t reason,
                               int64_t number);
-/* Applies a stop signal. The first one drains, and a later TERM or INT ends running handlers. */
-void jobq__control_block_stop_by_signal(jobq__control_block *control_block, int signal_number,
-                                        bool is_first);
+/* Applies a stop signal, and returns whether it is the first. That one drains. With `may_force`, a
+ * later TERM or INT interrupts the running handlers. */
+bool jobq__control_block_stop_by_signal(jobq__control_block *control_block, int signal_number,
+                                        bool may_force);
 /* Begins to recycle the pool: it starts no more jobs, and exits when the running ones have
  * ended. */
 void jobq__control_block_begin_recycle(jobq__control_block *control_block);

@@ -258,10 +258,11 @@ void jobq__logger_info(jobq__logger *logger, const char *fmt, ...)
 
 void jobq__logger_draining(jobq__logger *logger, uint32_t running)
 {
+    const bool may_force = jobq__worker_forces_stop(logger->worker);
+
     if (running > 0)
-        jobq__logger_info(
-            logger, "Waiting for %u running job%s; a second Ctrl-C or SIGTERM stops immediately",
-            running, jobq__plural(running));
+        jobq__logger_info(logger, "Waiting for %u running job%s%s", running, jobq__plural(running),
+                          may_force ? "; a second Ctrl-C or SIGTERM stops immediately" : "");
 }
 
 void jobq__logger_paused(jobq__logger *logger, bool paused, jobq_slice queue)

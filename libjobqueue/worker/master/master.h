@@ -56,9 +56,9 @@ typedef struct {
     /* Stopping (shutdown.c and signal_actions.c): */
     int64_t stopping_since_ms; /* when the shutdown timeout began to run; 0 = not yet */
     int64_t exit_requested_ms; /* when all children were told to exit; 0 = not yet */
-    /* A second stop signal interrupts the jobs. Those that the supervisor relays are counted apart,
-     * because systemd may signal both processes at once, which must not count as two. */
-    int direct_stop_signals, relayed_stop_signals;
+    /* How often each stop signal has arrived directly, and through the supervisor. */
+    uint32_t direct_stop_signals[JOBQ__STOP_SIGNAL_LIMIT];
+    uint32_t relayed_stop_signals[JOBQ__STOP_SIGNAL_LIMIT];
 
     /* Delaying forks while children keep dying (backoff.c): */
     struct {

@@ -16,19 +16,34 @@
 #include "worker/master/master.h"
 #include "worker/pools/channel.h"
 
-/* The first stop signal begins the drain, and the second causes a hard stop. If systemd signals
- * both the supervisor and the master, the same request arrives twice. Direct and relayed signals
- * are therefore counted separately, and `stop_count` is the counter for this signal's route. */
-static void request_stop(jobq__master *master, int signal_number, int *stop_count)
+/* SIGHUP stands for a restart, which a running job must not notice. */
+static void forward_signal(const jobq__master *master, int signal_number)
 {
-    const bool is_first = *stop_count == 0;
+    if (!master->worker->run_conf->s.forward_signals || signal_number == SIGHUP)
+        return;
+    for (uint32_t i = 0; i < master->control_block->slot_count; i++)
+        if (master->children[i].pid)
+            kill(master->children[i].pid, signal_number);
+}
 
-    (*stop_count)++;
-    jobq__control_block_stop_by_signal(master->control_block, signal_number, is_first);
+/* If systemd signals both the supervisor and the master, the same request arrives twice. Each route
+ * therefore has its own counts, and a signal takes effect only if its route is ahead. */
+static void request_stop(jobq__master *master, int signal_number, uint32_t *route_counts)
+{
+    jobq__control_block *control_block = master->control_block;
+    bool is_first;
+
+    route_counts[signal_number]++;
+    if (route_counts[signal_number] <= atomic_load(&control_block->stop_signals[signal_number]))
+        return;
+    is_first = jobq__control_block_stop_by_signal(control_block, signal_number,
+                                                  jobq__worker_forces_stop(master->worker));
     jobq__master_wake_dispatcher(master);
     jobq__master_wake_by(master, master->now_ms);
-    if (master->direct_stop_signals + master->relayed_stop_signals == 1)
+    master->timer_at_ms = master->now_ms;
+    if (is_first)
         jobq__logger_draining(master->logger, jobq__master_count_running(master));
+    forward_signal(master, signal_number);
 }
 
 /* Sets or clears one JOBQ__PAUSED_* cause. If that is a change, wakes the other processes and
@@ -55,31 +70,20 @@ static void pause_by_signal(jobq__master *master, bool paused)
         jobq__logger_info(master->logger, paused ? "Paused" : "Resumed");
 }
 
-static void forward_signal(const jobq__master *master, int signal_number)
+static void handle_signal(jobq__master *master, int signal_number, uint32_t *route_counts)
 {
-    if (signal_number != SIGTERM && signal_number != SIGINT && signal_number != SIGQUIT &&
-        signal_number != SIGUSR2 && signal_number != SIGCONT)
-        return;
-    for (uint32_t i = 0; i < master->control_block->slot_count; i++)
-        if (master->children[i].pid)
-            kill(master->children[i].pid, signal_number);
-}
-
-static void handle_signal(jobq__master *master, int signal_number, int *stop_count)
-{
-    if (signal_number == SIGUSR1)
+    if (signal_number == SIGUSR1) {
         jobq__master_log_status(master);
-    else if (signal_number == SIGUSR2 || signal_number == SIGCONT)
-        pause_by_signal(master, signal_number == SIGUSR2);
-    else if (signal_number == SIGHUP && master->supervised)
-        jobq__master_stop_for_restart(master);
-    else if (signal_number == SIGTERM || signal_number == SIGINT || signal_number == SIGQUIT ||
-             signal_number == SIGHUP)
-        request_stop(master, signal_number, stop_count);
-    else
-        return; /* SIGCHLD only wakes the loop */
-    if (master->worker->run_conf->s.forward_signals)
         forward_signal(master, signal_number);
+    } else if (signal_number == SIGUSR2 || signal_number == SIGCONT) {
+        pause_by_signal(master, signal_number == SIGUSR2);
+        forward_signal(master, signal_number);
+    } else if (signal_number == SIGHUP && master->supervised) {
+        jobq__master_stop_for_restart(master);
+    } else if (signal_number == SIGTERM || signal_number == SIGINT || signal_number == SIGQUIT ||
+               signal_number == SIGHUP) {
+        request_stop(master, signal_number, route_counts);
+    }
 }
 
 void jobq__master_handle_signals(jobq__master *master)
@@ -87,10 +91,10 @@ void jobq__master_handle_signals(jobq__master *master)
     int signal_number;
 
     while ((signal_number = jobq__signals_next()) != 0) {
-        handle_signal(master, signal_number, &master->direct_stop_signals);
+        handle_signal(master, signal_number, master->direct_stop_signals);
         if (master->successor.supervisor)
             jobq__supervisor_handle_signal(master->successor.supervisor, signal_number);
     }
     while (master->supervised && (signal_number = jobq__channel_next_signal()) != 0)
-        handle_signal(master, signal_number, &master->relayed_stop_signals);
+        handle_signal(master, signal_number, master->relayed_stop_signals);
 }

@@ -150,10 +150,13 @@ static void kill_for_job(jobq__master *master, uint32_t child, const jobq__run *
 
 static void enforce_timeout(jobq__master *master, uint32_t child, jobq__run *run, bool hard_stop)
 {
+    const jobq__settings *settings = &master->worker->run_conf->s;
     jobq__timeout_input input;
     jobq__timeout_decision decision;
 
     jobq__timeout_read(jobq__master_slot(master, child), run, &input);
+    if (hard_stop && settings->drain_ms) /* overrules jobq_worker_extend_grace */
+        input.grace_ms = settings->timeout_grace_ms;
     jobq__timeout_decide(&input, master->now_ms, hard_stop, &decision);
     jobq__master_wake_by(master, decision.next_ms);
     switch (decision.action) {

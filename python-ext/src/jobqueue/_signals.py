@@ -83,6 +83,11 @@ def guard(core: _core.Worker, inherited: list[Any], ignored: set[int]) -> None:
             signal.signal(number, functools.partial(_call_handler, core, handler))
 
 
+def unguarded(handler: Any) -> Any:
+    """Returns the application's own handler, if guard() has wrapped it."""
+    return handler.args[1] if getattr(handler, "func", None) is _call_handler else handler
+
+
 def _call_handler(core: _core.Worker, handler: Any, number: int, frame: Any) -> None:
     try:
         handler(number, frame)

@@ -296,9 +296,16 @@ JOBQ_API void jobq_worker_fatal(jobq_worker *worker, const char *text, size_t n)
 JOBQ_API const char *jobq_worker_stop_reason(const jobq_worker *worker);
 JOBQ_API int64_t jobq_worker_jobs_run(const jobq_worker *worker);
 
-/* Returns the last Unix signal that asked the current or last run to stop, or 0. A SIGHUP that
- * follows another stop signal is ignored. @since 0.1 */
-JOBQ_API int jobq_worker_stop_signal(const jobq_worker *worker);
+/* Returns how often this Unix signal has asked the current or last run to stop. The master calls
+ * the hook master_timer whenever a count has risen. @since 0.1 */
+JOBQ_API int jobq_worker_count_stop_signals(const jobq_worker *worker, int signal_number);
+
+/* Keeps a second stop signal from interrupting the jobs, for a binding that decides itself when to
+ * call jobq_worker_force_stop. Call it before the start. @since 0.1 */
+JOBQ_API void jobq_worker_take_over_forced_stop(jobq_worker *worker);
+
+/* Like jobq_worker_stop, but also interrupts the running jobs. @since 0.1 */
+JOBQ_API void jobq_worker_force_stop(jobq_worker *worker);
 
 /* Whether a rolling restart has started a new worker that has taken over from this one.
  * @since 0.1 */
@@ -312,6 +319,15 @@ JOBQ_API const char *jobq_worker_name(const jobq_worker *worker);
 /* Lets the running job of an inline worker continue without a timeout. Does nothing in a child.
  * @since 0.1 */
 JOBQ_API void jobq_worker_remove_timeout(jobq_worker *worker);
+
+/* Lets a child's only job, which has just received JOBQ_INTERRUPT_STOP, run until its timeout
+ * instead of for timeout_grace. A hard stop with the option `drain` still ends it. @since 0.1 */
+JOBQ_API void jobq_worker_extend_grace(jobq_worker *worker);
+
+/* Sends a Unix signal to the calling thread after a delay, and leaves alarm() to the job. Each call
+ * cancels the previous one. Pass the signal 0 before the job ends. Returns 0 or JOBQ_EIO.
+ * @since 0.1 */
+JOBQ_API int jobq_worker_set_alarm(jobq_worker *worker, int signal_number, int64_t delay_ms);
 
 /* Records the outcome to use if this process dies before it calls jobq_job_settle. Without such a
  * record, the attempt would count as a crash. The arguments are those of jobq_job_settle, and a

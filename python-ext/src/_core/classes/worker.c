@@ -264,6 +264,37 @@ static PyObject *worker_remove_timeout(core_worker *self, PyObject *Py_UNUSED(ar
     Py_RETURN_NONE;
 }
 
+static PyObject *worker_extend_grace(core_worker *self, PyObject *Py_UNUSED(args))
+{
+    jobq_worker_extend_grace(self->worker);
+    Py_RETURN_NONE;
+}
+
+static PyObject *worker_set_alarm(core_worker *self, PyObject *args)
+{
+    int number;
+    long long delay_ms;
+    if (!PyArg_ParseTuple(args, "iL:set_alarm", &number, &delay_ms) ||
+        !core_check(self->state, jobq_worker_set_alarm(self->worker, number, delay_ms))) {
+        return NULL;
+    }
+    Py_RETURN_NONE;
+}
+
+static PyObject *worker_take_over_forced_stop(core_worker *self, PyObject *Py_UNUSED(args))
+{
+    jobq_worker_take_over_forced_stop(self->worker);
+    Py_RETURN_NONE;
+}
+
+static PyObject *worker_force_stop(core_worker *self, PyObject *Py_UNUSED(args))
+{
+    if (!self->starting && !self->finishing) { /* otherwise no job is running */
+        jobq_worker_force_stop(self->worker);
+    }
+    Py_RETURN_NONE;
+}
+
 /* Announces that this child is about to exit. Returns whether a job was interrupted in it. */
 static PyObject *worker_begin_exit(core_worker *self, PyObject *Py_UNUSED(args))
 {
@@ -318,10 +349,13 @@ static PyObject *worker_stop_summary(core_worker *self, PyObject *Py_UNUSED(args
                          (long long)jobq_worker_jobs_run(self->worker));
 }
 
-/* Returns the Unix signal that asked the worker to stop, or 0. */
-static PyObject *worker_stop_signal(core_worker *self, PyObject *Py_UNUSED(args))
+static PyObject *worker_count_stop_signals(core_worker *self, PyObject *args)
 {
-    return PyLong_FromLong(jobq_worker_stop_signal(self->worker));
+    int number;
+    if (!PyArg_ParseTuple(args, "i:count_stop_signals", &number)) {
+        return NULL;
+    }
+    return PyLong_FromLong(jobq_worker_count_stop_signals(self->worker, number));
 }
 
 /* Returns whether a new worker has taken over after a rolling restart. */
@@ -401,6 +435,10 @@ static PyMethodDef methods[] = {
     {"veto", METHOD(worker_veto), METH_NOARGS, NULL},
     {"back_off", METHOD(worker_back_off), METH_O, NULL},
     {"remove_timeout", METHOD(worker_remove_timeout), METH_NOARGS, NULL},
+    {"extend_grace", METHOD(worker_extend_grace), METH_NOARGS, NULL},
+    {"set_alarm", METHOD(worker_set_alarm), METH_VARARGS, NULL},
+    {"take_over_forced_stop", METHOD(worker_take_over_forced_stop), METH_NOARGS, NULL},
+    {"force_stop", METHOD(worker_force_stop), METH_NOARGS, NULL},
     {"begin_exit", METHOD(worker_begin_exit), METH_NOARGS, NULL},
 
     /* Status */
@@ -409,7 +447,7 @@ static PyMethodDef methods[] = {
     {"id", METHOD(worker_id), METH_NOARGS, NULL},
     {"counters", METHOD(worker_counters), METH_NOARGS, NULL},
     {"stop_summary", METHOD(worker_stop_summary), METH_NOARGS, NULL},
-    {"stop_signal", METHOD(worker_stop_signal), METH_NOARGS, NULL},
+    {"count_stop_signals", METHOD(worker_count_stop_signals), METH_VARARGS, NULL},
     {"is_replaced", METHOD(worker_is_replaced), METH_NOARGS, NULL},
     {"name", METHOD(worker_name), METH_NOARGS, NULL},
     {"needs_restart", METHOD(worker_needs_restart), METH_NOARGS, NULL},

@@ -44,11 +44,13 @@ class WorkerCommand:
         with ExitStack() as cleanup:
             worker.before_start = lambda: self._apply_startup_options(cleanup)
             try:
-                self.exitcode = worker.run(as_names(self.options.get("queues")))
+                code = worker.run(as_names(self.options.get("queues")))
+                self.exitcode = worker.shutdown.exit_code(code)
             except (ValueError, QueueError) as error:
                 self._exit_with(error)
         # As in Celery, SIGHUP restarts the worker, unless it may mean that the terminal closed.
-        if worker._core.stop_signal() == signal.SIGHUP and not has_terminal:
+        has_hangup = worker._core.count_stop_signals(signal.SIGHUP)
+        if has_hangup and not worker.shutdown.requests() and not has_terminal:
             flush_output()
             os.execv(sys.executable, [sys.executable, *sys.orig_argv[1:]])
         if self.exitcode:  # Celery 5.2 ignores the attribute

@@ -33,7 +33,8 @@ def report_failure(task: Any, request: Any, info: JobInfo, error: BaseException 
     if info.reason == "cancelled":
         # Cancelling a waiting job also records a "stopped" attempt, but one without a duration.
         has_run = attempt.get("started") != attempt.get("ended")
-        _report_revoked(task, request, terminated=has_run and attempt["outcome"] == "stopped")
+        was_ended = attempt.get("outcome") in ("stopped", "crashed")  # the latter by signal="KILL"
+        _report_revoked(task, request, terminated=has_run and was_ended)
         return
 
     if info.reason == "timed_out":

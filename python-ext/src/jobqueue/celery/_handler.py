@@ -18,13 +18,10 @@ If the tracer does not finish, for example after a crash, _failure.py reports th
 from __future__ import annotations
 
 import asyncio
-import inspect
 import os
-import signal
 import time
-from collections.abc import Iterator
-from contextlib import contextmanager, nullcontext
-from typing import TYPE_CHECKING, Any, NoReturn
+from contextlib import nullcontext
+from typing import TYPE_CHECKING, Any
 
 from celery import signals, states
 from celery.app import trace
@@ -40,41 +37,16 @@ from ..errors import NotRetryable
 from ..records import JobInfo
 from ._call import HIDDEN, Call
 from ._failure import is_already_reported, report_failure
+from ._interruption import Interrupted, interrupt, soft_limit
 from ._masking import BackendMasking
 from ._message import Message, read_envelope, was_retried_manually
 from ._push import job_group
 from ._retry import TaskRun
-from ._revocation import end_revocation, is_revoked, termination_signal
+from ._revocation import end_revocation, is_revoked
 from ._settings import starts_per_second
 
 if TYPE_CHECKING:
     from ._worker import CeleryWorker
-
-
-class _Interrupted(SystemExit):
-    """Ends a task at a hard time limit or termination. Celery's pool also raises SystemExit."""
-
-
-def _raise_soft_limit(number: int, frame: Any) -> NoReturn:
-    raise SoftTimeLimitExceeded
-
-
-@contextmanager
-def _soft_limit(request: Any, seconds: float) -> Iterator[None]:
-    """Raises SoftTimeLimitExceeded inside the block after `seconds`.
-
-    A job's timeout cannot serve as this limit, because the task may catch it and still succeed.
-    """
-    previous = signal.signal(signal.SIGALRM, _raise_soft_limit)
-    deadline = time.monotonic() + float(seconds)
-    signal.setitimer(signal.ITIMER_REAL, float(seconds))
-    try:
-        yield
-    finally:
-        signal.setitimer(signal.ITIMER_REAL, 0)
-        signal.signal(signal.SIGALRM, previous)
-        if time.monotonic() >= deadline:
-            request.on_timeout(soft=True, timeout=seconds)
 
 
 class TaskHandler:
@@ -134,6 +106,8 @@ class TaskHandler:
         request.on_success((has_failed, error_or_text, runtime))
         if failure or run.retry_at is not None:
             self._set_outcome(run, request, failure)
+        elif self.worker._core.received_interrupt()[0] and self.worker.shutdown.is_cold():
+            job.delete()  # the task has succeeded despite a shutdown, and must not run again
 
     def _requeue_with_rate_limit(self, job: Job, request: Any) -> None:
         """Returns the job to its queue, in the group of jobs to which the rate_limit applies.
@@ -213,37 +187,21 @@ class TaskHandler:
         if self.worker.pool_cls == "solo" and not self.worker._is_child:
             seconds = None
             core.remove_timeout()
-        soft_limit = _soft_limit(request, seconds) if seconds else nullcontext()
+        limit = soft_limit(self.worker, request, seconds) if seconds else nullcontext()
 
         call = self.task, request.id, request.args, request.kwargs, request.request_dict
-        core.set_cancel_callback(lambda: self._interrupt(job, request))
+        core.set_cancel_callback(lambda: interrupt(self.worker, job, request.id))
         try:
-            with denied_join_result(), soft_limit:
+            with denied_join_result(), limit:
                 return trace.trace_task(*call, app=self.app, hostname=request.hostname)
-        except _Interrupted as exit:
-            # _interrupt() raised this in place of the worker's JobTimeout or JobStop. The task can
+        except Interrupted as exit:
+            # interrupt() raised this in place of the worker's JobTimeout or JobStop. The task can
             # no longer catch that exception, so raise it now.
             _, timeout_or_stop = core.received_interrupt()
             error = timeout_or_stop or exit
             raise error.with_traceback(exit.__traceback__) from None
         finally:
             core.set_cancel_callback(None)
-
-    def _interrupt(self, job: Job, request: Any) -> None:
-        """Called inside the running task when its job times out or is stopped.
-
-        By default, the worker would raise JobTimeout or JobStop, which a task's `except Exception`
-        would catch. After revoke(terminate=True, signal=...), this method does what that Unix
-        signal does in a process of Celery's pool.
-        """
-        if job.is_cancelled():
-            number = termination_signal(self.app.queue, request.id)
-            if handler := self.worker.task_signal_handler(number):
-                handler(number, inspect.currentframe())
-                return
-            if number == signal.SIGUSR1:  # Celery's signal for the soft time limit
-                raise SoftTimeLimitExceeded
-        raise _Interrupted
 
     def failed(self, info: JobInfo, error: BaseException | None) -> None:
         """The failure hook, which a worker calls when the job has failed for good."""

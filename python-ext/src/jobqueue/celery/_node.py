@@ -8,7 +8,6 @@ processes uses a thread, because tasks block its loop.
 """
 from __future__ import annotations
 
-import signal
 import threading
 from collections.abc import Iterator
 from graphlib import TopologicalSorter
@@ -74,7 +73,7 @@ class Node:
         self.hub = Hub(worker.timer)
         self.has_started = False
         self._started_steps: list[Any] = []
-        self._has_sent_ready = self._has_sent_shutting_down = False
+        self._has_sent_ready = False
         self._stopped = threading.Event()
         self._thread: threading.Thread | None = None
         self._pings: PingResponder | None = None
@@ -128,24 +127,17 @@ class Node:
         with denied_join_result():
             signals.worker_ready.send(worker)
 
-    def _send_shutting_down_if_signalled(self) -> None:
-        if not self._has_sent_shutting_down and (number := self.worker._core.stop_signal()):
-            self._has_sent_shutting_down = True
-            signals.worker_shutting_down.send(
-                self.worker.hostname, sig=signal.Signals(number).name, how="Warm", exitcode=0
-            )
-
     def run_timers(self) -> float:
         """Runs due timers and sends due lifecycle signals. Returns the seconds to the next call."""
         # In a rolling restart, a new worker starts while this one finishes its tasks. Send
         # worker_shutdown now, because later its receivers would remove the new one's probe files.
         if self.worker._core.is_replaced():
             self.stop()
+        self.worker.shutdown.advance(announce=not self._stopped.is_set())
         if self._stopped.is_set():
             return _MAX_SLEEP_SECONDS
         if not self._has_sent_ready and self.worker.ready():
             self._start_heartbeat_and_send_ready()
-        self._send_shutting_down_if_signalled()
         seconds = self.hub.fire_timers(
             min_delay=_MAX_SLEEP_SECONDS,  # despite its name, the result if there is no timer
             max_delay=_MAX_SLEEP_SECONDS,
@@ -170,7 +162,7 @@ class Node:
             self._thread.join()
         if self._pings:
             self._pings.close()
-        self._send_shutting_down_if_signalled()
+        self.worker.shutdown.advance(announce=True)
         self.worker.app.loader.shutdown_worker()
         steps = self._started_steps
         for method in [step.close for step in steps] + [step.stop for step in reversed(steps)]:

@@ -30,6 +30,7 @@ from kombu.asynchronous.timer import Timer
 
 from .._loaded import instances, loaded
 from .._reporting import log
+from .._signals import unguarded
 from ..errors import StoreError
 from ..records import Event, JobInfo
 from ..worker import Worker
@@ -39,6 +40,7 @@ from ._node import Node
 from ._old_broker import CHECK_SECONDS, BacklogCheck
 from ._rate_limits import remove_former_rate_limits, store_rate_limits
 from ._registration import register_application
+from ._shutdown import TERMINATE, Shutdown
 from ._threads import ThreadPool
 from ._warnings import find_warnings
 
@@ -78,6 +80,7 @@ class CeleryWorker(Worker):
         self._is_celery_command = options is not None  # `celery worker`, not `jobqueue work`
         # That command sets this hook to apply its start-up options in the main process.
         self.before_start: Callable[[], None] = lambda: None
+        self.shutdown = Shutdown(self)
         self._read_settings()
 
         # Set while the worker starts.
@@ -105,9 +108,8 @@ class CeleryWorker(Worker):
         """Returns the handler that a task or worker_process_init has set for a Unix signal."""
         if number not in self._inherited_handlers:
             return None
-        handler = signal.getsignal(number)
-        is_from_application = callable(handler) and handler is not self._inherited_handlers[number]
-        return handler if is_from_application else None
+        handler = unguarded(signal.getsignal(number))
+        return None if handler is self._inherited_handlers[number] else handler
 
     def _run_one(self, queues: Any) -> bool:
         self._register_tasks()
@@ -256,6 +258,8 @@ class CeleryWorker(Worker):
             app.log.redirect_stdouts(app.conf.worker_redirect_stdouts_level)
         app.loader.init_worker_process()
         signals.worker_process_init.send(None)
+        for number in TERMINATE, signal.SIGUSR1:  # Celery's pool replaces these handlers now
+            self._inherited_handlers[number] = signal.getsignal(number)
         if self._node and not self._is_child:
             # There is no master whose loop could drive the Node, so a thread does that.
             self._start_node(self._node)
