@@ -7,26 +7,20 @@ because that PHP has OPcache built in.
 import os
 import subprocess
 import sys
-from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
-BUILD = Path(os.environ.get("JOBQUEUE_BUILD", ROOT / "build"))
-PHP = BUILD / "frameworks-php"
+from recent_php import ROOT, build_recent_php
+
 FILES = "test_isolation.py", "test_transactions.py", "test_dead_jobs.py", "test_retry_commands.py"
 FILES += "test_fallback.py", "test_switching.py", "horizon/test_horizon.py"
 
 
 def test_laravel_13():
-    (PHP / ".libs").unlink(missing_ok=True)
-    (PHP / ".libs").symlink_to(BUILD / ".libs")
+    php, extension = build_recent_php()
     env = os.environ | {
-        "PHPIZE": f"{PHP}/bin/phpize",
-        "PHP_CONFIG": f"{PHP}/bin/php-config",
-        "TEST_PHP_EXECUTABLE": f"{PHP}/bin/php",
-        "JOBQUEUE_EXTENSION": f"{PHP}/php-ext/modules/jobqueue.so",
+        "TEST_PHP_EXECUTABLE": php,
+        "JOBQUEUE_EXTENSION": extension,
         "LARAVEL_VERSION": "13",
     }
-    subprocess.run([ROOT / "tools/build-php-ext", PHP], env=env, check=True)
     options = "-q", "-p", "no:cacheprovider", "-k", "not mariadb and not autocommit"
     opcache = ROOT / "tests/interop/test_opcache.py"
     subprocess.run([sys.executable, "-m", "pytest", *options, opcache], env=env, check=True)
