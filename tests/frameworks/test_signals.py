@@ -12,8 +12,9 @@ from cases import CASES  # noqa: E402
 from celery_runner import Celery  # noqa: E402
 from laravel_runner import Laravel12, Laravel13  # noqa: E402
 from runner import eventually  # noqa: E402
+from symfony_runner import Symfony  # noqa: E402
 
-RUNNERS = {"laravel12": Laravel12, "laravel13": Laravel13, "celery": Celery}
+RUNNERS = {"laravel12": Laravel12, "laravel13": Laravel13, "symfony": Symfony, "celery": Celery}
 # Gives an unwanted effect the time to show, and keeps the kernel from merging two signals.
 PAUSE_SECONDS = 1
 

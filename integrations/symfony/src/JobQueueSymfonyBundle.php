@@ -15,6 +15,7 @@ use JobQueue\Symfony\Pool\ApplicationFiles;
 use JobQueue\Symfony\Pool\DisconnectCheck;
 use JobQueue\Symfony\Pool\PoolPlanner;
 use JobQueue\Symfony\Pool\PoolRunner;
+use JobQueue\Symfony\Pool\UnixSignals;
 use JobQueue\Symfony\Pool\WorkerMode;
 use JobQueue\Symfony\Steps\ChildDispatcher;
 use JobQueue\Symfony\Steps\ChildMiddleware;
@@ -214,6 +215,8 @@ final class JobQueueSymfonyBundle extends AbstractBundle
             ->set('jobqueue.worker_mode', WorkerMode::class)
             ->set('jobqueue.application_files', ApplicationFiles::class)
             ->args([service('kernel')])
+            ->set('jobqueue.unix_signals', UnixSignals::class)
+            ->args([service('console.command.messenger_consume_messages')])
             ->set('jobqueue.pool_planner', PoolPlanner::class)
             ->args([service('jobqueue.transports'), $config['pools']])
             ->set('jobqueue.pool_runner', PoolRunner::class)
@@ -229,6 +232,7 @@ final class JobQueueSymfonyBundle extends AbstractBundle
                 service('messenger.rate_limiter_locator')->nullOnInvalid(),
                 service('jobqueue.application_files'),
                 service('jobqueue.limits'),
+                service('jobqueue.unix_signals'),
             ])
             ->tag('monolog.logger', ['channel' => 'messenger'])
             ->set('jobqueue.work_command', WorkCommand::class)
@@ -239,6 +243,7 @@ final class JobQueueSymfonyBundle extends AbstractBundle
                 service('jobqueue.connections'),
                 service('jobqueue.fallback_consumer')->nullOnInvalid(),
                 service('jobqueue.application_files'),
+                service('jobqueue.unix_signals'),
             ])
             ->tag('console.command');
 

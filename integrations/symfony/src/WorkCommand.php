@@ -14,8 +14,10 @@ use JobQueue\Symfony\Pool\ApplicationFiles;
 use JobQueue\Symfony\Pool\PoolPlanner;
 use JobQueue\Symfony\Pool\PoolRunner;
 use JobQueue\Symfony\Pool\PoolSettings;
+use JobQueue\Symfony\Pool\UnixSignals;
 use Symfony\Component\Console\Attribute\AsCommand;
 use Symfony\Component\Console\Command\Command;
+use Symfony\Component\Console\Command\SignalableCommandInterface;
 use Symfony\Component\Console\Exception\InvalidArgumentException;
 use Symfony\Component\Console\Exception\InvalidOptionException;
 use Symfony\Component\Console\Input\InputArgument;
@@ -36,7 +38,7 @@ use Symfony\Component\Messenger\Transport\Receiver\KeepaliveReceiverInterface;
  * @internal
  */
 #[AsCommand('jobqueue:work', 'Consume messages in a pool of supervised processes')]
-final class WorkCommand extends Command
+final class WorkCommand extends Command implements SignalableCommandInterface
 {
     /** The type and description of each option that sets a property of PoolSettings. */
     private const POOL_OPTIONS = [
@@ -103,6 +105,7 @@ final class WorkCommand extends Command
         private readonly Connections $connections,
         private readonly ?Consumer $fallback,
         private readonly ApplicationFiles $files,
+        private readonly UnixSignals $signals,
     ) {
         parent::__construct();
         $repeatable = InputOption::VALUE_REQUIRED | InputOption::VALUE_IS_ARRAY;
@@ -134,6 +137,17 @@ final class WorkCommand extends Command
             false,
         );
         $this->addOption('queues', null, $repeatable, 'Not supported: name one transport for each queue');
+    }
+
+    /** @return list<int> */
+    public function getSubscribedSignals(mixed ...$arguments): array
+    {
+        return $this->signals->subscribed();
+    }
+
+    public function handleSignal(int $signal, int|false $previousExitCode = 0, mixed ...$arguments): int|false
+    {
+        return $this->signals->handle($signal, $previousExitCode);
     }
 
     protected function execute(InputInterface $input, OutputInterface $output, mixed ...$arguments): int
@@ -188,6 +202,9 @@ final class WorkCommand extends Command
             );
         }
 
+        foreach ($this->signals->unsupported() as $signal) {
+            $io->getErrorStyle()->warning("Signal $signal of stop_worker_on_signals is not supported. Send SIGTERM.");
+        }
         $pollingPools = array_filter($pools, $this->planner->isPollingPool(...));
         if ($input->getOption('keepalive') !== false) {
             $this->warnOfIgnoredKeepalive($io, $pollingPools);
@@ -203,11 +220,7 @@ final class WorkCommand extends Command
             // Pools::run() starts this command again for each pool, and calls the callback in that process.
             $run = fn(): int => Pools::run(
                 $workerOptions,
-                fn(string $name, array $queues, array $options) => $this->runner->run(
-                    $io,
-                    $pools[$name],
-                    $options,
-                ),
+                fn(string $name, array $queues, array $options) => $this->runner->run($io, $pools[$name], $options),
             );
         } else {
             $onlyPool = reset($pools);

@@ -2,7 +2,6 @@
 """What jobqueue:work adds to Messenger: processes, timeouts and crash handling. Also configuration errors."""
 import os
 import signal
-import time
 
 import pytest
 from symfony_app import needs_symfony_7, wait_until
@@ -166,11 +165,12 @@ def test_postgresql_cancels_the_query_of_a_killed_child(pool):
 def test_sigterm_to_every_process_lets_the_running_message_finish(pool, preload):
     """This is how systemd stops a service by default. Symfony's console would exit on the signal."""
     pool.send("$this->note(getmypid()); $this->await()")
-    worker = pool.work("async", preload)
+    listen = "$this->events->addListener('console.signal', fn () => $this->note('event'))"
+    worker = pool.work("async", preload, on_boot=listen)
     wait_until(pool.notes)
-    for pid in pool.notes()[0], worker.pid:
+    for count, pid in enumerate([worker.pid, pool.notes()[0]], 1):
         os.kill(pid, signal.SIGTERM)
-    time.sleep(0.3)
+        wait_until(lambda: pool.notes().count("event") == count)  # rule H4
     pool.proceed()
     worker.output()
     assert pool.events("Handled") == [["async", 0]]

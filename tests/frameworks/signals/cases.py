@@ -27,6 +27,7 @@ RUNNING = None
 OWN_GROUP = "Each child has its own process group, so that a timeout can end its subprocesses."
 REPLACES = "The pool replaces the child, as a process manager would replace the stock worker."
 CONTROLS = "This signal controls the pool (rules H1 and H2), instead of killing it."
+MASTER_STOPS = "A job's handler cannot replace the master's, so the stop request is not lost."
 
 # fmt: off
 CASES = [
@@ -67,11 +68,49 @@ CASES = [
     Case("laravel", "wait", "HUP, TERM", ("", "queued", -1), ("finished", "done", 0), CONTROLS),
     Case("laravel", "wait", "USR1", ("", "queued", -10), ("finished", "done", RUNNING), CONTROLS),
     Case("laravel", "trap", "TERM", ("trapped TERM, finished", "done", RUNNING),
-         ("trapped TERM, finished", "done", 0),
-         "A job's handler cannot replace the master's, so the stop request is not lost."),
+         ("trapped TERM, finished", "done", 0), MASTER_STOPS),
     Case("laravel", "trap --timeout=2", "", ("trapped ALRM, finished", "done", RUNNING),
          ("", "failed", RUNNING),
          "The master enforces timeouts, so that they also end blocking calls."),
+
+    # Symfony. The environment "signals" has USR1, USR2, HUP and WINCH in stop_worker_on_signals.
+    Case("symfony", "sleep EVENTS=1", "TERM, linger",
+         ("event TERM, woke, finished, WorkerStopped", "done", 0)),
+    Case("symfony", "sleep EVENTS=1", "QUIT",
+         ("event QUIT, woke, finished, WorkerStopped", "done", 0)),
+    Case("symfony", "wait EVENTS=1", "INT group, INT group",
+         ("event INT, event INT, finished, WorkerStopped", "done", 0)),
+    Case("symfony", "sleep TRANSPORTS=async+doctrine", "TERM, TERM", ("woke, finished", "done", 0)),
+    Case("symfony", "command", "TERM", ("trapped TERM, finished", "done", 0)),
+    Case("symfony", "trap", "USR1", ("trapped USR1, finished", "done", RUNNING)),
+    Case("symfony", "alarm", "", ("trapped ALRM, finished", "done", RUNNING)),
+    Case("symfony", "wait", "ALRM all", ("finished", "done", RUNNING)),
+    Case("symfony", "quit", "", ("finished", "done", 0)),
+    Case("symfony", "wait EVENTS=1", "console messenger:stop-workers",
+         ("finished, WorkerStopped", "done", 0)),
+    Case("symfony", "sleep TEST_ENVIRONMENT=signals", "USR1", ("woke, finished", "done", 0)),
+    Case("symfony", "sleep TEST_ENVIRONMENT=signals TRANSPORTS=async+doctrine", "USR1",
+         ("woke, finished", "done", 0), ("woke, finished", "done", RUNNING),
+         "The supervisor starts a pool again that has stopped itself (rule W6)."),
+    Case("symfony", "wait TEST_ENVIRONMENT=signals", "open_gate, until finished, USR2",
+         ("finished", "done", 0)),
+    Case("symfony", "wait TEST_ENVIRONMENT=signals", "HUP", ("finished", "done", 0)),
+    Case("symfony", "subprocess MASKS=1", "TERM",
+         ("PIPE IGNORE, finished, subprocess finished", "done", 0)),
+    Case("symfony", "subprocess", "TERM all", ("finished", "done", 0)),
+    Case("symfony", "subprocess", "KILL group", ("", "queued", -9),
+         ("subprocess finished", "queued", -9), OWN_GROUP),
+    Case("symfony", "subprocess", "TERM group", ("finished", "done", 0),
+         ("finished, subprocess finished", "done", 0), OWN_GROUP),
+    Case("symfony", "wait", "HUP", ("", "queued", -1), ("finished", "done", 0), CONTROLS),
+    Case("symfony", "wait", "USR1", ("", "queued", 0), ("finished", "done", RUNNING), CONTROLS),
+    Case("symfony", "wait", "USR2", ("", "queued", 0), ("finished", "done", RUNNING), CONTROLS),
+    Case("symfony", "trap", "TERM", ("trapped TERM, finished", "done", RUNNING),
+         ("trapped TERM, finished", "done", 0), MASTER_STOPS),
+    Case("symfony", "sleep --keepalive=3", "linger", ("woke, finished", "done", RUNNING),
+         ("", "queued", RUNNING), "The dispatcher renews the lease, so no alarm is needed."),
+    Case("symfony", "wait TEST_ENVIRONMENT=signals", "WINCH", ("finished", "done", 0),
+         ("finished", "done", RUNNING), "The master handles a fixed set of signals, and warns."),
 
     # Celery: shutdown
     Case("celery", "trap", "TERM, TERM, linger",

@@ -59,6 +59,7 @@ final class Pool
     public function __construct(
         private readonly array $transports,
         private readonly SteppedWorker $messenger,
+        private readonly UnixSignals $signals,
         CacheItemPoolInterface $restartSignal,
         ApplicationFiles $files,
         private readonly LoggerInterface $logger,
@@ -78,7 +79,7 @@ final class Pool
         $this->native = new NativeWorker(
             $store,
             // @phpstan-ignore argument.type (the extension validates the options)
-            ...$options + ['tries' => 0, 'backoff' => $backoff, 'output' => 'quiet'],
+            ...$options + ['tries' => 0, 'backoff' => $backoff, 'output' => 'quiet', 'forwardSignals' => true],
         );
         $this->child = new ChildProcess(
             $transports,
@@ -152,6 +153,7 @@ final class Pool
         // With --no-preload, a child boots the application itself, and so has created a PollStore of its own. That one
         // is unused, because jobs come from the master.
         $this->pollStore?->remove();
+        $this->signals->listenInChild($this->native);
         $this->child->start();
     }
 

@@ -47,6 +47,7 @@ final class PoolRunner
         private readonly ?ServiceProviderInterface $rateLimiters,
         private readonly ApplicationFiles $files,
         private readonly Limits $limits,
+        private readonly UnixSignals $signals,
         private readonly bool $hasBatchHandlers,
     ) {}
 
@@ -82,6 +83,7 @@ final class PoolRunner
         $pool = new Pool(
             $jobqueueTransports,
             $messenger,
+            $this->signals,
             $this->restartSignalCache,
             $this->files,
             $this->logger,

@@ -63,3 +63,9 @@ framework:
             App\Misbehaving: async
             App\PlaceOrder: plain
             App\CheckOrder: plain
+
+# For tests/frameworks/signals/cases.py.
+when@signals:
+    framework:
+        messenger:
+            stop_worker_on_signals: [!php/const SIGUSR1, !php/const SIGUSR2, !php/const SIGHUP, !php/const SIGWINCH]
