@@ -258,7 +258,7 @@ void jobq__logger_info(jobq__logger *logger, const char *fmt, ...)
 
 void jobq__logger_draining(jobq__logger *logger, uint32_t running)
 {
-    const bool may_force = jobq__worker_forces_stop(logger->worker);
+    const bool may_force = logger && jobq__worker_forces_stop(logger->worker);
 
     if (running > 0)
         jobq__logger_info(logger, "Waiting for %u running job%s%s", running, jobq__plural(running),
