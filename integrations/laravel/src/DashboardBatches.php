@@ -88,7 +88,7 @@ final class DashboardBatches
             'name' => json_decode($row->payload ?? '{}')->displayName ?? null,
             'error' => match (true) {
                 $row === null || ($state && !$isDead) => null, // The job has been retried or deleted.
-                $this->hidesErrors => 'Hidden',
+                $this->hidesErrors || Payload::isHidden(json_decode($row->payload, true)) => 'Hidden',
                 default => mb_scrub(Str::before($row->exception, "\n")),
             },
             'is_dead' => $isDead,

@@ -107,10 +107,18 @@ def test_the_dashboard_shows_batches(app):
     assert site.request("", "/api/batches/unknown")[0] == 404
 
 
-def test_a_hidden_error_does_not_make_the_job_of_a_batch_look_retried(app):
+@pytest.mark.parametrize(
+    "hiding",
+    [
+        "{} config(['jobqueue.dashboard.hide_payloads' => true]);",
+        r"implements Illuminate\Contracts\Queue\ShouldBeEncrypted {}",
+    ],
+    ids=["hide_payloads", "encrypted"],
+)
+def test_a_hidden_error_does_not_make_the_job_of_a_batch_look_retried(app, hiding):
     app.artisan("jobqueue:install")
-    app.on_boot("config(['jobqueue.dashboard.hide_payloads' => true]);")
-    batch = app.php("echo Bus::batch([job('a', fn () => throw new Error)])->dispatch()->id;")
+    app.on_boot(rf"class Own extends Fixtures\TestJob {hiding}")
+    batch = app.php("echo Bus::batch([job('a', fn () => throw new Error, 'Own')])->dispatch()->id;")
     app.work()
     [job] = json.loads(Site(app).request("", f"/api/batches/{batch}")[1])["failed_jobs"]
     assert job["error"] == "Hidden"
