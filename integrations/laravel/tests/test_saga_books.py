@@ -39,7 +39,14 @@ class LaravelShop(Shop):
         return self.app.start_worker(*options)
 
     def retry(self, ids):
-        self.app.artisan("queue:retry", *ids)
+        """A cancelled job has no row in failed_jobs."""
+        self.app.php(
+            f"""foreach ({json.dumps(list(ids))} as $id) {{
+                Queue::native()->find($id)->reason === 'cancelled'
+                    ? Queue::native()->retry($id)
+                    : throw_if(Artisan::call("queue:retry $id"), Artisan::output());
+            }}"""
+        )
 
     def rows(self):
         return self.app.entries()

@@ -85,8 +85,10 @@ def test_only_the_application_gets_the_error_message_of_an_encrypted_job(make_ap
     with make_app(worker) as app:
         app.php(r"dispatch(new Fixtures\EncryptedLoggingJob());")
         work_and_read_log(app)
-        stored = app.php("echo json_encode(app('queue.failer')->all());")
-        assert "RuntimeException: (hidden) in " in stored and "DomainException" in stored
+        stored = app.php("echo json_encode(Queue::native()->jobs(Queue::getQueue(), 'dead'));")
+        error = json.loads(stored)[0]["lastError"]
+        assert (error["class"], error["message"]) == ("RuntimeException", "(hidden)")
+        assert "DomainException" in stored
         assert "influenza" not in stored and "influenza" in app.log()
 
 
