@@ -69,6 +69,14 @@ jobq__exit_decision jobq__pool_failed(const jobq__exit_context *context, jobq__p
     return decision;
 }
 
+/* A restart ends the command in due course, which then reports a failure such as an interrupted
+ * job. With --reload, the command goes on. */
+static int code_after_restart(const jobq__exit_context *context, const jobq__pool_process *process,
+                              int code)
+{
+    return jobq__pool_process_may_have_worked(process) && !context->is_reload_mode ? code : 0;
+}
+
 /* Decides whether and when a pool whose current process has exited starts again. */
 jobq__exit_decision jobq__pool_exited(const jobq__exit_context *context, jobq__pool *pool,
                                       const jobq__pool_process *process, int code)
@@ -88,8 +96,7 @@ jobq__exit_decision jobq__pool_exited(const jobq__exit_context *context, jobq__p
 
     if (process->restarting) {
         pool->start_at_ms = context->now_ms;
-        if (worker_started && !process->subprocess.killed_while_loading && !context->is_reload_mode)
-            decision.exit_code = code;
+        decision.exit_code = code_after_restart(context, process, code);
     } else if (flags & JOBQ__REPORT_NO_STORE) {
         /* The store's password may have changed. A new process would inherit the supervisor's old
          * environment, so the service manager must start the whole command again. */

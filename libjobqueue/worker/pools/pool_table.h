@@ -53,6 +53,12 @@ static inline bool jobq__pool_process_has_loaded(const jobq__pool_process *proce
     return process->subprocess.flags != 0;
 }
 
+/* A process that ended or was killed while it was still loading has not run any jobs. */
+static inline bool jobq__pool_process_may_have_worked(const jobq__pool_process *process)
+{
+    return jobq__pool_process_has_loaded(process) && !process->subprocess.killed_while_loading;
+}
+
 /* Makes the pool forget its process, and sets when its next process starts. A process that is still
  * running is left to finish. */
 void jobq__pool_reset(jobq__pool *pool, int64_t start_at_ms);

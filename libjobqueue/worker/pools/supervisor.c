@@ -206,8 +206,8 @@ static void apply_decision(jobq__supervisor *supervisor, jobq__exit_decision dec
     signal_all(supervisor, SIGTERM);
 }
 
-/* Handles the exit of any process. During a shutdown, the first failure becomes the command's exit
- * code. Otherwise the failure of a process that was already replaced is only logged. */
+/* Handles the exit of any process. The failure of one that was already replaced is only logged,
+ * unless the command is ending. */
 static void handle_exit(jobq__supervisor *supervisor, jobq__pool_process *process, int code)
 {
     if (process->pool && !supervisor->stopping) {
@@ -218,9 +218,7 @@ static void handle_exit(jobq__supervisor *supervisor, jobq__pool_process *proces
     }
     if (process->pool)
         jobq__pool_reset(process->pool, /* start_at_ms */ JOBQ__NOT_SCHEDULED);
-    /* A process that ended or was killed while it was still loading has not run any jobs. */
-    if (code == 0 || !jobq__pool_process_has_loaded(process) ||
-        process->subprocess.killed_while_loading)
+    if (code == 0 || !jobq__pool_process_may_have_worked(process))
         return;
     if (supervisor->stopping || !has_processes(supervisor))
         keep_first_failure(supervisor, code);
