@@ -283,6 +283,11 @@ def test_script_names_the_link(site, cwd):
     assert f", in {cwd or site.current}\n" in site.log() and "warning" not in site.log()
 
 
+def test_option_names_the_working_directory(site):
+    site.start(command=[*PHP, f"-ddoc_root={site.current}", "app.php", "work"], env={"PWD": "/"})
+    site.roll()
+
+
 @pytest.mark.parametrize("resolved", ["directory", "PWD", "command", "only command"])
 def test_worker_that_cannot_follow_the_link_exits_after_its_jobs(site, resolved):
     release = str(site.current.resolve())

@@ -55,19 +55,17 @@ static void watch_links_above(jobq__release *release, const char *path, size_t n
     }
 }
 
-/* Adopts the name by which `path` refers to the working directory, if it has none yet. For the
- * script /app/current/artisan, that is /app/current. */
-static void adopt_directory_name(jobq__release *release, const char *path)
+/* If the first `n` bytes of `path` name the working directory through a link, adopts that name,
+ * unless there is one already. */
+static void adopt_directory_name(jobq__release *release, const char *path, size_t n)
 {
-    char prefix[PATH_MAX], target[PATH_MAX];
+    char name[PATH_MAX], target[PATH_MAX];
 
-    if (path[0] != '/' || strcmp(release->directory, jobq__launch_directory()) != 0)
+    if (strcmp(release->directory, jobq__launch_directory()) != 0)
         return;
-    for (const char *slash = strchr(path + 1, '/'); slash; slash = strchr(slash + 1, '/')) {
-        jobq__format(prefix, sizeof(prefix), "%.*s", (int)(slash - path), path);
-        if (realpath(prefix, target) && strcmp(target, jobq__launch_directory()) == 0)
-            jobq__format(release->directory, sizeof(release->directory), "%s", prefix);
-    }
+    jobq__format(name, sizeof(name), "%.*s", (int)n, path);
+    if (realpath(name, target) && strcmp(target, jobq__launch_directory()) == 0)
+        jobq__format(release->directory, sizeof(release->directory), "%s", name);
 }
 
 /* Returns PATH for a word of the form --option=PATH, and otherwise the word. */
@@ -78,6 +76,21 @@ static const char *strip_option(const char *word)
     return equals ? equals + 1 : word;
 }
 
+/* Both /app/current/artisan and --workdir=/app/current name the link. --log=/app/current/log does
+ * not count, because it says nothing about the code. */
+static void inspect_word(jobq__release *release, const char *word)
+{
+    const char *path = strip_option(word);
+
+    if (path[0] != '/')
+        return;
+    adopt_directory_name(release, path, strlen(path));
+    for (size_t n = 1; path == word && path[n]; n++)
+        if (path[n] == '/')
+            adopt_directory_name(release, path, n);
+    watch_links_above(release, path, (size_t)(strrchr(path, '/') - path));
+}
+
 void jobq__release_init(jobq__release *release)
 {
     const char *resolved = jobq__launch_directory(), *program = NULL;
@@ -86,13 +99,8 @@ void jobq__release_init(jobq__release *release)
     jobq__format(release->directory, sizeof(release->directory), "%s",
                  jobq__launch_pwd() ? jobq__launch_pwd() : resolved);
     watch_links_above(release, resolved, strlen(resolved));
-    for (size_t i = 0; words && words[i]; i++) {
-        const char *word = i == 0 ? program : words[i], *path = strip_option(word);
-
-        adopt_directory_name(release, word);
-        if (path[0] == '/')
-            watch_links_above(release, path, (size_t)(strrchr(path, '/') - path));
-    }
+    for (size_t i = 0; words && words[i]; i++)
+        inspect_word(release, i == 0 ? program : words[i]);
     watch_link(release, release->directory, resolved);
     jobq__free(words);
 }
