@@ -49,7 +49,7 @@ int jobq__cmd_restart(jobq__cli *cli)
         return jobq__cli_fail(cli);
     jobq__json_int(cli->json, "generation", generation);
     if (jobq__cli_prints_text(cli))
-        puts("restart requested: workers will finish their jobs and exit; their "
+        puts("restart requested: workers will exit once no job runs; their "
              "process manager must start them again");
     return JOBQ__EXIT_OK;
 }
