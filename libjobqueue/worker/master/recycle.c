@@ -89,6 +89,8 @@ static void stop_preloading_if_outdated(jobq__master *master)
 /* Prepares for forking a child. Returns false if the pool is about to exit and needs no child. */
 bool jobq__master_recycle_before_fork(jobq__master *master)
 {
+    if (!is_enabled(master))
+        return true;
     if (atomic_load(&master->control_block->paused) & JOBQ__PAUSED_FOR_RECYCLE)
         return false;
     if (restart_if_new_release(master))
