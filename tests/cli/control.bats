@@ -111,7 +111,7 @@ load helpers
     run_jobqueue 0 restart --json
     assert_stdout '{"generation":1}'
     run_jobqueue 0 queue:restart
-    assert_stdout_contains 'finish their jobs'
+    assert_stdout_contains 'once no job runs'
     run_jobqueue 0 restart --quiet
     assert_silent
 }
