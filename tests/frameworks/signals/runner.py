@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""What the runners of test_signals.py share: the worker's process, the steps and the ledger.
+"""What the runners of comparison.py share: the worker's process, the steps and the ledger.
 
 The application finds the test's directory in SIGNALS_DIRECTORY. It appends its notes to the file
 `ledger` there, one per line. A job notes "started", and "finished" once the file `gate` exists.
@@ -50,7 +50,11 @@ class Runner:
 
     def run(self, *command):
         return subprocess.check_output(
-            command, cwd=self.project, env=self.environment, text=True, timeout=DEADLINE_SECONDS
+            command,
+            cwd=self.project,
+            env=self.environment,
+            text=True,
+            timeout=DEADLINE_SECONDS,
         ).strip()
 
     def start(self, job, *settings):
@@ -80,9 +84,16 @@ class Runner:
 
     def send(self, name, target="main"):
         main = self.worker.pid
-        session = subprocess.run(["pgrep", "-s", str(main)], capture_output=True).stdout.split()
+        session = subprocess.run(
+            ["pgrep", "-s", str(main)], capture_output=True
+        ).stdout.split()
         others = set(map(int, session)) - {main}
-        targets = {"main": [main], "group": [-main], "all": [main, *others], "others": others}
+        targets = {
+            "main": [main],
+            "group": [-main],
+            "all": [main, *others],
+            "others": others,
+        }
         for pid in targets[target]:
             with suppress(ProcessLookupError):
                 os.kill(pid, signal.Signals[f"SIG{name}"])

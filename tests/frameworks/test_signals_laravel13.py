@@ -1,0 +1,16 @@
+# SPDX-License-Identifier: MIT
+"""The rows of signals/cases.py for Laravel 13 (rule H4)."""
+import sys
+from pathlib import Path
+
+import pytest
+
+sys.path.append(str(Path(__file__).resolve().parent / "signals"))
+from comparison import check, parameters  # noqa: E402
+from laravel_runner import Laravel13  # noqa: E402
+
+
+@pytest.mark.parametrize("worker", ["stock", "ours"])
+@pytest.mark.parametrize("case", parameters("laravel13"))
+def test_case(case, worker, tmp_path):
+    check(Laravel13, case, worker, tmp_path)
