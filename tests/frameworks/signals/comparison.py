@@ -52,6 +52,7 @@ def check(runner_class, case, worker, tmp_path):
         eventually(
             lambda: observe() == (sorted(notes), status) and runner.state() == state
         )
+        time.sleep(PAUSE_SECONDS)  # Celery reports a time limit 0.1 s before it kills the task
         runner.open_gate()  # reveals a job or subprocess that has survived
         time.sleep(PAUSE_SECONDS)
         actual, expected = (*observe(), runner.state()), (sorted(notes), status, state)
