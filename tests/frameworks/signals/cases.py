@@ -24,16 +24,10 @@ class Case(NamedTuple):
 
 
 RUNNING = None
-OWN_GROUP = (
-    "Each child has its own process group, so that a timeout can end its subprocesses."
-)
-REPLACES = (
-    "The pool replaces the child, as a process manager would replace the stock worker."
-)
+OWN_GROUP = "Each child has its own process group, so that a timeout can end its subprocesses."
+REPLACES = "The pool replaces the child, as a process manager would replace the stock worker."
 CONTROLS = "This signal controls the pool (rules H1 and H2), instead of killing it."
-MASTER_STOPS = (
-    "A job's handler cannot replace the master's, so the stop request is not lost."
-)
+MASTER_STOPS = "A job's handler cannot replace the master's, so the stop request is not lost."
 
 # fmt: off
 CASES = [

@@ -110,9 +110,7 @@ def abortable():
 
 
 def push(job):
-    app.tasks[f"celery_app.{job}"].apply_async(
-        task_id=ID, stamped_headers=["order"], order=1
-    )
+    app.tasks[f"celery_app.{job}"].apply_async(task_id=ID, stamped_headers=["order"], order=1)
 
 
 def revoke(signal=None):

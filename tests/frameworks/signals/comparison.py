@@ -16,9 +16,7 @@ PAUSE_SECONDS = 1
 
 def parameters(framework):
     return [
-        pytest.param(
-            case, id="_".join(f"{case.job} {case.steps}".replace(",", "").split())
-        )
+        pytest.param(case, id="_".join(f"{case.job} {case.steps}".replace(",", "").split()))
         for case in CASES
         if framework.startswith(tuple(case.frameworks.split()))
     ]
@@ -49,9 +47,7 @@ def check(runner_class, case, worker, tmp_path):
                 runner.worker.poll(),
             )  # several processes write notes
 
-        eventually(
-            lambda: observe() == (sorted(notes), status) and runner.state() == state
-        )
+        eventually(lambda: observe() == (sorted(notes), status) and runner.state() == state)
         time.sleep(PAUSE_SECONDS)  # Celery reports a time limit 0.1 s before it kills the task
         runner.open_gate()  # reveals a job or subprocess that has survived
         time.sleep(PAUSE_SECONDS)

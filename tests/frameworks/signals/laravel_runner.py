@@ -32,11 +32,7 @@ class Laravel12(Runner):
         shutil.copy(self.project / "database/database.sqlite", directory / "app.db")
         shutil.copy(HERE / "laravel_app.php", directory / "boot.php")
         ours = {"driver": "jobqueue", "dsn": f"sqlite:{directory}/queue.db"}
-        config = (
-            {}
-            if self.is_stock
-            else {"queue.default": "ours", "queue.connections.ours": ours}
-        )
+        config = {} if self.is_stock else {"queue.default": "ours", "queue.connections.ours": ours}
         (directory / "config.json").write_text(json.dumps(config))
         self.environment["LARAVEL_STORAGE_PATH"] = str(directory)
         self.environment["DB_DATABASE"] = str(directory / "app.db")

@@ -50,11 +50,7 @@ class Runner:
 
     def run(self, *command):
         return subprocess.check_output(
-            command,
-            cwd=self.project,
-            env=self.environment,
-            text=True,
-            timeout=DEADLINE_SECONDS,
+            command, cwd=self.project, env=self.environment, text=True, timeout=DEADLINE_SECONDS
         ).strip()
 
     def start(self, job, *settings):
@@ -84,16 +80,9 @@ class Runner:
 
     def send(self, name, target="main"):
         main = self.worker.pid
-        session = subprocess.run(
-            ["pgrep", "-s", str(main)], capture_output=True
-        ).stdout.split()
+        session = subprocess.run(["pgrep", "-s", str(main)], capture_output=True).stdout.split()
         others = set(map(int, session)) - {main}
-        targets = {
-            "main": [main],
-            "group": [-main],
-            "all": [main, *others],
-            "others": others,
-        }
+        targets = {"main": [main], "group": [-main], "all": [main, *others], "others": others}
         for pid in targets[target]:
             with suppress(ProcessLookupError):
                 os.kill(pid, signal.Signals[f"SIG{name}"])
