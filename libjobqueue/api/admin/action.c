@@ -6,9 +6,9 @@
 #include <string.h>
 
 #include "api/admin/action_run.h"
-#include "api/admin/id_set.h"
 #include "api/flows/flows.h"
 #include "core/queue.h"
+#include "core/string_set.h"
 #include "orchestration/cancel.h"
 #include "orchestration/coordinator/catch_up.h"
 #include "util/alloc.h"
@@ -272,19 +272,19 @@ static int apply_to_flow(jobq__action_run *run, jobq_slice id)
 static int apply_to_ids(jobq__action_run *run)
 {
     const jobq_action *action = run->action;
-    jobq__id_set jobs = {0}, flows = {0};
+    jobq__string_set jobs = {0}, flows = {0};
     int rc = 0;
 
     for (size_t i = 0; i < action->id_count && rc == 0; i++)
-        rc = jobq__id_set_add(is_flow(action->ids[i]) ? &flows : &jobs,
-                              jobq__slice_text(action->ids[i] ? action->ids[i] : ""));
-    jobq__id_set_sort(&jobs);
-    jobq__id_set_sort(&flows);
-    rc = rc < 0 ? rc : apply_to_jobs(run, jobs.ids, jobs.count);
+        rc = jobq__string_set_add(is_flow(action->ids[i]) ? &flows : &jobs,
+                                  jobq__slice_text(action->ids[i] ? action->ids[i] : ""));
+    jobq__string_set_sort(&jobs);
+    jobq__string_set_sort(&flows);
+    rc = rc < 0 ? rc : apply_to_jobs(run, jobs.items, jobs.count);
     for (size_t i = 0; i < flows.count && rc == 0; i++)
-        rc = apply_to_flow(run, flows.ids[i]);
-    jobq__id_set_free(&jobs);
-    jobq__id_set_free(&flows);
+        rc = apply_to_flow(run, flows.items[i]);
+    jobq__string_set_free(&jobs);
+    jobq__string_set_free(&flows);
     return rc;
 }
 

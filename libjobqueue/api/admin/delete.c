@@ -8,10 +8,10 @@
 #include <signal.h>
 #include <string.h>
 
-#include "api/admin/id_set.h"
 #include "api/admin/list.h"
 #include "api/admin/passes.h"
 #include "core/history.h"
+#include "core/string_set.h"
 #include "orchestration/steps/undos.h"
 #include "util/alloc.h"
 #include "util/error.h"
@@ -45,7 +45,7 @@ typedef struct {
     jobq__arena arena;
 
     /* The summaries to delete, and the part of the history that contains them: */
-    jobq__id_set summary_keys;
+    jobq__string_set summary_keys;
     int64_t from_ms, before_ms;
 
     char problem[JOBQ_SKIP_REASON_SIZE]; /* from the listener */
@@ -74,8 +74,8 @@ static int note_summary(deletion *d, const deletion_item *item)
         d->from_ms = from_ms;
     if (d->summary_keys.count == 0 || before_ms > d->before_ms)
         d->before_ms = before_ms;
-    return jobq__id_set_add(&d->summary_keys, summary_key(d, jobq__slice_text(item->job.id),
-                                                          item->enqueued_at_ms, key));
+    return jobq__string_set_add(&d->summary_keys, summary_key(d, jobq__slice_text(item->job.id),
+                                                              item->enqueued_at_ms, key));
 }
 
 static int is_noted_summary(void *context, const jobq__ended_attempt *summary)
@@ -83,8 +83,8 @@ static int is_noted_summary(void *context, const jobq__ended_attempt *summary)
     deletion *d = context;
     char key[SUMMARY_KEY_SIZE];
 
-    return jobq__id_set_has(&d->summary_keys,
-                            summary_key(d, summary->id, summary->enqueued_at_ms, key));
+    return jobq__string_set_has(&d->summary_keys,
+                                summary_key(d, summary->id, summary->enqueued_at_ms, key));
 }
 
 static int delete_noted_summaries(deletion *d)
@@ -98,7 +98,7 @@ static int delete_noted_summaries(deletion *d)
     while (rc == 0 && d->summary_keys.count > 0 && !reader.is_at_end)
         rc = jobq__summaries_delete_page(&reader, is_noted_summary, d);
     jobq__batch_free(&reader.memory);
-    jobq__id_set_free(&d->summary_keys);
+    jobq__string_set_free(&d->summary_keys);
     return jobq__count_if_failed(d->run->queue, rc);
 }
 
@@ -362,7 +362,7 @@ int jobq__delete_selected(jobq__action_run *run)
         rc = jobq__error_set(
             JOBQ_ECALLBACK, "stopped after deleting %lld job%s: %s; repeat this for any others",
             (long long)run->action->affected, jobq__plural(run->action->affected), d->problem);
-    jobq__id_set_free(&d->summary_keys);
+    jobq__string_set_free(&d->summary_keys);
     jobq__arena_free(&d->arena);
     jobq__free(d);
     return rc;

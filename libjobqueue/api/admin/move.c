@@ -20,7 +20,7 @@ typedef struct {
     jobq__action_run *run;
     jobq__passes *passes;
     jobq__move_plan plan;
-    jobq__id_set partial_groups; /* the groups that have a job which must stay */
+    jobq__string_set partial_groups; /* the groups that have a job which must stay */
 } move_pass;
 
 /* Whether this job keeps its group from moving as a whole, because it is in progress or the filter
@@ -45,7 +45,7 @@ static int filter_and_note_partial_group(void *context, const jobq_info *info)
         jobq__selection_matches(&pass->run->selection, info, pass->run->queue->store);
 
     if (info->group.p && splits_group(info->record, matches != 0, action_began_ms) &&
-        jobq__id_set_add(&pass->partial_groups, info->group) < 0)
+        jobq__string_set_add(&pass->partial_groups, info->group) < 0)
         return JOBQ_ENOMEM;
     return matches;
 }
@@ -127,7 +127,7 @@ static int run_passes(jobq__passes *passes, const char *queue, bool *is_unfinish
         if (rc == 0 && !repeats)
             report_refusals(&pass);
         jobq__move_plan_free(&pass.plan);
-        jobq__id_set_free(&pass.partial_groups);
+        jobq__string_set_free(&pass.partial_groups);
     } while (rc == 0 && repeats && !jobq__action_is_out_of_time(run));
 
     jobq__passes_free(passes);

@@ -117,11 +117,11 @@ static void remove_duplicates(jobq__move_plan *plan)
  * A group is "whole" if none of its jobs stays behind. One stays if it has a refusal, or if it is
  * not in the plan, in which case the caller lists the group in `partial_groups`. A caller that
  * cannot tell, as in a move by id, passes NULL, and no group counts as whole. */
-static int refuse_group_if_unmovable(jobq__move_checker *checker, jobq__id_set *partial_groups,
+static int refuse_group_if_unmovable(jobq__move_checker *checker, jobq__string_set *partial_groups,
                                      jobq__move_candidate *jobs, size_t count)
 {
     const jobq_slice group = jobq__slice_text(jobs[0].group);
-    bool is_whole = partial_groups && !jobq__id_set_has(partial_groups, group);
+    bool is_whole = partial_groups && !jobq__string_set_has(partial_groups, group);
     const char *refusal = NULL;
     int rc;
 
@@ -147,7 +147,7 @@ static size_t find_group_end(const jobq__move_plan *plan, size_t first)
 
 /* Checks the next groups of one queue from the index *next, which it advances. */
 static int refuse_unmovable_groups(jobq__move_plan *plan, jobq__store *store, const char *target,
-                                   jobq__id_set *partial_groups, size_t *next)
+                                   jobq__string_set *partial_groups, size_t *next)
 {
     jobq__move_candidate *jobs = plan->jobs;
     const char *source = jobs[*next].job.queue;
@@ -174,7 +174,7 @@ static int refuse_unmovable_groups(jobq__move_plan *plan, jobq__store *store, co
 }
 
 int jobq__move_plan_finish(jobq__move_plan *plan, jobq__store *store, const char *target,
-                           jobq__id_set *partial_groups)
+                           jobq__string_set *partial_groups)
 {
     int rc = 0;
 

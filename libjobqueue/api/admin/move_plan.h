@@ -9,8 +9,8 @@
 #define JOBQ_API_ADMIN_MOVE_PLAN_H
 
 #include "api/admin/action_run.h"
-#include "api/admin/id_set.h"
 #include "core/job/info.h"
+#include "core/string_set.h"
 
 typedef struct {
     jobq_action_job job;
@@ -40,7 +40,7 @@ int jobq__move_plan_add(jobq__move_plan *plan, jobq__store *store, const jobq_in
  * move would break, and sorts the jobs. `partial_groups` names the groups that leave a job behind.
  * If that is unknown, pass NULL, and all groups count as partial. */
 int jobq__move_plan_finish(jobq__move_plan *plan, jobq__store *store, const char *target,
-                           jobq__id_set *partial_groups);
+                           jobq__string_set *partial_groups);
 void jobq__move_plan_free(jobq__move_plan *plan);
 
 #endif
