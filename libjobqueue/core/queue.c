@@ -105,6 +105,7 @@ void jobq_queue_free(jobq_queue *queue)
     jobq_conf_free(queue->base_conf);
     jobq__batch_free(&queue->batch);
     jobq__batch_free(&queue->pauses.batch);
+    jobq__string_set_free(&queue->spare_worker.queues);
     jobq__free(queue->items);
     jobq__free(queue);
 }

@@ -15,6 +15,7 @@
 #include "core/job/id.h"
 #include "core/metrics.h"
 #include "core/rescue.h"
+#include "core/string_set.h"
 #include "driver/driver.h"
 
 /* In-process counters. LEASE_REJECTED counts writes that were refused because the lease was lost,
@@ -56,6 +57,8 @@ typedef struct {
     int64_t lease_ms;              /* the length of its lease */
     int64_t until_mono_ms;         /* when that lease ends */
     int64_t fork_generation;       /* jobq__fork_generation() in the process that created it */
+    jobq__string_set queues;       /* all that the handle has fetched from; the record lists them */
+    int64_t describe_at_mono_ms;   /* when that list is next written to the record */
 } jobq__spare_worker;
 
 /* The pause cache of jobq_queue_reserve (see pauses.h). */

@@ -40,8 +40,8 @@ void jobq__rescue_record_failure(jobq__rescue *rescue, int64_t lease_ms)
     rescue->suspended_until_ms = jobq__clock_mono_ms() + lease_ms;
 }
 
-/* Whether the worker may hold jobs of one of these queues. A caller of jobq_queue_reserve is
- * registered as a worker without queues, so its job may be in any queue. */
+/* Whether the worker may hold jobs of one of these queues. A record that a fetch has created
+ * lists no queues, so its job may be in any queue. */
 static bool may_serve(const jobq_worker_record *worker, const jobq_slice *queues, size_t count)
 {
     for (size_t i = 0; i < count; i++)

@@ -4,7 +4,7 @@
  * worker's heartbeat stores with the pending requests to pause or stop it.
  *
  * The list includes manual consumers: processes that take jobs with jobq_queue_reserve instead of
- * running a worker. Their records name no host, queues or running jobs.
+ * running a worker. Their records have only a host and queues.
  */
 #include "core/workers.h"
 
@@ -69,15 +69,15 @@ static jobq__worker_status *read_status(jobq_workers *workers, jobq_slice text)
     return status;
 }
 
-/* A manual consumer stores no host, so it is taken from the id, HOST:PID:RANDOM. */
+/* A record that a fetch has created has no host, so it is taken from the id, HOST:PID:RANDOM. */
 static jobq_slice host_of(const jobq_worker_record *record)
 {
     return record->host.n ? record->host : jobq__slice(record->id.p, strcspn(record->id.p, ":"));
 }
 
-static bool is_manual_consumer(const jobq_worker_info *worker)
+bool jobq__is_manual_consumer(const jobq_worker_info *worker)
 {
-    return worker->queues[0] == NULL;
+    return worker->pid == 0;
 }
 
 /* Reads the requests from the store, and sets the state of each worker that they apply to. */
@@ -90,7 +90,7 @@ static int apply_pause_and_stop_requests(jobq_queue *queue, jobq_workers *worker
          row++) {
         const jobq__worker_requests requests = jobq__worker_requests_of(control.pauses, row->id);
 
-        if (requests.must_stop && !is_manual_consumer(row))
+        if (requests.must_stop && !jobq__is_manual_consumer(row))
             row->state = JOBQ_WORKER_STOPPING;
         else if (requests.paused_until_ms != JOBQ__NOT_PAUSED)
             row->state = JOBQ_WORKER_PAUSED;
@@ -181,20 +181,11 @@ static bool lists_queue(const jobq_worker_info *worker, jobq_slice queue)
     return false;
 }
 
-/* Returns whether a running worker takes jobs from the queue. A manual consumer's queues are
- * unknown, so it is assumed to serve any queue that has reserved jobs (`has_reserved`). */
-bool jobq__is_served(const jobq_workers *workers, jobq_slice queue, bool has_reserved)
+bool jobq__is_served(const jobq_workers *workers, jobq_slice queue)
 {
-    for (size_t i = 0; i < jobq_workers_count(workers); i++) {
-        const jobq_worker_info *worker = &workers->rows[i];
-
-        if (worker->state != JOBQ_WORKER_RUNNING)
-            continue;
-        if (has_reserved && is_manual_consumer(worker))
+    for (size_t i = 0; i < jobq_workers_count(workers); i++)
+        if (workers->rows[i].state == JOBQ_WORKER_RUNNING && lists_queue(&workers->rows[i], queue))
             return true;
-        if (lists_queue(worker, queue))
-            return true;
-    }
     return false;
 }
 
@@ -213,7 +204,7 @@ bool jobq__worker_has_started_job(const jobq_worker_info *worker, const char *jo
 {
     /* A manual consumer reports only counts, so this job is known to be running only if the
      * consumer has started every job that it has reserved. */
-    if (is_manual_consumer(worker))
+    if (jobq__is_manual_consumer(worker))
         return worker->reserved > 0 && worker->running >= worker->reserved;
     for (size_t i = 0; i < worker->job_count; i++)
         if (strcmp(worker->jobs[i].id, job_id) == 0)

@@ -8,12 +8,11 @@
 
 #include <jobqueue/inspect.h>
 
-/* Whether a worker that is neither paused nor stopping takes jobs from the queue.
- *
- * The list also has the processes that fetch jobs by hand (jobq_queue_reserve), whose queues are
- * unknown. Such a process is assumed to serve the queue if that has reserved jobs, which the caller
- * says with `has_reserved`. */
-bool jobq__is_served(const jobq_workers *workers, jobq_slice queue, bool has_reserved);
+/* Whether the worker is a process that calls jobq_queue_reserve in its own loop, such as Laravel's
+ * queue:work. */
+bool jobq__is_manual_consumer(const jobq_worker_info *worker);
+/* Whether a worker that is neither paused nor stopping takes jobs from the queue. */
+bool jobq__is_served(const jobq_workers *workers, jobq_slice queue);
 /* Returns the worker with this id, or NULL. */
 const jobq_worker_info *jobq__workers_find(const jobq_workers *workers, jobq_slice id);
 /* Given a job that the worker has reserved, returns whether its last heartbeat showed the job as

@@ -101,14 +101,14 @@ function actionsColumn(pauses: WorkerList["pauses"]): Column<Worker> {
     return {
         title: "Actions",
         kind: "actions",
-        cell: ({ id, queues }) => (
+        cell: ({ id, pid }) => (
             <div class="button-grid">
                 <a class="button" href={link("jobs", { state: "dead", worker: id })}>
                     Failures
                 </a>
                 {pauseToggle(id)}
-                {/* A framework's own worker lists no queues, and cannot be stopped from here. */}
-                {queues.length > 0 && <StopWorkerButton worker={id} />}
+                {/* A framework's own worker lists no pid, and cannot be stopped from here. */}
+                {pid > 0 && <StopWorkerButton worker={id} />}
                 {pauseToggle(hostOf(id))}
             </div>
         ),

@@ -166,7 +166,7 @@ int jobq__add_unserved_age(jobq_queue *queue, jobq_slice name, const jobq_counts
     if (counts->blocked == 0)
         return 0;
     rc = jobq_queue_workers(queue, &workers);
-    if (rc == 0 && !jobq__is_served(workers, name, /* has_reserved */ counts->reserved > 0))
+    if (rc == 0 && !jobq__is_served(workers, name))
         rc = jobq__count_if_failed(queue, jobq__store_list(queue->store, &list));
     if (rc == 0 && batch.first)
         *age_ms = jobq__max(*age_ms, counts->now_ms - batch.first->available_at_ms);

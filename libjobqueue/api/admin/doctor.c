@@ -482,7 +482,7 @@ static void check_queue_has_worker(doctor_run *run, const char *name, const int6
     const int64_t age = stats[JOBQ_STAT_OLDEST_READY_AGE_MS];
     char advice[300];
 
-    if (jobq__is_served(run->workers, jobq__slice_text(name), stats[JOBQ_STAT_RESERVED] > 0))
+    if (jobq__is_served(run->workers, jobq__slice_text(name)))
         return;
     jobq__format(advice, sizeof(advice),
                  "start a worker with this queue in its --queue list, or run \"jobqueue move "

@@ -11,6 +11,7 @@
  */
 #include "api/admin/restarts.h"
 
+#include "core/workers.h"
 #include "orchestration/coordinator/txn/index.h"
 #include "util/error.h"
 #include "util/str.h"
@@ -82,6 +83,8 @@ static bool is_selected(const jobq_worker_info *worker, jobq_slice queue, jobq_s
 {
     bool serves_queue = queue.n == 0;
 
+    if (jobq__is_manual_consumer(worker)) /* it does not read these requests */
+        return false;
     for (const char *const *served = worker->queues; *served && !serves_queue; served++)
         serves_queue = jobq__slice_equal(queue, jobq__slice_text(*served));
     return serves_queue && (name.n == 0 || jobq__slice_equal(name, jobq__slice_text(worker->name)));

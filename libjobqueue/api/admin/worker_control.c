@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "core/pauses.h"
+#include "core/workers.h"
 #include "util/error.h"
 #include "util/str.h"
 
@@ -221,8 +222,7 @@ static int stop_selected(jobq_queue *queue, const worker_selection *selection)
     for (size_t i = 0; (worker = jobq_workers_get(selection->workers, i)) != NULL; i++) {
         if (!jobq__target_covers(selection->target, worker->id))
             continue;
-        /* A worker that lists no queues is another program's loop, such as Laravel's queue:work. */
-        if (!worker->queues[0]) {
+        if (jobq__is_manual_consumer(worker)) {
             unstoppable = worker;
             continue;
         }

@@ -494,6 +494,8 @@ int jobq_queue_reserve(jobq_queue *queue, const char *const *queues, size_t coun
     if (rc == 0)
         rc = init_queue_list(&ctx, queues, count);
     if (rc == 0)
+        rc = jobq__spare_worker_add_queues(queue, ctx.queues, ctx.count);
+    if (rc == 0)
         rc = make_reservation(&ctx, job_out);
     jobq__free((void *)ctx.queues);
     if (rc >= 0)

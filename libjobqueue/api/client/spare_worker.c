@@ -17,11 +17,47 @@
 
 #include <string.h>
 
-#include "api/client/reservation.h"
 #include "core/job/settlement.h"
 #include "util/clock.h"
 #include "util/error.h"
 #include "util/fork.h"
+
+int jobq__spare_worker_add_queues(jobq_queue *queue, const jobq_slice *names, size_t count)
+{
+    jobq__spare_worker *spare = &queue->spare_worker;
+    size_t i = 0;
+    int rc = 0;
+
+    while (i < count && jobq__string_set_has(&spare->queues, names[i]))
+        i++;
+    /* The rest is added without lookups, each of which would sort the set again. */
+    for (; i < count && rc == 0; i++) {
+        rc = jobq__string_set_add(&spare->queues, names[i]);
+        spare->describe_at_mono_ms = 0;
+    }
+    jobq__string_set_sort(&spare->queues);
+    return rc;
+}
+
+/* Registers or renews the spare, with its host and queues. The renewals for each job omit these. */
+static int renew_with_description(jobq_queue *queue, int64_t lease_ms)
+{
+    const jobq__spare_worker *spare = &queue->spare_worker;
+    jobq_renewal renewal = {.worker = jobq__slice_text(spare->id),
+                            .lease_ms = lease_ms,
+                            .host = jobq__slice(spare->id, strcspn(spare->id, ":"))};
+    jobq__buf lines = {0};
+    int rc;
+
+    for (size_t i = 0; i < spare->queues.count; i++) {
+        jobq__buf_add(&lines, spare->queues.items[i].p, spare->queues.items[i].n);
+        jobq__buf_adds(&lines, "\n");
+    }
+    renewal.queues = jobq__slice(lines.p, lines.n);
+    rc = lines.failed ? jobq__error_nomem() : jobq__store_renew(queue->store, &renewal);
+    jobq__buf_free(&lines);
+    return jobq__count_if_failed(queue, rc);
+}
 
 int jobq__spare_worker_ensure(jobq_queue *queue, int64_t lease_ms)
 {
@@ -33,17 +69,19 @@ int jobq__spare_worker_ensure(jobq_queue *queue, int64_t lease_ms)
     if (!spare->id[0] || spare->fork_generation != generation) {
         jobq__id_new_worker(spare->id);
         spare->fork_generation = generation;
-    } else if (spare->lease_ms == lease_ms && spare->until_mono_ms - now > lease_ms / 2) {
+    } else if (spare->lease_ms == lease_ms && spare->until_mono_ms - now > lease_ms / 2 &&
+               now < spare->describe_at_mono_ms) {
         return 0; /* more than half of its lease is left */
     }
 
-    rc = jobq__reservation_renew(queue, spare->id, lease_ms, NULL);
+    rc = renew_with_description(queue, lease_ms);
     if (rc < 0 && rc != JOBQ_ELEASE) { /* an expired spare is simply registered again */
         spare->id[0] = '\0';
         return rc;
     }
     spare->lease_ms = lease_ms;
     spare->until_mono_ms = now + lease_ms;
+    spare->describe_at_mono_ms = now + lease_ms / 2; /* in case the store loses the record */
     return 0;
 }
 

@@ -11,6 +11,9 @@
 
 #include "core/queue.h"
 
+/* Adds to the queues that the record lists for monitoring. They accumulate, because Laravel's
+ * queue:work asks for one queue at a time. Returns 0 or JOBQ_ENOMEM. */
+int jobq__spare_worker_add_queues(jobq_queue *queue, const jobq_slice *names, size_t count);
 /* Ensures that the handle has a spare worker record with at least half of its lease left. Returns
  * 0 or an error code. */
 int jobq__spare_worker_ensure(jobq_queue *queue, int64_t lease_ms);

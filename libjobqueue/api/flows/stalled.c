@@ -26,11 +26,6 @@ typedef struct jobq__stall_queue {
     bool is_due;     /* a timer is due, or a message for another queue is unsent */
 } queue_activity;
 
-typedef struct {
-    bool has_any; /* waiting or reserved */
-    bool has_reserved;
-} job_presence;
-
 static bool has_job(jobq__txn *txn, jobq_slice queue, jobq_state state)
 {
     jobq_list_params list = {
@@ -43,22 +38,17 @@ static bool has_job(jobq__txn *txn, jobq_slice queue, jobq_state state)
 
 /* Finds out whether the queue has jobs. Asking for one job of each state is cheap, but misses a job
  * that goes from ready to reserved in between. A queue that seems empty is therefore counted. */
-static job_presence probe_jobs(jobq__txn *txn, jobq_slice queue)
+static bool has_backlog(jobq__txn *txn, jobq_slice queue)
 {
     jobq_counts counts = {0};
 
-    if (has_job(txn, queue, JOBQ_RESERVED))
-        return (job_presence){.has_any = true, .has_reserved = true};
-    if (has_job(txn, queue, JOBQ_READY) || has_job(txn, queue, JOBQ_DELAYED) ||
-        has_job(txn, queue, JOBQ_BLOCKED))
-        return (job_presence){.has_any = true};
+    if (has_job(txn, queue, JOBQ_RESERVED) || has_job(txn, queue, JOBQ_READY) ||
+        has_job(txn, queue, JOBQ_DELAYED) || has_job(txn, queue, JOBQ_BLOCKED))
+        return true;
 
     if (!txn->error)
         jobq__txn_fail(txn, jobq__store_counts(txn->store, queue, &counts));
-    return (job_presence){
-        .has_any = counts.ready + counts.delayed + counts.blocked + counts.reserved > 0,
-        .has_reserved = counts.reserved > 0,
-    };
+    return counts.ready + counts.delayed + counts.blocked + counts.reserved > 0;
 }
 
 /* Returns NULL after an error. The events are read after the jobs, so that a job which ends in
@@ -66,7 +56,7 @@ static job_presence probe_jobs(jobq__txn *txn, jobq_slice queue)
 static queue_activity *read_queue_activity(jobq__txn *txn, const jobq_workers *workers,
                                            jobq_slice name)
 {
-    const job_presence jobs = probe_jobs(txn, name);
+    const bool has_jobs = has_backlog(txn, name);
     jobq_kv_read events = {.queue = name, .max_entries = 1, .max_bytes = 1, .out = &txn->batch};
     queue_activity *state;
 
@@ -78,8 +68,8 @@ static queue_activity *read_queue_activity(jobq__txn *txn, const jobq_workers *w
 
     *state = (queue_activity){
         .name = name,
-        .is_served = jobq__is_served(workers, name, jobs.has_reserved),
-        .has_jobs = jobs.has_any,
+        .is_served = jobq__is_served(workers, name),
+        .has_jobs = has_jobs,
         .has_events = events.entry_count > 0,
         .is_due = events.wake_at_ms > 0 && events.wake_at_ms <= events.now_ms + SOON_MS,
     };

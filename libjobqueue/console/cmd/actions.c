@@ -218,7 +218,7 @@ static void warn_if_target_idle(jobq__cli *cli, const char *to)
         return;
     if (stats[JOBQ_STAT_PAUSED])
         jobq__cli_notice(cli, "queue \"%s\" is paused", to);
-    if (!jobq__is_served(workers, jobq__slice_text(to), stats[JOBQ_STAT_RESERVED] > 0))
+    if (!jobq__is_served(workers, jobq__slice_text(to)))
         jobq__cli_notice(cli, "no worker is known to serve queue \"%s\"", to);
     jobq_workers_free(workers);
 }

@@ -296,7 +296,7 @@ static int show_queues(jobq__cli *cli, const jobq__arg_list *queues)
         rows[i].queue = queues->items[i];
         rows[i].queue_pause = jobq_limits_find_pause(paused_queues, rows[i].queue);
         code = fetch_row(cli, &rows[i]);
-        rows[i].status = jobq__queue_status(cli, workers, rows[i].queue, rows[i].values);
+        rows[i].status = jobq__queue_status(workers, rows[i].queue, rows[i].values);
     }
 
     if (code == 0 && jobq__cli_prints_json(cli))

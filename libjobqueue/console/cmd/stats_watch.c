@@ -99,7 +99,7 @@ static bool draw_queues(watch_view *view, const jobq_workers *workers, size_t ro
         jobq__table_add(&table, jobq__cli_limit(view->cli, values[JOBQ_STAT_CAPACITY]));
         jobq__table_add(&table,
                         jobq__cli_duration(view->cli, values[JOBQ_STAT_OLDEST_READY_AGE_MS]));
-        jobq__table_add(&table, jobq__queue_status(view->cli, workers, name, values));
+        jobq__table_add(&table, jobq__queue_status(workers, name, values));
     }
     jobq__table_end(&table);
     return ok;

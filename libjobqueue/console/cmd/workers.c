@@ -134,8 +134,7 @@ static int check_workers(jobq__cli *cli, const jobq_workers *workers)
             jobq__cli_error(cli, "all live workers are paused or stopping");
     }
     for (size_t i = 0; i < queues.count; i++)
-        if (!jobq__is_served(workers, jobq__slice_text(queues.items[i]),
-                             /* has_reserved */ false)) {
+        if (!jobq__is_served(workers, jobq__slice_text(queues.items[i]))) {
             jobq__cli_error(cli, "queue \"%s\" has no live worker that takes jobs",
                             queues.items[i]);
             code = JOBQ__EXIT_ALARM;

@@ -35,39 +35,16 @@ int64_t jobq__running_ms(const jobq_workers *workers, const jobq_info *job)
     return -1;
 }
 
-static bool has_finished_jobs_lately(jobq__cli *cli, const char *queue)
-{
-    jobq_metrics *minutes;
-    size_t count;
-    int64_t finished = 0;
-
-    if (jobq_queue_metrics(cli->queue, queue, strlen(queue), /* minutes */ 2, &minutes, &count) < 0)
-        return false;
-    for (size_t i = 0; i < count; i++)
-        finished += minutes[i].counts[JOBQ_METRIC_DONE] + minutes[i].counts[JOBQ_METRIC_FAILED];
-    jobq_metrics_free(minutes);
-    return finished > 0;
-}
-
-const char *jobq__queue_status(jobq__cli *cli, const jobq_workers *workers, const char *queue,
+const char *jobq__queue_status(const jobq_workers *workers, const char *queue,
                                const int64_t stats[JOBQ_STATS])
 {
     const jobq_slice name = {queue, strlen(queue)};
 
     if (stats[JOBQ_STAT_PAUSED])
         return "paused";
-    if (jobq__is_served(workers, name, stats[JOBQ_STAT_RESERVED] > 0))
+    if (jobq__is_served(workers, name))
         return "active";
-    if (stats[JOBQ_STAT_BACKLOG] == 0)
-        return "empty";
-
-    /* Jobs are waiting, and no worker lists this queue. But Laravel's queue:work and Symfony's
-     * messenger:consume list no queues at all. jobq__is_served counts such workers only if
-     * `has_reserved` is true, so passing true asks whether any of them is alive. */
-    if (!jobq__is_served(workers, name, /* has_reserved */ true))
-        return "no worker";
-    /* One is alive. If jobs have finished lately, it probably serves this queue. */
-    return has_finished_jobs_lately(cli, queue) ? "active" : "no known worker";
+    return stats[JOBQ_STAT_BACKLOG] == 0 ? "empty" : "no worker";
 }
 
 void jobq__note_prefetching(const jobq__cli *cli, const jobq_workers *workers)

@@ -13,7 +13,7 @@ const char *jobq__state_label(const char *state);
 int64_t jobq__running_ms(const jobq_workers *workers, const jobq_info *job);
 /* Returns "paused", "active", "empty", "no worker" or "no known worker". The last means that a
  * worker is alive which does not report its queues, and so might serve this one. */
-const char *jobq__queue_status(jobq__cli *cli, const jobq_workers *workers, const char *queue,
+const char *jobq__queue_status(const jobq_workers *workers, const char *queue,
                                const int64_t stats[JOBQ_STATS]);
 /* Prints a notice that the column RUNNING includes prefetched jobs, if a worker holds more jobs
  * than it has processes. */

@@ -333,7 +333,8 @@ typedef struct {
 typedef enum { JOBQ_WORKER_RUNNING, JOBQ_WORKER_PAUSED, JOBQ_WORKER_STOPPING } jobq_worker_state;
 
 /* A live worker. It is a master process whose children run the handlers, or a single (inline)
- * process. A process that calls jobq_queue_reserve is listed too, with only an id and a host. */
+ * process. A process that calls jobq_queue_reserve is listed too, with the queues that it has asked
+ * for, a pid of 0, and no handlers or jobs. */
 typedef struct {
     const char *id, *host;
     const char *name;            /* the worker option `name`, or NULL */
