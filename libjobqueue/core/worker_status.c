@@ -1,17 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Encodes and decodes the status that a worker stores with each heartbeat. It consists of lines
- * whose fields are separated by tabs:
- *
- *     memory        BYTES
- *     job           STARTED_AT_MS  ID  QUEUE  NAME  PID
- *     step          STARTED_AT_MS  NAME  OCCURRENCE
- *     child         PID
- *     unresponsive  1
- *
- * A `step` line names the part of its handler that the preceding job is running (jobqueue/steps.h).
- * OCCURRENCE tells steps of the same name apart. There is a `child` line for each child process.
- * `unresponsive` is present only while the worker's master process hangs.
+ * Encodes and decodes the status that a worker stores with each heartbeat. worker_status.h has the
+ * format.
  */
 #include "core/worker_status.h"
 
@@ -46,6 +36,8 @@ void jobq__worker_status_write(const jobq__worker_status *status, jobq__buf *out
         jobq__buf_addf(out, "child\t%lld\n", (long long)status->child_pids[i]);
     if (status->is_unresponsive)
         jobq__buf_adds(out, "unresponsive\t1\n");
+    if (status->is_in_maintenance)
+        jobq__buf_adds(out, "maintenance\t1\n");
     if (out->failed) /* out of memory: send the heartbeat without a status */
         out->n = length_before;
     out->failed = false;
@@ -83,6 +75,8 @@ void jobq__worker_status_read_line(jobq__worker_status *status, char *line)
         status->memory_bytes = number;
     else if (strcmp(fields[KIND], "unresponsive") == 0)
         status->is_unresponsive = true;
+    else if (strcmp(fields[KIND], "maintenance") == 0)
+        status->is_in_maintenance = true;
     else if (strcmp(fields[KIND], "child") == 0 && status->child_count < status->child_capacity)
         status->child_pids[status->child_count++] = number;
     else if (strcmp(fields[KIND], "step") == 0)

@@ -8,6 +8,7 @@
  *     step          STARTED_AT_MS  NAME  OCCURRENCE      (of the preceding job)
  *     child         PID
  *     unresponsive  1
+ *     maintenance   1
  *
  * A step is a named part of a handler (jobqueue/steps.h). OCCURRENCE tells repeated names apart.
  */
@@ -24,7 +25,7 @@ typedef struct {
     size_t job_count;
     int64_t *child_pids; /* the caller provides room for child_capacity of them */
     size_t child_count, child_capacity;
-    bool is_unresponsive; /* the worker's master process hangs, so timeouts are not enforced */
+    bool is_unresponsive, is_in_maintenance; /* see jobq_worker_info */
 } jobq__worker_status;
 
 /* Appends the status lines. If memory runs out, it appends nothing and `out` remains usable. */

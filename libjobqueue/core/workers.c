@@ -125,6 +125,7 @@ static int fill_rows(jobq_workers *workers)
             .child_pids = status->child_pids,
             .child_count = status->child_count,
             .is_unresponsive = status->is_unresponsive,
+            .is_in_maintenance = status->is_in_maintenance,
             .jobs = status->jobs,
             /* The status is as old as the last heartbeat. If the worker holds no job now, the jobs
              * that it lists have ended. */
@@ -181,12 +182,28 @@ static bool lists_queue(const jobq_worker_info *worker, jobq_slice queue)
     return false;
 }
 
+void jobq__worker_count_add(jobq__worker_count *count, const jobq_worker_info *worker)
+{
+    if (worker->state != JOBQ_WORKER_RUNNING)
+        return;
+    count->total++;
+    count->in_maintenance += worker->is_in_maintenance;
+    count->unresponsive += worker->is_unresponsive;
+}
+
+jobq__worker_count jobq__workers_count_running(const jobq_workers *workers, jobq_slice queue)
+{
+    jobq__worker_count count = {0};
+
+    for (size_t i = 0; i < jobq_workers_count(workers); i++)
+        if (!queue.p || lists_queue(&workers->rows[i], queue))
+            jobq__worker_count_add(&count, &workers->rows[i]);
+    return count;
+}
+
 bool jobq__is_served(const jobq_workers *workers, jobq_slice queue)
 {
-    for (size_t i = 0; i < jobq_workers_count(workers); i++)
-        if (workers->rows[i].state == JOBQ_WORKER_RUNNING && lists_queue(&workers->rows[i], queue))
-            return true;
-    return false;
+    return jobq__workers_count_running(workers, queue).total > 0;
 }
 
 const jobq_worker_info *jobq__workers_find(const jobq_workers *workers, jobq_slice id)
@@ -219,13 +236,4 @@ const char *jobq__worker_state_name(jobq_worker_state state)
                                         [JOBQ_WORKER_STOPPING] = "stopping"};
 
     return names[state];
-}
-
-size_t jobq__workers_count_running(const jobq_workers *workers)
-{
-    size_t count = 0;
-
-    for (size_t i = 0; i < jobq_workers_count(workers); i++)
-        count += workers->rows[i].state == JOBQ_WORKER_RUNNING;
-    return count;
 }

@@ -8,6 +8,14 @@
 
 #include <jobqueue/inspect.h>
 
+/* A number of workers that are neither paused nor stopping. `total` includes the others. */
+typedef struct {
+    int64_t total, in_maintenance, unresponsive;
+} jobq__worker_count;
+
+void jobq__worker_count_add(jobq__worker_count *count, const jobq_worker_info *worker);
+/* Counts the workers of a queue, or all of them if `queue` is absent. */
+jobq__worker_count jobq__workers_count_running(const jobq_workers *workers, jobq_slice queue);
 /* Whether the worker is a process that calls jobq_queue_reserve in its own loop, such as Laravel's
  * queue:work. */
 bool jobq__is_manual_consumer(const jobq_worker_info *worker);
@@ -18,8 +26,6 @@ const jobq_worker_info *jobq__workers_find(const jobq_workers *workers, jobq_sli
 /* Given a job that the worker has reserved, returns whether its last heartbeat showed the job as
  * started, and not merely prefetched. */
 bool jobq__worker_has_started_job(const jobq_worker_info *worker, const char *job_id);
-/* Counts the workers that are neither paused nor stopping. */
-size_t jobq__workers_count_running(const jobq_workers *workers);
 /* Returns "running", "paused" or "stopping". */
 const char *jobq__worker_state_name(jobq_worker_state state);
 

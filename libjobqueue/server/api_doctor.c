@@ -35,7 +35,7 @@ static bool get_sampled_stats(void *user_data, const char *name, int64_t *stats_
     const bool has_stats = sample && sample->has_stats;
 
     if (has_stats)
-        memcpy(stats_out, sample->stats, sizeof(sample->stats));
+        memcpy(stats_out, sample->health.stats, sizeof(sample->health.stats));
     jobq__sampler_unlock(report->sampler);
     return has_stats;
 }

@@ -17,20 +17,34 @@
 #include "server/api.h"
 #include "server/sampler.h"
 #include "server/scan.h"
-#include "server/served.h"
 
-/* If the queue is too large to count in a request, copies its counts from the snapshot (the
- * server's cache of counts and workers) and returns true. */
-static bool copy_stats_if_large(const jobq__snapshot *snapshot, const char *name,
-                                int64_t *stats_out)
+/* Reads the queue's health, from the snapshot if the queue is too large to count in a request. */
+static int read_health(jobq__request *request, const char *name, jobq__queue_health *health,
+                       jobq__worker_count *workers)
 {
+    const jobq__snapshot *snapshot =
+        jobq__sampler_lock(request->server->sampler, JOBQ__SAMPLE_QUEUES);
     const jobq__queue_sample *sample = jobq__snapshot_find(snapshot, name);
     const bool is_large = snapshot->is_store_up && sample && sample->has_stats &&
-                          sample->stats[JOBQ_STAT_TOTAL] > JOBQ__MANY_JOBS;
+                          sample->health.stats[JOBQ_STAT_TOTAL] > JOBQ__MANY_JOBS;
+    jobq_workers *live = NULL;
+    int rc;
 
     if (is_large)
-        memcpy(stats_out, sample->stats, sizeof(sample->stats));
-    return is_large;
+        *health = sample->health;
+    jobq__sampler_unlock(request->server->sampler);
+
+    if (is_large) {
+        /* The cached pause flag may be out of date, and is cheap to read again. */
+        rc = jobq_queue_is_paused(request->queue, name, strlen(name), NULL);
+        health->stats[JOBQ_STAT_PAUSED] = rc > 0;
+    } else {
+        rc = jobq__health_read(request->queue, name, JOBQ__RECENTLY_DEAD_MAX, health);
+    }
+    rc = rc < 0 ? rc : jobq_queue_workers(request->queue, &live);
+    *workers = jobq__workers_count_running(live, (jobq_slice){name, strlen(name)});
+    jobq_workers_free(live);
+    return rc;
 }
 
 static int write_limits(jobq__request *request)
@@ -62,29 +76,16 @@ static int get_queue(jobq__request *request)
 {
     const char *name = request->path_parameter;
     jobq_limits *pauses = NULL;
-    const jobq__snapshot *snapshot;
-    int64_t stats[JOBQ_STATS];
-    bool are_stats_cached;
-    int rc;
+    jobq__queue_health health;
+    jobq__worker_count workers;
+    int rc = read_health(request, name, &health, &workers);
 
-    snapshot = jobq__sampler_lock(request->server->sampler, JOBQ__SAMPLE_QUEUES);
-    jobq__write_served(request->json, snapshot, name); /* whether a worker takes its jobs */
-    are_stats_cached = copy_stats_if_large(snapshot, name, stats);
-    jobq__sampler_unlock(request->server->sampler);
-
-    if (are_stats_cached) {
-        /* The cached pause flag may be out of date, and is cheap to read again. */
-        rc = jobq_queue_is_paused(request->queue, name, strlen(name), NULL);
-        stats[JOBQ_STAT_PAUSED] = rc > 0;
-    } else {
-        rc = jobq_queue_stats(request->queue, name, strlen(name), stats);
-    }
-    if (rc >= 0 && stats[JOBQ_STAT_PAUSED])
+    if (rc == 0 && health.stats[JOBQ_STAT_PAUSED])
         rc = jobq_queue_paused_queues(request->queue, &pauses);
     if (rc < 0)
         return rc;
 
-    jobq_stats_fields(name, strlen(name), stats, JOBQ__JSON_FIELDS(request->json));
+    jobq__emit_health(JOBQ__JSON_FIELDS(request->json), name, &health, workers);
     jobq_queue_pause_fields(jobq_limits_find_pause(pauses, name), JOBQ__JSON_FIELDS(request->json));
     jobq_limits_free(pauses);
     return write_limits(request);

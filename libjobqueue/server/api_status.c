@@ -31,6 +31,7 @@ static void write_worker(jobq__json *json, const jobq_worker_info *worker)
 {
     jobq__json_open(json, NULL, '{');
     jobq_worker_fields(worker, JOBQ__JSON_FIELDS(json));
+    jobq__json_bool(json, "maintenance", worker->is_in_maintenance);
     jobq__json_limit(json, "memory", worker->memory_bytes); /* null for 0 */
     jobq__json_open(json, "jobs", '[');
     for (const jobq_running_job *job = worker->jobs; job < worker->jobs + worker->job_count;

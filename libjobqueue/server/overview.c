@@ -14,7 +14,6 @@
 #include "server/background.h"
 #include "server/chart.h"
 #include "server/sampler.h"
-#include "server/served.h"
 #include "util/str.h"
 
 /* Returns the locked snapshot. If the store is down, fails the request and returns NULL. A store
@@ -64,25 +63,40 @@ static int read_backlogs(jobq__request *request, const char *name, jobq__chart_a
     return rc;
 }
 
+/* The minute keeps a restart of the workers from raising a warning on every screen. */
+static bool is_unserved(const jobq__queue_sample *queue)
+{
+    return queue->workers.total == 0 && queue->health.oldest_due.age_ms > JOBQ__MINUTE_MS;
+}
+
+static void write_oldest_due(jobq__json *json, const jobq__queue_sample *queue)
+{
+    jobq__json_seconds(json, "oldest_due_age", queue ? queue->health.oldest_due.age_ms : -1);
+    jobq__json_string(json, "oldest_due_queue", queue ? queue->name : NULL);
+    jobq__json_string(json, "waiting_for",
+                      queue ? jobq__health_waiting_for(&queue->health, queue->workers) : NULL);
+}
+
 static void write_overview(jobq__json *json, const jobq__snapshot *snapshot, const char *name,
                            const jobq__chart_data *chart_data, jobq__chart_axis axis)
 {
     jobq_metrics total = {0}; /* of the whole period; jobq__chart_write_series adds it up */
-    int64_t stats[JOBQ_STATS];
-    const int64_t queues = jobq__snapshot_totals(snapshot, name, stats);
+    const jobq__totals totals = jobq__snapshot_totals(snapshot, name);
+    const int64_t *stats = totals.stats;
 
     write_sample_time(json, snapshot);
     jobq__json_int(json, "minutes", axis.points * axis.step);
     jobq__json_seconds(json, "step", axis.step * JOBQ__MINUTE_MS);
+    jobq__json_int(json, "workers_in_maintenance", snapshot->workers.in_maintenance);
     jobq__json_open(json, "unserved", '[');
     for (size_t i = 0; i < snapshot->count; i++)
-        if (jobq__is_unserved(snapshot->queues[i]))
+        if (is_unserved(snapshot->queues[i]))
             jobq__json_string(json, NULL, snapshot->queues[i]->name);
     jobq__json_close(json, ']');
     jobq__chart_write_series(json, chart_data, axis, stats[JOBQ_STAT_BACKLOG], &total);
 
     jobq__json_open(json, "totals", '{');
-    jobq__json_int(json, "queues", queues);
+    jobq__json_int(json, "queues", totals.queues);
     jobq__json_int(json, "ready", stats[JOBQ_STAT_READY]);
     jobq__json_int(json, "delayed", stats[JOBQ_STAT_DELAYED]);
     jobq__json_int(json, "retrying", stats[JOBQ_STAT_RETRYING]);
@@ -91,7 +105,8 @@ static void write_overview(jobq__json *json, const jobq__snapshot *snapshot, con
     jobq__json_int(json, "dead", stats[JOBQ_STAT_DEAD]);
     jobq__json_int(json, "cancelled", stats[JOBQ_STAT_CANCELLED]);
     jobq__json_int(json, "backlog", stats[JOBQ_STAT_BACKLOG]);
-    jobq__json_seconds(json, "oldest_ready_age", stats[JOBQ_STAT_OLDEST_READY_AGE_MS]);
+    jobq__json_int(json, "recently_dead", totals.recently_dead);
+    write_oldest_due(json, totals.oldest);
     jobq__chart_write_activity(json, &total);
     jobq__json_close(json, '}');
 }
@@ -163,7 +178,8 @@ static int get_overview(jobq__request *request)
 static void write_queue(jobq__json *json, const jobq__snapshot *snapshot,
                         const jobq__queue_sample *queue)
 {
-    const jobq_limits *pauses = queue->stats[JOBQ_STAT_PAUSED] ? snapshot->paused_queues : NULL;
+    const jobq_limits *pauses =
+        queue->health.stats[JOBQ_STAT_PAUSED] ? snapshot->paused_queues : NULL;
     const int64_t hour_ago = jobq__clock_wall_ms() / JOBQ__MINUTE_MS - JOBQ__HOUR_MINUTES;
     int64_t done = 0, failed = 0;
 
@@ -174,11 +190,10 @@ static void write_queue(jobq__json *json, const jobq__snapshot *snapshot,
         }
 
     jobq__json_open(json, NULL, '{');
-    jobq_stats_fields(queue->name, strlen(queue->name), queue->stats, JOBQ__JSON_FIELDS(json));
+    jobq__emit_health(JOBQ__JSON_FIELDS(json), queue->name, &queue->health, queue->workers);
     jobq_queue_pause_fields(jobq_limits_find_pause(pauses, queue->name), JOBQ__JSON_FIELDS(json));
     jobq__json_int(json, "done", done);
     jobq__json_int(json, "failed", failed);
-    jobq__write_served(json, snapshot, queue->name);
     jobq__json_close(json, '}');
 }
 

@@ -59,7 +59,8 @@ static void print_states(FILE *out, const queue_metric *metric, const jobq__queu
 
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(states); i++) {
         begin_line(out, metric->name, "", queue);
-        fprintf(out, ",state=\"%s\"} %" PRId64 "\n", states[i].name, queue->stats[states[i].stat]);
+        fprintf(out, ",state=\"%s\"} %" PRId64 "\n", states[i].name,
+                queue->health.stats[states[i].stat]);
     }
 }
 
@@ -67,8 +68,19 @@ static void print_age(FILE *out, const queue_metric *metric, const jobq__queue_s
 {
     begin_line(out, metric->name, "", queue);
     fputs("} ", out);
-    print_seconds(out, queue->stats[JOBQ_STAT_OLDEST_READY_AGE_MS]);
+    print_seconds(out, queue->health.oldest_due.age_ms);
     fputc('\n', out);
+}
+
+/* The cause is not a label of the age, because each change would restart that series' alerts. */
+static void print_cause(FILE *out, const queue_metric *metric, const jobq__queue_sample *queue)
+{
+    const char *cause = jobq__health_waiting_for(&queue->health, queue->workers);
+
+    if (!cause)
+        return;
+    begin_line(out, metric->name, "", queue);
+    fprintf(out, ",waiting_for=\"%s\"} 1\n", cause);
 }
 
 static void print_field(FILE *out, const queue_metric *metric, const jobq__queue_sample *queue)
@@ -125,13 +137,16 @@ static void print_waits(FILE *out, const queue_metric *metric, const jobq__queue
  * cache has stopped reading that minute. */
 static const queue_metric queue_metrics[] = {
     {"jobs", "gauge", print_states, 0, "Jobs in the queue, by state."},
-    {"oldest_ready_age_seconds", "gauge", print_age, 0,
-     "How long the oldest ready job has waited; 0 if no job is ready."},
-    {"queue_paused", "gauge", print_field, FIELD(stats[JOBQ_STAT_PAUSED]),
+    {"oldest_due_age_seconds", "gauge", print_age, 0,
+     "How long the oldest due job that is not paused has waited; 0 if there is none."},
+    {"oldest_due_info", "gauge", print_cause, 0, "Why the oldest due job waits."},
+    {"recently_dead_jobs", "gauge", print_field, FIELD(health.recently_dead),
+     "Jobs that died in the last 15 minutes, up to 1000."},
+    {"queue_paused", "gauge", print_field, FIELD(health.stats[JOBQ_STAT_PAUSED]),
      "1 if the queue is paused."},
-    {"queue_capacity", "gauge", print_field, FIELD(stats[JOBQ_STAT_CAPACITY]),
+    {"queue_capacity", "gauge", print_field, FIELD(health.stats[JOBQ_STAT_CAPACITY]),
      "The capacity of the queue in jobs; 0 if unlimited."},
-    {"queue_workers", "gauge", print_field, FIELD(workers), "Live workers that serve the queue."},
+    {"queue_workers", "gauge", print_field, FIELD(workers.total), "Workers that serve the queue."},
     {"schedules_overdue", "gauge", print_field, FIELD(overdue_schedules),
      "Schedules that are unreadable, or whose next run is more than a minute late."},
     {"schedule_skipped_runs", "gauge", print_field, FIELD(skipped_runs),
@@ -187,7 +202,12 @@ static void print_store(FILE *out, const jobq__snapshot *snapshot)
                    jobq__clock_wall_ms() - snapshot->sampled_at_ms);
     print_duration(out, "sample_duration_seconds", "How long the last complete sample took.",
                    snapshot->pass_ms);
-    print_value(out, "workers", "gauge", "Live workers.", snapshot->workers);
+    print_value(out, "workers", "gauge", "Workers that are neither paused nor stopping.",
+                snapshot->workers.total);
+    print_value(out, "workers_in_maintenance", "gauge", "Workers whose application refuses jobs.",
+                snapshot->workers.in_maintenance);
+    print_value(out, "workers_unresponsive", "gauge", "Workers whose master process is stuck.",
+                snapshot->workers.unresponsive);
 }
 
 /* During an outage the queues keep their last values, so that their alerts do not resolve. */

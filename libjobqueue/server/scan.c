@@ -122,9 +122,9 @@ static bool move_to_next_queue(void *sampler, jobq_state state, bool wants_retri
 
     for (size_t i = 0; i < snapshot->count && !found; i++) {
         const jobq__queue_sample *queue = snapshot->queues[i];
-        const bool may_have_jobs = wants_retries
-                                       ? !queue->has_stats || queue->stats[JOBQ_STAT_RETRYING] > 0
-                                       : jobq__sample_may_have_jobs(queue, state);
+        const bool may_have_jobs =
+            wants_retries ? !queue->has_stats || queue->health.stats[JOBQ_STAT_RETRYING] > 0
+                          : jobq__sample_may_have_jobs(queue, state);
 
         found = may_have_jobs && strcmp(queue->name, name) > 0;
         if (found)

@@ -90,65 +90,57 @@ int jobq__snapshot_set_names(jobq__snapshot *snapshot, char **names, size_t coun
     return kept == count ? 0 : JOBQ_ENOMEM;
 }
 
-/* Counts the workers, and for each queue the running workers that take jobs from it. */
+/* Visits each worker's list once, because a search per queue would be slow with many queues. */
 void jobq__snapshot_set_workers(jobq__snapshot *snapshot, const jobq_workers *workers)
 {
-    snapshot->workers = (int64_t)jobq_workers_count(workers);
+    snapshot->workers = (jobq__worker_count){0};
     for (size_t i = 0; i < snapshot->count; i++)
-        snapshot->queues[i]->workers = 0;
-    snapshot->has_worker_with_unknown_queues = false;
+        snapshot->queues[i]->workers = (jobq__worker_count){0};
 
     for (size_t i = 0; i < jobq_workers_count(workers); i++) {
         const jobq_worker_info *worker = jobq_workers_get(workers, i);
 
-        if (worker->state != JOBQ_WORKER_RUNNING)
-            continue;
-        if (!worker->queues[0])
-            snapshot->has_worker_with_unknown_queues = true;
+        jobq__worker_count_add(&snapshot->workers, worker);
         for (size_t k = 0; worker->queues[k]; k++) {
             jobq__queue_sample *queue = jobq__snapshot_find(snapshot, worker->queues[k]);
 
             if (queue)
-                queue->workers++;
+                jobq__worker_count_add(&queue->workers, worker);
         }
     }
 }
 
-/* Adds up the counts of all queues, or only of `name` unless that is NULL, and returns the number
- * of queues. The age of the oldest ready job is a maximum (-1 for none), and the capacity stays
- * 0. */
-int64_t jobq__snapshot_totals(const jobq__snapshot *snapshot, const char *name, int64_t *stats_out)
+jobq__totals jobq__snapshot_totals(const jobq__snapshot *snapshot, const char *name)
 {
-    int64_t queues = 0;
+    jobq__totals totals = {0};
+    int64_t oldest_ms = -1;
 
-    memset(stats_out, 0, JOBQ_STATS * sizeof(*stats_out));
-    stats_out[JOBQ_STAT_OLDEST_READY_AGE_MS] = -1;
     for (size_t i = 0; i < snapshot->count; i++) {
         const jobq__queue_sample *queue = snapshot->queues[i];
 
         if (!queue->has_stats || (name && strcmp(queue->name, name) != 0))
             continue;
-        queues++;
+        totals.queues++;
+        totals.recently_dead += queue->health.recently_dead;
         for (int stat = 0; stat < JOBQ_STATS; stat++)
             if (stat != JOBQ_STAT_OLDEST_READY_AGE_MS && stat != JOBQ_STAT_CAPACITY)
-                stats_out[stat] += queue->stats[stat];
-        if (queue->stats[JOBQ_STAT_OLDEST_READY_AGE_MS] > stats_out[JOBQ_STAT_OLDEST_READY_AGE_MS])
-            stats_out[JOBQ_STAT_OLDEST_READY_AGE_MS] = queue->stats[JOBQ_STAT_OLDEST_READY_AGE_MS];
+                totals.stats[stat] += queue->health.stats[stat];
+        if (queue->health.oldest_due.age_ms > oldest_ms) {
+            oldest_ms = queue->health.oldest_due.age_ms;
+            totals.oldest = queue;
+        }
     }
-    return queues;
+    return totals;
 }
 
 /* Whether a request would take too long to count the jobs or to visit every queue. */
 bool jobq__snapshot_is_large(const jobq__snapshot *snapshot)
 {
-    int64_t stats[JOBQ_STATS];
-
     if (!snapshot->is_store_up)
         return false;
-    if (snapshot->count > JOBQ__MANY_QUEUES)
-        return true;
-    jobq__snapshot_totals(snapshot, /* name */ NULL, stats);
-    return stats[JOBQ_STAT_TOTAL] > JOBQ__MANY_JOBS;
+    return snapshot->count > JOBQ__MANY_QUEUES ||
+           jobq__snapshot_totals(snapshot, /* name */ NULL).stats[JOBQ_STAT_TOTAL] >
+               JOBQ__MANY_JOBS;
 }
 
 /* Returns false if the queue had no jobs in `state` when it was counted. Reserved (running) jobs
@@ -161,9 +153,9 @@ bool jobq__sample_may_have_jobs(const jobq__queue_sample *queue, jobq_state stat
                                                   [JOBQ_RESERVED] = JOBQ_STAT_RESERVED,
                                                   [JOBQ_DEAD] = JOBQ_STAT_DEAD};
 
-    if (!queue->has_stats || (state == JOBQ_RESERVED && queue->workers > 0))
+    if (!queue->has_stats || (state == JOBQ_RESERVED && queue->workers.total > 0))
         return true;
-    return state == JOBQ_DONE ? queue->may_have_done_jobs : queue->stats[counts[state]] > 0;
+    return state == JOBQ_DONE ? queue->may_have_done_jobs : queue->health.stats[counts[state]] > 0;
 }
 
 void jobq__snapshot_free(jobq__snapshot *snapshot)

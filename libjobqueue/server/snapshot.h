@@ -12,6 +12,8 @@
 #include <jobqueue/inspect.h>
 #include <jobqueue/limits.h>
 
+#include "api/admin/health.h"
+
 enum {
     JOBQ__MINUTE_MS = 60000,
     JOBQ__HOUR_MINUTES = 60,
@@ -29,11 +31,11 @@ typedef struct {
 
 /* The cached data of one queue. */
 typedef struct {
-    int64_t stats[JOBQ_STATS]; /* the job counts, indexed by jobq_stat */
-    bool has_stats;            /* the queue has been counted; replies omit it until then */
-    bool is_changed;           /* a request has changed the queue since it was counted */
-    bool may_have_done_jobs;   /* only checked beyond JOBQ__MANY_QUEUES queues; otherwise true */
-    int64_t workers;           /* the running workers that take jobs from it */
+    jobq__queue_health health;
+    jobq__worker_count workers;
+    bool has_stats;          /* the queue has been counted; replies omit it until then */
+    bool is_changed;         /* a request has changed the queue since it was counted */
+    bool may_have_done_jobs; /* only checked beyond JOBQ__MANY_QUEUES queues; otherwise true */
     int64_t overdue_schedules, skipped_runs; /* of its recurring jobs */
     int64_t metrics_read_at_ms;              /* 0 if its metrics have not been read yet */
     jobq_metrics counters;                   /* for Prometheus: totals since the server started */
@@ -47,10 +49,9 @@ typedef struct {
     size_t count;
     bool has_changed_queues; /* some queue has is_changed set */
     int64_t listed_at_ms;    /* when the names were read; 0 = never */
-    int64_t workers;         /* all live workers */
-    int64_t stalled_flows;   /* chains, batches and graphs of jobs that are stuck or unreadable */
+    jobq__worker_count workers;
+    int64_t stalled_flows; /* chains, batches and graphs of jobs that are stuck or unreadable */
     jobq_limits *paused_queues;              /* the details of the pauses; may be NULL */
-    bool has_worker_with_unknown_queues;     /* a live worker does not say which queues it serves */
     jobq_metrics minutes[JOBQ__DAY_MINUTES]; /* the sum of all queues */
 
     int64_t sampled_at_ms; /* the start of the last complete pass over the queues; 0 = none */
@@ -71,9 +72,15 @@ void jobq__snapshot_set_workers(jobq__snapshot *snapshot, const jobq_workers *wo
  * merged before are not counted twice. */
 void jobq__snapshot_merge_metrics(jobq__snapshot *snapshot, jobq__queue_sample *queue,
                                   const jobq_metrics *list, size_t count, int64_t read_at_ms);
-/* Fills JOBQ_STATS values with the sum of the counts and the largest age. Returns the number of
- * queues. If `name` is not NULL, only that queue is included. */
-int64_t jobq__snapshot_totals(const jobq__snapshot *snapshot, const char *name, int64_t *stats_out);
+
+typedef struct {
+    int64_t queues, recently_dead;
+    int64_t stats[JOBQ_STATS];        /* only the job counts */
+    const jobq__queue_sample *oldest; /* the queue with the oldest due job, or NULL */
+} jobq__totals;
+
+/* Adds up all queues, or only `name` unless that is NULL. */
+jobq__totals jobq__snapshot_totals(const jobq__snapshot *snapshot, const char *name);
 /* Whether the store is up and has more than JOBQ__MANY_QUEUES or JOBQ__MANY_JOBS. */
 bool jobq__snapshot_is_large(const jobq__snapshot *snapshot);
 void jobq__snapshot_free(jobq__snapshot *snapshot);

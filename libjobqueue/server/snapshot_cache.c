@@ -160,10 +160,10 @@ static int probe_done_jobs(jobq__snapshot_cache *cache, const char *name, bool *
 int jobq__cache_update_stats(jobq__snapshot_cache *cache, jobq__queue_sample *queue)
 {
     bool may_have_done_jobs = true;
-    int64_t stats[JOBQ_STATS];
-    int rc = jobq_queue_stats(cache->store, queue->name, strlen(queue->name), stats);
+    jobq__queue_health health;
+    int rc = jobq__health_read(cache->store, queue->name, JOBQ__RECENTLY_DEAD_MAX, &health);
 
-    if (rc == 0 && stats[JOBQ_STAT_PAUSED])
+    if (rc == 0 && health.stats[JOBQ_STAT_PAUSED])
         rc = update_paused_queues(cache);
     if (rc == 0)
         rc = probe_done_jobs(cache, queue->name, &may_have_done_jobs);
@@ -171,7 +171,7 @@ int jobq__cache_update_stats(jobq__snapshot_cache *cache, jobq__queue_sample *qu
         return rc;
 
     pthread_mutex_lock(&cache->lock);
-    memcpy(queue->stats, stats, sizeof(stats));
+    queue->health = health;
     queue->has_stats = true;
     queue->may_have_done_jobs = may_have_done_jobs;
     pthread_mutex_unlock(&cache->lock);

@@ -59,7 +59,7 @@ load helpers
     jobqueue pause --force mail
     jobqueue pause --force high --ttl=300
     run_jobqueue 0 stats mail high other
-    assert_stdout_contains $' paused\n' ' paused until 20' ' empty'
+    assert_stdout_contains $' paused\n' ' paused until 20' ' idle'
     assert_stats mail '"paused":true' '"paused_until":null'
     assert_stats high '"paused":true' '"paused_until":"20'
     assert_stats other '"paused":false' '"paused_until":null'

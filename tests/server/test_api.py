@@ -72,7 +72,7 @@ def test_openapi_describes_the_routes_of_the_server(api: Api) -> None:
 
 
 def test_the_overview_names_the_queues_that_no_worker_serves(
-    serve: Serve, queue: Queue, dsn: str, tmp_path: Path
+    serve: Serve, queue: Queue, tmp_path: Path
 ) -> None:
     """rule X1"""
     for name in ("unserved", "paused", "busy", "between jobs") * 2:
@@ -82,10 +82,9 @@ def test_the_overview_names_the_queues_that_no_worker_serves(
             db.execute(f"UPDATE {table} SET available_at = available_at - 120000")
     queue.push("a", queue="new")
     queue.pause("paused")
-    with Queue(dsn) as consumer:
-        finished = consumer.reserve("between jobs")
-        assert finished is not None
-        finished.fail(ValueError())
+    finished = queue.reserve("between jobs")
+    assert finished is not None
+    finished.fail(ValueError())
     running = queue.reserve("busy")
     assert running is not None
     api = Api(serve())

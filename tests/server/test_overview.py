@@ -90,7 +90,7 @@ def test_only_recent_minutes_are_read_again(dsn, queue, serve):
 def test_empty_store_and_invalid_parameters(server):
     await_sample(server)
     totals = server.get("/api/overview", queue="unknown")["totals"]
-    assert (totals["queues"], totals["oldest_ready_age"], totals["run_p50"]) == (0, None, None)
+    assert (totals["queues"], totals["oldest_due_age"], totals["run_p50"]) == (0, None, None)
     assert server.get("/api/queues")["queues"] == []
     for path in [
         "overview?minutes=61",

@@ -17,6 +17,7 @@ const STATE_TONES: Record<string, Tone> = {
     paused: "warning",
     stopping: "warning",
     no_worker: "danger",
+    maintenance: "warning",
     unused: "info",
     retrying: "warning",
     held: "warning",

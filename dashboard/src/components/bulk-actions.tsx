@@ -122,7 +122,7 @@ export function TargetQueueField({ onChange }: { onChange?: (queue: string) => v
     const listId = useId();
     const [target, setTarget] = useState("");
     const list = usePoll<QueueList>("queues", { search: target, limit: MAX_PAGE_SIZE }, ONCE).data;
-    const served = list?.queues.filter((queue) => queue.served).map(({ queue }) => queue);
+    const served = list?.queues.filter((queue) => queue.workers).map(({ queue }) => queue);
     const isUnserved = target !== "" && served?.includes(target) === false;
     return (
         <>

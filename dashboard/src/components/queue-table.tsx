@@ -14,12 +14,9 @@ import { SetBy } from "./set-by";
 import { Empty, Loading } from "./states";
 import { Count, Table, type Column } from "./table";
 
-function statusOf({ paused, served, capacity, backlog, dead }: Queue | QueueSummary) {
-    if (paused) return "paused";
-    if (capacity !== null && backlog + dead >= capacity) return "full";
-    if (served) return "active";
-    // `served` is null if the server cannot tell whether the queue has a worker.
-    return served === false && backlog > 0 ? "no_worker" : "idle";
+function statusOf({ status, capacity, backlog, dead }: Queue | QueueSummary) {
+    const isFull = capacity !== null && backlog + dead >= capacity;
+    return isFull && status !== "paused" ? "full" : status;
 }
 
 export const QueueBadge = ({ queue }: { queue: Queue | QueueSummary }) => (

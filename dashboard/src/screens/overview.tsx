@@ -19,7 +19,7 @@ const QUEUES_SHOWN = 8;
 const WORKERS_INTERVAL_MS = 5000;
 
 function currentStats({ totals }: Overview): Stat[] {
-    const oldest = totals.oldest_ready_age;
+    const oldest = totals.oldest_due_age;
     const noteIfNoneReady =
         totals.blocked > 0
             ? `${compact(totals.blocked)} blocked by limits or pauses`

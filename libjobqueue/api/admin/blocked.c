@@ -11,13 +11,13 @@
  * - its whole queue.
  *
  * The jobs of one group that have the same selectors wait in one line, a "lane".
- *
- * The last function makes a queue's statistics show that its blocked jobs lack a worker.
  */
 #include "api/admin/blocked.h"
 
-#include "core/workers.h"
+#include <string.h>
+
 #include "orchestration/limits/state.h"
+#include "util/error.h"
 
 /* The values of `blocked_by` for a limit whose concurrency, or whose rate, is used up. */
 typedef struct {
@@ -148,29 +148,102 @@ int jobq__explain_blocked_jobs(jobq_queue *queue, jobq_info *const *infos, size_
     return jobq__count_if_failed(queue, rc);
 }
 
-/* Corrects *age_ms, the waiting time of the oldest ready job, for a queue that no worker serves.
- * Only workers make blocked jobs ready, so such a queue could have 1000 blocked jobs and still
- * report an age of 0. The age is therefore raised to the waiting time of a blocked job.
- *
- * Only one blocked job is read, which may not be the oldest. That is enough to trigger an alert,
- * because its age keeps growing too. */
-int jobq__add_unserved_age(jobq_queue *queue, jobq_slice name, const jobq_counts *counts,
-                           int64_t *age_ms)
+/* ---- the oldest blocked job ------------------------------------------------------------------ */
+
+typedef struct {
+    jobq_peek_range *lanes;
+    size_t count;
+} lane_sample;
+
+static void add_lane(jobq__txn *txn, lane_sample *sample, jobq_slice lane)
 {
-    jobq_batch batch = {0};
-    jobq_list_params list = {
-        .queue = name, .state = JOBQ_BLOCKED, .limit = 1, .keys_only = true, .out = &batch};
-    jobq_workers *workers = NULL;
+    jobq_peek_range *lanes =
+        jobq__arena_grow(&txn->batch.arena, sample->lanes, sample->count, sizeof(*lanes));
+
+    if (!lanes) {
+        jobq__txn_fail(txn, jobq__error_nomem());
+        return;
+    }
+    lanes[sample->count++] = (jobq_peek_range){.lane = lane, .limit = 1};
+    sample->lanes = lanes;
+}
+
+/* Adds the lanes with jobs that workers have recorded, except `skipped`. Sampling lanes rather than
+ * jobs keeps a long or paused lane from hiding the others. */
+static void add_recorded_lanes(jobq__txn *txn, const jobq__queue_state *queue_state,
+                               jobq_slice skipped, lane_sample *sample)
+{
+    jobq_kv_range page = jobq__txn_prefix_range(
+        txn, jobq__txn_key(txn, JOBQ__KEY_GROUP, jobq__slice(NULL, 0)), JOBQ_KV_MAX_ITEMS);
+
+    if (!jobq__txn_next_page(txn, &page))
+        return;
+    for (size_t i = 0; i < page.count; i++)
+        jobq__group_state_prefetch(txn, jobq__key_group(page.items[i].key));
+    for (size_t i = 0; i < page.count; i++) {
+        const jobq__group_state group =
+            jobq__group_state_load(txn, queue_state, jobq__key_group(page.items[i].key));
+
+        for (const jobq__lane *lane = &group.base; lane; lane = lane->next) {
+            const jobq_slice name = jobq__lane_name(txn, group.name, lane->selectors);
+
+            if (lane->has_jobs && !jobq__slice_equal(name, skipped))
+                add_lane(txn, sample, name);
+        }
+    }
+}
+
+/* Like explain_job, but a job behind a paused job of its ordered group is "paused" too. */
+static const char *cause_of_wait(jobq__txn *txn, jobq__queue_state *queue_state,
+                                 const jobq_peeked_job *job)
+{
+    jobq_record record = {
+        .name = job->name, .header = job->header, .body = job->body, .group = job->lane};
+    jobq_info info = {.record = &record};
+    jobq__group_state group = jobq__group_state_load(txn, queue_state, group_name_of(&record));
+    const jobq__lane *lane = jobq__lane_get(txn, &group.base, lane_suffix_of(&record));
+
+    explain_pause(&info, &queue_state->lanes, &group, lane->stored_condition.selectors,
+                  txn->now_ms);
+    explain_job(txn, queue_state, &group, &info);
+    return info.blocked_by;
+}
+
+int jobq__sample_blocked_jobs(jobq__store *store, jobq_slice queue, jobq__oldest_due *oldest)
+{
+    jobq__txn txn; /* never committed */
+    jobq_list_params first = {
+        .queue = queue, .state = JOBQ_BLOCKED, .limit = 1, .keys_only = true, .out = &txn.batch};
+    jobq__queue_state queue_state;
+    lane_sample sample = {0};
     int rc;
 
-    if (counts->blocked == 0)
-        return 0;
-    rc = jobq_queue_workers(queue, &workers);
-    if (rc == 0 && !jobq__is_served(workers, name))
-        rc = jobq__count_if_failed(queue, jobq__store_list(queue->store, &list));
-    if (rc == 0 && batch.first)
-        *age_ms = jobq__max(*age_ms, counts->now_ms - batch.first->available_at_ms);
-    jobq_workers_free(workers);
-    jobq__batch_free(&batch);
+    jobq__txn_init(&txn, store, queue);
+    jobq__txn_fail(&txn, jobq__store_list(store, &first));
+    if (!txn.error && txn.batch.first) {
+        /* Without a worker, no lane is recorded, so the sample also has that of the first job. */
+        const jobq_slice first_lane = txn.batch.first->group;
+
+        add_lane(&txn, &sample, first_lane);
+        jobq__queue_state_prefetch(&txn);
+        jobq__queue_state_load(&txn, &queue_state);
+        add_recorded_lanes(&txn, &queue_state, first_lane, &sample);
+        jobq__txn_peek(&txn, sample.lanes, sample.count,
+                       jobq__rules_need_bodies(&queue_state.rules));
+    }
+
+    for (size_t i = 0; i < sample.count; i++) {
+        const jobq_peeked_job *job = sample.lanes[i].jobs;
+        jobq__oldest_due candidate;
+
+        if (sample.lanes[i].count == 0)
+            continue;
+        candidate.age_ms = txn.now_ms - job->available_at_ms;
+        candidate.cause = cause_of_wait(&txn, &queue_state, job);
+        if (candidate.age_ms > oldest->age_ms && strcmp(candidate.cause, "paused") != 0)
+            *oldest = candidate;
+    }
+    rc = txn.error;
+    jobq__txn_free(&txn);
     return rc;
 }

@@ -6,6 +6,7 @@
 #ifndef JOBQ_API_ADMIN_BLOCKED_H
 #define JOBQ_API_ADMIN_BLOCKED_H
 
+#include "api/admin/health.h"
 #include "core/job/info.h"
 #include "core/queue.h"
 
@@ -14,13 +15,9 @@
  * no job is blocked. Returns 0 or an error code. */
 int jobq__explain_blocked_jobs(jobq_queue *queue, jobq_info *const *infos, size_t count);
 
-/* Corrects the statistic "age of the oldest ready job" (*age_ms) if no live worker serves the queue
- * `name`, whose job counts are `counts`.
- *
- * Only workers make blocked jobs ready. Such a queue could thus have 1000 blocked jobs and report
- * an age of 0, which would trigger no alert. The age is therefore raised to the time for which the
- * first blocked job has waited. Returns 0 or an error code. */
-int jobq__add_unserved_age(jobq_queue *queue, jobq_slice name, const jobq_counts *counts,
-                           int64_t *age_ms);
+/* Replaces *oldest if a blocked job of the queue is older and not paused. The stores cannot sort
+ * blocked jobs by age, so this examines the first job of each lane, in up to 1000 groups. Returns 0
+ * or an error code. */
+int jobq__sample_blocked_jobs(jobq__store *store, jobq_slice queue, jobq__oldest_due *oldest);
 
 #endif

@@ -480,9 +480,15 @@ static void check_queue_pause(doctor_run *run, const char *name, const int64_t *
 static void check_queue_has_worker(doctor_run *run, const char *name, const int64_t *stats)
 {
     const int64_t age = stats[JOBQ_STAT_OLDEST_READY_AGE_MS];
+    const jobq__worker_count workers =
+        jobq__workers_count_running(run->workers, jobq__slice_text(name));
     char advice[300];
 
-    if (jobq__is_served(run->workers, jobq__slice_text(name)))
+    if (workers.in_maintenance > 0)
+        report_finding(run, JOBQ_FINDING_NOTE, "workers", "in Laravel, run \"php artisan up\"",
+                       "queue \"%s\" has %" PRId64 " worker%s in maintenance mode", name,
+                       workers.in_maintenance, jobq__plural(workers.in_maintenance));
+    if (workers.total > 0)
         return;
     jobq__format(advice, sizeof(advice),
                  "start a worker with this queue in its --queue list, or run \"jobqueue move "

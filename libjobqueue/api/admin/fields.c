@@ -69,8 +69,7 @@ static void emit_count_or_null(const jobq_field_visitor *v, const char *name, in
 
 enum { NO_DURATION = -1 };
 
-/* Converts milliseconds to seconds. Emits null for a negative value, such as NO_DURATION. */
-static void emit_seconds(const jobq_field_visitor *v, const char *name, int64_t ms)
+void jobq__emit_seconds(const jobq_field_visitor *v, const char *name, int64_t ms)
 {
     JOBQ__EMIT(v, .name = name, .type = ms >= 0 ? JOBQ_FIELD_REAL : JOBQ_FIELD_NULL,
                .real = (double)ms / 1000);
@@ -344,7 +343,7 @@ void jobq_step_entry_fields(const jobq_step_entry *step, const jobq_field_visito
     if (step->info.ended_at_ms == 0)
         jobq__emit_marker(v, "duration", JOBQ_FIELD_NULL);
     else
-        emit_seconds(v, "duration", duration_ms > 0 ? duration_ms : 0);
+        jobq__emit_seconds(v, "duration", duration_ms > 0 ? duration_ms : 0);
 }
 
 static void emit_running_step(const jobq_field_visitor *v, const jobq_step_summary *summary)
@@ -397,7 +396,7 @@ void jobq_stats_fields(const char *name, size_t n, const int64_t *values,
     jobq__emit_int(v, "dead", values[JOBQ_STAT_DEAD]);
     jobq__emit_int(v, "cancelled", values[JOBQ_STAT_CANCELLED]);
     jobq__emit_int(v, "backlog", values[JOBQ_STAT_BACKLOG]);
-    emit_seconds(v, "oldest_ready_age", values[JOBQ_STAT_OLDEST_READY_AGE_MS]);
+    jobq__emit_seconds(v, "oldest_ready_age", values[JOBQ_STAT_OLDEST_READY_AGE_MS]);
     jobq__emit_int(v, "retrying", values[JOBQ_STAT_RETRYING]);
     jobq__emit_bool(v, "paused", values[JOBQ_STAT_PAUSED]);
     JOBQ__EMIT(v, .name = "capacity", .type = JOBQ_FIELD_LIMIT,
@@ -413,7 +412,7 @@ static void emit_histogram(const jobq_field_visitor *v, const int64_t *buckets)
         if (buckets[i] == 0)
             continue;
         jobq__emit_marker(v, NULL, JOBQ_FIELD_MAP);
-        emit_seconds(v, "up_to", i + 1 < JOBQ_RUN_BUCKETS ? INT64_C(1) << i : NO_DURATION);
+        jobq__emit_seconds(v, "up_to", i + 1 < JOBQ_RUN_BUCKETS ? INT64_C(1) << i : NO_DURATION);
         jobq__emit_int(v, "count", buckets[i]);
         jobq__emit_marker(v, NULL, JOBQ_FIELD_MAP_END);
     }
@@ -484,7 +483,7 @@ void jobq_limit_fields(const jobq_limit *limit, const jobq_field_visitor *v)
     emit_selector(limit, v);
     emit_positive_or_null(v, "concurrency", limit->concurrency);
     emit_positive_or_null(v, "rate", limit->rate);
-    emit_seconds(v, "per", limit->rate ? limit->per_ms : NO_DURATION);
+    jobq__emit_seconds(v, "per", limit->rate ? limit->per_ms : NO_DURATION);
     emit_positive_or_null(v, "weight", limit->weight);
     JOBQ__EMIT(v, .name = "ordered", .type = limit->ordered < 0 ? JOBQ_FIELD_NULL : JOBQ_FIELD_BOOL,
                .integer = limit->ordered);
@@ -503,7 +502,7 @@ void jobq_schedule_fields(const jobq_schedule_info *schedule, const jobq_field_v
     jobq__emit_string(v, "job", schedule->job);
     jobq__emit_string(v, "cron", schedule->cron);
     jobq__emit_string(v, "timezone", schedule->timezone);
-    emit_seconds(v, "every", schedule->cron ? NO_DURATION : schedule->every_ms);
+    jobq__emit_seconds(v, "every", schedule->cron ? NO_DURATION : schedule->every_ms);
     jobq__emit_string(v, "missed", schedule->missed);
     jobq__emit_string(v, "overlap", schedule->overlap);
     jobq__emit_bool(v, "declared", schedule->declared);
@@ -587,13 +586,14 @@ void jobq_worker_fields(const jobq_worker_info *worker, const jobq_field_visitor
     jobq__emit_int(v, "reserved", worker->reserved);
     jobq__emit_time(v, "started_at", worker->started_at_ms);
     jobq__emit_time(v, "lease_expires_at", worker->lease_expires_at_ms);
-    emit_seconds(v, "lease", worker->lease_ms);
+    jobq__emit_seconds(v, "lease", worker->lease_ms);
     jobq__emit_string(v, "state", jobq__worker_state_name(worker->state));
 }
 
 void jobq__emit_worker_status(const jobq_field_visitor *v, const jobq_worker_info *worker)
 {
     jobq__emit_bool(v, "responsive", !worker->is_unresponsive);
+    jobq__emit_bool(v, "maintenance", worker->is_in_maintenance);
     jobq__emit_marker(v, "children", JOBQ_FIELD_LIST);
     for (size_t i = 0; i < worker->child_count; i++)
         jobq__emit_int(v, NULL, worker->child_pids[i]);

@@ -18,6 +18,8 @@ void jobq__emit_marker(const jobq_field_visitor *v, const char *name, jobq_field
 void jobq__emit_map(const jobq_field_visitor *v, const char *name, jobq_record_kind kind);
 void jobq__emit_int(const jobq_field_visitor *v, const char *name, int64_t value);
 void jobq__emit_bool(const jobq_field_visitor *v, const char *name, bool value);
+/* Converts milliseconds to seconds. Emits null for a negative value. */
+void jobq__emit_seconds(const jobq_field_visitor *v, const char *name, int64_t ms);
 /* Emits null if `at_ms` is 0. */
 void jobq__emit_time(const jobq_field_visitor *v, const char *name, int64_t at_ms);
 /* Emits null if `string` is NULL. */

@@ -9,7 +9,7 @@
  */
 #include <jobqueue/control.h>
 
-#include "api/admin/blocked.h"
+#include "core/queue.h"
 #include "orchestration/coordinator/catch_up.h"
 #include "orchestration/coordinator/txn/index.h"
 #include "util/alloc.h"
@@ -47,16 +47,6 @@ int jobq_queue_stats(jobq_queue *queue, const char *name, size_t n, int64_t *val
         return jobq__count_if_failed(queue, rc);
 
     copy_counts(&counts, values_out);
-
-    /* Blocked jobs wait for a limit, and only a worker can make them ready. A queue without a
-     * worker ("unserved") could thus be stuck without any ready job. In such a queue, the age of
-     * the first blocked job counts too. */
-    rc = jobq__add_unserved_age(queue, jobq__slice(name, n), &counts,
-                                &values_out[JOBQ_STAT_OLDEST_READY_AGE_MS]);
-    values_out[JOBQ_STAT_PAUSED] = 0;
-    if (rc < 0)
-        return rc;
-
     paused = jobq_queue_is_paused(queue, name, n, NULL);
     values_out[JOBQ_STAT_PAUSED] = paused > 0;
     return paused < 0 ? paused : 0;

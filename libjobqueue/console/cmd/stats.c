@@ -15,14 +15,15 @@
 #include "console/format/print.h"
 #include "console/format/status.h"
 #include "console/format/table.h"
+#include "driver/driver.h"
 #include "server/snapshot.h"
 #include "util/str.h"
 
 /* Everything that is shown about one queue. */
 typedef struct {
     const char *queue;
-    int64_t values[JOBQ_STATS]; /* indexed by JOBQ_STAT_* */
-    const char *status;         /* such as "active" or "no worker" */
+    jobq__queue_health health;
+    jobq__worker_count workers;
 
     /* The library describes a pause with the same type as a limit. */
     const jobq_limit *queue_pause; /* the queue's own pause, or else that of all queues, or NULL */
@@ -48,10 +49,10 @@ static int fetch_row(jobq__cli *cli, stats_row *row)
     const int64_t minutes = cli->parsed.minutes;
     int64_t span_ms;
 
-    if (jobq_queue_stats(cli->queue, row->queue, n, row->values) < 0 ||
+    if (jobq__health_read(cli->queue, row->queue, JOBQ__RECENTLY_DEAD_MAX, &row->health) < 0 ||
         jobq_queue_pauses(cli->queue, row->queue, n, &row->partial_pauses) < 0)
         return jobq__cli_fail(cli);
-    if (row->values[JOBQ_STAT_PAUSED] &&
+    if (row->health.stats[JOBQ_STAT_PAUSED] &&
         jobq_queue_is_paused(cli->queue, row->queue, n, &row->paused_until_ms) < 0)
         return jobq__cli_fail(cli);
     if (minutes == 0)
@@ -73,8 +74,7 @@ static void print_json(const jobq__cli *cli, const stats_row *rows, size_t n)
         const stats_row *row = &rows[i];
 
         jobq__json_open(cli->json, NULL, '{');
-        jobq_stats_fields(row->queue, strlen(row->queue), row->values,
-                          JOBQ__JSON_FIELDS(cli->json));
+        jobq__emit_health(JOBQ__JSON_FIELDS(cli->json), row->queue, &row->health, row->workers);
         jobq__json_time(cli->json, "paused_until", row->paused_until_ms);
         jobq_queue_pause_fields(row->queue_pause, JOBQ__JSON_FIELDS(cli->json));
         jobq_pauses_fields(row->partial_pauses, "pauses", JOBQ__JSON_FIELDS(cli->json));
@@ -88,10 +88,12 @@ static void print_json(const jobq__cli *cli, const stats_row *rows, size_t n)
 /* The end of a pause comes from the store's clock and is shown in the local time zone. */
 static const char *format_status(jobq__cli *cli, const stats_row *row)
 {
-    if (!row->values[JOBQ_STAT_PAUSED] && jobq_limits_count(row->partial_pauses))
-        return jobq__cli_format(cli, "%s, partly paused", row->status);
+    const char *status = jobq__queue_status_label(&row->health, row->workers);
+
+    if (!row->health.stats[JOBQ_STAT_PAUSED] && jobq_limits_count(row->partial_pauses))
+        return jobq__cli_format(cli, "%s, partly paused", status);
     if (!row->paused_until_ms)
-        return row->status;
+        return status;
     return jobq__cli_format(cli, "paused until %s", jobq__cli_time(cli, row->paused_until_ms));
 }
 
@@ -101,7 +103,7 @@ static void print_counts(jobq__cli *cli, const stats_row *rows, size_t n)
     jobq__table t;
 
     for (size_t i = 0; i < n; i++)
-        shows_capacity |= rows[i].values[JOBQ_STAT_CAPACITY] != 0;
+        shows_capacity |= rows[i].health.stats[JOBQ_STAT_CAPACITY] != 0;
 
     if (shows_capacity)
         jobq__table_begin(&t, cli, "QUEUE", ">READY", ">DELAYED", ">BLOCKED", ">RUNNING", ">DEAD",
@@ -113,10 +115,10 @@ static void print_counts(jobq__cli *cli, const stats_row *rows, size_t n)
     for (size_t i = 0; i < n; i++) {
         jobq__table_add(&t, jobq__cli_sanitize(cli, rows[i].queue));
         for (size_t k = 0; k < COLUMN_COUNT; k++)
-            jobq__table_add_int(&t, rows[i].values[columns[k]]);
+            jobq__table_add_int(&t, rows[i].health.stats[columns[k]]);
         if (shows_capacity)
-            jobq__table_add(&t, jobq__cli_limit(cli, rows[i].values[JOBQ_STAT_CAPACITY]));
-        jobq__table_add(&t, jobq__cli_duration(cli, rows[i].values[JOBQ_STAT_OLDEST_READY_AGE_MS]));
+            jobq__table_add(&t, jobq__cli_limit(cli, rows[i].health.stats[JOBQ_STAT_CAPACITY]));
+        jobq__table_add(&t, jobq__cli_duration(cli, rows[i].health.oldest_due.age_ms));
         jobq__table_add(&t, format_status(cli, &rows[i]));
     }
     jobq__table_end(&t);
@@ -288,7 +290,7 @@ static int show_queues(jobq__cli *cli, const jobq__arg_list *queues)
 
     if (!rows)
         return jobq__cli_out_of_memory(cli);
-    if (jobq__cli_prints_text(cli) && jobq_queue_workers(cli->queue, &workers) < 0)
+    if (jobq_queue_workers(cli->queue, &workers) < 0)
         return jobq__cli_fail(cli);
     if (jobq_queue_paused_queues(cli->queue, &paused_queues) < 0)
         code = jobq__cli_fail(cli);
@@ -296,7 +298,7 @@ static int show_queues(jobq__cli *cli, const jobq__arg_list *queues)
         rows[i].queue = queues->items[i];
         rows[i].queue_pause = jobq_limits_find_pause(paused_queues, rows[i].queue);
         code = fetch_row(cli, &rows[i]);
-        rows[i].status = jobq__queue_status(workers, rows[i].queue, rows[i].values);
+        rows[i].workers = jobq__workers_count_running(workers, jobq__slice_text(rows[i].queue));
     }
 
     if (code == 0 && jobq__cli_prints_json(cli))

@@ -79,7 +79,7 @@ static bool draw_queues(watch_view *view, const jobq_workers *workers, size_t ro
     static const jobq_stat stats[] = {JOBQ_STAT_READY, JOBQ_STAT_DELAYED, JOBQ_STAT_BLOCKED,
                                       JOBQ_STAT_RESERVED, JOBQ_STAT_DEAD};
     const size_t first = first_visible(view, rows);
-    int64_t values[JOBQ_STATS];
+    jobq__queue_health health;
     bool ok = true;
     jobq__table table;
 
@@ -87,19 +87,20 @@ static bool draw_queues(watch_view *view, const jobq_workers *workers, size_t ro
                       ">DEAD", ">CAPACITY", ">OLDEST", "STATUS", (char *)NULL);
     for (size_t i = first; i < view->count && i < first + rows; i++) {
         const char *name = view->names[i];
+        const jobq__worker_count running =
+            jobq__workers_count_running(workers, jobq__slice_text(name));
 
-        ok = jobq_queue_stats(view->cli->queue, name, strlen(name), values) >= 0;
+        ok = jobq__health_read(view->cli->queue, name, /* max_dead */ 0, &health) >= 0;
         if (!ok)
             break;
 
         jobq__table_add(&table, i == view->selected ? ">" : " ");
         jobq__table_add(&table, jobq__cli_sanitize(view->cli, name));
         for (size_t k = 0; k < JOBQ_ARRAY_LENGTH(stats); k++)
-            jobq__table_add_int(&table, values[stats[k]]);
-        jobq__table_add(&table, jobq__cli_limit(view->cli, values[JOBQ_STAT_CAPACITY]));
-        jobq__table_add(&table,
-                        jobq__cli_duration(view->cli, values[JOBQ_STAT_OLDEST_READY_AGE_MS]));
-        jobq__table_add(&table, jobq__queue_status(workers, name, values));
+            jobq__table_add_int(&table, health.stats[stats[k]]);
+        jobq__table_add(&table, jobq__cli_limit(view->cli, health.stats[JOBQ_STAT_CAPACITY]));
+        jobq__table_add(&table, jobq__cli_duration(view->cli, health.oldest_due.age_ms));
+        jobq__table_add(&table, jobq__queue_status_label(&health, running));
     }
     jobq__table_end(&table);
     return ok;

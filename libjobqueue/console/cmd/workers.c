@@ -89,7 +89,7 @@ static void print_workers(jobq__cli *cli, const jobq_workers *workers)
             host = jobq__cli_format(cli, "%s (%s)", host, w->name);
         jobq__table_add(&t, jobq__cli_sanitize(cli, w->id));
         jobq__table_add(&t, jobq__cli_sanitize(cli, host));
-        jobq__table_add(&t, jobq__worker_state_name(w->state));
+        jobq__table_add(&t, jobq__worker_state_label(w));
         jobq__table_add_int(&t, w->pid);
         jobq__table_add_int(&t, w->processes);
         jobq__table_add_int(&t, w->reserved);
@@ -128,7 +128,7 @@ static int check_workers(jobq__cli *cli, const jobq_workers *workers)
     if (code)
         return code;
 
-    if (!jobq__workers_count_running(workers)) {
+    if (!jobq__workers_count_running(workers, jobq__slice(NULL, 0)).total) {
         code = JOBQ__EXIT_ALARM;
         if (jobq_workers_count(workers) > 0)
             jobq__cli_error(cli, "all live workers are paused or stopping");

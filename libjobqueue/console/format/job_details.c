@@ -36,30 +36,13 @@ static void print_field(const char *label, const char *string)
  * at the push, such as a tenant, to which limits can apply. */
 static const char *describe_blockage(jobq__cli *cli, const jobq_info *info)
 {
-    static const struct {
-        const char *cause, *text;
-    } causes[] = {{"group_concurrency", "its group's concurrency limit is reached"},
-                  {"group_rate", "its group's rate limit is reached"},
-                  {"name_concurrency", "its name's concurrency limit is reached"},
-                  {"name_rate", "its name's rate limit is reached"},
-                  {"tag_concurrency", "the concurrency limit of one of its tags is reached"},
-                  {"tag_rate", "the rate limit of one of its tags is reached"},
-                  {"arg_concurrency", "the concurrency limit of one of its arguments is reached"},
-                  {"arg_rate", "the rate limit of one of its arguments is reached"},
-                  {"queue_concurrency", "the queue's concurrency limit is reached"},
-                  {"queue_rate", "the queue's rate limit is reached"},
-                  {"ordered_retry", "an earlier job of its ordered group waits for a retry"},
-                  {"ordered_held", "a pause or limit holds an earlier job of its ordered group"},
-                  {"paused", "its name, tag, argument or group is paused"},
-                  {"turn", "waiting for its turn and a free worker"}};
-    const char *cause = jobq__job_string(cli, info, JOBQ_INFO_BLOCKED_BY);
+    const char *cause = jobq__describe_wait(jobq__job_string(cli, info, JOBQ_INFO_BLOCKED_BY));
     const char *until = jobq__cli_time(cli, jobq_info_number(info, JOBQ_INFO_BLOCKED_UNTIL_MS));
 
-    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(causes); i++)
-        if (strcmp(cause, causes[i].cause) == 0)
-            return jobq__cli_format(cli, ": %s%s%s", causes[i].text,
-                                    *until ? "; the next job can start at " : "", until);
-    return "";
+    if (!*cause)
+        return "";
+    return jobq__cli_format(cli, ": %s%s%s", cause, *until ? "; the next job can start at " : "",
+                            until);
 }
 
 /* Says how long a reserved job has been running. If no heartbeat reports its start, the worker may

@@ -6,6 +6,7 @@
  */
 #include "console/format/status.h"
 
+#include <jobqueue/sys/array.h>
 #include <jobqueue/sys/history.h>
 #include <string.h>
 
@@ -35,16 +36,47 @@ int64_t jobq__running_ms(const jobq_workers *workers, const jobq_info *job)
     return -1;
 }
 
-const char *jobq__queue_status(const jobq_workers *workers, const char *queue,
-                               const int64_t stats[JOBQ_STATS])
+const char *jobq__queue_status_label(const jobq__queue_health *health, jobq__worker_count workers)
 {
-    const jobq_slice name = {queue, strlen(queue)};
+    const char *status = jobq__health_status(health, workers);
 
-    if (stats[JOBQ_STAT_PAUSED])
-        return "paused";
-    if (jobq__is_served(workers, name))
-        return "active";
-    return stats[JOBQ_STAT_BACKLOG] == 0 ? "empty" : "no worker";
+    return strcmp(status, "no_worker") == 0 ? "no worker" : status;
+}
+
+const char *jobq__worker_state_label(const jobq_worker_info *worker)
+{
+    if (worker->is_unresponsive)
+        return "unresponsive";
+    if (worker->is_in_maintenance && worker->state == JOBQ_WORKER_RUNNING)
+        return "maintenance";
+    return jobq__worker_state_name(worker->state);
+}
+
+const char *jobq__describe_wait(const char *cause)
+{
+    static const struct {
+        const char *cause, *text;
+    } causes[] = {{"group_concurrency", "its group's concurrency limit is reached"},
+                  {"group_rate", "its group's rate limit is reached"},
+                  {"name_concurrency", "its name's concurrency limit is reached"},
+                  {"name_rate", "its name's rate limit is reached"},
+                  {"tag_concurrency", "the concurrency limit of one of its tags is reached"},
+                  {"tag_rate", "the rate limit of one of its tags is reached"},
+                  {"arg_concurrency", "the concurrency limit of one of its arguments is reached"},
+                  {"arg_rate", "the rate limit of one of its arguments is reached"},
+                  {"queue_concurrency", "the queue's concurrency limit is reached"},
+                  {"queue_rate", "the queue's rate limit is reached"},
+                  {"ordered_retry", "an earlier job of its ordered group waits for a retry"},
+                  {"ordered_held", "a pause or limit holds an earlier job of its ordered group"},
+                  {"paused", "its name, tag, argument or group is paused"},
+                  {"no_worker", "no worker serves the queue"},
+                  {"maintenance", "the application is in maintenance mode"},
+                  {"turn", "waiting for its turn and a free worker"}};
+
+    for (size_t i = 0; cause && i < JOBQ_ARRAY_LENGTH(causes); i++)
+        if (strcmp(cause, causes[i].cause) == 0)
+            return causes[i].text;
+    return "";
 }
 
 void jobq__note_prefetching(const jobq__cli *cli, const jobq_workers *workers)

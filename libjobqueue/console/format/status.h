@@ -5,16 +5,19 @@
 #ifndef JOBQ_CONSOLE_FORMAT_STATUS_H
 #define JOBQ_CONSOLE_FORMAT_STATUS_H
 
+#include "api/admin/health.h"
 #include "console/cli.h"
 
 /* Returns "running" for "reserved", and the name of any other state unchanged. */
 const char *jobq__state_label(const char *state);
 /* Returns how long the job has been running, or -1 unless its worker's last heartbeat lists it. */
 int64_t jobq__running_ms(const jobq_workers *workers, const jobq_info *job);
-/* Returns "paused", "active", "empty", "no worker" or "no known worker". The last means that a
- * worker is alive which does not report its queues, and so might serve this one. */
-const char *jobq__queue_status(const jobq_workers *workers, const char *queue,
-                               const int64_t stats[JOBQ_STATS]);
+/* Returns jobq__health_status in words. */
+const char *jobq__queue_status_label(const jobq__queue_health *health, jobq__worker_count workers);
+/* Returns "unresponsive", "maintenance" or the name of the worker's state. */
+const char *jobq__worker_state_label(const jobq_worker_info *worker);
+/* Puts a value of `blocked_by` or `waiting_for` into words. Returns "" for NULL or "". */
+const char *jobq__describe_wait(const char *cause);
 /* Prints a notice that the column RUNNING includes prefetched jobs, if a worker holds more jobs
  * than it has processes. */
 void jobq__note_prefetching(const jobq__cli *cli, const jobq_workers *workers);

@@ -204,11 +204,9 @@ typedef enum {
     JOBQ_STAT_CANCELLED,
     JOBQ_STAT_TOTAL,   /* backlog + dead + cancelled; the capacity limits backlog + dead */
     JOBQ_STAT_BACKLOG, /* ready + delayed + blocked + reserved */
-    /* How long the oldest ready job has waited, or -1 if no job is ready. In a queue with no live
-     * worker, the first blocked job counts too. */
-    JOBQ_STAT_OLDEST_READY_AGE_MS,
-    JOBQ_STAT_CAPACITY, /* 0: no limit */
-    JOBQ_STAT_PAUSED,   /* 1 if paused individually or globally */
+    JOBQ_STAT_OLDEST_READY_AGE_MS, /* -1 if no job is ready */
+    JOBQ_STAT_CAPACITY,            /* 0: no limit */
+    JOBQ_STAT_PAUSED,              /* 1 if paused individually or globally */
     JOBQ_STAT_RETRYING, /* the ready, delayed and blocked jobs that wait after a failed attempt */
     JOBQ_STATS
 } jobq_stat;
@@ -357,6 +355,9 @@ typedef struct {
     /* The master process has been stuck for a third of the lease, and at least two seconds. Jobs
      * may still run, but timeouts are not enforced and children are not replaced. */
     bool is_unresponsive;
+    /* At the last heartbeat, the application refused jobs (jobq_worker_veto), as Laravel does in
+     * maintenance mode. */
+    bool is_in_maintenance;
     jobq_worker_state state;
 } jobq_worker_info;
 

@@ -151,6 +151,9 @@ static jobq_slice encode_status(jobq__scheduler *scheduler, const jobq__inflight
                                   .child_capacity = MAX_CHILDREN,
                                   .is_unresponsive = is_master_unresponsive(scheduler)};
 
+    /* Laravel also refuses jobs because of queue:pause, which is reported as a pause. */
+    status.is_in_maintenance =
+        scheduler->input.fetch.vetoed && !scheduler->input.control.all_paused;
     if (current) /* an inline worker starts a job as soon as it is delivered */
         add_running_job(scheduler, &status, current->delivery, current->delivery->delivered_mono_ms,
                         pid, (jobq_running_step){0});

@@ -4,6 +4,7 @@
  * U1 to U10 in doc/reference/behaviour.md). Each job is named after its group, and a group named
  * "-" stands for none.
  */
+#include "api/admin/health.h"
 #include "core/queue.h"
 #include "driver/store.h"
 #include "harness/actions.h"
@@ -721,19 +722,40 @@ static void test_lists_limits_with_their_usage(void **state)
     finish(job);
 }
 
-/* Rule U7. */
-static void test_blocked_jobs_age_only_without_a_worker(void **state)
+static jobq__queue_health health_after(jobq_queue *queue, int64_t ms)
+{
+    jobq__queue_health health;
+
+    assert_ok(jobq_queue_advance_time(queue, ms));
+    assert_ok(jobq__health_read(queue, "default", JOBQ__RECENTLY_DEAD_MAX, &health));
+    return health;
+}
+
+/* Rule N12. */
+static void test_blocked_jobs_age_with_and_without_a_worker(void **state)
 {
     jobq_job *job;
 
     limit(*state, "a", "concurrency=1");
     push_jobs(*state, "a", 2);
-    assert_ok(jobq_queue_advance_time(*state, 5000));
-    assert_int_equal(stat(*state, JOBQ_STAT_OLDEST_READY_AGE_MS), 5000);
+    assert_int_equal(health_after(*state, 5000).oldest_due.age_ms, 5000);
     job = reserve(*state);
-    assert_int_equal(stat(*state, JOBQ_STAT_BLOCKED), 1);
-    assert_int_equal(stat(*state, JOBQ_STAT_OLDEST_READY_AGE_MS), -1);
+    assert_int_equal(health_after(*state, 1000).oldest_due.age_ms, 6000);
+    assert_string_equal(health_after(*state, 0).oldest_due.cause, "group_concurrency");
     finish(job);
+}
+
+/* Rule N12. */
+static void test_paused_jobs_neither_age_nor_hide_others(void **state)
+{
+    assert_ok(jobq_queue_pause_jobs(*state, "default", 7, (jobq_selector){.group = "a"}, 0));
+    push_jobs(*state, "a", 1100);
+    assert_int_equal(health_after(*state, 5000).oldest_due.age_ms, -1);
+    limit(*state, "z", "rate=1 per=3600");
+    push_jobs(*state, "z", 2);
+    finish(reserve(*state));
+    assert_int_equal(health_after(*state, 1000).oldest_due.age_ms, 1000);
+    assert_string_equal(health_after(*state, 0).oldest_due.cause, "group_rate");
 }
 
 int main(void)
@@ -770,7 +792,8 @@ int main(void)
         on_memory(test_shorter_period_applies_at_once),
         on_memory(test_new_limit_counts_running_jobs),
         on_memory(test_unchanged_limit_writes_nothing),
-        on_memory(test_blocked_jobs_age_only_without_a_worker),
+        on_memory(test_blocked_jobs_age_with_and_without_a_worker),
+        on_memory(test_paused_jobs_neither_age_nor_hide_others),
         on_memory(test_lists_limits_with_their_usage),
     };
 
