@@ -37,6 +37,13 @@ typedef struct {
     size_t count;
 } jobq__arg_list;
 
+/* One use of an option of the form [QUEUE:]VALUE, such as --max-age=reports:2h. */
+typedef struct jobq__threshold {
+    const struct jobq__threshold *previous; /* the same option's earlier use, or NULL */
+    const char *queue;                      /* NULL for all queues */
+    int64_t value;
+} jobq__threshold;
+
 /* The parsed command line. Most members have the name of their option (see option_table.c).
  * An option that was not given leaves its member zero, unless noted. */
 typedef struct {
@@ -75,8 +82,8 @@ typedef struct {
 
     /* stats and status */
     int64_t minutes, interval_ms;
-    int64_t max_backlog, max_age_ms; /* -1 if not given */
-    bool max_after_colon;            /* the arguments may include --max: "queue:monitor mail:100" */
+    const jobq__threshold *min_workers, *max_age_ms, *max_dead, *max_backlog;
+    bool is_monitor; /* called as queue:monitor */
     bool watch;
 
     /* serve */

@@ -341,17 +341,16 @@ static const jobq__command commands[] = {
     {
         .name = "status",
         .topic = JOBQ__TOPIC_MONITOR,
-        .example = "status mail --max=1000 --max-age=5m",
+        .example = "status --max-age=5m --max-age=reports:2h --max-dead=10",
         .arguments = "[QUEUE...]",
-        .summary = "check that queues have a worker, or are within thresholds",
-        .details = "Without thresholds, lists the workers, and checks that one is alive and that "
-                   "each QUEUE has one. A worker that was killed counts until its lease expires. "
-                   "Laravel's queue:work and Symfony's messenger:consume do not report their "
-                   "queues. With --max or --max-age, checks the jobs of each QUEUE, or of all "
-                   "queues, instead of the workers.",
+        .summary = "check the health of workers and queues",
+        .details = "Checks each QUEUE, or all queues, for missing or stuck workers, long waits, "
+                   "recently dead jobs and overdue schedules. Paused jobs may wait. A threshold "
+                   "with QUEUE: applies to that queue, and may be repeated for others. With "
+                   "--quiet, only the problems are printed.",
         .max_args = JOBQ__ANY_NUMBER,
-        .if_missing = JOBQ__IF_MISSING_EMPTY,
-        .exit_codes = "0 success, 3 a worker is missing or a threshold was exceeded",
+        .if_missing = JOBQ__IF_MISSING_FAIL,
+        .exit_codes = "0 healthy, 3 a problem was found",
         .run = jobq__cmd_status,
     },
     {
@@ -417,7 +416,7 @@ static const jobq__alias aliases[] = {
     {.name = "flush", .command = "delete", .option = "--all", .needs_prefix = true},
     {.name = "forget", .command = "delete"},
     {.name = "listen", .command = "work", .option = "--reload"},
-    {.name = "monitor", .command = "status", .option = "--max-after-colon"},
+    {.name = "monitor", .command = "status", .option = "--monitor"},
     {.name = "prune-failed", .command = "delete", .option = "--hours=24"},
     {.name = "table", .command = "migrate", .needs_prefix = true},
 };

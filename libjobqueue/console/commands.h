@@ -89,8 +89,7 @@ int jobq__cmd_help(jobq__cli *cli);
 
 /* Forms of the commands above that are implemented in another file. */
 int jobq__cmd_push_stdin(jobq__cli *cli);
-int jobq__cmd_stats_watch(jobq__cli *cli);       /* stats --watch */
-int jobq__cmd_status_thresholds(jobq__cli *cli); /* status --max, status --max-age */
+int jobq__cmd_stats_watch(jobq__cli *cli); /* stats --watch */
 
 /* Precedes the question that confirms a cancellation or deletion. */
 #define JOBQ__MEMBERS_WARNING "Chains, chords and batches wait for or end with their members."

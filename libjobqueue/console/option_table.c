@@ -50,16 +50,6 @@ static int set_count(jobq__cli *cli, const jobq__cli_option *option, const char 
     return 0;
 }
 
-static int set_threshold(jobq__cli *cli, const jobq__cli_option *option, const char *value)
-{
-    int64_t *n = option_field(cli, option);
-
-    if (!jobq__str_int(value, strlen(value), n) || *n < 0)
-        return jobq__cli_usage(cli, "option \"--%s\" must be a non-negative integer, got \"%s\"",
-                               option->name, value);
-    return 0;
-}
-
 static int set_minutes(jobq__cli *cli, const jobq__cli_option *option, const char *value)
 {
     double n;
@@ -74,10 +64,10 @@ static int set_minutes(jobq__cli *cli, const jobq__cli_option *option, const cha
     return 0;
 }
 
-/* Stores a duration in milliseconds. A bare number counts in `unit`. Positive values round to at
+/* Parses a duration into milliseconds. A bare number counts in `unit`. Positive values round to at
  * least 1 ms, because 0 means "disabled" or "unlimited". */
-static int set_duration(jobq__cli *cli, const jobq__cli_option *option, const char *value,
-                        const char *unit, double unit_ms)
+static int parse_duration(jobq__cli *cli, const jobq__cli_option *option, const char *value,
+                          const char *unit, double unit_ms, int64_t *ms_out)
 {
     const double ten_years_ms = 10.0 * 366 * 86400 * 1000;
     double n;
@@ -90,13 +80,54 @@ static int set_duration(jobq__cli *cli, const jobq__cli_option *option, const ch
                                ", from 0 to ten years, got \"%s\"",
                                option->name, unit, value);
     ms = (int64_t)(n * unit_ms + 0.5);
-    *(int64_t *)option_field(cli, option) = ms == 0 && n > 0 ? 1 : ms;
+    *ms_out = ms == 0 && n > 0 ? 1 : ms;
     return 0;
 }
 
 static int set_seconds(jobq__cli *cli, const jobq__cli_option *option, const char *value)
 {
-    return set_duration(cli, option, value, "seconds", 1000);
+    return parse_duration(cli, option, value, "seconds", 1000, option_field(cli, option));
+}
+
+/* Adds a threshold to the option's list, and removes any "QUEUE:" from *value. Queue names may have
+ * colons too. Returns NULL if out of memory. */
+static jobq__threshold *add_threshold(jobq__cli *cli, const jobq__cli_option *option,
+                                      const char **value)
+{
+    const jobq__threshold **last = option_field(cli, option);
+    jobq__threshold *threshold = jobq__arena_alloc(&cli->arena, sizeof(*threshold));
+    const char *colon = strrchr(*value, ':');
+
+    if (!threshold)
+        return NULL;
+    if (colon && colon != *value && !strchr(*value, ',')) { /* otherwise the value is rejected */
+        threshold->queue = jobq__cli_format(cli, "%.*s", (int)(colon - *value), *value);
+        *value = colon + 1;
+    }
+    threshold->previous = *last;
+    *last = threshold;
+    return threshold;
+}
+
+static int add_age_threshold(jobq__cli *cli, const jobq__cli_option *option, const char *value)
+{
+    jobq__threshold *threshold = add_threshold(cli, option, &value);
+
+    if (!threshold)
+        return jobq__cli_out_of_memory(cli);
+    return parse_duration(cli, option, value, "seconds", 1000, &threshold->value);
+}
+
+static int add_count_threshold(jobq__cli *cli, const jobq__cli_option *option, const char *value)
+{
+    jobq__threshold *threshold = add_threshold(cli, option, &value);
+
+    if (!threshold)
+        return jobq__cli_out_of_memory(cli);
+    if (!jobq__str_int(value, strlen(value), &threshold->value) || threshold->value < 0)
+        return jobq__cli_usage(cli, "option \"--%s\" must be a non-negative integer, got \"%s\"",
+                               option->name, value);
+    return 0;
 }
 
 /* Sets a string, and rejects a repetition of the option. Ignoring the first of two values would
@@ -157,7 +188,7 @@ static int set_older_than(jobq__cli *cli, const jobq__cli_option *option, const 
 {
     cli->parsed.has_filter = true;
     if (strcmp(option->name, "hours") == 0)
-        return set_duration(cli, option, value, "hours", 3600 * 1000);
+        return parse_duration(cli, option, value, "hours", 3600 * 1000, option_field(cli, option));
     return set_age(cli, option, value, &cli->parsed.filter.before_ms);
 }
 
@@ -333,10 +364,17 @@ const jobq__cli_option jobq__cli_options[] = {
      set_flag},
     {"interval", "DURATION", "time between refreshes of --watch (default 1)", "stats",
      FIELD(interval_ms), set_interval},
-    {"max", "N", "maximum number of ready, delayed, blocked and running jobs in a queue", "status",
-     FIELD(max_backlog), set_threshold},
-    {"max-age", "DURATION", "maximum waiting time of the oldest ready job", "status",
-     FIELD(max_age_ms), set_seconds},
+    {"max-age", "[QUEUE:]DURATION", "longest wait of a due job, also behind a limit (default 5m)",
+     "status", FIELD(max_age_ms), add_age_threshold},
+    {"max-dead", "[QUEUE:]N", "most jobs of a queue that died in the last 15 minutes (default 0)",
+     "status", FIELD(max_dead), add_count_threshold},
+    {"max", "[QUEUE:]N", "most ready, delayed, blocked and running jobs in a queue", "status",
+     FIELD(max_backlog), add_count_threshold},
+    {"min-workers", "[QUEUE:]N",
+     "fewest workers, in all and for a queue that is named or has jobs (default 1)", "status",
+     FIELD(min_workers), add_count_threshold},
+    {"worker", "WORKER", "check only that this worker (an id or a host) is alive and responsive",
+     "status", FIELD(worker), set_once},
 
     /* Workers */
     {"queue", "QUEUE,...", "queues to process, in priority order (default: the connection's queue)",
@@ -383,7 +421,7 @@ const jobq__cli_option jobq__cli_options[] = {
     {"completion", "SHELL", NULL, "help", FIELD(completion), set_string},
     /* For the aliases that have the names of Laravel's commands. */
     {"hours", "N", NULL, "delete", FIELD(filter.older_than_ms), set_older_than},
-    {"max-after-colon", NULL, NULL, "status", FIELD(max_after_colon), set_flag},
+    {"monitor", NULL, NULL, "status", FIELD(is_monitor), set_flag},
 };
 
 const size_t jobq__cli_option_count = JOBQ_ARRAY_LENGTH(jobq__cli_options);

@@ -72,7 +72,7 @@ load helpers
     run_jobqueue 0 status mail --max=5 --json
     assert_stdout_contains '"paused":true'
     run_jobqueue 0 status mail --max=5
-    assert_stdout_contains '; paused'
+    assert_stdout_contains '  paused'
     run_jobqueue 0 doctor
     assert_stdout_contains 'note     paused' 'queue "mail" is paused with 1 waiting job' 'jobqueue resume'
 }

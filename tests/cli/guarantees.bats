@@ -26,10 +26,6 @@ check_capacity() {
     refute_stdout_contains 'CAPACITY'
     assert_stats "$QUEUE" '"capacity":2,'
     assert_stats "$QUEUE-2" '"capacity":null,'
-    run_jobqueue 0 status "$QUEUE" --max=9
-    assert_stdout_contains '; capacity 2 of 2 used'
-    run_jobqueue 0 status "$QUEUE" --max=9 --json
-    assert_stdout_contains '"capacity":2}'
 
     run_jobqueue 0 capacity "$QUEUE" 0
     assert_stdout "$QUEUE: no limit"

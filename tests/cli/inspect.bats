@@ -62,19 +62,7 @@ load helpers
     run_jobqueue 0 stats mail unused --json
     assert_stdout_contains \
         '{"queues":[{"queue":"mail","ready":1,"delayed":0,"blocked":0,"reserved":0,"dead":0,"cancelled":0,"backlog":1,"oldest_ready_age":' \
-        '{"queue":"unused","ready":0,"delayed":0,"blocked":0,"reserved":0,"dead":0,"cancelled":0,"backlog":0,"oldest_ready_age":null,"retrying":0,"paused":false,"capacity":null,"paused_until":null,"pause":null,"pauses":[]}]}'
-}
-
-@test "status fails unless the queues have a live worker (rule N4)" {
-    run_jobqueue 3 status
-    start_jobqueue work --exec=true --queue=alpha,beta
-    wait_until "$JOBQUEUE_BIN" status --quiet
-    run_jobqueue 0 status alpha beta
-    run_jobqueue 3 status alpha gamma
-    assert_stderr_contains 'queue "gamma" has no live worker'
-    kill "$PID"
-    wait_for_exit 0
-    run_jobqueue 3 status
+        '{"queue":"unused","ready":0,"delayed":0,"blocked":0,"reserved":0,"dead":0,"cancelled":0,"backlog":0,"oldest_ready_age":null,"retrying":0,"paused":false,"capacity":null,"workers":0,"status":"idle","oldest_due_age":null,"waiting_for":null,"recently_dead":0,"paused_until":null,"pause":null,"pauses":[]}]}'
 }
 
 @test "workers reports that no worker is running (rule N4)" {

@@ -38,7 +38,7 @@ def test_uses_the_queue_of_the_transport(pool):
 
 
 def test_returns_the_exit_code(pool):
-    assert "has no live worker" in pool.console("jobqueue", "status", "unserved").output(3)
+    assert "no live worker" in pool.console("jobqueue", "status", "unserved").output(3)
 
 
 def test_help_describes_the_command(pool):

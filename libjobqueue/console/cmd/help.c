@@ -145,7 +145,7 @@ static bool takes_duration(const jobq__cli *cli, const jobq__command *command)
     jobq__option_view option;
 
     for (size_t i = 0; jobq__option_at(&cli->binding, command, i, &option); i++)
-        if (strcmp(option.placeholder, "DURATION") == 0)
+        if (strstr(option.placeholder, "DURATION"))
             return true;
     return false;
 }

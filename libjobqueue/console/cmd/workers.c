@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The workers command, which lists the live workers (those whose heartbeat has not expired), and
- * the status command, which also fails if a worker is missing. A table title that starts with '>'
- * is aligned to the right.
+ * The workers command, which lists the live workers (those whose heartbeat has not expired).
  *
  * An int result is an exit code. Writes to cli->json have no effect without --json.
  */
@@ -117,32 +115,7 @@ static int print_worker_pauses(jobq__cli *cli)
     return 0;
 }
 
-/* The check of "status": returns JOBQ__EXIT_ALARM unless some worker takes jobs, and each queue in
- * the arguments has such a worker. That worker must list the queue: running (reserved) jobs in the
- * queue are not taken as proof of one. */
-static int check_workers(jobq__cli *cli, const jobq_workers *workers)
-{
-    jobq__arg_list queues = {0};
-    int code = jobq__cli_split_arguments(cli, &queues);
-
-    if (code)
-        return code;
-
-    if (!jobq__workers_count_running(workers, jobq__slice(NULL, 0)).total) {
-        code = JOBQ__EXIT_ALARM;
-        if (jobq_workers_count(workers) > 0)
-            jobq__cli_error(cli, "all live workers are paused or stopping");
-    }
-    for (size_t i = 0; i < queues.count; i++)
-        if (!jobq__is_served(workers, jobq__slice_text(queues.items[i]))) {
-            jobq__cli_error(cli, "queue \"%s\" has no live worker that takes jobs",
-                            queues.items[i]);
-            code = JOBQ__EXIT_ALARM;
-        }
-    return code;
-}
-
-static int list_workers(jobq__cli *cli, bool should_check)
+int jobq__cmd_workers(jobq__cli *cli)
 {
     jobq_workers *workers;
     int code = jobq__cli_open(cli);
@@ -163,26 +136,6 @@ static int list_workers(jobq__cli *cli, bool should_check)
         jobq__cli_notice(cli, "no live workers");
     if (code == 0)
         code = print_worker_pauses(cli);
-    if (code == 0 && should_check)
-        code = check_workers(cli, workers);
     jobq_workers_free(workers);
     return code;
-}
-
-int jobq__cmd_workers(jobq__cli *cli)
-{
-    return list_workers(cli, /* should_check */ false);
-}
-
-/* With --max, --max-age or QUEUE:MAX arguments, "status" checks the queues' jobs instead of the
- * workers. The two options are -1 if they were not given. */
-int jobq__cmd_status(jobq__cli *cli)
-{
-    const jobq__cli_args *parsed = &cli->parsed;
-    const bool has_thresholds =
-        parsed->max_backlog >= 0 || parsed->max_age_ms >= 0 || parsed->max_after_colon;
-
-    if (has_thresholds)
-        return jobq__cmd_status_thresholds(cli);
-    return list_workers(cli, /* should_check */ true);
 }

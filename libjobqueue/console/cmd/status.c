@@ -1,0 +1,338 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The status command, a health check (rule N12). Each problem is printed as an error, so with
+ * --quiet the command prints exactly what cron should mail.
+ *
+ * An int result is 0, or the exit code of an error that has already been printed.
+ */
+#include <jobqueue/schedule.h>
+#include <string.h>
+
+#include "console/commands.h"
+#include "console/format/print.h"
+#include "console/format/status.h"
+#include "console/format/table.h"
+#include "core/job/id.h"
+#include "driver/driver.h"
+#include "util/str.h"
+
+typedef struct {
+    int64_t min_workers, max_age_ms, max_dead, max_backlog;
+} thresholds;
+
+static const thresholds defaults = {
+    .min_workers = 1, .max_age_ms = 300000, .max_dead = 0, .max_backlog = INT64_MAX};
+/* Like Laravel's command of that name, the alias queue:monitor checks only what it is given. */
+static const thresholds no_thresholds = {
+    .max_age_ms = INT64_MAX, .max_dead = INT64_MAX, .max_backlog = INT64_MAX};
+
+typedef struct {
+    const char *name;
+    thresholds allowed;
+    jobq__queue_health health;
+    jobq__worker_count workers;
+} checked_queue;
+
+typedef struct {
+    jobq__cli *cli;
+    jobq_workers *workers;
+    jobq_schedules *schedules; /* NULL if they are not checked */
+    checked_queue *queues;
+    size_t queue_count;
+    int problems;
+} status_run;
+
+/* ---- reading --------------------------------------------------------------------------------- */
+
+/* Returns the value for `queue`, which may be NULL, or else the one for all queues. */
+static int64_t threshold_for(const jobq__threshold *given, const char *queue, int64_t fallback)
+{
+    const jobq__threshold *general = NULL;
+
+    for (; given; given = given->previous) {
+        if (given->queue && queue && strcmp(given->queue, queue) == 0)
+            return given->value;
+        if (!given->queue && !general)
+            general = given;
+    }
+    return general ? general->value : fallback;
+}
+
+static thresholds thresholds_for(const jobq__cli_args *args, const char *queue)
+{
+    const thresholds *base = args->is_monitor ? &no_thresholds : &defaults;
+
+    return (thresholds){.min_workers = threshold_for(args->min_workers, queue, base->min_workers),
+                        .max_age_ms = threshold_for(args->max_age_ms, queue, base->max_age_ms),
+                        .max_dead = threshold_for(args->max_dead, queue, base->max_dead),
+                        .max_backlog = threshold_for(args->max_backlog, queue, base->max_backlog)};
+}
+
+/* An argument of queue:monitor is split at the last colon, because queue names may have colons. */
+static int parse_queue(jobq__cli *cli, const char *arg, checked_queue *out)
+{
+    const char *colon = cli->parsed.is_monitor ? strrchr(arg, ':') : NULL;
+    int64_t *max = &out->allowed.max_backlog;
+
+    out->name = colon ? jobq__cli_format(cli, "%.*s", (int)(colon - arg), arg) : arg;
+    out->allowed = thresholds_for(&cli->parsed, out->name);
+    if (colon && (!jobq__str_int(colon + 1, strlen(colon + 1), max) || *max < 0))
+        return jobq__cli_usage(
+            cli, "expected QUEUE:MAX with a non-negative integer MAX, got \"%s\"", arg);
+    if (cli->parsed.is_monitor && *max == INT64_MAX)
+        return jobq__cli_usage(cli, "\"%s\" has no threshold; use %s:MAX", arg, arg);
+    return 0;
+}
+
+/* Returns how many recently dead jobs to count, which must be enough to exceed the threshold. */
+static int64_t dead_jobs_to_count(const checked_queue *queue)
+{
+    const int64_t max = queue->allowed.max_dead;
+
+    return max >= JOBQ__RECENTLY_DEAD_MAX && max < INT64_MAX ? max + 1 : JOBQ__RECENTLY_DEAD_MAX;
+}
+
+static int read_queues(status_run *run)
+{
+    jobq__cli *cli = run->cli;
+    jobq__arg_list names = {0};
+    int code = cli->parsed.args.count ? jobq__cli_split_arguments(cli, &names)
+                                      : jobq__cli_list_queues(cli, &names);
+
+    if (code)
+        return code;
+    run->queues = jobq__arena_alloc(&cli->arena, names.count * sizeof(*run->queues));
+    if (!run->queues)
+        return jobq__cli_out_of_memory(cli);
+    run->queue_count = names.count;
+
+    for (size_t i = 0; i < names.count; i++) {
+        checked_queue *queue = &run->queues[i];
+
+        code = parse_queue(cli, names.items[i], queue);
+        if (code)
+            return code;
+        if (jobq__health_read(cli->queue, queue->name, dead_jobs_to_count(queue), &queue->health) <
+            0)
+            return jobq__cli_fail(cli);
+        queue->workers = jobq__workers_count_running(run->workers, jobq__slice_text(queue->name));
+        /* Warn only on a terminal. cron would mail the note until a new queue is first used. */
+        if (cli->terminal.tty_err && cli->parsed.args.count)
+            jobq__cli_warn_unknown_queues(cli, &queue->name, 1);
+    }
+    if (!cli->parsed.is_monitor && jobq_queue_schedules(cli->queue, NULL, 0, &run->schedules) < 0)
+        return jobq__cli_fail(cli);
+    return 0;
+}
+
+/* ---- checking -------------------------------------------------------------------------------- */
+
+/* `queue` is NULL for a problem of the whole store or of a worker. */
+static void report(status_run *run, const char *check, const char *queue, const char *message)
+{
+    jobq__cli *cli = run->cli;
+
+    run->problems++;
+    if (queue)
+        message = jobq__cli_format(cli, "queue \"%s\": %s", queue, message);
+    jobq__json_open(cli->json, NULL, '{');
+    jobq__json_string(cli->json, "check", check);
+    jobq__json_string(cli->json, "queue", queue);
+    jobq__json_string(cli->json, "message", message);
+    jobq__json_close(cli->json, '}');
+    if (!jobq__cli_prints_json(cli))
+        jobq__cli_error(cli, "%s", message);
+}
+
+static const char *describe_shortage(jobq__cli *cli, int64_t workers, int64_t minimum)
+{
+    if (workers == 0)
+        return "no live worker takes jobs";
+    return jobq__cli_format(cli, "only %lld of %lld workers take jobs (--min-workers)",
+                            (long long)workers, (long long)minimum);
+}
+
+static void check_responsive(status_run *run, const jobq_worker_info *worker)
+{
+    if (worker->is_unresponsive)
+        report(run, "workers", NULL,
+               jobq__cli_format(run->cli, "worker %s: its master process is stuck", worker->id));
+}
+
+/* --worker: a pause, a shutdown or maintenance mode passes, as a restart would not cure them. */
+static void check_selected_workers(status_run *run, const char *selection)
+{
+    const jobq_worker_info *worker;
+    bool is_found = false;
+
+    for (size_t i = 0; (worker = jobq_workers_get(run->workers, i)) != NULL; i++) {
+        if (jobq__id_matches_worker(worker->id, selection)) {
+            is_found = true;
+            check_responsive(run, worker);
+        }
+    }
+    if (!is_found)
+        report(run, "workers", NULL,
+               jobq__cli_format(run->cli, "no live worker has the id or host \"%s\"", selection));
+}
+
+static void check_all_workers(status_run *run)
+{
+    const int64_t minimum = thresholds_for(&run->cli->parsed, /* queue */ NULL).min_workers;
+    const int64_t running = jobq__workers_count_running(run->workers, (jobq_slice){0}).total;
+    const size_t live = jobq_workers_count(run->workers);
+
+    if (running < minimum)
+        report(run, "workers", NULL,
+               running == 0 && live > 0 ? "all live workers are paused or stopping"
+                                        : describe_shortage(run->cli, running, minimum));
+    for (size_t i = 0; i < live; i++)
+        check_responsive(run, jobq_workers_get(run->workers, i));
+}
+
+static void check_queue_workers(status_run *run, const checked_queue *queue)
+{
+    jobq__cli *cli = run->cli;
+    const int64_t backlog = queue->health.stats[JOBQ_STAT_BACKLOG];
+    const bool is_named = cli->parsed.args.count > 0;
+
+    if ((backlog > 0 || is_named) && queue->workers.total < queue->allowed.min_workers)
+        report(run, "workers", queue->name,
+               jobq__cli_format(
+                   cli, "%s; it has %lld job%s",
+                   describe_shortage(cli, queue->workers.total, queue->allowed.min_workers),
+                   (long long)backlog, jobq__plural(backlog)));
+    if (is_named && !cli->parsed.is_monitor && queue->workers.unresponsive > 0)
+        report(run, "workers", queue->name, "a worker is unresponsive; see \"jobqueue workers\"");
+}
+
+/* Only workers fire schedules, so a queue that has lost its worker may never get a job. */
+static void check_schedules(status_run *run, const char *queue)
+{
+    const jobq_schedule_info *schedule;
+
+    for (size_t i = 0; run->schedules && (schedule = jobq_schedules_at(run->schedules, i)); i++) {
+        const bool was_removed = schedule->held && strcmp(schedule->held, "not_declared") == 0;
+
+        if (schedule->overdue && !was_removed && strcmp(schedule->queue, queue) == 0)
+            report(run, "schedules", queue,
+                   jobq__cli_format(run->cli, "schedule \"%s\" is overdue; see \"jobqueue doctor\"",
+                                    schedule->name));
+    }
+}
+
+static void check_queue(status_run *run, const checked_queue *queue)
+{
+    jobq__cli *cli = run->cli;
+    const jobq__queue_health *health = &queue->health;
+    const thresholds *allowed = &queue->allowed;
+    const int64_t backlog = health->stats[JOBQ_STAT_BACKLOG], dead = health->recently_dead;
+
+    if (!health->stats[JOBQ_STAT_PAUSED]) {
+        check_queue_workers(run, queue);
+        check_schedules(run, queue->name);
+    }
+    if (health->oldest_due.age_ms > allowed->max_age_ms)
+        report(run, "age", queue->name,
+               jobq__cli_format(
+                   cli, "a job has waited %s (--max-age is %s): %s",
+                   jobq__cli_duration(cli, health->oldest_due.age_ms),
+                   jobq__cli_duration(cli, allowed->max_age_ms),
+                   jobq__describe_wait(jobq__health_waiting_for(health, queue->workers))));
+    if (dead > allowed->max_dead)
+        report(run, "dead", queue->name,
+               jobq__cli_format(cli,
+                                "%s%lld job%s died in the last %d min (--max-dead is %lld); "
+                                "see \"jobqueue jobs --state=dead\"",
+                                dead == dead_jobs_to_count(queue) ? "at least " : "",
+                                (long long)dead, jobq__plural(dead), JOBQ__RECENT_MINUTES,
+                                (long long)allowed->max_dead));
+    if (backlog > allowed->max_backlog)
+        report(run, "backlog", queue->name,
+               jobq__cli_format(cli, "the backlog is %lld (--max is %lld)", (long long)backlog,
+                                (long long)allowed->max_backlog));
+}
+
+/* ---- the command ----------------------------------------------------------------------------- */
+
+static void print_queues(const status_run *run)
+{
+    jobq__cli *cli = run->cli;
+    const jobq__worker_count workers = jobq__workers_count_running(run->workers, (jobq_slice){0});
+    jobq__table table;
+
+    jobq__table_begin(&table, cli, "QUEUE", ">WORKERS", ">BACKLOG", ">OLDEST", ">RECENTLY DEAD",
+                      "STATUS", (char *)NULL);
+    jobq__json_open(cli->json, "queues", '[');
+    for (size_t i = 0; i < run->queue_count; i++) {
+        const checked_queue *queue = &run->queues[i];
+
+        jobq__table_add(&table, jobq__cli_sanitize(cli, queue->name));
+        jobq__table_add_int(&table, queue->workers.total);
+        jobq__table_add_int(&table, queue->health.stats[JOBQ_STAT_BACKLOG]);
+        jobq__table_add(&table, jobq__cli_duration(cli, queue->health.oldest_due.age_ms));
+        jobq__table_add_int(&table, queue->health.recently_dead);
+        jobq__table_add(&table, jobq__queue_status_label(&queue->health, queue->workers));
+        jobq__json_open(cli->json, NULL, '{');
+        jobq__emit_health(JOBQ__JSON_FIELDS(cli->json), queue->name, &queue->health,
+                          queue->workers);
+        jobq__json_close(cli->json, '}');
+    }
+    jobq__json_close(cli->json, ']');
+    jobq__table_end(&table);
+
+    jobq__json_int(cli->json, "workers", workers.total);
+    jobq__json_int(cli->json, "workers_in_maintenance", workers.in_maintenance);
+    if (workers.in_maintenance > 0 && jobq__cli_prints_text(cli))
+        printf("Workers in maintenance mode: %lld of %lld.\n", (long long)workers.in_maintenance,
+               (long long)workers.total);
+}
+
+static int print_report(status_run *run)
+{
+    jobq__cli *cli = run->cli;
+
+    if (!cli->parsed.worker)
+        print_queues(run);
+    jobq__json_open(cli->json, "problems", '[');
+    if (cli->parsed.worker)
+        check_selected_workers(run, cli->parsed.worker);
+    else if (cli->parsed.args.count == 0)
+        check_all_workers(run);
+    for (size_t i = 0; i < run->queue_count; i++)
+        check_queue(run, &run->queues[i]);
+    jobq__json_close(cli->json, ']');
+
+    if (run->problems == 0 && jobq__cli_prints_text(cli))
+        puts("No problems found.");
+    return run->problems ? JOBQ__EXIT_ALARM : JOBQ__EXIT_OK;
+}
+
+static int check_usage(const jobq__cli *cli)
+{
+    const jobq__cli_args *args = &cli->parsed;
+    const bool has_thresholds =
+        args->min_workers || args->max_age_ms || args->max_dead || args->max_backlog;
+
+    if (args->is_monitor && args->args.count == 0)
+        return jobq__cli_usage(cli, "queue:monitor needs QUEUE:MAX...");
+    if (args->worker && (args->args.count || has_thresholds))
+        return jobq__cli_usage(cli, "--worker checks no queues, so it takes no QUEUE or threshold");
+    return 0;
+}
+
+int jobq__cmd_status(jobq__cli *cli)
+{
+    status_run run = {.cli = cli};
+    int code = check_usage(cli);
+
+    code = code ? code : jobq__cli_open(cli);
+    if (code == 0 && jobq_queue_workers(cli->queue, &run.workers) < 0)
+        code = jobq__cli_fail(cli);
+    if (code == 0 && !cli->parsed.worker)
+        code = read_queues(&run);
+    code = code ? code : print_report(&run);
+    jobq_schedules_free(run.schedules);
+    jobq_workers_free(run.workers);
+    return code;
+}
