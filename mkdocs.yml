@@ -97,6 +97,7 @@ nav:
       - Runbook: operations/runbook.md
       - Troubleshooting: operations/troubleshooting.md
       - Worker output: operations/logging.md
+      - Alerts: operations/alerts.md
       - Prometheus metrics: operations/prometheus.md
       - Failover and outages: operations/failover.md
       - SQLite: operations/sqlite.md

@@ -25,21 +25,40 @@ groups:
         annotations:
           summary: "The store is up, but its queues cannot be read. Run jobqueue doctor."
 
+      # Remove this rule if workers start on demand.
       - alert: JobqueueNoWorkers
-        expr: >
-          sum without (state) (jobqueue_jobs{state=~"ready|blocked"}) > 0
-          and jobqueue_queue_workers == 0 and jobqueue_queue_paused == 0
-        for: 5m
+        expr: jobqueue_workers == 0
+        for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "Queue {{ $labels.queue }} has {{ $value }} waiting jobs and no worker."
+          summary: "No live worker takes jobs."
 
+      - alert: JobqueueQueueWithoutWorker
+        expr: >
+          sum without (state) (jobqueue_jobs{state!~"dead|cancelled"}) > 0
+          and jobqueue_queue_workers == 0 and jobqueue_queue_paused == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Queue {{ $labels.queue }} has {{ $value }} jobs and no worker."
+
+      - alert: JobqueueWorkerUnresponsive
+        expr: jobqueue_workers_unresponsive > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "A worker's master process is stuck. Run jobqueue workers."
+
+      # To give a throttled queue its own threshold, append:
+      #   unless jobqueue_oldest_due_age_seconds{queue="reports"} < 7200
       - alert: JobqueueJobsWaiting
-        expr: jobqueue_oldest_ready_age_seconds > 600 and jobqueue_queue_paused == 0
-        for: 5m
+        expr: jobqueue_oldest_due_age_seconds > 300
         labels: {severity: warning}
         annotations:
           summary: "A job in queue {{ $labels.queue }} has waited for {{ $value | humanizeDuration }}."
+          waiting_for: >-
+            {{ range printf "jobqueue_oldest_due_info{instance=%q,queue=%q}" $labels.instance $labels.queue | query -}}
+            {{ .Labels.waiting_for }}{{ end }}
 
       - alert: JobqueueFailureRateHigh
         expr: >
@@ -58,10 +77,10 @@ groups:
           summary: "Processes died while running jobs of queue {{ $labels.queue }}."
 
       - alert: JobqueueNewDeadJobs
-        expr: delta(jobqueue_jobs{state="dead"}[15m]) > 0
+        expr: jobqueue_recently_dead_jobs > 0
         labels: {severity: warning}
         annotations:
-          summary: "Queue {{ $labels.queue }} has new dead jobs."
+          summary: "{{ $value }} jobs of queue {{ $labels.queue }} died in the last 15 minutes."
 
       - alert: JobqueueNearCapacity
         expr: sum without (state) (jobqueue_jobs{state!="dead"}) / (jobqueue_queue_capacity > 0) > 0.9

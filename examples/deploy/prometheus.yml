@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-# Scrapes `jobqueue serve --token-file=/etc/jobqueue/token`. See doc/operations/prometheus.md.
+# Scrapes `jobqueue serve --token-file=/etc/jobqueue/token`. See doc/operations/alerts.md.
 rule_files:
   - prometheus-alerts.yml
 

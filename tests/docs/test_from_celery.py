@@ -86,6 +86,39 @@ def test_the_switched_application_runs_the_moved_backlog(broker):
     assert "delayed" in run(f"python -m jobqueue show later --dsn={broker}")
 
 
+def cron_mail(options=""):
+    """Returns what cron would mail with the recipe of the alerts page."""
+    [command] = re.findall(
+        r"\* /srv/\S+/(python .*)", (ROOT / "doc/operations/alerts.md").read_text()
+    )
+    done = subprocess.run(arguments_of(f"{command} {options}"), capture_output=True, text=True)
+    return done.stdout + done.stderr
+
+
+def wait_for_mail(text, options=""):
+    deadline = time.monotonic() + 90
+    while text not in (mail := cron_mail(options)):
+        assert time.monotonic() < deadline, mail
+
+
+def test_cron_mails_each_problem_and_nothing_else(broker, monkeypatch):
+    monkeypatch.setenv("JOBQUEUE_DSN", broker)
+    Path("shop.py").write_text(SAMPLES[0])
+    run("python -c 'import shop; shop.send_invoice.delay(1)'")
+    assert "no live worker" in cron_mail()
+    with running("python -m celery -A shop worker -c 1", "worker.log"):
+        wait_for_invoices("worker.log", ["1"])
+        assert cron_mail() == ""
+        run("""python -c 'import shop; shop.send_invoice.apply_async([2], queue="celry")'""")
+        assert 'queue "celry": no live worker' in cron_mail()
+        run("""python -c 'import shop; shop.app.send_task("shop.send_invoice", [])'""")
+        wait_for_mail("1 job died")
+        run("python -m jobqueue limit celery --rate=1 --per=1h")
+        run("python -c 'import shop; shop.send_invoice.delay(3); shop.send_invoice.delay(4)'")
+        wait_for_mail("rate limit is reached", "--max-age=0")
+    assert "error: " in cron_mail(f"--dsn={broker}-gone")
+
+
 def test_going_back_runs_the_waiting_delayed_and_failed_tasks(broker, monkeypatch):
     application, work, _, steps = SAMPLES
     drain, retry, stats, shutdown = steps.splitlines()

@@ -222,9 +222,10 @@ cron_job() (
     cron_job work
     run cron_job status
     [ -z "$output" ]
-    seq 101 | sed 's/.*/{"name":"mail.send","queue":"high"}/' | ./jobqueue push - --quiet
+    ./jobqueue push no.such.job --queue=high --tries=1
+    cron_job work
     run cron_job status
-    output_matches 'high: backlog 101 .*, max 100: OVER'
+    output_matches 'queue "high": 1 job died'
 }
 
 # ---- containers ----

@@ -73,9 +73,46 @@ def test_gauges(dsn, queue, server):
             worker.terminate()
     for metric, expected in dict(paused=[1, 0], capacity=[50, 0], workers=[0, 1]).items():
         assert [samples[f'queue_{metric}{{queue="{q}"}}'] for q in ("idle", "served")] == expected
-    assert samples['oldest_ready_age_seconds{queue="idle"}'] > 0
-    assert samples['oldest_ready_age_seconds{queue="served"}'] == 0
+    assert samples['oldest_due_age_seconds{queue="idle"}'] == 0
+    assert samples['oldest_due_age_seconds{queue="served"}'] == 0
     assert (samples["workers"], samples["store_up"], samples["sample_errors_total"]) == (1, 1, 0)
+
+
+def test_reports_the_same_facts_as_status_and_the_overview(dsn, queue, server):
+    """rule N12"""
+    queue.push("dies", tries=1)
+    queue.reserve("default").fail(ValueError())
+    queue.limit("default", concurrency=1)
+    queue.push("runs")
+    queue.push("waits")
+    running = queue.reserve("default")
+    assert queue.reserve("default") is None
+
+    samples = await_sample(server)
+    assert samples['oldest_due_age_seconds{queue="default"}'] > 0
+    assert samples['oldest_due_info{queue="default",waiting_for="queue_concurrency"}'] == 1
+    assert samples['recently_dead_jobs{queue="default"}'] == 1
+    status = subprocess.run([PROGRAM, "status", f"--dsn={dsn}", "--json"], capture_output=True)
+    overview = json.loads(server.request("GET", "/api/overview").text)
+    for facts in json.loads(status.stdout)["queues"][0], overview["totals"]:
+        assert (facts["waiting_for"], facts["recently_dead"]) == ("queue_concurrency", 1)
+    running.release()
+
+
+def test_a_death_is_recent_for_15_minutes(queue, server, tmp_path):
+    """rule N12"""
+    for minutes_later in 2, 14:
+        queue.push("dies", tries=1)
+        queue.reserve("default").fail(ValueError())
+        with closing(sqlite3.connect(tmp_path / "queue.db")) as db, db:
+            db.execute("UPDATE jobqueue_job SET died_at = died_at - ?", [minutes_later * 60000])
+    queue.cancel(queue.push("cancelled"))
+    assert await_sample(server)['recently_dead_jobs{queue="default"}'] == 1
+
+
+def test_the_alerts_page_shows_the_tested_configuration():
+    page = (ROOT / "doc/operations/alerts.md").read_text()
+    assert re.sub(r"#.*\n", "", (DEPLOY / "prometheus.yml").read_text()) in page
 
 
 def test_unreadable_schedule_is_overdue(dsn, queue, server):
@@ -89,6 +126,9 @@ def test_unreadable_schedule_is_overdue(dsn, queue, server):
     assert samples['schedules_overdue{queue="damaged"}'] == 1
     assert samples['schedules_overdue{queue="healthy"}'] == 0
     assert samples['schedule_skipped_runs{queue="healthy"}'] == 0
+    command = [PROGRAM, "status", f"--dsn={dsn}", "--min-workers=0", "--json"]
+    [problem] = json.loads(subprocess.run(command, capture_output=True).stdout)["problems"]
+    assert (problem["check"], problem["queue"]) == ("schedules", "damaged")
 
 
 def test_unreadable_flow_is_stalled_and_can_be_cancelled(dsn, queue, server):
@@ -156,7 +196,7 @@ def test_prometheus_scrapes_with_the_example_configuration(queue, server, tmp_pa
         address = eventually(lambda: re.search(r'"Listening on" address=(\S+)', log.read_text()))[1]
         [ready] = eventually(lambda: query('jobqueue_jobs{state="ready"}'))
         assert (ready["metric"]["queue"], ready["value"][1]) == (HOSTILE, "1")
-        [alert] = eventually(lambda: query('ALERTS{alertname="JobqueueNoWorkers"}'))
+        [alert] = eventually(lambda: query('ALERTS{alertname="JobqueueQueueWithoutWorker"}'))
         assert alert["metric"]["queue"] == HOSTILE
     finally:
         prometheus.kill()

@@ -37,7 +37,7 @@ final class Horizon
         'horizon:status' => 'jobqueue status',
         'horizon:list' => 'jobqueue workers',
         'horizon:supervisors' => 'jobqueue workers',
-        'horizon:supervisor-status' => 'jobqueue status',
+        'horizon:supervisor-status' => 'jobqueue status --worker=HOST',
         'horizon:pause' => 'jobqueue pause --all',
         'horizon:continue' => 'jobqueue resume --all',
         'horizon:pause-supervisor' => 'jobqueue pause QUEUE',
