@@ -51,7 +51,7 @@ show('own keys', (new Step('a'))->key !== (new Step('a'))->key);
 caught JobQueue\StepFailed
 undo ship: null
 refund: ["Visa",true,true]
-not_retryable: refused
+attempts_exhausted: refused
 -- wait
 caught JobQueue\SignalTimedOut
 undo one: 7

@@ -225,4 +225,4 @@ def test_concurrent_jobs_keep_their_own_branches(program):
         """
     )
     assert sorted(run.records()) == [0, 1, 2, 3], run.err
-    assert [job.reason for job in run.queue.jobs(state="dead")] == ["not_retryable"] * 4
+    assert [job.reason for job in run.queue.jobs(state="dead")] == ["attempts_exhausted"] * 4

@@ -13,6 +13,7 @@ import pytest
 from jobqueue import (
     ActionIncomplete,
     JobUndone,
+    NotRetryable,
     Queue,
     State,
     Step,
@@ -40,7 +41,8 @@ def test_undos_get_the_arguments_key_and_result_of_their_steps_newest_first(test
 
     handle = start(tester, saga, tries=1)
     error = pytest.raises(JobUndone, tester.run_pending).value
-    assert (error.reason, error.error_class, str(error)) == ("not_retryable", "OSError", "no reply")
+    assert (error.error_class, str(error)) == ("OSError", "no reply")
+    assert error.reason == "attempts_exhausted"
     assert undone == [(2, keys[1], None), (1, keys[0], CHARGE)]
     assert handle.info().last_error["class"] == "OSError"
     tester.queue.retry(handle)
@@ -171,7 +173,7 @@ def test_the_undo_of_a_call_gets_the_results_of_the_successful_children(tester, 
 @pytest.mark.parametrize(
     "cause, reason, errors",
     [
-        ("step", "not_retryable", 1),
+        ("step", "attempts_exhausted", 1),
         ("fail", "failed_by_handler", 1),
         ("cancel", "cancelled", 0),
         ("undo", "undo_failed", 1),
@@ -335,3 +337,19 @@ def test_run_that_returns_before_a_step_with_a_pending_undo_does_not_complete(te
     handle = start(tester, saga)
     pytest.raises(UndoFailed, tester.run_pending).match('without reaching step "charge"')
     assert handle.info().state == State.DEAD
+
+
+@pytest.mark.parametrize("undo", [None, lambda: None])
+@pytest.mark.parametrize(
+    "error, options, reason",
+    [
+        (OSError, {"tries": 2, "backoff": 0}, "attempts_exhausted"),
+        (NotRetryable, {"tries": 1}, "not_retryable"),
+        (OSError, {"backoff": 7200, "retry_until": 3600}, "deadline_passed"),
+    ],
+)
+def test_the_reason_of_death_is_that_of_a_job_without_steps(tester, undo, error, options, reason):
+    """Rule S3."""
+    handle = start(tester, lambda job: job.step("a", throw, error(), undo=undo), **options)
+    tester.run_pending(raise_errors=False)
+    assert handle.info().reason == reason

@@ -47,12 +47,28 @@ static int load_if_stored(jobq_job *job)
     return rc < 0 ? rc : 1;
 }
 
+/* Returns the reason of the failed step whose error is the job's, or 0. The location identifies it,
+ * because it includes the step's name. */
+static uint8_t find_failed_step_reason(const jobq_job *job)
+{
+    for (size_t i = job->steps ? job->steps->begun_count : 0; i > 0; i--) {
+        const jobq__step_record *step = &job->steps->begun[i - 1]->record;
+
+        if (step->state == JOBQ_STEP_FAILED && step->error_where &&
+            jobq__slice_equal(jobq__slice_text(step->error_where), job->job_error.where))
+            return step->reason;
+    }
+    return JOBQ__REASON_NONE;
+}
+
 /* Unlike jobq_job_suspend_to_undo, this does not end the run. The worker reads the flag afterwards,
  * if the outcome would make the job dead. */
 void jobq_job_give_up(jobq_job *job)
 {
-    if (job)
-        job->cause.gives_up = true;
+    if (!job)
+        return;
+    job->cause.gives_up = true;
+    job->give_up_reason = find_failed_step_reason(job);
 }
 
 static bool has_run_ended(const jobq_job *job)

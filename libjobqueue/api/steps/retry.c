@@ -70,6 +70,16 @@ static void set_failure_fields(const jobq_job *job, jobq__step_record *record,
     }
 }
 
+/* Returns the reason with which a job without steps would die of this final failure. */
+static uint8_t find_reason(const jobq__policy *policy, const jobq_step_failure *failure,
+                           int64_t failures)
+{
+    if (failure->is_final)
+        return JOBQ__REASON_NOT_RETRYABLE;
+    return jobq__policy_reached(policy->tries, failures) ? JOBQ__REASON_ATTEMPTS_EXHAUSTED
+                                                         : JOBQ__REASON_DEADLINE_PASSED;
+}
+
 /* Counts a try whose function has thrown. Returns whether the step is retried. */
 bool jobq__step_count_failure(const jobq_job *job, jobq__step_record *record,
                               const jobq__policy *policy, const jobq_step_failure *failure,
@@ -85,6 +95,8 @@ bool jobq__step_count_failure(const jobq_job *job, jobq__step_record *record,
     record->error_code = failure->code;
     if (will_retry)
         record->due_at_ms = jobq__steps_now(job) + delay_ms;
+    else
+        record->reason = find_reason(policy, failure, record->failures);
     return will_retry;
 }
 
@@ -127,4 +139,6 @@ void jobq__step_count_interruption(jobq_job *job, jobq__begun_step *begun, jobq_
     is_final = jobq__step_retry_delay(job, &policy, record->failures + 1) < 0 ||
                forbids_retry(&policy, &failure) || has_crashed_too_often;
     set_failure_fields(job, record, jobq__step_error_copy(job, begun, &failure), is_final);
+    if (is_final)
+        record->reason = find_reason(&policy, &failure, record->failures);
 }

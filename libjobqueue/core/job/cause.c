@@ -84,17 +84,24 @@ void jobq_job_mark_not_attempted(jobq_job *job)
 
 /* ---- the end of the attempt ------------------------------------------------------------------ */
 
+/* A step's failure reaches the handler as an error that is not retryable, but the job must show why
+ * the step has failed. After an abort, the error's class is an outcome such as "timed_out". */
+static uint8_t find_step_reason(const jobq_job *job, jobq_outcome outcome)
+{
+    const uint8_t reason = find_abort_reason(job->job_error.class_name.p);
+
+    return !reason && outcome == JOBQ_OUTCOME_NOT_RETRYABLE ? job->give_up_reason : reason;
+}
+
 /* The library can decide that a job must fail whatever its handler reports, for example because a
  * saga's compensation has failed. jobq__job_force_failure has then suspended the handler and saved
- * an outcome, an error and possibly a reason, which replace the handler's. Without a reason, the
- * error may supply one, as in adopt_step_abort. */
+ * an outcome, an error and possibly a reason, which replace the handler's. */
 static void apply_forced_failure(jobq_job *job, jobq_outcome *outcome)
 {
     *outcome = (jobq_outcome)job->forced_outcome;
     job->job_error = job->suspension_error;
     set_cause(job, JOBQ__CAUSE_AS_REPORTED,
-              job->forced_reason ? job->forced_reason
-                                 : find_abort_reason(job->job_error.class_name.p));
+              job->forced_reason ? job->forced_reason : find_step_reason(job, *outcome));
 }
 
 static bool is_permanent_failure(jobq_outcome outcome)
@@ -121,14 +128,6 @@ static void apply_mark(jobq_job *job, jobq_outcome *outcome)
     }
 }
 
-/* A step (jobqueue/steps.h) is a part of a handler with its own tries. If its last try times out,
- * the handler gets an error with the class name "timed_out". A job that fails with this error
- * should be dead as timed out. The same goes for the other ways to be aborted. */
-static void adopt_step_abort(jobq_job *job)
-{
-    job->cause.reason = find_abort_reason(job->job_error.class_name.p);
-}
-
 /* Called before the outcome is stored. May change *outcome, the job's error and job->cause. */
 void jobq__job_apply_cause(jobq_job *job, jobq_outcome *outcome)
 {
@@ -139,5 +138,5 @@ void jobq__job_apply_cause(jobq_job *job, jobq_outcome *outcome)
     else if (is_marked)
         apply_mark(job, outcome);
     else if (is_permanent_failure(*outcome) && job->steps)
-        adopt_step_abort(job);
+        job->cause.reason = find_step_reason(job, *outcome);
 }

@@ -123,6 +123,7 @@ void jobq__step_record_encode(jobq__buf *out, const jobq__step_record *record)
         jobq__encode_text(out, record->error_where);
         jobq__encode_text(out, record->error_trace);
         encode_value(out, record->error_code);
+        jobq__buf_addc(out, (char)record->reason);
     }
     if (record->kind == JOBQ_STEP_KIND_UNDO) {
         jobq__encode_int(out, record->done_in_fence);
@@ -168,6 +169,7 @@ bool jobq__step_record_decode(jobq_slice stored, jobq__step_record *out)
         out->error_where = jobq__decode_text(&in);
         out->error_trace = jobq__decode_text(&in);
         out->error_code = decode_value(&in);
+        out->reason = jobq__decode_byte(&in);
     }
     if (kind == JOBQ_STEP_KIND_UNDO) {
         out->done_in_fence = jobq__decode_int(&in);

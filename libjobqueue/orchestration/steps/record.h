@@ -104,6 +104,7 @@ typedef struct {
     int64_t failures, crashes; /* the failed tries, and how many of them were crashes */
     const char *error_where, *error_trace;
     jobq_step_value error_code;
+    uint8_t reason; /* why there is no further try, as a JOBQ__REASON_* */
 
     /* The run in which the step failed or timed out. If an operator retries the job after that run,
      * the step runs again. If the handler catches the failure and continues, this becomes 0, and
