@@ -44,7 +44,7 @@ bool php_jobq_is_not_retryable(const php_jobq_attempt *attempt, zend_class_entry
 static bool is_caused_by(zend_object *exception, const zend_class_entry *ce)
 {
     for (int i = 0; exception && i < MAX_PREVIOUS_EXCEPTIONS; i++) {
-        if (exception->ce == ce) {
+        if (instanceof_function(exception->ce, ce)) {
             return true;
         }
         exception = php_jobq_exception_previous(exception);
@@ -81,6 +81,24 @@ static void set_outcome_for_exception(php_jobq_attempt *attempt, zend_object *ex
     }
 }
 
+/* Returns whether the exception, whose outcome is set, starts the job's undos (rule S17). */
+static bool gives_up(const php_jobq_attempt *attempt, zend_object *exception)
+{
+    if (attempt->outcome != JOBQ_OUTCOME_FAILED && attempt->outcome != JOBQ_OUTCOME_NOT_RETRYABLE) {
+        return false;
+    }
+    if (is_caused_by(exception, php_jobq_ce_step_exception)) {
+        return true;
+    }
+    if (instanceof_function(exception->ce, php_jobq_ce_exception_interface)) {
+        return false; /* such as InvalidStepValue, which reports a bug */
+    }
+    /* `requested` disregards retryOn, which also excludes every bug. */
+    return instanceof_function(exception->ce, php_jobq_ce_not_retryable) ||
+           !jobq_worker_may_retry(attempt->worker->worker, attempt->job, is_instance, exception->ce,
+                                  /* requested */ true);
+}
+
 /* Catches the pending exception and sets the outcome for it. If the job already has an outcome, the
  * exception is logged instead. */
 void php_jobq_handle_exception(php_jobq_attempt *attempt)
@@ -95,12 +113,10 @@ void php_jobq_handle_exception(php_jobq_attempt *attempt)
         return;
     }
     php_jobq_set_job_exception(attempt->job, EG(exception));
-    if (instanceof_function(EG(exception)->ce, php_jobq_ce_step_exception)) {
-        /* A Job::step() has failed for good. Giving up makes the job reverse its earlier steps with
-         * their `undo` callbacks, for example to refund a payment. */
-        php_jobq_give_up(attempt->job, JOBQ_OUTCOME_NOT_RETRYABLE);
-    }
     set_outcome_for_exception(attempt, EG(exception));
+    if (gives_up(attempt, EG(exception))) {
+        php_jobq_give_up(attempt->job, attempt->outcome);
+    }
     zend_clear_exception();
 }
 

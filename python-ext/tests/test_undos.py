@@ -353,3 +353,67 @@ def test_the_reason_of_death_is_that_of_a_job_without_steps(tester, undo, error,
     handle = start(tester, lambda job: job.step("a", throw, error(), undo=undo), **options)
     tester.run_pending(raise_errors=False)
     assert handle.info().reason == reason
+
+
+def wrap_a_failure(job, error, is_explicit=True):
+    try:
+        job.step("ship", throw, OSError())
+    except StepError as failure:
+        if is_explicit:
+            raise error from failure
+        throw(error)
+
+
+ENDINGS = {
+    "NotRetryable": (lambda job: throw(NotRetryable()), {}, "not_retryable"),
+    "dont_retry": (lambda job: throw(KeyError()), {"dont_retry": [KeyError]}, "not_retryable"),
+    "wrapped": (lambda job: wrap_a_failure(job, KeyError()), {}, "attempts_exhausted"),
+    "wrapped as final": (lambda job: wrap_a_failure(job, NotRetryable()), {}, "not_retryable"),
+    "bug in except": (lambda job: wrap_a_failure(job, KeyError(), is_explicit=False), {}, None),
+    "bug with retry_on": (lambda job: 1 / 0, {"retry_on": [OSError]}, None),
+    "invalid result": (lambda job: job.step("b", lambda: object()), {}, None),
+}
+
+
+@pytest.mark.parametrize("how", ENDINGS)
+def test_only_a_deliberate_exception_starts_the_undos(tester, how):
+    """Rule S17."""
+    end, options, reason = ENDINGS[how]
+    undone = []
+
+    def saga(job):
+        job.step("a", int, 0, undo=undone.append)
+        end(job)
+
+    handle = start(tester, saga, backoff=0, **options)
+    tester.run_pending(raise_errors=False)
+    assert handle.info().state == State.DEAD
+    assert (handle.info().reason if undone else None) == reason
+
+
+@pytest.mark.parametrize("together", [asyncio.gather, task_group])
+def test_a_concurrent_task_gives_up_with_not_retryable(tester, together):
+    async def saga(job):
+        async def decline():
+            await job.astep("a", str, "a", undo=undone.append)
+            raise NotRetryable("declined")
+
+        await together(decline(), job.astep("b", str, "b", undo=undone.append))
+
+    undone = []
+    start(tester, saga)
+    pytest.raises(JobUndone, tester.run_pending).match("declined")
+    assert undone == ["b", "a"]
+
+
+def test_a_resumed_job_gives_up_before_its_first_step(tester):
+    def saga(job):
+        if job.fence > 1 and not job.is_undoing():
+            raise NotRetryable("the order is closed")
+        job.step("a", int, 0, undo=undone.append)
+        job.release()
+
+    undone = []
+    start(tester, saga)
+    pytest.raises(JobUndone, tester.run_pending)
+    assert undone == [0]

@@ -23,6 +23,7 @@ from steps_application import QUEUES, STUCK_SECONDS, StepsApplication, main, unt
 from jobqueue import (
     ActionIncomplete,
     FlowInfo,
+    InvalidStepValue,
     Job,
     JobInfo,
     NotFound,
@@ -94,7 +95,7 @@ class UndosApplication(StepsApplication):
 
         key: str = job.using(timeout=1).step(name, apply, undo=revert)
         if self.happens(BUG_PROBABILITY / 4 if job.is_undoing() else BUG_PROBABILITY):
-            raise random.choice([NotRetryable, RuntimeError])("a bug between steps")
+            raise random.choice([InvalidStepValue, RuntimeError])("a bug between steps")
         return key
 
     def order(self, job: Job, order: Payload) -> None:

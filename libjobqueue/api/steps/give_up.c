@@ -92,6 +92,10 @@ int jobq_job_suspend_to_undo(jobq_job *job, jobq_outcome outcome)
     if (rc < 0 || undos.pending == 0)
         return rc;
     jobq_job_give_up(job);
+    if (outcome == JOBQ_OUTCOME_FAILED) { /* the remaining tries would only replay the failure */
+        outcome = JOBQ_OUTCOME_NOT_RETRYABLE;
+        job->give_up_reason = JOBQ__REASON_ATTEMPTS_EXHAUSTED;
+    }
     /* No reason is forced, because the job is not dead until its undos have run. */
     jobq__job_force_failure(job, outcome, JOBQ__REASON_NONE, job->job_error);
     return 1;

@@ -34,7 +34,7 @@ typedef struct {
     uint8_t reason; /* the JOBQ__REASON_* to show if the handler fails the job; 0 = the usual */
 
     /* For deciding whether to run the undos: */
-    bool gives_up;   /* the handler has called fail(), or not caught a step's failure */
+    bool gives_up;   /* the handler has failed the job on purpose (rule S17) */
     bool began_step; /* this run has begun a step; never set in a run for undos */
 } jobq__cause;
 

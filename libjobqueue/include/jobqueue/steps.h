@@ -180,11 +180,11 @@ JOBQ_API void jobq_job_step_caught(jobq_job *job, const jobq_step *step);
 JOBQ_API int jobq_job_commit(jobq_job *job, jobq_step *step_out);
 /* Call this before settling a job whose handler has failed it on purpose, or has not caught the
  * failure of a step. If the outcome would make the job dead, its pending undos then run first.
- * Makes no store call. @since 0.1 */
+ * Call it after jobq_job_set_error. Makes no store call. @since 0.1 */
 JOBQ_API void jobq_job_give_up(jobq_job *job);
 /* Gives up and suspends the job, so that its undos run before a framework reports the failure.
  * First set the error with jobq_job_set_error. The job fails with that error after the undos.
- * `outcome` is JOBQ_OUTCOME_FAILED_BY_HANDLER or JOBQ_OUTCOME_NOT_RETRYABLE.
+ * `outcome` is JOBQ_OUTCOME_FAILED, _FAILED_BY_HANDLER or _NOT_RETRYABLE, and selects the reason.
  *
  * Returns 1 if it has suspended the job, or an error code. Returns 0 and does nothing if no undo is
  * pending, the run has ended, or the job is already being undone. @since 0.1 */

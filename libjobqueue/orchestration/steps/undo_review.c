@@ -8,7 +8,7 @@
  *
  *     how the run has ended                                    the job is
  *     the job was cancelled                                    retried, to make the refund
- *     it "gave up", by fail() or an uncaught step failure      retried, to make the refund
+ *     it "gave up", as by fail() or an uncaught step failure   retried, to make the refund
  *     it tried to make the refund, and failed for good         kept as dead (UNDO_FAILED)
  *     otherwise, as after too many crashes                     kept as dead; the user decides
  *

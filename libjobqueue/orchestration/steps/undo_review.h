@@ -51,8 +51,7 @@ static inline bool jobq__undos_need_review(const jobq__disposition *disposition,
 }
 
 /* Changes the disposition of a job with pending undos. The job is retried to run them if it was
- * cancelled, or if its handler called fail() or did not catch a step's failure. Otherwise it is
- * kept as a dead job, for the user to retry or cancel.
+ * cancelled, or has given up. Otherwise it is kept as a dead job, for the user to retry or cancel.
  *
  * Returns 0, or a store error, after which the disposition must not be stored. The call can be
  * repeated. */

@@ -320,8 +320,8 @@ class Attempt:
     def _apply_undo_outcome(self, error: BaseException | None) -> bool:
         """Returns True if undoing the job's steps (_steps/undoing.py) has decided the outcome.
 
-        A step can have an undo, such as a refund for a charge. If `error` is a step's uncaught
-        failure, the job is suspended, and later runs call the undos. After the last one,
+        A step can have an undo, such as a refund for a charge. If the job gives up with `error`,
+        it is suspended, and later runs call the undos. After the last one,
         final_undo_error() returns the error with which the job fails for good.
         """
         try:

@@ -23,9 +23,9 @@ from typing import Any
 from . import _core
 from ._branches import is_replaying_to_undo
 from ._core import Job
-from ._reporting import record_error, ungrouped
+from ._reporting import deliberate_failure, record_error
 from ._values import placeholders_of
-from .errors import StepError, _interruption
+from .errors import _interruption
 from .queue import Member, Seconds, Value
 
 
@@ -60,9 +60,8 @@ def _fail_attempt(job: Job, method: str, delay: Seconds | None, error: Any) -> N
     _check_may_set_outcome(job, method)
     if error is not None:
         record_error(job, error)
-        if isinstance(ungrouped(error), StepError):
-            # A step has failed for good. _give_up() does not prevent retries: it makes the undos
-            # run if this was the job's last try.
+        if job._has_steps and deliberate_failure(job, error) is not None:
+            # This does not prevent retries: it makes the undos run if this was the job's last try.
             job._give_up()
     job._set_outcome(_core.OUTCOME_FAILED, delay, None)
 

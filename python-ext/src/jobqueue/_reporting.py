@@ -11,7 +11,15 @@ from contextlib import contextmanager, suppress
 from types import FunctionType, TracebackType
 from typing import TYPE_CHECKING
 
-from .errors import NotRetryable, RecordedError, RetryAfter, StepError, StepFailed, Suspended
+from .errors import (
+    NotRetryable,
+    QueueError,
+    RecordedError,
+    RetryAfter,
+    StepError,
+    StepFailed,
+    Suspended,
+)
 
 if TYPE_CHECKING:
     from ._core import Job
@@ -153,14 +161,40 @@ def record_error(job: Job, error: str | BaseException, text: str = "") -> None:
 _MAX_CHAINED_EXCEPTIONS = 16
 
 
-def may_retry(job: Job, error: BaseException) -> bool:
+def may_retry(job: Job, error: BaseException, ignore_retry_on: bool = False) -> bool:
     """Returns False if the error is a NotRetryable, or dont_retry or retry_on excludes it."""
     if isinstance(error, NotRetryable):
         return False
     # The handler's options dont_retry and retry_on list classes by short or qualified name.
     classes = type(error).__mro__
     names = {name for c in classes for name in (c.__name__, c.__qualname__, class_name(c))}
-    return job._worker is None or job._worker.may_retry(job, names, isinstance(error, RetryAfter))
+    ignore_retry_on = ignore_retry_on or isinstance(error, RetryAfter)
+    return job._worker is None or job._worker.may_retry(job, names, ignore_retry_on)
+
+
+def deliberate_failure(job: Job, error: BaseException) -> BaseException | None:
+    """Returns the error, or the member of its group, with which the job gives up (rule S17)."""
+    if isinstance(error, ExceptionGroup):
+        for member in error.exceptions:
+            if (failure := deliberate_failure(job, member)) is not None:
+                return failure
+    if _is_caused_by_step(error):
+        return error
+    # Errors such as InvalidStepValue report a bug, and retry_on also excludes every bug.
+    if isinstance(error, QueueError) or may_retry(job, error, ignore_retry_on=True):
+        return None
+    return error
+
+
+def _is_caused_by_step(error: BaseException) -> bool:
+    """Follows only `raise ... from`, because a bug in an `except` block also has a __context__."""
+    for _ in range(_MAX_CHAINED_EXCEPTIONS):
+        if isinstance(ungrouped(error), StepError):
+            return True
+        if error.__cause__ is None:
+            break
+        error = error.__cause__
+    return False
 
 
 def exception_chain(error: BaseException) -> list[BaseException]:

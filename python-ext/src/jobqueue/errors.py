@@ -151,7 +151,10 @@ class RetryAfter(QueueError):
 
 
 class NotRetryable(Exception):
-    """Base class for exceptions that make the job dead, without retries, when a handler raises."""
+    """Base class for exceptions that make the job dead, without retries, when a handler raises.
+
+    As after Job.fail(), the pending undos of the job's steps run first.
+    """
 
 
 class UncommittedTransaction(QueueError, NotRetryable):

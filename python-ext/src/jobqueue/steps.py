@@ -8,9 +8,9 @@ A step is a named part of a handler whose outcome is stored. To wait or to retry
 suspended: Suspended ends this run of the handler. The next run starts from the top, and finished
 steps return their stored results.
 
-An undo reverses its step if the job is cancelled or gives up, which means that it calls fail() or
-does not catch a step's failure. For each undo, newest first, the handler runs again up to that
-step, and the undo is called in place of the step's function.
+An undo reverses its step if the job is cancelled or gives up, as by fail(), NotRetryable or a
+step's uncaught failure. For each undo, newest first, the handler runs again up to that step,
+and the undo is called in place of the step's function.
 
 The package _steps implements these methods.
 """

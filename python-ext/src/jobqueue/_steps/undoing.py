@@ -4,8 +4,7 @@
 A step (see jobqueue/steps.py) is a part of a handler whose result is stored. It can have an undo,
 such as a refund for a charge. A job with undos fails in stages:
 
-1. The handler calls fail(), or does not catch a step's failure. The job is suspended: this run
-   ends, and the job is queued again.
+1. The handler gives up. The job is suspended: this run ends, and the job is queued again.
 2. Later runs "replay" the handler: it starts from the top, and each finished step returns or
    raises its stored outcome. That is how a run reaches the undos. job.is_undoing() is true.
 3. When check_undos() finds that all have run, the job is dead (permanently failed).
@@ -16,8 +15,8 @@ from __future__ import annotations
 
 from .. import _core
 from .._core import Job
-from .._reporting import record_error, ungrouped
-from ..errors import JobUndone, StepError, Suspended, UndoFailed
+from .._reporting import deliberate_failure, may_retry, record_error
+from ..errors import JobUndone, QueueError, Suspended, UndoFailed
 from .run import check_undos
 
 
@@ -27,24 +26,23 @@ def final_undo_error(job: Job, error: BaseException | None) -> JobUndone | UndoF
 
 
 def suspend_for_undos(job: Job, error: BaseException) -> bool:
-    """Begins the undos if `error` is a step's uncaught failure.
+    """Begins the undos if the job gives up with `error`.
 
     Returns True if the job is suspended for its undos, so that `error` needs no further handling.
     """
     if job.is_suspended():
         # A replay raises the stored failures of steps again. They are expected, so keep the
         # caller from warning about them.
-        return _is_raised_by_step(error) and job.is_undoing()
-    if job._outcome is None and isinstance(cause := ungrouped(error), StepError):
-        return _begin_undos(job, cause)
-    return False
-
-
-def _begin_undos(job: Job, uncaught: StepError) -> bool:
-    """Records a step's failure. Returns whether the job was suspended to run its undos."""
-    record_error(job, uncaught)
+        return _is_expected_in_replay(job, error) and job.is_undoing()
+    if job._outcome is not None or (failure := deliberate_failure(job, error)) is None:
+        return False
+    record_error(job, failure)
     job._give_up()  # tells the library to run any undos before the job becomes dead
-    return job._run is not None and job._suspend_to_undo(_core.OUTCOME_NOT_RETRYABLE)
+    outcome = _core.OUTCOME_FAILED if may_retry(job, failure) else _core.OUTCOME_NOT_RETRYABLE
+    try:
+        return job._suspend_to_undo(outcome)
+    except QueueError:  # the worker checks for undos again when it stores the outcome
+        return False
 
 
 def _should_check_undos(job: Job, error: BaseException | None) -> bool:
@@ -66,10 +64,10 @@ def _should_check_undos(job: Job, error: BaseException | None) -> bool:
         return outcome == _core.OUTCOME_DONE  # delete(), as opposed to release()
     if job._interrupt:
         return False
-    return error is None or (_is_raised_by_step(error) and job.is_undoing())
+    return error is None or (_is_expected_in_replay(job, error) and job.is_undoing())
 
 
-def _is_raised_by_step(error: BaseException) -> bool:
+def _is_expected_in_replay(job: Job, error: BaseException) -> bool:
     if isinstance(error, BaseExceptionGroup):
-        return any(map(_is_raised_by_step, error.exceptions))
-    return isinstance(error, Suspended | StepError)
+        return any(_is_expected_in_replay(job, member) for member in error.exceptions)
+    return isinstance(error, Suspended) or deliberate_failure(job, error) is not None

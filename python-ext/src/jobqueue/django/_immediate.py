@@ -14,6 +14,7 @@ backend stores nothing, so ImmediateJob imitates them:
 from __future__ import annotations
 
 import itertools
+import sys
 import traceback
 import uuid
 from typing import Any, NamedTuple
@@ -23,11 +24,11 @@ from django.utils.module_loading import import_string
 
 from .._callbacks import await_result, is_awaitable
 from .._core import decode, encode
-from .._reporting import class_name, describe_error, log_exception, may_retry, ungrouped
+from .._reporting import class_name, deliberate_failure, describe_error, log_exception, may_retry
 from .._steps.outcome import Outcome
 from .._steps.run import Run
 from .._steps.step import Step
-from ..errors import StepError, UndoFailed
+from ..errors import UndoFailed
 from ..steps import StepMethods
 from ..tasks import TaskMessage
 from ._api import normalize_json, packages, tasks
@@ -35,7 +36,6 @@ from ._results import new_result, update
 
 # `packages` has django.tasks, its backport django_tasks, or both.
 IMMEDIATE_BACKENDS = tuple(package.backends.immediate.ImmediateBackend for package in packages)
-_STEP_ERRORS = frozenset(map(class_name, StepError.__subclasses__()))
 
 _running_jobs: dict[str, ImmediateJob] = {}  # by the id of the task's result
 
@@ -49,19 +49,14 @@ def job_of(context: Any) -> ImmediateJob:
 
 
 def _finish_task(task_result: Any, **kwargs: Any) -> None:
-    """Discards a finished task's job, after running its undos if a failed step ended the task.
-
-    The signal task_finished gives only the class of the exception. An ExceptionGroup is therefore
-    assumed to contain a step's error if any step has failed.
-    """
-    job = _running_jobs.get(task_result.id)
+    """Discards a finished task's job, after running its undos if the task has given up."""
+    job: Any = _running_jobs.get(task_result.id)
     if job is None:
         return
-    error_class = task_result.errors[-1].exception_class_path if task_result.errors else None
+    # Django sends task_finished while it handles the exception, which its own receiver logs.
+    raised = sys.exc_info()[1] if task_result.errors else None
     try:
-        if error_class in _STEP_ERRORS or (
-            error_class == "builtins.ExceptionGroup" and job._has_failed_step
-        ):
+        if raised is not None and deliberate_failure(job, raised) is not None:
             job._run_undos()
     except UndoFailed as error:
         log_exception(f'the task "{task_result.task.module_path}"', error)
@@ -115,7 +110,7 @@ class ImmediateJob(StepMethods):
         self._run.in_thread = lambda call: sync_to_async(call)()
         self._handles = itertools.count()
         self._undos: dict[int, _PendingUndo] = {}  # by handle, oldest first
-        self._has_failed_step = self._is_undoing = False
+        self._is_undoing = False
 
     def __getattr__(self, name: str) -> Any:
         raise AttributeError(
@@ -150,7 +145,6 @@ class ImmediateJob(StepMethods):
 
     def _step_failed(self, handle: int, error_texts: Any, code: Any, *unused: Any) -> Outcome:
         """`code` is the exception's code or errno. A failed Outcome carries it as its value."""
-        self._has_failed_step = True
         if handle in self._undos:  # whether or not the task catches the failure
             self._run_undo(self._undos.pop(handle))
         error_class, message, location, trace = (text.decode() for text in error_texts)
@@ -170,7 +164,6 @@ class ImmediateJob(StepMethods):
 
     def _wait_for(self, names: Any, timeout: Any) -> Any:
         """Returns the outcome, and the index of the received signal, which a timeout ignores."""
-        self._has_failed_step = True
         return Outcome("timed_out"), 0
 
     def _commit(self) -> Outcome:
@@ -221,9 +214,7 @@ class ImmediateJob(StepMethods):
         outcome of each child.
         """
         children = [self._run_child(message) for message in messages]
-        states = {child.state for child in children}
-        self._has_failed_step |= "failed" in states
-        if "done" in states:
+        if any(child.state == "done" for child in children):
             # The call counts as one step, which needs its undo if any child has succeeded.
             begun = self._step_begin(name, options, undoable)
             self._save_result_for_undo(begun.handle, children)
@@ -241,13 +232,13 @@ class ImmediateJob(StepMethods):
             text = ": ".join(class_and_message)
             return Outcome("failed", error_class=reason, error_message=text, child_id=child.id)
 
-    def _run_task(self, message: Any) -> Any:
-        """Runs a task as this job and returns its result. An uncaught StepError runs the undos."""
+    def _run_task(self: Any, message: Any) -> Any:
+        """Runs a task as this job and returns its result. If it gives up, its undos run."""
         _running_jobs[self.id] = self
         try:
             return self._call_task(message)
         except Exception as error:
-            if isinstance(ungrouped(error), StepError):
+            if deliberate_failure(self, error) is not None:
                 self._run_undos()
             raise
         finally:

@@ -82,6 +82,8 @@ def run_saga(get_job, end):
     get_job().step("d", list, undo=lambda: 1 / (end != "undo fails"))
     if end == "fail":
         return get_job().fail("no")
+    if end == "not retryable":
+        raise jobqueue.NotRetryable
     assert end != "bug"
     get_job().using(tries=1).step("e", int, "e", undo=undo)
 
@@ -127,6 +129,11 @@ class UndoTest(TestCase):
     async def test_an_async_task_is_undone(self):
         await async_saga.aenqueue()
         self.assertEqual(await sync_to_async(notes)(), ["undo a False"])
+
+    def test_not_retryable_gives_up(self):
+        django_saga.enqueue("not retryable")
+        native_saga.delay("not retryable")
+        self.assertEqual(notes(), self.UNDONE[1:] * 2)
 
     def test_a_bug_undoes_nothing(self):
         django_saga.enqueue("bug")
