@@ -652,6 +652,7 @@ final class JobInternals
     public static function untilSuspended(\JobQueue\Job $job, callable $function): mixed { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }
     public static function guardSteps(\JobQueue\Job $job, callable $guard): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
     public static function suspendToUndo(\JobQueue\Job $job, \Throwable $error): bool { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }
+    public static function stepDetail(\JobQueue\Job $job): ?string { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }
     public static function checkUndos(\JobQueue\Job $job): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
 }
 

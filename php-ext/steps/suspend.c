@@ -112,3 +112,15 @@ ZEND_METHOD(JobQueue_Job, isSuspended)
     RETURN_BOOL(job->job ? jobq_job_is_suspended(job->job)
                          : job->outcome == JOBQ_OUTCOME_SUSPENDED);
 }
+
+ZEND_METHOD(JobQueue_Internal_JobInternals, stepDetail)
+{
+    zval *object;
+    ZEND_PARSE_PARAMETERS_START(1, 1)
+        Z_PARAM_OBJECT_OF_CLASS(object, php_jobq_ce_job)
+    ZEND_PARSE_PARAMETERS_END();
+    const char *detail = jobq_job_step_detail(php_jobq_job_from(Z_OBJ_P(object))->job);
+    if (detail) {
+        RETURN_STRING(detail);
+    }
+}

@@ -20,6 +20,7 @@ from jobqueue import (
     StepError,
     Suspended,
     UndoFailed,
+    Worker,
 )
 from test_steps import CHARGE, Charge, price, start, task_group, tester, throw  # noqa: F401
 
@@ -417,3 +418,31 @@ def test_a_resumed_job_gives_up_before_its_first_step(tester):
     start(tester, saga)
     pytest.raises(JobUndone, tester.run_pending)
     assert undone == [0]
+
+
+def test_the_log_tells_what_the_steps_did():
+    def order(job, payload):
+        job.step("charge", int, undo=lambda: None)
+        job.call("check", "check")
+        job.wait_for("approved")
+        job.step("ship", throw, OSError("no courier"), undo=lambda: None)
+
+    lines = []
+    with Queue("memory:") as queue:
+        worker = Worker(queue, processes=0, tries=2, backoff=0, output=lines.append)
+        worker.handle("order", order).handle("check", lambda job, payload: None)
+        worker.on("job.suspended", lambda e: e.job.fence == 2 and queue.signal("42", "approved"))
+        queue.push("order", id="42")
+        worker.run(stop_when_empty=True)
+    lines = "\n".join(lines).splitlines()
+    assert [line.partition("] ")[2] for line in lines if "order 42" in line] == [
+        'Suspended: order 42 waiting for the child jobs of step "check"',
+        'Suspended: order 42 waiting for signal "approved"',
+        'Failed: order 42 step "ship" failed on try 1, retrying in 0 s: OSError: no courier',
+        'Failed: order 42 step "ship" failed for good on try 2: OSError: no courier',
+        "Undoing: order 42: OSError: no courier",
+        'Undoing: order 42 step "ship" was undone',
+        'Failed: order 42 step "charge" was undone; the job is dead (attempts_exhausted): '
+        "OSError: no courier",
+    ]
+    assert lines[-1] == "Ran 2 jobs and 6 continuations of suspended jobs"

@@ -231,7 +231,7 @@ static void test_inline_suspension_survives_an_exit(void **state)
     pool_run(p, "processes=0 stop_when_empty=1");
     pool_assert_job(p, id, "delayed failures=0 crashes=0");
     assert_true(pool_output_contains(p, "Suspended: wait"));
-    assert_true(pool_output_contains(p, "until it is woken"));
+    assert_true(pool_output_contains(p, "waiting for signal"));
 }
 
 /* Rule S7. The jobs are prefetched, running or suspended when their signals arrive. */

@@ -160,6 +160,8 @@ static int push_and_wait(jobq__call *call, jobq_step *step_out)
     }
     if (timeout_at_ms > 0 && jobq__steps_now(call->job) >= timeout_at_ms)
         return time_out(call);
+    jobq__steps_set_event(call->job, JOBQ__STEP_EVENT_WAIT,
+                          "waiting for the child jobs of step \"%s\"", call->step->name);
     jobq__steps_suspend(call->job, timeout_at_ms, step_out);
     return 0;
 }

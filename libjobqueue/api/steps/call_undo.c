@@ -130,9 +130,12 @@ static int await_children(const jobq__call *call, int64_t wait_ms)
     if (jobq__steps_get(call->job, write.awaited).p)
         write.awaited = jobq__slice_text(JOBQ__NEVER_WRITTEN_KEY);
     rc = jobq__steps_write(call->job, call->step, &write);
-    if (rc == 0)
-        jobq__steps_suspend(call->job, jobq__steps_now(call->job) + wait_ms, &unused);
-    return rc;
+    if (rc != 0)
+        return rc;
+    jobq__steps_set_event(call->job, JOBQ__STEP_EVENT_WAIT,
+                          "waiting for the cancelled child jobs of step \"%s\"", call->step->name);
+    jobq__steps_suspend(call->job, jobq__steps_now(call->job) + wait_ms, &unused);
+    return 0;
 }
 
 /* Stage 1 of undoing a call. While a child is active, this suspends the parent for at most

@@ -100,8 +100,10 @@ static int store_result(jobq_job *job, jobq_step *step, jobq_step_value result,
 
     jobq__steps_set_running(job, begun, /* is_running */ false);
     jobq__step_to_public(begun, step);
-    if (is_undo(begun)) /* a run performs only one undo */
+    if (is_undo(begun)) { /* a run performs only one undo */
+        jobq__steps_set_event(job, JOBQ__STEP_EVENT_UNDONE, "step \"%s\" was undone", begun->name);
         jobq__undo_end_run(job, begun, step);
+    }
     return 0;
 }
 
@@ -145,6 +147,9 @@ static int store_failure(jobq_job *job, jobq__begun_step *begun, const jobq_step
         job->suspension_error = error;
     if (will_retry) /* only for this run; the stored record stays RUNNING */
         begun->record.state = JOBQ_STEP_SUSPENDED;
+    jobq__steps_set_event(job, will_retry ? JOBQ__STEP_EVENT_RETRY : JOBQ__STEP_EVENT_FAILURE,
+                          "%sstep \"%s\" failed %son try %lld", is_undo(begun) ? "undo of " : "",
+                          begun->name, will_retry ? "" : "for good ", (long long)record.failures);
     jobq__steps_suspend(job, next_run_at_ms, step_out);
     jobq__steps_set_running(job, begun, /* is_running */ false);
     jobq__step_to_public(begun, step_out);

@@ -78,11 +78,22 @@ int jobq_job_sleep(jobq_job *job, const char *name, int64_t duration_ms, jobq_st
         if (rc < 0)
             return rc;
     }
-    if (is_due(job, begun)) /* a very short sleep may have ended during await_key */
+    if (is_due(job, begun)) { /* a very short sleep may have ended during await_key */
         step_out->state = JOBQ_STEP_DONE;
-    else
+    } else {
+        jobq__steps_set_event(job, JOBQ__STEP_EVENT_SLEEP, "sleeping in step \"%s\"", name);
         jobq__steps_suspend(job, begun->record.due_at_ms, step_out);
+    }
     return 0;
+}
+
+static void suspend_for_signal(jobq_job *job, const jobq__begun_step *begun, size_t name_count,
+                               jobq_step *step_out)
+{
+    jobq__steps_set_event(job, JOBQ__STEP_EVENT_WAIT, "waiting for %s \"%s\"",
+                          name_count > 1 ? "one of the signals" : "signal",
+                          begun->record.signals ? begun->record.signals : begun->name);
+    jobq__steps_suspend(job, begun->record.due_at_ms, step_out);
 }
 
 /* The names of which any one ends a wait. */
@@ -253,7 +264,7 @@ int jobq_job_wait_for_any(jobq_job *job, const char *const *names, size_t count,
     if (step_out->state == JOBQ_STEP_DONE)
         return find_taken_name(begun, &wait, index_out ? index_out : &unused_index);
     if (step_out->state == JOBQ_STEP_SUSPENDED)
-        jobq__steps_suspend(job, begun->record.due_at_ms, step_out);
+        suspend_for_signal(job, begun, count, step_out);
     return 0;
 }
 

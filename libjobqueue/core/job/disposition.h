@@ -28,10 +28,22 @@ enum {
     JOBQ__CAUSE_EARLIER_ATTEMPT /* the framework has failed the job without running it */
 };
 
+/* How a step has ended a run, for the log. */
+enum {
+    JOBQ__STEP_EVENT_NONE,
+    JOBQ__STEP_EVENT_SLEEP,
+    JOBQ__STEP_EVENT_WAIT,    /* for a signal or child jobs */
+    JOBQ__STEP_EVENT_RETRY,   /* a step or undo has failed, and has tries left */
+    JOBQ__STEP_EVENT_FAILURE, /* it has none left */
+    JOBQ__STEP_EVENT_UNDONE
+};
+
 /* What is known about the end of a run besides its outcome. */
 typedef struct {
     uint8_t kind;   /* JOBQ__CAUSE_* */
     uint8_t reason; /* the JOBQ__REASON_* to show if the handler fails the job; 0 = the usual */
+
+    uint8_t step_event; /* JOBQ__STEP_EVENT_* */
 
     /* For deciding whether to run the undos: */
     bool gives_up;   /* the handler has failed the job on purpose (rule S17) */

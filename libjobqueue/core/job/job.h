@@ -106,6 +106,7 @@ struct jobq_job {
     jobq_running_step unstored_step;
     /* NULL unless the job has failed, and this run reverses its completed steps, as in a saga. */
     struct jobq__undo_run *undo_run;
+    jobq_slice step_detail;    /* describes cause.step_event; at most UINT8_MAX bytes */
     uint8_t give_up_reason;    /* a JOBQ__REASON_* that replaces NOT_RETRYABLE, or 0 */
     bool has_concurrent_steps; /* the handler runs steps in concurrent branches */
     bool has_reset_counters;   /* a step was stored, which gave the job all its tries again */

@@ -160,6 +160,9 @@ JOBQ_API int jobq_job_call(jobq_job *job, const char *name, const jobq_call *cal
 JOBQ_API int jobq_job_reject_concurrent_wait(jobq_job *job, const char *name);
 /* Returns true once a step of this run was SUSPENDED. @since 0.1 */
 JOBQ_API bool jobq_job_is_suspended(const jobq_job *job);
+/* Returns how a step has ended this run, as text for a log, such as `waiting for signal "paid"`, or
+ * NULL. It is borrowed until the job is settled. @since 0.1 */
+JOBQ_API const char *jobq_job_step_detail(const jobq_job *job);
 /* Returns false if no earlier run has stored a step. Makes no store call. @since 0.1 */
 JOBQ_API bool jobq_job_may_have_steps(const jobq_job *job);
 

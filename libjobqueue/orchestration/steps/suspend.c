@@ -7,7 +7,11 @@
  */
 #include "orchestration/steps/suspend.h"
 
+#include <stdarg.h>
+#include <string.h>
+
 #include "util/error.h"
+#include "util/str.h"
 
 /* Sets *out to the key of the oldest unconsumed signal of this name, which may not exist yet.
  * The signals of one name are numbered, and used_signals is how many are known to be consumed. */
@@ -31,6 +35,25 @@ int jobq__steps_next_signal(jobq_job *job, const char *name, jobq__step_key *out
 void jobq__steps_next_arrival(const jobq_job *job, jobq__step_key *out)
 {
     jobq__step_key_make(out, JOBQ__KEY_ARRIVAL, "*", job->steps->signal_count);
+}
+
+void jobq__steps_set_event(jobq_job *job, uint8_t event, const char *format, ...)
+{
+    char text[UINT8_MAX + 1];
+    va_list arguments;
+
+    if (job->suspended)
+        return;
+    va_start(arguments, format);
+    jobq__vformat(text, sizeof(text), format, arguments);
+    va_end(arguments);
+    job->cause.step_event = event;
+    job->step_detail = jobq__arena_slice(&job->arena, text, strlen(text));
+}
+
+const char *jobq_job_step_detail(const jobq_job *job)
+{
+    return job ? job->step_detail.p : NULL;
 }
 
 /* The job runs again at `due_at_ms` at the latest (0 = no limit). */

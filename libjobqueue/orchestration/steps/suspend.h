@@ -16,6 +16,9 @@ int jobq__steps_next_signal(jobq_job *job, const char *name, jobq__step_key *out
 /* Sets *out to a key that the next signal of any name will write, besides its own. A job can await
  * only one key, so it awaits this one to wait for either "approved" or "rejected". */
 void jobq__steps_next_arrival(const jobq_job *job, jobq__step_key *out);
+/* Tells the log why the job is about to be suspended, unless another step has suspended it. `event`
+ * is a JOBQ__STEP_EVENT_*. */
+void jobq__steps_set_event(jobq_job *job, uint8_t event, const char *format, ...) JOBQ_PRINTF(3, 4);
 /* Suspends the job, and sets step_out->state to SUSPENDED. To make the job wait, first call
  * jobq__steps_write with `awaited`. The job then runs again when that key is written, or at
  * `due_at_ms` at the latest (0 = no limit). Without an awaited key, it can run again at once. */

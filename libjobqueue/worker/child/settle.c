@@ -53,7 +53,7 @@ static void *wait_for_ring_space(const jobq_worker *worker, size_t n)
 
 /* Sends the dispatcher one message with this layout:
  *
- *     *result | encoded error | data, such as the return value | the job's log
+ *     *result | encoded error | data, such as the return value | step detail | the job's log
  *
  * Data that is too large for the ring is left out, and passed in a separate overflow buffer. The
  * log is left out for a successful job that the store will not keep. */
@@ -66,11 +66,13 @@ static void write_result(const jobq_job *job, jobq__result_message *result)
     const jobq__job_log log = has_log ? jobq__log_ring_read(log_of(job), text) : (jobq__job_log){0};
     struct jobq__child *child = worker->child;
     const size_t inline_result_n = result->result_in_overflow ? 0 : result->result_n;
-    const size_t n = sizeof(*result) + result->job_error_n + inline_result_n + log.text.n;
+    const size_t detail_offset = sizeof(*result) + result->job_error_n + inline_result_n;
+    const size_t n = detail_offset + job->step_detail.n + log.text.n;
     char *buffer = wait_for_ring_space(worker, n);
 
     if (!buffer)
         return;
+    result->step_detail_n = (uint8_t)job->step_detail.n;
     result->log_n = (uint32_t)log.text.n;
     result->log_dropped = log.dropped;
     memcpy(buffer, result, sizeof(*result));
@@ -79,6 +81,8 @@ static void write_result(const jobq_job *job, jobq__result_message *result)
     if (inline_result_n)
         memcpy(buffer + sizeof(*result) + result->job_error_n, child->result_data.p,
                inline_result_n);
+    if (job->step_detail.n)
+        memcpy(buffer + detail_offset, job->step_detail.p, job->step_detail.n);
     memcpy(buffer + n - log.text.n, text, log.text.n);
     jobq__ring_publish(&child->slot->results, n);
 }

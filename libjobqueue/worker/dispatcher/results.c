@@ -48,12 +48,12 @@ static void locate_large_result(const jobq__scheduler *scheduler, jobq__inflight
 }
 
 /* Copies what the child has reported into `inflight`. The message is followed by a body of `body_n`
- * bytes: the job's error, its return value and its log, in that order. A part whose length (*_n) is
- * impossible is ignored. */
+ * bytes. A part of it whose length (*_n) is impossible is ignored. */
 static void read_report(const jobq__scheduler *scheduler, jobq__inflight *inflight,
                         const jobq__result_message *message, size_t body_n)
 {
     const char *body = (const char *)(message + 1);
+    const uint64_t tail_n = (uint64_t)message->step_detail_n + message->log_n;
 
     inflight->delay_ms = message->delay_ms;
     inflight->ran_us = message->ran_us;
@@ -71,10 +71,12 @@ static void read_report(const jobq__scheduler *scheduler, jobq__inflight *inflig
 
     if (message->job_error_n > 0 && message->job_error_n <= body_n)
         inflight->job_error = jobq__slice(body, message->job_error_n);
-    if (message->log_n <= body_n) {
+    if (tail_n <= body_n) {
         const jobq_slice text = {body + body_n - message->log_n, message->log_n};
 
         jobq__inflight_set_log(inflight, (jobq__job_log){text, message->log_dropped});
+        jobq__inflight_set_step_detail(inflight,
+                                       jobq__slice(body + body_n - tail_n, message->step_detail_n));
     }
 
     if (message->result_n == 0)

@@ -198,6 +198,7 @@ int jobq__inline_settle(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
         return rc;
     jobq__stdio_guard_restore(&worker->stdio); /* in case the handler closed stdout or stderr */
     state->current->delivery->cause = job->cause;
+    jobq__inflight_set_step_detail(state->current, job->step_detail);
     if (!jobq__job_error_is_empty(&job->job_error))
         jobq__inflight_set_error(state->current, &job->job_error);
 

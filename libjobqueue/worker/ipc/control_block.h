@@ -123,6 +123,7 @@ typedef struct {
     jobq__atomic_i64 next_delivery; /* the serial number for the next job that goes to a child */
     jobq__atomic_i64 counters[JOBQ__COUNTERS]; /* statistics, indexed by JOBQ__COUNT_* */
     jobq__atomic_i64 jobs_run;                 /* how many handlers have run, for max_jobs */
+    jobq__atomic_i64 continuations;            /* those of them whose job had been suspended */
 
     /* Written by the children. */
 

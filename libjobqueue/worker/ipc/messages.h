@@ -47,7 +47,7 @@ typedef struct {
 
 /* From a child to the dispatcher: how a job has ended. The struct is followed by:
  *
- *     job_error | result | log */
+ *     job_error | result | step detail | log */
 typedef struct {
     uint64_t delivery_number;
     uint32_t outcome;     /* jobq_outcome */
@@ -69,6 +69,7 @@ typedef struct {
     /* A step is a named part of a handler whose result is saved, so that a retry can skip it. */
     uint8_t has_reset_counters; /* a step was saved, so the job gets all its tries again */
     uint8_t in_step;            /* the attempt ended inside a step */
+    uint8_t step_detail_n;      /* length of the text that describes cause.step_event */
     uint8_t after_exit; /* store the result only when the child and its subprocesses are gone */
     jobq__cause cause;  /* details of why the attempt ended */
 } jobq__result_message;

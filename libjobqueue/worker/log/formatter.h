@@ -24,6 +24,7 @@ typedef struct {
     const jobq__disposition *disposition; /* what follows, such as a retry in 10 s */
     int64_t duration_ms;                  /* -1 = never ran */
     const jobq__job_error *job_error;     /* may be NULL */
+    jobq_slice step_detail;               /* describes delivery->cause.step_event; may be empty */
     int status;      /* 0 if the store has recorded the outcome, otherwise an error code */
     bool with_trace; /* include the location and stack trace of `job_error` */
 } jobq__log_attempt;

@@ -28,14 +28,15 @@ static const label outcomes[JOBQ_OUTCOMES] = {
 
 static const label failed = {"Failed", "failed", true}; /* all other outcomes */
 static const label cancelled = {"Cancelled", "cancelled", true};
-/* The job has failed or was cancelled, and its next run rolls back its completed steps. */
+/* The job's undos begin, or one of them has finished. */
 static const label undoing = {"Undoing", "undoing", true};
 static const label outcome_unknown = {"Outcome unknown", "outcome_unknown", true};
 static const label result_lost = {"Result lost", "result_lost", true};
 
 /* Chooses the label of a finished attempt. `status` is 0 if the store recorded the outcome, and
  * otherwise the error code. `disposition` is what the retry policy decided. */
-static const label *label_of(jobq_outcome outcome, const jobq__disposition *disposition, int status)
+static const label *label_of(jobq_outcome outcome, const jobq__disposition *disposition,
+                             uint8_t step_event, int status)
 {
     if (status == JOBQ_ELEASE)
         return &outcomes[JOBQ_OUTCOME_LEASE_LOST];
@@ -50,6 +51,10 @@ static const label *label_of(jobq_outcome outcome, const jobq__disposition *disp
         return &cancelled;
     if (outcome == JOBQ_OUTCOME_STOPPED && disposition->op == JOBQ_OP_DEAD)
         return &failed;
+    if (step_event == JOBQ__STEP_EVENT_RETRY || step_event == JOBQ__STEP_EVENT_FAILURE)
+        return &failed;
+    if (step_event == JOBQ__STEP_EVENT_UNDONE && outcome == JOBQ_OUTCOME_SUSPENDED)
+        return &undoing;
     if (outcome == JOBQ_OUTCOME_THROTTLED)
         return &outcomes[JOBQ_OUTCOME_RELEASED];
     return outcomes[outcome].verb ? &outcomes[outcome] : &failed;
@@ -85,9 +90,9 @@ static bool add_to_summary(jobq__logger *logger, const label *kind)
 
 void jobq__logger_ended(jobq__logger *logger, const jobq__delivery *delivery, jobq_outcome outcome,
                         const jobq__disposition *disposition, int64_t duration_ms,
-                        const jobq__job_error *job_error, int status)
+                        const jobq__job_error *job_error, jobq_slice step_detail, int status)
 {
-    const label *kind = label_of(outcome, disposition, status);
+    const label *kind = label_of(outcome, disposition, delivery->cause.step_event, status);
     jobq__log_attempt attempt = {.verb = kind->verb,
                                  .event = kind->event,
                                  .delivery = delivery,
@@ -95,6 +100,7 @@ void jobq__logger_ended(jobq__logger *logger, const jobq__delivery *delivery, jo
                                  .disposition = disposition,
                                  .duration_ms = duration_ms,
                                  .job_error = job_error,
+                                 .step_detail = step_detail,
                                  .status = status};
 
     if (!jobq__logger_is_enabled(logger) || add_to_summary(logger, kind))

@@ -115,6 +115,8 @@ static void format_end(jobq__logger *logger, const jobq__log_attempt *attempt)
     begin_object(logger, buf, attempt->event);
     add_job(buf, attempt->delivery);
     add_field_text(buf, "outcome", jobq_outcome_display_name(attempt->outcome));
+    if (attempt->step_detail.n > 0)
+        add_field(buf, "detail", attempt->step_detail.p, attempt->step_detail.n);
     if (attempt->duration_ms >= 0)
         add_seconds(buf, "duration", attempt->duration_ms);
     if (disposition->op == JOBQ_OP_RETRY)

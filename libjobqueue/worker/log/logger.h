@@ -31,10 +31,10 @@ bool jobq__logger_is_json(const jobq__logger *logger);
 void jobq__logger_processing(jobq__logger *logger, const jobq__delivery *delivery);
 /* Logs a finished attempt. `disposition` is what the retry policy decided, and `status` is 0 if the
  * store recorded it or else an error code. duration_ms is -1 if the handler never ran, and
- * `job_error` may be NULL. */
+ * `job_error` may be NULL. `step_detail` is from jobq_job_step_detail, or empty. */
 void jobq__logger_ended(jobq__logger *logger, const jobq__delivery *delivery, jobq_outcome outcome,
                         const jobq__disposition *disposition, int64_t duration_ms,
-                        const jobq__job_error *job_error, int status);
+                        const jobq__job_error *job_error, jobq_slice step_detail, int status);
 
 /* ---- lines about the worker ------------------------------------------------------------------ */
 

@@ -134,13 +134,16 @@ static void add_dead_reason(jobq__buf *line, const jobq__disposition *dispositio
         jobq__buf_adds(line, " with undos pending");
 }
 
-/* A suspended job waits, as for a signal. Without a timeout, its delay is about ten years. */
-static void add_suspension(jobq__buf *line, int64_t delay_ms)
+/* Appends when a suspended job continues. A wait without a timeout has a delay of ten years. */
+static void add_suspension(jobq__buf *line, uint8_t step_event, int64_t delay_ms)
 {
-    if (delay_ms > JOBQ__TEN_YEARS_MS / 2) {
-        jobq__buf_adds(line, " until it is woken");
-    } else {
-        jobq__buf_adds(line, " for up to ");
+    if (step_event == JOBQ__STEP_EVENT_NONE) {
+        jobq__buf_adds(line, " until its next run");
+    } else if (step_event == JOBQ__STEP_EVENT_RETRY) {
+        jobq__buf_adds(line, ", retrying in ");
+        add_seconds(line, delay_ms);
+    } else if (delay_ms > 0 && delay_ms < JOBQ__TEN_YEARS_MS / 2) {
+        jobq__buf_adds(line, step_event == JOBQ__STEP_EVENT_SLEEP ? " for " : " for up to ");
         add_seconds(line, delay_ms);
     }
 }
@@ -164,6 +167,7 @@ static void add_outcome(jobq__buf *line, const jobq__log_attempt *attempt)
     const jobq__disposition *disposition = attempt->disposition;
     const bool has_run = attempt->duration_ms >= 0;
 
+    add_part(line, " ", attempt->step_detail, JOBQ__LOG_MESSAGE_MAX);
     if (attempt->outcome == JOBQ_OUTCOME_DONE) {
         jobq__buf_addf(line, " %lld ms", (long long)(has_run ? attempt->duration_ms : 0));
     } else if (disposition->reason == JOBQ__REASON_CANCELLED && !has_run) {
@@ -178,7 +182,7 @@ static void add_outcome(jobq__buf *line, const jobq__log_attempt *attempt)
     } else if (disposition->op == JOBQ_OP_REQUEUE) {
         jobq__buf_adds(line, " was stopped; the attempt does not count");
     } else if (attempt->outcome == JOBQ_OUTCOME_SUSPENDED) {
-        add_suspension(line, disposition->delay_ms);
+        add_suspension(line, attempt->delivery->cause.step_event, disposition->delay_ms);
         jobq__text_error(line, attempt->job_error);
     } else if (jobq__outcome_is_release(attempt->outcome)) {
         jobq__buf_adds(line, " retrying in ");
@@ -253,9 +257,15 @@ static void format_pause(jobq__logger *logger, bool paused, jobq_slice queue)
 
 static void format_stop(jobq__logger *logger, const char *reason, int64_t jobs_run, int code)
 {
+    const int64_t continuations = atomic_load(&logger->worker->shared.control_block->continuations);
+    const int64_t jobs = jobs_run - continuations;
+
     (void)code;
-    jobq__buf_addf(&logger->line, "Stopping: %s\nRan %lld job%s", reason, (long long)jobs_run,
-                   jobq__plural(jobs_run));
+    jobq__buf_addf(&logger->line, "Stopping: %s\nRan %lld job%s", reason, (long long)jobs,
+                   jobq__plural(jobs));
+    if (continuations > 0)
+        jobq__buf_addf(&logger->line, " and %lld continuation%s of suspended jobs",
+                       (long long)continuations, jobq__plural(continuations));
 }
 
 const jobq__log_formatter jobq__log_formatter_text = {

@@ -90,6 +90,14 @@ jobq_slice jobq__inflight_revision(const jobq__inflight *inflight)
                                                            : jobq__slice(NULL, 0);
 }
 
+void jobq__inflight_set_step_detail(jobq__inflight *inflight, jobq_slice text)
+{
+    const char *copy = text.n ? jobq__memdup(text.p, text.n) : NULL;
+
+    jobq__free((void *)inflight->step_detail.p);
+    inflight->step_detail = jobq__slice(copy, copy ? text.n : 0);
+}
+
 /* Keeps a copy of the lines that the job has logged. */
 void jobq__inflight_set_log(jobq__inflight *inflight, jobq__job_log log)
 {

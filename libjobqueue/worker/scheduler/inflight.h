@@ -65,6 +65,8 @@ typedef struct jobq__inflight {
 
     /* ---- set when the attempt ends: what happened ---- */
 
+    jobq_slice step_detail; /* describes delivery->cause.step_event; owns its text */
+
     jobq_outcome outcome; /* such as done, failed or timed out */
     int64_t delay_ms;     /* the retry delay that the handler asked for, or -1 */
     int64_t ran_us;       /* how long the handler ran, or -1 if it did not */
@@ -119,6 +121,7 @@ void jobq__inflight_list_remove(jobq__inflight_list *list, jobq__inflight *infli
 void jobq__inflight_set_error(jobq__inflight *inflight, const jobq__job_error *job_error);
 void jobq__inflight_set_error_message(jobq__inflight *inflight, const char *message);
 void jobq__inflight_set_result(jobq__inflight *inflight, jobq_slice encoded);
+void jobq__inflight_set_step_detail(jobq__inflight *inflight, jobq_slice text);
 void jobq__inflight_set_log(jobq__inflight *inflight, jobq__job_log log);
 
 /* Decodes the job's error into the arena. The result is empty if there is no error. */

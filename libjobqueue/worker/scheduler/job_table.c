@@ -266,6 +266,7 @@ static void release_memory(jobq__scheduler *scheduler, jobq__inflight *inflight)
         jobq__jobs_release_result_buffer(scheduler, inflight);
     jobq__free(inflight->own_result); /* own_* are copies of what was in the child's slot */
     jobq__inflight_set_log(inflight, (jobq__job_log){0}); /* frees the log */
+    jobq__inflight_set_step_detail(inflight, jobq__slice(NULL, 0));
     jobq__free(inflight->own_job_error);
     inflight->own_result = inflight->own_job_error = NULL;
 }
@@ -283,6 +284,8 @@ void jobq__jobs_drop(jobq__scheduler *scheduler, jobq__inflight *inflight)
     if (inflight->ran) {                              /* see jobq__jobs_count_run */
         scheduler->jobs->ran_count--;
         atomic_fetch_add_explicit(&scheduler->control_block->jobs_run, 1, memory_order_relaxed);
+        if (inflight->delivery->counters.suspensions > 0)
+            atomic_fetch_add(&scheduler->control_block->continuations, 1);
     }
 
     release_memory(scheduler, inflight);

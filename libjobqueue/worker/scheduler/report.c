@@ -123,7 +123,8 @@ static void log_and_emit(jobq__scheduler *scheduler, const jobq__inflight *infli
     if (!lacks_handler || inflight->disposition.op == JOBQ_OP_DEAD)
         jobq__logger_ended(scheduler->logger, inflight->delivery, inflight->outcome,
                            &inflight->disposition, duration_ms,
-                           inflight->job_error.n > 0 ? &job_error : NULL, inflight->status);
+                           inflight->job_error.n > 0 ? &job_error : NULL, inflight->step_detail,
+                           inflight->status);
     emit_events(scheduler, inflight, duration_ms, &job_error);
 }
 

@@ -158,6 +158,9 @@ final class JobInternals
      */
     public static function suspendToUndo(\JobQueue\Job $job, \Throwable $error): bool {}
 
+    /** Returns how a step has ended this run, as text for a log, such as `step "charge" was undone`. */
+    public static function stepDetail(\JobQueue\Job $job): ?string {}
+
     /**
      * Call this when the handler has returned or was suspended. After an exception the job no longer
      * counts as suspended, and becomes dead however it is settled. It can also suspend the job, to undo a step whose

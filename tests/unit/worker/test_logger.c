@@ -160,7 +160,7 @@ static void log_case(fixture *f, const line_case *c)
     jobq__job_error job_error = {.message = jobq__slice_text(c->message)};
 
     jobq__logger_ended(f->logger, &f->delivery, c->outcome, &c->disposition, c->duration_ms,
-                       c->message ? &job_error : NULL, c->status);
+                       c->message ? &job_error : NULL, (jobq_slice){0}, c->status);
 }
 
 /* Rule G4: the text line for each case in `lines`. */
@@ -231,7 +231,7 @@ static void json_output_is_escaped(void **state)
     strcpy(f.delivery.name, name);
     f.delivery.name_n = sizeof(name) - 1;
     jobq__logger_ended(f.logger, &f.delivery, JOBQ_OUTCOME_FAILED, &retry, /* duration_ms */ 7,
-                       &job_error, /* status */ 0);
+                       &job_error, (jobq_slice){0}, /* status */ 0);
     assert_non_null(strstr(read_all(&f), "\"name\":\"a\\\"\\\\\\u001b\\n\\u009b\\ufffd\xc3\xa9\""));
     assert_non_null(strstr(
         f.text,
@@ -265,7 +265,7 @@ static void logs_pause_resume_and_cancel(void **state)
     set_up(&f, "json");
     jobq__logger_paused(f.logger, /* paused */ true, jobq__slice_text("ma\"il"));
     jobq__logger_ended(f.logger, &f.delivery, JOBQ_OUTCOME_STOPPED, &dead, /* duration_ms */ -1,
-                       NULL, /* status */ 0);
+                       NULL, (jobq_slice){0}, /* status */ 0);
     assert_non_null(strstr(
         read_all(&f), "\"event\":\"paused\",\"worker\":\"host:1:abc\",\"queue\":\"ma\\\"il\"}\n"));
     assert_non_null(strstr(f.text, "\"event\":\"cancelled\""));
