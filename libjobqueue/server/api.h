@@ -45,7 +45,7 @@ int jobq__api_apply_to_id(jobq__request *request, jobq_action_kind kind,
 const char *jobq__api_hidden_fields(const jobq__server *server);
 
 /* Writes the fields of a job that lists show, as an object. */
-void jobq__api_write_summary(jobq__json *json, const jobq_info *job);
+void jobq__api_write_summary(jobq__json *json, jobq_queue *queue, const jobq_info *job);
 /* The handler of /api/newest. */
 int jobq__api_list_newest(jobq__request *request);
 

@@ -4,6 +4,7 @@
  * largest group first. Such jobs have the same failure key, a hash of their name, error class and
  * error message. A request reads a limited number of jobs, and returns a cursor for the rest.
  */
+#include <jobqueue/sys/step_summary.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -18,6 +19,7 @@ typedef struct {
     char id[JOBQ_ID_SIZE], name[NAME_SIZE], queue[JOBQ_SCAN_QUEUE_SIZE], reason[REASON_SIZE];
     char error_class[NAME_SIZE], error_message[JOBQ__API_MAX_MESSAGE + 1];
     int64_t died_at_ms, count;
+    bool has_undos;
 } dead_group;
 
 typedef struct {
@@ -30,7 +32,7 @@ static void copy_string(char *out, size_t size, const char *string)
     snprintf(out, size, "%s", string ? string : "");
 }
 
-static void init_group(dead_group *group, const char *key, const jobq_info *job)
+static void init_group(dead_group *group, const char *key, jobq_queue *queue, const jobq_info *job)
 {
     const char *class_name, *message;
 
@@ -39,6 +41,7 @@ static void init_group(dead_group *group, const char *key, const jobq_info *job)
     copy_string(group->name, sizeof(group->name), jobq_info_text(job, JOBQ_INFO_NAME, NULL));
     copy_string(group->queue, sizeof(group->queue), jobq_info_text(job, JOBQ_INFO_QUEUE, NULL));
     copy_string(group->reason, sizeof(group->reason), jobq_info_text(job, JOBQ_INFO_REASON, NULL));
+    group->has_undos = jobq_queue_has_left_undos(queue, job) > 0;
     group->died_at_ms = jobq_info_number(job, JOBQ_INFO_DIED_AT_MS);
     if (jobq_info_error(job, &class_name, &message, NULL, NULL)) {
         const size_t truncated_size = jobq__api_message_length(message) + 1; /* with the NUL */
@@ -50,7 +53,7 @@ static void init_group(dead_group *group, const char *key, const jobq_info *job)
 
 /* Counts the job in its group. Jobs are read newest first, so the one that creates a group is its
  * latest. Returns false if the job needs a new group and the table is full. */
-static bool add_to_group(group_table *table, const jobq_info *job)
+static bool add_to_group(group_table *table, jobq_queue *queue, const jobq_info *job)
 {
     char key[JOBQ_FAILURE_KEY_SIZE];
     size_t i = 0;
@@ -61,7 +64,7 @@ static bool add_to_group(group_table *table, const jobq_info *job)
     if (i == JOBQ__API_MAX_ITEMS)
         return false;
     if (i == table->count)
-        init_group(&table->items[table->count++], key, job);
+        init_group(&table->items[table->count++], key, queue, job);
     table->items[i].count++;
     return true;
 }
@@ -93,6 +96,8 @@ static void write_group(jobq__json *json, const dead_group *group)
     write_optional(json, "error_class", group->error_class);
     write_optional(json, "error_message", group->error_message);
     write_optional(json, "reason", group->reason);
+    if (group->has_undos)
+        jobq__json_bool(json, "undos_pending", true);
     jobq__json_string(json, "queue", group->queue);
     jobq__json_int(json, "count", group->count);
     jobq__json_string(json, "latest_id", group->id);
@@ -123,7 +128,7 @@ int jobq__api_write_dead_groups(jobq__request *request)
     for (int counted = 0;; counted++) {
         const jobq_info *job = jobq_scan_next(scan);
 
-        if (!job || counted == MAX_JOBS || !add_to_group(table, job))
+        if (!job || counted == MAX_JOBS || !add_to_group(table, request->queue, job))
             break;
     }
 

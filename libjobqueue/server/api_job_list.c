@@ -50,7 +50,7 @@ static int write_matching_jobs(jobq__request *request, jobq_scan *scan, int limi
             continue;
         if (written == limit)
             break;
-        jobq__api_write_summary(request->json, job);
+        jobq__api_write_summary(request->json, request->queue, job);
         written++;
     }
 

@@ -10,6 +10,7 @@
 #include <jobqueue/sys/rerun.h>
 #include <jobqueue/sys/short_id.h>
 
+#include <jobqueue/sys/step_summary.h>
 #include <string.h>
 
 #include "server/api.h"
@@ -83,7 +84,7 @@ static void visit_summary_field(void *user_data, const jobq_field *field)
         filter->depth--;
 }
 
-void jobq__api_write_summary(jobq__json *json, const jobq_info *job)
+void jobq__api_write_summary(jobq__json *json, jobq_queue *queue, const jobq_info *job)
 {
     summary_filter filter = {.json = json};
     const char *class_name, *message;
@@ -91,6 +92,8 @@ void jobq__api_write_summary(jobq__json *json, const jobq_info *job)
     jobq__json_open(json, NULL, '{');
     jobq_info_fields(job, &(jobq_field_visitor){visit_summary_field, &filter});
     write_derived_fields(json, job);
+    if (jobq_queue_has_left_undos(queue, job) > 0)
+        jobq__json_bool(json, "undos_pending", true);
     if (jobq_info_error(job, &class_name, &message, NULL, NULL)) {
         jobq__json_open(json, "last_error", '{');
         jobq__json_string(json, "class", class_name);

@@ -24,6 +24,7 @@ typedef struct {
 typedef struct {
     entry entries[JOBQ__API_MAX_ITEMS + 1]; /* newest first; the extra one is about to be dropped */
     size_t count, limit;
+    jobq_queue *queue;
     const char *hidden_fields; /* the JSON fields to write as null, or NULL */
     bool is_complete;          /* no job that could be newer was left unread */
 } newest_jobs;
@@ -36,16 +37,16 @@ static bool is_newer(const entry *a, const entry *b)
 
 /* Stores the job's JSON in item->summary. This cannot wait until the reply is written, because
  * `job` is valid only until the next one is read. Returns false if out of memory. */
-static bool render_summary(entry *item, const jobq_info *job, const char *hidden_fields)
+static bool render_summary(entry *item, const jobq_info *job, const newest_jobs *list)
 {
     jobq__json json = {.out = open_memstream(&item->summary, &item->length),
                        .depth = 1, /* the text goes inside the reply's object */
-                       .hidden_fields = hidden_fields};
+                       .hidden_fields = list->hidden_fields};
     bool is_written;
 
     if (!json.out)
         return false;
-    jobq__api_write_summary(&json, job);
+    jobq__api_write_summary(&json, list->queue, job);
     is_written = !ferror(json.out);
     return fclose(json.out) == 0 && is_written;
 }
@@ -64,7 +65,7 @@ static int add_job(newest_jobs *list, const jobq_info *job)
     }
     if (position == list->limit)
         return 0; /* older than every entry of a full list */
-    if (!render_summary(&added, job, list->hidden_fields)) {
+    if (!render_summary(&added, job, list)) {
         free(added.summary);
         return JOBQ_ENOMEM;
     }
@@ -161,6 +162,7 @@ int jobq__api_list_newest(jobq__request *request)
 
     list->limit = (size_t)limit;
     list->is_complete = true;
+    list->queue = request->queue;
     list->hidden_fields = request->json->hidden_fields;
     for (int state = 0; state < JOBQ_STATES && rc >= 0; state++)
         rc = add_state(request, list, (jobq_state)state);

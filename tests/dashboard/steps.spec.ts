@@ -82,6 +82,11 @@ test("a cancelled job is undone, and can only begin again", async ({ ui, site })
 test("a dead job with pending undos can be undone, but not deleted", async ({ ui, site }) => {
     const [id] = site.push({ name: "order", payload: { order: "bug" } });
     site.startWorker("default");
+    await site.expectState(id, "dead");
+    for (const list of ["dead", "jobs?state=dead"]) {
+        await ui.open(list);
+        await expect(ui.row("order")).toContainText("Undos pending");
+    }
     await ui.open(`jobs/${id}`);
     await ui.expectLoaded(
         "has not been undone. These steps may still be in effect: charge, reserve",

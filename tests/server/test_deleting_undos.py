@@ -173,3 +173,12 @@ def test_bulk_request_reports_the_job(server: Server, queue: Queue) -> None:
     reply = Api(server).post("bulk/delete", all="true")
     assert (reply["affected"], reply["skipped"]) == (2, 1) and "saga" in reply["skip_reason"]
     assert Api(server).post("bulk/delete", all="true", without_undo="true")["affected"] == 1
+
+
+@on_all_stores
+def test_lists_mark_a_dead_job_with_pending_undos(queue: Queue, dsn: str, server: Server) -> None:
+    add_jobs(queue, "dead")
+    for reply in Api(server).get("jobs", state="dead"), Api(server).get("newest"):
+        assert [job["id"] for job in reply["jobs"] if job.get("undos_pending")] == ["saga"]
+    table = subprocess.check_output([PROGRAM, "jobs", "--state=dead", f"--dsn={dsn}"], text=True)
+    assert [row.split()[0] for row in table.splitlines() if "undos pending" in row] == ["saga"]

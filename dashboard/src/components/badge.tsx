@@ -26,6 +26,7 @@ const STATE_TONES: Record<string, Tone> = {
     dead: "danger",
     failed: "danger",
     undo_failed: "danger",
+    undos_pending: "danger",
     crashed: "danger",
     timed_out: "danger",
     exited: "danger",

@@ -65,8 +65,9 @@ export function explainState(job: JobSummary): ComponentChildren {
                 )
             );
         case "dead":
-            if (job.reason === "cancelled") return null;
             if (job.reason === "undo_failed") return <StateBadge state={job.reason} />;
+            if (job.undos_pending) return <StateBadge state="undos_pending" />;
+            if (job.reason === "cancelled") return null;
             return job.reason && label(job.reason);
         default:
             return null;

@@ -73,7 +73,10 @@ const COLUMNS: Column<DeadGroup>[] = [
                         <StateBadge state={group.reason} /> {group.error_class}
                     </>
                 ) : (
-                    <Name>{group.error_class || label(group.reason ?? "unknown")}</Name>
+                    <>
+                        {group.undos_pending && <StateBadge state="undos_pending" />}{" "}
+                        <Name>{group.error_class || label(group.reason ?? "unknown")}</Name>
+                    </>
                 )}
                 <div class="detail">{group.error_message}</div>
             </>

@@ -15,6 +15,8 @@
 
 #include "api/steps/list.h"
 #include "api/steps/undo_summary.h"
+#include "core/job/info.h"
+#include "core/queue.h"
 #include "util/alloc.h"
 #include "util/error.h"
 #include "util/str.h"
@@ -194,4 +196,17 @@ void jobq_step_summary_free(jobq_step_summary *summary)
     jobq_workers_free(owned->workers);
     jobq__batch_free(&owned->list.batch);
     jobq__free(owned);
+}
+
+int jobq_queue_has_left_undos(jobq_queue *queue, const jobq_info *job)
+{
+    jobq_batch batch = {0};
+    jobq__undos undos;
+    int rc;
+
+    if (job->record->state != JOBQ_DEAD)
+        return 0;
+    rc = jobq__undos_read(queue->store, job->record, &batch, &undos);
+    jobq__batch_free(&batch);
+    return rc < 0 ? rc : undos.pending > 0;
 }

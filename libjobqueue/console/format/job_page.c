@@ -9,6 +9,7 @@
  */
 #include "console/format/job_page.h"
 
+#include <jobqueue/sys/step_summary.h>
 #include <string.h>
 
 #include "console/format/arguments.h"
@@ -109,8 +110,9 @@ static void add_cell_if(jobq__table *table, bool is_shown, const char *text)
 }
 
 /* Adds the cells in the order of begin_table's titles. */
-static void add_row(job_table *jobs, jobq__cli *cli, const jobq_info *info)
+static void add_row(job_table *jobs, jobq__cli *cli, const jobq_info *info, bool has_undos)
 {
+    const char *reason = jobq__job_string(cli, info, JOBQ_INFO_REASON);
     const long long priority = jobq_info_number(info, JOBQ_INFO_PRIORITY);
     const char *worker = jobq__job_string(cli, info, JOBQ_INFO_RESERVED_BY);
     const char *group = jobq__job_string(cli, info, JOBQ_INFO_GROUP);
@@ -126,7 +128,7 @@ static void add_row(job_table *jobs, jobq__cli *cli, const jobq_info *info)
     jobq__table_add_int(table, jobq_info_number(info, JOBQ_INFO_ATTEMPT));
     jobq__table_add(table, jobq__cli_size(cli, jobq_info_number(info, JOBQ_INFO_PAYLOAD_SIZE)));
     jobq__table_add(table, jobq__job_time(cli, info, time_columns[listed_state].field));
-    jobq__table_add(table, jobq__job_string(cli, info, JOBQ_INFO_REASON));
+    jobq__table_add(table, has_undos ? jobq__cli_format(cli, "%s, undos pending", reason) : reason);
     add_cell_if(table, listed_state == JOBQ_RESERVED, worker);
     add_cell_if(table, listed_state == JOBQ_READY && priority != 0,
                 jobq__cli_format(cli, "%lld", priority));
@@ -161,10 +163,16 @@ void jobq__print_job_page(jobq__cli *cli, jobq_scan *scan, const jobq_info *job)
     begin_table(&jobs, cli, listed_state);
     jobq__json_open(cli->json, "jobs", '[');
     for (int64_t i = 0; job && i < cli->parsed.limit; i++, job = jobq_scan_next(scan)) {
-        add_row(&jobs, cli, job);
+        const int has_undos = jobq_queue_has_left_undos(cli->queue, job);
+
+        if (has_undos < 0)
+            jobq__cli_fail(cli);
+        add_row(&jobs, cli, job, has_undos > 0);
         failed_undos += strcmp(jobq__job_string(cli, job, JOBQ_INFO_REASON), "undo_failed") == 0;
         jobq__json_open(cli->json, NULL, '{');
         jobq__job_json(cli->json, job);
+        if (has_undos > 0)
+            jobq__json_bool(cli->json, "undos_pending", true);
         jobq__json_close(cli->json, '}');
     }
     jobq__json_close(cli->json, ']');

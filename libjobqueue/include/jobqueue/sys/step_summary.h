@@ -61,6 +61,10 @@ JOBQ_API int jobq_queue_step_summary(jobq_queue *queue, const char *id,
                                      jobq_step_summary **summary_out);
 JOBQ_API void jobq_step_summary_free(jobq_step_summary *summary);
 
+/* Returns 1 if the job is dead and has pending undos, 0 if not, or a store error. Only a dead job
+ * with steps costs a store call. @since 0.1 */
+JOBQ_API int jobq_queue_has_left_undos(jobq_queue *queue, const jobq_info *job);
+
 /* Passes a step's fields to `visitor`, for JSON output: those of jobq_step_fields, and also
  * `status` and `duration`. @since 0.1 */
 JOBQ_API void jobq_step_entry_fields(const jobq_step_entry *step,
