@@ -12,7 +12,6 @@ use Illuminate\Queue\ManuallyFailedException;
 use Illuminate\Support\Facades\Bus;
 use JobQueue\Shared\InPlaceSteps as Base;
 use JobQueue\Step;
-use JobQueue\StepException;
 use JobQueue\UndoFailed;
 
 /**
@@ -37,10 +36,7 @@ final class InPlaceSteps extends Base
         return $job ? (self::$running[$job] ??= new self()) : new self();
     }
 
-    /**
-     * Call this when the job has returned or thrown $error. It runs the undos if the job has called fail(), or has not
-     * caught the failure of a step. An exception from outside the steps undoes nothing.
-     */
+    /** Call this when the job has returned or thrown $error. It runs the undos if the job has given up. */
     public static function end(JobContract $job, ?\Throwable $error = null): void
     {
         $steps = self::$running[$job] ?? null;
@@ -52,7 +48,7 @@ final class InPlaceSteps extends Base
         // Laravel's worker also sets hasFailed(), after an exception on the last try. So the flag proves a call of
         // fail() only if there was no exception, or no worker (SyncJob and FakeJob).
         $hasCalledFail = $job->hasFailed() && (!$error || $job instanceof SyncJob || $job instanceof FakeJob);
-        if ($hasCalledFail || $error instanceof StepException) {
+        if ($hasCalledFail || ($error && StepRunner::givesUp($error))) {
             try {
                 $steps->undo();
             } catch (UndoFailed $e) {

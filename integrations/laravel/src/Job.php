@@ -44,8 +44,8 @@ use JobQueue\UndoFailed;
  * - The result of each step is stored, so that the next run of handle() skips the step.
  * - A step that has to wait "suspends" the job. That ends this run, but uses no attempt. To Laravel the job looks
  *   released, and it ignores release(), delete() and fail().
- * - A step can have an "undo", such as a refund. If the job calls fail() or does not catch the failure of a step, it is
- *   suspended, runs its undos in later runs, and fails only after the last one.
+ * - A step can have an "undo", such as a refund. If the job gives up, as by fail(), it is suspended, runs its undos
+ *   in later runs, and fails only after the last one.
  *
  * Overridden methods end in ...$arguments, because Laravel adds parameters in minor releases.
  */
@@ -177,6 +177,7 @@ final class Job extends Base implements JobContract
             try {
                 $this->untilSuspended(fn() => parent::fire(...$arguments));
             } finally {
+                $this->logStepDetail();
                 // delete() makes this check for other jobs, but ignores a suspended one.
                 if ($this->isSuspended()) {
                     $this->checkUndos();
@@ -695,6 +696,15 @@ final class Job extends Base implements JobContract
         }
     }
 
+    /** Logs how a step has ended this run, which the worker's own line does not show. */
+    private function logStepDetail(): void
+    {
+        $detail = $this->stepTimer && !$this->settled ? JobInternals::stepDetail($this->native) : null;
+        if ($detail !== null) {
+            rescue(fn() => info("Job {$this->resolveName()} {$this->native->id}: $detail"));
+        }
+    }
+
     /** Whether a step has ended this run, so that the job continues later. */
     public function isSuspended(): bool
     {
@@ -706,8 +716,8 @@ final class Job extends Base implements JobContract
     }
 
     /**
-     * Returns the result of $handle, or null if the job is suspended in it. An uncaught StepException suspends a job
-     * that has pending undos.
+     * Returns the result of $handle, or null if the job is suspended in it. That includes a job that gives up with
+     * pending undos.
      *
      * @internal
      */
@@ -715,8 +725,9 @@ final class Job extends Base implements JobContract
     {
         try {
             return JobInternals::untilSuspended($this->native, $handle);
-        } catch (StepException $e) {
-            throw_unless($this->suspendToUndo($e), $e);
+        } catch (\Throwable $e) {
+            $usesSteps = $this->stepTimer || self::hasSteps($this->payload()['data']['commandName'] ?? null);
+            throw_unless($usesSteps && StepRunner::givesUp($e) && $this->suspendToUndo($e), $e);
             report($e);
 
             return null;

@@ -5,12 +5,14 @@ declare(strict_types=1);
 
 namespace JobQueue\Laravel;
 
+use Illuminate\Contracts\Debug\ExceptionHandler;
 use Illuminate\Queue\Jobs\FakeJob;
 use Illuminate\Queue\Jobs\SyncJob;
 use Illuminate\Queue\MaxAttemptsExceededException;
 use Illuminate\Support\InteractsWithTime;
 use JobQueue\Internal\JobInternals;
 use JobQueue\Job as Native;
+use JobQueue\Shared\GivingUp;
 use JobQueue\Step;
 
 /**
@@ -63,6 +65,15 @@ final class StepRunner
             "$class uses steps, which need a jobqueue or sync connection outside development, " .
                 "but it is running on [{$job->getConnectionName()}].",
         );
+    }
+
+    /** Whether the exception starts the undos of a job that does not catch it. */
+    public static function givesUp(\Throwable $error): bool
+    {
+        $handler = app(ExceptionHandler::class); // Since Laravel 13, it has the rules of $exceptions->dontRetry().
+
+        return GivingUp::isDeliberate($error) ||
+            (method_exists($handler, 'shouldStopRetries') && $handler->shouldStopRetries($error));
     }
 
     /** Returns the extension's job, after making it call atStepBoundary() for each step. */

@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: MIT
 """Undos in Laravel jobs, and middleware that does not call a job whose steps have begun."""
+import re
+
 import pytest
 from application import DRIVER, POOL, wait_until
 
@@ -8,6 +10,11 @@ ID = "file_get_contents(storage_path('id'))"
 MIDDLEWARE = r"Illuminate\Queue\Middleware"
 THROW = "throw new DomainException('no')"
 WAIT = "$job->waitFor('go')"
+NOT_RETRYABLE = r"throw new Fixtures\Declined('no')"
+DONT_RETRY = r"""app()->singleton(Illuminate\Contracts\Debug\ExceptionHandler::class,
+    Fixtures\DontRetryHandler::class)"""
+WRAP = """try { $job->waitFor('go', timeout: 0); }
+    catch (Exception $e) { throw new DomainException('no', 0, $e); }"""
 SIGNAL = f"Queue::signal({ID}, 'go');"
 CANCEL = f"{STORE}->cancel({ID});"
 UNDONE = "+a +b -b -a JobUndone"
@@ -39,6 +46,9 @@ GIVING_UP = {
     "step": (f"$job->book('c', fn () => {THROW})", "+c -c "),
     "wait": ("$job->waitFor('go', timeout: 0)", ""),
     "fail": ("$job->fail('no')", ""),
+    "not retryable": (NOT_RETRYABLE, ""),
+    "dontRetry": (f"{DONT_RETRY}; {THROW}", ""),
+    "wrapped": (WRAP, ""),
     "fail and throw": (f"$job->fail('no'); {THROW}", ""),
     "in transaction": ("DB::transaction(fn () => $job->fail())", ""),
     "in step": ("$job->book('c', fn () => DB::transaction(fn () => $job->fail()))", "+c -c "),
@@ -176,6 +186,8 @@ def test_commit_ends_the_undos(app):
         (WAIT, "-b -a SignalTimedOut"),
         ("$job->fail()", "manually -b -a"),
         (THROW, "DomainException"),
+        (NOT_RETRYABLE, "-b -a Declined"),
+        (WRAP, "-b -a DomainException"),
         (f"$job->commit(); $job->book('c', fn () => {THROW})", "+c -c StepFailed"),
         (f"Cache::forever('broken b', 1); {WAIT}", "SignalTimedOut"),
     ],
@@ -184,6 +196,14 @@ def test_undos_run_in_place_without_a_worker(make_app, body, expected):
     with make_app(DRIVER) as app:
         app.php(f"$job = {saga(body)};\nrescue(fn () => dispatch_sync($job));")
         assert story(app) == f"+a +b {expected}"
+
+
+def test_fail_on_exception_gives_up_and_the_log_names_the_undos(app):
+    properties = r"middleware: [Fixtures\FailOnDomainException::class]"
+    app.php(f"dispatch({saga(THROW, properties)});")
+    app.work()
+    assert story(app) == UNDONE
+    assert re.findall(r'step "(.)" was undone', app.log()) == ["b", "a"]
 
 
 def test_middleware_cannot_catch_the_exception_of_a_job_that_gives_up(app):

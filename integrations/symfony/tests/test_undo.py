@@ -6,6 +6,7 @@ from symfony_app import POOL, TRANSPORT, php_string, wait_until
 STORE = "$this->transports->get('async')->store"
 BOOK = "$this->book('a'); $this->book('b');"
 THROW = "throw new Exception\\UnrecoverableMessageHandlingException('no')"
+BUG = "throw new DomainException('no')"
 FAIL = "$this->steps->fail('no')"
 CANCEL = f"{STORE}->cancel($this->steps->job()->id);"
 NOTE_FAILURES = """$this->events->addListener(Event\\WorkerMessageFailedEvent::class,
@@ -15,6 +16,16 @@ GIVING_UP = {
     "step": (f"$this->book('c', fn () => {THROW})", "+c -c -b -a"),
     "wait": ("$this->steps->waitFor('go', timeout: 0)", "-b -a"),
     "fail": (FAIL, "-b -a"),
+    "unrecoverable": (THROW, "-b -a"),
+    "not retryable": (
+        "throw new class extends DomainException implements JobQueue\\NotRetryable {}",
+        "-b -a",
+    ),
+    "wrapped": (
+        """try { $this->steps->waitFor('go', timeout: 0); }
+        catch (Throwable $e) { throw new DomainException('no', 0, $e); }""",
+        "-b -a",
+    ),
     "caught": (f"try {{ {FAIL}; }} catch (Throwable) {{}}", "-b -a"),
     "in step": (
         f"$this->book('c', fn () => $this->db->transactional(fn () => {FAIL}))",
@@ -51,7 +62,7 @@ def test_failure_is_reported_once_after_the_undos(app, how):
 
 
 @pytest.mark.parametrize(
-    "code, expected", [*GIVING_UP.values(), (f"$this->book('c'); {THROW}", "+c")]
+    "code, expected", [*GIVING_UP.values(), (f"$this->book('c'); {BUG}", "+c")]
 )
 def test_undos_run_in_place_without_a_worker(make_app, code, expected):
     with make_app(TRANSPORT) as app:
@@ -63,20 +74,28 @@ def test_undos_run_in_place_without_a_worker(make_app, code, expected):
         assert " ".join(app.notes()) == f"+a +b {expected} failed"
 
 
+def test_resumed_handler_gives_up_before_its_first_step_and_logs_its_undos(app):
+    check = f"if (!$this->first() && !$this->steps->isUndoing()) {THROW};"
+    app.send(f"{check} {BOOK} $this->steps->call('child', new Run(''))")
+    worker = app.work("async", "-vv")
+    wait_until(lambda: 'step "a" was undone' in worker.log.read_text())
+    assert app.notes() == ["+a", "+b", "-b", "-a"]
+
+
 def test_fail_without_undos_is_not_retried(app):
     app.send(f"$this->steps->step('s', fn () => $this->note('ran') ?? {FAIL})")
     assert work(app) == "ran failed"
 
 
 def test_bug_undoes_nothing_until_the_dead_job_is_cancelled(app):
-    [id] = app.send(BOOK + THROW)
+    [id] = app.send(BOOK + "$this->db->transactional(fn () => $this->book('c'))")
     assert work(app) == "+a +b failed"
     app.run(f"{STORE}->cancel('{id}')")
     assert work(app) == "+a +b failed -b -a"
     assert app.dead_reasons() == ["cancelled"] and app.events("Handled") == []
 
 
-@pytest.mark.parametrize("end", [THROW, "$this->steps->waitFor('go')"])
+@pytest.mark.parametrize("end", [BUG, THROW, "$this->steps->waitFor('go')"])
 def test_cancelled_message_is_undone_and_not_sent_to_the_failure_transport(app, end):
     app.send(BOOK + CANCEL + end)
     assert work(app) == "+a +b -b -a failed"

@@ -9,10 +9,11 @@ use JobQueue\Internal\JobInternals;
 use JobQueue\InvalidSecret;
 use JobQueue\Job;
 use JobQueue\NotRetryable;
-use JobQueue\StepException;
+use JobQueue\Shared\GivingUp;
 use JobQueue\Symfony\JobStamp;
 use Symfony\Component\Messenger\Envelope;
 use Symfony\Component\Messenger\Exception\HandlerFailedException;
+use Symfony\Component\Messenger\Exception\UnrecoverableExceptionInterface;
 use Symfony\Component\Messenger\Exception\UnrecoverableMessageHandlingException;
 use Symfony\Component\Messenger\Middleware\MiddlewareInterface;
 use Symfony\Component\Messenger\Middleware\StackMiddleware;
@@ -30,7 +31,7 @@ use Symfony\Component\Messenger\Middleware\StackMiddleware;
  *     2     Notify   []            returns
  *
  * Only one handler may use steps, and Steps records its name in the stamp's `stepHandler`. That handler gives up if it
- * does not catch a step's failure, or if it calls Steps::fail(), which sets `explicitFailure`. Its completed steps are
+ * throws what givesUp() accepts, or if it calls Steps::fail(), which sets `explicitFailure`. Its completed steps are
  * then undone, here by a refund, before Messenger learns of the failure.
  *
  * @internal
@@ -39,6 +40,9 @@ final class HandlerSequence
 {
     /** @var array<\Throwable> the errors to report to Messenger, by the handler's name */
     private array $errors = [];
+
+    /** @var array<\Throwable> the exceptions that givesUp() accepts, by the handler's name */
+    private array $deliberateErrors = [];
 
     public function __construct(
         private readonly MiddlewareInterface $handleMessage,
@@ -57,9 +61,10 @@ final class HandlerSequence
             $envelope = $this->callNextHandler($envelope);
         } while ($this->stamp->nextHandlers);
 
-        $failure = $this->stamp->explicitFailure ?? $this->uncaughtStepFailure();
-        if ($failure) {
-            $this->undoStepsOrReport($failure);
+        if ($this->stamp->explicitFailure) {
+            $this->undoStepsOrReport($this->stamp->explicitFailure);
+        } else {
+            $this->undoStepsIfGivenUp();
         }
 
         return $this->errors ? throw new HandlerFailedException($envelope, $this->errors) : $envelope;
@@ -79,6 +84,9 @@ final class HandlerSequence
             foreach ($e->getWrappedExceptions() as $handlerName => $error) {
                 $usesSteps = $handlerName === $this->stamp->stepHandler;
                 $this->errors[$handlerName] = self::preventFutileRetry($error, $usesSteps);
+                if (self::givesUp($error)) {
+                    $this->deliberateErrors[$handlerName] = $error;
+                }
             }
         }
 
@@ -105,13 +113,22 @@ final class HandlerSequence
         return $error;
     }
 
-    /** Returns the handler's error if it is a step's failure, marked unrecoverable by this class or by the handler. */
-    private function uncaughtStepFailure(): ?\Throwable
+    /** Whether the exception starts the undos of a handler that does not catch it. */
+    public static function givesUp(\Throwable $error): bool
     {
-        $error = $this->errors[(string) $this->stamp->stepHandler] ?? null;
-        $isUnrecoverable = $error instanceof UnrecoverableMessageHandlingException;
+        return GivingUp::isDeliberate($error) ||
+            ($error instanceof UnrecoverableExceptionInterface && !($error instanceof StepMisuseException));
+    }
 
-        return $isUnrecoverable && $error->getPrevious() instanceof StepException ? $error : null;
+    /** If the handler with steps has given up and has undos, suspends the job and hides the error from Messenger. */
+    private function undoStepsIfGivenUp(): void
+    {
+        // After an earlier delivery (see `fence`), the handler may give up before it reaches its first step again.
+        $name = $this->stamp->stepHandler ?? ($this->job->fence > 1 ? array_key_first($this->deliberateErrors) : null);
+        $error = $this->deliberateErrors[(string) $name] ?? null;
+        if ($error && JobInternals::suspendToUndo($this->job, $error)) {
+            unset($this->errors[(string) $name]);
+        }
     }
 
     /**

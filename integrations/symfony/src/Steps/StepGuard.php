@@ -7,7 +7,6 @@ namespace JobQueue\Symfony\Steps;
 
 use JobQueue\Symfony\Doctrine\Connections;
 use JobQueue\Symfony\JobStamp;
-use Symfony\Component\Messenger\Exception\UnrecoverableMessageHandlingException;
 
 /**
  * Rejects the uses of the service Steps that would give wrong results. A step is a part of a handler whose result is
@@ -66,8 +65,8 @@ final class StepGuard
         }
     }
 
-    private static function stepError(string $step, string $problem): UnrecoverableMessageHandlingException
+    private static function stepError(string $step, string $problem): StepMisuseException
     {
-        return new UnrecoverableMessageHandlingException("Step \"$step\": $problem.");
+        return new StepMisuseException("Step \"$step\": $problem.");
     }
 }

@@ -121,6 +121,11 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
             $this->logSuppressedError($job, $e, isOnlyThrottled: $throttled && count($errors) === 1);
         }
 
+        $detail = JobInternals::stepDetail($job);
+        if ($detail !== null) {
+            $this->logger->info('Message {id}: {detail}', ['id' => $job->id, 'detail' => $detail]);
+        }
+
         // These calls may suspend the job or throw. They differ only in the envelope that the exception would carry.
         if ($job->isSuspended()) {
             self::startOrFinishUndoing($afterHandlers, $stamp, $job);

@@ -5,7 +5,6 @@ declare(strict_types=1);
 
 namespace JobQueue\Symfony\Steps;
 
-use JobQueue\StepException;
 use JobQueue\Symfony\JobStamp;
 use Symfony\Component\Messenger\Envelope;
 use Symfony\Component\Messenger\Exception\HandlerFailedException;
@@ -67,8 +66,8 @@ final class SuspensionBoundary implements MiddlewareInterface
     /**
      * Calls the rest of the stack, which includes the handlers only for a message without a job.
      *
-     * Such a handler's steps are kept in memory, in `stepsWithoutJob`, which is null until it uses Steps. If it calls
-     * Steps::fail() or does not catch a step's failure, its completed steps must be undone, for example by a refund.
+     * Such a handler's steps are kept in memory, in `stepsWithoutJob`, which is null until it uses Steps. If it gives
+     * up, its completed steps must be undone, for example by a refund.
      * That happens here, because without a job no later run could do it.
      */
     private function callRemainingStack(Envelope $envelope, StackInterface $stack): Envelope
@@ -84,7 +83,10 @@ final class SuspensionBoundary implements MiddlewareInterface
             return $result;
         } catch (HandlerFailedException $e) {
             $steps = $this->current->stepsWithoutJob;
-            if ($steps && ($steps->explicitFailure || $e->getWrappedExceptions(StepException::class))) {
+            if (
+                $steps &&
+                ($steps->explicitFailure || array_filter($e->getWrappedExceptions(), HandlerSequence::givesUp(...)))
+            ) {
                 $steps->undo();
             }
 
