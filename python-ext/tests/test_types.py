@@ -75,6 +75,7 @@ BAD = {
     'def g(job: Job) -> str: n = job.step("a", load, "file"); return n': "return-value",
     'def h(job: Job) -> None: job.step("a", load, "file", undo=5)': "call-arg",
     'def i(job: Job) -> str: n = job.step("a", load, "", undo=print); return n': "return-value",
+    'def j(job: Job) -> None: job.step("a", lambda: double("two"), undo=print)': "arg-type",
     'double("two")': "arg-type",
     'text: str = count.delay("a").wait()': "assignment",
     'task("a", trys=3)': "call-arg",

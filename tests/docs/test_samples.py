@@ -3,6 +3,8 @@
 import functools
 import os
 import re
+import subprocess
+import sys
 
 import pytest
 
@@ -41,3 +43,16 @@ def test_every_command_is_in_a_code_fence():
     for page in PAGES:
         prose = FENCE.sub("", page.read_text(encoding="utf-8"))
         assert not INDENTED_COMMAND.findall(prose), page.relative_to(ROOT)
+
+
+@pytest.mark.slow
+def test_the_guide_to_steps_passes_mypy(tmp_path):
+    pytest.importorskip("mypy")
+    for sample in samples_of(ROOT / "doc/guides/steps.md"):
+        if sample.language == "python" and not sample.skip_reason:
+            context = "from jobqueue import *\nqueue: Queue\njob: Job\n"
+            (tmp_path / f"line_{sample.line}.py").write_text(context + sample.code)
+    options = ["--strict", "--follow-imports=silent", "--enable-incomplete-feature=Unpack"]
+    command = [sys.executable, "-m", "mypy", *options, "."]
+    environment = os.environ | {"MYPYPATH": str(ROOT / "python-ext/src")}
+    subprocess.run(command, cwd=tmp_path, env=environment, check=True)

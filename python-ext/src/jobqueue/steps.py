@@ -68,6 +68,7 @@ class StepMethods:
         return _Using(job, earlier | {k: v for k, v in options.items() if v is not None})
 
     # A ParamSpec allows no further keyword, so the arguments are not checked if there is an undo.
+    # A TypeVarTuple would check them, but reject those that are passed by keyword.
     @overload
     def step(
         self, name: str, function: Callable[..., R], /, *args: Any, undo: Undo | None, **kwargs: Any
