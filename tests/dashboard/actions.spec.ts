@@ -220,7 +220,7 @@ test("cancelled jobs are listed and retried apart from failures", async ({ ui, s
 
     await ui.link("Cancelled").click();
     await ui.link("remind").click();
-    await expect(ui.link(`Open job ${id}`)).toBeVisible();
+    await expect(ui.link(`Open job ${id.slice(-8)}`)).toBeVisible();
     await ui.button("Delete all").click();
     await ui.confirm("Delete 1 job");
     await site.expectQueue("default", { cancelled: 0 });
@@ -385,7 +385,7 @@ test("a flow is drawn, and can be retried or cancelled", async ({ ui, site }) =>
     await expect(ui.main).toContainText("Progress 33.3%");
     const graph = ui.main.getByRole("group", { name: "Flow graph" });
     await expect(graph.locator(".edge")).toHaveCount(2);
-    await ui.link("us: fetch, dead", graph).click();
+    await ui.link("fetch Dead · us", graph).click();
     await expect(ui.card("Timeline")).toContainText("refused");
     await ui.link("View flow").click();
     await ui.button("Retry dead jobs").click();

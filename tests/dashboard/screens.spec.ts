@@ -50,10 +50,31 @@ test("hostile names, payloads and errors are shown as text", async ({ ui, site, 
 test("every screen fits a phone, even with long names", async ({ ui, site, page }) => {
     await page.setViewportSize(PHONE);
     const data = await populate(site, "_W".repeat(40));
-    await visitScreens(ui, data, (screen) => ui.expectNoSidewaysScrolling(screen));
+    await visitScreens(ui, data, async (screen) => {
+        await ui.expectNoSidewaysScrolling(screen);
+        await ui.expectAccessible(`${screen} on a phone`);
+    });
     await ui.section("Dead jobs").click();
     await ui.expectLoaded(data.text("refused"));
-    await ui.expectAccessible("dead jobs on a phone");
+});
+
+test("warnings show their buttons on a phone, and fold if many", async ({ ui, site, page }) => {
+    await page.setViewportSize(PHONE);
+    for (const tag of "abcd") site.run(["pause", "mail", `--tag=${tag.repeat(20)}`, "--force"]);
+    await ui.open("queues");
+    const buttons = ui.button("Resume", ui.warnings());
+    await expect(buttons.nth(1)).toBeInViewport({ ratio: 1 });
+    await expect(buttons).toHaveCount(2);
+    await ui.button("Show all 4 warnings").click();
+    await expect(buttons).toHaveCount(4);
+    await ui.expectAccessible("many warnings");
+});
+
+test("a relative time is not cut to whole hours or days", async ({ ui, site }) => {
+    site.push({ name: "soon", delay: "118m" }, { name: "later", delay: "47h" });
+    await ui.open("jobs?state=delayed");
+    await expect(ui.row("soon")).toContainText(/in 1 h 5\d min/);
+    await expect(ui.row("later")).toContainText(/in 1 d 2\d h/);
 });
 
 test("an empty store and a wrong address are explained", async ({ ui }) => {

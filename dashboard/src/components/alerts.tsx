@@ -1,5 +1,6 @@
 // The warnings above every screen that say why jobs are not running: paused jobs, paused workers,
 // and queues that no worker serves. Each has a button for the remedy.
+import { useState } from "preact/hooks";
 import { post } from "../lib/api";
 import { describeFilter } from "../lib/format";
 import { usePoll } from "../lib/poll";
@@ -15,7 +16,8 @@ import { Time } from "./time";
 import { ResumeWorkerButton } from "./workers";
 
 const INTERVAL_MS = 10_000;
-const MAX_QUEUES = 10;
+/** More warnings would fill the screen of a phone. */
+const ROWS_SHOWN = 2;
 
 /** A pause of the jobs in one queue that have a certain name, group, tag or argument. */
 function PauseRow(pause: Pause) {
@@ -68,21 +70,33 @@ function UnservedRow(queue: string) {
 }
 
 export function Alerts() {
+    const [isExpanded, setExpanded] = useState(false);
     const overview = usePoll<Overview>("overview", {}, INTERVAL_MS).data;
     const { unserved = [], pauses = [] } = overview ?? {};
     // Only the reply's list of pauses is needed, not its page of workers.
     const workers = usePoll<WorkerList>("workers", { limit: 1 }, INTERVAL_MS).data;
+    // Deliberate pauses come last, so that they cannot hide a fault.
     const rows = [
+        ...unserved.map(UnservedRow),
         ...pauses.map(PauseRow),
         ...(workers?.pauses ?? []).map(WorkerPauseRow),
-        ...unserved.slice(0, MAX_QUEUES).map(UnservedRow),
     ];
     if (rows.length === 0) return null;
     return (
         <Notice tone="warning">
-            <ul class="alerts" aria-label="Warnings" tabIndex={0}>
-                {rows}
-                {unserved.length > MAX_QUEUES && <li>Other queues have no worker either.</li>}
+            <ul class="alerts" aria-label="Warnings">
+                {isExpanded ? rows : rows.slice(0, ROWS_SHOWN)}
+                {rows.length > ROWS_SHOWN && (
+                    <li>
+                        <button
+                            class="button"
+                            aria-expanded={isExpanded}
+                            onClick={() => setExpanded(!isExpanded)}
+                        >
+                            {isExpanded ? "Show fewer" : `Show all ${rows.length} warnings`}
+                        </button>
+                    </li>
+                )}
             </ul>
         </Notice>
     );

@@ -9,10 +9,10 @@ import {
     type Point,
 } from "@dagrejs/dagre";
 import { useMemo } from "preact/hooks";
-import { label, truncate } from "../lib/format";
+import { truncate } from "../lib/format";
 import { jobLink } from "../lib/router";
 import type { FlowMember } from "../lib/types";
-import { toneOf } from "./badge";
+import { stateLabel, toneOf } from "./badge";
 
 const NODE = { width: 176, height: 54 };
 const GAP = 18;
@@ -110,29 +110,27 @@ function curve(points: Point[]): string {
 function Member({ member, position }: { member: FlowMember; position: Point }) {
     // A batch does not record the name of a member that did not complete.
     const name = member.name ?? `Member ${member.key}`;
-    const description = `${member.key}: ${name}, ${member.state}`;
     const box = (
         <g
             class={`tone-${toneOf(member.state)}`}
             transform={`translate(${position.x} ${position.y})`}
         >
-            <title>{description}</title>
             <rect {...NODE} rx={9} />
             <text x={13} y={23}>
-                {truncate(name, MAX_NAME_LENGTH)}
+                {truncate(name, MAX_NAME_LENGTH)}{" "}
             </text>
             <text x={13} y={41}>
-                <tspan>{label(member.state)}</tspan>
+                <tspan>{stateLabel(member.state)}</tspan>
                 {member.name && ` · ${truncate(member.key, MAX_KEY_LENGTH)}`}
             </text>
         </g>
     );
-    return member.job_id ? (
-        <a href={jobLink(member.job_id)} aria-label={description}>
-            {box}
-        </a>
-    ) : (
-        box
+    // Inside the link, the tooltip would replace the visible text as its accessible name.
+    return (
+        <g>
+            <title>{`${member.key}: ${name}`}</title>
+            {member.job_id ? <a href={jobLink(member.job_id)}>{box}</a> : box}
+        </g>
     );
 }
 

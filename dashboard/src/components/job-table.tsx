@@ -103,7 +103,7 @@ function Row({ job, startedAt, checkbox }: RowProps & { checkbox: ComponentChild
                 <Time at={job.enqueued_at} />
             </td>
             <td class="job-open">
-                <a href={jobLink(id)} aria-label={`Open job ${id}`} title={id}>
+                <a href={jobLink(id)} aria-label={`Open job ${shortId(id)}`} title={id}>
                     <code>{shortId(id)}</code>
                     <ChevronRight />
                 </a>

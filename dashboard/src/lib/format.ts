@@ -47,13 +47,16 @@ export function secondsBetween(from: string, to: string): number {
     return (Date.parse(to) - Date.parse(from)) / 1000;
 }
 
-/** "just now", "3 min ago", "in 2 h". */
+/** A duration that is rounded to minutes from one minute on: "45 s", "3 min", "1 h 58 min". */
+export function roughDuration(seconds: number): string {
+    return duration(seconds < 60 ? Math.ceil(seconds) : Math.round(seconds / 60) * 60);
+}
+
+/** "just now", "3 min ago", "in 1 h 58 min". */
 export function relative(time: string, now: number): string {
     const seconds = Math.trunc((Date.parse(time) - now) / 1000);
     if (seconds === 0) return "just now";
-    // Only the larger unit of "3 min 20 s" is shown.
-    const [amount, unit] = duration(Math.abs(seconds)).split(" ");
-    return seconds < 0 ? `${amount} ${unit} ago` : `in ${amount} ${unit}`;
+    return seconds < 0 ? `${roughDuration(-seconds)} ago` : `in ${roughDuration(seconds)}`;
 }
 
 const dateAndTime = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "long" });

@@ -161,7 +161,9 @@ function MostCommon({ breakdown, filter, onCountAll }: MostCommonProps) {
     const [isInitiallyOpen] = useState(() => matchMedia("(width >= 52rem)").matches);
     return (
         <details class="card most-common" open={isInitiallyOpen}>
-            <summary>{describeBreakdown(breakdown, `${tabOf(filter)} job`.trim())}</summary>
+            <summary>
+                <h2>{describeBreakdown(breakdown, `${tabOf(filter)} job`.trim())}</h2>
+            </summary>
             <BreakdownColumns breakdown={breakdown} filter={filter} />
             {!breakdown.complete && (
                 <button class="button" onClick={onCountAll}>

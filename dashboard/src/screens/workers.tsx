@@ -80,7 +80,7 @@ const COLUMNS: Column<Worker>[] = [
             )),
     },
     { title: "Running jobs", kind: "text", cell: (worker) => <RunningJobs {...worker} /> },
-    { title: "Reserved", kind: "number", cell: ({ reserved }) => <Count value={reserved} /> },
+    { title: "Fetched", kind: "number", cell: ({ reserved }) => <Count value={reserved} /> },
     {
         title: "Processes",
         kind: "number",

@@ -5,6 +5,12 @@ import { Site, TOKEN } from "./site";
 
 export { expect };
 
+/** Rules of WCAG levels A and AA that axe does not run by default. */
+const EXTRA_RULES = {
+    "label-content-name-mismatch": { enabled: true },
+    "target-size": { enabled: true },
+};
+
 export class Dashboard {
     readonly main: Locator;
     readonly dialog: Locator;
@@ -59,16 +65,16 @@ export class Dashboard {
         await expect(this.page.getByRole("progressbar", { name: "Loading" })).toHaveCount(0);
     }
 
-    /** Fails the test, without ending it, if axe finds a serious or critical violation. */
+    /** Fails the test, without ending it, if axe finds a violation. */
     async expectAccessible(description: string) {
         // The default mode opens a second page for each run, which only helps with iframes.
         const { violations } = await new AxeBuilder({ page: this.page })
             .setLegacyMode()
-            .options({ resultTypes: ["violations"], preload: false })
+            .options({ resultTypes: ["violations"], preload: false, rules: EXTRA_RULES })
             .analyze();
-        const found = violations
-            .filter(({ impact }) => impact === "serious" || impact === "critical")
-            .flatMap(({ id, nodes }) => nodes.map((n) => `${id}: ${n.html} ${n.failureSummary}`));
+        const found = violations.flatMap(({ id, nodes }) =>
+            nodes.map((n) => `${id}: ${n.html} ${n.failureSummary}`),
+        );
         expect.soft(found, description).toEqual([]);
     }
 

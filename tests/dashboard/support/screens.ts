@@ -20,7 +20,7 @@ export async function populate(site: Site, suffix = "") {
         job("send", fail, { tries: 2, group: text("tenant"), unique: text("unique") }),
         job("render", { result: text("result") }, { track: true }),
         job("convert", { hold: text("halfway") }),
-        job("remind", {}, { delay: 3600 }),
+        job("remind", {}, { delay: 3600, id: "reminder-for-invoice-7" }),
     );
     const flow = site.flow(
         "graph",
