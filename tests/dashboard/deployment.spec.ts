@@ -27,7 +27,9 @@ test("the dashboard asks for the token until it gets the right one", async ({ ui
 test("read-only mode shows every screen but offers no action", async ({ ui, site }) => {
     const data = await populate(site);
     await site.serve("--read-only");
-    const buttons = ui.main.getByRole("button", { name: /^(?!Search$)/ });
+    const buttons = ui.main
+        .getByRole("button", { name: /^(?!Search$)/ })
+        .and(ui.main.locator(":not([title^='Sort by'])"));
     await visitScreens(ui, data, async (screen) => {
         await expect(ui.main).toContainText("Read-only mode");
         await expect(buttons, screen).toHaveText(screen === "doctor" ? ["Run again"] : []);

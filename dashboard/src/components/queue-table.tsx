@@ -1,8 +1,10 @@
 // The table of queues, and the parts of it that a queue's own screen also uses.
 import { Layers, Pause, Play } from "lucide-preact";
-import { post, type ApiError } from "../lib/api";
+import { get, MAX_PAGE_SIZE, post, type ApiError } from "../lib/api";
 import { duration } from "../lib/format";
+import { useResource } from "../lib/poll";
 import { link, queueLink } from "../lib/router";
+import { currentOrder, sortRows } from "../lib/sort";
 import type { Queue, QueueList, QueueSummary } from "../lib/types";
 import { path } from "../lib/url";
 import { ActionButton, DialogButton } from "./action";
@@ -59,9 +61,17 @@ export function PauseQueueButton({ queue: { queue, paused } }: { queue: Queue | 
     return <DialogButton label="Pause" icon={Pause} dialog={dialog} />;
 }
 
-function stateColumn(state: "ready" | "delayed" | "blocked" | "reserved"): Column<QueueSummary> {
+type CountedState = "ready" | "delayed" | "blocked" | "reserved";
+
+const sortBy = (name: "queue" | CountedState | "dead" | "done" | "failed") => ({
+    name,
+    value: (row: QueueSummary) => row[name],
+});
+
+function stateColumn(state: CountedState): Column<QueueSummary> {
     return {
         title: stateLabel(state),
+        sort: sortBy(state),
         kind: "number",
         cell: (row) => (
             <Count value={row[state]} href={link("jobs", { queue: row.queue, state })} />
@@ -72,6 +82,7 @@ function stateColumn(state: "ready" | "delayed" | "blocked" | "reserved"): Colum
 const COLUMNS: Column<QueueSummary>[] = [
     {
         title: "Queue",
+        sort: sortBy("queue"),
         kind: "text",
         cell: ({ queue, pause }) => (
             <>
@@ -86,22 +97,66 @@ const COLUMNS: Column<QueueSummary>[] = [
             </>
         ),
     },
-    { title: "Status", cell: (row) => <QueueBadge queue={row} /> },
+    {
+        title: "Status",
+        sort: { name: "status", value: statusOf },
+        cell: (row) => <QueueBadge queue={row} />,
+    },
     ...(["ready", "delayed", "blocked", "reserved"] as const).map(stateColumn),
     {
         title: "Dead",
+        sort: sortBy("dead"),
         kind: "number",
         cell: ({ queue, dead }) => <Count value={dead} href={link("dead", { queue })} danger />,
     },
-    { title: "Oldest ready", kind: "number", cell: (row) => duration(row.oldest_ready_age) },
-    { title: "Done (1 h)", kind: "number", cell: (row) => <Count value={row.done} /> },
-    { title: "Failed (1 h)", kind: "number", cell: (row) => <Count value={row.failed} /> },
+    {
+        title: "Oldest ready",
+        sort: { name: "oldest", value: (row) => row.oldest_ready_age ?? -1 },
+        kind: "number",
+        cell: (row) => duration(row.oldest_ready_age),
+    },
+    {
+        title: "Done (1 h)",
+        sort: sortBy("done"),
+        kind: "number",
+        cell: (row) => <Count value={row.done} />,
+    },
+    {
+        title: "Failed (1 h)",
+        sort: sortBy("failed"),
+        kind: "number",
+        cell: (row) => <Count value={row.failed} />,
+    },
     { title: "Actions", kind: "actions", cell: (row) => <PauseQueueButton queue={row} /> },
 ];
 
-export function QueueTable({ list, filtered }: { list: QueueList; filtered?: boolean }) {
+/** Polls all matching queues, because the server lists them only by name. */
+export function useQueues(search = "") {
+    async function load(stopped: AbortSignal) {
+        const params = { search, limit: MAX_PAGE_SIZE };
+        const list = await get<QueueList>("queues", params);
+        while (list.next && !stopped.aborted) {
+            const page = await get<QueueList>("queues", { ...params, after: list.next });
+            list.queues.push(...page.queues);
+            list.next = page.next;
+        }
+        return list;
+    }
+    return useResource(search, load);
+}
+
+interface QueueTableProps {
+    list: QueueList;
+    /** The range of the sorted queues to show. */
+    start?: number;
+    end: number;
+    filtered?: boolean;
+}
+
+export function QueueTable({ list, start, end, filtered }: QueueTableProps) {
     // The server has not finished its first count of the jobs.
     if (list.sampled_at === null) return <Loading />;
+    const order = currentOrder(COLUMNS.flatMap(({ sort }) => sort ?? []));
     const empty = filtered ? (
         <Empty icon={Layers} title="No queues match" />
     ) : (
@@ -113,7 +168,8 @@ export function QueueTable({ list, filtered }: { list: QueueList; filtered?: boo
         <Table
             label="Queues"
             columns={COLUMNS}
-            rows={list.queues}
+            rows={sortRows(list.queues, order).slice(start, end)}
+            order={order}
             rowKey={(row) => row.queue}
             empty={empty}
         />

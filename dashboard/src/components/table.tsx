@@ -1,8 +1,16 @@
 // Tables and their pagination.
-import { ChevronLeft, ChevronRight, ChevronsLeft, ChevronsRight } from "lucide-preact";
+import {
+    ArrowDown,
+    ArrowUp,
+    ChevronLeft,
+    ChevronRight,
+    ChevronsLeft,
+    ChevronsRight,
+} from "lucide-preact";
 import type { ComponentChildren } from "preact";
 import { number } from "../lib/format";
-import { linkWith, route } from "../lib/router";
+import { linkWith, navigate, route } from "../lib/router";
+import { sortLink, type Order, type SortKey } from "../lib/sort";
 import { CardFooter } from "./page";
 
 export interface Column<Row> {
@@ -10,6 +18,7 @@ export interface Column<Row> {
     /** "text" wraps long values. "number" and "actions" are aligned to the right. */
     kind?: "text" | "number" | "actions";
     cell: (row: Row) => ComponentChildren;
+    sort?: SortKey<Row>;
 }
 
 export interface TableProps<Row> {
@@ -20,23 +29,42 @@ export interface TableProps<Row> {
     rowKey: (row: Row) => string;
     /** Shown instead of the table if there are no rows. */
     empty?: ComponentChildren;
+    /** The order of `rows`, if columns have sort keys. */
+    order?: Order<Row>;
 }
 
-export function Table<Row>({ label, columns, rows, rowKey, empty }: TableProps<Row>) {
+function Header<Row>({ title, kind, sort, order }: Column<Row> & { order?: Order<Row> }) {
+    if (!sort) {
+        return (
+            <th scope="col" class={kind}>
+                {kind === "actions" ? <span class="visually-hidden">{title}</span> : title}
+            </th>
+        );
+    }
+    const direction = order?.key === sort ? order.direction : undefined;
+    const willDescend = direction ? direction === "ascending" : kind === "number";
+    return (
+        <th scope="col" class={kind} aria-sort={direction}>
+            <button
+                title={`Sort by ${title}`}
+                onClick={() => navigate(sortLink(sort.name, willDescend))}
+            >
+                {title}
+                {direction && (direction === "ascending" ? <ArrowUp /> : <ArrowDown />)}
+            </button>
+        </th>
+    );
+}
+
+export function Table<Row>({ label, columns, rows, rowKey, empty, order }: TableProps<Row>) {
     if (rows.length === 0) return <>{empty}</>;
     return (
         <div class="table-scroll">
             <table class="table" aria-label={label}>
                 <thead>
                     <tr>
-                        {columns.map(({ title, kind }) => (
-                            <th scope="col" class={kind}>
-                                {kind === "actions" ? (
-                                    <span class="visually-hidden">{title}</span>
-                                ) : (
-                                    title
-                                )}
-                            </th>
+                        {columns.map((column) => (
+                            <Header {...column} order={order} />
                         ))}
                     </tr>
                 </thead>

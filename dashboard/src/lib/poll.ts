@@ -111,7 +111,11 @@ function startPolling<T>(
 }
 
 /** Polls `load` while the component is shown. `key` must change whenever `load` does. */
-export function useResource<T>(key: string, load: Loader<T>, intervalMs: number): Resource<T> {
+export function useResource<T>(
+    key: string,
+    load: Loader<T>,
+    intervalMs = DEFAULT_INTERVAL_MS,
+): Resource<T> {
     const [latest, setLatest] = useState<Resource<T> & { key?: string }>({});
 
     useEffect(

@@ -3,15 +3,15 @@ import { BacklogCard, countDueJobs } from "../components/breakdown";
 import { FailingCard } from "../components/failing";
 import { MetricsCharts, periodStats, PeriodTabs, useOverview } from "../components/metrics";
 import { Card, PageHeader, Stats, type Stat } from "../components/page";
-import { QueueTable } from "../components/queue-table";
+import { QueueTable, useQueues } from "../components/queue-table";
 import { SampleStatus } from "../components/sample-status";
 import { SearchBox } from "../components/search";
 import { Loaded, Loading } from "../components/states";
 import { MAX_PAGE_SIZE } from "../lib/api";
 import { compact, duration } from "../lib/format";
 import { usePoll } from "../lib/poll";
-import { link } from "../lib/router";
-import type { Overview, QueueList, WorkerList } from "../lib/types";
+import { link, route } from "../lib/router";
+import type { Overview, WorkerList } from "../lib/types";
 import { RunningJobs } from "./workers";
 
 const JOBS_SHOWN = 5;
@@ -62,7 +62,7 @@ function LongestRunning() {
 
 export function OverviewScreen() {
     const overview = useOverview();
-    const queues = usePoll<QueueList>("queues", { limit: MAX_PAGE_SIZE });
+    const queues = useQueues();
     const fullest = queues.data?.queues.toSorted((a, b) => countDueJobs(b) - countDueJobs(a))[0];
     return (
         <>
@@ -96,14 +96,14 @@ export function OverviewScreen() {
             </Loaded>
             <Card
                 title="Queues"
-                aside={<a href={link("queues")}>View all {queues.data?.total || ""}</a>}
+                aside={
+                    <a href={link("queues", { sort: route.value.query.sort })}>
+                        View all {queues.data?.total || ""}
+                    </a>
+                }
             >
                 <Loaded resource={queues}>
-                    {(data) => (
-                        <QueueTable
-                            list={{ ...data, queues: data.queues.slice(0, QUEUES_SHOWN) }}
-                        />
-                    )}
+                    {(data) => <QueueTable list={data} end={QUEUES_SHOWN} />}
                 </Loaded>
             </Card>
         </>

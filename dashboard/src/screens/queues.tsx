@@ -1,18 +1,20 @@
 // The list of queues.
 import { Filters } from "../components/form";
 import { PageHeader } from "../components/page";
-import { QueueTable } from "../components/queue-table";
+import { QueueTable, useQueues } from "../components/queue-table";
 import { SampleStatus } from "../components/sample-status";
 import { LoadedCard } from "../components/states";
 import { Pager } from "../components/table";
 import { plural } from "../lib/format";
-import { usePoll } from "../lib/poll";
 import { route } from "../lib/router";
-import type { QueueList } from "../lib/types";
+
+const PAGE_SIZE = 50;
 
 export function QueuesScreen() {
     const { search, after } = route.value.query;
-    const list = usePoll<QueueList>("queues", { search, after });
+    const list = useQueues(search);
+    const start = Number(after) || 0;
+    const end = start + PAGE_SIZE;
     return (
         <>
             <PageHeader title="Queues" badge={<SampleStatus sampledAt={list.data?.sampled_at} />}>
@@ -25,8 +27,8 @@ export function QueuesScreen() {
             <LoadedCard resource={list}>
                 {(data) => (
                     <>
-                        <QueueTable list={data} filtered={!!search} />
-                        <Pager next={data.next}>
+                        <QueueTable list={data} start={start} end={end} filtered={!!search} />
+                        <Pager next={end < data.total ? String(end) : null}>
                             {data.total > 0 && plural(data.total, "queue")}
                         </Pager>
                     </>
