@@ -11,6 +11,7 @@
 #include <jobqueue/filter.h>
 
 #include "server/request.h"
+#include "server/snapshot.h"
 
 extern const jobq__route jobq__api_action_routes[], jobq__api_dead_routes[],
     jobq__api_doctor_routes[], jobq__api_flow_routes[], jobq__api_job_routes[],
@@ -44,6 +45,8 @@ int jobq__api_apply_to_id(jobq__request *request, jobq_action_kind kind,
  * off. */
 const char *jobq__api_hidden_fields(const jobq__server *server);
 
+/* Writes the fields from which the dashboard estimates when a queue will be empty. */
+void jobq__api_write_pace(jobq__json *json, jobq__pace pace);
 /* Writes the fields of a job that lists show, as an object. */
 void jobq__api_write_summary(jobq__json *json, jobq_queue *queue, const jobq_info *job);
 /* The handler of /api/newest. */

@@ -20,7 +20,7 @@
 
 /* Reads the queue's health, from the snapshot if the queue is too large to count in a request. */
 static int read_health(jobq__request *request, const char *name, jobq__queue_health *health,
-                       jobq__worker_count *workers)
+                       jobq__worker_count *workers, jobq__pace *pace)
 {
     const jobq__snapshot *snapshot =
         jobq__sampler_lock(request->server->sampler, JOBQ__SAMPLE_QUEUES);
@@ -32,6 +32,7 @@ static int read_health(jobq__request *request, const char *name, jobq__queue_hea
 
     if (is_large)
         *health = sample->health;
+    *pace = sample ? sample->pace : (jobq__pace){0};
     jobq__sampler_unlock(request->server->sampler);
 
     if (is_large) {
@@ -45,6 +46,15 @@ static int read_health(jobq__request *request, const char *name, jobq__queue_hea
     *workers = jobq__workers_count_running(live, (jobq_slice){name, strlen(name)});
     jobq_workers_free(live);
     return rc;
+}
+
+void jobq__api_write_pace(jobq__json *json, jobq__pace pace)
+{
+    jobq__json_real(json, "done_per_minute", pace.done_per_minute);
+    if (pace.has_backlog_change)
+        jobq__json_int(json, "backlog_change", pace.backlog_change);
+    else
+        jobq__json_null(json, "backlog_change");
 }
 
 static int write_limits(jobq__request *request)
@@ -78,7 +88,8 @@ static int get_queue(jobq__request *request)
     jobq_limits *pauses = NULL;
     jobq__queue_health health;
     jobq__worker_count workers;
-    int rc = read_health(request, name, &health, &workers);
+    jobq__pace pace;
+    int rc = read_health(request, name, &health, &workers, &pace);
 
     if (rc == 0 && health.stats[JOBQ_STAT_PAUSED])
         rc = jobq_queue_paused_queues(request->queue, &pauses);
@@ -86,6 +97,7 @@ static int get_queue(jobq__request *request)
         return rc;
 
     jobq__emit_health(JOBQ__JSON_FIELDS(request->json), name, &health, workers);
+    jobq__api_write_pace(request->json, pace);
     jobq_queue_pause_fields(jobq_limits_find_pause(pauses, name), JOBQ__JSON_FIELDS(request->json));
     jobq_limits_free(pauses);
     return write_limits(request);

@@ -194,6 +194,7 @@ static void write_queue(jobq__json *json, const jobq__snapshot *snapshot,
     jobq_queue_pause_fields(jobq_limits_find_pause(pauses, queue->name), JOBQ__JSON_FIELDS(json));
     jobq__json_int(json, "done", done);
     jobq__json_int(json, "failed", failed);
+    jobq__api_write_pace(json, queue->pace);
     jobq__json_close(json, '}');
 }
 

@@ -29,10 +29,18 @@ typedef struct {
     int64_t minute, done, failed;
 } jobq__minute_outcomes;
 
+/* How a queue has moved since the previous minute (rule X8). */
+typedef struct {
+    double done_per_minute;
+    int64_t backlog_change;
+    bool has_backlog_change;
+} jobq__pace;
+
 /* The cached data of one queue. */
 typedef struct {
     jobq__queue_health health;
     jobq__worker_count workers;
+    jobq__pace pace;
     bool has_stats;          /* the queue has been counted; replies omit it until then */
     bool is_changed;         /* a request has changed the queue since it was counted */
     bool may_have_done_jobs; /* only checked beyond JOBQ__MANY_QUEUES queues; otherwise true */

@@ -156,22 +156,51 @@ static int probe_done_jobs(jobq__snapshot_cache *cache, const char *name, bool *
     return 0;
 }
 
+/* Growth is taken from the backlog that workers record, because the metrics count a push only when
+ * its job starts. A queue without due jobs needs no estimate, and is spared that read. */
+static int read_pace(jobq__snapshot_cache *cache, const jobq__queue_sample *queue,
+                     const int64_t *stats, jobq__pace *out)
+{
+    const int64_t now_ms = jobq__clock_wall_ms();
+    const int64_t first_minute = queue->metrics_read_at_ms / JOBQ__MINUTE_MS - 1;
+    const int64_t span_ms = queue->metrics_read_at_ms - first_minute * JOBQ__MINUTE_MS;
+    int64_t done = 0, backlog = -1;
+    int rc = 0;
+
+    for (size_t i = 0; i < JOBQ__HOUR_MINUTES; i++)
+        if (queue->last_hour[i].minute >= first_minute)
+            done += queue->last_hour[i].done;
+    if (stats[JOBQ_STAT_READY] + stats[JOBQ_STAT_BLOCKED] > 0)
+        rc = jobq_queue_backlogs(cache->store, queue->name, now_ms / JOBQ__MINUTE_MS - 1, 1,
+                                 &backlog);
+    if (rc < 0)
+        return rc;
+    *out = (jobq__pace){.done_per_minute = (double)done * JOBQ__MINUTE_MS / (double)span_ms,
+                        .backlog_change = stats[JOBQ_STAT_BACKLOG] - backlog,
+                        .has_backlog_change = backlog >= 0};
+    return 0;
+}
+
 /* Counts the jobs of one queue. If the queue is paused, it also reads the details of the pauses. */
 int jobq__cache_update_stats(jobq__snapshot_cache *cache, jobq__queue_sample *queue)
 {
     bool may_have_done_jobs = true;
     jobq__queue_health health;
+    jobq__pace pace = {0};
     int rc = jobq__health_read(cache->store, queue->name, JOBQ__RECENTLY_DEAD_MAX, &health);
 
     if (rc == 0 && health.stats[JOBQ_STAT_PAUSED])
         rc = update_paused_queues(cache);
     if (rc == 0)
         rc = probe_done_jobs(cache, queue->name, &may_have_done_jobs);
+    if (rc == 0)
+        rc = read_pace(cache, queue, health.stats, &pace);
     if (rc < 0)
         return rc;
 
     pthread_mutex_lock(&cache->lock);
     queue->health = health;
+    queue->pace = pace;
     queue->has_stats = true;
     queue->may_have_done_jobs = may_have_done_jobs;
     pthread_mutex_unlock(&cache->lock);

@@ -6,6 +6,16 @@ const header = (ui: Dashboard, name: string) =>
     ui.main.getByRole("columnheader", { name, exact: true });
 const names = (ui: Dashboard) => ui.main.locator("tbody td:first-child a");
 
+/** Changes the replies of an endpoint, for states that take minutes or a framework to reach. */
+function editReplies(ui: Dashboard, endpoint: string, edit: (reply: any) => object) {
+    return ui.page.route(new RegExp(`/api/${endpoint}(\\?|$)`), async (route) => {
+        const reply = await (await route.fetch()).json();
+        await route.fulfill({ json: { ...reply, ...edit(reply) } });
+    });
+}
+
+test.afterEach(({ page }) => page.unrouteAll({ behavior: "ignoreErrors" }));
+
 test("the keyboard sorts the queues of all pages, and the URL keeps the order", async ({
     ui,
     site,
@@ -39,4 +49,45 @@ test("the overview's queues can be sorted on a phone", async ({ ui, site, page }
     await expect(names(ui).first()).toHaveText("j");
     await ui.link("View all 10").click();
     await expect(names(ui)).toHaveText([..."jabcdefghi"]);
+});
+
+// rule X8
+test("only a queue that is being emptied has an estimate", async ({ ui, site }) => {
+    const draining = {
+        status: "active",
+        ready: 200,
+        blocked: 100,
+        oldest_due_age: 90,
+        done_per_minute: 60,
+        backlog_change: -60,
+    };
+    const small = { ready: 3, blocked: 0, backlog_change: 2 };
+    const cases: [object, string][] = [
+        [{ ready: 0, blocked: 0, delayed: 9 }, "–"],
+        [{ ...small, oldest_due_age: 2 }, "≈ 3 s at 60/min"],
+        [{}, "≈ 5 min at 60/min"],
+        [{ backlog_change: null }, "Unknown still measuring"],
+        [small, "Growing by 2 lately"],
+        [{ backlog_change: 0 }, "Unknown not shrinking"],
+        [{ done_per_minute: 0 }, "Unknown none done lately"],
+        [{ status: "paused", paused: true }, "Stopped paused"],
+        [{ ready: 0, oldest_due_age: null }, "Stopped paused"],
+        [{ status: "no_worker" }, "Stopped no worker"],
+        [{ status: "maintenance" }, "Stopped maintenance"],
+    ];
+    site.push({ name: "job" });
+    await editReplies(ui, "queues", ({ queues }) => ({
+        queues: cases.map(([fields], i) => ({
+            ...queues[0],
+            ...draining,
+            ...fields,
+            queue: `q${i}`,
+        })),
+    }));
+    await ui.open("queues?sort=empty_in");
+    await expect(ui.main.locator("[data-label='Empty in']")).toHaveText(
+        cases.map(([, text]) => text),
+    );
+    await ui.open("queues/default");
+    await ui.expectLoaded("Empty in Stopped no worker");
 });

@@ -67,5 +67,14 @@ def set_metrics(dsn: str, queue: str, minute: int, counters: dict[int, int]) -> 
             )
 
 
+def set_backlog(dsn: str, queue: str, minute: int, jobs: int) -> None:
+    path = dsn.removeprefix("sqlite://").partition("?")[0]
+    with closing(sqlite3.connect(path, timeout=60)) as database, database:
+        database.execute(
+            "INSERT INTO jobqueue_activity VALUES (2, ?, ?, x'', 1, 0, 0, 0, 0, ?, x'')",
+            (queue, minute * 60000, jobs),
+        )
+
+
 def current_minute() -> int:
     return int(time.time() // 60)

@@ -12,7 +12,8 @@ from datetime import datetime
 
 import pytest
 from sampling import DONE, FAILED, RUNS, WAITS
-from sampling import await_sample, current_minute, eventually, scrape, set_metrics, work
+from sampling import await_sample, current_minute, eventually, scrape, work
+from sampling import set_backlog, set_metrics
 from serving import ROOT
 from stores import STORES
 
@@ -73,6 +74,23 @@ def test_series_of_each_period(dsn, queue, serve):
     assert point["wait_p50"] == 2**22 / 1000
     assert server.get("/api/overview", minutes=1440, queue="b")["totals"]["done"] == 20000
     assert [row["done"] for row in server.get("/api/queues")["queues"]] == [90, 0]
+
+
+def test_pace_covers_the_previous_and_the_current_minute(dsn, queue, serve):
+    """rule X8"""
+    queue.push_many(("job", None, {"queue": name}) for name in "aaabc")
+    now = current_minute()
+    set_metrics(dsn, "a", now - 2, {DONE: 9000})
+    set_metrics(dsn, "a", now, {DONE: 120, FAILED: 9000})
+    set_backlog(dsn, "a", now - 1, 10)
+    set_backlog(dsn, "b", now - 1, 0)
+    server = serve()
+    await_sample(server)
+
+    rows = server.get("/api/queues")["queues"]
+    assert [row["backlog_change"] for row in rows] == [-7, 1, None]
+    assert 60 < rows[0]["done_per_minute"] <= 120 and rows[1]["done_per_minute"] == 0
+    assert server.get("/api/queues/a")["backlog_change"] == -7
 
 
 def test_only_recent_minutes_are_read_again(dsn, queue, serve):

@@ -2,6 +2,7 @@
 // with their counts. It reveals, for example, that one customer fills a queue. Each value links to
 // the jobs that have it. The job list uses BreakdownColumns, and other screens use BacklogCard.
 import { valuesOf } from "../lib/breakdown";
+import { countDueJobs } from "../lib/estimate";
 import type { Filter } from "../lib/filter";
 import { compact, plural, size } from "../lib/format";
 import { usePoll } from "../lib/poll";
@@ -103,8 +104,6 @@ export const describeBreakdown = ({ jobs, complete }: Breakdown, noun = "job") =
 
 const BACKLOG_INTERVAL_MS = 15_000;
 const MIN_BACKLOG = 20;
-
-export const countDueJobs = ({ ready, blocked }: Queue | QueueSummary) => ready + blocked;
 
 function Backlog({ queue, state }: { queue: string; state: string }) {
     const { data } = usePoll<Breakdown>("breakdown", { queue, state }, BACKLOG_INTERVAL_MS);

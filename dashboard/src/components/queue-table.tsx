@@ -1,7 +1,8 @@
 // The table of queues, and the parts of it that a queue's own screen also uses.
 import { Layers, Pause, Play } from "lucide-preact";
 import { get, MAX_PAGE_SIZE, post, type ApiError } from "../lib/api";
-import { duration } from "../lib/format";
+import { timeToEmpty } from "../lib/estimate";
+import { duration, NO_VALUE } from "../lib/format";
 import { useResource } from "../lib/poll";
 import { link, queueLink } from "../lib/router";
 import { currentOrder, sortRows } from "../lib/sort";
@@ -79,6 +80,14 @@ function stateColumn(state: CountedState): Column<QueueSummary> {
     };
 }
 
+function Explained({ value, note }: { value: string; note: string }) {
+    return (
+        <>
+            {value} {value !== NO_VALUE && <div class="explanation">{note}</div>}
+        </>
+    );
+}
+
 const COLUMNS: Column<QueueSummary>[] = [
     {
         title: "Queue",
@@ -114,6 +123,12 @@ const COLUMNS: Column<QueueSummary>[] = [
         sort: { name: "oldest", value: (row) => row.oldest_ready_age ?? -1 },
         kind: "number",
         cell: (row) => duration(row.oldest_ready_age),
+    },
+    {
+        title: "Empty in",
+        sort: { name: "empty_in", value: (row) => timeToEmpty(row).seconds },
+        kind: "number",
+        cell: (row) => <Explained {...timeToEmpty(row)} />,
     },
     {
         title: "Done (1 h)",

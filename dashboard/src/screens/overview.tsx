@@ -1,5 +1,5 @@
 // The first screen: totals and charts for all queues.
-import { BacklogCard, countDueJobs } from "../components/breakdown";
+import { BacklogCard } from "../components/breakdown";
 import { FailingCard } from "../components/failing";
 import { MetricsCharts, periodStats, PeriodTabs, useOverview } from "../components/metrics";
 import { Card, PageHeader, Stats, type Stat } from "../components/page";
@@ -8,6 +8,7 @@ import { SampleStatus } from "../components/sample-status";
 import { SearchBox } from "../components/search";
 import { Loaded, Loading } from "../components/states";
 import { MAX_PAGE_SIZE } from "../lib/api";
+import { countDueJobs } from "../lib/estimate";
 import { compact, duration } from "../lib/format";
 import { usePoll } from "../lib/poll";
 import { link, route } from "../lib/router";

@@ -14,6 +14,7 @@ import { SampleStatus } from "../components/sample-status";
 import { SetBy } from "../components/set-by";
 import { Loaded } from "../components/states";
 import { post } from "../lib/api";
+import { timeToEmpty } from "../lib/estimate";
 import { compact, duration, number, plural } from "../lib/format";
 import { usePoll } from "../lib/poll";
 import { link } from "../lib/router";
@@ -91,6 +92,7 @@ function queueStats(queue: Queue): Stat[] {
             value: compact(queue.backlog),
             note: queue.capacity ? `capacity ${number(queue.capacity)}` : "unlimited capacity",
         },
+        { label: "Empty in", ...timeToEmpty(queue) },
         stateStat("ready", oldest === null ? "waiting for a worker" : `oldest ${duration(oldest)}`),
         stateStat("delayed", "due later"),
         stateStat("blocked", "waiting for a limit or pause"),
