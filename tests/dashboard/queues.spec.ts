@@ -91,3 +91,45 @@ test("only a queue that is being emptied has an estimate", async ({ ui, site }) 
     await ui.open("queues/default");
     await ui.expectLoaded("Empty in Stopped no worker");
 });
+
+test("a forgotten limit and recent deaths show on the overview and the queue", async ({
+    ui,
+    site,
+}) => {
+    site.run(["limit", "mail", "shop", "--rate=1", "--per=1d", "--force"]);
+    site.push(
+        ...copies(3, { name: "send", queue: "mail", group: "shop", payload: { fail: "no" } }),
+    );
+    site.startWorker("mail");
+    await site.expectQueue("mail", { dead: 1, blocked: 2 });
+    const cause = "waits for its group's rate limit";
+
+    await ui.open("");
+    await expect(ui.main.locator("[data-label='Oldest due']")).toContainText(cause);
+    await ui.expectLoaded("Dead jobs 1 1 in the last 15 min");
+    await ui.main.getByRole("link", { name: `in mail, ${cause}` }).click();
+    await expect(ui.heading()).toHaveText("mail");
+    await expect(ui.main).toContainText(new RegExp(`Oldest due \\d+ \\w+ ${cause}`));
+    await ui.expectLoaded("1 in the last 15 min");
+});
+
+test("maintenance mode is a warning, and marks its queues and workers", async ({ ui, site }) => {
+    site.push({ name: "job" });
+    site.startWorker("default");
+    await site.expectQueue("default", { backlog: 0 });
+    const held = { status: "maintenance", waiting_for: "maintenance", oldest_due_age: 300 };
+    await editReplies(ui, "overview", () => ({ workers_in_maintenance: 1 }));
+    await editReplies(ui, "queues", ({ queues }) => ({ queues: [{ ...queues[0], ...held }] }));
+    await editReplies(ui, "workers", ({ workers }) => ({
+        workers: [{ ...workers[0], maintenance: true }],
+    }));
+    const badge = ui.row("default").locator(".tone-warning");
+
+    await ui.open("queues");
+    await expect(badge).toHaveText("Maintenance");
+    await expect(ui.row("default")).toContainText("5 min waits for maintenance to end");
+    await ui.link("1 worker", ui.warnings()).click();
+    await expect(ui.heading()).toHaveText("Workers");
+    await expect(badge).toHaveText("Maintenance");
+    await ui.expectAccessible("maintenance mode");
+});

@@ -1,8 +1,8 @@
 // The warnings above every screen that say why jobs are not running: paused jobs, paused workers,
-// and queues that no worker serves. Each has a button for the remedy.
+// maintenance mode, and queues that no worker serves.
 import { useState } from "preact/hooks";
 import { post } from "../lib/api";
-import { describeFilter } from "../lib/format";
+import { describeFilter, plural } from "../lib/format";
 import { usePoll } from "../lib/poll";
 import { link, queueLink } from "../lib/router";
 import type { Overview, Pause, WorkerList } from "../lib/types";
@@ -69,14 +69,24 @@ function UnservedRow(queue: string) {
     );
 }
 
+function MaintenanceRow(workers: number) {
+    return (
+        <li key="maintenance mode">
+            The application is in maintenance mode, which keeps{" "}
+            <a href={link("workers")}>{plural(workers, "worker")}</a> from taking jobs.
+        </li>
+    );
+}
+
 export function Alerts() {
     const [isExpanded, setExpanded] = useState(false);
     const overview = usePoll<Overview>("overview", {}, INTERVAL_MS).data;
-    const { unserved = [], pauses = [] } = overview ?? {};
+    const { unserved = [], pauses = [], workers_in_maintenance: inMaintenance } = overview ?? {};
     // Only the reply's list of pauses is needed, not its page of workers.
     const workers = usePoll<WorkerList>("workers", { limit: 1 }, INTERVAL_MS).data;
     // Deliberate pauses come last, so that they cannot hide a fault.
     const rows = [
+        ...(inMaintenance ? [MaintenanceRow(inMaintenance)] : []),
         ...unserved.map(UnservedRow),
         ...pauses.map(PauseRow),
         ...(workers?.pauses ?? []).map(WorkerPauseRow),

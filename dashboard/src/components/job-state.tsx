@@ -2,8 +2,8 @@
 // defines the states.
 import type { ComponentChildren } from "preact";
 import { serverNow } from "../lib/api";
-import { duration, label, number } from "../lib/format";
-import type { JobSummary } from "../lib/types";
+import { duration, label, NO_VALUE, number, roughDuration } from "../lib/format";
+import type { JobSummary, Queue } from "../lib/types";
 import { StateBadge } from "./badge";
 import { Progress } from "./progress";
 import { Time } from "./time";
@@ -25,6 +25,23 @@ const BLOCKED_BY = {
     paused: "a pause to end",
     turn: "its turn",
 };
+
+const WAITING_FOR: Record<string, string> = {
+    ...BLOCKED_BY,
+    turn: "a free worker",
+    no_worker: "a worker to start",
+    maintenance: "maintenance to end",
+};
+
+/** Describes how long the oldest due job of one queue, or of all, has waited, and why. */
+export function oldestDue({
+    oldest_due_age: age,
+    waiting_for: cause,
+}: Pick<Queue, "oldest_due_age" | "waiting_for">) {
+    if (age === null || cause === null)
+        return { value: NO_VALUE, note: "paused jobs do not count" };
+    return { value: roughDuration(age), note: `waits for ${WAITING_FOR[cause]}` };
+}
 
 /**
  * A handler can suspend its job until a signal arrives or its child jobs end. Without a timeout,

@@ -1,8 +1,8 @@
 // The period selector and the charts, which the overview and a queue's screen share.
-import { compact, duration, percent, secondsBetween } from "../lib/format";
+import { compact, duration, percent, plural, secondsBetween } from "../lib/format";
 import { usePoll } from "../lib/poll";
-import { route } from "../lib/router";
-import type { Overview } from "../lib/types";
+import { link, route } from "../lib/router";
+import type { Overview, Queue } from "../lib/types";
 import { Chart, type Series } from "./chart";
 import { Tabs } from "./form";
 import type { Stat } from "./page";
@@ -47,11 +47,28 @@ export function periodStats({ totals }: Overview): Stat[] {
         {
             label: "Failure rate",
             value: percent(failureRate(totals) ?? 0),
-            note: `${compact(totals.failed)} failed attempts`,
+            note: plural(totals.failed, "failed attempt"),
         },
         timeStat("Wait time", totals.wait_p95, totals.wait_p50),
         timeStat("Run time", totals.run_p95, totals.run_p50),
     ];
+}
+
+/** The server stops counting a queue's recently dead jobs here. */
+const MAX_RECENTLY_DEAD = 1000;
+
+export function deadStat(
+    { dead, recently_dead: recent }: Overview["totals"] | Queue,
+    queue?: string,
+): Stat {
+    const count = `${compact(recent)}${recent >= MAX_RECENTLY_DEAD ? "+" : ""}`;
+    return {
+        label: "Dead jobs",
+        value: compact(dead),
+        note: dead > 0 ? `${count} in the last 15 min →` : "nothing to review",
+        href: link("dead", { queue }),
+        tone: dead > 0 && "danger",
+    };
 }
 
 /** Drops the intervals before the first data, so that a short history fills the chart. */

@@ -2,7 +2,7 @@
 import { Layers, Pause, Play } from "lucide-preact";
 import { get, MAX_PAGE_SIZE, post, type ApiError } from "../lib/api";
 import { timeToEmpty } from "../lib/estimate";
-import { duration, NO_VALUE } from "../lib/format";
+import { NO_VALUE } from "../lib/format";
 import { useResource } from "../lib/poll";
 import { link, queueLink } from "../lib/router";
 import { currentOrder, sortRows } from "../lib/sort";
@@ -12,6 +12,7 @@ import { ActionButton, DialogButton } from "./action";
 import { StateBadge, stateLabel } from "./badge";
 import { Dialog, openDialog } from "./dialog";
 import { PauseFields } from "./form";
+import { oldestDue } from "./job-state";
 import { Name } from "./name";
 import { SetBy } from "./set-by";
 import { Empty, Loading } from "./states";
@@ -119,10 +120,10 @@ const COLUMNS: Column<QueueSummary>[] = [
         cell: ({ queue, dead }) => <Count value={dead} href={link("dead", { queue })} danger />,
     },
     {
-        title: "Oldest ready",
-        sort: { name: "oldest", value: (row) => row.oldest_ready_age ?? -1 },
+        title: "Oldest due",
+        sort: { name: "oldest", value: (row) => row.oldest_due_age ?? -1 },
         kind: "number",
-        cell: (row) => duration(row.oldest_ready_age),
+        cell: (row) => <Explained {...oldestDue(row)} />,
     },
     {
         title: "Empty in",

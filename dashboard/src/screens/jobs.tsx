@@ -96,13 +96,13 @@ function useTabBreakdown(filter: Filter, countAll: boolean, matches: Breakdown |
  * Maps each tab to its count, given the counts by state. The totals leave out "retrying", because
  * those jobs are also counted as ready, delayed or blocked.
  */
-function countsOfTabs(states: Record<string, number | null | undefined>): Record<string, number> {
+function countsOfTabs(states: Record<string, unknown>): Record<string, number> {
     const sum = (...names: string[]) =>
-        names.reduce((total, name) => total + (states[name] ?? 0), 0);
+        names.reduce((total, name) => total + Number(states[name] ?? 0), 0);
     const waiting = sum("ready", "delayed", "blocked");
     const all = waiting + sum("reserved", "done", "dead", "cancelled");
     // Each tab has the name of its state, except for the three that are replaced here.
-    const counts = Object.fromEntries(STATE_TABS.map((tab) => [tab, states[tab] ?? 0]));
+    const counts = Object.fromEntries(STATE_TABS.map((tab) => [tab, sum(tab)]));
     return { ...counts, [ALL_TAB]: all, waiting, running: sum("reserved") };
 }
 

@@ -1,7 +1,14 @@
 // The first screen: totals and charts for all queues.
 import { BacklogCard } from "../components/breakdown";
 import { FailingCard } from "../components/failing";
-import { MetricsCharts, periodStats, PeriodTabs, useOverview } from "../components/metrics";
+import { oldestDue } from "../components/job-state";
+import {
+    deadStat,
+    MetricsCharts,
+    periodStats,
+    PeriodTabs,
+    useOverview,
+} from "../components/metrics";
 import { Card, PageHeader, Stats, type Stat } from "../components/page";
 import { QueueTable, useQueues } from "../components/queue-table";
 import { SampleStatus } from "../components/sample-status";
@@ -9,9 +16,9 @@ import { SearchBox } from "../components/search";
 import { Loaded, Loading } from "../components/states";
 import { MAX_PAGE_SIZE } from "../lib/api";
 import { countDueJobs } from "../lib/estimate";
-import { compact, duration } from "../lib/format";
+import { compact } from "../lib/format";
 import { usePoll } from "../lib/poll";
-import { link, route } from "../lib/router";
+import { link, queueLink, route } from "../lib/router";
 import type { Overview, WorkerList } from "../lib/types";
 import { RunningJobs } from "./workers";
 
@@ -20,25 +27,25 @@ const QUEUES_SHOWN = 8;
 const WORKERS_INTERVAL_MS = 5000;
 
 function currentStats({ totals }: Overview): Stat[] {
-    const oldest = totals.oldest_due_age;
-    const noteIfNoneReady =
-        totals.blocked > 0
-            ? `${compact(totals.blocked)} blocked by limits or pauses`
-            : "no job is ready";
+    const { value, note } = oldestDue(totals);
+    const queue = totals.oldest_due_queue;
     return [
         {
             label: "Backlog",
             value: compact(totals.backlog),
-            note: oldest === null ? noteIfNoneReady : `oldest ${duration(oldest)}`,
+            note:
+                totals.blocked > 0
+                    ? `${compact(totals.blocked)} blocked by limits or pauses`
+                    : `${compact(totals.ready)} ready`,
             href: link("jobs", { state: "waiting" }),
         },
         {
-            label: "Dead jobs",
-            value: compact(totals.dead),
-            note: totals.dead > 0 ? "Review and retry →" : "nothing to review",
-            href: link("dead"),
-            tone: totals.dead > 0 && "danger",
+            label: "Oldest due",
+            value,
+            note: queue ? `in ${queue}, ${note}` : note,
+            href: queue ? queueLink(queue) : undefined,
         },
+        deadStat(totals),
     ];
 }
 

@@ -6,8 +6,9 @@ import { BacklogCard } from "../components/breakdown";
 import { MoveQueueButton, SideEffects } from "../components/bulk-actions";
 import { Dialog } from "../components/dialog";
 import { NumberField } from "../components/form";
+import { oldestDue } from "../components/job-state";
 import { LimitsCard } from "../components/limits";
-import { MetricsCharts, PeriodTabs, useOverview } from "../components/metrics";
+import { deadStat, MetricsCharts, PeriodTabs, useOverview } from "../components/metrics";
 import { PageHeader, Stats, type Stat } from "../components/page";
 import { PauseQueueButton, QueueBadge } from "../components/queue-table";
 import { SampleStatus } from "../components/sample-status";
@@ -15,7 +16,7 @@ import { SetBy } from "../components/set-by";
 import { Loaded } from "../components/states";
 import { post } from "../lib/api";
 import { timeToEmpty } from "../lib/estimate";
-import { compact, duration, number, plural } from "../lib/format";
+import { compact, number, plural } from "../lib/format";
 import { usePoll } from "../lib/poll";
 import { link } from "../lib/router";
 import type { Cleared, Queue } from "../lib/types";
@@ -85,25 +86,19 @@ function queueStats(queue: Queue): Stat[] {
         note,
         href: link("jobs", { queue: queue.queue, state }),
     });
-    const oldest = queue.oldest_ready_age;
     return [
         {
             label: "Backlog",
             value: compact(queue.backlog),
             note: queue.capacity ? `capacity ${number(queue.capacity)}` : "unlimited capacity",
         },
+        { label: "Oldest due", ...oldestDue(queue) },
         { label: "Empty in", ...timeToEmpty(queue) },
-        stateStat("ready", oldest === null ? "waiting for a worker" : `oldest ${duration(oldest)}`),
+        deadStat(queue, queue.queue),
+        stateStat("ready", "waiting for a worker"),
         stateStat("delayed", "due later"),
         stateStat("blocked", "waiting for a limit or pause"),
         stateStat("reserved", "or prefetched by a worker"),
-        {
-            label: "Dead",
-            value: compact(queue.dead),
-            note: queue.dead > 0 ? "Review and retry →" : "nothing to review",
-            href: link("dead", { queue: queue.queue }),
-            tone: queue.dead > 0 && "danger",
-        },
         ...(queue.cancelled > 0 ? [stateStat("cancelled", "will not run")] : []),
     ];
 }

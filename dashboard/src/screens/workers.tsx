@@ -46,12 +46,13 @@ const COLUMNS: Column<Worker>[] = [
     {
         title: "Worker",
         kind: "text",
-        cell: ({ id, name, host, pid, state }) => (
+        cell: ({ id, name, host, pid, state, maintenance }) => (
             <>
                 <strong>
                     <Name>{name ?? host ?? "Manual consumer"}</Name>
                 </strong>{" "}
-                {state !== "running" && <StateBadge state={state} />}
+                {state !== "running" && <StateBadge state={state} />}{" "}
+                {maintenance && <StateBadge state="maintenance" />}
                 <div class="detail">
                     {host && name && `${host}, `}
                     {host && `pid ${pid}`}
