@@ -30,6 +30,15 @@ int jobq__check_argument_selector(const char *selector)
         JOBQ__ARGUMENT_MAX_BYTES, printable);
 }
 
+const char *jobq__hide_selector_value(const char *selector, char out[JOBQ__HIDDEN_SELECTOR_SIZE])
+{
+    if (!selector)
+        return NULL;
+    jobq__format(out, JOBQ__HIDDEN_SELECTOR_SIZE, "%.*s=(hidden)", (int)strcspn(selector, "="),
+                 selector);
+    return out;
+}
+
 static bool is_word(jobq_slice text, const char *word)
 {
     return jobq__text_is(text, word, strlen(word));

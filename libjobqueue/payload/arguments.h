@@ -36,6 +36,9 @@ bool jobq__arguments_next(struct jobq__entry_iterator *entries);
 /* Checks that a selector has the form "NAME=VALUE", such as "order=42". Returns 0 or
  * JOBQ_EINVAL. */
 int jobq__check_argument_selector(const char *selector);
+enum { JOBQ__HIDDEN_SELECTOR_SIZE = JOBQ__ARGUMENT_MAX_BYTES + sizeof("=(hidden)") };
+/* Returns "NAME=(hidden)" in `out`, or NULL if `selector` is NULL. */
+const char *jobq__hide_selector_value(const char *selector, char out[JOBQ__HIDDEN_SELECTOR_SIZE]);
 /* Sets *matches_out to whether the argument NAME is VALUE, or is a list that contains it. It also
  * searches beyond the first JOBQ__ARGUMENTS_MAX. Returns 0 or JOBQ_ENOMEM. */
 int jobq__arguments_match(const jobq__header *header, jobq_slice body, jobq_slice selector,

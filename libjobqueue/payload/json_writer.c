@@ -9,6 +9,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "payload/arguments.h"
 #include "payload/json_text.h"
 #include "util/str.h"
 
@@ -180,12 +181,23 @@ static bool is_hidden(const jobq__json *j, const jobq_field *field)
            jobq__str_list_contains(j->hidden_fields, field->name, strlen(field->name));
 }
 
+static void put_hidden_field(jobq__json *j, const jobq_field *field)
+{
+    char hidden[JOBQ__HIDDEN_SELECTOR_SIZE];
+
+    /* A limit or pause whose "arg" is null would seem to be that of the whole queue. */
+    if (strcmp(field->name, "arg") == 0)
+        jobq__json_string(j, field->name, jobq__hide_selector_value(field->string, hidden));
+    else
+        jobq__json_null(j, field->name);
+    if (field->error_name) /* that error can quote the value */
+        jobq__json_null(j, field->error_name);
+}
+
 void jobq__json_field(void *j, const jobq_field *field)
 {
     if (is_hidden(j, field)) {
-        jobq__json_null(j, field->name);
-        if (field->error_name) /* that error can quote the value */
-            jobq__json_null(j, field->error_name);
+        put_hidden_field(j, field);
         return;
     }
     switch (field->type) {

@@ -23,7 +23,7 @@ typedef struct {
     int depth;
     bool needs_comma[16]; /* for each depth */
     /* Lets the server withhold payloads and the like. It is NULL, or the names of scalar fields
-     * that jobq__json_field writes as null, separated by spaces. */
+     * that jobq__json_field writes as null ("arg" as NAME=(hidden)), separated by spaces. */
     const char *hidden_fields;
 } jobq__json;
 

@@ -49,11 +49,19 @@ size_t jobq__api_message_length(const char *message)
     return message ? jobq__utf8_truncate(message, strlen(message), JOBQ__API_MAX_MESSAGE) : 0;
 }
 
-/* Returns the JSON fields that must be written as null, separated by spaces, or NULL for none.
+/* Returns the JSON fields that must be hidden, separated by spaces, or NULL for none.
  * Errors and logs are hidden with the payload because they often quote it. */
 const char *jobq__api_hidden_fields(const jobq__server *server)
 {
     return server->options.hide_payloads
-               ? "arguments value message error_message failed_error trace log"
+               ? "arg arguments value message error_message failed_error trace log"
                : NULL;
+}
+
+int jobq__api_check_arg(jobq__request *request, const char *arg)
+{
+    if (arg && request->server->options.hide_payloads)
+        return jobq__request_fail(request, 400, "invalid_argument",
+                                  "cannot select jobs by argument: this dashboard hides payloads");
+    return 0;
 }

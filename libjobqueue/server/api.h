@@ -44,6 +44,8 @@ int jobq__api_apply_to_id(jobq__request *request, jobq_action_kind kind,
 /* Returns the names of the JSON fields that the option hide_payloads hides, or NULL if it is
  * off. */
 const char *jobq__api_hidden_fields(const jobq__server *server);
+/* With that option, fails the request if `arg` is set, because the result would confirm a guess. */
+int jobq__api_check_arg(jobq__request *request, const char *arg);
 
 /* Writes the fields from which the dashboard estimates when a queue will be empty. */
 void jobq__api_write_pace(jobq__json *json, jobq__pace pace);

@@ -70,8 +70,9 @@ static void run_checks(jobq__request *request, jobq__sampler *sampler)
     doctor_report report = begin_report(request->json, sampler);
 
     /* The result is ignored, because a store error also becomes a finding. */
-    jobq_queue_doctor_with_stats(request->queue, sampler ? get_sampled_stats : NULL, write_finding,
-                                 &report);
+    jobq_queue_doctor_with_stats(request->queue,
+                                 /* hide_payloads */ request->json->hidden_fields != NULL,
+                                 sampler ? get_sampled_stats : NULL, write_finding, &report);
     end_report(&report);
 }
 

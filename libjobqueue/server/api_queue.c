@@ -112,6 +112,8 @@ static int read_selector(jobq__request *request, jobq_name_use use, jobq_selecto
                            .name = jobq__request_string(request, "name"),
                            .tag = jobq__request_string(request, "tag"),
                            .arg = jobq__request_string(request, "arg")};
+    if (jobq__api_check_arg(request, out->arg) < 0)
+        return JOBQ_EINVAL;
     return jobq__api_resolve_name(request, request->path_parameter, use, &out->name);
 }
 

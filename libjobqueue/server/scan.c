@@ -86,9 +86,8 @@ int jobq__api_parse_filter(jobq__request *request, jobq_filter *filter_out)
         return jobq__request_fail(
             request, 400, "invalid_argument",
             "parameter \"larger_than\" must be " JOBQ__SIZE_FORMAT ", got \"%.100s\"", size);
-    if (filter_out->arg && request->server->options.hide_payloads)
-        return jobq__request_fail(request, 400, "invalid_argument",
-                                  "cannot select jobs by argument: this dashboard hides payloads");
+    if (jobq__api_check_arg(request, filter_out->arg) < 0)
+        return JOBQ_EINVAL;
     /* Exclude hidden payloads from the search, or a user could learn their contents by guessing. */
     filter_out->hide_payloads = filter_out->search && request->server->options.hide_payloads;
     return 0;

@@ -21,6 +21,16 @@ test("a job whose arguments are hidden cannot be edited", async ({ ui, site }) =
     await expect(headerButtons(ui)).toHaveText(["Retry", "Move", "Delete"]);
 });
 
+test("a limit or pause with a hidden value has no buttons", async ({ ui, site }) => {
+    site.run(["limit", "default", "--arg=to=swordfish", "--rate=1", "--force"]);
+    site.run(["pause", "default", "--arg=to=swordfish", "--force"]);
+    await site.serve("--hide-payloads");
+    await ui.open("queues/default");
+    const rows = ui.main.locator("li, tr").filter({ hasText: "to=(hidden)" });
+    await expect(rows).toHaveCount(2);
+    await expect(rows.getByRole("button")).toHaveCount(0);
+});
+
 test("a dead member of a cancelled flow can only be deleted", async ({ ui, site }) => {
     const flow = site.flow("batch", { name: "resize", tries: 1 }, { name: "zip", queue: "slow" });
     failAll(site);

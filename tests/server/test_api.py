@@ -352,6 +352,21 @@ def test_hidden_payloads_are_neither_sent_nor_searched(serve: Serve, queue: Queu
     assert api.post("bulk/delete", state="any", search="secret")["affected"] == 0
 
 
+def test_hidden_payloads_include_the_values_in_limits_and_pauses(
+    serve: Serve, queue: Queue
+) -> None:
+    queue.limit("default", arg="email=secret", rate=1)
+    queue.pause("default", arg="email=secret")
+    api = Api(serve("--hide-payloads"))
+    wait_for(lambda: api.get("doctor")["complete"])
+    for reply in api.get("queues/{name}", "default"), api.get("overview"), api.get("doctor"):
+        assert "email=(hidden)" in str(reply) and "secret" not in str(reply)
+    # The replies to these, or the jobs that they hold, would confirm a guess.
+    for action in "pause", "resume", "limit", "remove-limit":
+        reply = api.request("POST", "queues/{name}/" + action, "default", arg="email=secret")
+        assert reply.status == 400 and "hides payloads" in reply.text
+
+
 def test_read_only_mode_refuses_every_action(serve: Serve, queue: Queue) -> None:
     api = Api(serve("--read-only"))
     job_id = queue.push("a")

@@ -9,7 +9,7 @@ import type { Overview, Pause, WorkerList } from "../lib/types";
 import { path } from "../lib/url";
 import { ActionButton } from "./action";
 import { BulkButton, MoveQueueButton, recentlyFailedJobFilters } from "./bulk-actions";
-import { targetOf } from "./limits";
+import { isHidden, targetOf } from "./limits";
 import { SetBy } from "./set-by";
 import { Notice } from "./states";
 import { Time } from "./time";
@@ -20,16 +20,32 @@ const INTERVAL_MS = 10_000;
 const ROWS_SHOWN = 2;
 
 /** A pause of the jobs in one queue that have a certain name, group, tag or argument. */
-function PauseRow(pause: Pause) {
+function PauseRow(pause: Pause, index: number) {
     const { queue, name, group, tag, arg, until } = pause;
     const filter = { queue, name, group, tag, arg };
     const resume = () => post(path`queues/${queue}/resume`, targetOf(pause)).then(() => "Resumed.");
+    const details = (
+        <>
+            {until && [". Resumes ", <Time at={until} />]}. <SetBy {...pause} />
+        </>
+    );
+    if (isHidden(pause)) {
+        return (
+            <li class="row" key={index}>
+                <p>
+                    Paused in {queue}: {arg}
+                    {details}
+                </p>
+                <span>Use the command line to resume.</span>
+            </li>
+        );
+    }
     return (
         <li class="row" key={describeFilter(filter)}>
             <p>
                 Paused in {queue}:{" "}
                 <a href={link("jobs", filter)}>{describeFilter(targetOf(pause))}</a>
-                {until && [". Resumes ", <Time at={until} />]}. <SetBy {...pause} />
+                {details}
             </p>
             <ActionButton label="Resume" run={resume} />
             {/* A filter cannot select groups by a prefix such as shop:*. */}

@@ -2,7 +2,7 @@
 // its jobs. doc/guides/limits.md explains the options.
 import { Plus, SlidersHorizontal } from "lucide-preact";
 import { useState } from "preact/hooks";
-import { post } from "../lib/api";
+import { post, serverInfo } from "../lib/api";
 import { describeFilter, duration, NO_VALUE, number } from "../lib/format";
 import type { Limit, Queue } from "../lib/types";
 import { path, type Params } from "../lib/url";
@@ -34,6 +34,8 @@ export const targetOf = ({ name, group, tag, arg }: Target) => ({
     tag,
     arg,
 });
+/** The server neither shows nor accepts the value of such a target's argument. */
+export const isHidden = ({ arg }: Target) => Boolean(arg && serverInfo.value?.hide_payloads);
 const describe = (target: Target) => describeFilter(targetOf(target)) || "the whole queue";
 
 const postToQueues = (queues: string[], action: string, params: Params) =>
@@ -189,19 +191,22 @@ const COLUMNS: Column<Limit>[] = [
     {
         title: "Actions",
         kind: "actions",
-        cell: (limit) => (
-            <>
-                <DialogButton
-                    label="Edit"
-                    dialog={<LimitDialog queues={[limit.queue]} limit={limit} />}
-                />
-                <DialogButton
-                    label="Remove"
-                    variant="caution"
-                    dialog={<RemoveDialog limit={limit} />}
-                />
-            </>
-        ),
+        cell: (limit) =>
+            isHidden(limit) ? (
+                <span class="detail">Use the command line</span>
+            ) : (
+                <>
+                    <DialogButton
+                        label="Edit"
+                        dialog={<LimitDialog queues={[limit.queue]} limit={limit} />}
+                    />
+                    <DialogButton
+                        label="Remove"
+                        variant="caution"
+                        dialog={<RemoveDialog limit={limit} />}
+                    />
+                </>
+            ),
     },
 ];
 
@@ -221,7 +226,9 @@ export function LimitsCard({ queue: { queue, limits, limits_complete } }: { queu
                 label="Limits"
                 columns={COLUMNS}
                 rows={limits}
-                rowKey={describe}
+                rowKey={(limit) =>
+                    isHidden(limit) ? String(limits.indexOf(limit)) : describe(limit)
+                }
                 empty={
                     <Empty icon={SlidersHorizontal} title="No limits">
                         Jobs start as soon as a worker is free.

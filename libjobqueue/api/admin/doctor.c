@@ -25,6 +25,7 @@
 #include "core/workers.h"
 #include "orchestration/coordinator/health.h"
 #include "orchestration/coordinator/txn/outbox.h"
+#include "payload/arguments.h"
 #include "util/clock.h"
 #include "util/error.h"
 #include "util/str.h"
@@ -58,6 +59,7 @@ typedef struct {
 
     int problems;      /* the number of findings with that severity, which is the run's result */
     int flow_findings; /* including those beyond MAX_FLOW_FINDINGS, which are not shown */
+    bool hide_payloads;
 } doctor_run;
 
 /* ---- reporting ------------------------------------------------------------------------------- */
@@ -264,7 +266,10 @@ static int check_job_pauses(doctor_run *run)
         return report_error(run, "paused", rc);
     for (size_t i = 0; (pause = jobq_limits_get(pauses, i)) != NULL; i++) {
         static const char *const options[] = {"name", "tag", "arg", "group"};
-        const char *const values[] = {pause->name, pause->tag, pause->arg, pause->group};
+        char hidden[JOBQ__HIDDEN_SELECTOR_SIZE];
+        const char *arg =
+            run->hide_payloads ? jobq__hide_selector_value(pause->arg, hidden) : pause->arg;
+        const char *const values[] = {pause->name, pause->tag, arg, pause->group};
 
         for (size_t k = 0; k < JOBQ_ARRAY_LENGTH(options); k++)
             if (values[k])
@@ -725,12 +730,17 @@ static int check_contents(doctor_run *run)
     return rc < 0 ? rc : check_flows(run);
 }
 
-int jobq_queue_doctor_with_stats(
-    jobq_queue *queue, bool (*get_stats)(void *user_data, const char *name, int64_t *values_out),
-    void (*found)(void *user_data, const jobq_finding *finding), void *user_data)
+int jobq_queue_doctor_with_stats(jobq_queue *queue, bool hide_payloads,
+                                 bool (*get_stats)(void *user_data, const char *name,
+                                                   int64_t *values_out),
+                                 void (*found)(void *user_data, const jobq_finding *finding),
+                                 void *user_data)
 {
-    doctor_run run = {
-        .queue = queue, .on_finding = found, .get_stats = get_stats, .user_data = user_data};
+    doctor_run run = {.queue = queue,
+                      .hide_payloads = hide_payloads,
+                      .on_finding = found,
+                      .get_stats = get_stats,
+                      .user_data = user_data};
     struct jobq_error connection_error;
     char drivers[256];
     int rc;
@@ -764,5 +774,6 @@ int jobq_queue_doctor_with_stats(
 int jobq_queue_doctor(jobq_queue *queue,
                       void (*found)(void *user_data, const jobq_finding *finding), void *user_data)
 {
-    return jobq_queue_doctor_with_stats(queue, /* get_stats */ NULL, found, user_data);
+    return jobq_queue_doctor_with_stats(queue, /* hide_payloads */ false, /* get_stats */ NULL,
+                                        found, user_data);
 }

@@ -102,9 +102,11 @@ JOBQ_API bool jobq_queue_has_deletion_listener(const jobq_queue *queue);
 
 /* Runs the health checks of jobq_queue_doctor, but reuses job counts that the caller has cached.
  * `get_stats` writes the JOBQ_STATS values of the queue `name`. If it is NULL or returns false, the
- * queue's jobs are counted in the store. @since 0.1 */
+ * queue's jobs are counted in the store. With `hide_payloads`, no finding quotes the value of an
+ * argument. @since 0.1 */
 JOBQ_API int jobq_queue_doctor_with_stats(
-    jobq_queue *queue, bool (*get_stats)(void *user_data, const char *name, int64_t *values_out),
+    jobq_queue *queue, bool hide_payloads,
+    bool (*get_stats)(void *user_data, const char *name, int64_t *values_out),
     void (*found)(void *user_data, const jobq_finding *finding), void *user_data);
 
 JOBQ_END_DECLS
