@@ -327,7 +327,7 @@ def test_doctor_says_who_set_a_pause(queue: Queue, jobs: Any) -> None:
     queue.pause(note="first", **jobs)
     queue.pause(ttl=600, note="déjà vu", **jobs)
     (text,) = [str(finding["text"]) for finding in queue.doctor() if finding["check"] == "paused"]
-    assert "; set by the application (" in text and text.endswith(" min ago: déjà vu")
+    assert "; set by the application (" in text and text.endswith(" s ago: déjà vu")
 
 
 @pytest.mark.parametrize(("group", "name"), [(None, "mail"), ("shop", None)])

@@ -148,7 +148,8 @@ def test_a_flood_evicts_only_the_oldest_jobs_of_its_queue(dsn, server):
     assert api.job_ids(state="done", queue="b") == [quiet]
     for command in ("show", ids[0]), ("jobs", "--tag=none"):
         assert 'done jobs of queue "a" up to' in run(dsn, *command).stderr
-    assert 'queue "a" reach back only' in run(dsn, "doctor").stdout
+    report = run(dsn, "doctor").stdout
+    assert 'queue "a" reach back only' in report and "0.0 hours" not in report
 
 
 @pytest.mark.parametrize("dsn", STORES, indirect=True)

@@ -239,17 +239,32 @@ static void check_lease(doctor_run *run)
 
 enum { ATTRIBUTION_SIZE = 600 };
 
+enum { AGE_SIZE = 32 };
+
+static const char *format_age(int64_t ms, char out[AGE_SIZE])
+{
+    const int64_t seconds = jobq__max(ms / 1000, 1), minutes = seconds / 60;
+
+    if (seconds < 120)
+        jobq__format(out, AGE_SIZE, "%" PRId64 " s", seconds);
+    else if (minutes < 120)
+        jobq__format(out, AGE_SIZE, "%" PRId64 " min", minutes);
+    else
+        jobq__format(out, AGE_SIZE, "%" PRId64 " h", minutes / 60);
+    return out;
+}
+
 /* Returns a suffix such as "; set by ada@web-1 5 min ago: disk full". `pause` may be NULL. */
 static const char *format_attribution(const doctor_run *run, const jobq_limit *pause,
                                       char out[ATTRIBUTION_SIZE])
 {
     const jobq_attribution a = pause ? pause->attribution : (jobq_attribution){0};
-    const int64_t minutes = (jobq__clock_wall_ms() + run->skew_ms - a.set_at_ms) / 60000;
+    const int64_t age_ms = jobq__clock_wall_ms() + run->skew_ms - a.set_at_ms;
+    char age[AGE_SIZE];
 
     if (!a.set_by)
         return "";
-    jobq__format(out, ATTRIBUTION_SIZE, "; set by %s %" PRId64 " %s ago%s%s", a.set_by,
-                 minutes < 120 ? minutes : minutes / 60, minutes < 120 ? "min" : "h",
+    jobq__format(out, ATTRIBUTION_SIZE, "; set by %s %s ago%s%s", a.set_by, format_age(age_ms, age),
                  a.note ? ": " : "", a.note ? a.note : "");
     return out;
 }
@@ -622,6 +637,7 @@ static int check_schedules(doctor_run *run)
 static int check_history(doctor_run *run)
 {
     const double hour_ms = 3600000, megabyte = 1 << 20;
+    char age[AGE_SIZE];
     jobq_history history;
     int64_t now_ms = 0;
     int rc = jobq_queue_history(run->queue, /* name */ NULL, &history);
@@ -634,9 +650,8 @@ static int check_history(doctor_run *run)
         return 0;
 
     report_finding(run, JOBQ_FINDING_OK, "history", NULL,
-                   "%" PRId64 " done job%s of the last %.1f hours, in %.1f of %.1f MB%s",
-                   history.jobs, jobq__plural(history.jobs),
-                   (double)(now_ms - history.oldest_at_ms) / hour_ms,
+                   "%" PRId64 " done job%s of the last %s, in %.1f of %.1f MB%s", history.jobs,
+                   jobq__plural(history.jobs), format_age(now_ms - history.oldest_at_ms, age),
                    (double)history.bytes / megabyte, (double)history.max_bytes / megabyte,
                    history.is_limited_by_memory ? " (a tenth of maxmemory)" : "");
 
@@ -645,9 +660,8 @@ static int check_history(doctor_run *run)
         report_finding(run, JOBQ_FINDING_NOTE, "history",
                        history.is_limited_by_memory ? "raise Redis's maxmemory to keep more"
                                                     : "raise the option history_size to keep more",
-                       "the done jobs of queue \"%s\" reach back only %.1f hours",
-                       history.evicted_queue,
-                       (double)(now_ms - history.evicted_until_ms) / hour_ms);
+                       "the done jobs of queue \"%s\" reach back only %s", history.evicted_queue,
+                       format_age(now_ms - history.evicted_until_ms, age));
     return 0;
 }
 
