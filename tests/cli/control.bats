@@ -236,3 +236,8 @@ assert_restarts() {
     assert_stdout 'mail name a: resumed'
     run_jobqueue 1 resume --all --name=a
 }
+
+@test "restart says so if no worker is alive (rule L2)" {
+    run_jobqueue 0 restart
+    assert_stdout_contains 'no worker is alive'
+}

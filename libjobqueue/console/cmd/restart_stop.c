@@ -24,14 +24,27 @@ static int restart_selected(jobq__cli *cli, const char *queue)
     return rc < 0 ? jobq__cli_fail(cli) : JOBQ__EXIT_OK;
 }
 
+/* Returns false if that is unknown. */
+static bool has_no_workers(jobq__cli *cli)
+{
+    jobq_workers *workers = NULL;
+    const bool is_empty =
+        jobq_queue_workers(cli->queue, &workers) == 0 && jobq_workers_count(workers) == 0;
+
+    jobq_workers_free(workers);
+    return is_empty;
+}
+
 int jobq__cmd_restart(jobq__cli *cli)
 {
     int code = jobq__cli_open(cli);
     int64_t generation;
+    bool had_no_workers;
 
     if (code)
         return code;
 
+    had_no_workers = has_no_workers(cli); /* after the request, they may have exited already */
     if (cli->parsed.queues.count == 0)
         code = restart_selected(cli, /* queue */ NULL);
     /* A queue without workers does not keep those of the other queues from restarting. */
@@ -49,8 +62,9 @@ int jobq__cmd_restart(jobq__cli *cli)
         return jobq__cli_fail(cli);
     jobq__json_int(cli->json, "generation", generation);
     if (jobq__cli_prints_text(cli))
-        puts("restart requested: workers will exit once no job runs; their "
-             "process manager must start them again");
+        puts(had_no_workers ? "restart requested, but no worker is alive; this command starts none"
+                            : "restart requested: workers will exit once no job runs; their "
+                              "process manager must start them again");
     return JOBQ__EXIT_OK;
 }
 
