@@ -633,6 +633,8 @@ final class QueueInternals
     public static function usesDatabase(\JobQueue\Queue $queue, #[\SensitiveParameter] string $dsn): bool { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }
     public static function refuseBatchRetries(\JobQueue\Queue $queue, string $id, ?string $reason = null): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
     public static function setDeletionListener(\JobQueue\Queue $queue, ?\Closure $listener): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
+    public static function beginLimits(\JobQueue\Queue $store, string $note): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
+    public static function declareLimit(\JobQueue\Queue $store, string $queue, ?string $group = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $note = null, mixed ...$options): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
     public static function advanceTime(\JobQueue\Queue $queue, \DateInterval|int|float $seconds): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
     public static function labelWrites(\JobQueue\Queue $queue, int $label): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
     public static function undoWrites(\JobQueue\Queue $queue, int $label): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }

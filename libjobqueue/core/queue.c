@@ -106,6 +106,7 @@ void jobq_queue_free(jobq_queue *queue)
     jobq__batch_free(&queue->batch);
     jobq__batch_free(&queue->pauses.batch);
     jobq__string_set_free(&queue->spare_worker.queues);
+    jobq__arena_free(&queue->declared_limits.arena);
     jobq__free(queue->items);
     jobq__free(queue);
 }

@@ -71,6 +71,15 @@ typedef struct {
     int64_t read_mono_ms, store_ms; /* time of the read on the monotonic and store clocks */
 } jobq__pause_cache;
 
+/* See api/limits/declared.h. */
+typedef struct {
+    jobq__arena arena;
+    const char *source; /* NULL if the application does not declare its limits */
+    struct jobq__declared_queue *queues;
+    int64_t started_ms;       /* the store's time at the first check */
+    int64_t check_at_mono_ms; /* when the next one is due */
+} jobq__declared_limits;
+
 struct jobq_queue {
     jobq__store *store;
     jobq_conf *conf; /* the connection options */
@@ -78,6 +87,7 @@ struct jobq_queue {
     jobq__metrics_buffer metrics; /* metrics that have not been written yet */
     jobq_deletion_listener *deletion_listener;
     void *deletion_listener_data;
+    jobq__declared_limits declared_limits;
 
     /* ---- memory that each call reuses -------------------------------------------------------- */
 

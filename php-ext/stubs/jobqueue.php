@@ -2191,6 +2191,24 @@ final class QueueInternals
     public static function setDeletionListener(\JobQueue\Queue $queue, ?\Closure $listener): void {}
 
     /**
+     * Starts the list of the limits that a worker or reserve() on $store keeps stored (rule U11).
+     *
+     * @param string $note says where they come from, and tells them from those of another framework
+     */
+    public static function beginLimits(\JobQueue\Queue $store, string $note): void {}
+
+    /**
+     * Validates a limit like Queue::limit() and adds it to that list, without calling the store.
+     *
+     * @param ?int $concurrency maximum number of jobs that run at the same time, across all workers
+     * @param ?int $rate maximum number of jobs that start in any period, including retries
+     * @param \DateInterval|int|float|null $per length of the period for the rate (default 1)
+     * @param ?int $weight a group's share of the job starts, relative to the other groups that have waiting jobs (default 1)
+     * @param ?bool $ordered run a group's jobs one at a time, and let no job overtake one that waits for a retry (default false)
+     */
+    public static function declareLimit(\JobQueue\Queue $store, string $queue, ?string $group = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $note = null, ?int $concurrency = null, ?int $rate = null, \DateInterval|int|float|null $per = null, ?int $weight = null, ?bool $ordered = null): void {}
+
+    /**
      * For tests: moves the clock of a memory: store forward, so that delays, backoffs, deadlines and
      * retention periods elapse. Leases, handler timeouts and PHP's own clock are not affected.
      *

@@ -43,7 +43,7 @@ return [
         ],
     ],
 
-    // Limits across all workers. They are stored when a worker starts.
+    // Limits across all workers.
     'limits' => [
         // ['queue' => 'default', 'group' => 'shop:*', 'concurrency' => 2, 'rate' => 100, 'per' => 60],
         // ['queue' => 'default', 'name' => App\Jobs\BuildReport::class, 'concurrency' => 2],

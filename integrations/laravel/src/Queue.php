@@ -24,6 +24,7 @@ use JobQueue\Internal\QueueInternals;
 use JobQueue\NotFound;
 use JobQueue\OpenTelemetry\TracedQueue;
 use JobQueue\Queue as Native;
+use JobQueue\Shared\ConfiguredLimits;
 
 /**
  * Laravel's queue driver for jobqueue. It wraps the extension's JobQueue\Queue, native(), which is connected to the
@@ -84,10 +85,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
      */
     private array $lastNamedArguments = [];
 
-    /** @var array<string, true> the queues for which removeUnlistedLimits() has run */
-    private array $queuesWithCheckedLimits = [];
-
-    private bool $limitsStored = false;
+    private bool $hasDeclaredLimits = false;
     private ?bool $isReplacement = null;
 
     private ?TracedQueue $tracedQueue = null;
@@ -160,7 +158,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             self::listenToDeletions($this->native);
             $this->emulatesDatabase = true;
             $this->tracedQueue = null;
-            $this->limitsStored = false;
+            $this->hasDeclaredLimits = false;
         }
         if ($this->emulatesDatabase || str_starts_with($this->settings['dsn'] ?? '', 'memory:')) {
             $this->testClock ??= new TestClock();
@@ -476,10 +474,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         // A transaction that is open already, such as a test's, must not be taken for one that the job left open.
         $this->container->make(TransactionGuard::class)->noteOuterTransactions();
         $queue = $this->getQueue($queue);
-        $this->removeUnlistedLimits($queue);
-        if (!$this->limitsStored) {
-            $this->storeLimits();
-        }
+        $this->declareLimits();
         $job = $this->native()->reserve($queue, $this->retryAfter);
         $job?->keepAlive(); // Keeps renewing the reservation while the job runs.
 
@@ -497,37 +492,24 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         return new DeadJobActions($this);
     }
 
-    /** @internal Stores the configured concurrency and rate limits. */
-    public function storeLimits(): void
+    /** @internal Validates the configured limits, and has this connection's workers keep them stored. */
+    public function declareLimits(): void
     {
-        Limits::store($this->native(), $this->settings['limits'] ?? []);
-        $this->limitsStored = true;
-    }
-
-    /**
-     * Removes the limits of a queue that the configuration no longer lists. Only the first call has an effect.
-     *
-     * @internal
-     */
-    public function removeUnlistedLimits(string $queue): void
-    {
-        if (isset($this->queuesWithCheckedLimits[$queue])) {
+        $store = $this->native();
+        if ($this->hasDeclaredLimits) {
             return;
         }
-        $this->queuesWithCheckedLimits[$queue] = true;
-        Limits::removeUnlisted($this->native(), $queue, $this->settings['limits'] ?? []);
-    }
-
-    /**
-     * Throws if a configured limit is invalid. It finds out by writing the limits to a temporary store in memory.
-     *
-     * @internal
-     */
-    public function checkLimits(): void
-    {
-        // A build without SQLite uses the real store.
-        $store = rescue(static fn() => new Native('memory:'), report: false) ?? $this->native();
-        Limits::store($store, $this->settings['limits'] ?? []);
+        // An entry has no values if they come from environment variables that are not set.
+        $limits = array_filter(
+            array_map(Arr::whereNotNull(...), $this->settings['limits'] ?? []),
+            static fn(array $limit) => Arr::except($limit, ['queue', 'group', 'name', 'tag', 'arg']) !== [],
+        );
+        try {
+            ConfiguredLimits::declare($store, $limits, 'Laravel', self::PREFIX);
+        } catch (\ValueError $e) {
+            throw new \InvalidArgumentException("Invalid configuration: {$e->getMessage()}", previous: $e);
+        }
+        $this->hasDeclaredLimits = true;
     }
 
     /**

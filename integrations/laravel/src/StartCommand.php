@@ -62,7 +62,7 @@ final class StartCommand extends Command
                 $connection,
                 'a connection with the jobqueue driver',
             );
-        $driver->checkLimits();
+        $driver->declareLimits();
 
         return Arr::whereNotNull(['drain' => $this->option('drain')]) + $pool + ['queues' => [$driver->getQueue()]];
     }

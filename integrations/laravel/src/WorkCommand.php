@@ -87,7 +87,7 @@ final class WorkCommand extends Base
                     "The [$connection] connection does not use the jobqueue driver. Use queue:work for it.",
                 );
             }
-            $this->syncLimits($driver, $queue);
+            $driver->declareLimits();
         } catch (\InvalidArgumentException | \ValueError $e) {
             return $this->reportInvalidSetup($e->getMessage());
         }
@@ -141,15 +141,6 @@ final class WorkCommand extends Base
             );
         } catch (\ValueError $e) {
             return $this->reportInvalidSetup($e->getMessage());
-        }
-    }
-
-    /** Makes the stored concurrency and rate limits, which all workers share, match the configuration. */
-    private function syncLimits(Queue $driver, string $queueNames): void
-    {
-        $driver->storeLimits();
-        foreach (explode(',', $queueNames) as $name) {
-            $driver->removeUnlistedLimits($driver->getQueue($name));
         }
     }
 

@@ -183,15 +183,17 @@ def test_limits_of_the_configuration_apply(make_app, worker):
 
 
 @pytest.mark.parametrize("worker", [DRIVER, POOL])
-def test_a_limit_that_leaves_the_configuration_is_removed(make_app, worker):
+def test_workers_remove_a_deleted_limit_and_keep_an_operators_change(make_app, worker):
     with make_app(worker) as app:
-        names = "laravel:Kept", "laravel:Removed"
+        names = "laravel:Kept", "laravel:Lifted", "laravel:Removed"
         limits = [{"queue": app.queue, "name": name, "rate": 1} for name in names]
         store = "Queue::connection()->native()"
         app.php(f"{store}->limit('{app.queue}', name: 'Manual', rate: 1);")
-        for configured in limits, limits[:1]:
-            app.configure({"queue.connections.tested.limits": configured})
-            app.work()
+        app.configure({"queue.connections.tested.limits": limits})
+        app.work()
+        app.php(f"{store}->removeLimit('{app.queue}', name: 'Lifted');")
+        app.configure({"queue.connections.tested.limits": limits[:2]})
+        app.work()
         names = app.php(f"echo join(' ', array_column({store}->limits('{app.queue}'), 'name'));")
         assert sorted(names.split()) == ["Kept", "Manual"]
 

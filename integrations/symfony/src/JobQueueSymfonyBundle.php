@@ -156,8 +156,7 @@ final class JobQueueSymfonyBundle extends AbstractBundle
         // Concurrency and rate limits.
         $services
             ->set('jobqueue.limits', Limits::class)
-            ->args([service('jobqueue.transports'), $config['limits'], service('logger')])
-            ->tag('monolog.logger', ['channel' => 'messenger'])
+            ->args([service('jobqueue.transports'), $config['limits']])
             ->tag('kernel.event_listener', ['event' => ConsoleEvents::COMMAND])
             ->tag('kernel.event_listener', ['event' => WorkerStartedEvent::class, 'method' => 'onWorkerStarted']);
 

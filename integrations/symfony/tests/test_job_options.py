@@ -154,10 +154,12 @@ def test_throttled_pauses_the_class_without_a_retry(make_app, worker):
 def test_a_limit_that_has_left_the_configuration_is_removed(make_app, worker):
     with make_app(worker) as app:
         app.run(
-            f"""$note = "from Symfony's configuration";
-            {STORE}->limit('async', name: 'Removed', rate: 1, note: $note);
-            {STORE}->limit('async', name: 'Manual', rate: 1);
-            {STORE}->limit('failed', name: 'NotConsumed', rate: 1, note: $note)"""
+            f"""JobQueue\\Shared\\ConfiguredLimits::declare({STORE}, [
+                ['queue' => 'async', 'name' => 'symfony:Removed', 'rate' => 1],
+                ['queue' => 'failed', 'name' => 'symfony:NotConsumed', 'rate' => 1],
+            ], 'Symfony', 'symfony:');
+            {STORE}->reserve('async');
+            {STORE}->limit('async', name: 'Manual', rate: 1)"""
         )
         app.work_until_empty("async")
         names = app.run(f"return array_column({STORE}->limits(), 'name')")

@@ -28,6 +28,7 @@
 #include "api/client/reservation.h"
 #include "api/client/spare_worker.h"
 #include "api/client/undelivered.h"
+#include "api/limits/declared.h"
 #include "core/pauses.h"
 #include "driver/lane.h"
 #include "orchestration/coordinator/blocking.h"
@@ -419,12 +420,16 @@ static int reserve_job(reserve_context *ctx)
         jobq__metrics_sample_backlogs(&ctx->queue->metrics, ctx->queue->store, ctx->queues,
                                       ctx->count, /* one_queue */ false);
     if (rc == 0)
+        rc = jobq__declared_limits_keep(ctx->queue, ctx->queues, ctx->count);
+    if (rc == 0)
         rc = fetch_with_maintenance(ctx);
+    if (rc >= 0)
+        return rc;
 
     /* If the store is down, healthy workers lose their leases too. Noting the failure gives them
      * time to renew before this process recovers their jobs. */
-    if (rc < 0)
-        jobq__rescue_record_failure(&ctx->queue->rescue, ctx->lease_ms);
+    jobq__rescue_record_failure(&ctx->queue->rescue, ctx->lease_ms);
+    ctx->queue->declared_limits.check_at_mono_ms = 0; /* the store may come back empty */
     return rc;
 }
 

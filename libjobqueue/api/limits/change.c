@@ -65,7 +65,7 @@ static int compare_with_change(const jobq__shared_rule *item, const jobq__rule_c
     return jobq__slice_compare(item->subject, change->item.subject);
 }
 
-static bool is_same_limit(const jobq__rule *a, const jobq__rule *b)
+bool jobq__limits_are_equal(const jobq__rule *a, const jobq__rule *b)
 {
     return a->concurrency == b->concurrency && a->rate == b->rate && a->per_ms == b->per_ms &&
            a->weight == b->weight && a->ordered == b->ordered;
@@ -81,7 +81,7 @@ static jobq__rule make_rule(jobq__txn *txn, const jobq__rule_change *change, job
 
     if (is_removal(change))
         return rule;
-    if (!change->is_pause && is_same_limit(&rule, &old) &&
+    if (!change->is_pause && jobq__limits_are_equal(&rule, &old) &&
         (!note.p || jobq__slice_equal(note, old_note)))
         return old;
     if (change->ttl_ms)
@@ -183,14 +183,35 @@ static void change_shared_rules(jobq__txn *txn, const jobq__rule_change *change)
     jobq__shared_rules_save(txn, &rules);
 }
 
+jobq_slice jobq__limit_key(jobq__txn *txn, const jobq__rule_change *change)
+{
+    return is_single_group_limit(change) ? jobq__group_rule_key(txn, change->item.subject)
+                                         : jobq__shared_rules_key(txn);
+}
+
+jobq__rule jobq__limit_load(jobq__txn *txn, const jobq__rule_change *change)
+{
+    jobq__shared_rules rules;
+    jobq__rule rule = {0};
+
+    if (is_single_group_limit(change)) {
+        jobq__rule_decode(jobq__txn_get(txn, jobq__limit_key(txn, change)), &rule);
+        return rule;
+    }
+    jobq__shared_rules_load(txn, &rules);
+    if (is_queue_limit(change))
+        return rules.queue;
+    for (size_t i = 0; i < rules.count; i++)
+        if (compare_with_change(&rules.items[i], change) == 0)
+            rule = rules.items[i].rule;
+    return rule;
+}
+
 static void change_single_group_limit(jobq__txn *txn, const jobq__rule_change *change)
 {
-    const jobq_slice group = change->item.subject;
-    jobq__rule old, rule;
+    const jobq__rule rule = make_rule(txn, change, jobq__limit_load(txn, change));
 
-    jobq__rule_decode(jobq__txn_get(txn, jobq__group_rule_key(txn, group)), &old);
-    rule = make_rule(txn, change, old);
-    jobq__group_rule_save(txn, group, &rule);
+    jobq__group_rule_save(txn, change->item.subject, &rule);
 }
 
 /* The input and outputs of the transactions that apply a change. */
@@ -237,9 +258,11 @@ static void add_writes(jobq__txn *txn, change_progress *progress, bool revokes_a
 static void change_rule(jobq__txn *txn, void *user_data)
 {
     change_progress *progress = user_data;
-    const bool sets_limit = !progress->change->is_pause && !is_removal(progress->change);
+    const jobq__rule_change *change = progress->change;
+    const bool sets_limit = !change->is_pause && !is_removal(change);
 
-    add_writes(txn, progress, /* revokes_admissions */ sets_limit);
+    if (!change->condition || change->condition(txn, change->condition_data))
+        add_writes(txn, progress, /* revokes_admissions */ sets_limit);
 }
 
 int jobq__rule_change_apply(jobq__store *store, jobq_slice queue, const jobq__rule_change *change)

@@ -18,7 +18,18 @@ typedef struct {
     bool is_pause;
     bool is_throttle; /* a pause that a handler has requested with throttle() */
     int64_t ttl_ms;   /* how long a pause lasts; 0 means until it is resumed */
+    /* Optional, for jobq__rule_change_apply. It runs first in the same transaction, may write to
+     * it, and returns whether to change the rule. */
+    bool (*condition)(jobq__txn *txn, void *condition_data);
+    void *condition_data;
 } jobq__rule_change;
+
+/* Compares the options, but not who set them. */
+bool jobq__limits_are_equal(const jobq__rule *a, const jobq__rule *b);
+/* These return the key and the value of the stored limit that the change would replace. The value
+ * is empty if there is none. */
+jobq_slice jobq__limit_key(jobq__txn *txn, const jobq__rule_change *change);
+jobq__rule jobq__limit_load(jobq__txn *txn, const jobq__rule_change *change);
 
 /* Locks the queue and applies the change. Returns 1 if the stored rule was different, 0 if not, or
  * an error code. */

@@ -9,7 +9,8 @@
  * Groups have two more options: `weight` is a group's share of the job starts, and `ordered` makes
  * its jobs run one at a time, in order.
  */
-#include "api/limits/change.h"
+#include "api/limits/set.h"
+
 #include "api/limits/subject.h"
 #include "core/attribution.h"
 #include "core/queue.h"
@@ -62,11 +63,10 @@ int jobq_queue_limit(jobq_queue *queue, const char *name, size_t n, jobq_selecto
     return jobq_queue_limit_as(queue, name, n, jobs, options, (jobq_attribution){0});
 }
 
-int jobq_queue_limit_as(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs,
-                        const jobq_conf *options, jobq_attribution attribution)
+int jobq__limit_parse(const char *name, size_t n, jobq_selector jobs, const jobq_conf *options,
+                      jobq_attribution attribution, jobq__rule_change *out)
 {
     jobq__rule_change change = {.attribution = attribution};
-    int rc;
 
     if (!options || options->scope != JOBQ_SCOPE_LIMIT)
         return jobq__error_invalid("options", "options must have the scope JOBQ_SCOPE_LIMIT");
@@ -75,6 +75,18 @@ int jobq_queue_limit_as(jobq_queue *queue, const char *name, size_t n, jobq_sele
         check_rule(options, &change.item, jobs.group) < 0 ||
         jobq__attribution_check(attribution) < 0)
         return JOBQ_EINVAL;
+    *out = change;
+    return 0;
+}
+
+int jobq_queue_limit_as(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs,
+                        const jobq_conf *options, jobq_attribution attribution)
+{
+    jobq__rule_change change;
+    int rc = jobq__limit_parse(name, n, jobs, options, attribution, &change);
+
+    if (rc < 0)
+        return rc;
     rc = jobq__rule_change_apply_if_needed(queue->store, jobq__slice(name, n), &change);
     return rc < 0 ? jobq__count_if_failed(queue, rc) : 0;
 }

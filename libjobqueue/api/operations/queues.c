@@ -9,6 +9,8 @@
  */
 #include <string.h>
 
+#include "api/limits/declared.h"
+#include "api/limits/set.h"
 #include "api/operations/table.h"
 #include "util/error.h"
 
@@ -101,6 +103,23 @@ static int set_limit(operation_call *call)
                                (jobq_attribution){.note = call->note.string});
 }
 
+/* This and declare_limit are only for the framework adapters. */
+static int begin_limits(operation_call *call)
+{
+    return jobq__declared_limits_begin(call->handle, call->note.string);
+}
+
+static int declare_limit(operation_call *call)
+{
+    jobq__rule_change limit;
+    const int rc = jobq__limit_parse(TEXT(call->queue), make_selector(call), call->options.options,
+                                     (jobq_attribution){.note = call->note.string}, &limit);
+
+    if (rc < 0)
+        return rc;
+    return jobq__declared_limits_add(call->handle, jobq__slice_text(call->queue.string), &limit);
+}
+
 static int remove_limit(operation_call *call)
 {
     const int rc = jobq_queue_remove_limit(call->handle, TEXT(call->queue), make_selector(call));
@@ -139,6 +158,9 @@ const jobq_operation jobq__queue_operations[] = {
     {"set_capacity", set_capacity, ONE,
      {QUEUE, PARAMETER(capacity, "n", EXACT_INT, /* nullable */ false, /* default */ 0)}},
     {"limit", set_limit, ONE,
+     {QUEUE, SELECTOR, NULLABLE(note, STRING), REQUIRED(options, OPTIONS)}},
+    {"begin_limits", begin_limits, ONE, {REQUIRED(note, STRING)}},
+    {"declare_limit", declare_limit, ONE,
      {QUEUE, SELECTOR, NULLABLE(note, STRING), REQUIRED(options, OPTIONS)}},
     {"remove_limit", remove_limit, ONE, {QUEUE, SELECTOR}},
     {"limits", list_limits, MANY, {ANY_QUEUE}},

@@ -42,7 +42,7 @@ bool jobq__rule_has_selector(const jobq__shared_rule *item)
 }
 
 /* This omits paused_until_ms. Only shared rules can be pauses, and they store it separately. */
-static void encode_rule(jobq__buf *out, const jobq__rule *rule)
+void jobq__rule_write(jobq__buf *out, const jobq__rule *rule)
 {
     jobq__encode_int(out, rule->concurrency);
     jobq__encode_int(out, rule->rate);
@@ -52,7 +52,7 @@ static void encode_rule(jobq__buf *out, const jobq__rule *rule)
     jobq__encode_bytes(out, rule->attribution); /* who set the rule */
 }
 
-static jobq__rule decode_rule(jobq__decoder *in)
+jobq__rule jobq__rule_read(jobq__decoder *in)
 {
     jobq__rule rule = {0};
 
@@ -71,7 +71,7 @@ bool jobq__rule_decode(jobq_slice value, jobq__rule *out)
 {
     jobq__decoder in = jobq__record_open(value);
 
-    *out = decode_rule(&in);
+    *out = jobq__rule_read(&in);
     if (jobq__record_close(&in) != JOBQ__RECORD_UNREADABLE)
         return true;
     *out = (jobq__rule){0};
@@ -91,7 +91,7 @@ void jobq__group_rule_save(jobq__txn *txn, jobq_slice group, const jobq__rule *r
         jobq__txn_delete(txn, key);
         return;
     }
-    encode_rule(jobq__txn_encoder(txn), rule);
+    jobq__rule_write(jobq__txn_encoder(txn), rule);
     jobq__txn_update(txn, key, jobq__txn_sealed(txn)); /* the encoded bytes and a checksum */
 }
 
@@ -106,14 +106,14 @@ bool jobq__shared_rules_load(jobq__txn *txn, jobq__shared_rules *out)
 {
     jobq__decoder in = jobq__record_open(jobq__txn_get(txn, jobq__shared_rules_key(txn)));
 
-    out->queue = decode_rule(&in);
+    out->queue = jobq__rule_read(&in);
     out->count = 0;
     while (in.n > 0 && !in.failed && out->count < JOBQ_ARRAY_LENGTH(out->items)) {
         jobq__shared_rule *next = &out->items[out->count++];
 
         next->kind = (jobq__rule_kind)jobq__decode_int_in(&in, 0, LAST_RULE_KIND);
         next->subject = jobq__decode_bytes(&in);
-        next->rule = decode_rule(&in);
+        next->rule = jobq__rule_read(&in);
         next->rule.paused_until_ms = jobq__decode_int_in(&in, 0, JOBQ__UNTIL_RESUMED);
         in.failed |= !next->subject.p;
     }
@@ -146,13 +146,13 @@ void jobq__shared_rules_save(jobq__txn *txn, const jobq__shared_rules *rules)
         jobq__txn_delete(txn, key);
         return;
     }
-    encode_rule(value, &rules->queue);
+    jobq__rule_write(value, &rules->queue);
     for (size_t i = 0; i < rules->count; i++) {
         const jobq__shared_rule *item = &rules->items[i];
 
         jobq__encode_int(value, item->kind);
         jobq__encode_bytes(value, item->subject);
-        encode_rule(value, &item->rule);
+        jobq__rule_write(value, &item->rule);
         jobq__encode_int(value, item->rule.paused_until_ms);
     }
     jobq__txn_update(txn, key, jobq__txn_sealed(txn));

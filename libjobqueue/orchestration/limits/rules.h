@@ -66,6 +66,10 @@ jobq_slice jobq__rule_group(jobq__txn *txn, const jobq__shared_rule *item);
 
 /* ---- loading and saving ---------------------------------------------------------------------- */
 
+/* These encode and decode a limit as part of a record. */
+void jobq__rule_write(jobq__buf *out, const jobq__rule *rule);
+jobq__rule jobq__rule_read(jobq__decoder *in);
+
 /* Returns the key under which the group's own limit is stored. */
 jobq_slice jobq__group_rule_key(jobq__txn *txn, jobq_slice group);
 /* Decodes that key's value. Returns false if it is corrupt. A corrupt or missing value gives an

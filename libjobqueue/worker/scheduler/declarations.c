@@ -8,20 +8,26 @@
  * 3. The deployment is rolled back, and the new worker exits. The old worker's next pass restores
  *    6:00. It would also restore a schedule that is missing from the store.
  *
- * `scheduler` is the worker's loop that fetches and acknowledges jobs; its name has nothing to do
- * with schedules. It keeps calling jobq__declarations_store, which makes a pass when one is due.
+ * Declared limits have passes at the same interval, and one after each failed store call. Those
+ * precede the next fetch, so that no job escapes a limit that the store has lost.
  */
 #include "worker/scheduler/declarations.h"
 
 #include <jobqueue/schedule.h>
 
+#include "api/limits/declared.h"
 #include "util/clock.h"
 #include "util/error.h"
 #include "worker/common/schedules.h"
+#include "worker/scheduler/outage.h"
 
 /* The time between passes. The option `sleep` can lengthen it, but it never exceeds the time
  * between lease renewals, which is a third of the lease. */
-enum { PASS_INTERVAL_MS = 10000 };
+static int64_t pass_interval_ms(const jobq__scheduler *scheduler)
+{
+    return jobq__min(scheduler->input.lease_ms / 3,
+                     jobq__max(scheduler->settings->sleep_ms, JOBQ__DECLARATIONS_INTERVAL_MS));
+}
 
 /* Stores the worker's i-th schedule, or restores it in a later pass. Returns false if the store is
  * unreachable, which ends the pass.
@@ -69,12 +75,10 @@ static bool is_pass_due(const jobq__scheduler *scheduler)
     return !state->first_pass_done || scheduler->input.control.stop == JOBQ__SHUTDOWN_NONE;
 }
 
-void jobq__declarations_store(jobq__scheduler *scheduler)
+static void store_schedules(jobq__scheduler *scheduler)
 {
     jobq__declarations *state = scheduler->declarations;
     const size_t count = jobq__worker_schedule_count(scheduler->worker);
-    const int64_t renewal_ms = scheduler->input.lease_ms / 3;
-    const int64_t interval_ms = jobq__max(scheduler->settings->sleep_ms, PASS_INTERVAL_MS);
 
     if (!is_pass_due(scheduler))
         return;
@@ -88,7 +92,73 @@ void jobq__declarations_store(jobq__scheduler *scheduler)
         if (!store_schedule(scheduler, state->next))
             break; /* the store is unreachable */
     }
-    *state =
-        (jobq__declarations){.first_pass_done = true,
-                             .pass_at_ms = scheduler->now_ms + jobq__min(renewal_ms, interval_ms)};
+    state->next = 0;
+    state->first_pass_done = true;
+    state->pass_at_ms = scheduler->now_ms + pass_interval_ms(scheduler);
+}
+
+static void log_limit(jobq__logger *logger, const char *queue, const jobq__limit_check *check)
+{
+    const jobq_slice jobs =
+        check->limit->subject.p ? check->limit->subject : jobq__slice_text("all jobs");
+    const char *star = check->limit->kind == JOBQ__BY_PREFIX ? "*" : "";
+
+    if (check->outcome == JOBQ__LIMIT_RESTORED)
+        jobq__logger_info(logger, "Restored the declared limit for %.*s%s in queue \"%s\"",
+                          (int)jobs.n, (const char *)jobs.p, star, queue);
+    else if (check->outcome == JOBQ__LIMIT_OVERRIDDEN)
+        jobq__logger_warning(logger,
+                             "the limit for %.*s%s in queue \"%s\" is not as configured, because "
+                             "it was set or removed by hand; use \"jobqueue limit\" to change it",
+                             (int)jobs.n, (const char *)jobs.p, star, queue);
+}
+
+/* Returns whether the pass is done with the queue. Failures are treated as in store_schedule, but
+ * an unreachable store is an outage, which keeps the worker from fetching. */
+static bool store_next_limit(jobq__scheduler *scheduler, jobq__declared_queue *queue)
+{
+    jobq__limit_check check;
+    const int rc = jobq__declared_limits_check(scheduler->worker->queue, queue, &check);
+
+    if (rc == 0 && check.outcome != JOBQ__LIMITS_CHECKED) {
+        log_limit(scheduler->logger, queue->name, &check);
+        jobq__scheduler_request_fetch(scheduler);
+        return false;
+    }
+    if (rc == JOBQ_ECONNECT || rc == JOBQ_ETIMEOUT)
+        jobq__outage_record_failure(scheduler, rc);
+    else if (rc < 0 &&
+             jobq__scheduler_should_log(scheduler, "limits", jobq__slice_text(queue->name)))
+        jobq__logger_error(scheduler->logger,
+                           "cannot store the declared limits of queue \"%s\", will retry: %s",
+                           queue->name, jobq_error_message(jobq_error_last()));
+    jobq__error_clear();
+    return true;
+}
+
+/* Returns false if the pass is interrupted for a renewal of the lease. */
+static bool store_limits(jobq__scheduler *scheduler)
+{
+    jobq__declarations *state = scheduler->declarations;
+    jobq__declared_limits *limits = &scheduler->worker->queue->declared_limits;
+
+    if (!limits->queues || scheduler->input.control.stop != JOBQ__SHUTDOWN_NONE)
+        return true;
+    if (scheduler->now_ms >= limits->check_at_mono_ms)
+        state->next_queue = limits->queues;
+    while (state->next_queue && !jobq__outage_is_backing_off(scheduler)) {
+        limits->check_at_mono_ms = jobq__clock_mono_ms() + pass_interval_ms(scheduler);
+        jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
+        if (store_next_limit(scheduler, state->next_queue))
+            state->next_queue = state->next_queue->next;
+        if (state->next_queue && jobq__clock_mono_ms() >= scheduler->input.deadlines.renew_at_ms)
+            return false;
+    }
+    return true;
+}
+
+bool jobq__declarations_store(jobq__scheduler *scheduler)
+{
+    store_schedules(scheduler);
+    return store_limits(scheduler);
 }

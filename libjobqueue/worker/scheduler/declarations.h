@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Stores the schedules (periodic jobs) that the worker's code declares. A first "pass" over them
- * replaces what is stored. Later passes run periodically, to restore any that have been lost.
+ * Stores the schedules and limits that the application declares, and restores any that get lost.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_DECLARATIONS_H
 #define JOBQ_WORKER_SCHEDULER_DECLARATIONS_H
@@ -12,9 +11,11 @@ typedef struct jobq__declarations {
     size_t next;        /* the next schedule of the current pass over all of them */
     int64_t pass_at_ms; /* monotonic; when the next pass may begin */
     bool first_pass_done;
+    struct jobq__declared_queue *next_queue; /* of the current pass over the limits */
 } jobq__declarations;
 
-/* Continues the current pass, or begins one if it is due, unless the store is unavailable. */
-void jobq__declarations_store(jobq__scheduler *scheduler);
+/* Continues the current passes, or begins those that are due, unless the store is unavailable.
+ * Returns false if the worker must renew its lease and call this again before it fetches jobs. */
+bool jobq__declarations_store(jobq__scheduler *scheduler);
 
 #endif

@@ -148,6 +148,7 @@ int jobq__outage_record_failure(jobq__scheduler *scheduler, int rc)
 
     suspend_rescues(scheduler);
     jobq__scheduler_request_fetch(scheduler); /* jobs may arrive unnoticed during the outage */
+    scheduler->worker->queue->declared_limits.check_at_mono_ms = 0; /* they may get lost */
     jobq__error_save(&scheduler->outage->last_error);
     stop_on_fatal_error(scheduler);
 

@@ -132,11 +132,6 @@ static void free_slots_and_run_rounds(jobq__scheduler *scheduler)
 static void call_store(jobq__scheduler *scheduler, const jobq__actions *actions,
                        int64_t want_rescued)
 {
-    if (actions->renew)
-        send_heartbeat_and_request_polls(scheduler);
-    if (!scheduler->registered)
-        return;
-    jobq__declarations_store(scheduler); /* the schedules that the application declares */
     /* After a call with an unknown outcome, ask the store which jobs this worker has. */
     if (scheduler->reconcile->needed && !jobq__outage_is_backing_off(scheduler))
         jobq__reconcile_run(scheduler);
@@ -197,7 +192,10 @@ void jobq__scheduler_execute(jobq__scheduler *scheduler, const jobq__actions *ac
         apply_stop(scheduler, actions);
     if (actions->requeue)
         jobq__jobs_requeue_prefetched(scheduler);
-    call_store(scheduler, actions, want_rescued);
+    if (actions->renew)
+        send_heartbeat_and_request_polls(scheduler);
+    if (scheduler->registered && jobq__declarations_store(scheduler))
+        call_store(scheduler, actions, want_rescued);
     if (jobq__scheduler_is_connected(scheduler))
         jobq__long_wait_tick(scheduler); /* reports queues whose jobs have waited too long */
     if (actions->give_up) {

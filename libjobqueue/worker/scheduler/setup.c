@@ -3,6 +3,7 @@
  * Creates and frees the scheduler, the part of a worker that fetches jobs and stores their
  * outcomes. It consists of the modules in this directory, and state.h says what each is for.
  */
+#include "api/limits/declared.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
@@ -135,6 +136,8 @@ static int init_modules(jobq__scheduler *scheduler, jobq__delivery *deliveries, 
         rc = jobq__coordination_init(scheduler);
     if (rc >= 0)
         rc = jobq__long_wait_init(scheduler);
+    if (rc >= 0)
+        rc = jobq__declared_limits_serve(worker->queue, scheduler->queues, worker->queue_count);
     if (rc >= 0)
         rc = jobq__settlements_init(scheduler, capacity);
     if (rc < 0)

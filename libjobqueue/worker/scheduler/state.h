@@ -37,7 +37,7 @@ typedef struct {
     struct jobq__backlogs *backlogs;         /* records queue sizes in the metrics */
     struct jobq__control *control;           /* pause, restart and cancel requests */
     struct jobq__coordination *coordination; /* when to apply limits, schedules and batches */
-    struct jobq__declarations *declarations; /* the schedules declared in the worker's code */
+    struct jobq__declarations *declarations; /* stores declared schedules and limits */
     struct jobq__demand *demand;             /* how many jobs the children can accept */
     struct jobq__event_queue *events;        /* events for the application's listeners */
     struct jobq__heartbeat_state *heartbeat; /* renews the worker's lease */

@@ -38,6 +38,22 @@ final class QueueInternals
     public static function setDeletionListener(\JobQueue\Queue $queue, ?\Closure $listener): void {}
 
     /**
+     * Starts the list of the limits that a worker or reserve() on $store keeps stored (rule U11).
+     *
+     * @param string $note says where they come from, and tells them from those of another framework
+     * @implementation-alias jobqueue_administer
+     */
+    public static function beginLimits(\JobQueue\Queue $store, string $note): void {}
+
+    /**
+     * Validates a limit like Queue::limit() and adds it to that list, without calling the store.
+     *
+     * @param mixed $options those of Queue::limit()
+     * @implementation-alias jobqueue_administer
+     */
+    public static function declareLimit(\JobQueue\Queue $store, string $queue, ?string $group = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $note = null, mixed ...$options): void {}
+
+    /**
      * For tests: moves the clock of a memory: store forward, so that delays, backoffs, deadlines and
      * retention periods elapse. Leases, handler timeouts and PHP's own clock are not affected.
      *

@@ -77,8 +77,7 @@ final class PoolRunner
             $this->rateLimitersOf($settings->transports),
         );
         $this->addListeners($settings);
-        // Delete the stored limits that have been removed from the configuration.
-        $this->limits->removeUnlisted($settings->transports);
+        $this->limits->declare($settings->transports);
         $jobqueueTransports = array_filter($receivers, static fn(object $receiver) => $receiver instanceof Transport);
         $pool = new Pool(
             $jobqueueTransports,

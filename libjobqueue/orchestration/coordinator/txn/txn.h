@@ -49,6 +49,7 @@ typedef enum {
     JOBQ__KEY_QUEUE_STATE = 'q',  /* the whole queue's use of its limits */
     JOBQ__KEY_GROUP_RULE = 'l',   /* the limits that are set for one group */
     JOBQ__KEY_SHARED_RULES = 'L', /* all other limits that are set in the queue */
+    JOBQ__KEY_DECLARATION = 'd',  /* a limit as the application last declared it */
 
     /* schedules/ */
     JOBQ__KEY_SCHEDULE = 's',       /* a schedule and its next run */

@@ -58,6 +58,12 @@ static PyObject *worker_set_tested(core_worker *self, PyObject *is_tested)
     Py_RETURN_NONE;
 }
 
+/* Like Queue._administer(), on the worker's own connection. */
+static PyObject *worker_administer(core_worker *self, PyObject *args)
+{
+    return core_queue_administer(self->queue, args);
+}
+
 /* Worker(queue, {option: value}) */
 static PyObject *worker_new(PyTypeObject *type, PyObject *args, PyObject *Py_UNUSED(kwargs))
 {
@@ -397,6 +403,7 @@ static PyObject *worker_fd(core_worker *self, PyObject *Py_UNUSED(args))
 static PyMethodDef methods[] = {
     /* Setup */
     {"configure", METHOD(core_worker_configure), METH_O, NULL},
+    {"_administer", METHOD(worker_administer), METH_VARARGS, NULL},
     {"schedule", METHOD(core_worker_schedule), METH_VARARGS, NULL},
     {"store_schedules", METHOD(core_worker_store_schedules), METH_NOARGS, NULL},
     {"set_output", METHOD(core_worker_set_output), METH_O, NULL},

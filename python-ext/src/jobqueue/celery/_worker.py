@@ -31,20 +31,17 @@ from kombu.asynchronous.timer import Timer
 from .._loaded import instances, loaded
 from .._reporting import log
 from .._signals import unguarded
-from ..errors import StoreError
 from ..records import Event, JobInfo
 from ..worker import Worker
 from . import _settings
 from ._memory_limit import limit_memory
 from ._node import Node
 from ._old_broker import CHECK_SECONDS, BacklogCheck
-from ._rate_limits import remove_former_rate_limits, store_rate_limits
+from ._rate_limits import declare_rate_limits
 from ._registration import register_application
 from ._shutdown import TERMINATE, Shutdown
 from ._threads import ThreadPool
 from ._warnings import find_warnings
-
-_SAVE_RETRY_SECONDS = 0.1
 
 
 def _close_idle_sqlalchemy_connections() -> None:
@@ -122,10 +119,10 @@ class CeleryWorker(Worker):
         if self.pool_cls == "threads":
             self.threads = ThreadPool(self, self.concurrency)
         self._register_tasks()
+        declare_rate_limits(self.app, self._core, served)
         self._node = Node(self)
         try:
             if not self._core.is_spawned():
-                self._save_settings(served)
                 self.before_start()
             self._core.set_master_timer(self._on_master_timer)
             # This flag is global, so concurrent tasks cannot each set and restore it.
@@ -186,21 +183,6 @@ class CeleryWorker(Worker):
         if kb and self.pool_cls == "prefork":
             limit_memory(self, int(kb))
         self._has_registered_tasks = True
-
-    def _save_settings(self, queues: list[str]) -> None:
-        """Saves the rate limits in the store."""
-        try:
-            store_rate_limits(self.app, self.queue, queues)
-            remove_former_rate_limits(self.app, self.queue, queues)
-        except StoreError:
-            self.timer.call_after(_SAVE_RETRY_SECONDS, self._save_settings_when_ready, (queues,))
-
-    def _save_settings_when_ready(self, queues: list[str]) -> None:
-        """Tries again once the store is back. An earlier try could block the main process."""
-        if self.ready():
-            self._save_settings(queues)
-        else:
-            self.timer.call_after(_SAVE_RETRY_SECONDS, self._save_settings_when_ready, (queues,))
 
     def _log_dead_job(self, info: JobInfo, cause: str) -> None:
         if info.name not in self.app.tasks:  # Celery logs the end of its tasks

@@ -7,7 +7,7 @@ It runs both Django tasks (@django.tasks.task) and native tasks (@jobqueue.task)
 from __future__ import annotations
 
 from collections.abc import Callable
-from contextlib import AbstractContextManager, suppress
+from contextlib import AbstractContextManager
 from copy import copy
 from functools import partial
 from itertools import chain
@@ -18,14 +18,13 @@ from django.db import close_old_connections
 
 from .._callbacks import is_async, is_loop_running
 from .._core import Job, drivers
-from ..errors import StoreError
 from ..pools import _read as read_pools
 from ..queue import Queue
 from ..records import Event
 from ..tasks import Task
 from ..worker import Worker
 from ._discovery import declared, discover
-from ._limits import reject_short_names, remove_unlisted_limits, store_limits
+from ._limits import declare_limits, reject_short_names
 from ._settings import setting
 from ._task_options import TaskOptions
 from ._task_runner import TaskRunner, report_success
@@ -111,15 +110,10 @@ class DjangoWorker(Worker):
         self.handle(task.name, task, task.version, **options)
 
     def _run_worker(self, queues: Any, overrides: Any, output: Any) -> int:
-        """Makes the stored concurrency and rate limits match LIMITS, and then runs the worker."""
-        queues = queues or self._queues
-        names = queues.split(",") if isinstance(queues, str) else queues
-        with suppress(StoreError):  # the worker may start before the jobs' database
-            remove_unlisted_limits(self.queue, self._limits, names)
-        store_limits(self.queue, self._limits)
+        declare_limits(self._core, self._limits)
         enable_health_checks()
         abort_queries_of_killed_processes()
-        return super()._run_worker(queues, overrides, output)
+        return super()._run_worker(queues or self._queues, overrides, output)
 
 
 def _queues_of_tasks(backend: Backend, native_tasks: list[Task[..., Any]]) -> set[str]:
@@ -136,7 +130,7 @@ def _validate_limits(limits: Any) -> None:
     """Checks the setting LIMITS by applying it to a throwaway store, if this build has one."""
     if "memory" in drivers():
         with Queue("memory:") as scratch:
-            store_limits(scratch, limits)
+            declare_limits(scratch, limits)
 
 
 def _validate_task_options(overrides: dict[str, Any], native_tasks: list[Task[..., Any]]) -> None:

@@ -67,7 +67,7 @@ class Backend(BaseTaskBackend):
       "immediately" ignores transactions.
     - WORKER: worker options, such as {"processes": 4}.
     - POOLS: worker options and "queues" by pool name. `manage.py jobqueue work` starts them all.
-    - LIMITS: a list of the arguments of Queue.limit(), which a worker stores when it starts.
+    - LIMITS: a list of the arguments of Queue.limit(), which workers keep stored.
     - TASK_OPTIONS: options by task name, such as {"shop.tasks.charge": {"tries": 1}}. They override
       those of the decorator. A native task accepts only handler options here.
     - IMPORTS: modules with tasks, in addition to each application's `tasks` module.
