@@ -86,7 +86,7 @@ def _request_undos(job: Job) -> None:
 class JobMethods:
     """Holds methods for add_methods(). In each of them, `self` is a Job."""
 
-    __slots__ = ()
+    __slots__: tuple[str, ...] = ()
 
     def release(self: Any, delay: Seconds = 0, *, error: BaseException | None = None) -> None:
         """Returns the job to the queue after `delay` (seconds or a timedelta) without using a try.

@@ -45,7 +45,7 @@ class _DjangoTask(Protocol):
 class StepMethods:
     """The step methods, which add_methods() copies to Job."""
 
-    __slots__ = ()
+    __slots__: tuple[str, ...] = ()
 
     def using(
         self,
