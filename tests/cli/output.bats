@@ -54,7 +54,7 @@ run_with_width() {
     run_jobqueue 0 stats default mial unused
     grep '^default .* active$' stdout.txt
     grep '^mial .* no worker$' stdout.txt
-    grep '^unused .* empty$' stdout.txt
+    grep '^unused .* idle$' stdout.txt
 }
 
 @test "workers shortens a long list of queues" {

@@ -40,6 +40,7 @@ def test_shows_job_names_without_the_prefix(pool):
 
 
 def test_status_fails_until_a_worker_runs(pool):
+    pool.artisan("jobqueue", "migrate")
     pool.start("jobqueue", "status", pool.queue).output(3)
     pool.start_worker()
     wait_until(lambda: pool.start("jobqueue", "status", pool.queue).status() == 0, "the worker")

@@ -38,7 +38,8 @@ def test_uses_the_queue_of_the_transport(pool):
 
 
 def test_returns_the_exit_code(pool):
-    assert "no live worker" in pool.console("jobqueue", "status", "unserved").output(3)
+    pool.console("jobqueue", "migrate").output()
+    assert "no live worker" in pool.console("jobqueue", "status", "unserved", "--quiet").output(3)
 
 
 def test_help_describes_the_command(pool):
