@@ -51,7 +51,7 @@ final class ConsoleCommand extends Command
         }
 
         if (!extension_loaded('jobqueue')) {
-            $this->components->error(Fallback::missingExtension('This command'));
+            $this->components->error(Fallback::missingExtension('This command'), OutputInterface::VERBOSITY_QUIET);
 
             return self::INVALID;
         }
@@ -89,7 +89,10 @@ final class ConsoleCommand extends Command
         $connection = $line->storeName() ?? (Queue::of($this->laravel, $default) ? $default : Settings::CONNECTION);
         $driver = Queue::of($this->laravel, $connection);
         if (!$driver) {
-            $this->components->error("The [$connection] connection does not use the jobqueue driver.");
+            $this->components->error(
+                "The [$connection] connection does not use the jobqueue driver.",
+                OutputInterface::VERBOSITY_QUIET,
+            );
 
             return self::INVALID;
         }

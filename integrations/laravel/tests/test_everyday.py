@@ -28,7 +28,7 @@ def test_feature_tests(pool, monkeypatch, database, trait):
 def test_only_selecting_jobqueue_needs_the_extension(app):  # noqa: F811
     app.artisan("jobqueue:install")
     app.extension = None
-    assert "pie install" in app.start("jobqueue", "status").output(2)
+    assert "pie install" in app.start("jobqueue", "status", "--quiet").output(2)
     app.configure({"jobqueue.replaces": []})
     app.php(
         r"""
