@@ -95,7 +95,7 @@ int jobq__cache_update_schedules(jobq__snapshot_cache *cache)
         jobq__queue_sample *queue = jobq__snapshot_find(snapshot, schedule->queue);
 
         if (queue) {
-            queue->overdue_schedules += schedule->overdue;
+            queue->overdue_schedules += jobq__schedule_is_late(schedule);
             queue->skipped_runs += schedule->skipped_runs;
         }
     }

@@ -59,6 +59,11 @@ int jobq__health_read(jobq_queue *queue, const char *name, int64_t max_dead,
     return jobq__count_if_failed(queue, rc);
 }
 
+bool jobq__schedule_is_late(const jobq_schedule_info *schedule)
+{
+    return schedule->overdue && !(schedule->held && strcmp(schedule->held, "not_declared") == 0);
+}
+
 const char *jobq__health_status(const jobq__queue_health *health, jobq__worker_count workers)
 {
     if (health->stats[JOBQ_STAT_PAUSED])

@@ -5,6 +5,7 @@
 #ifndef JOBQ_API_ADMIN_HEALTH_H
 #define JOBQ_API_ADMIN_HEALTH_H
 
+#include <jobqueue/schedule.h>
 #include <jobqueue/sys/fields.h>
 
 #include "core/workers.h"
@@ -29,6 +30,9 @@ typedef struct {
 /* Reads the facts, counting up to `max_dead` recently dead jobs. Returns 0 or an error code. */
 int jobq__health_read(jobq_queue *queue, const char *name, int64_t max_dead,
                       jobq__queue_health *out);
+
+/* Whether the schedule is overdue, unless that is because the code no longer declares it. */
+bool jobq__schedule_is_late(const jobq_schedule_info *schedule);
 
 /* `workers` are the queue's, from jobq__workers_count_running. */
 

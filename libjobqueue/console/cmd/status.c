@@ -212,9 +212,7 @@ static void check_schedules(status_run *run, const char *queue)
     const jobq_schedule_info *schedule;
 
     for (size_t i = 0; run->schedules && (schedule = jobq_schedules_at(run->schedules, i)); i++) {
-        const bool was_removed = schedule->held && strcmp(schedule->held, "not_declared") == 0;
-
-        if (schedule->overdue && !was_removed && strcmp(schedule->queue, queue) == 0)
+        if (jobq__schedule_is_late(schedule) && strcmp(schedule->queue, queue) == 0)
             report(run, "schedules", queue,
                    jobq__cli_format(run->cli, "schedule \"%s\" is overdue; see \"jobqueue doctor\"",
                                     schedule->name));
