@@ -150,6 +150,10 @@ int jobq__explain_blocked_jobs(jobq_queue *queue, jobq_info *const *infos, size_
 
 /* ---- the oldest blocked job ------------------------------------------------------------------ */
 
+/* The lanes share this many jobs besides their first ones. A first job may be paused and not moved
+ * to its own lane yet, or be younger than the others because of its priority. */
+enum { EXTRA_JOBS = 200 };
+
 typedef struct {
     jobq_peek_range *lanes;
     size_t count;
@@ -164,7 +168,7 @@ static void add_lane(jobq__txn *txn, lane_sample *sample, jobq_slice lane)
         jobq__txn_fail(txn, jobq__error_nomem());
         return;
     }
-    lanes[sample->count++] = (jobq_peek_range){.lane = lane, .limit = 1};
+    lanes[sample->count++] = (jobq_peek_range){.lane = lane};
     sample->lanes = lanes;
 }
 
@@ -209,6 +213,19 @@ static const char *cause_of_wait(jobq__txn *txn, jobq__queue_state *queue_state,
     return info.blocked_by;
 }
 
+static void keep_if_older(jobq__txn *txn, jobq__queue_state *queue_state,
+                          const jobq_peeked_job *job, jobq__oldest_due *oldest)
+{
+    const int64_t age_ms = txn->now_ms - job->available_at_ms;
+    const char *cause;
+
+    if (age_ms <= oldest->age_ms)
+        return;
+    cause = cause_of_wait(txn, queue_state, job);
+    if (strcmp(cause, "paused") != 0)
+        *oldest = (jobq__oldest_due){age_ms, cause};
+}
+
 int jobq__sample_blocked_jobs(jobq__store *store, jobq_slice queue, jobq__oldest_due *oldest)
 {
     jobq__txn txn; /* never committed */
@@ -228,21 +245,15 @@ int jobq__sample_blocked_jobs(jobq__store *store, jobq_slice queue, jobq__oldest
         jobq__queue_state_prefetch(&txn);
         jobq__queue_state_load(&txn, &queue_state);
         add_recorded_lanes(&txn, &queue_state, first_lane, &sample);
+        for (size_t i = 0; i < sample.count; i++)
+            sample.lanes[i].limit = 1 + EXTRA_JOBS / sample.count;
         jobq__txn_peek(&txn, sample.lanes, sample.count,
                        jobq__rules_need_bodies(&queue_state.rules));
     }
 
-    for (size_t i = 0; i < sample.count; i++) {
-        const jobq_peeked_job *job = sample.lanes[i].jobs;
-        jobq__oldest_due candidate;
-
-        if (sample.lanes[i].count == 0)
-            continue;
-        candidate.age_ms = txn.now_ms - job->available_at_ms;
-        candidate.cause = cause_of_wait(&txn, &queue_state, job);
-        if (candidate.age_ms > oldest->age_ms && strcmp(candidate.cause, "paused") != 0)
-            *oldest = candidate;
-    }
+    for (size_t i = 0; i < sample.count; i++)
+        for (size_t k = 0; k < sample.lanes[i].count; k++)
+            keep_if_older(&txn, &queue_state, &sample.lanes[i].jobs[k], oldest);
     rc = txn.error;
     jobq__txn_free(&txn);
     return rc;

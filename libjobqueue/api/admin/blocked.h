@@ -16,8 +16,8 @@
 int jobq__explain_blocked_jobs(jobq_queue *queue, jobq_info *const *infos, size_t count);
 
 /* Replaces *oldest if a blocked job of the queue is older and not paused. The stores cannot sort
- * blocked jobs by age, so this examines the first job of each lane, in up to 1000 groups. Returns 0
- * or an error code. */
+ * blocked jobs by age, so this examines the first jobs of each lane, in up to 1000 groups. Returns
+ * 0 or an error code. */
 int jobq__sample_blocked_jobs(jobq__store *store, jobq_slice queue, jobq__oldest_due *oldest);
 
 #endif

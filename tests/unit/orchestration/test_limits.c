@@ -727,7 +727,7 @@ static jobq__queue_health health_after(jobq_queue *queue, int64_t ms)
     jobq__queue_health health;
 
     assert_ok(jobq_queue_advance_time(queue, ms));
-    assert_ok(jobq__health_read(queue, "default", JOBQ__RECENTLY_DEAD_MAX, &health));
+    assert_ok(jobq__health_read(queue, "q", JOBQ__RECENTLY_DEAD_MAX, &health));
     return health;
 }
 
@@ -748,7 +748,7 @@ static void test_blocked_jobs_age_with_and_without_a_worker(void **state)
 /* Rule N12. */
 static void test_paused_jobs_neither_age_nor_hide_others(void **state)
 {
-    assert_ok(jobq_queue_pause_jobs(*state, "default", 7, (jobq_selector){.group = "a"}, 0));
+    assert_ok(jobq_queue_pause_jobs(*state, "q", 1, (jobq_selector){.group = "a"}, 0));
     push_jobs(*state, "a", 1100);
     assert_int_equal(health_after(*state, 5000).oldest_due.age_ms, -1);
     limit(*state, "z", "rate=1 per=3600");
@@ -756,6 +756,19 @@ static void test_paused_jobs_neither_age_nor_hide_others(void **state)
     finish(reserve(*state));
     assert_int_equal(health_after(*state, 1000).oldest_due.age_ms, 1000);
     assert_string_equal(health_after(*state, 0).oldest_due.cause, "group_rate");
+}
+
+/* Rule N12. */
+static void test_the_oldest_blocked_job_need_not_be_next(void **state)
+{
+    jobq_message *urgent = message("urgent", "group", "a");
+
+    push_jobs(*state, "a", 1);
+    assert_ok(jobq_queue_advance_time(*state, 5000));
+    assert_ok(jobq_conf_set(jobq_message_options(urgent), "priority", "9", 1));
+    assert_ok(jobq_queue_push(*state, urgent));
+    jobq_message_free(urgent);
+    assert_int_equal(health_after(*state, 0).oldest_due.age_ms, 5000);
 }
 
 int main(void)
@@ -794,6 +807,7 @@ int main(void)
         on_memory(test_unchanged_limit_writes_nothing),
         on_memory(test_blocked_jobs_age_with_and_without_a_worker),
         on_memory(test_paused_jobs_neither_age_nor_hide_others),
+        on_memory(test_the_oldest_blocked_job_need_not_be_next),
         on_memory(test_lists_limits_with_their_usage),
     };
 
