@@ -1502,11 +1502,11 @@ final class Queue implements QueueInterface
     /**
      * Returns the store's live workers. lease is in seconds. state is "running", or "paused" or "stopping" at an operator's request.
      *
-     * Three keys date from the last heartbeat: responsive (false if the master process is stuck), children (process
-     * ids) and jobs (up to 32 running jobs).
+     * Four keys date from the last heartbeat: responsive (false if the master process is stuck), maintenance (true if
+     * the application refuses jobs), children (process ids) and jobs (up to 32 running jobs).
      *
      * @return array
-     * @phpstan-return list<array{id: string, host: string, name: ?string, queues: list<string>, handlers: list<string>, pid: int, processes: int, running: int, reserved: int, startedAt: ?\DateTimeImmutable, leaseExpiresAt: ?\DateTimeImmutable, lease: float, state: string, responsive: bool, children: list<int>, jobs: list<array{id: string, pid: int, startedAt: ?\DateTimeImmutable}>}>
+     * @phpstan-return list<array{id: string, host: string, name: ?string, queues: list<string>, handlers: list<string>, pid: int, processes: int, running: int, reserved: int, startedAt: ?\DateTimeImmutable, leaseExpiresAt: ?\DateTimeImmutable, lease: float, state: string, responsive: bool, maintenance: bool, children: list<int>, jobs: list<array{id: string, pid: int, startedAt: ?\DateTimeImmutable}>}>
      */
     public function workers(): array {}
 

@@ -66,7 +66,7 @@ print_exception(fn () => $unreachable->workers());
 --EXPECTF--
 workers before the run: []
 workers: 1
-keys: "id host name queues handlers pid processes running reserved startedAt leaseExpiresAt lease state responsive children jobs"
+keys: "id host name queues handlers pid processes running reserved startedAt leaseExpiresAt lease state responsive maintenance children jobs"
 host is this one: true
 name: "mailer 1"
 queues: ["default","other"]

@@ -82,8 +82,9 @@ class AdminMethods(_core.Queue):
         of jobs), started_at and lease_expires_at (datetimes), lease (seconds), and state
         ("running", or "paused" or "stopping" at an operator's request).
 
-        Three more keys describe the last heartbeat: responsive (False if the master process is
-        stuck), children (process ids) and jobs (id, pid and started_at of up to 32 running jobs).
+        Four more keys describe the last heartbeat: maintenance (True if the application refuses
+        jobs), responsive (False if the master process is stuck), children (process ids) and jobs
+        (id, pid and started_at of up to 32 running jobs).
         """
         return self._administer("workers")
 
