@@ -182,7 +182,7 @@ static bool lists_queue(const jobq_worker_info *worker, jobq_slice queue)
     return false;
 }
 
-void jobq__worker_count_add(jobq__worker_count *count, const jobq_worker_info *worker)
+void jobq_worker_count_add(jobq_worker_count *count, const jobq_worker_info *worker)
 {
     if (worker->state != JOBQ_WORKER_RUNNING)
         return;
@@ -191,19 +191,22 @@ void jobq__worker_count_add(jobq__worker_count *count, const jobq_worker_info *w
     count->unresponsive += worker->is_unresponsive;
 }
 
-jobq__worker_count jobq__workers_count_running(const jobq_workers *workers, jobq_slice queue)
+jobq_worker_count jobq_workers_count_running(const jobq_workers *workers, const char *queue)
 {
-    jobq__worker_count count = {0};
+    jobq_worker_count count = {0};
 
     for (size_t i = 0; i < jobq_workers_count(workers); i++)
-        if (!queue.p || lists_queue(&workers->rows[i], queue))
-            jobq__worker_count_add(&count, &workers->rows[i]);
+        if (!queue || lists_queue(&workers->rows[i], jobq__slice_text(queue)))
+            jobq_worker_count_add(&count, &workers->rows[i]);
     return count;
 }
 
 bool jobq__is_served(const jobq_workers *workers, jobq_slice queue)
 {
-    return jobq__workers_count_running(workers, queue).total > 0;
+    for (size_t i = 0; i < jobq_workers_count(workers); i++)
+        if (workers->rows[i].state == JOBQ_WORKER_RUNNING && lists_queue(&workers->rows[i], queue))
+            return true;
+    return false;
 }
 
 const jobq_worker_info *jobq__workers_find(const jobq_workers *workers, jobq_slice id)

@@ -6,16 +6,8 @@
 #ifndef JOBQ_CORE_WORKERS_H
 #define JOBQ_CORE_WORKERS_H
 
-#include <jobqueue/inspect.h>
+#include <jobqueue/sys/health.h>
 
-/* A number of workers that are neither paused nor stopping. `total` includes the others. */
-typedef struct {
-    int64_t total, in_maintenance, unresponsive;
-} jobq__worker_count;
-
-void jobq__worker_count_add(jobq__worker_count *count, const jobq_worker_info *worker);
-/* Counts the workers of a queue, or all of them if `queue` is absent. */
-jobq__worker_count jobq__workers_count_running(const jobq_workers *workers, jobq_slice queue);
 /* Whether the worker is a process that calls jobq_queue_reserve in its own loop, such as Laravel's
  * queue:work. */
 bool jobq__is_manual_consumer(const jobq_worker_info *worker);

@@ -19,8 +19,8 @@
 #include "server/scan.h"
 
 /* Reads the queue's health, from the snapshot if the queue is too large to count in a request. */
-static int read_health(jobq__request *request, const char *name, jobq__queue_health *health,
-                       jobq__worker_count *workers, jobq__pace *pace)
+static int read_health(jobq__request *request, const char *name, jobq_health *health,
+                       jobq_worker_count *workers, jobq__pace *pace)
 {
     const jobq__snapshot *snapshot =
         jobq__sampler_lock(request->server->sampler, JOBQ__SAMPLE_QUEUES);
@@ -40,10 +40,10 @@ static int read_health(jobq__request *request, const char *name, jobq__queue_hea
         rc = jobq_queue_is_paused(request->queue, name, strlen(name), NULL);
         health->stats[JOBQ_STAT_PAUSED] = rc > 0;
     } else {
-        rc = jobq__health_read(request->queue, name, JOBQ__RECENTLY_DEAD_MAX, health);
+        rc = jobq_queue_health(request->queue, name, JOBQ_RECENTLY_DEAD_MAX, health);
     }
     rc = rc < 0 ? rc : jobq_queue_workers(request->queue, &live);
-    *workers = jobq__workers_count_running(live, (jobq_slice){name, strlen(name)});
+    *workers = jobq_workers_count_running(live, name);
     jobq_workers_free(live);
     return rc;
 }
@@ -86,8 +86,8 @@ static int get_queue(jobq__request *request)
 {
     const char *name = request->path_parameter;
     jobq_limits *pauses = NULL;
-    jobq__queue_health health;
-    jobq__worker_count workers;
+    jobq_health health;
+    jobq_worker_count workers;
     jobq__pace pace;
     int rc = read_health(request, name, &health, &workers, &pace);
 
@@ -96,7 +96,7 @@ static int get_queue(jobq__request *request)
     if (rc < 0)
         return rc;
 
-    jobq__emit_health(JOBQ__JSON_FIELDS(request->json), name, &health, workers);
+    jobq_health_fields(name, &health, workers, JOBQ__JSON_FIELDS(request->json));
     jobq__api_write_pace(request->json, pace);
     jobq_queue_pause_fields(jobq_limits_find_pause(pauses, name), JOBQ__JSON_FIELDS(request->json));
     jobq_limits_free(pauses);

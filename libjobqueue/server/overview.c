@@ -74,7 +74,7 @@ static void write_oldest_due(jobq__json *json, const jobq__queue_sample *queue)
     jobq__json_seconds(json, "oldest_due_age", queue ? queue->health.oldest_due.age_ms : -1);
     jobq__json_string(json, "oldest_due_queue", queue ? queue->name : NULL);
     jobq__json_string(json, "waiting_for",
-                      queue ? jobq__health_waiting_for(&queue->health, queue->workers) : NULL);
+                      queue ? jobq_health_waiting_for(&queue->health, queue->workers) : NULL);
 }
 
 static void write_overview(jobq__json *json, const jobq__snapshot *snapshot, const char *name,
@@ -190,7 +190,7 @@ static void write_queue(jobq__json *json, const jobq__snapshot *snapshot,
         }
 
     jobq__json_open(json, NULL, '{');
-    jobq__emit_health(JOBQ__JSON_FIELDS(json), queue->name, &queue->health, queue->workers);
+    jobq_health_fields(queue->name, &queue->health, queue->workers, JOBQ__JSON_FIELDS(json));
     jobq_queue_pause_fields(jobq_limits_find_pause(pauses, queue->name), JOBQ__JSON_FIELDS(json));
     jobq__json_int(json, "done", done);
     jobq__json_int(json, "failed", failed);

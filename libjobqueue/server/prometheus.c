@@ -75,7 +75,7 @@ static void print_age(FILE *out, const queue_metric *metric, const jobq__queue_s
 /* The cause is not a label of the age, because each change would restart that series' alerts. */
 static void print_cause(FILE *out, const queue_metric *metric, const jobq__queue_sample *queue)
 {
-    const char *cause = jobq__health_waiting_for(&queue->health, queue->workers);
+    const char *cause = jobq_health_waiting_for(&queue->health, queue->workers);
 
     if (!cause)
         return;

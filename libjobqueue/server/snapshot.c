@@ -93,19 +93,19 @@ int jobq__snapshot_set_names(jobq__snapshot *snapshot, char **names, size_t coun
 /* Visits each worker's list once, because a search per queue would be slow with many queues. */
 void jobq__snapshot_set_workers(jobq__snapshot *snapshot, const jobq_workers *workers)
 {
-    snapshot->workers = (jobq__worker_count){0};
+    snapshot->workers = (jobq_worker_count){0};
     for (size_t i = 0; i < snapshot->count; i++)
-        snapshot->queues[i]->workers = (jobq__worker_count){0};
+        snapshot->queues[i]->workers = (jobq_worker_count){0};
 
     for (size_t i = 0; i < jobq_workers_count(workers); i++) {
         const jobq_worker_info *worker = jobq_workers_get(workers, i);
 
-        jobq__worker_count_add(&snapshot->workers, worker);
+        jobq_worker_count_add(&snapshot->workers, worker);
         for (size_t k = 0; worker->queues[k]; k++) {
             jobq__queue_sample *queue = jobq__snapshot_find(snapshot, worker->queues[k]);
 
             if (queue)
-                jobq__worker_count_add(&queue->workers, worker);
+                jobq_worker_count_add(&queue->workers, worker);
         }
     }
 }

@@ -11,8 +11,7 @@
 
 #include <jobqueue/inspect.h>
 #include <jobqueue/limits.h>
-
-#include "api/admin/health.h"
+#include <jobqueue/sys/health.h>
 
 enum {
     JOBQ__MINUTE_MS = 60000,
@@ -38,8 +37,8 @@ typedef struct {
 
 /* The cached data of one queue. */
 typedef struct {
-    jobq__queue_health health;
-    jobq__worker_count workers;
+    jobq_health health;
+    jobq_worker_count workers;
     jobq__pace pace;
     bool has_stats;          /* the queue has been counted; replies omit it until then */
     bool is_changed;         /* a request has changed the queue since it was counted */
@@ -57,7 +56,7 @@ typedef struct {
     size_t count;
     bool has_changed_queues; /* some queue has is_changed set */
     int64_t listed_at_ms;    /* when the names were read; 0 = never */
-    jobq__worker_count workers;
+    jobq_worker_count workers;
     int64_t stalled_flows; /* chains, batches and graphs of jobs that are stuck or unreadable */
     jobq_limits *paused_queues;              /* the details of the pauses; may be NULL */
     jobq_metrics minutes[JOBQ__DAY_MINUTES]; /* the sum of all queues */

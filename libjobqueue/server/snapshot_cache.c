@@ -95,7 +95,7 @@ int jobq__cache_update_schedules(jobq__snapshot_cache *cache)
         jobq__queue_sample *queue = jobq__snapshot_find(snapshot, schedule->queue);
 
         if (queue) {
-            queue->overdue_schedules += jobq__schedule_is_late(schedule);
+            queue->overdue_schedules += jobq_schedule_is_late(schedule);
             queue->skipped_runs += schedule->skipped_runs;
         }
     }
@@ -185,9 +185,9 @@ static int read_pace(jobq__snapshot_cache *cache, const jobq__queue_sample *queu
 int jobq__cache_update_stats(jobq__snapshot_cache *cache, jobq__queue_sample *queue)
 {
     bool may_have_done_jobs = true;
-    jobq__queue_health health;
+    jobq_health health;
     jobq__pace pace = {0};
-    int rc = jobq__health_read(cache->store, queue->name, JOBQ__RECENTLY_DEAD_MAX, &health);
+    int rc = jobq_queue_health(cache->store, queue->name, JOBQ_RECENTLY_DEAD_MAX, &health);
 
     if (rc == 0 && health.stats[JOBQ_STAT_PAUSED])
         rc = update_paused_queues(cache);

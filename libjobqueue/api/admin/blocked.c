@@ -214,7 +214,7 @@ static const char *cause_of_wait(jobq__txn *txn, jobq__queue_state *queue_state,
 }
 
 static void keep_if_older(jobq__txn *txn, jobq__queue_state *queue_state,
-                          const jobq_peeked_job *job, jobq__oldest_due *oldest)
+                          const jobq_peeked_job *job, jobq_oldest_due *oldest)
 {
     const int64_t age_ms = txn->now_ms - job->available_at_ms;
     const char *cause;
@@ -223,10 +223,10 @@ static void keep_if_older(jobq__txn *txn, jobq__queue_state *queue_state,
         return;
     cause = cause_of_wait(txn, queue_state, job);
     if (strcmp(cause, "paused") != 0)
-        *oldest = (jobq__oldest_due){age_ms, cause};
+        *oldest = (jobq_oldest_due){age_ms, cause};
 }
 
-int jobq__sample_blocked_jobs(jobq__store *store, jobq_slice queue, jobq__oldest_due *oldest)
+int jobq__sample_blocked_jobs(jobq__store *store, jobq_slice queue, jobq_oldest_due *oldest)
 {
     jobq__txn txn; /* never committed */
     jobq_list_params first = {

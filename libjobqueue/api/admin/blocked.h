@@ -6,7 +6,8 @@
 #ifndef JOBQ_API_ADMIN_BLOCKED_H
 #define JOBQ_API_ADMIN_BLOCKED_H
 
-#include "api/admin/health.h"
+#include <jobqueue/sys/health.h>
+
 #include "core/job/info.h"
 #include "core/queue.h"
 
@@ -18,6 +19,6 @@ int jobq__explain_blocked_jobs(jobq_queue *queue, jobq_info *const *infos, size_
 /* Replaces *oldest if a blocked job of the queue is older and not paused. The stores cannot sort
  * blocked jobs by age, so this examines the first jobs of each lane, in up to 1000 groups. Returns
  * 0 or an error code. */
-int jobq__sample_blocked_jobs(jobq__store *store, jobq_slice queue, jobq__oldest_due *oldest);
+int jobq__sample_blocked_jobs(jobq__store *store, jobq_slice queue, jobq_oldest_due *oldest);
 
 #endif

@@ -500,8 +500,7 @@ static void check_queue_pause(doctor_run *run, const char *name, const int64_t *
 static void check_queue_has_worker(doctor_run *run, const char *name, const int64_t *stats)
 {
     const int64_t age = stats[JOBQ_STAT_OLDEST_READY_AGE_MS];
-    const jobq__worker_count workers =
-        jobq__workers_count_running(run->workers, jobq__slice_text(name));
+    const jobq_worker_count workers = jobq_workers_count_running(run->workers, name);
     char advice[300];
 
     if (workers.in_maintenance > 0)

@@ -3,8 +3,7 @@
  * Reads and describes the health of a queue. This is kept out of jobq_queue_stats, which
  * applications call often just to learn a queue's size.
  */
-#include "api/admin/health.h"
-
+#include <jobqueue/sys/health.h>
 #include <string.h>
 
 #include "api/admin/blocked.h"
@@ -13,7 +12,7 @@
 /* Dead jobs are listed newest first. The first page is small, because usually none is recent. */
 static int count_recently_dead(jobq__store *store, jobq_slice name, int64_t max, int64_t *count)
 {
-    enum { FIRST_PAGE = 10, PAGE = 500, RECENT_MS = JOBQ__RECENT_MINUTES * 60000 };
+    enum { FIRST_PAGE = 10, PAGE = 500, RECENT_MS = JOBQ_RECENT_MINUTES * 60000 };
     jobq_batch batch = {0};
     jobq_list_params list = {.queue = name,
                              .state = JOBQ_DEAD,
@@ -38,13 +37,12 @@ static int count_recently_dead(jobq__store *store, jobq_slice name, int64_t max,
     return rc;
 }
 
-int jobq__health_read(jobq_queue *queue, const char *name, int64_t max_dead,
-                      jobq__queue_health *out)
+int jobq_queue_health(jobq_queue *queue, const char *name, int64_t max_dead, jobq_health *out)
 {
     const int64_t *stats = out->stats;
     int rc;
 
-    *out = (jobq__queue_health){.oldest_due = {.age_ms = -1, .cause = "turn"}};
+    *out = (jobq_health){.oldest_due = {.age_ms = -1, .cause = "turn"}};
     rc = jobq_queue_stats(queue, name, strlen(name), out->stats);
     if (rc < 0)
         return rc;
@@ -59,12 +57,12 @@ int jobq__health_read(jobq_queue *queue, const char *name, int64_t max_dead,
     return jobq__count_if_failed(queue, rc);
 }
 
-bool jobq__schedule_is_late(const jobq_schedule_info *schedule)
+bool jobq_schedule_is_late(const jobq_schedule_info *schedule)
 {
     return schedule->overdue && !(schedule->held && strcmp(schedule->held, "not_declared") == 0);
 }
 
-const char *jobq__health_status(const jobq__queue_health *health, jobq__worker_count workers)
+const char *jobq_health_status(const jobq_health *health, jobq_worker_count workers)
 {
     if (health->stats[JOBQ_STAT_PAUSED])
         return "paused";
@@ -73,7 +71,7 @@ const char *jobq__health_status(const jobq__queue_health *health, jobq__worker_c
     return workers.in_maintenance == workers.total ? "maintenance" : "active";
 }
 
-const char *jobq__health_waiting_for(const jobq__queue_health *health, jobq__worker_count workers)
+const char *jobq_health_waiting_for(const jobq_health *health, jobq_worker_count workers)
 {
     if (health->oldest_due.age_ms < 0)
         return NULL;
@@ -82,13 +80,13 @@ const char *jobq__health_waiting_for(const jobq__queue_health *health, jobq__wor
     return workers.in_maintenance == workers.total ? "maintenance" : health->oldest_due.cause;
 }
 
-void jobq__emit_health(const jobq_field_visitor *v, const char *name,
-                       const jobq__queue_health *health, jobq__worker_count workers)
+void jobq_health_fields(const char *name, const jobq_health *health, jobq_worker_count workers,
+                        const jobq_field_visitor *v)
 {
     jobq_stats_fields(name, strlen(name), health->stats, v);
     jobq__emit_int(v, "workers", workers.total);
-    jobq__emit_string(v, "status", jobq__health_status(health, workers));
+    jobq__emit_string(v, "status", jobq_health_status(health, workers));
     jobq__emit_seconds(v, "oldest_due_age", health->oldest_due.age_ms);
-    jobq__emit_string(v, "waiting_for", jobq__health_waiting_for(health, workers));
+    jobq__emit_string(v, "waiting_for", jobq_health_waiting_for(health, workers));
     jobq__emit_int(v, "recently_dead", health->recently_dead);
 }

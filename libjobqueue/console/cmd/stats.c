@@ -15,15 +15,14 @@
 #include "console/format/print.h"
 #include "console/format/status.h"
 #include "console/format/table.h"
-#include "driver/driver.h"
 #include "server/snapshot.h"
 #include "util/str.h"
 
 /* Everything that is shown about one queue. */
 typedef struct {
     const char *queue;
-    jobq__queue_health health;
-    jobq__worker_count workers;
+    jobq_health health;
+    jobq_worker_count workers;
 
     /* The library describes a pause with the same type as a limit. */
     const jobq_limit *queue_pause; /* the queue's own pause, or else that of all queues, or NULL */
@@ -49,7 +48,7 @@ static int fetch_row(jobq__cli *cli, stats_row *row)
     const int64_t minutes = cli->parsed.minutes;
     int64_t span_ms;
 
-    if (jobq__health_read(cli->queue, row->queue, JOBQ__RECENTLY_DEAD_MAX, &row->health) < 0 ||
+    if (jobq_queue_health(cli->queue, row->queue, JOBQ_RECENTLY_DEAD_MAX, &row->health) < 0 ||
         jobq_queue_pauses(cli->queue, row->queue, n, &row->partial_pauses) < 0)
         return jobq__cli_fail(cli);
     if (row->health.stats[JOBQ_STAT_PAUSED] &&
@@ -74,7 +73,7 @@ static void print_json(const jobq__cli *cli, const stats_row *rows, size_t n)
         const stats_row *row = &rows[i];
 
         jobq__json_open(cli->json, NULL, '{');
-        jobq__emit_health(JOBQ__JSON_FIELDS(cli->json), row->queue, &row->health, row->workers);
+        jobq_health_fields(row->queue, &row->health, row->workers, JOBQ__JSON_FIELDS(cli->json));
         jobq__json_time(cli->json, "paused_until", row->paused_until_ms);
         jobq_queue_pause_fields(row->queue_pause, JOBQ__JSON_FIELDS(cli->json));
         jobq_pauses_fields(row->partial_pauses, "pauses", JOBQ__JSON_FIELDS(cli->json));
@@ -298,7 +297,7 @@ static int show_queues(jobq__cli *cli, const jobq__arg_list *queues)
         rows[i].queue = queues->items[i];
         rows[i].queue_pause = jobq_limits_find_pause(paused_queues, rows[i].queue);
         code = fetch_row(cli, &rows[i]);
-        rows[i].workers = jobq__workers_count_running(workers, jobq__slice_text(rows[i].queue));
+        rows[i].workers = jobq_workers_count_running(workers, rows[i].queue);
     }
 
     if (code == 0 && jobq__cli_prints_json(cli))

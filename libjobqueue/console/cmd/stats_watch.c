@@ -79,7 +79,7 @@ static bool draw_queues(watch_view *view, const jobq_workers *workers, size_t ro
     static const jobq_stat stats[] = {JOBQ_STAT_READY, JOBQ_STAT_DELAYED, JOBQ_STAT_BLOCKED,
                                       JOBQ_STAT_RESERVED, JOBQ_STAT_DEAD};
     const size_t first = first_visible(view, rows);
-    jobq__queue_health health;
+    jobq_health health;
     bool ok = true;
     jobq__table table;
 
@@ -87,10 +87,9 @@ static bool draw_queues(watch_view *view, const jobq_workers *workers, size_t ro
                       ">DEAD", ">CAPACITY", ">OLDEST", "STATUS", (char *)NULL);
     for (size_t i = first; i < view->count && i < first + rows; i++) {
         const char *name = view->names[i];
-        const jobq__worker_count running =
-            jobq__workers_count_running(workers, jobq__slice_text(name));
+        const jobq_worker_count running = jobq_workers_count_running(workers, name);
 
-        ok = jobq__health_read(view->cli->queue, name, /* max_dead */ 0, &health) >= 0;
+        ok = jobq_queue_health(view->cli->queue, name, /* max_dead */ 0, &health) >= 0;
         if (!ok)
             break;
 

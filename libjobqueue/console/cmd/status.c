@@ -13,7 +13,6 @@
 #include "console/format/status.h"
 #include "console/format/table.h"
 #include "core/job/id.h"
-#include "driver/driver.h"
 #include "util/str.h"
 
 typedef struct {
@@ -29,8 +28,8 @@ static const thresholds no_thresholds = {
 typedef struct {
     const char *name;
     thresholds allowed;
-    jobq__queue_health health;
-    jobq__worker_count workers;
+    jobq_health health;
+    jobq_worker_count workers;
 } checked_queue;
 
 typedef struct {
@@ -89,7 +88,7 @@ static int64_t dead_jobs_to_count(const checked_queue *queue)
 {
     const int64_t max = queue->allowed.max_dead;
 
-    return max >= JOBQ__RECENTLY_DEAD_MAX && max < INT64_MAX ? max + 1 : JOBQ__RECENTLY_DEAD_MAX;
+    return max >= JOBQ_RECENTLY_DEAD_MAX && max < INT64_MAX ? max + 1 : JOBQ_RECENTLY_DEAD_MAX;
 }
 
 static int read_queues(status_run *run)
@@ -112,10 +111,10 @@ static int read_queues(status_run *run)
         code = parse_queue(cli, names.items[i], queue);
         if (code)
             return code;
-        if (jobq__health_read(cli->queue, queue->name, dead_jobs_to_count(queue), &queue->health) <
+        if (jobq_queue_health(cli->queue, queue->name, dead_jobs_to_count(queue), &queue->health) <
             0)
             return jobq__cli_fail(cli);
-        queue->workers = jobq__workers_count_running(run->workers, jobq__slice_text(queue->name));
+        queue->workers = jobq_workers_count_running(run->workers, queue->name);
         /* Warn only on a terminal. cron would mail the note until a new queue is first used. */
         if (cli->terminal.tty_err && cli->parsed.args.count)
             jobq__cli_warn_unknown_queues(cli, &queue->name, 1);
@@ -179,7 +178,7 @@ static void check_selected_workers(status_run *run, const char *selection)
 static void check_all_workers(status_run *run)
 {
     const int64_t minimum = thresholds_for(&run->cli->parsed, /* queue */ NULL).min_workers;
-    const int64_t running = jobq__workers_count_running(run->workers, (jobq_slice){0}).total;
+    const int64_t running = jobq_workers_count_running(run->workers, /* queue */ NULL).total;
     const size_t live = jobq_workers_count(run->workers);
 
     if (running < minimum)
@@ -212,7 +211,7 @@ static void check_schedules(status_run *run, const char *queue)
     const jobq_schedule_info *schedule;
 
     for (size_t i = 0; run->schedules && (schedule = jobq_schedules_at(run->schedules, i)); i++) {
-        if (jobq__schedule_is_late(schedule) && strcmp(schedule->queue, queue) == 0)
+        if (jobq_schedule_is_late(schedule) && strcmp(schedule->queue, queue) == 0)
             report(run, "schedules", queue,
                    jobq__cli_format(run->cli, "schedule \"%s\" is overdue; see \"jobqueue doctor\"",
                                     schedule->name));
@@ -222,7 +221,7 @@ static void check_schedules(status_run *run, const char *queue)
 static void check_queue(status_run *run, const checked_queue *queue)
 {
     jobq__cli *cli = run->cli;
-    const jobq__queue_health *health = &queue->health;
+    const jobq_health *health = &queue->health;
     const thresholds *allowed = &queue->allowed;
     const int64_t backlog = health->stats[JOBQ_STAT_BACKLOG], dead = health->recently_dead;
 
@@ -231,19 +230,19 @@ static void check_queue(status_run *run, const checked_queue *queue)
         check_schedules(run, queue->name);
     }
     if (health->oldest_due.age_ms > allowed->max_age_ms)
-        report(run, "age", queue->name,
-               jobq__cli_format(
-                   cli, "a job has waited %s (--max-age is %s): %s",
-                   jobq__cli_duration(cli, health->oldest_due.age_ms),
-                   jobq__cli_duration(cli, allowed->max_age_ms),
-                   jobq__describe_wait(jobq__health_waiting_for(health, queue->workers))));
+        report(
+            run, "age", queue->name,
+            jobq__cli_format(cli, "a job has waited %s (--max-age is %s): %s",
+                             jobq__cli_duration(cli, health->oldest_due.age_ms),
+                             jobq__cli_duration(cli, allowed->max_age_ms),
+                             jobq__describe_wait(jobq_health_waiting_for(health, queue->workers))));
     if (dead > allowed->max_dead)
         report(run, "dead", queue->name,
                jobq__cli_format(cli,
                                 "%s%lld job%s died in the last %d min (--max-dead is %lld); "
                                 "see \"jobqueue jobs --state=dead\"",
                                 dead == dead_jobs_to_count(queue) ? "at least " : "",
-                                (long long)dead, jobq__plural(dead), JOBQ__RECENT_MINUTES,
+                                (long long)dead, jobq__plural(dead), JOBQ_RECENT_MINUTES,
                                 (long long)allowed->max_dead));
     if (backlog > allowed->max_backlog)
         report(run, "backlog", queue->name,
@@ -256,7 +255,7 @@ static void check_queue(status_run *run, const checked_queue *queue)
 static void print_queues(const status_run *run)
 {
     jobq__cli *cli = run->cli;
-    const jobq__worker_count workers = jobq__workers_count_running(run->workers, (jobq_slice){0});
+    const jobq_worker_count workers = jobq_workers_count_running(run->workers, /* queue */ NULL);
     jobq__table table;
 
     jobq__table_begin(&table, cli, "QUEUE", ">WORKERS", ">BACKLOG", ">OLDEST", ">RECENTLY DEAD",
@@ -272,8 +271,8 @@ static void print_queues(const status_run *run)
         jobq__table_add_int(&table, queue->health.recently_dead);
         jobq__table_add(&table, jobq__queue_status_label(&queue->health, queue->workers));
         jobq__json_open(cli->json, NULL, '{');
-        jobq__emit_health(JOBQ__JSON_FIELDS(cli->json), queue->name, &queue->health,
-                          queue->workers);
+        jobq_health_fields(queue->name, &queue->health, queue->workers,
+                           JOBQ__JSON_FIELDS(cli->json));
         jobq__json_close(cli->json, '}');
     }
     jobq__json_close(cli->json, ']');

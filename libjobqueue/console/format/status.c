@@ -36,9 +36,9 @@ int64_t jobq__running_ms(const jobq_workers *workers, const jobq_info *job)
     return -1;
 }
 
-const char *jobq__queue_status_label(const jobq__queue_health *health, jobq__worker_count workers)
+const char *jobq__queue_status_label(const jobq_health *health, jobq_worker_count workers)
 {
-    const char *status = jobq__health_status(health, workers);
+    const char *status = jobq_health_status(health, workers);
 
     return strcmp(status, "no_worker") == 0 ? "no worker" : status;
 }

@@ -5,15 +5,16 @@
 #ifndef JOBQ_CONSOLE_FORMAT_STATUS_H
 #define JOBQ_CONSOLE_FORMAT_STATUS_H
 
-#include "api/admin/health.h"
+#include <jobqueue/sys/health.h>
+
 #include "console/cli.h"
 
 /* Returns "running" for "reserved", and the name of any other state unchanged. */
 const char *jobq__state_label(const char *state);
 /* Returns how long the job has been running, or -1 unless its worker's last heartbeat lists it. */
 int64_t jobq__running_ms(const jobq_workers *workers, const jobq_info *job);
-/* Returns jobq__health_status in words. */
-const char *jobq__queue_status_label(const jobq__queue_health *health, jobq__worker_count workers);
+/* Returns jobq_health_status in words. */
+const char *jobq__queue_status_label(const jobq_health *health, jobq_worker_count workers);
 /* Returns "unresponsive", "maintenance" or the name of the worker's state. */
 const char *jobq__worker_state_label(const jobq_worker_info *worker);
 /* Puts a value of `blocked_by` or `waiting_for` into words. Returns "" for NULL or "". */

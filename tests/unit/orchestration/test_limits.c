@@ -4,7 +4,8 @@
  * U1 to U10 in doc/reference/behaviour.md). Each job is named after its group, and a group named
  * "-" stands for none.
  */
-#include "api/admin/health.h"
+#include <jobqueue/sys/health.h>
+
 #include "core/queue.h"
 #include "driver/store.h"
 #include "harness/actions.h"
@@ -722,12 +723,12 @@ static void test_lists_limits_with_their_usage(void **state)
     finish(job);
 }
 
-static jobq__queue_health health_after(jobq_queue *queue, int64_t ms)
+static jobq_health health_after(jobq_queue *queue, int64_t ms)
 {
-    jobq__queue_health health;
+    jobq_health health;
 
     assert_ok(jobq_queue_advance_time(queue, ms));
-    assert_ok(jobq__health_read(queue, "q", JOBQ__RECENTLY_DEAD_MAX, &health));
+    assert_ok(jobq_queue_health(queue, "q", JOBQ_RECENTLY_DEAD_MAX, &health));
     return health;
 }
 
