@@ -8,6 +8,7 @@ The ledger is also the remote service. An effect exists if its idempotency key h
 """
 from __future__ import annotations
 
+import json
 import os
 import random
 import secrets
@@ -203,8 +204,12 @@ class UndosApplication(StepsApplication):
 
     def audit(self, queue: Queue) -> dict[str, Payload]:
         """Records the state of each job, when none can run."""
+        listed = {job.id: job for job in list_jobs(queue, "done") + list_jobs(queue, "dead")}
+        # A listing misses a job whose summary is written meanwhile (rule N9).
+        entries = map(json.loads, (self.directory / "ledger").read_text().splitlines())
+        unlisted = {entry["id"] for entry in entries if entry["event"] == "start"} - set(listed)
         jobs = {}
-        for job in list_jobs(queue, "done") + list_jobs(queue, "dead"):
+        for job in [*listed.values(), *filter(None, map(queue.find, unlisted))]:
             steps = queue.steps(job.id)
             jobs[job.id] = {
                 "reason": job.reason,
