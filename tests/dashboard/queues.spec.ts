@@ -113,6 +113,15 @@ test("a forgotten limit and recent deaths show on the overview and the queue", a
     await ui.expectLoaded("1 in the last 15 min");
 });
 
+test("a queue whose oldest job has waited five minutes is not green", async ({ ui, site }) => {
+    site.push({ name: "job" });
+    await site.expectQueue("default", { backlog: 1 });
+    const limited = { status: "active", waiting_for: "queue_rate", oldest_due_age: 301 };
+    await editReplies(ui, "queues", ({ queues }) => ({ queues: [{ ...queues[0], ...limited }] }));
+    await ui.open("queues");
+    await expect(ui.row("default").locator(".tone-warning")).toHaveText("Behind");
+});
+
 test("maintenance mode is a warning, and marks its queues and workers", async ({ ui, site }) => {
     site.push({ name: "job" });
     site.startWorker("default");

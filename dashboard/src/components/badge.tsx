@@ -18,6 +18,7 @@ const STATE_TONES: Record<string, Tone> = {
     stopping: "warning",
     no_worker: "danger",
     maintenance: "warning",
+    behind: "warning",
     unused: "info",
     retrying: "warning",
     held: "warning",

@@ -18,9 +18,12 @@ import { SetBy } from "./set-by";
 import { Empty, Loading } from "./states";
 import { Count, Table, type Column } from "./table";
 
-function statusOf({ status, capacity, backlog, dead }: Queue | QueueSummary) {
-    const isFull = capacity !== null && backlog + dead >= capacity;
-    return isFull && status !== "paused" ? "full" : status;
+/** The default of `jobqueue status --max-age`. */
+const BEHIND_AFTER_SECONDS = 300;
+
+function statusOf({ status, capacity, backlog, dead, oldest_due_age }: Queue | QueueSummary) {
+    if (status !== "paused" && capacity !== null && backlog + dead >= capacity) return "full";
+    return status === "active" && (oldest_due_age ?? 0) > BEHIND_AFTER_SECONDS ? "behind" : status;
 }
 
 export const QueueBadge = ({ queue }: { queue: Queue | QueueSummary }) => (
