@@ -30,6 +30,7 @@ const WAITING_FOR: Record<string, string> = {
     ...BLOCKED_BY,
     turn: "a free worker",
     no_worker: "a worker to start",
+    no_handler: "a worker with its handler",
     maintenance: "maintenance to end",
 };
 

@@ -70,6 +70,7 @@ const char *jobq__describe_wait(const char *cause)
                   {"ordered_held", "a pause or limit holds an earlier job of its ordered group"},
                   {"paused", "its name, tag, argument or group is paused"},
                   {"no_worker", "no worker serves the queue"},
+                  {"no_handler", "no worker has its handler; see \"jobqueue doctor\""},
                   {"maintenance", "the application is in maintenance mode"},
                   {"turn", "waiting for its turn and a free worker"}};
 

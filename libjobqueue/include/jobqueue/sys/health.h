@@ -19,7 +19,7 @@ enum {
 /* The job that has waited longest since it became due, leaving out paused jobs. */
 typedef struct {
     int64_t age_ms;    /* -1 if there is none */
-    const char *cause; /* a value of JOBQ_INFO_BLOCKED_BY; "turn" for a ready job */
+    const char *cause; /* "no_handler" or a value of JOBQ_INFO_BLOCKED_BY ("turn" if ready) */
 } jobq_oldest_due;
 
 typedef struct {
