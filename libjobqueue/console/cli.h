@@ -81,7 +81,7 @@ typedef struct {
     bool reload;
 
     /* stats and status */
-    int64_t minutes, interval_ms;
+    int64_t minutes, interval_ms, grace_ms;
     const jobq__threshold *min_workers, *max_age_ms, *max_dead, *max_backlog;
     bool is_monitor; /* called as queue:monitor */
     bool watch;

@@ -373,6 +373,9 @@ const jobq__cli_option jobq__cli_options[] = {
     {"min-workers", "[QUEUE:]N",
      "fewest workers, in all and for a queue that is named or has jobs (default 1)", "status",
      FIELD(min_workers), add_count_threshold},
+    {"grace", "DURATION",
+     "after a problem, wait this long (at most 1h) and report a second check instead", "status",
+     FIELD(grace_ms), set_seconds},
     {"worker", "WORKER", "check only that this worker (an id or a host) is alive and responsive",
      "status", FIELD(worker), set_once},
 

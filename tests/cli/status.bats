@@ -54,6 +54,18 @@ fill_queue() {
     run_jobqueue 0 status --max-age=0
 }
 
+@test "status --grace reports only a second check" {
+    push a
+    run_jobqueue 0 status --min-workers=0 --grace=1h
+    run_jobqueue 3 status default --grace=0.01 --quiet
+    assert_stderr 'error: queue "default": no live worker takes jobs; it has 1 job'
+    # The pause has ended by the second check.
+    push a --queue=other
+    jobqueue pause other --ttl=1
+    run_jobqueue 3 status --grace=1.1
+    assert_stderr_contains 'queue "other": no live worker'
+}
+
 @test "status --worker ignores the queues" {
     fill_queue
     start_jobqueue work --exec=true

@@ -91,7 +91,9 @@ def cron_mail(options=""):
     [command] = re.findall(
         r"\* /srv/\S+/(python .*)", (ROOT / "doc/operations/alerts.md").read_text()
     )
-    done = subprocess.run(arguments_of(f"{command} {options}"), capture_output=True, text=True)
+    done = subprocess.run(
+        arguments_of(f"{command} --grace=0.01 {options}"), capture_output=True, text=True
+    )
     return done.stdout + done.stderr
 
 

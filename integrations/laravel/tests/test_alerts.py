@@ -21,7 +21,7 @@ Event::listen(fn (Illuminate\Mail\Events\MessageSent $sent) => record('mail ' . 
 @pytest.fixture
 def app(pool):
     pool.use_database("sqlite")  # a server's store has the queues of other tests
-    pool.on_boot(RECORD_DELIVERIES + RECIPE)
+    pool.on_boot(RECORD_DELIVERIES + RECIPE.replace("30s", "0.01"))
     pool.artisan("jobqueue", "migrate")
     return pool
 

@@ -13,6 +13,7 @@
 #include "console/format/status.h"
 #include "console/format/table.h"
 #include "core/job/id.h"
+#include "util/fd.h"
 #include "util/str.h"
 
 typedef struct {
@@ -38,6 +39,7 @@ typedef struct {
     jobq_schedules *schedules; /* NULL if they are not checked */
     checked_queue *queues;
     size_t queue_count;
+    bool is_silent; /* only count the problems */
     int problems;
 } status_run;
 
@@ -124,6 +126,20 @@ static int read_queues(status_run *run)
     return 0;
 }
 
+static void free_facts(status_run *run)
+{
+    jobq_schedules_free(run->schedules);
+    jobq_workers_free(run->workers);
+    *run = (status_run){.cli = run->cli};
+}
+
+static int read_facts(status_run *run)
+{
+    if (jobq_queue_workers(run->cli->queue, &run->workers) < 0)
+        return jobq__cli_fail(run->cli);
+    return run->cli->parsed.worker ? 0 : read_queues(run);
+}
+
 /* ---- checking -------------------------------------------------------------------------------- */
 
 /* `queue` is NULL for a problem of the whole store or of a worker. */
@@ -132,6 +148,8 @@ static void report(status_run *run, const char *check, const char *queue, const 
     jobq__cli *cli = run->cli;
 
     run->problems++;
+    if (run->is_silent)
+        return;
     if (queue)
         message = jobq__cli_format(cli, "queue \"%s\": %s", queue, message);
     jobq__json_open(cli->json, NULL, '{');
@@ -250,6 +268,19 @@ static void check_queue(status_run *run, const checked_queue *queue)
                                 (long long)allowed->max_backlog));
 }
 
+static void find_problems(status_run *run)
+{
+    const jobq__cli_args *args = &run->cli->parsed;
+
+    run->problems = 0;
+    if (args->worker)
+        check_selected_workers(run, args->worker);
+    else if (args->args.count == 0)
+        check_all_workers(run);
+    for (size_t i = 0; i < run->queue_count; i++)
+        check_queue(run, &run->queues[i]);
+}
+
 /* ---- the command ----------------------------------------------------------------------------- */
 
 static void print_queues(const status_run *run)
@@ -292,17 +323,25 @@ static int print_report(status_run *run)
     if (!cli->parsed.worker)
         print_queues(run);
     jobq__json_open(cli->json, "problems", '[');
-    if (cli->parsed.worker)
-        check_selected_workers(run, cli->parsed.worker);
-    else if (cli->parsed.args.count == 0)
-        check_all_workers(run);
-    for (size_t i = 0; i < run->queue_count; i++)
-        check_queue(run, &run->queues[i]);
+    find_problems(run);
     jobq__json_close(cli->json, ']');
 
     if (run->problems == 0 && jobq__cli_prints_text(cli))
         puts("No problems found.");
     return run->problems ? JOBQ__EXIT_ALARM : JOBQ__EXIT_OK;
+}
+
+/* --grace: a restart leaves a few seconds without a worker, which should not raise an alert. */
+static int read_again_if_unhealthy(status_run *run)
+{
+    run->is_silent = true;
+    find_problems(run);
+    run->is_silent = false;
+    if (run->problems == 0)
+        return 0;
+    free_facts(run);
+    jobq__fd_wait(/* only sleep */ -1, run->cli->parsed.grace_ms);
+    return read_facts(run);
 }
 
 static int check_usage(const jobq__cli *cli)
@@ -324,12 +363,10 @@ int jobq__cmd_status(jobq__cli *cli)
     int code = check_usage(cli);
 
     code = code ? code : jobq__cli_open(cli);
-    if (code == 0 && jobq_queue_workers(cli->queue, &run.workers) < 0)
-        code = jobq__cli_fail(cli);
-    if (code == 0 && !cli->parsed.worker)
-        code = read_queues(&run);
+    code = code ? code : read_facts(&run);
+    if (code == 0 && cli->parsed.grace_ms > 0)
+        code = read_again_if_unhealthy(&run);
     code = code ? code : print_report(&run);
-    jobq_schedules_free(run.schedules);
-    jobq_workers_free(run.workers);
+    free_facts(&run);
     return code;
 }
