@@ -59,7 +59,7 @@ def test_a_moved_message_is_retried_in_its_new_transport(app):
 
 
 def test_a_message_with_pending_undos_is_not_removed(app):
-    [id] = fail(app, f"$this->book('a'); {FAIL}")
+    [id] = fail(app, r"$this->book('a'); throw new \RuntimeException('a bug')")
     assert "pending undos" in app.console("messenger:failed:remove", "--force", id).output(status=1)
     assert app.failed_ids() == [id]
 
