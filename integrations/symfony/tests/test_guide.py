@@ -354,5 +354,5 @@ def test_a_pool_with_limits_waits_for_a_store_that_is_down(site):
         lambda text: re.sub(r"jobqueue:sqlite:[^']*", "jobqueue:redis://127.0.0.1:1", text),
     )
     with site.start("bin/console", "jobqueue:work", "async") as log:
-        wait_until(lambda: "critical" in log() or log().count("Cannot save") > 1)
+        wait_until(lambda: "critical" in log() or log().count("store failed") > 1)
     assert "critical" not in log()
