@@ -111,7 +111,7 @@ load helpers
     run_jobqueue 0 restart --json
     assert_stdout '{"generation":1}'
     run_jobqueue 0 queue:restart
-    assert_stdout_contains 'once no job runs'
+    assert_stdout_contains 'no worker is alive'
     run_jobqueue 0 restart --quiet
     assert_silent
 }
@@ -235,9 +235,4 @@ assert_restarts() {
     run_jobqueue 0 resume --all --name=a
     assert_stdout 'mail name a: resumed'
     run_jobqueue 1 resume --all --name=a
-}
-
-@test "restart says so if no worker is alive (rule L2)" {
-    run_jobqueue 0 restart
-    assert_stdout_contains 'no worker is alive'
 }

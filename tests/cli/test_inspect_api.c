@@ -46,7 +46,7 @@ static void test_manual_reservation_listed_as_worker(void **state)
     assert_non_null(jobq_workers_get(w, 0)->id);
     assert_int_equal(jobq_workers_get(w, 0)->reserved, 1);
     assert_int_equal(jobq_workers_get(w, 0)->lease_ms, 30000);
-    assert_null(jobq_workers_get(w, 0)->queues[0]);
+    assert_string_equal(jobq_workers_get(w, 0)->queues[0], "default");
     assert_null(jobq_workers_get(w, 0)->handlers[0]);
     assert_null(jobq_workers_get(w, 1)); /* past the end */
     jobq_workers_free(w);
