@@ -107,3 +107,15 @@ void jobq__print_pauses(jobq__cli *cli, const jobq_limits *pauses)
     for (size_t i = 0; jobq__cli_prints_text(cli) && (p = jobq_limits_get(pauses, i)) != NULL; i++)
         jobq__print_pause(cli, p);
 }
+
+int jobq__print_worker_pauses(jobq__cli *cli)
+{
+    jobq_limits *pauses;
+
+    if (jobq_queue_paused_workers(cli->queue, &pauses) < 0)
+        return jobq__cli_fail(cli);
+    jobq_pauses_fields(pauses, "pauses", JOBQ__JSON_FIELDS(cli->json));
+    jobq__print_pauses(cli, pauses);
+    jobq_limits_free(pauses);
+    return 0;
+}

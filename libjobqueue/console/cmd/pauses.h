@@ -21,5 +21,7 @@ const char *jobq__attribution_label(jobq__cli *cli, jobq_attribution attribution
 void jobq__print_pause(jobq__cli *cli, const jobq_limit *pause);
 /* Prints a line for each of the `pauses`, unless the output is JSON. */
 void jobq__print_pauses(jobq__cli *cli, const jobq_limits *pauses);
+/* Prints the pauses of workers and hosts, as text or JSON. Returns 0 or an exit code. */
+int jobq__print_worker_pauses(jobq__cli *cli);
 
 #endif

@@ -8,6 +8,7 @@
 #include <jobqueue/schedule.h>
 #include <string.h>
 
+#include "console/cmd/pauses.h"
 #include "console/commands.h"
 #include "console/format/print.h"
 #include "console/format/status.h"
@@ -319,9 +320,13 @@ static void print_queues(const status_run *run)
 static int print_report(status_run *run)
 {
     jobq__cli *cli = run->cli;
+    int code;
 
     if (!cli->parsed.worker)
         print_queues(run);
+    code = jobq__print_worker_pauses(cli); /* they may explain a missing worker */
+    if (code)
+        return code;
     jobq__json_open(cli->json, "problems", '[');
     find_problems(run);
     jobq__json_close(cli->json, ']');

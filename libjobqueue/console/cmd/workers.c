@@ -103,18 +103,6 @@ static void print_workers(jobq__cli *cli, const jobq_workers *workers)
     jobq__note_prefetching(cli, workers);
 }
 
-static int print_worker_pauses(jobq__cli *cli)
-{
-    jobq_limits *pauses;
-
-    if (jobq_queue_paused_workers(cli->queue, &pauses) < 0)
-        return jobq__cli_fail(cli);
-    jobq_pauses_fields(pauses, "pauses", JOBQ__JSON_FIELDS(cli->json));
-    jobq__print_pauses(cli, pauses);
-    jobq_limits_free(pauses);
-    return 0;
-}
-
 int jobq__cmd_workers(jobq__cli *cli)
 {
     jobq_workers *workers;
@@ -135,7 +123,7 @@ int jobq__cmd_workers(jobq__cli *cli)
     else
         jobq__cli_notice(cli, "no live workers");
     if (code == 0)
-        code = print_worker_pauses(cli);
+        code = jobq__print_worker_pauses(cli);
     jobq_workers_free(workers);
     return code;
 }
