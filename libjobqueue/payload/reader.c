@@ -12,7 +12,7 @@
 
 #include <string.h>
 
-#include "payload/json_text.h"
+#include "payload/unpack.h"
 #include "util/alloc.h"
 #include "util/error.h"
 #include "util/str.h"
@@ -200,240 +200,38 @@ int jobq__reader_key(jobq_reader *reader, jobq_token *key, int base, size_t offs
 
 /* ---- msgpack --------------------------------------------------------------------------------- */
 
-enum { EXT_TIMESTAMP = -1 };
-
-/* The parse_* functions return 0 for a scalar, CONTAINER_START, or a negative error code. */
-enum { CONTAINER_START = 1 };
-
-enum {
-    OP_NIL,
-    OP_INVALID,
-    OP_BOOL,
-    OP_BYTES,
-    OP_EXT,
-    OP_FLOAT,
-    OP_UINT,
-    OP_INT,
-    OP_FIXEXT,
-    OP_STR,
-    OP_LIST,
-    OP_MAP
-};
-
-/* Format bytes 0xc0 to 0xdf. `width` is the size of the number that follows, or of the data for
- * OP_FIXEXT. */
-static const struct {
-    uint8_t op, width;
-} formats[32] = {
-    /* clang-format off */
-    /* 0xc0 */ {OP_NIL, 0}, {OP_INVALID, 0}, {OP_BOOL, 0}, {OP_BOOL, 0},
-    /* 0xc4 */ {OP_BYTES, 1}, {OP_BYTES, 2}, {OP_BYTES, 4},
-    /* 0xc7 */ {OP_EXT, 1}, {OP_EXT, 2}, {OP_EXT, 4},
-    /* 0xca */ {OP_FLOAT, 4}, {OP_FLOAT, 8},
-    /* 0xcc */ {OP_UINT, 1}, {OP_UINT, 2}, {OP_UINT, 4}, {OP_UINT, 8},
-    /* 0xd0 */ {OP_INT, 1}, {OP_INT, 2}, {OP_INT, 4}, {OP_INT, 8},
-    /* 0xd4 */ {OP_FIXEXT, 1}, {OP_FIXEXT, 2}, {OP_FIXEXT, 4}, {OP_FIXEXT, 8}, {OP_FIXEXT, 16},
-    /* 0xd9 */ {OP_STR, 1}, {OP_STR, 2}, {OP_STR, 4},
-    /* 0xdc */ {OP_LIST, 2}, {OP_LIST, 4},
-    /* 0xde */ {OP_MAP, 2}, {OP_MAP, 4},
-    /* clang-format on */
-};
-
-static uint64_t big_endian(const char *p, size_t width)
+bool jobq__msgpack_take(jobq_slice *input, jobq_token *token)
 {
-    uint64_t value = 0;
+    size_t size = 0;
 
-    for (size_t i = 0; i < width; i++)
-        value = value << 8 | (unsigned char)p[i];
-    return value;
+    if (unpack_token(input->p, input->n, &size, token) != UNPACK_OK)
+        return false;
+    *input = (jobq_slice){(const char *)input->p + size, input->n - size};
+    return true;
 }
 
-static void put_uint(jobq_token *token, uint64_t value)
+static int parse_value(jobq_reader *reader, jobq_token *token)
 {
-    if (value > INT64_MAX) {
-        token->kind = JOBQ_UINT;
-        token->as.unsigned_integer = value;
-    } else {
-        token->kind = JOBQ_INT;
-        token->as.integer = (int64_t)value;
-    }
-}
+    const size_t value_at = reader->at;
 
-/* Extends the sign of a number of 1 to 8 bytes: 0xff becomes (0xff ^ 0x80) - 0x80, which is -1. The
- * mask only keeps the shift defined for any other width. */
-static void put_int(jobq_token *token, uint64_t value, size_t width)
-{
-    uint64_t sign = UINT64_C(0x80) << ((8 * (width - 1)) & 63);
-
-    token->kind = JOBQ_INT;
-    token->as.integer = (int64_t)((value ^ sign) - sign);
-}
-
-static void put_float(jobq_token *token, uint64_t bits, size_t width)
-{
-    uint32_t low_bits = (uint32_t)bits;
-    float single;
-
-    token->kind = JOBQ_DOUBLE;
-    if (width == 4) {
-        memcpy(&single, &low_bits, 4);
-        token->as.number = (double)single;
-    } else {
-        memcpy(&token->as.number, &bits, 8);
-    }
-}
-
-static int parse_string(jobq_reader *reader, jobq_token *token, jobq_kind kind, uint64_t n,
-                        size_t value_at)
-{
-    if (n > reader->n - reader->at)
-        return truncated(reader, value_at,
-                         "a string or binary value extends past the end of the input");
-    token->kind = kind;
-    token->as.text.p = reader->p + reader->at;
-    token->as.text.n = (size_t)n;
-    reader->at += (size_t)n;
-    return 0;
-}
-
-/* Parses MessagePack's timestamp extension, whose size `n` selects one of three layouts. */
-static int parse_timestamp(jobq_reader *reader, jobq_token *token, const char *data, uint64_t n,
-                           size_t value_at)
-{
-    if (n == 4) {
-        token->as.time.seconds = (int64_t)big_endian(data, 4);
-    } else if (n == 8) { /* 30 bits of nanoseconds and 34 bits of seconds */
-        const uint64_t packed = big_endian(data, 8);
-
-        token->as.time.nanoseconds = (uint32_t)(packed >> 34);
-        token->as.time.seconds = (int64_t)(packed & 0x3ffffffffu);
-    } else if (n == 12) {
-        token->as.time.nanoseconds = (uint32_t)big_endian(data, 4);
-        token->as.time.seconds = (int64_t)big_endian(data + 4, 8);
-    } else {
-        return malformed(reader, value_at, "a timestamp must have 4, 8 or 12 bytes");
-    }
-    if (token->as.time.nanoseconds > 999999999)
-        return malformed(reader, value_at, "a timestamp has more than 999999999 nanoseconds");
-    return 0;
-}
-
-/* Parses an extension, which is a type byte and n bytes of data. It must be MessagePack's own
- * timestamp, or this library's timestamp with a time zone. */
-static int parse_ext(jobq_reader *reader, jobq_token *token, uint64_t n, size_t value_at)
-{
-    const char *type = reader->p + reader->at;
-    const char *data = type + 1;
-
-    if (n >= reader->n - reader->at)
-        return truncated(reader, value_at, "an extension extends past the end of the input");
-    reader->at += (size_t)n + 1;
-    *token = (jobq_token){.kind = JOBQ_TIME, .as.time = {0}};
-    if (*type == JOBQ__EXT_ZONED_TIME)
-        return jobq__rfc3339_parse(data, (size_t)n, &token->as.time)
-                   ? 0
-                   : malformed(reader, value_at, "a timestamp with a time zone is invalid");
-    if ((signed char)*type != EXT_TIMESTAMP)
+    switch (unpack_token(reader->p, reader->n, &reader->at, token)) {
+    case UNPACK_OK:
+        return 0;
+    case UNPACK_INCOMPLETE:
+        return truncated(reader, value_at, "a value is missing or incomplete");
+    case UNPACK_UNKNOWN_EXTENSION:
         return malformed(reader, value_at,
                          "unsupported extension type (only -1 and 1 are allowed)");
-    return parse_timestamp(reader, token, data, n, value_at);
-}
-
-static int parse_container(jobq_token *token, jobq_kind kind, uint64_t count)
-{
-    token->kind = kind;
-    token->as.count = (size_t)count;
-    return CONTAINER_START; /* accept_value opens its frame */
-}
-
-/* Parses a value whose format byte is in the table `formats`. */
-static int parse_typed(jobq_reader *reader, jobq_token *token, unsigned format_byte,
-                       size_t value_at)
-{
-    unsigned op = formats[format_byte - 0xc0].op;
-    size_t width = formats[format_byte - 0xc0].width;
-    uint64_t number = 0;
-
-    if (op == OP_FIXEXT)
-        return parse_ext(reader, token, width, value_at);
-    if (width > reader->n - reader->at)
-        return truncated(reader, value_at, "a number or length extends past the end of the input");
-    number = big_endian(reader->p + reader->at, width);
-    reader->at += width;
-    switch (op) {
-    case OP_NIL:
-        token->kind = JOBQ_NIL;
-        return 0;
-    case OP_BOOL:
-        token->kind = JOBQ_BOOL;
-        token->as.boolean = format_byte == 0xc3;
-        return 0;
-    case OP_FLOAT:
-        put_float(token, number, width);
-        return 0;
-    case OP_UINT:
-        put_uint(token, number);
-        return 0;
-    case OP_INT:
-        put_int(token, number, width);
-        return 0;
-    case OP_BYTES:
-        return parse_string(reader, token, JOBQ_BYTES, number, value_at);
-    case OP_STR:
-        return parse_string(reader, token, JOBQ_STR, number, value_at);
-    case OP_EXT:
-        return parse_ext(reader, token, number, value_at);
-    case OP_LIST:
-        return parse_container(token, JOBQ_LIST, number);
-    case OP_MAP:
-        return parse_container(token, JOBQ_MAP, number);
+    case UNPACK_INVALID_TIME:
+        return malformed(reader, value_at, "a timestamp is invalid");
     default:
         return malformed(reader, value_at, "reserved type byte 0xc1");
     }
 }
 
-static inline int parse_value(jobq_reader *reader, jobq_token *token)
-{
-    size_t value_at = reader->at;
-    unsigned format_byte;
-
-    if (value_at == reader->n)
-        return truncated(reader, value_at, "a value is missing");
-    format_byte = (unsigned char)reader->p[reader->at++];
-    /* The formats fixint, fixmap, fixarray and fixstr have their value or length in this byte. */
-    if (format_byte <= 0x7f || format_byte >= 0xe0) {
-        put_int(token, format_byte, 1);
-        return 0;
-    }
-    if (format_byte <= 0x8f)
-        return parse_container(token, JOBQ_MAP, format_byte & 0x0f);
-    if (format_byte <= 0x9f)
-        return parse_container(token, JOBQ_LIST, format_byte & 0x0f);
-    if (format_byte <= 0xbf)
-        return parse_string(reader, token, JOBQ_STR, format_byte & 0x1f, value_at);
-    return parse_typed(reader, token, format_byte, value_at);
-}
-
-/* Reads one token and advances *input, without checking UTF-8 or the structure. Returns false if
- * there is no valid token, and leaves the thread's error unchanged. */
-bool jobq__msgpack_take(jobq_slice *input, jobq_token *token)
-{
-    jobq_reader reader; /* parse_value uses only these fields */
-
-    reader.p = input->p;
-    reader.n = input->n;
-    reader.at = 0;
-    /* Only a reader's first error is reported, so starting with one suppresses all reports. */
-    reader.code = JOBQ_EPAYLOAD;
-    if (parse_value(&reader, token) < 0)
-        return false;
-    *input = (jobq_slice){reader.p + reader.at, reader.n - reader.at};
-    return true;
-}
-
 /* Validates a parsed token and counts it towards the enclosing container. If the token starts a
  * container, this opens its frame. Returns 0 or an error code. */
-static int accept_value(jobq_reader *reader, jobq_token *token, bool container, size_t value_at)
+static int accept_value(jobq_reader *reader, jobq_token *token, size_t value_at)
 {
     jobq__frame *frame = reader->depth ? &reader->frames[reader->depth - 1] : NULL;
     size_t offset = token->kind == JOBQ_STR ? (size_t)(token->as.text.p - reader->p) : 0;
@@ -449,7 +247,7 @@ static int accept_value(jobq_reader *reader, jobq_token *token, bool container, 
     if (frame)
         frame->left--;
     reader->pending--;
-    if (container)
+    if (token->kind == JOBQ_LIST || token->kind == JOBQ_MAP)
         return jobq__reader_enter(reader,
                                   token->kind == JOBQ_LIST ? JOBQ__FRAME_LIST : JOBQ__FRAME_MAP,
                                   token->as.count, value_at);
@@ -472,7 +270,7 @@ static int next_msgpack(jobq_reader *reader, jobq_token *token)
                                                          "unexpected bytes after the value");
     rc = parse_value(reader, &parsed);
     if (rc >= 0)
-        rc = accept_value(reader, &parsed, rc == CONTAINER_START, value_at);
+        rc = accept_value(reader, &parsed, value_at);
     if (rc < 0)
         return rc;
     reader->begun = true;

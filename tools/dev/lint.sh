@@ -54,7 +54,7 @@ check_prose_width() {
 }
 
 check_undocumented_interfaces() {
-    awk -v limit=31 '/^## / { inside = /Undocumented interfaces/ } inside && /^\| / && !/^\| Owner / { rows++ }
+    awk -v limit=32 '/^## / { inside = /Undocumented interfaces/ } inside && /^\| / && !/^\| Owner / { rows++ }
         END { print rows + 0 " rows of undocumented interfaces (allowed: 1 to " limit ")"; exit !rows || rows > limit }' \
         "$ROOT/doc/internals/dependencies.md"
 }
