@@ -9,7 +9,7 @@ AM_CPPFLAGS = -D_GNU_SOURCE \
     -DJOBQ_WITH_PGSQL=$(JOBQ_WITH_PGSQL) -DJOBQ_WITH_MYSQL=$(JOBQ_WITH_MYSQL) \
     "-DJOBQ_LEFT_OUT=($(JOBQ_LEFT_OUT))" \
     -I$(srcdir)/libjobqueue -I$(srcdir)/libjobqueue/include -I$(srcdir)/tests \
-    $(MSGPACK_CFLAGS) $(CLIENT_CFLAGS) $(CMOCKA_CFLAGS)
+    $(MSGPACK_CFLAGS) $(CRYPTO_CFLAGS) $(CLIENT_CFLAGS) $(CMOCKA_CFLAGS)
 # The client libraries of the enabled drivers.
 CLIENT_CFLAGS = $(SQLITE_CFLAGS) $(REDIS_CFLAGS) $(PGSQL_CFLAGS) $(MYSQL_CFLAGS)
 CLIENT_LIBS = $(SQLITE_LIBS) $(REDIS_LIBS) $(PGSQL_LIBS) $(MYSQL_LIBS)
@@ -22,7 +22,7 @@ noinst_LTLIBRARIES = libjobqueue-core.la
 libjobqueue_core_la_SOURCES = $(LIBRARY_C) $(LIBRARY_H)
 libjobqueue_core_la_CPPFLAGS = $(AM_CPPFLAGS) -DJOBQ_BUILDING -Iembedded
 libjobqueue_core_la_CFLAGS = $(AM_CFLAGS) -fvisibility=hidden
-libjobqueue_core_la_LIBADD = $(MSGPACK_LIBS) $(CLIENT_LIBS)
+libjobqueue_core_la_LIBADD = $(MSGPACK_LIBS) $(CRYPTO_LIBS) $(CLIENT_LIBS)
 # The driver registry depends on configure's choices. The target is named through a variable, because
 # Automake would otherwise omit its own rule for it.
 registry_object = libjobqueue/driver/core_la-registry.lo

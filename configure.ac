@@ -43,6 +43,8 @@ CPPFLAGS="$CPPFLAGS `$SHELL $srcdir/libjobqueue/homebrew.sh cflags`"
 PKG_CHECK_MODULES([MSGPACK], [msgpack-c], [JOBQ_REQUIRES_PRIVATE=msgpack-c],
     [PKG_CHECK_MODULES([MSGPACK], [msgpack >= 3], [JOBQ_REQUIRES_PRIVATE=msgpack],
         [AC_MSG_ERROR([msgpack-c is missing (Debian: apt-get install libmsgpack-dev)])])])
+PKG_CHECK_MODULES([CRYPTO], [libcrypto >= 1.1.1], [JOBQ_REQUIRES_PRIVATE="$JOBQ_REQUIRES_PRIVATE libcrypto"],
+    [AC_MSG_ERROR([libcrypto of OpenSSL 1.1.1 or later is missing (Debian: apt-get install libssl-dev)])])
 JOBQ_DRIVERS=
 
 AS_IF([test "x$with_sqlite" != xno],

@@ -154,7 +154,7 @@ class BuildExtension(build_ext):
         os.environ["PKG_CONFIG_PATH"] = ask_homebrew("pkg-config-path")
         ext.extra_compile_args += ask_homebrew("cflags").split()
         msgpack = "msgpack-c" if exists("msgpack-c") else "msgpack >= 3"
-        absent = {"libmsgpack-dev": missing(msgpack)}
+        absent = {"libmsgpack-dev": missing(msgpack), "libssl-dev": missing("libcrypto >= 1.1.1")}
         if not any(exists(requirements) for requirements, _ in DRIVERS.values()):
             absent["libsqlite3-dev"] = missing(DRIVERS["sqlite"][0])  # a build needs a store
         absent = {package: modules for package, modules in absent.items() if modules}
@@ -163,7 +163,7 @@ class BuildExtension(build_ext):
                 f"the build requires {' and '.join(absent.values())} "
                 f"(Debian: apt-get install {' '.join(absent)})"
             )
-        modules = msgpack.split()[0]
+        modules = f"{msgpack.split()[0]} libcrypto"
         if os.environ.get("JOBQUEUE_BUNDLED_CLIENTS"):  # set by tools/package-wheel
             ext.define_macros.append(("JOBQ_BUNDLED_CLIENTS", None))
             modules += " libevent"  # other builds load it at run time

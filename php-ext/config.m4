@@ -152,6 +152,8 @@ if test "$PHP_JOBQUEUE" != "no"; then
       JOBQUEUE_NEEDS([msgpack >= 3], [libmsgpack-dev])
       jobqueue_modules=msgpack
     fi
+    JOBQUEUE_NEEDS([libcrypto >= 1.1.1], [libssl-dev])
+    jobqueue_modules="$jobqueue_modules libcrypto"
     jobqueue_omitted=
     JOBQUEUE_DRIVER([sqlite], [auto], [sqlite3 >= 3.35], [libsqlite3-dev])
     JOBQUEUE_DRIVER([redis], [$PHP_JOBQUEUE_REDIS], [hiredis >= 0.14 openssl >= 1.1.1 zlib >= 1.2], [libhiredis-dev libssl-dev zlib1g-dev])

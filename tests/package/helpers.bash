@@ -45,7 +45,7 @@ only_libraries() {
         printf 'Name: x\nDescription: x\nVersion: %s\n' "${library#*=}" >"$PKG_CONFIG_LIBDIR/${library%%=*}.pc"
     done
 }
-all_libraries() { only_libraries msgpack=3.3 sqlite3=3.40 hiredis=1.0 openssl=3.0 zlib=1.2 libpq=15 libmariadb=3.3; }
+all_libraries() { only_libraries msgpack=3.3 libcrypto=3.0 sqlite3=3.40 hiredis=1.0 openssl=3.0 zlib=1.2 libpq=15 libmariadb=3.3; }
 
 # path_without compiler|pkg-config|make: prints a value for PATH that has every other system program.
 path_without() {

@@ -39,22 +39,27 @@ configure_fails() {
 }
 
 @test "no msgpack" {
-    only_libraries sqlite3=3.40
+    only_libraries libcrypto=3.0 sqlite3=3.40
     configure_fails 'msgpack >= 3 .*install libmsgpack-dev\)'
 }
 
+@test "no libcrypto" {
+    only_libraries msgpack=3.3 sqlite3=3.40
+    configure_fails 'libcrypto >= 1\.1\.1 .*install libssl-dev\)'
+}
+
 @test "no store's library" {
-    only_libraries msgpack=3.3
+    only_libraries msgpack=3.3 libcrypto=3.0
     configure_fails 'sqlite3 >= 3\.35 .*install libsqlite3-dev\)'
 }
 
 @test "SQLite is too old and is the only store" {
-    only_libraries msgpack=3.3 sqlite3=3.27
+    only_libraries msgpack=3.3 libcrypto=3.0 sqlite3=3.27
     configure_fails 'sqlite3 >= 3\.35 \(.* 3\.27\) .*install libsqlite3-dev\)'
 }
 
 @test "an old SQLite is left out if there is another store" {
-    only_libraries msgpack=3.3 sqlite3=3.34 libpq=15
+    only_libraries msgpack=3.3 libcrypto=3.0 sqlite3=3.34 libpq=15
     run -0 ./configure "--with-php-config=$PHP_CONFIG"
     grep -q JOBQ_WITH_SQLITE=0 Makefile
     run ! grep -q driver/sqlite/ Makefile
@@ -62,11 +67,11 @@ configure_fails() {
 
 @test "several missing libraries are reported together" {
     only_libraries
-    configure_fails 'install libmsgpack-dev libsqlite3-dev\)'
+    configure_fails 'install libmsgpack-dev libssl-dev libsqlite3-dev\)'
 }
 
 @test "a requested driver has no client library" {
-    only_libraries msgpack=3.3 sqlite3=3.40
+    only_libraries msgpack=3.3 libcrypto=3.0 sqlite3=3.40
     configure_fails 'libhiredis-dev libssl-dev zlib1g-dev' --with-jobqueue-redis
     configure_fails 'libpq-dev' --with-jobqueue-pgsql
     configure_fails 'libmariadb-dev' --with-jobqueue-mysql

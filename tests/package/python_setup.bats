@@ -58,22 +58,27 @@ sysconfig.get_path = lambda name, *a, **k: "/nowhere" if name == "include" else 
 @test "JOBQUEUE_SYSTEM finds no library" { install_fails 'pkg-config .*libjobqueue .*libjobqueue-dev' JOBQUEUE_SYSTEM=1; }
 
 @test "no msgpack" {
-    only_libraries sqlite3=3.40
+    only_libraries libcrypto=3.0 sqlite3=3.40
     install_fails 'msgpack >= 3 .*install libmsgpack-dev\)'
 }
 
+@test "no libcrypto" {
+    only_libraries msgpack=3.3 sqlite3=3.40
+    install_fails 'libcrypto >= 1\.1\.1 .*install libssl-dev\)'
+}
+
 @test "no store's library" {
-    only_libraries msgpack=3.3
+    only_libraries msgpack=3.3 libcrypto=3.0
     install_fails 'install libsqlite3-dev\)'
 }
 
 @test "SQLite is too old and is the only store" {
-    only_libraries msgpack=3.3 sqlite3=3.27
+    only_libraries msgpack=3.3 libcrypto=3.0 sqlite3=3.27
     install_fails 'sqlite3 >= 3\.35 \(.* 3\.27\) .*install libsqlite3-dev\)'
 }
 
 @test "a requested driver has no client library" {
-    only_libraries msgpack=3.3 sqlite3=3.40
+    only_libraries msgpack=3.3 libcrypto=3.0 sqlite3=3.40
     install_fails 'libhiredis-dev libssl-dev zlib1g-dev' JOBQUEUE_WITH=redis
     install_fails 'libpq-dev' JOBQUEUE_WITH=pgsql
 }

@@ -74,6 +74,8 @@ configure_fails() {
 
 @test "configure names the package of a missing dependency" {
     only_libraries msgpack=3.3
+    configure_fails 'libcrypto .* is missing .*install libssl-dev\)'
+    only_libraries msgpack=3.3 libcrypto=3.0
     configure_fails 'SQLite 3\.35 or later is missing .*install libsqlite3-dev\); .*--without-sqlite'
     configure_fails 'pkg-config is missing.*install pkg-config' PATH="$(path_without pkg-config)"
     configure_fails 'no C compiler .*build-essential' PATH="$(path_without compiler)"

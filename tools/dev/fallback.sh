@@ -24,9 +24,9 @@ build_fallback() (
     done
     printf '%s\n' "${sources[@]}" | xargs -n 3 -P "$(nproc)" cc -c -std=c11 -fPIC -fvisibility=hidden -Wall -Wextra -Werror \
         -D_GNU_SOURCE -DJOBQ_BUILDING -DJOBQ_FORCE_POSIX -I"$ROOT"/libjobqueue{,/include} -Iembedded \
-        $(make_value {MSGPACK,SQLITE,REDIS,PGSQL,MYSQL}_CFLAGS) &&
+        $(make_value {MSGPACK,CRYPTO,SQLITE,REDIS,PGSQL,MYSQL}_CFLAGS) &&
         cc -shared -o fallback/libjobqueue.so.0 fallback/*.o "${objects[@]}" -Wl,--no-undefined \
-            -Wl,--version-script="$ROOT/libjobqueue/libjobqueue.sym" $(make_value {MSGPACK,SQLITE,REDIS,PGSQL,MYSQL}_LIBS LIBS)
+            -Wl,--version-script="$ROOT/libjobqueue/libjobqueue.sym" $(make_value {MSGPACK,CRYPTO,SQLITE,REDIS,PGSQL,MYSQL}_LIBS LIBS)
 )
 
 run_fallback() {

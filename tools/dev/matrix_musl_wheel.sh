@@ -38,14 +38,18 @@ musl_python() {
         musl_install "$1" python3.11 --disable-test-modules --without-ensurepip
 }
 
-# musl_libraries PREFIX: builds msgpack-c, and adapts Debian's static SQLite, which uses glibc's names for three functions
+# musl_libraries PREFIX: builds msgpack-c, and adapts Debian's static SQLite, which uses glibc's names for three functions.
+# The SHA-256 of its static libcrypto works unchanged.
 musl_libraries() (
     upstream_source "$1.build/msgpack" msgpack-c && cd "$1.build/msgpack" && "$1/bin/cc" -c source/src/*.c &&
         ar rcs "$1/lib/libmsgpackc.a" ./*.o &&
         objcopy --redefine-sym={fcntl64=fcntl,__memcpy_chk=memcpy,__memset_chk=memset} \
-            "/usr/lib/$(cc -print-multiarch)/libsqlite3.a" "$1/lib/libsqlite3.a" || return
+            "/usr/lib/$(cc -print-multiarch)/libsqlite3.a" "$1/lib/libsqlite3.a" &&
+        cp "/usr/lib/$(cc -print-multiarch)/libcrypto.a" "$1/lib/" &&
+        cp -R /usr/include/{,"$(cc -print-multiarch)"/}openssl "$1/include/" || return
     printf '%s\n' Name: Description: 'Version: 4' 'Libs: -lmsgpackc' >"$1/lib/pkgconfig/msgpack.pc"
     printf '%s\n' Name: Description: 'Version: 3.40' 'Libs: -lsqlite3 -Wl,--exclude-libs=ALL' >"$1/lib/pkgconfig/sqlite3.pc"
+    printf '%s\n' Name: Description: 'Version: 3' 'Libs: -lcrypto' >"$1/lib/pkgconfig/libcrypto.pc"
 )
 
 # musl_wheel DIRECTORY: writes the wheel and python.tar into the directory. The host's Python runs setup.py, because the
@@ -55,7 +59,7 @@ musl_wheel() (
     need_packages musl
     export PKG_CONFIG_LIBDIR=$prefix/lib/pkgconfig
     [[ -e $prefix/bin/python3 && -e $prefix/lib/libevent.a ]] || musl_python "$prefix" || return
-    [ -e "$PKG_CONFIG_LIBDIR/sqlite3.pc" ] || musl_libraries "$prefix" || return
+    [ -e "$PKG_CONFIG_LIBDIR/libcrypto.pc" ] || musl_libraries "$prefix" || return
     rm -rf "$stage" && "$ROOT/tools/package-python" "$stage" --sdist && cd "$stage" && tar xzf ./*.tar.gz --strip-components=1 &&
         CC=$prefix/bin/cc CFLAGS="${CFLAGS:-} -I$prefix/include/python3.11" JOBQUEUE_BUNDLED_CLIENTS=1 \
             "$PYTHON" setup.py bdist_wheel -d "$1" &&

@@ -81,7 +81,7 @@ platform_test() {
 
 posix_link() {
     # shellcheck disable=SC2046 # a list of options
-    cc "$@" -lm $(pkg-config --libs sqlite3 cmocka) $(pkg-config --libs msgpack-c 2>/dev/null || pkg-config --libs msgpack)
+    cc "$@" -lm $(pkg-config --libs libcrypto sqlite3 cmocka) $(pkg-config --libs msgpack-c 2>/dev/null || pkg-config --libs msgpack)
 }
 
 matrix_posix() {
@@ -101,9 +101,9 @@ musl_prepare() (
         ar rcs libraries.a ./*.o
 )
 
-# Debian's static SQLite works with musl, except for three glibc names of standard functions.
+# Debian's static SQLite and SHA-256 work with musl, except for three glibc names of standard functions.
 musl_link() {
-    musl-gcc -static "$@" "$BUILD/musl/libraries.a" "$(pkg-config --variable=libdir sqlite3)/libsqlite3.a" \
+    musl-gcc -static "$@" "$BUILD/musl/libraries.a" "$(pkg-config --variable=libdir sqlite3)"/lib{sqlite3,crypto}.a \
         -Wl,--defsym=fcntl64=fcntl,--defsym=__memcpy_chk=memcpy,--defsym=__memset_chk=memset
 }
 

@@ -58,6 +58,7 @@ check_build_tools() {
     done
     command -v libtoolize >/dev/null || command -v glibtoolize >/dev/null || missing+=(libtool)
     pkg-config --exists msgpack-c 2>/dev/null || pkg-config --exists msgpack 2>/dev/null || missing+=(msgpack-c)
+    pkg-config --exists libcrypto 2>/dev/null || missing+=(openssl)
     pkg-config --exists sqlite3 2>/dev/null || missing+=(sqlite3)
     "$PYTHON" -c 'import setuptools' 2>/dev/null || missing+=(setuptools)
     [ ${#missing[@]} = 0 ] || die "install these tools and libraries first: ${missing[*]} (macOS: see doc/installation.md)"

@@ -79,7 +79,7 @@ fuzz_one() {
     step "building the fuzz target $name" "$BUILD/logs/build-$name.log" \
         clang -g -O1 -std=c11 -D_GNU_SOURCE "$FUZZ_STRICT" "$FUZZ_SANITIZERS,fuzzer" -I"$ROOT/libjobqueue" \
         -I"$ROOT/libjobqueue/include" -I"$ROOT/tests" -I"$BUILD/embedded" "$ROOT/tests/fuzz/$name.c" "$BUILD/.libs/libjobqueue-core.a" \
-        $(make_value MSGPACK_LIBS SQLITE_LIBS REDIS_LIBS PGSQL_LIBS MYSQL_LIBS) -lm -o "$directory/fuzz"
+        $(make_value MSGPACK_LIBS CRYPTO_LIBS SQLITE_LIBS REDIS_LIBS PGSQL_LIBS MYSQL_LIBS) -lm -o "$directory/fuzz"
     note "fuzzing $name for $2 s"
     (cd "$directory" && ./fuzz -max_total_time="$2" -timeout=60 -print_final_stats=1 corpus "$ROOT/tests/fuzz/corpus/$name") >"$log" 2>&1 || {
         tail -n 40 "$log"

@@ -216,22 +216,17 @@ bool jobq_job_context(const jobq_job *job, size_t i, const char **key, size_t *k
 /* Returns the SHA-256 of the name, version and payload, separated by NUL bytes, in hexadecimal. */
 const char *jobq_job_fingerprint(jobq_job *job)
 {
+    const jobq_slice nul = {"", 1};
     unsigned char sum[JOBQ__SHA256_SIZE];
     char version[16];
-    jobq__sha256 h;
 
     if (!job)
         return "";
     if (job->fingerprint[0]) /* already computed */
         return job->fingerprint;
 
-    jobq__sha256_begin(&h);
-    jobq__sha256_add(&h, job->name.p, job->name.n);
-    jobq__sha256_add(&h, "", 1);
     snprintf(version, sizeof(version), "%d", (int)job->version);
-    jobq__sha256_add(&h, version, strlen(version) + 1); /* with its NUL */
-    jobq__sha256_add(&h, job->body.p, job->body.n);
-    jobq__sha256_end(&h, sum);
+    jobq__sha256((jobq_slice[]){job->name, nul, jobq__slice_text(version), nul, job->body}, 5, sum);
     jobq__put_hex(job->fingerprint, sum, sizeof(sum));
     return job->fingerprint;
 }

@@ -91,11 +91,8 @@ static int64_t hash_bytes(const void *p, size_t n)
 {
     unsigned char digest[JOBQ__SHA256_SIZE] = {0};
     jobq__decoder in = jobq__decoder_of(jobq__slice(digest, sizeof(digest)));
-    jobq__sha256 hash;
 
-    jobq__sha256_begin(&hash);
-    jobq__sha256_add(&hash, p, n);
-    jobq__sha256_end(&hash, digest);
+    jobq__sha256(&(jobq_slice){p, n}, 1, digest);
     return jobq__decode_int(&in);
 }
 

@@ -240,17 +240,15 @@ void jobq__step_idempotency_key(const char *id, int64_t enqueued_at_ms, const ch
 {
     unsigned char sum[JOBQ__SHA256_SIZE];
     char numbers[48], hex[2 * JOBQ__SHA256_SIZE + 1];
-    jobq__sha256 hash;
+    jobq_slice parts[4];
 
     jobq__format(numbers, sizeof(numbers), "%lld %lld", (long long)enqueued_at_ms,
                  (long long)occurrence);
-    jobq__sha256_begin(&hash);
-    jobq__sha256_add(&hash, id, strlen(id) + 1);
-    jobq__sha256_add(&hash, name, strlen(name) + 1);
-    jobq__sha256_add(&hash, numbers, strlen(numbers) + 1);
-    if (generation.n > 0)
-        jobq__sha256_add(&hash, generation.p, generation.n);
-    jobq__sha256_end(&hash, sum);
+    parts[0] = jobq__slice(id, strlen(id) + 1);
+    parts[1] = jobq__slice(name, strlen(name) + 1);
+    parts[2] = jobq__slice(numbers, strlen(numbers) + 1);
+    parts[3] = generation;
+    jobq__sha256(parts, 4, sum);
     sum[6] = (sum[6] & 0x0f) | 0x80; /* the version */
     sum[8] = (sum[8] & 0x3f) | 0x80; /* the variant */
     jobq__put_hex(hex, sum, sizeof(sum));

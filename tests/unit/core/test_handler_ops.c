@@ -21,7 +21,6 @@
 #include "core/job/result.h"
 #include "store.h"
 #include "util/clock.h"
-#include "util/sha256.h"
 
 static jobq_info *find_job(jobq_queue *queue, const char *id)
 {
@@ -338,37 +337,6 @@ static void completes_in_application_transaction(void **state)
 
 /* ---- fingerprints (rule O2) ------------------------------------------------------------------ */
 
-/* Uses the FIPS 180-4 test vectors. NULL stands for one million "a" characters. */
-static void sha256_matches_test_vectors(void **state)
-{
-    static const struct {
-        const char *text, *sum;
-    } rows[] = {
-        {"abc", "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad"},
-        {"", "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"},
-        {"abcdbcdecdefdefgefghfghighijhijkijkljklmklmnlmnomnopnopq",
-         "248d6a61d20638b8e5c026930c3e6039a33ce45964ff2167f6ecedd419db06c1"},
-        {NULL, "cdc76e5c9914fb9281a1c7e284d73e67f1809a48a497200e046d39ccc7112cd0"},
-    };
-    unsigned char sum[JOBQ__SHA256_SIZE];
-    char text[65];
-
-    (void)state;
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-        jobq__sha256 h;
-
-        jobq__sha256_begin(&h);
-        if (rows[i].text)
-            jobq__sha256_add(&h, rows[i].text, strlen(rows[i].text));
-        for (int k = 0; !rows[i].text && k < 100000; k++)
-            jobq__sha256_add(&h, "aaaaaaaaaa", 10);
-        jobq__sha256_end(&h, sum);
-        for (size_t k = 0; k < sizeof(sum); k++)
-            snprintf(text + 2 * k, 3, "%02x", sum[k]);
-        assert_string_equal(text, rows[i].sum);
-    }
-}
-
 static void equal_jobs_share_a_fingerprint(void **state)
 {
     jobq_queue *queue = *state;
@@ -502,7 +470,6 @@ int main(void)
         on_sqlite(fenced_statement_needs_redis),
         on_memory(memory_store_executes_no_statements),
         on_sqlite(completes_in_application_transaction),
-        cmocka_unit_test(sha256_matches_test_vectors),
         on_both(equal_jobs_share_a_fingerprint),
         on_both(wait_reports_every_outcome),
         on_sqlite(wait_sees_completion_by_another_process),
