@@ -17,17 +17,17 @@
 #include "payload/arguments.h"
 #include "util/alloc.h"
 #include "util/error.h"
-#include "util/hash.h"
 #include "util/str.h"
+#include "util/table.h"
 
-enum { BUCKETS = 1 << 15, MAX_MESSAGE_BYTES = 120 };
+enum { MAX_MESSAGE_BYTES = 120 };
 
 typedef enum { STATE, QUEUE, NAME, ARG, TAG, GROUP, WORKER, ERROR, FIELDS } field;
 static const char *const field_names[FIELDS] = {"state", "queue", "name",   "arg",
                                                 "tag",   "group", "worker", "error"};
 
-typedef struct count_entry {
-    struct count_entry *next; /* in its bucket */
+typedef struct {
+    jobq_slice key;
     field field;
     jobq_breakdown_value row; /* the value, with its numbers of jobs and bytes */
 } count_entry;
@@ -35,7 +35,7 @@ typedef struct count_entry {
 typedef struct {
     jobq_breakdown result; /* first, so that a pointer to it is one to the table */
     jobq__arena arena;
-    count_entry *buckets[BUCKETS];
+    jobq__table entries[FIELDS];
     size_t entry_count;
     int64_t job_bytes; /* of the job that is being counted */
     bool is_out_of_memory;
@@ -43,40 +43,25 @@ typedef struct {
 
 /* ---- counting -------------------------------------------------------------------------------- */
 
-static count_entry *add_entry(count_table *table, count_entry **bucket, field which,
-                              jobq_slice value)
-{
-    count_entry *added = jobq__arena_alloc(&table->arena, sizeof(*added));
-    const char *copy = jobq__arena_copy(&table->arena, value.p, value.n);
-
-    if (!added || !copy) {
-        table->is_out_of_memory = true;
-        return NULL;
-    }
-    *added = (count_entry){.next = *bucket,
-                           .field = which,
-                           .row = {.field = field_names[which], .value = copy, .text = copy}};
-    *bucket = added;
-    table->entry_count++;
-    return added;
-}
-
 /* Counts the current job under this field and value. Returns their entry, or NULL if the value is
  * empty or memory has run out. */
 static count_entry *count_value(count_table *table, field which, jobq_slice value)
 {
-    count_entry **bucket, *entry;
+    count_entry *entry;
 
     if (value.n == 0)
         return NULL;
-    bucket = &table->buckets[jobq__hash32(value.p, value.n) % BUCKETS];
-    for (entry = *bucket; entry; entry = entry->next)
-        if (entry->field == which && jobq__slice_equal(jobq__slice_text(entry->row.value), value))
-            break;
-    if (!entry)
-        entry = add_entry(table, bucket, which, value);
-    if (!entry)
+    entry = jobq__table_find_or_add(&table->entries[which], &table->arena, value, sizeof(*entry));
+    if (!entry) {
+        table->is_out_of_memory = true;
         return NULL;
+    }
+    if (entry->row.jobs == 0) {
+        entry->field = which;
+        entry->row.field = field_names[which];
+        entry->row.value = entry->row.text = entry->key.p;
+        table->entry_count++;
+    }
     entry->row.jobs++;
     entry->row.bytes += table->job_bytes;
     return entry;
@@ -194,9 +179,10 @@ static bool select_values(count_table *table, size_t max_values)
 
     if (!entries)
         return false;
-    for (size_t i = 0; i < BUCKETS; i++)
-        for (const count_entry *entry = table->buckets[i]; entry; entry = entry->next)
-            entries[count++] = entry;
+    for (field which = 0; which < FIELDS; which++)
+        for (size_t i = 0; i < table->entries[which].capacity; i++)
+            if (table->entries[which].slots[i])
+                entries[count++] = table->entries[which].slots[i];
     qsort(entries, count, sizeof(count_entry *), compare_entries);
 
     largest = find_name_with_most_bytes(entries, count);

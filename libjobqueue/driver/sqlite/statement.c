@@ -12,18 +12,22 @@
 #include "driver/sqlite/sql/queries/history.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
-/* Returns the prepared statement, or NULL with the last error set. The cache is a hash table with
- * linear probing. Its key is the address of the SQL, which is a string literal. It has more slots
- * than the driver has queries, so it never fills up. */
+typedef struct {
+    jobq_slice key; /* the address of the SQL, which is a string literal */
+    sqlite3_stmt *stmt;
+} cached_statement;
+
+/* Returns the prepared statement, or NULL with the last error set. */
 static sqlite3_stmt *prepare(sqlite_store *store, const char *sql)
 {
-    size_t index = (uintptr_t)sql % STATEMENT_SLOTS;
-    sqlite_statement *cached;
+    const jobq_slice key = {&sql, sizeof(sql)};
+    cached_statement *cached =
+        jobq__table_find_or_add(&store->statements, &store->statement_arena, key, sizeof(*cached));
 
-    while (store->statements[index].sql && store->statements[index].sql != sql)
-        index = (index + 1) % STATEMENT_SLOTS;
-    cached = &store->statements[index];
-    cached->sql = sql;
+    if (!cached) {
+        jobq__error_nomem();
+        return NULL;
+    }
     if (!cached->stmt && sqlite3_prepare_v3(store->db, sql, -1, SQLITE_PREPARE_PERSISTENT,
                                             &cached->stmt, NULL) != SQLITE_OK)
         jobq__sqlite_error(store, "preparing a statement");
@@ -32,10 +36,14 @@ static sqlite3_stmt *prepare(sqlite_store *store, const char *sql)
 
 void jobq__sqlite_finalize_statements(sqlite_store *store)
 {
-    for (size_t i = 0; i < STATEMENT_SLOTS; i++) {
-        sqlite3_finalize(store->statements[i].stmt);
-        store->statements[i].stmt = NULL;
+    for (size_t i = 0; i < store->statements.capacity; i++) {
+        const cached_statement *cached = store->statements.slots[i];
+
+        if (cached)
+            sqlite3_finalize(cached->stmt);
     }
+    store->statements = (jobq__table){0};
+    jobq__arena_free(&store->statement_arena);
 }
 
 static void bind_value(sqlite3_stmt *stmt, int position, const jobq_param *value)

@@ -12,18 +12,12 @@
 #include "driver/sql/sql.h"
 #include "util/clock.h"
 #include "util/error.h"
+#include "util/table.h"
 
-/* STATEMENT_SLOTS, the size of a hash table, is a prime and more than twice the number of
- * queries. */
-enum { STATEMENT_SLOTS = 389, CACHED_QUEUES = 32 };
+enum { CACHED_QUEUES = 32 };
 
 /* The part of SQLite's extended result code that is the primary code, such as SQLITE_BUSY. */
 enum { PRIMARY_CODE_MASK = 0xff };
-
-typedef struct {
-    const char *sql; /* NULL: the slot is free */
-    sqlite3_stmt *stmt;
-} sqlite_statement;
 
 /* A cached queue id. Names of more than 128 bytes are not cached. */
 typedef struct {
@@ -37,7 +31,8 @@ typedef struct sqlite_store {
     sqlite3 *db;  /* NULL: not connected */
     dev_t device; /* with `inode`, detects that the file was replaced */
     ino_t inode;
-    sqlite_statement statements[STATEMENT_SLOTS]; /* a hash table, keyed by the SQL's address */
+    jobq__table statements; /* the prepared ones (statement.c) */
+    jobq__arena statement_arena;
     bool current_full_sync;      /* PRAGMA synchronous is FULL; each write transaction chooses */
     int64_t polled_data_version; /* PRAGMA data_version when a wait last checked the queues */
 

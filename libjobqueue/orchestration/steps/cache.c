@@ -12,72 +12,17 @@
 #include <string.h>
 
 #include "driver/driver.h"
-#include "util/hash.h"
 
-/* ---- a hash table with linear probing, about half full at most ------------------------------- */
-
-enum { FIRST_CAPACITY = 17 };
-
-typedef struct jobq__step_cache_entry {
+typedef struct {
     jobq_slice key;
-
-    /* In the table cache->attachments: */
     jobq_slice value;   /* a NULL slice if the attachment was deleted */
     size_t stored_size; /* differs from value.n after jobq__step_cache_put_size */
-
-    /* In the table cache->names: */
-    jobq__name_counters counters;
 } cache_entry;
 
-static cache_entry **find_slot(cache_entry **slots, size_t capacity, jobq_slice key)
-{
-    size_t i = jobq__hash32(key.p, key.n) % capacity;
-
-    while (slots[i] && !jobq__slice_equal(slots[i]->key, key))
-        i = (i + 1) % capacity;
-    return &slots[i];
-}
-
-static cache_entry *find_entry(const jobq__step_table *table, jobq_slice key)
-{
-    return table->slots ? *find_slot(table->slots, table->capacity, key) : NULL;
-}
-
-static bool grow_table(jobq__arena *arena, jobq__step_table *table)
-{
-    const size_t capacity = table->capacity * 2 + FIRST_CAPACITY;
-    cache_entry **slots = jobq__arena_alloc(arena, capacity * sizeof(cache_entry *));
-
-    if (!slots)
-        return false;
-    for (size_t i = 0; i < table->capacity; i++)
-        if (table->slots[i])
-            *find_slot(slots, capacity, table->slots[i]->key) = table->slots[i];
-    table->slots = slots;
-    table->capacity = capacity;
-    return true;
-}
-
-/* Returns NULL if out of memory. */
-static cache_entry *find_or_add_entry(jobq__arena *arena, jobq__step_table *table, jobq_slice key)
-{
-    cache_entry *item = find_entry(table, key);
-
-    if (item)
-        return item;
-    if (table->count * 2 >= table->capacity && !grow_table(arena, table))
-        return NULL;
-
-    item = jobq__arena_alloc(arena, sizeof(*item));
-    if (!item)
-        return NULL;
-    item->key = jobq__arena_slice(arena, key.p, key.n);
-    if (!item->key.p)
-        return NULL;
-    table->count++;
-    *find_slot(table->slots, table->capacity, key) = item;
-    return item;
-}
+typedef struct {
+    jobq_slice key;
+    jobq__name_counters counters;
+} name_entry;
 
 /* ---- attachments ----------------------------------------------------------------------------- */
 
@@ -89,25 +34,28 @@ static char type_of_key(jobq_slice key)
 
 bool jobq__step_cache_has(const jobq__step_cache *cache, jobq_slice key)
 {
-    return find_entry(&cache->attachments, key) != NULL;
+    return jobq__table_find(&cache->attachments, key) != NULL;
 }
 
 jobq_slice jobq__step_cache_get(const jobq__step_cache *cache, jobq_slice key)
 {
-    const cache_entry *item = find_entry(&cache->attachments, key);
+    const cache_entry *item = jobq__table_find(&cache->attachments, key);
 
     return item ? item->value : jobq__slice(NULL, 0);
 }
 
 jobq_kv *jobq__step_cache_list(const jobq__step_cache *cache, size_t *count_out)
 {
-    const jobq__step_table *table = &cache->attachments;
+    const jobq__table *table = &cache->attachments;
     jobq_kv *items = jobq__arena_alloc(cache->arena, table->count * sizeof(*items));
     size_t count = 0;
 
-    for (size_t i = 0; items && i < table->capacity; i++)
-        if (table->slots[i] && table->slots[i]->value.p)
-            items[count++] = (jobq_kv){table->slots[i]->key, table->slots[i]->value};
+    for (size_t i = 0; items && i < table->capacity; i++) {
+        const cache_entry *item = table->slots[i];
+
+        if (item && item->value.p)
+            items[count++] = (jobq_kv){item->key, item->value};
+    }
     if (count > 0)
         qsort(items, count, sizeof(*items), jobq__compare_kv_keys);
     *count_out = count;
@@ -122,7 +70,7 @@ size_t jobq__step_cache_counted_size(const jobq__step_cache *cache, jobq_slice k
 
     if (!key.p || type_of_key(key) == JOBQ__KEY_SIGNAL)
         return 0;
-    item = find_entry(&cache->attachments, key);
+    item = jobq__table_find(&cache->attachments, key);
     return item ? item->stored_size : 0;
 }
 
@@ -140,7 +88,8 @@ static void set_stored_size(jobq__step_cache *cache, cache_entry *item, size_t s
 
 const jobq_slice *jobq__step_cache_put(jobq__step_cache *cache, jobq_kv attachment)
 {
-    cache_entry *item = find_or_add_entry(cache->arena, &cache->attachments, attachment.key);
+    cache_entry *item =
+        jobq__table_find_or_add(&cache->attachments, cache->arena, attachment.key, sizeof(*item));
     jobq_slice value = attachment.value;
 
     if (!item)
@@ -159,7 +108,8 @@ const jobq_slice *jobq__step_cache_put(jobq__step_cache *cache, jobq_kv attachme
  * never reads it back. Each copy would stay in the arena until the run ends. */
 bool jobq__step_cache_put_size(jobq__step_cache *cache, jobq_slice key, size_t size)
 {
-    cache_entry *item = find_or_add_entry(cache->arena, &cache->attachments, key);
+    cache_entry *item =
+        jobq__table_find_or_add(&cache->attachments, cache->arena, key, sizeof(*item));
 
     if (item)
         set_stored_size(cache, item, size);
@@ -173,7 +123,8 @@ bool jobq__step_cache_put_size(jobq__step_cache *cache, jobq_slice key, size_t s
 
 jobq__name_counters *jobq__step_cache_counters(jobq__step_cache *cache, const char *name)
 {
-    cache_entry *item = find_or_add_entry(cache->arena, &cache->names, jobq__slice_text(name));
+    name_entry *item =
+        jobq__table_find_or_add(&cache->names, cache->arena, jobq__slice_text(name), sizeof(*item));
 
     if (!item)
         return NULL;
@@ -183,7 +134,7 @@ jobq__name_counters *jobq__step_cache_counters(jobq__step_cache *cache, const ch
 
 int64_t jobq__step_cache_occurrences(const jobq__step_cache *cache, const char *name)
 {
-    const cache_entry *item = find_entry(&cache->names, jobq__slice_text(name));
+    const name_entry *item = jobq__table_find(&cache->names, jobq__slice_text(name));
 
     return item ? item->counters.occurrences : 0;
 }

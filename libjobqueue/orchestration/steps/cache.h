@@ -7,18 +7,13 @@
 #define JOBQ_ORCHESTRATION_STEPS_CACHE_H
 
 #include "orchestration/steps/record.h"
-
-/* A hash table, private to cache.c. */
-typedef struct {
-    struct jobq__step_cache_entry **slots;
-    size_t capacity, count;
-} jobq__step_table;
+#include "util/table.h"
 
 /* Initialize it with only `arena`, which owns all of its memory. */
 typedef struct {
     jobq__arena *arena;
-    jobq__step_table attachments;
-    jobq__step_table names; /* the jobq__name_counters of each name */
+    jobq__table attachments;
+    jobq__table names; /* the jobq__name_counters of each name */
     /* Totals for the job's size limits. Signals do not count, because they have their own limit. */
     size_t stored_steps, stored_bytes;
 } jobq__step_cache;

@@ -20,6 +20,7 @@
 #include "util/fd.h"
 #include "util/fork.h"
 #include "util/rng.h"
+#include "util/table.h"
 
 static void buffer_grows_and_reports_failure(void **state)
 {
@@ -210,11 +211,37 @@ static void clocks_can_be_shifted(void **state)
     assert_int_equal(strlen(boot), 36);
 }
 
+static void table_keeps_its_entries_through_growth_and_failures(void **state)
+{
+    enum { COUNT = 5000 };
+    jobq_slice *entries[COUNT];
+    jobq__arena arena = {0};
+    jobq__table table = {0};
+    int i;
+    const jobq_slice key = {&i, sizeof(i)};
+
+    (void)state;
+    for (i = 0; i < COUNT; i++) {
+        assert_null(jobq__table_find(&table, key));
+        jobq__alloc_fail_at(1, true);
+        jobq__table_find_or_add(&table, &arena, key, sizeof(jobq_slice));
+        jobq__alloc_fail_at(0, false);
+        entries[i] = jobq__table_find_or_add(&table, &arena, key, sizeof(jobq_slice));
+    }
+    assert_int_equal(table.count, COUNT);
+    for (i = 0; i < COUNT; i++) {
+        assert_ptr_equal(jobq__table_find(&table, key), entries[i]);
+        assert_memory_equal(entries[i]->p, &i, sizeof(i));
+    }
+    jobq__arena_free(&arena);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(buffer_grows_and_reports_failure),
         cmocka_unit_test(arenas_keep_one_chunk),
+        cmocka_unit_test(table_keeps_its_entries_through_growth_and_failures),
 #ifdef JOBQ__HAS_ASAN
         cmocka_unit_test(asan_catches_misuse_of_an_arena),
 #endif

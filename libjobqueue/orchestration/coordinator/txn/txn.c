@@ -21,19 +21,17 @@
 #include <string.h>
 
 #include "util/error.h"
-#include "util/hash.h"
 #include "util/rng.h"
 
 enum {
-    BUCKET_COUNT = 1024,
     READ_BYTES = 4 << 20,  /* per range of keys, and for the queue's event log */
     COMMIT_BYTES = 8 << 20 /* a soft limit; see jobq__txn_has_room */
 };
 
 /* A cached key. It is in a hash table, and may be in the lists of keys to read and to write. */
 typedef struct jobq__txn_item {
-    struct jobq__txn_item *next_in_bucket, *next_unread, *next_changed;
-    jobq_kv kv;
+    jobq_kv kv; /* first, because a table's entry begins with its key */
+    struct jobq__txn_item *next_unread, *next_changed;
     bool is_known;   /* kv.value is valid, because it was read or written */
     bool is_changed; /* the commit must write it */
 } item;
@@ -80,7 +78,7 @@ void jobq__txn_rollback(jobq__txn *txn)
     txn->flags = txn->stored_flags;
     txn->wake_at_ms = txn->stored_wake_at_ms;
     txn->commit = (jobq_kv_commit){.queue = txn->queue, .claim = txn->commit.claim};
-    txn->buckets = NULL;
+    txn->items = (jobq__table){0};
     txn->unread = txn->changed = NULL;
     txn->unread_range_count = txn->bytes = 0;
     jobq__buf_reset(&txn->pushes);
@@ -181,31 +179,21 @@ jobq_kv_range jobq__txn_prefix_range(jobq__txn *txn, jobq_slice prefix, size_t l
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
-static size_t bucket_of(jobq_slice key)
-{
-    return jobq__hash32(key.p, key.n) % BUCKET_COUNT;
-}
-
 /* Finds the key in the cache, or adds it as unread. Returns NULL after an error. */
 static item *find_or_add_item(jobq__txn *txn, jobq_slice key)
 {
-    item **bucket, *found;
+    const size_t old_count = txn->items.count;
+    item *found;
 
-    if (!txn->buckets)
-        txn->buckets = jobq__txn_alloc(txn, BUCKET_COUNT * sizeof(item *));
-    if (txn->error || !txn->buckets)
+    if (txn->error)
         return NULL;
-
-    bucket = &txn->buckets[bucket_of(key)];
-    for (found = *bucket; found; found = found->next_in_bucket)
-        if (jobq__slice_equal(found->kv.key, key))
-            return found;
-    found = jobq__txn_alloc(txn, sizeof(*found));
-    if (!found)
-        return NULL;
-    *found = (item){.next_in_bucket = *bucket, .next_unread = txn->unread};
-    found->kv.key = jobq__txn_copy(txn, key);
-    *bucket = txn->unread = found;
+    found = jobq__table_find_or_add(&txn->items, jobq__txn_arena(txn), key, sizeof(*found));
+    if (!found) {
+        fail_out_of_memory(txn);
+    } else if (txn->items.count > old_count) {
+        found->next_unread = txn->unread;
+        txn->unread = found;
+    }
     return found;
 }
 

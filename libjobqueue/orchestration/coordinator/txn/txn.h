@@ -25,6 +25,7 @@
 #define JOBQ_ORCHESTRATION_COORDINATOR_TXN_TXN_H
 
 #include "driver/codec.h"
+#include "util/table.h"
 
 /* The first byte of every key, which says what its value is. */
 typedef enum {
@@ -87,12 +88,12 @@ typedef struct {
     jobq__buf scratch; /* for encoding one value; see jobq__txn_encoder */
 
     /* Private: */
-    uint8_t stored_flags;            /* `flags` as read, for a rollback */
-    int64_t stored_wake_at_ms;       /* `wake_at_ms` as read */
-    jobq_batch batch;                /* owns the transaction's memory */
-    struct jobq__txn_item **buckets; /* the hash table of cached keys */
-    struct jobq__txn_item *unread;   /* the list of keys for the next read */
-    struct jobq__txn_item *changed;  /* the list of keys for the commit */
+    uint8_t stored_flags;           /* `flags` as read, for a rollback */
+    int64_t stored_wake_at_ms;      /* `wake_at_ms` as read */
+    jobq_batch batch;               /* owns the transaction's memory */
+    jobq__table items;              /* the cached keys */
+    struct jobq__txn_item *unread;  /* the list of keys for the next read */
+    struct jobq__txn_item *changed; /* the list of keys for the commit */
     jobq_kv_range *unread_ranges[JOBQ_KV_MAX_RANGES];
     size_t unread_range_count;
     size_t bytes;                                  /* the approximate size of the commit */
