@@ -59,17 +59,27 @@ static jobq_slice strip_context(jobq__summary_scratch *scratch, const jobq__head
     return bytes.n <= HEADER_MAX_BYTES ? bytes : jobq__slice(NULL, 0);
 }
 
-/* Returns the job's encoded arguments for its summary, or a NULL slice unless all of them fit. A
- * partial copy could have a customer's name, but not the id by which a deletion would find it. */
+static bool encode_if_small(const jobq__header *header, jobq_slice body, size_t max_count,
+                            jobq__buf *map)
+{
+    jobq__buf_reset(map);
+    return jobq__arguments_encode(header, body, max_count, map) && !map->failed &&
+           map->n <= ARGUMENTS_MAX_BYTES;
+}
+
+/* Returns the job's encoded arguments for its summary: all of them if they fit, or else those that
+ * listings show. It returns a NULL slice rather than omit a top-level argument, because such a copy
+ * could have a customer's name, but not the id by which a deletion would find it. */
 static jobq_slice copy_arguments(jobq__summary_scratch *scratch, const jobq__header *header,
                                  jobq_slice body)
 {
+    const size_t most_that_fit = ARGUMENTS_MAX_BYTES; /* a value has at least one byte */
     jobq__buf *map = &scratch->arguments;
 
-    jobq__buf_reset(map);
-    if (!jobq__arguments_encode(header, body, map) || map->failed || map->n > ARGUMENTS_MAX_BYTES)
-        return jobq__slice(NULL, 0);
-    return jobq__slice(map->p, map->n);
+    if (encode_if_small(header, body, most_that_fit, map) ||
+        encode_if_small(header, body, JOBQ__ARGUMENTS_MAX, map))
+        return jobq__slice(map->p, map->n);
+    return jobq__slice(NULL, 0);
 }
 
 /* Returns what the history keeps of a completed job. It is valid until the next call. */

@@ -10,7 +10,6 @@
 
 #include "payload/arguments.h"
 #include "payload/entries.h"
-#include "payload/json_text.h"
 #include "util/error.h"
 #include "util/str.h"
 
@@ -49,7 +48,7 @@ static bool time_matches(const jobq_timestamp *time, jobq_slice text)
     jobq__buf formatted = {0};
     bool matches;
 
-    jobq__rfc3339_add(&formatted, time);
+    jobq__argument_format_time(&formatted, time);
     matches = is_word(text, jobq__buf_text(&formatted));
     jobq__buf_free(&formatted);
     return matches;
@@ -90,25 +89,35 @@ static bool value_matches(const jobq__value *v, jobq_slice text)
     return false;
 }
 
+typedef struct {
+    jobq_slice name, value;
+    bool matches;
+} comparison;
+
+static bool compare_argument(void *context, const jobq__argument *argument)
+{
+    comparison *wanted = context;
+
+    if (!jobq__text_is(argument->name, wanted->name.p, wanted->name.n))
+        return true;
+    wanted->matches = value_matches(argument->value, wanted->value);
+    return false;
+}
+
 int jobq__arguments_match(const jobq__header *header, jobq_slice body, jobq_slice selector,
                           bool *matches_out)
 {
     const char *name = selector.p, *equals_sign = memchr(name, '=', selector.n);
-    const size_t name_n = equals_sign ? (size_t)(equals_sign - name) : 0;
-    jobq__entry_iterator entries;
+    comparison wanted = {0};
+    int rc = 0;
 
-    *matches_out = false;
-    jobq__entries_open(&entries, header, body);
-    /* A framework's job has its arguments in the nested map "$arguments". */
-    jobq__entries_enter_adapter_arguments(&entries);
-    while (equals_sign && jobq__arguments_next(&entries))
-        if (jobq__text_is(entries.name, name, name_n)) {
-            *matches_out = value_matches(&entries.value,
-                                         (jobq_slice){equals_sign + 1, selector.n - name_n - 1});
-            break;
-        }
-    jobq__entries_close(&entries);
-    return entries.is_out_of_memory ? JOBQ_ENOMEM : 0;
+    if (equals_sign) {
+        wanted.name = (jobq_slice){name, (size_t)(equals_sign - name)};
+        wanted.value = (jobq_slice){equals_sign + 1, selector.n - wanted.name.n - 1};
+        rc = jobq__arguments_visit(header, body, compare_argument, &wanted);
+    }
+    *matches_out = wanted.matches;
+    return rc;
 }
 
 /* `map` is the shortened copy of a job's arguments that listings use. It cannot rule out a match if
@@ -119,7 +128,7 @@ bool jobq__arguments_need_payload(jobq_slice map, const char *selector)
     jobq__entry_iterator entries = {0};
 
     jobq__entries_begin(&entries, map);
-    while (jobq__arguments_next(&entries))
+    while (jobq__entries_next(&entries))
         if (jobq__text_is(entries.name, selector, strcspn(selector, "=")))
             return entries.value.token.kind == JOBQ_LIST &&
                    entries.value.token.as.count > JOBQ__ARGUMENTS_MAX;

@@ -1,17 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Extracts a job's arguments from its payload, and encodes them as the small MessagePack map that
- * job listings show (the "argument map"). The arguments are the top-level scalars and lists of
- * scalars, except for encrypted strings (secrets) and the keys in the push option `sensitive`:
+ * Finds, names, formats and cuts the arguments of every job, whatever has pushed it:
  *
- *     payload (the "body")                 argument map
- *     {"order": 42, "address": {...}}      {"order": 42}
+ *     payload                              arguments
+ *     {"to": {"zip": 1}, "order": 42}      {"order": 42, "to.zip": 1}
  *     ["a", 7]                             {"0": "a", "1": 7}
- *     {"id": {"$py:uuid": "9f..."}}        {"id": "9f..."}    (Python's type tag is "unwrapped")
- *     {"$arguments": {"order": 42}, ...}   {"order": 42}      (the "envelope" of a framework's job)
+ *     {"id": {"$py:uuid": "9f..."}}        {"id": "9f..."}
+ *     {"$arguments": {"order": 42}, ...}   {"order": 42}
  *
- * Long strings and lists are cut. A worker builds the map for every job that it completes, so
- * values are copied in their encoded form.
+ * A worker does this for every job that it completes, so values are copied in their encoded form.
  */
 #include "payload/arguments.h"
 
@@ -19,17 +16,11 @@
 
 #include "payload/entries.h"
 #include "payload/json_text.h"
-#include "util/str.h"
+#include "payload/packer.h"
 
 #define ELLIPSIS "\xe2\x80\xa6"
 
-enum {
-    MSGPACK_FIXMAP = 0x80,
-    MSGPACK_FIXSTR = 0xa0,
-    MSGPACK_STR8 = 0xd9,
-    MSGPACK_ARRAY16 = 0xdc,
-    MSGPACK_MAP16 = 0xde
-};
+/* ---- finding the arguments ------------------------------------------------------------------- */
 
 static bool is_scalar_argument(const jobq_token *token)
 {
@@ -52,190 +43,72 @@ static bool is_argument(const jobq__value *v)
     return true;
 }
 
-bool jobq__arguments_next(jobq__entry_iterator *entries)
+/* Advances to the next entry that is not sensitive, and whose name is short enough. */
+static bool next_visible_entry(jobq__entry_iterator *entries)
 {
     while (jobq__entries_next(entries)) {
         if (entries->value.token.kind == JOBQ_MAP)
             jobq__value_unwrap_python_tag(&entries->value);
         if (entries->name.n <= JOBQ__ARGUMENT_MAX_BYTES &&
-            !jobq__entries_is_sensitive(entries, entries->name) && is_argument(&entries->value))
+            !jobq__entries_is_sensitive(entries, entries->name))
             return true;
     }
     return false;
 }
 
-/* Appends the n bytes and `suffix` as one MessagePack string, which must have fewer than 256
- * bytes. */
-static inline void add_string(jobq__buf *out, const char *p, size_t n, const char *suffix)
+/* Visits the arguments in a map as "PREFIX.KEY". Returns false if `visit` did. */
+static bool visit_nested(jobq_slice prefix, jobq_slice map, jobq__argument_visitor visit,
+                         void *context)
 {
-    const size_t length = n + strlen(suffix);
-    char *end;
+    char name[JOBQ__ARGUMENT_MAX_BYTES + 1];
+    jobq__entry_iterator entries = {0};
 
-    if (!jobq__buf_reserve(out, 2 + length))
-        return;
-    end = out->p + out->n;
-    end[0] = (char)MSGPACK_STR8;
-    end[1] = (char)length;
-    memcpy(end + 2, p, n);
-    memcpy(end + 2 + n, suffix, length - n);
-    out->n += 2 + length;
+    memcpy(name, prefix.p, prefix.n);
+    name[prefix.n] = '.';
+    jobq__entries_begin(&entries, map);
+    while (next_visible_entry(&entries)) {
+        const jobq_token key = {.kind = JOBQ_STR, .as.text = {entries.name.p, entries.name.n}};
+        const size_t n = prefix.n + 1 + entries.name.n;
+
+        if (n > JOBQ__ARGUMENT_MAX_BYTES || jobq__is_python_tag(&key) ||
+            !is_argument(&entries.value))
+            continue;
+        memcpy(name + prefix.n + 1, entries.name.p, entries.name.n);
+        if (!visit(context, &(jobq__argument){{name, n}, &entries.value, .is_nested = true}))
+            return false;
+    }
+    return true;
 }
 
-/* Truncates a long string. The result stays longer than JOBQ__ARGUMENT_MAX_BYTES, the most that a
- * filter accepts, so that it cannot match by accident. The cut is one byte past that limit. It may
- * move back by up to 3 bytes to keep a character whole, but the ellipsis adds 3. */
-static void add_truncated_string(jobq__buf *out, const char *p, size_t n)
+/* Nested arguments come last, so that one large map cannot displace the others from a listing. */
+static void visit_entries(const jobq__entry_iterator *start, jobq__argument_visitor visit,
+                          void *context)
 {
-    if (n > JOBQ__ARGUMENT_MAX_BYTES)
-        add_string(out, p, jobq__utf8_truncate(p, n, JOBQ__ARGUMENT_MAX_BYTES + 1), ELLIPSIS);
-    else
-        add_string(out, p, n, "");
+    jobq__entry_iterator entries = *start;
+    bool has_maps = false;
+
+    while (next_visible_entry(&entries)) {
+        has_maps |= entries.value.token.kind == JOBQ_MAP;
+        if (is_argument(&entries.value) &&
+            !visit(context, &(jobq__argument){entries.name, &entries.value, .is_nested = false}))
+            return;
+    }
+    for (entries = *start; has_maps && next_visible_entry(&entries);)
+        if (entries.value.token.kind == JOBQ_MAP &&
+            !visit_nested(entries.name, entries.value.encoded, visit, context))
+            return;
 }
 
-/* A time becomes a string, which every language can decode whatever its year. */
-static void add_time(jobq__buf *out, const jobq_timestamp *time)
+int jobq__arguments_visit(const jobq__header *header, jobq_slice body, jobq__argument_visitor visit,
+                          void *context)
 {
-    jobq__buf text = {0};
-
-    jobq__rfc3339_add(&text, time);
-    if (text.failed)
-        out->failed = true;
-    else
-        add_truncated_string(out, text.p, text.n);
-    jobq__buf_free(&text);
-}
-
-static void add_scalar(jobq__buf *out, const jobq__value *v)
-{
-    if (v->token.kind == JOBQ_STR)
-        add_truncated_string(out, v->token.as.text.p, v->token.as.text.n);
-    else if (v->token.kind == JOBQ_TIME)
-        add_time(out, &v->token.as.time);
-    else
-        jobq__buf_add(out, v->encoded.p, v->encoded.n);
-}
-
-/* Appends the first JOBQ__ARGUMENTS_MAX elements of a list, and an ellipsis if it has more. */
-static void add_list(jobq__buf *out, const jobq__value *list)
-{
-    const bool is_cut = list->token.as.count > JOBQ__ARGUMENTS_MAX;
-    const size_t count = is_cut ? JOBQ__ARGUMENTS_MAX : list->token.as.count;
-    const size_t length = is_cut ? count + 1 : count;
-    const uint8_t start[] = {MSGPACK_ARRAY16, /* high byte */ 0, (uint8_t)length};
-    jobq_slice elements = jobq__value_contents(list);
-    jobq__value element;
-
-    jobq__buf_add(out, start, sizeof(start));
-    for (size_t i = 0; i < count && jobq__value_take_unwrapped(&elements, &element); i++)
-        add_scalar(out, &element);
-    if (is_cut)
-        add_string(out, ELLIPSIS, strlen(ELLIPSIS), "");
-}
-
-/* Appends the argument map. Returns false if arguments were left out because there are too many.
- * Running out of memory sets out->failed. */
-static bool build_map(const jobq__header *header, jobq_slice body, jobq__buf *out)
-{
-    static const uint8_t start[] = {MSGPACK_MAP16, 0, 0};
-    const size_t count_offset = out->n + sizeof(start) - 1; /* the low byte, filled in below */
-    size_t count = 0;
-    bool is_complete = true;
     jobq__entry_iterator entries;
 
-    jobq__buf_add(out, start, sizeof(start));
     jobq__entries_open(&entries, header, body);
     jobq__entries_enter_adapter_arguments(&entries);
-    for (; jobq__arguments_next(&entries); count++) {
-        if (count == JOBQ__ARGUMENTS_MAX) {
-            is_complete = false;
-            break;
-        }
-        add_string(out, entries.name.p, entries.name.n, "");
-        if (entries.value.token.kind == JOBQ_LIST)
-            add_list(out, &entries.value);
-        else
-            add_scalar(out, &entries.value);
-    }
+    visit_entries(&entries, visit, context);
     jobq__entries_close(&entries);
-    out->failed |= entries.is_out_of_memory;
-    if (!out->failed)
-        out->p[count_offset] = (char)count;
-    return is_complete;
-}
-
-/* Returns the encoded size of the number, boolean, nil or string of up to 31 bytes at `p`, or 0 for
- * any other value. Such a string is too short to be a secret. The constants are the format bytes of
- * the MessagePack specification. */
-static size_t short_scalar_size(const uint8_t *p)
-{
-    static const uint8_t sizes_from_0xc0[32] = {
-        1, 0, 1, 1,       /* nil, unused, false, true */
-        0, 0, 0, 0, 0, 0, /* bin and ext */
-        5, 9,             /* float 32 and 64 */
-        2, 3, 5, 9,       /* uint 8 to 64 */
-        2, 3, 5, 9,       /* int 8 to 64 */
-    };
-
-    if (*p <= 0x7f || *p >= 0xe0) /* fixint */
-        return 1;
-    if (*p >= 0xc0)
-        return sizes_from_0xc0[*p - 0xc0];
-    return *p >= MSGPACK_FIXSTR ? 1 + (size_t)(*p - MSGPACK_FIXSTR) : 0;
-}
-
-/* Whether the body is a small map of short scalars, and can serve as its own argument map. Many
- * are, and this check is much faster than building the map. */
-static bool is_map_of_arguments(jobq_slice body)
-{
-    const uint8_t *p = body.p;
-    size_t at = 1;
-
-    /* p[0] is the format byte of the map, and p[1] that of its first key. If that key begins with
-     * "$" (p[2]), it may be "$arguments", which needs build_map. */
-    if (body.n < 3 || (p[0] & 0xf0) != MSGPACK_FIXMAP || p[2] == JOBQ__ARGUMENTS_KEY[0])
-        return false;
-    while (at < body.n) {
-        size_t value_size;
-
-        if ((p[at] & 0xe0) != MSGPACK_FIXSTR)
-            return false;
-        at += 1 + (size_t)(p[at] - MSGPACK_FIXSTR); /* skips the key */
-        value_size = at < body.n ? short_scalar_size(p + at) : 0;
-        if (value_size == 0)
-            return false;
-        at += value_size;
-    }
-    return at == body.n;
-}
-
-bool jobq__arguments_encode(const jobq__header *header, jobq_slice body, jobq__buf *out)
-{
-    if (header->format == JOBQ_FORMAT_MSGPACK && !header->sensitive.p &&
-        is_map_of_arguments(body)) {
-        jobq__buf_add(out, body.p, body.n);
-        return true;
-    }
-    return build_map(header, body, out);
-}
-
-int jobq__arguments_each(jobq_slice map, jobq__argument_visitor visit, void *context)
-{
-    char digits[JOBQ__INTEGER_TEXT_SIZE];
-    jobq__entry_iterator entries = {0};
-    int rc = 0;
-
-    jobq__entries_begin(&entries, map);
-    while (rc == 0 && jobq__arguments_next(&entries)) {
-        const jobq_token *token = &entries.value.token;
-        jobq_slice text = {0};
-
-        if (token->kind == JOBQ_STR)
-            text = (jobq_slice){token->as.text.p, token->as.text.n};
-        else if (token->kind == JOBQ_INT || token->kind == JOBQ_UINT)
-            text = jobq__token_format_integer(token, digits);
-        rc = visit(context, entries.name, text);
-    }
-    return rc;
+    return entries.is_out_of_memory ? JOBQ_ENOMEM : 0;
 }
 
 bool jobq__payload_has_envelope(const jobq__header *header, jobq_slice body)
@@ -247,4 +120,162 @@ bool jobq__payload_has_envelope(const jobq__header *header, jobq_slice body)
     has_envelope = jobq__entries_enter_adapter_arguments(&entries);
     jobq__entries_close(&entries);
     return has_envelope;
+}
+
+/* ---- copying them into a map ----------------------------------------------------------------- */
+
+/* A long string is cut at the first character boundary from JOBQ__ARGUMENT_MAX_BYTES on. With its
+ * ellipsis, it is then longer than any selector, and cannot match by accident. */
+static void add_string(jobq__buf *out, const char *p, size_t n)
+{
+    char cut[JOBQ__ARGUMENT_MAX_BYTES + 3 + sizeof(ELLIPSIS)];
+    size_t kept = JOBQ__ARGUMENT_MAX_BYTES;
+
+    while (kept < n && kept < sizeof(cut) - sizeof(ELLIPSIS) && (p[kept] & 0xc0) == 0x80)
+        kept++; /* past one of up to three continuation bytes */
+    if (n <= kept) {
+        jobq__pack_string(out, p, n);
+        return;
+    }
+    memcpy(cut, p, kept);
+    memcpy(cut + kept, ELLIPSIS, sizeof(ELLIPSIS));
+    jobq__pack_string(out, cut, kept + strlen(ELLIPSIS));
+}
+
+void jobq__argument_format_time(jobq__buf *out, const jobq_timestamp *time)
+{
+    const jobq_timestamp utc = {.seconds = time->seconds, .nanoseconds = time->nanoseconds};
+
+    jobq__rfc3339_add(out, &utc);
+}
+
+/* A time becomes a string, which every language can decode whatever its year. */
+static void add_time(jobq__buf *out, const jobq_timestamp *time)
+{
+    jobq__buf text = {0};
+
+    jobq__argument_format_time(&text, time);
+    if (text.failed)
+        out->failed = true;
+    else
+        jobq__pack_string(out, text.p, text.n);
+    jobq__buf_free(&text);
+}
+
+static void add_scalar(jobq__buf *out, const jobq__value *v)
+{
+    if (v->token.kind == JOBQ_STR)
+        add_string(out, v->token.as.text.p, v->token.as.text.n);
+    else if (v->token.kind == JOBQ_TIME)
+        add_time(out, &v->token.as.time);
+    else
+        jobq__buf_add(out, v->encoded.p, v->encoded.n);
+}
+
+static void add_list(jobq__buf *out, const jobq__value *list, size_t max_count)
+{
+    const bool is_cut = list->token.as.count > max_count;
+    msgpack_packer packer = jobq__packer(out);
+    jobq_slice elements = jobq__value_contents(list);
+    jobq__value element;
+
+    msgpack_pack_array(&packer, is_cut ? max_count + 1 : list->token.as.count);
+    for (size_t i = 0; i < max_count && jobq__value_take_unwrapped(&elements, &element); i++)
+        add_scalar(out, &element);
+    if (is_cut)
+        jobq__pack_string(out, ELLIPSIS, strlen(ELLIPSIS));
+}
+
+typedef struct {
+    jobq__map_builder map;
+    size_t max_count;
+    bool omits_top_level;
+} argument_copy;
+
+static bool add_argument(void *context, const jobq__argument *argument)
+{
+    argument_copy *copy = context;
+
+    if (copy->map.count == copy->max_count) {
+        copy->omits_top_level = !argument->is_nested;
+        return false;
+    }
+    jobq__map_add_key(&copy->map, argument->name.p, argument->name.n);
+    if (argument->value->token.kind == JOBQ_LIST)
+        add_list(&copy->map.pairs, argument->value, copy->max_count);
+    else
+        add_scalar(&copy->map.pairs, argument->value);
+    return true;
+}
+
+static inline bool is_copied_unchanged(const jobq_token *token)
+{
+    if (token->kind == JOBQ_STR && token->as.text.n > JOBQ__ARGUMENT_MAX_BYTES)
+        return false;
+    return token->kind != JOBQ_TIME && is_scalar_argument(token);
+}
+
+/* Returns the size of the map at the start of `encoded` if copying its arguments would change
+ * nothing, and otherwise 0. That is the common case, and testing is much faster than copying. */
+static size_t measure_finished_map(jobq_slice encoded, size_t max_count)
+{
+    jobq_slice rest = encoded;
+    jobq_token map, key, value;
+
+    if (!jobq__msgpack_take(&rest, &map) || map.kind != JOBQ_MAP || map.as.count > max_count)
+        return 0;
+    for (size_t i = 0; i < map.as.count; i++) {
+        if (!jobq__msgpack_take(&rest, &key) || key.kind != JOBQ_STR ||
+            key.as.text.n > JOBQ__ARGUMENT_MAX_BYTES)
+            return 0;
+        if (!jobq__msgpack_take(&rest, &value) || !is_copied_unchanged(&value))
+            return 0;
+    }
+    return encoded.n - rest.n;
+}
+
+bool jobq__arguments_encode(const jobq__header *header, jobq_slice body, size_t max_count,
+                            jobq__buf *out)
+{
+    const bool is_plain = header->format == JOBQ_FORMAT_MSGPACK && !header->sensitive.p;
+    const size_t finished_size = is_plain ? measure_finished_map(body, max_count) : 0;
+    argument_copy copy = {.max_count = max_count};
+
+    if (finished_size > 0) {
+        jobq__buf_add(out, body.p, finished_size);
+        return true;
+    }
+    if (jobq__arguments_visit(header, body, add_argument, &copy) < 0)
+        out->failed = true;
+    jobq__map_finish(&copy.map, out);
+    return !copy.omits_top_level;
+}
+
+bool jobq__arguments_normalize(jobq_slice body, jobq__buf *out)
+{
+    jobq__entry_iterator entries = {0};
+    argument_copy copy = {.max_count = SIZE_MAX};
+    jobq_slice rest = body;
+    jobq_token root;
+    jobq__value given;
+    size_t start;
+
+    if (!jobq__msgpack_take(&rest, &root) || root.kind != JOBQ_MAP ||
+        !jobq__take_arguments_key(&rest) || measure_finished_map(rest, SIZE_MAX) > 0)
+        return false;
+    start = body.n - rest.n;
+    if (!jobq__value_take(&rest, &given))
+        return false;
+    jobq__entries_begin(&entries, given.encoded);
+    visit_entries(&entries, add_argument, &copy);
+
+    jobq__buf_reset(out);
+    jobq__buf_add(out, body.p, start);
+    jobq__map_finish(&copy.map, out);
+    /* The names in {"a.b": 1, "a": {"b": 2}} collide, which must not fail the push. */
+    if (!out->failed &&
+        jobq_payload_check(JOBQ_FORMAT_MSGPACK, out->p + start, out->n - start) == JOBQ_EPAYLOAD)
+        return false;
+    jobq__buf_add(out, rest.p, rest.n);
+    return true;
 }

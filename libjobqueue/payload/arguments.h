@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
  * Extracts a job's arguments from its payload, so that jobs can be shown, filtered and limited by
- * them. The arguments are the top-level scalars and lists of scalars:
+ * them. The arguments are the scalars and lists of scalars in the top two levels:
  *
- *     {"order": 42, "address": {...}}      has the argument order=42
- *     {"$arguments": {"order": 42}, ...}   the same
+ *     {"order": 42, "to": {"zip": 1}}      has the arguments order=42 and to.zip=1
+ *     {"$arguments": {"order": 42}, ...}   has order=42
  *
  * A framework's adapter uses the second form, because the library cannot read the framework's own
  * serialized job (the "envelope"), which follows. Encrypted values ("secrets") and the entries that
@@ -18,6 +18,7 @@
 #define JOBQ_PAYLOAD_ARGUMENTS_H
 
 #include "payload/header.h"
+#include "payload/value.h"
 
 enum {
     JOBQ__ARGUMENT_MAX_BYTES = 128, /* longer names are skipped, and longer values are cut */
@@ -27,9 +28,24 @@ enum {
 /* Whether the payload consists of "$arguments" and a framework's envelope. */
 bool jobq__payload_has_envelope(const jobq__header *header, jobq_slice body);
 
-/* Advances an iterator (entries.h) to the next entry that is an argument, or returns false. */
-struct jobq__entry_iterator;
-bool jobq__arguments_next(struct jobq__entry_iterator *entries);
+typedef struct {
+    jobq_slice name;
+    const jobq__value *value;
+    bool is_nested;
+} jobq__argument;
+
+/* Calls `visit` for each argument until it returns false. Returns 0 or JOBQ_ENOMEM. */
+typedef bool (*jobq__argument_visitor)(void *context, const jobq__argument *argument);
+int jobq__arguments_visit(const jobq__header *header, jobq_slice body, jobq__argument_visitor visit,
+                          void *context);
+
+/* Appends the time in UTC, so that an instant has one spelling. */
+void jobq__argument_format_time(jobq__buf *out, const jobq_timestamp *time);
+
+/* Replaces the contents of `out` with a MessagePack body whose "$arguments" are flattened and
+ * formatted, and have their strings cut. Lists stay whole, because filters have no other source.
+ * Returns false if the body is to be stored as it is. */
+bool jobq__arguments_normalize(jobq_slice body, jobq__buf *out);
 
 /* ---- selecting jobs by an argument (argument_selector.c) ------------------------------------- */
 
@@ -46,20 +62,15 @@ int jobq__arguments_match(const jobq__header *header, jobq_slice body, jobq_slic
 
 /* ---- a short copy of the arguments, for listings --------------------------------------------- */
 
-/* Appends the arguments as a MessagePack map, which the other functions accept as a body. A string
- * or list that is cut ends in "…". Returns false if some were left out because there are too
- * many. */
-bool jobq__arguments_encode(const jobq__header *header, jobq_slice body, jobq__buf *out);
+/* Appends up to `max_count` arguments, and as many elements of each list, as a MessagePack map. The
+ * other functions accept it as a body. A string or list that is cut ends in "…". Returns false if
+ * a top-level argument was left out. */
+bool jobq__arguments_encode(const jobq__header *header, jobq_slice body, size_t max_count,
+                            jobq__buf *out);
 /* Whether such a map is too incomplete to test `selector`, so that the caller needs the full
  * payload. For example, "ids=99" cannot be ruled out if the list `ids` was cut after 32
  * elements. */
 bool jobq__arguments_need_payload(jobq_slice map, const char *selector);
-
-/* Calls `visit` for each argument in a map from jobq__arguments_encode, until it returns something
- * other than 0, and returns that. `value` is the text of a string or an integer. For other types,
- * its pointer is NULL. */
-typedef int (*jobq__argument_visitor)(void *context, jobq_slice name, jobq_slice value);
-int jobq__arguments_each(jobq_slice map, jobq__argument_visitor visit, void *context);
 
 /* ---- hiding sensitive values (sensitive.c) --------------------------------------------------- */
 

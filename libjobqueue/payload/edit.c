@@ -20,12 +20,13 @@
 #include <string.h>
 
 #include "payload/edit_value.h"
+#include "payload/packer.h"
 #include "payload/reader.h"
 #include "util/error.h"
 
 #define EDITS_KEY "$edits"
 
-enum { MAX_JSON_EDIT_BYTES = 4096, MSGPACK_STR32 = 0xdb, MSGPACK_MAP32 = 0xdf };
+enum { MAX_JSON_EDIT_BYTES = 4096 };
 enum { ARGUMENTS_ENTRY = 0 }; /* the index of "$arguments" in an envelope */
 
 static const jobq__header msgpack_header = {.format = JOBQ_FORMAT_MSGPACK};
@@ -54,17 +55,14 @@ static bool is_changed(const jobq__entry *entry)
                                   memcmp(entry->new_value.p, entry->value.p, entry->value.n) != 0);
 }
 
-/* Whether the value has a string, list or map so long that an adapter may have truncated it. */
+/* Whether the value has a string so long that it may have been cut at the push. */
 static bool may_be_truncated(jobq_slice value)
 {
     jobq_token token;
 
-    while (jobq__msgpack_take(&value, &token)) {
+    while (jobq__msgpack_take(&value, &token))
         if (token.kind == JOBQ_STR && token.as.text.n > JOBQ__ARGUMENT_MAX_BYTES)
             return true;
-        if (jobq__token_children(&token) >= JOBQ__ARGUMENTS_MAX)
-            return true;
-    }
     return false;
 }
 
@@ -197,34 +195,17 @@ int jobq__editor_apply_json(jobq__editor *editor, jobq_slice json)
     return 0;
 }
 
-static void add_type_and_length(jobq__buf *out, int type, size_t n)
+static void add_pair(jobq__map_builder *map, const char *name, jobq_slice value)
 {
-    jobq__buf_addc(out, (char)type);
-    for (int shift = 24; shift >= 0; shift -= 8)
-        jobq__buf_addc(out, (char)(n >> shift));
-}
-
-/* Builds a MessagePack map whose size is not known in advance. */
-typedef struct {
-    jobq__buf pairs;
-    size_t count;
-} map_builder;
-
-static void add_pair(map_builder *map, const char *name, jobq_slice value)
-{
-    add_type_and_length(&map->pairs, MSGPACK_STR32, strlen(name));
-    jobq__buf_adds(&map->pairs, name);
+    jobq__map_add_key(map, name, strlen(name));
     jobq__buf_add(&map->pairs, value.p, value.n);
-    map->count++;
 }
 
-static int finish_map(const jobq__editor *editor, map_builder *map, jobq_slice *out)
+static int finish_map(const jobq__editor *editor, jobq__map_builder *map, jobq_slice *out)
 {
-    jobq__buf whole = {.failed = map->pairs.failed};
+    jobq__buf whole = {0};
 
-    add_type_and_length(&whole, MSGPACK_MAP32, map->count);
-    jobq__buf_add(&whole, map->pairs.p, map->pairs.n);
-    jobq__buf_free(&map->pairs);
+    jobq__map_finish(map, &whole);
     return move_to_arena(editor, &whole, out);
 }
 
@@ -245,7 +226,7 @@ static int join_entries(const jobq__editor *editor, const jobq__entries *entries
 
 int jobq__editor_to_json(const jobq__editor *editor, char **json_out)
 {
-    map_builder map = {0};
+    jobq__map_builder map = {0};
     jobq_slice editable;
     size_t n;
     int rc;
@@ -263,7 +244,7 @@ static int update_edits(jobq__editor *editor)
 {
     jobq__entry *edits = find_entry(&editor->envelope, EDITS_KEY);
     jobq__entries earlier;
-    map_builder map = {0};
+    jobq__map_builder map = {0};
     const int rc = jobq__payload_split(&msgpack_header, edits->value, editor->arena, &earlier);
 
     if (rc < 0)

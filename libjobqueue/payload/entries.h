@@ -113,6 +113,16 @@ static inline bool jobq__entries_is_sensitive(const jobq__entry_iterator *entrie
     return false;
 }
 
+/* Takes a token off *input, and returns whether it is the key "$arguments". */
+static inline bool jobq__take_arguments_key(jobq_slice *input)
+{
+    const jobq_slice name = {JOBQ__ARGUMENTS_KEY, strlen(JOBQ__ARGUMENTS_KEY)};
+    jobq_token key;
+
+    return jobq__msgpack_take(input, &key) && key.kind == JOBQ_STR &&
+           jobq__text_is(name, key.as.text.p, key.as.text.n);
+}
+
 /* A framework's adapter pushes {"$arguments": {"order": 42}, ...}, because the library cannot read
  * the framework's own serialized job. For such a payload, this switches a new iterator to the inner
  * entries and returns true. If "$arguments" itself is sensitive, the iterator becomes empty. */
@@ -120,10 +130,8 @@ static inline bool jobq__entries_enter_adapter_arguments(jobq__entry_iterator *e
 {
     const jobq_slice name = {JOBQ__ARGUMENTS_KEY, strlen(JOBQ__ARGUMENTS_KEY)};
     jobq_slice rest = entries->rest;
-    jobq_token key;
 
-    if (!entries->has_keys || !jobq__msgpack_take(&rest, &key) || key.kind != JOBQ_STR ||
-        !jobq__text_is(name, key.as.text.p, key.as.text.n))
+    if (!entries->has_keys || !jobq__take_arguments_key(&rest))
         return false;
     if (jobq__entries_is_sensitive(entries, name))
         rest = (jobq_slice){0};

@@ -9,9 +9,9 @@
  */
 #include "payload/arguments.h"
 #include "payload/entries.h"
+#include "payload/packer.h"
 
-/* A MessagePack string: the format byte, the length and the text. */
-#define ENCODED_HIDDEN "\xd9\x08(hidden)"
+#define HIDDEN "(hidden)"
 
 /* Appends the whole payload as MessagePack, with "(hidden)" for each sensitive value. */
 void jobq__payload_redact(const jobq__header *header, jobq_slice body, jobq__buf *out)
@@ -25,7 +25,7 @@ void jobq__payload_redact(const jobq__header *header, jobq_slice body, jobq__buf
 
         jobq__buf_add(out, key.p, key.n);
         if (jobq__entries_is_sensitive(&entries, entries.name))
-            jobq__buf_adds(out, ENCODED_HIDDEN);
+            jobq__pack_string(out, HIDDEN, strlen(HIDDEN));
         else
             jobq__buf_add(out, entries.value.encoded.p, entries.value.encoded.n);
     }

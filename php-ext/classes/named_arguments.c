@@ -3,13 +3,13 @@
  * Arguments::of(), which the adapters call when they dispatch a Laravel job or a Symfony message.
  *
  * The library cannot read such a job, because it is a serialized PHP object. The adapters therefore
- * store a short copy of its simple properties, by which operators see and select jobs:
+ * push a copy of its simple properties, which the library flattens, formats and cuts:
  *
- *     new Ship(id: 7, to: ['city' => 'Oslo'], pdf: $file)  ->  ['id' => 7, 'to.city' => 'Oslo']
+ *     new Ship(id: 7, to: ['city' => City::Oslo], pdf: $file)
+ *     ['id' => 7, 'to' => ['city' => 'Oslo']]
  *
  * Each copy_ function returns false, and leaves nothing in `out`, if the value is to be omitted.
  * `convert` is NULL or the adapter's closure that replaces an object by a simpler value.
- * `is_element` means that the value is inside an array, and so must not be a list itself.
  */
 #include "php_jobqueue.h"
 
@@ -18,42 +18,34 @@
 
 #include "classes/id_object.h"
 
-enum { MAX_ARGUMENTS = 32, MAX_ELEMENTS = 32, MAX_STRING_BYTES = 128 };
-
-#define ELLIPSIS "\xe2\x80\xa6"
+/* Where a value is. Arrays that are nested too deeply to be arguments are not worth copying. */
+typedef enum { AT_TOP, IN_MAP, IN_LIST } value_place;
 
 /* ---- values ---------------------------------------------------------------------------------- */
 
-/* Copies UTF-8 text. A long string is cut at the first character boundary from MAX_STRING_BYTES on,
- * and gets an ellipsis. The result thus exceeds that limit, which tells the library that it is
- * incomplete and must not match a filter. */
+static bool is_text(const zend_string *string)
+{
+    return jobq_is_utf8(ZSTR_VAL(string), ZSTR_LEN(string));
+}
+
 static bool copy_string(zend_string *string, zval *out)
 {
-    const char *text = ZSTR_VAL(string);
-    size_t n = MIN(ZSTR_LEN(string), MAX_STRING_BYTES);
-    while (((unsigned char)text[n] & 0xc0) == 0x80) { /* a continuation byte of UTF-8 */
-        n++;
-    }
-    if (!jobq_is_utf8(text, n)) {
+    if (!is_text(string)) {
         return false;
     }
-    ZVAL_STR(out, n == ZSTR_LEN(string) ? zend_string_copy(string)
-                                        : zend_string_concat2(text, n, ZEND_STRL(ELLIPSIS)));
+    ZVAL_STR_COPY(out, string);
     return true;
 }
 
-/* Formats the date according to RFC 3339. */
+/* The application may change a mutable date while the push waits for a commit. */
 static bool copy_date(zval *date, zval *out)
 {
-    const timelib_time *t = Z_PHPDATE_P(date)->time;
-    if (!t) {
+    int64_t seconds;
+    uint32_t microseconds;
+    if (!php_jobq_time_read(date, &seconds, &microseconds)) {
         return false;
     }
-    const int offset_minutes = php_jobq_time_offset(date) / 60;
-    ZVAL_STR(out, zend_strpprintf(0, "%04d-%02d-%02dT%02d:%02d:%02d%c%02d:%02d", (int)t->y,
-                                  (int)t->m, (int)t->d, (int)t->h, (int)t->i, (int)t->s,
-                                  offset_minutes < 0 ? '-' : '+', abs(offset_minutes) / 60,
-                                  abs(offset_minutes) % 60));
+    php_jobq_time_new(out, seconds, microseconds);
     return true;
 }
 
@@ -69,14 +61,14 @@ static bool copy_id_object(zval *id, zval *out)
     return is_copied;
 }
 
-static bool copy_value(zval *value, zval *convert, bool is_element, zval *out);
+static bool copy_value(zval *value, zval *convert, value_place place, zval *out);
 
-static bool copy_object(zval *value, zval *convert, bool is_element, zval *out)
+static bool copy_object(zval *value, zval *convert, value_place place, zval *out)
 {
     zend_object *object = Z_OBJ_P(value);
     zval converted;
     if (object->ce->ce_flags & ZEND_ACC_ENUM) {
-        return copy_value(php_jobq_enum_scalar(object), NULL, is_element, out);
+        return copy_value(php_jobq_enum_scalar(object), NULL, place, out);
     }
     if (instanceof_function(object->ce, php_date_get_interface_ce())) {
         return copy_date(value, out);
@@ -92,7 +84,7 @@ static bool copy_object(zval *value, zval *convert, bool is_element, zval *out)
      * recurse forever. */
     zval *convert_elements = Z_TYPE(converted) == IS_ARRAY ? convert : NULL;
     const bool has_result = !Z_ISUNDEF(converted) && !Z_ISNULL(converted);
-    const bool is_copied = has_result && copy_value(&converted, convert_elements, is_element, out);
+    const bool is_copied = has_result && copy_value(&converted, convert_elements, place, out);
     zval_ptr_dtor(&converted);
     return is_copied;
 }
@@ -102,10 +94,7 @@ static bool copy_list(HashTable *list, zval *convert, zval *out)
     zval *value, element;
     array_init(out);
     ZEND_HASH_FOREACH_VAL (list, value) {
-        if (zend_hash_num_elements(Z_ARRVAL_P(out)) == MAX_ELEMENTS) {
-            break;
-        }
-        if (!copy_value(value, convert, /* is_element */ true, &element)) {
+        if (!copy_value(value, convert, IN_LIST, &element)) {
             zval_ptr_dtor(out);
             return false;
         }
@@ -115,7 +104,27 @@ static bool copy_list(HashTable *list, zval *convert, zval *out)
     return true;
 }
 
-static bool copy_value(zval *value, zval *convert, bool is_element, zval *out)
+static bool copy_map(HashTable *map, zval *convert, zval *out)
+{
+    zend_string *key;
+    zend_ulong index;
+    zval *value, copy;
+    array_init(out);
+    ZEND_HASH_FOREACH_KEY_VAL (map, index, key, value) {
+        if ((!key || is_text(key)) && copy_value(value, convert, IN_MAP, &copy)) {
+            zval *entry = php_jobq_add_null(out, key, index);
+            ZVAL_COPY_VALUE(entry, &copy);
+        }
+    }
+    ZEND_HASH_FOREACH_END();
+    if (zend_hash_num_elements(Z_ARRVAL_P(out)) == 0) { /* it would appear as an empty list */
+        zval_ptr_dtor(out);
+        return false;
+    }
+    return true;
+}
+
+static bool copy_value(zval *value, zval *convert, value_place place, zval *out)
 {
     ZVAL_DEREF(value);
     if (Z_TYPE_P(value) == IS_STRING) {
@@ -131,9 +140,11 @@ static bool copy_value(zval *value, zval *convert, bool is_element, zval *out)
     bool is_copied = false;
     ZVAL_COPY(&held, value);
     if (Z_TYPE(held) == IS_OBJECT) {
-        is_copied = copy_object(&held, convert, is_element, out);
-    } else if (Z_TYPE(held) == IS_ARRAY && !is_element && zend_array_is_list(Z_ARRVAL(held))) {
-        is_copied = copy_list(Z_ARRVAL(held), convert, out);
+        is_copied = !EG(exception) && copy_object(&held, convert, place, out);
+    } else if (Z_TYPE(held) == IS_ARRAY && zend_array_is_list(Z_ARRVAL(held))) {
+        is_copied = place != IN_LIST && copy_list(Z_ARRVAL(held), convert, out);
+    } else if (Z_TYPE(held) == IS_ARRAY) {
+        is_copied = place == AT_TOP && copy_map(Z_ARRVAL(held), convert, out);
     }
     zval_ptr_dtor(&held);
     return is_copied;
@@ -182,11 +193,6 @@ static bool is_serialized(const zval *sleep_names, const zend_string *key, const
     return false;
 }
 
-static bool is_valid_name(const zend_string *name)
-{
-    return ZSTR_LEN(name) <= MAX_STRING_BYTES && jobq_is_utf8(ZSTR_VAL(name), ZSTR_LEN(name));
-}
-
 static bool is_selected(const property_selection *selection, const zend_string *key,
                         zend_string *name)
 {
@@ -199,79 +205,23 @@ static bool is_selected(const property_selection *selection, const zend_string *
         !php_jobq_is_ordinary_parameter(selection->sensitive_class, name)) {
         return false;
     }
-    return is_serialized(&selection->sleep_names, key ? key : name, name) && is_valid_name(name);
+    return is_serialized(&selection->sleep_names, key ? key : name, name) && is_text(name);
 }
 
-static bool can_add(const HashTable *arguments)
-{
-    return !EG(exception) && zend_hash_num_elements(arguments) < MAX_ARGUMENTS;
-}
-
-/* Adds the scalars of an associative array as "PROPERTY.KEY". */
-static void add_nested(HashTable *arguments, const zend_string *property, HashTable *map,
-                       zval *convert)
-{
-    zend_string *key;
-    zend_ulong index;
-    zval *value, copy;
-    ZEND_HASH_FOREACH_KEY_VAL (map, index, key, value) {
-        if (!can_add(arguments)) {
-            break;
-        }
-        zend_string *suffix = name_of(key, index);
-        zend_string *name = zend_string_concat3(ZSTR_VAL(property), ZSTR_LEN(property), ".", 1,
-                                                ZSTR_VAL(suffix), ZSTR_LEN(suffix));
-        if (is_valid_name(name) && !zend_hash_exists(arguments, name) &&
-            copy_value(value, convert, /* is_element */ true, &copy)) {
-            zend_hash_add_new(arguments, name, &copy);
-        }
-        zend_string_release(name);
-        zend_string_release(suffix);
-    }
-    ZEND_HASH_FOREACH_END();
-}
-
-/* Copies a value to `arguments`, or keeps it in `deferred_maps` if it is an associative array. */
-static void add_or_defer_entry(HashTable *arguments, HashTable *deferred_maps, zend_string *name,
-                               zval *value, zval *convert)
-{
-    zval copy;
-    ZVAL_DEREF(value);
-    if (Z_TYPE_P(value) == IS_ARRAY && !zend_array_is_list(Z_ARRVAL_P(value))) {
-        ZVAL_COPY(&copy, value);
-        zend_hash_update(deferred_maps, name, &copy);
-    } else if (copy_value(value, convert, /* is_element */ false, &copy)) {
-        zend_symtable_update(arguments, name, &copy);
-    }
-}
-
-/* Adds the selected entries. Associative arrays come last, so that their elements cannot use up
- * MAX_ARGUMENTS before the other properties. */
 static void add_arguments(HashTable *arguments, HashTable *entries,
                           const property_selection *selection, zval *convert)
 {
     zend_string *key;
     zend_ulong index;
-    zval *value;
-    HashTable deferred_maps;
-    zend_hash_init(&deferred_maps, 0, NULL, ZVAL_PTR_DTOR, false);
+    zval *value, copy;
     ZEND_HASH_FOREACH_KEY_VAL_IND (entries, index, key, value) {
-        if (!can_add(arguments)) {
-            break;
-        }
         zend_string *name = name_of(key, index);
-        if (is_selected(selection, key, name)) {
-            add_or_defer_entry(arguments, &deferred_maps, name, value, convert);
+        if (is_selected(selection, key, name) && copy_value(value, convert, AT_TOP, &copy)) {
+            zend_symtable_update(arguments, name, &copy);
         }
         zend_string_release(name);
     }
     ZEND_HASH_FOREACH_END();
-
-    ZEND_HASH_FOREACH_STR_KEY_VAL (&deferred_maps, key, value) {
-        add_nested(arguments, key, Z_ARRVAL_P(value), convert);
-    }
-    ZEND_HASH_FOREACH_END();
-    zend_hash_destroy(&deferred_maps);
 }
 
 static zend_function *find_sleep(const zend_class_entry *ce)

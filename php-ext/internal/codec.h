@@ -46,6 +46,8 @@ bool php_jobq_is_decimal(const char *p, size_t n);
 bool php_jobq_time_read(zval *object, int64_t *seconds_out, uint32_t *microseconds_out);
 /* Returns the UTC offset of an initialized date, in seconds. */
 int32_t php_jobq_time_offset(zval *object);
+/* Creates a DateTimeImmutable in UTC. */
+void php_jobq_time_new(zval *out, int64_t seconds, uint32_t microseconds);
 
 /* These decode n bytes in a JOBQ_FORMAT_*, or a job's payload, to a PHP value. They return 0 or a
  * negative library error code, and never throw. */

@@ -2401,8 +2401,7 @@ final class Arguments
 {
     /**
      * Returns the scalars, enums, dates, Stringable ids and lists of these among the properties of an object or the
-     * entries of an array. The result has at most 32 entries and 32 elements per list, and is valid as JSON. A string
-     * of more than 128 bytes is cut. The scalars in an associative array come last, and are named "property.key".
+     * entries of an array. An associative array is reduced to such values. The push flattens and cuts them.
      *
      * If a constructor of the object has a #[\SensitiveParameter], only the properties that are named after its other
      * parameters count, because the rest may have been derived from it.
@@ -2411,7 +2410,7 @@ final class Arguments
      * @phpstan-param array<string, mixed> $ignored its keys are the names to omit
      * @phpstan-param (\Closure(object): mixed)|null $convert returns what stands for any other object, or null
      * @phpstan-param bool $asSerialized whether __serialize() or __sleep() is called to select the properties
-     * @phpstan-return array<scalar|list<scalar|null>|null>
+     * @phpstan-return array<mixed>
      */
     public static function of(
         object|array $source,

@@ -35,8 +35,9 @@ def get(dashboard: Dashboard, target: str) -> Any:
         (42, {"0": 42}),
         ({"id": 70000, "to": "ada", "rate": 1.5}, {"id": 70000, "to": "ada", "rate": 1.5}),
         ({"id": -200, "options": {}}, {"id": -200}),
-        (["x", {"y": 1}, True], {"0": "x", "2": True}),
-        ({"order": {"id": 1}, 7: None, "file": b"\xff", "rows": [[1]]}, {"7": None}),
+        (["x", {"y": 1}, True], {"0": "x", "2": True, "1.y": 1}),
+        ({"order": {"id": 1}, 7: None, "file": b"\xff", "rows": [[1]]}, {"7": None, "order.id": 1}),
+        ({"user": {"$py:unset": ["a"], "a": 1, "key": "jq1." + "A" * 49}}, {"user.a": 1}),
         ({"to": ["a", "b"], "cc": []}, {"to": ["a", "b"], "cc": []}),
         ({"at": datetime(2026, 1, 2, tzinfo=UTC)}, {"at": "2026-01-02T00:00:00Z"}),
         ({"day": {"$py:date": "2026-01-02"}}, {"day": "2026-01-02"}),
@@ -63,8 +64,20 @@ def test_completed_idempotent_job_has_arguments(queue: Queue) -> None:
     assert get(Dashboard(queue), "jobs/first")["arguments"] == {"customer": 42}
 
 
-def test_summary_keeps_all_arguments_or_none(queue: Queue) -> None:
-    queue.push("a", {f"field{i}": "Ada" for i in range(32)} | {"customer": 42})
+def test_summary_is_selected_by_more_than_it_shows(queue: Queue) -> None:
+    queue.push("a", {"users": list(range(50))})
+    complete_jobs(queue)
+    assert len(queue.jobs(state="done", arg="users=40")) == 1
+
+
+def test_large_map_leaves_the_summary_its_other_arguments(queue: Queue) -> None:
+    queue.push("a", {"data": {f"field{i}": i for i in range(999)}, "customer": 42})
+    complete_jobs(queue)
+    assert len(queue.jobs(state="done", arg="customer=42")) == 1
+
+
+def test_summary_keeps_all_top_level_arguments_or_none(queue: Queue) -> None:
+    queue.push("a", {f"field{i}": "Ada" for i in range(300)} | {"customer": 42})
     assert len(queue.jobs(arg="customer=42")) == 1
     complete_jobs(queue)
     assert [job.arguments for job in queue.jobs()] == [{}]

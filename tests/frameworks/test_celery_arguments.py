@@ -76,13 +76,12 @@ def test_the_entries_of_a_dict_follow_the_other_arguments():
     expected = [("card", 7), ("customer.id", 42), ("customer.plans", ["a"])]
     assert list(arguments(result).items()) == expected
     assert [job.id for job in app.queue.jobs(arg="customer.id=42")] == [result.id]
-    assert len(arguments(charge.delay({str(i): i for i in range(99)}, 7))) == 32
     assert arguments(charge.delay(dict(charge.s(CARD).set(argsrepr="?")))) == {}
 
 
-def test_the_copy_is_bounded():
+def test_only_strings_are_cut_in_the_copy():
     copy = arguments(charge.delay("a" * 999, [0] * 99, *range(99)))
-    assert (copy["customer"], len(copy["card"]), len(copy)) == ("a" * 128 + "…", 32, 32)
+    assert (copy["customer"], len(copy["card"]), len(copy)) == ("a" * 128 + "…", 99, 101)
 
 
 def test_nothing_is_copied_beside_the_output_of_a_custom_serializer():

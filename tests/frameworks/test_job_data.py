@@ -40,6 +40,7 @@ APPLICATIONS_WITH = {
     "chain": except_in("symfony"),
     "mailing": except_in("symfony"),
     "callback": except_in("laravel", "symfony"),  # the callback is a job
+    "meeting": except_in("django"),  # Django accepts only the types of JSON
     "sensitive": PHP,
     "encrypted": ("laravel",),
     "argsrepr": ("celery",),
@@ -244,6 +245,47 @@ def test_a_limit_holds_only_the_jobs_with_its_argument(shop):
 def test_a_job_can_have_tags(given):
     selected = given(jobs_in_every_state).select("--tag=customer:42")
     assert selected & for_everyone("reminder") == {("reminder", ADA)}
+
+
+# The parameter `value`, the arguments that are shown, and a selector for this job only.
+NOTES = {
+    "long_list": (list(range(1001, 1051)), {"value": [*range(1001, 1033), "…"]}, "value=1040"),
+    "large_list": (list(range(2000, 5000)), {"value": [*range(2000, 2032), "…"]}, "value=4999"),
+    "scalars": ([1.5, True, None, "é"], {"value": [1.5, True, None, "é"]}, "value=null"),
+    "long_text": (["€" * 99, "a"], {"value": ["€" * 43 + "…", "a"]}, "value=a"),
+    "map": (
+        {"customer": 42, "lines": [7], "address": {"zip": 1}, "rows": [[1]], "k" * 123: 1},
+        {"value.customer": 42, "value.lines": [7]},
+        "value.customer=42",
+    ),
+    "long_map": (
+        {f"k{i}": i for i in range(50)},
+        {f"value.k{i}": i for i in range(32)},
+        "value.k49=49",
+    ),
+}
+
+
+def notes(shop):
+    shop.order(*(("note", i, json.dumps(value)) for i, (value, *_) in enumerate(NOTES.values())))
+
+
+@pytest.mark.parametrize("number, note", list(enumerate(NOTES)), ids=list(NOTES))
+@case()
+class TestSameArguments:
+    def test_they_are_shown(self, given, number, note):
+        assert given(notes).show("note", number)["arguments"] == NOTES[note][1]
+
+    def test_they_select_the_job(self, given, number, note):
+        assert given(notes).select("--arg", NOTES[note][2]) == {("note", number)}
+
+
+@case(APPLICATIONS_WITH["meeting"])
+def test_an_instant_has_the_same_spelling(shop):
+    times = "2030-01-02T03:04:05.123456+00:00", "2030-01-02T05:04:05.123456+02:00"
+    shop.order(*(("meeting", *each) for each in enumerate(times)))
+    shown = "2030-01-02T03:04:05.123456Z"
+    assert [job["arguments"] for job in shop.jobs(f"--arg=value={shown}")] == [{"value": shown}] * 2
 
 
 # 2. A job keeps its id and history through its retries (rule E4).

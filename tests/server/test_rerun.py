@@ -226,8 +226,8 @@ def test_the_api_keeps_types_and_hidden_values(queue, server):
     assert server.get(f"/api/jobs/{id}")["payload"]["card"] == "(hidden)"
 
 
-def test_values_that_an_adapter_has_cut_are_not_offered(queue, server):
-    arguments = {"customer": 42, "text": "x" * 128 + "…", "ids": [0] * 32}
+def test_strings_that_were_cut_are_not_offered(queue, server):
+    arguments = {"customer": 42, "text": "x" * 128 + "…"}
     id = dead(queue, {"$arguments": arguments, "$edits": {}})
     assert server.get(f"/api/jobs/{id}")["editable_arguments"] == '{"customer":42}'
 

@@ -85,8 +85,25 @@ final class PayloadBuilder
 
         // The JSON does not show which properties are sensitive. Arguments::of() omits those when it reads the object.
         return Arguments::containsSensitive($message)
-            ? array_intersect_key($arguments, Arguments::of($message, asSerialized: false))
+            ? self::intersectKeys($arguments, Arguments::of($message, asSerialized: false))
             : $arguments;
+    }
+
+    /**
+     * Like array_intersect_key(), but also for nested arrays.
+     *
+     * @param array<mixed> $values
+     * @param array<mixed> $allowed
+     * @return array<mixed>
+     */
+    private static function intersectKeys(array $values, array $allowed): array
+    {
+        $kept = array_intersect_key($values, $allowed);
+        foreach (array_filter($kept, is_array(...)) as $key => $nested) {
+            $kept[$key] = self::intersectKeys($nested, is_array($allowed[$key]) ? $allowed[$key] : []);
+        }
+
+        return $kept;
     }
 
     /** @return array<mixed> */

@@ -72,18 +72,26 @@ static count_entry *count_text(count_table *table, field which, const char *valu
     return count_value(table, which, jobq__slice_text(value));
 }
 
-/* Counts one argument as "NAME=VALUE". Users turn these values into filters, so it leaves out those
- * that a filter does not accept: empty and overlong ones. */
-static int count_argument(void *table, jobq_slice name, jobq_slice value)
+/* Counts a string or integer argument as "NAME=VALUE". Users turn these values into filters, so it
+ * leaves out those that a filter does not accept: empty and overlong ones. */
+static bool count_argument(void *table, const jobq__argument *argument)
 {
+    const jobq_token *token = &argument->value->token;
+    const jobq_slice name = argument->name;
+    jobq_slice value = {0};
+    char digits[JOBQ__INTEGER_TEXT_SIZE];
     char pair[JOBQ__ARGUMENT_MAX_BYTES + sizeof("=") + JOBQ__ARGUMENT_MAX_BYTES];
 
+    if (token->kind == JOBQ_STR)
+        value = jobq__slice(token->as.text.p, token->as.text.n);
+    else if (token->kind == JOBQ_INT || token->kind == JOBQ_UINT)
+        value = jobq__token_format_integer(token, digits);
     if (name.n == 0 || value.n == 0 || value.n > JOBQ__ARGUMENT_MAX_BYTES)
-        return 0;
+        return true;
     jobq__format(pair, sizeof(pair), "%.*s=%.*s", (int)name.n, (const char *)name.p, (int)value.n,
                  (const char *)value.p);
     count_text(table, ARG, pair);
-    return 0;
+    return true;
 }
 
 /* Counts the job's last error under its failure key, a hash that similar errors share. The first
@@ -136,8 +144,10 @@ static void count_job(count_table *table, const jobq_info *job, bool hide_payloa
         count_value(table, WORKER, jobq__slice(worker, strcspn(worker, ":")));
     count_error(table, job, hide_payloads);
     if (!hide_payloads) {
+        static const jobq__header plain = {.format = JOBQ_FORMAT_MSGPACK};
+
         arguments.p = jobq_info_arguments(job, &arguments.n);
-        jobq__arguments_each(arguments, count_argument, table);
+        jobq__arguments_visit(&plain, arguments, count_argument, table);
     }
 }
 

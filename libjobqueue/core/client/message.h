@@ -37,7 +37,8 @@ struct jobq_message {
     jobq__inherited_tags inherited; /* the tags that it gets besides its own */
 
     /* Memory that the library fills during a push. */
-    jobq__buf header; /* the encoded options and context */
+    jobq__buf normalized_body; /* from jobq__arguments_normalize */
+    jobq__buf header;          /* the encoded options and context */
     /* The whole encoded push, if its check for duplicates must wait until the application's
      * transaction has committed (api/client/push.c). */
     jobq__buf deferred;

@@ -15,6 +15,7 @@
 #include "core/client/message.h"
 #include "core/job/large_body.h"
 #include "driver/queue_tag.h"
+#include "payload/arguments.h"
 #include "payload/writer.h"
 #include "util/str.h"
 
@@ -121,6 +122,14 @@ static int finish_body(jobq_message *m, const void **p, size_t *n, int *format)
     return jobq_writer_finish(m->writer, p, n);
 }
 
+static int normalize_arguments(jobq_message *m, jobq_slice *body)
+{
+    if (!jobq__arguments_normalize(*body, &m->normalized_body))
+        return 0;
+    *body = jobq__slice(m->normalized_body.p, m->normalized_body.n);
+    return m->normalized_body.failed ? jobq__error_nomem() : 0;
+}
+
 static int check_body(int format, const void *p, size_t n, int64_t max)
 {
     if (n > (size_t)max)
@@ -188,6 +197,8 @@ static int encode_body_and_header(jobq_message *m, int64_t max_payload, jobq_pus
     int format;
     int rc = finish_body(m, &item->body.p, &item->body.n, &format);
 
+    if (rc == 0 && format == JOBQ_FORMAT_MSGPACK)
+        rc = normalize_arguments(m, &item->body);
     if (rc == 0)
         rc = check_body(format, item->body.p, item->body.n, max_payload);
     if (rc < 0)

@@ -112,7 +112,7 @@ const void *jobq_info_arguments(const jobq_info *const_info, size_t *n_out)
         jobq__buf map = {0};
 
         jobq__error_save(&saved); /* a bad payload must not replace the thread's last error */
-        jobq__arguments_encode(header, payload, &map);
+        jobq__arguments_encode(header, payload, JOBQ__ARGUMENTS_MAX, &map);
         info->arguments = move_to_info(info, &map);
         if (jobq_payload_check(JOBQ_FORMAT_MSGPACK, info->arguments.p, info->arguments.n) < 0)
             info->arguments = jobq__slice_text("\x80"); /* the empty map */

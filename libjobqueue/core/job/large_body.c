@@ -19,7 +19,7 @@ static int write_with_copy(jobq__buf *out, jobq__header header, jobq_slice body)
         jobq__buf_add(&sensitive, header.sensitive.p, header.sensitive.n);
         header.sensitive.p = jobq__buf_text(&sensitive);
     }
-    jobq__arguments_encode(&header, body, &copy);
+    jobq__arguments_encode(&header, body, JOBQ__ARGUMENTS_MAX, &copy);
     if (copy.n <= JOBQ_LARGE_BYTES)
         header.arguments = (jobq_slice){copy.p, copy.n};
     rc = sensitive.failed || copy.failed ? jobq__error_nomem() : jobq__header_write(out, &header);

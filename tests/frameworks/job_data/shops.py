@@ -16,6 +16,9 @@ its kind, a customer's number and a text, which is usually the customer's addres
     mailing    is a chain whose members all name the customer
     callback   completes, and its callback waits
     export     runs until the test lets it end
+    note       has the value of the JSON text as its argument
+    meeting    has the time in the text as its argument
+    label      has the text as a tag and as its unique key
     report     has the fault that the text names
     secret     reveals the text in an error and in the log
     sensitive, encrypted, argsrepr, kwargsrepr   hide the text in these ways

@@ -27,7 +27,7 @@ from celery.exceptions import MaxRetriesExceededError
 from kombu.compression import decompress
 
 from .._core import register_secret
-from .._named_arguments import POSITIONS, named_arguments, positional_names
+from .._named_arguments import named_arguments, positional_names
 from .._task_options import DeclaredPush
 from ._retry import current_run
 
@@ -69,7 +69,7 @@ class Call:
         """
         if HIDDEN in envelope["headers"] or envelope["content_type"] not in _PLAIN_CONTENT_TYPES:
             return {}
-        names = POSITIONS if self.task is None else positional_names(self.task.run)
+        names = () if self.task is None else positional_names(self.task.run)
         return named_arguments(names, self.args, self.kwargs)
 
     def add_headers(self, headers: dict[str, Any]) -> None:

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: MIT
 """Places the orders on standard input."""
+import json
+from datetime import datetime
+
 import shop
 from jobqueue import Secret
 from services import mark, place_orders
@@ -23,6 +26,12 @@ def place(kind, customer, text):
     match kind:
         case "reminder":
             return receipt.apply_async(countdown=3600, headers={"by": mark(customer, "context")}).id
+        case "note":
+            return shop.save_note.delay(json.loads(text)).id
+        case "meeting":
+            return shop.save_note.delay(datetime.fromisoformat(text)).id
+        case "label":
+            return shop.print_label.delay(text).id
         case "report":
             return shop.build_report.delay(text).id
         case "secret":

@@ -77,3 +77,13 @@ def connect_account(customer, token):
 @app.task
 def sign_in(customer, password):
     services.sign_in(customer, password)
+
+
+@app.task
+def save_note(value):
+    pass
+
+
+@app.task(jobqueue_tags=["{text}", "shop"])
+def print_label(text):
+    pass

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
 """Places the orders on standard input."""
+import json
 from datetime import timedelta
 
 import django
@@ -18,6 +19,10 @@ def place(kind, customer, text):
 
     receipt = backend.message(tasks.send_receipt, customer, text)
     match kind:
+        case "note":
+            return tasks.save_note.enqueue(json.loads(text)).id
+        case "label":
+            return tasks.print_label.enqueue(text).id
         case "report":
             return tasks.build_report.enqueue(text).id
         case "secret":

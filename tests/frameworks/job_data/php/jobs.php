@@ -127,3 +127,19 @@ final class SignIn extends ShopJob
         signIn($this->customer, $this->password);
     }
 }
+
+#[AsJob('note.save')]
+final class SaveNote extends ShopJob
+{
+    public function __construct(public mixed $value) {}
+
+    public function handle(): void {}
+}
+
+#[AsJob('label.print', unique: 'text')]
+final class PrintLabel extends ShopJob
+{
+    public function __construct(public string $text) {}
+
+    public function handle(): void {}
+}

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: MIT
 """Places the orders on standard input."""
+import json
+from datetime import datetime
+
 import shop
 from jobqueue import Queue, Secret
 from services import mark, place_orders
@@ -23,6 +26,12 @@ def place(kind, customer, text):
         case "reminder":
             fields = {"unique": mark(customer, "key"), "context": {"by": mark(customer, "context")}}
             return shop.send_receipt.using(delay=3600, **fields).delay(customer, text)
+        case "note":
+            return shop.save_note.delay(json.loads(text))
+        case "meeting":
+            return shop.save_note.delay(datetime.fromisoformat(text))
+        case "label":
+            return shop.print_label.delay(text)
         case "report":
             return shop.build_report.delay(text)
         case "secret":

@@ -63,3 +63,13 @@ def build_report(fault: str) -> None:
 @task()
 def connect_account(customer: int, token: Secret) -> None:
     services.connect(token.reveal())
+
+
+@task()
+def save_note(value):
+    pass
+
+
+@task(tags=["{text}", "shop"], unique="text")
+def print_label(text):
+    pass

@@ -66,3 +66,13 @@ def build_report(fault):
 @tasks.task
 def connect_account(customer, token):
     services.connect(Secret(token).reveal())
+
+
+@tasks.task
+def save_note(value):
+    pass
+
+
+@task(tags=["{text}", "shop"], unique="text")
+def print_label(text):
+    pass

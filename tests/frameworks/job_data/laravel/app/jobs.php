@@ -11,6 +11,7 @@ use Illuminate\Contracts\Queue\{ShouldBeEncrypted, ShouldQueue};
 use Illuminate\Foundation\Auth\User;
 use Illuminate\Foundation\Queue\Queueable;
 use Illuminate\Support\Facades\Log;
+use JobQueue\Laravel\Attributes\Unique;
 use JobQueue\Laravel\HasSteps;
 use JobQueue\Secret;
 
@@ -142,4 +143,29 @@ final class EncryptedSignIn extends ShopJob implements ShouldBeEncrypted
         Log::warning("signing in with $this->password");
         signIn($this->customer, $this->password);
     }
+}
+
+final class SaveNote extends ShopJob
+{
+    public function __construct(public mixed $value) {}
+
+    public function handle(): void {}
+}
+
+#[Unique]
+final class PrintLabel extends ShopJob
+{
+    public function __construct(public string $text) {}
+
+    public function tags(): array
+    {
+        return [$this->text, 'shop'];
+    }
+
+    public function uniqueId(): string
+    {
+        return $this->text;
+    }
+
+    public function handle(): void {}
 }

@@ -65,3 +65,16 @@ final class SignIn
 {
     public function __construct(public int $customer, #[\SensitiveParameter] public string $password) {}
 }
+
+#[AsMessage('default')]
+final class SaveNote
+{
+    public function __construct(public mixed $value) {}
+}
+
+#[AsMessage('default')]
+#[JobOptions(unique: '{text}', tags: ['{text}', 'shop'])]
+final class PrintLabel
+{
+    public function __construct(public string $text) {}
+}
