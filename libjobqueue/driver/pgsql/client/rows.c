@@ -5,6 +5,10 @@
  * share reads a result.
  */
 #include "driver/pgsql/client/rows.h"
+
+#include <arpa/inet.h>
+#include <string.h>
+
 #include "util/error.h"
 
 /* Five 32-bit fields precede the elements of a one-dimensional array. The fourth is their count. */
@@ -12,10 +16,26 @@ enum { ARRAY_HEADER_SIZE = 20, ARRAY_COUNT_OFFSET = 12 };
 /* The size of that count, and of the length that precedes each element. */
 enum { LENGTH_SIZE = 4 };
 
+/* Each job has many integers, so the usual sizes are not read byte by byte. */
+static inline int64_t read_integer(const unsigned char *bytes, size_t size)
+{
+    uint32_t words[2];
+
+    if (size == sizeof(int64_t)) {
+        memcpy(words, bytes, sizeof(int64_t));
+        return (int64_t)((uint64_t)ntohl(words[0]) << 32 | ntohl(words[1]));
+    }
+    if (size == sizeof(int32_t)) {
+        memcpy(words, bytes, sizeof(int32_t));
+        return (int32_t)ntohl(words[0]);
+    }
+    return jobq__read_int_be(bytes, size);
+}
+
 int64_t jobq__pgsql_integer(const PGresult *res, int row, int column)
 {
-    return jobq__read_int_be((const unsigned char *)PQgetvalue(res, row, column),
-                             (size_t)PQgetlength(res, row, column));
+    return read_integer((const unsigned char *)PQgetvalue(res, row, column),
+                        (size_t)PQgetlength(res, row, column));
 }
 
 bool jobq__pgsql_copy(const PGresult *res, int row, int column, jobq_batch *out, jobq_slice *to)
@@ -35,7 +55,7 @@ pgsql_array jobq__pgsql_array(const PGresult *res, int row, int column)
     if (size < ARRAY_HEADER_SIZE) /* NULL or empty */
         return (pgsql_array){0};
     return (pgsql_array){bytes + ARRAY_HEADER_SIZE, size - ARRAY_HEADER_SIZE,
-                         (size_t)jobq__read_int_be(bytes + ARRAY_COUNT_OFFSET, LENGTH_SIZE)};
+                         (size_t)read_integer(bytes + ARRAY_COUNT_OFFSET, LENGTH_SIZE)};
 }
 
 /* Reads an array's next element, or returns false at the end. SQL NULL gives a NULL pointer. */
@@ -45,7 +65,7 @@ static bool next_element(pgsql_array *array, jobq_slice *element_out)
 
     if (array->count == 0 || array->bytes_left < LENGTH_SIZE)
         return false;
-    size = jobq__read_int_be(array->next, LENGTH_SIZE);
+    size = read_integer(array->next, LENGTH_SIZE);
     array->next += LENGTH_SIZE;
     array->bytes_left -= LENGTH_SIZE;
     array->count--;
@@ -61,7 +81,7 @@ int64_t jobq__pgsql_array_int(pgsql_array *array)
 {
     jobq_slice element;
 
-    return next_element(array, &element) ? jobq__read_int_be(element.p, element.n) : 0;
+    return next_element(array, &element) ? read_integer(element.p, element.n) : 0;
 }
 
 static int rows_next(jobq__sql_rows *base)

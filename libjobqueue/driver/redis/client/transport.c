@@ -160,9 +160,12 @@ void jobq__redis_add_string(rds_conn *conn, const char *string)
 void jobq__redis_add_int(rds_conn *conn, int64_t n)
 {
     char string[24];
-    int length = snprintf(string, sizeof(string), "%lld", (long long)n);
+    char *end = string + sizeof(string);
+    char *start = jobq__redis_format_backwards(end, n < 0 ? -(uint64_t)n : (uint64_t)n);
 
-    jobq__redis_add_arg(conn, string, (size_t)length);
+    if (n < 0)
+        *--start = '-';
+    jobq__redis_add_arg(conn, start, (size_t)(end - start));
 }
 
 /* ---- sending and receiving ------------------------------------------------------------------- */
