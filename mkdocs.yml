@@ -33,6 +33,28 @@ theme:
 extra_css: [site.css]
 plugins:
   - search
+  # The built Python package must be importable.
+  - mkdocstrings:
+      handlers:
+        python:
+          options:
+            extensions: [tools/python_reference.py]
+            filters: ["!^_"]
+            inherited_members: true
+            members_order: [__all__, alphabetical]
+            group_by_category: false
+            merge_init_into_class: true
+            docstring_style: null
+            separate_signature: true
+            show_signature_annotations: true
+            annotations_path: source
+            line_length: 80
+            show_attribute_values: false
+            show_bases: false
+            show_overloads: false
+            show_root_toc_entry: false
+            show_source: false
+            show_object_full_path: true
 markdown_extensions:
   - tables
   - toc:

@@ -10,6 +10,10 @@ from samples import ROOT, pages
 @pytest.mark.slow
 def test_site_builds():
     subprocess.run([ROOT / "dev", "docs"], check=True)
+    reference = (ROOT / "build/site/html/reference/python.html").read_text(encoding="utf-8")
+    # One name for each way in which the package defines a member.
+    for name in "task Queue.push Queue.apush Queue.retry Job.id Job.done Job.step".split():
+        assert f'id="jobqueue.{name}"' in reference
 
 
 @pytest.mark.parametrize("index", ["doc/README.md", "mkdocs.yml"])

@@ -126,3 +126,9 @@ php_exec() {
 python_exec() {
     PYTHONPATH=$(python_path) LD_LIBRARY_PATH=$(library_path) exec "$PYTHON" "$@"
 }
+
+# run_mkdocs OPTION...: builds the site from the pages of tools/gen-site, and the jobqueue package in PYTHONPATH
+run_mkdocs() {
+    install_mkdocs
+    PATH=$BUILD/mkdocs/bin:$PATH NO_MKDOCS_2_WARNING=1 python -B -m mkdocs build --config-file "$ROOT/mkdocs.yml" "$@"
+}

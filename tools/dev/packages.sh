@@ -23,7 +23,6 @@ declare -A PACKAGES=(
     [suite-laravel]='git'
     [suite-server]='prometheus'
     [suite-tools]='git pmccabe universal-ctags'
-    [docs]='mkdocs mkdocs-material python3-pymdownx'
     [package]='php-pear composer php-mbstring php-xml php-zip unzip php-redis python3-pip python3-venv python3-wheel-whl'
     [matrix]='buildah debootstrap util-linux'
     [musl]='musl-tools'
@@ -106,6 +105,8 @@ conda_environment() {
 }
 
 install_linters() { conda_environment "$BUILD/linters" actionlint ruff; }
+# Debian 12's mkdocstrings cannot show inherited methods. ruff formats the signatures.
+install_mkdocs() { conda_environment "$BUILD/mkdocs" python=3.12 'mkdocs<2' mkdocs-material mkdocstrings-python ruff; }
 install_zig() { conda_environment "$BUILD/zig" zig; }
 install_frameworks() { conda_environment "$ROOT/build/frameworks" --file="$ROOT/tests/frameworks/environment.yml"; }
 install_frameworks_php() { conda_environment "$BUILD/frameworks-php" php=8.5; }

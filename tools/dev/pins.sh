@@ -6,6 +6,7 @@ update_pins() {
     local directory
     export JOBQUEUE_UPDATE_PINS=1 TEST_PHP_EXECUTABLE=$PHP
     install_linters
+    install_mkdocs
     install_zig
     install_frameworks
     install_frameworks_php

@@ -194,8 +194,6 @@ install_for_suites() {
             frameworks | package) groups+=(binaries libraries composer package suite-docs) ;;
             *) groups+=(libraries composer) ;;
         esac
-        # A slow test builds the site.
-        [[ $suite != docs || $SPEED = fast ]] || groups+=(docs)
     done
     need_packages "${groups[@]}"
 }

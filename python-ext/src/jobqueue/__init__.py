@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: MIT
 """Background jobs on SQLite, Redis, PostgreSQL, MariaDB or MySQL, with a native worker.
 
+Example:
+
     from jobqueue import Queue, Worker, Job, task
 
     @task("invoice.send", queue="mail", tries=5, timeout=60)
@@ -52,7 +54,14 @@ from .records import Event, FlowInfo, JobInfo, State, Stats, StepInfo
 from .tasks import Task, set_default, task
 from .worker import Worker
 
+# The reference has this order, so the main names come first.
 __all__ = [
+    "task",
+    "Task",
+    "JobHandle",
+    "Queue",
+    "Worker",
+    "Job",
     "ActionIncomplete",
     "ChildFailed",
     "Dashboard",
@@ -62,9 +71,7 @@ __all__ = [
     "GuardFailed",
     "InvalidSecret",
     "InvalidStepValue",
-    "Job",
     "JobDead",
-    "JobHandle",
     "JobInfo",
     "JobStop",
     "JobTimeout",
@@ -74,7 +81,6 @@ __all__ = [
     "NotRetryable",
     "OutcomeUnknown",
     "PayloadError",
-    "Queue",
     "QueueError",
     "QueueFull",
     "RecordedError",
@@ -89,18 +95,15 @@ __all__ = [
     "StepInfo",
     "StoreError",
     "Suspended",
-    "Task",
     "UncommittedTransaction",
     "UndoFailed",
     "WaitTimeout",
-    "Worker",
     "__version__",
     "check_pools",
     "console",
     "register_type",
     "run_pools",
     "set_default",
-    "task",
 ]
 
 # Show the public import path in tracebacks and stored errors.
