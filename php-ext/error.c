@@ -30,6 +30,9 @@ static const struct {
     {JOBQ_EDEAD, &php_jobq_ce_job_dead, "id"},
     {JOBQ_EINCOMPLETE, &php_jobq_ce_action_incomplete, NULL},
     {JOBQ_EPENDING, &php_jobq_ce_wait_timeout, "id"},
+    {JOBQ_ESTATE, &spl_ce_LogicException, NULL},
+    {JOBQ_ETRANSACTION, &php_jobq_ce_uncommitted, NULL},
+    {JOBQ_ESTEPVALUE, &php_jobq_ce_invalid_step_value, NULL},
 };
 
 /* Returns the exception class for the error, and its `subject_property` or NULL. */
@@ -76,7 +79,7 @@ void php_jobq_error_make(zval *out, const jobq_error *err)
     zend_class_entry *ce = class_of(err, &subject_property);
     const char *message = jobq_error_message(err);
     make_exception(out, ce, message, strlen(message));
-    if (ce == zend_ce_value_error) {
+    if (!instanceof_function(ce, php_jobq_ce_queue_exception)) {
         return;
     }
 

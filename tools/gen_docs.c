@@ -156,6 +156,9 @@ static const struct {
     {JOBQ_EINCOMPLETE, "ActionIncomplete (affected, skipped)",
      "ActionIncomplete (affected, skipped)"},
     {JOBQ_EDEAD, "JobDead (id)", "JobDead (id)"},
+    {JOBQ_ESTATE, "\\LogicException", "RuntimeError"},
+    {JOBQ_ETRANSACTION, "UncommittedTransaction", "UncommittedTransaction"},
+    {JOBQ_ESTEPVALUE, "InvalidStepValue", "InvalidStepValue"},
 };
 
 static void print_classes(int code)

@@ -32,6 +32,39 @@ static struct {
     bool is_orderly_child_exit; /* a forked child has left its loop and is calling exit() */
 } current;
 
+/* C has no exceptions, so the job with its recorded error takes the place of one. */
+static bool has_error_class(void *job, const char *name)
+{
+    return jobq__slice_equal(((const jobq_job *)job)->job_error.class_name, jobq__slice_text(name));
+}
+
+/* The signal may have aborted a system call of a handler that never asked for the reason. */
+static void note_interruption(jobq_job *job)
+{
+    job->was_interrupted = jobq__job_peek_interrupt(job) != JOBQ_INTERRUPT_NONE;
+}
+
+/* Reports the outcome that a C handler has returned as a binding would report its equivalent, and
+ * settles the job. */
+static int end_attempt(jobq_job *job, jobq_outcome outcome)
+{
+    jobq_exception exception = {.is_instance = has_error_class, .object = job};
+    jobq_decision decision;
+
+    if (outcome == JOBQ_OUTCOME_NOT_RETRYABLE)
+        exception.traits = JOBQ_EXCEPTION_NOT_RETRYABLE;
+    else if (outcome == JOBQ_OUTCOME_EXITED)
+        exception.traits = JOBQ_EXCEPTION_EXIT;
+    else if (outcome == JOBQ_OUTCOME_FAILED)
+        exception.traits = job->was_interrupted ? JOBQ_EXCEPTION_TIMEOUT | JOBQ_EXCEPTION_STOP : 0;
+    else if (outcome == JOBQ_OUTCOME_FAILED_BY_HANDLER)
+        jobq_attempt_fail(job, NULL, /* undo */ true);
+    else if (outcome != JOBQ_OUTCOME_DONE)
+        return jobq_job_settle(job, outcome, outcome == JOBQ_OUTCOME_RELEASED ? 0 : DEFAULT_DELAY);
+    jobq_attempt_decide(job, outcome == JOBQ_OUTCOME_DONE ? NULL : &exception, &decision);
+    return jobq_job_settle(job, decision.outcome, decision.delay_ms);
+}
+
 static void set_exit_error(jobq_job *job, int status)
 {
     char text[64];
@@ -48,8 +81,9 @@ static void set_exit_error(jobq_job *job, int status)
 static void settle_exited_job(jobq_job *job, int status)
 {
     set_exit_error(job, status);
+    note_interruption(job);
     jobq_worker_retire(current.worker, NULL, 0); /* asks the master to replace this child */
-    if (jobq_job_settle(job, jobq_job_resolve_outcome(job, JOBQ_OUTCOME_EXITED), DEFAULT_DELAY) < 0)
+    if (end_attempt(job, JOBQ_OUTCOME_EXITED) < 0)
         return;
     jobq_worker_finish(current.worker);
     /* Only a worker without children gets here, because jobq_worker_finish does not return in a
@@ -117,12 +151,6 @@ static void flush_output(void)
         fflush(stdout);
 }
 
-/* C has no exceptions, so the job with its recorded error takes the place of one. */
-static bool has_error_class(void *job, const char *name)
-{
-    return jobq__slice_equal(((const jobq_job *)job)->job_error.class_name, jobq__slice_text(name));
-}
-
 /* Whether this process is a child of the pool, and not a process that a handler has forked. */
 static bool is_pool_child(const jobq_worker *worker)
 {
@@ -135,8 +163,8 @@ static void run_job(jobq_job *job, jobq_handler handler, void *user_data)
 
     jobq__error_clear();
     current.job = job;
-    /* If the handler was interrupted, its outcome may become TIMED_OUT or STOPPED here. */
-    outcome = jobq_job_resolve_outcome(job, outcome_of_return(job, handler(job, user_data)));
+    outcome = outcome_of_return(job, handler(job, user_data));
+    note_interruption(job);
     current.job = NULL;
     if (is_pool_child(current.worker)) {
         /* An alarm or a signal setting that this job has left behind must not affect the next
@@ -145,15 +173,8 @@ static void run_job(jobq_job *job, jobq_handler handler, void *user_data)
         jobq__signals_reset_handlers(/* all */ false);
     }
     flush_output();
-    if (job->settled)
-        return;
-    /* The options dont_retry and retry_on can rule out a retry for the error's class. */
-    if (outcome == JOBQ_OUTCOME_FAILED &&
-        !jobq_worker_may_retry(current.worker, job, has_error_class, /* exception */ job,
-                               /* requested */ false))
-        outcome = JOBQ_OUTCOME_NOT_RETRYABLE;
-    /* A released job is available again at once. */
-    jobq_job_settle(job, outcome, outcome == JOBQ_OUTCOME_RELEASED ? 0 : DEFAULT_DELAY);
+    if (!job->settled)
+        end_attempt(job, outcome);
 }
 
 /* Ends a child with exit(), so that the exit handlers that its jobs have registered run. It returns

@@ -69,7 +69,6 @@ static void free_job(zend_object *object)
     zval_ptr_dtor(&job->defers);
     zval_ptr_dtor(&job->queue);
     zval_ptr_dtor(&job->step_guard);
-    zval_ptr_dtor(&job->invalid_value);
     zend_object_std_dtor(object);
 }
 
@@ -82,7 +81,6 @@ static HashTable *get_gc(zend_object *object, zval **table, int *n)
     zend_get_gc_buffer_add_zval(buffer, &job->defers);
     zend_get_gc_buffer_add_zval(buffer, &job->queue);
     zend_get_gc_buffer_add_zval(buffer, &job->step_guard);
-    zend_get_gc_buffer_add_zval(buffer, &job->invalid_value);
     for (int i = 0; i < object->ce->default_properties_count; i++) {
         zend_get_gc_buffer_add_zval(buffer, OBJ_PROP_NUM(object, i));
     }
@@ -136,7 +134,6 @@ void php_jobq_job_make(zval *out, jobq_job *job, int kind, zval *payload)
     zval *properties = OBJ_PROP_NUM(&self->std, 0);
     self->job = job;
     self->kind = kind;
-    self->delay_ms = PHP_JOBQ_NO_DELAY;
     ZVAL_STRING(&properties[P_ID], jobq_job_id(job));
     ZVAL_STRING(&properties[P_NAME], jobq_job_name(job, NULL));
     ZVAL_STRING(&properties[P_QUEUE], jobq_job_queue(job, NULL));
@@ -213,27 +210,30 @@ static php_jobq_job *require_handler(zval *self)
 
 /* ---- choosing the outcome -------------------------------------------------------------------- */
 
+/* Takes the result of the library's call that sets `outcome`. */
+static void note_outcome(php_jobq_job *job, jobq_outcome outcome, int rc)
+{
+    job->lost = rc == JOBQ_ELEASE;
+    if (php_jobq_check(rc) == SUCCESS) {
+        job->is_outcome_set = true;
+        job->outcome = outcome;
+    }
+}
+
 /* Sets the attempt's outcome, and settles a RESERVED job with it. `error`, unless NULL, becomes the
  * job's last error. PHP_JOBQ_NO_DELAY means "unspecified", not zero: a failed job then waits for
  * its usual backoff. Throws if the job cannot be settled. */
 static void set_outcome(php_jobq_job *job, jobq_outcome outcome, int64_t delay_ms,
                         zend_object *error)
 {
-    if (error) {
-        php_jobq_set_job_exception(job->job, error);
-    }
-    if (job->kind == PHP_JOBQ_RESERVED && jobq_job_settle(job->job, outcome, delay_ms) < 0) {
-        job->lost = jobq_error_code(jobq_error_last()) == JOBQ_ELEASE;
-        php_jobq_throw_last();
+    if (!error) {
+        note_outcome(job, outcome, jobq_attempt_set_outcome(job->job, outcome, delay_ms, NULL));
         return;
     }
-    if (job->kind == PHP_JOBQ_HANDLER) {
-        /* The worker then uses this outcome even if the process dies before the handler returns. */
-        jobq_job_record_outcome(job->job, outcome, delay_ms);
-    }
-    job->is_outcome_set = true;
-    job->outcome = outcome;
-    job->delay_ms = delay_ms;
+    php_jobq_error_text text;
+    const jobq_exception described = php_jobq_describe_exception(error, job->job, &text);
+    note_outcome(job, outcome, jobq_attempt_set_outcome(job->job, outcome, delay_ms, &described));
+    php_jobq_error_text_free(&text);
 }
 
 /* A release uses no try. With an $error, however, it is a failed attempt with a chosen delay. */
@@ -252,16 +252,11 @@ ZEND_METHOD(JobQueue_Job, release)
         RETURN_THROWS();
     }
 
-    jobq_outcome outcome = JOBQ_OUTCOME_RELEASED;
-    if (error) {
-        outcome =
-            error->ce == php_jobq_ce_job_timeout ? JOBQ_OUTCOME_TIMED_OUT : JOBQ_OUTCOME_FAILED;
-    }
     php_jobq_job *job = require_no_outcome(ZEND_THIS);
     if (!job) {
         RETURN_THROWS();
     }
-    set_outcome(job, outcome, ms, error);
+    set_outcome(job, error ? JOBQ_OUTCOME_FAILED : JOBQ_OUTCOME_RELEASED, ms, error);
 }
 
 /* Pauses all jobs of this job's group or name, and releases this one. The library then records that
@@ -347,10 +342,7 @@ ZEND_METHOD(JobQueue_Job, fail)
     } else {
         php_jobq_set_job_error(job->job, NULL, ZSTR_VAL(reason), ZSTR_LEN(reason));
     }
-    if (undo) { /* before the job is dead, the `undo` callbacks given to Job::step() will run */
-        php_jobq_give_up(job->job, JOBQ_OUTCOME_FAILED_BY_HANDLER);
-    }
-    set_outcome(job, JOBQ_OUTCOME_FAILED_BY_HANDLER, PHP_JOBQ_NO_DELAY, NULL);
+    note_outcome(job, JOBQ_OUTCOME_FAILED_BY_HANDLER, jobq_attempt_fail(job->job, NULL, undo));
 }
 
 ZEND_METHOD(JobQueue_Job, delete)
@@ -578,12 +570,8 @@ ZEND_METHOD(JobQueue_Job, throwIfInterrupted)
         php_jobq_throw_if_interrupted(attempt);
     }
     /* An ordinary cancellation does not interrupt the handler, so the call above has not thrown for
-     * it. Marking the attempt makes the worker count this JobStop as a stop and not as a
-     * failure. */
+     * it. */
     if (cancelled && !EG(exception)) {
-        if (attempt) {
-            attempt->interrupt = JOBQ_INTERRUPT_STOP;
-        }
         php_jobq_throw_interrupt(JOBQ_INTERRUPT_STOP, job->job);
     }
 }

@@ -26,13 +26,11 @@ struct php_jobq_attempt {
     bool payload_mismatch;       /* the payload does not fit the job class's constructor */
 
     /* How the attempt has ended. */
-    bool settled;              /* the outcome is final, and interrupts are ignored */
-    int interrupt;             /* the timeout or stop request received (JOBQ_INTERRUPT_*) */
-    bool exited;               /* user code called exit() */
-    bool has_explicit_outcome; /* release(), fail() or delete() set the outcome */
-    jobq_outcome outcome;
-    int64_t delay_ms; /* before the job runs again, or PHP_JOBQ_NO_DELAY */
-    zval exception;   /* thrown by the handler; passed to listeners */
+    bool settled;  /* the outcome is final, and interrupts are ignored */
+    int interrupt; /* the timeout or stop request received (JOBQ_INTERRUPT_*) */
+    bool exited;   /* user code called exit() */
+    jobq_decision decision;
+    zval exception; /* thrown by the handler; passed to listeners */
 
     /* What to restore afterwards. */
     int output_level;        /* ob_get_level() before the job */
@@ -49,9 +47,6 @@ php_jobq_call_status php_jobq_failure_hook_run(php_jobq_worker *worker, jobq_job
 void php_jobq_cleanups_run(php_jobq_attempt *attempt, zval *cleanups);
 /* Throws JobTimeout or JobStop if a timeout or stop request has arrived since the last call. */
 void php_jobq_throw_if_interrupted(php_jobq_attempt *attempt);
-/* Returns whether the class implements NotRetryable, or dont_retry or retry_on excludes it.
- * `attempt` is NULL outside a worker. */
-bool php_jobq_is_not_retryable(const php_jobq_attempt *attempt, zend_class_entry *thrown);
 
 /* The stages that a job and a failure hook have in common. */
 
@@ -64,10 +59,8 @@ bool php_jobq_attempt_prepare(php_jobq_attempt *attempt);
 bool php_jobq_attempt_apply_status(php_jobq_attempt *attempt, php_jobq_call_status call_status);
 /* Runs `body` as a protected call and applies its status as above. */
 bool php_jobq_attempt_call(php_jobq_attempt *attempt, void (*body)(void *argument), void *argument);
-/* Call after the handler. A handler that caught JobTimeout or JobStop has not finished its work, so
- * the outcome becomes timed out or stopped, unless release(), fail() or delete() has set it. A
- * suspension (the job waits to be continued in a later run) overrides every other outcome. */
-void php_jobq_attempt_override_outcome(php_jobq_attempt *attempt);
+/* Lets the library decide the outcome. `exception` is NULL if the handler has returned. */
+void php_jobq_attempt_decide(php_jobq_attempt *attempt, const jobq_exception *exception);
 /* Frees the attempt's values and settles the job. */
 php_jobq_call_status php_jobq_attempt_finish(php_jobq_attempt *attempt);
 

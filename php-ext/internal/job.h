@@ -24,14 +24,12 @@ typedef struct {
     bool is_outcome_set; /* by release(), fail() or delete(), or because the handler has ended */
     bool lost;           /* RESERVED: the lease was lost */
     jobq_outcome outcome;
-    int64_t delay_ms;  /* before the job runs again, or PHP_JOBQ_NO_DELAY */
     zval on_interrupt; /* a framework's callback for interrupts, or undefined */
     zval defers;       /* the cleanups from Job::defer(), or undefined */
     zval queue;        /* RESERVED: the Queue object it came from */
 
     /* A "step" is a part of a handler whose result is stored (Job::step()). It can suspend the job
      * until later, and can have an "undo", which reverses it if the job fails. */
-    zval invalid_value;       /* the InvalidStepValue that a step has thrown, or undefined */
     zval step_guard;          /* a framework's callback that may refuse a step, or undefined */
     const char *running_step; /* the name of the step whose function is running, or NULL */
     /* A step that suspends the job unwinds the PHP stack up to the nearest "boundary": the worker's
@@ -48,9 +46,6 @@ void php_jobq_job_make(zval *out, jobq_job *job, int kind, zval *payload);
 /* Copies the library's counters, such as `failures`, to the properties of the Job. They change
  * during a run, because a completed step resets them. */
 void php_jobq_job_read_counters(php_jobq_job *job);
-/* Tells the library that the job is about to fail permanently with its last error. If the job has
- * steps to undo, it is suspended, so that the undos run before the failure is reported. */
-void php_jobq_give_up(jobq_job *job, jobq_outcome outcome);
 /* Throws JobUndone if the job's last undo has run, or UndoFailed if its undos cannot be
  * completed. */
 void php_jobq_throw_if_undos_ended(jobq_job *job);

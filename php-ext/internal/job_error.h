@@ -15,6 +15,9 @@ typedef struct {
 } php_jobq_error_text;
 php_jobq_error_text php_jobq_error_text_of(zend_object *exception, jobq_job *job /* or NULL */);
 void php_jobq_error_text_free(php_jobq_error_text *text);
+/* Classifies an exception for the library. The result borrows *text_out, which must be freed. */
+jobq_exception php_jobq_describe_exception(zend_object *exception, jobq_job *job,
+                                           php_jobq_error_text *text_out);
 /* Set the job's last error. They run no user code. */
 void php_jobq_set_job_exception(jobq_job *job, zend_object *exception);
 void php_jobq_set_job_error(jobq_job *job, const char *class_name, const char *message, size_t n);

@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Checks that a handler may begin a step (Job::step(), sleep() and the like) or store its progress.
- *
- * The job must still be running, and no database transaction may be open. Otherwise a rollback
- * could discard the step's writes although the step is stored as done and never runs again. In all
+ * Tells the library from where a step is used: inside another step, or in a transaction. In all
  * functions, `name` is the step's name.
  */
 #include "php_jobqueue.h"
@@ -27,15 +24,7 @@ static zend_result ensure_no_transaction(const php_jobq_job *job, const char *na
 {
     const php_jobq_attempt *attempt = php_jobq_attempt_of(job);
     const char *connection = attempt ? php_jobq_transactions_find_open(attempt->worker) : NULL;
-    if (!connection) {
-        return EG(exception) ? FAILURE : SUCCESS;
-    }
-
-    php_jobq_throw_logic("step \"%s\": a transaction is open on the connection \"%s\", and a "
-                         "rollback would not undo the stored step; begin and commit the "
-                         "transaction inside the step, between its checkpoints",
-                         name, connection);
-    return FAILURE;
+    return EG(exception) ? FAILURE : php_jobq_check(jobq_step_check_caller(name, NULL, connection));
 }
 
 /* Returns SUCCESS if the run may store progress now. Otherwise throws or ends the run. */
@@ -53,15 +42,6 @@ zend_result php_jobq_step_ensure_can_store(php_jobq_job *job, const char *name)
         return php_jobq_throw_logic("step \"%s\": this Job does not belong to a running attempt",
                                     name);
     }
-    /* If the step's own function has called release(), fail() or delete(), its result is
-     * dropped. */
-    if (job->is_outcome_set && job->running_step) {
-        return php_jobq_end_run(job, name);
-    }
-    if (job->is_outcome_set) {
-        return php_jobq_throw_logic("step \"%s\" cannot run: the job's outcome is already set (%s)",
-                                    name, jobq_outcome_name(job->outcome));
-    }
     return ensure_no_transaction(job, name);
 }
 
@@ -72,16 +52,10 @@ php_jobq_job *php_jobq_step_require_can_begin(zval *self, const char *name)
     if (php_jobq_step_ensure_can_store(job, name) == FAILURE) {
         return NULL;
     }
-    if (job->running_step) {
-        php_jobq_throw_logic("step \"%s\" cannot begin inside step \"%s\"; steps cannot be nested",
-                             name, job->running_step);
-    } else if (!Z_ISUNDEF(job->invalid_value)) {
-        /* An earlier step has succeeded, but its value could not be stored. A handler that has
-         * caught that exception must not go on as if the step had failed. */
-        Z_ADDREF(job->invalid_value);
-        zend_throw_exception_object(&job->invalid_value);
-    }
-    return EG(exception) ? NULL : job;
+    /* The library does not learn that a function has ended if it has left a transaction open. */
+    jobq_job_allow_overlapping_steps(job->job);
+    return php_jobq_check(jobq_step_check_caller(name, job->running_step, NULL)) == SUCCESS ? job
+                                                                                            : NULL;
 }
 
 ZEND_METHOD(JobQueue_Internal_JobInternals, guardSteps)

@@ -108,12 +108,8 @@ ZEND_METHOD(JobQueue_Job, step)
     if (step.error_class && !EG(exception) && USED_RET()) {
         php_jobq_throw_coded(php_jobq_ce_invalid_step_value, "invalid_step_value", "%s",
                              step.error_message);
-    }
-
-    /* A handler that catches InvalidStepValue might take the step for failed, and charge in another
-     * way. Keep the exception, so that every later step of this run throws it again. */
-    if (EG(exception) && EG(exception)->ce == php_jobq_ce_invalid_step_value) {
-        ZVAL_OBJ_COPY(&job->invalid_value, EG(exception));
+    } else if (step.error_class && !EG(exception)) {
+        jobq_job_ignore_lost_result(job->job);
     }
     jobq_conf_free(options);
 }

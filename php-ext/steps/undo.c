@@ -30,9 +30,6 @@ ZEND_METHOD(JobQueue_Job, isUndoing)
     RETURN_BOOL(php_jobq_check(rc) == SUCCESS && rc > 0);
 }
 
-/* For an adapter that is about to fail the job. If undos are pending, this suspends the job so that
- * they run first, and returns true. The job's error is set only to pass the cause to the
- * library. */
 ZEND_METHOD(JobQueue_Internal_JobInternals, suspendToUndo)
 {
     zval *object;
@@ -42,23 +39,11 @@ ZEND_METHOD(JobQueue_Internal_JobInternals, suspendToUndo)
         Z_PARAM_OBJ_OF_CLASS(error, zend_ce_throwable)
     ZEND_PARSE_PARAMETERS_END();
     const php_jobq_job *job = php_jobq_job_from(Z_OBJ_P(object));
-    if (!job->job || job->is_outcome_set) {
-        RETURN_FALSE;
-    }
-    php_jobq_set_job_exception(job->job, error);
-    const int rc = jobq_job_suspend_to_undo(job->job, JOBQ_OUTCOME_FAILED_BY_HANDLER);
-    jobq_job_set_error(job->job, NULL, 0, NULL, 0, NULL, 0, NULL, 0); /* clears the error */
+    php_jobq_error_text text;
+    const jobq_exception described = php_jobq_describe_exception(error, job->job, &text);
+    const int rc = jobq_attempt_begin_undos(job->job, &described);
+    php_jobq_error_text_free(&text);
     RETURN_BOOL(php_jobq_check(rc) == SUCCESS && rc > 0);
-}
-
-/* Announces that the job is about to fail permanently. If undos are pending, it is suspended
- * instead, so that listeners see no failure before they have run. */
-void php_jobq_give_up(jobq_job *job, jobq_outcome outcome)
-{
-    jobq_job_give_up(job);
-    /* An error can be ignored: because the job has given up, the worker also checks for undos when
-     * it stores the outcome. */
-    jobq_job_suspend_to_undo(job, outcome);
 }
 
 /* After the handler, throws JobUndone if the job's last undo has run, or UndoFailed if its undos
@@ -67,7 +52,7 @@ void php_jobq_throw_if_undos_ended(jobq_job *job)
 {
     zend_class_entry *ce = php_jobq_ce_job_undone;
     jobq_undo_end end;
-    const int rc = jobq_job_check_undos(job, &end);
+    const int rc = jobq_attempt_check_undos(job, &end);
     if (rc <= 0) {
         php_jobq_check(rc);
     } else if (!end.is_undone) {

@@ -612,7 +612,8 @@ final class Job
      * If $function calls release(), fail() or delete(), nothing is stored and the run ends as in a suspension.
      *
      * This method, sleep(), waitFor(), call() and callAll() are all steps. A name may repeat, as in a loop. They throw
-     * \LogicException inside another step or a transaction (see Worker::addConnection()), and LeaseLost if this run no longer owns the job.
+     * \LogicException inside another step, UncommittedTransaction inside a transaction (see Worker::addConnection()),
+     * and LeaseLost if this run no longer owns the job.
      *
      * @param callable $function receives a Step if it has a required parameter
      * @phpstan-param (callable(): mixed)|(callable(Step): mixed) $function
@@ -1881,7 +1882,8 @@ class Step
      *
      * @throws LeaseLost
      * @throws PayloadException
-     * @throws \LogicException a database transaction is open, or the step has ended
+     * @throws UncommittedTransaction a database transaction is open
+     * @throws \LogicException the step has ended
      */
     public function checkpoint(mixed $cursor): void {}
 }

@@ -6,9 +6,7 @@
  *            -> roll back open transactions -> outcome event -> Job::defer() callbacks
  *            -> destructors -> roll back again -> settle
  *
- * Each stage that can run user code is a protected call, which catches exit() and fatal errors. The
- * outcome is DONE unless a stage changes it (outcome.h). To settle the job is to report its outcome
- * to the store.
+ * Each stage that can run user code is a protected call, which catches exit() and fatal errors.
  *
  * attempt->job is the C library's job, and attempt->object is the PHP Job object that the handler
  * receives. An explicit outcome is one from that object's release(), fail() or delete().
@@ -42,7 +40,7 @@ void php_jobq_attempt_begin(php_jobq_attempt *attempt, php_jobq_worker *worker, 
     *attempt = (php_jobq_attempt){.worker = worker, .job = job, .outer = JQG(attempt)};
     attempt->output_level = php_output_get_level();
     attempt->time_limit = EG(timeout_seconds);
-    php_jobq_set_outcome(attempt, JOBQ_OUTCOME_DONE, PHP_JOBQ_NO_DELAY);
+    attempt->decision.delay_ms = PHP_JOBQ_NO_DELAY;
     JQG(attempt) = attempt;
 }
 
@@ -64,9 +62,10 @@ static bool decode(php_jobq_attempt *attempt)
         return true;
     }
     php_jobq_set_job_payload_error(attempt->job);
-    const bool may_retry = attempt->decode_rc == JOBQ_ENOMEM; /* the payload may be valid */
-    php_jobq_set_outcome(attempt, may_retry ? JOBQ_OUTCOME_FAILED : JOBQ_OUTCOME_UNDECODABLE,
-                         PHP_JOBQ_NO_DELAY);
+    const bool may_be_valid = attempt->decode_rc == JOBQ_ENOMEM;
+    php_jobq_attempt_decide(attempt,
+                            &(jobq_exception){.traits = may_be_valid ? JOBQ_EXCEPTION_LIBRARY
+                                                                     : JOBQ_EXCEPTION_BAD_PAYLOAD});
     return false;
 }
 
@@ -78,7 +77,7 @@ bool php_jobq_attempt_prepare(php_jobq_attempt *attempt)
         return false;
     }
     if (!php_jobq_connections_ping(attempt->worker)) {
-        php_jobq_set_outcome(attempt, JOBQ_OUTCOME_UNSTARTED, PHP_JOBQ_NO_DELAY);
+        attempt->decision.outcome = JOBQ_OUTCOME_UNSTARTED;
         return false;
     }
     return true;
@@ -102,14 +101,6 @@ static void call_handler(void *argument)
         php_jobq_handler_run(attempt);
         php_jobq_job_leave_boundary(php_jobq_job_object(attempt));
     }
-
-    /* After a job has failed, its handler is called again to run the `undo` callbacks of its steps.
-     * Such a run must not count as a success, so it ends with JobUndone or UndoFailed. */
-    const bool has_other_outcome = EG(exception) || php_jobq_job_object(attempt)->is_outcome_set ||
-                                   attempt->interrupt != JOBQ_INTERRUPT_NONE;
-    if (!has_other_outcome) {
-        php_jobq_throw_if_undos_ended(attempt->job);
-    }
 }
 
 /* Creates the Job object and fires job.processing. Then calls the handler, unless a listener has
@@ -121,21 +112,9 @@ static void announce_and_call_handler(php_jobq_attempt *attempt)
     if (!php_jobq_attempt_apply_status(attempt, fire_event(attempt, "job.processing", NULL))) {
         return;
     }
-    if (attempt->interrupt == JOBQ_INTERRUPT_NONE &&
+    if (attempt->interrupt != JOBQ_INTERRUPT_NONE ||
         php_jobq_attempt_call(attempt, call_handler, attempt)) {
-        php_jobq_apply_explicit_outcome(attempt);
-    }
-}
-
-/* A job that waits, as in Job::sleep(), is suspended whatever else has happened. A handler that
- * has caught JobTimeout or JobStop has not finished its work, so the job still counts as timed
- * out or stopped. */
-void php_jobq_attempt_override_outcome(php_jobq_attempt *attempt)
-{
-    if (jobq_job_is_suspended(attempt->job)) {
-        php_jobq_set_outcome(attempt, JOBQ_OUTCOME_SUSPENDED, PHP_JOBQ_NO_DELAY);
-    } else if (attempt->interrupt != JOBQ_INTERRUPT_NONE && !attempt->has_explicit_outcome) {
-        attempt->outcome = jobq_job_resolve_outcome(attempt->job, attempt->outcome);
+        php_jobq_attempt_decide(attempt, NULL);
     }
 }
 
@@ -146,29 +125,14 @@ static void forbid_explicit_outcome(php_jobq_attempt *attempt)
     php_jobq_job *object = php_jobq_job_object(attempt);
     if (object) {
         object->is_outcome_set = true;
-        object->outcome = attempt->outcome;
+        object->outcome = attempt->decision.outcome;
     }
-}
-
-/* Returns NULL if the outcome has no event. */
-static const char *outcome_event_name(const php_jobq_attempt *attempt)
-{
-    if (attempt->outcome == JOBQ_OUTCOME_SUSPENDED) {
-        return "job.suspended";
-    }
-    if (Z_TYPE(attempt->exception) == IS_OBJECT && !attempt->has_explicit_outcome) {
-        return "job.exception";
-    }
-    if (attempt->outcome == JOBQ_OUTCOME_RELEASED) {
-        return "job.released";
-    }
-    return attempt->outcome == JOBQ_OUTCOME_DONE ? "job.processed" : NULL;
 }
 
 static void fire_outcome_event(php_jobq_attempt *attempt)
 {
     zval data;
-    const char *name = outcome_event_name(attempt);
+    const char *name = attempt->decision.event;
     if (!name || !php_jobq_listeners(&attempt->worker->listeners, name)) {
         return;
     }
@@ -177,10 +141,10 @@ static void fire_outcome_event(php_jobq_attempt *attempt)
     if (Z_TYPE(attempt->exception) == IS_OBJECT) {
         Z_ADDREF(attempt->exception);
         add_assoc_zval(&data, "exception", &attempt->exception);
-        add_assoc_string(&data, "outcome", jobq_outcome_display_name(attempt->outcome));
+        add_assoc_string(&data, "outcome", jobq_outcome_display_name(attempt->decision.outcome));
     }
-    if (attempt->outcome == JOBQ_OUTCOME_RELEASED) {
-        add_assoc_double(&data, "delay", (double)MAX(attempt->delay_ms, 0) / 1000.0);
+    if (attempt->decision.outcome == JOBQ_OUTCOME_RELEASED) {
+        add_assoc_double(&data, "delay", (double)MAX(attempt->decision.delay_ms, 0) / 1000.0);
     }
     if (fire_event(attempt, name, &data) == PHP_JOBQ_EXITED) {
         php_jobq_retire_after_exit(attempt, "a listener called exit()");
@@ -221,9 +185,10 @@ static void settle(php_jobq_attempt *attempt)
 {
     php_jobq_job *object = php_jobq_job_object(attempt);
     attempt->settled = true;
-    if (jobq_job_settle(attempt->job, attempt->outcome, attempt->delay_ms) < 0) {
+    if (jobq_job_settle(attempt->job, attempt->decision.outcome, attempt->decision.delay_ms) < 0) {
         php_jobq_log("jobqueue: job %s could not be settled as %s: %s", jobq_job_id(attempt->job),
-                     jobq_outcome_name(attempt->outcome), jobq_error_message(jobq_error_last()));
+                     jobq_outcome_name(attempt->decision.outcome),
+                     jobq_error_message(jobq_error_last()));
     }
     if (object) {
         php_jobq_job_detach(object);
@@ -275,7 +240,6 @@ php_jobq_call_status php_jobq_attempt_run(php_jobq_worker *worker, jobq_job *job
     php_jobq_attempt_begin(&attempt, worker, job);
     if (decode(&attempt) && php_jobq_attempt_prepare(&attempt)) {
         announce_and_call_handler(&attempt);
-        php_jobq_attempt_override_outcome(&attempt);
         php_jobq_attempt_roll_back(&attempt);
         forbid_explicit_outcome(&attempt);
         fire_outcome_event(&attempt);

@@ -11,8 +11,7 @@ static void call_cleanup(void *argument)
     php_jobq_call(argument, 0, NULL, NULL);
 }
 
-/* Handles an exception or exit() in a cleanup. The process is replaced, and the attempt fails
- * unless it already has a more severe outcome. */
+/* Handles an exception or exit() in a cleanup. The process is replaced. */
 static void handle_cleanup_failure(php_jobq_attempt *attempt, php_jobq_call_status call_status)
 {
     const int exit_status = EG(exit_status);
@@ -28,10 +27,7 @@ static void handle_cleanup_failure(php_jobq_attempt *attempt, php_jobq_call_stat
     attempt->exited |= call_status == PHP_JOBQ_EXITED;
     attempt->worker->exit_status = exit_status;
     jobq_worker_retire(attempt->worker->worker, ZEND_STRL("a deferred cleanup failed"));
-    if (attempt->outcome == JOBQ_OUTCOME_DONE || attempt->outcome == JOBQ_OUTCOME_RELEASED ||
-        attempt->outcome == JOBQ_OUTCOME_FAILED) {
-        php_jobq_set_outcome(attempt, JOBQ_OUTCOME_CLEANUP_FAILED, PHP_JOBQ_NO_DELAY);
-    }
+    jobq_decision_apply_cleanup_failure(&attempt->decision);
 }
 
 /* Like array_pop(). Returns false if the list is empty or undefined. */

@@ -200,8 +200,9 @@ static void run(failure_hook *hook)
     if (should_report(attempt->job) && !fire_job_failed(hook)) {
         return;
     }
-    if (attempt->interrupt == JOBQ_INTERRUPT_NONE) { /* no timeout or stop request has arrived */
-        php_jobq_attempt_call(attempt, call_hook, hook);
+    if (attempt->interrupt != JOBQ_INTERRUPT_NONE ||
+        php_jobq_attempt_call(attempt, call_hook, hook)) {
+        php_jobq_attempt_decide(attempt, NULL);
     }
 }
 
@@ -210,7 +211,6 @@ php_jobq_call_status php_jobq_failure_hook_run(php_jobq_worker *worker, jobq_job
     failure_hook hook = {.dead = jobq_worker_dead_job(worker->worker)};
     php_jobq_attempt_begin(&hook.attempt, worker, job);
     run(&hook);
-    php_jobq_attempt_override_outcome(&hook.attempt); /* in case the hook has caught its timeout */
     php_jobq_attempt_call(&hook.attempt, release_arguments, &hook);
     return php_jobq_attempt_finish(&hook.attempt);
 }

@@ -5,6 +5,8 @@
  */
 #include "php_jobqueue.h"
 
+#include <jobqueue/sys/array.h>
+
 #include <zend_smart_str.h>
 
 enum { MAX_TRACE_BYTES = 60 * 1024, MAX_PREVIOUS = 16 };
@@ -162,12 +164,92 @@ void php_jobq_error_text_free(php_jobq_error_text *text)
     zend_string_release(text->trace);
 }
 
+enum { MAX_WRAPPED = 16 };
+#define MAX_DELAY_SECONDS 1e12 /* keeps the milliseconds within an int64_t */
+
+/* The library calls this with the class names in `dontRetry` and `retryOn`. */
+static bool is_instance(void *thrown_class, const char *name)
+{
+    zend_string *key = zend_string_init(name, strlen(name), 0);
+    zend_class_entry *ce = zend_lookup_class_ex(key, NULL, ZEND_FETCH_CLASS_NO_AUTOLOAD);
+    zend_string_release(key);
+    return ce && instanceof_function(thrown_class, ce);
+}
+
+/* Returns whether the exception or one of its previous exceptions has the class `ce`. The
+ * application may have wrapped the original. */
+static bool is_caused_by(zend_object *exception, const zend_class_entry *ce)
+{
+    for (int i = 0; exception && i < MAX_WRAPPED; i++) {
+        if (instanceof_function(exception->ce, ce)) {
+            return true;
+        }
+        exception = php_jobq_exception_previous(exception);
+    }
+    return false;
+}
+
+/* Returns the delay of a RetryAfter, unless it is invalid. */
+static int64_t retry_delay_ms(zend_object *exception)
+{
+    zval rv;
+    zval *seconds = zend_read_property(php_jobq_ce_retry_after, exception, ZEND_STRL("seconds"),
+                                       /* silent */ true, &rv);
+    double value = zval_get_double(seconds);
+    return value >= 0 && value < MAX_DELAY_SECONDS ? (int64_t)(value * 1000.0 + 0.5)
+                                                   : PHP_JOBQ_NO_DELAY;
+}
+
+static unsigned traits_of(zend_object *exception)
+{
+    const zend_class_entry *ce = exception->ce;
+    const struct {
+        bool applies;
+        unsigned trait;
+    } tests[] = {
+        {instanceof_function(ce, php_jobq_ce_not_retryable), JOBQ_EXCEPTION_NOT_RETRYABLE},
+        {instanceof_function(ce, php_jobq_ce_retry_after), JOBQ_EXCEPTION_RETRY_AFTER},
+        {instanceof_function(ce, php_jobq_ce_exception_interface), JOBQ_EXCEPTION_LIBRARY},
+        {is_caused_by(exception, php_jobq_ce_step_exception), JOBQ_EXCEPTION_FROM_STEP},
+        {is_caused_by(exception, php_jobq_ce_job_timeout), JOBQ_EXCEPTION_TIMEOUT},
+        {ce == php_jobq_ce_job_stop, JOBQ_EXCEPTION_STOP},
+        {ce == php_jobq_ce_invalid_step_value, JOBQ_EXCEPTION_STEP_MISUSE},
+        {ce == php_jobq_ce_uncommitted, JOBQ_EXCEPTION_STEP_MISUSE},
+    };
+    unsigned traits = 0;
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(tests); i++) {
+        traits |= tests[i].applies ? tests[i].trait : 0;
+    }
+    return traits;
+}
+
+static jobq_slice slice_of(const zend_string *text)
+{
+    return (jobq_slice){ZSTR_VAL(text), ZSTR_LEN(text)};
+}
+
+jobq_exception php_jobq_describe_exception(zend_object *exception, jobq_job *job,
+                                           php_jobq_error_text *text_out)
+{
+    const unsigned traits = traits_of(exception);
+    *text_out = php_jobq_error_text_of(exception, job);
+    return (jobq_exception){
+        .class_name = slice_of(text_out->class_name),
+        .message = slice_of(text_out->message),
+        .where = slice_of(text_out->location),
+        .trace = slice_of(text_out->trace),
+        .traits = traits,
+        .retry_after_ms = (traits & JOBQ_EXCEPTION_RETRY_AFTER) ? retry_delay_ms(exception) : 0,
+        .is_instance = is_instance,
+        .object = exception->ce,
+    };
+}
+
 void php_jobq_set_job_exception(jobq_job *job, zend_object *exception)
 {
-    php_jobq_error_text text = php_jobq_error_text_of(exception, job);
-    jobq_job_set_error(job, ZSTR_VAL(text.class_name), ZSTR_LEN(text.class_name),
-                       ZSTR_VAL(text.message), ZSTR_LEN(text.message), ZSTR_VAL(text.location),
-                       ZSTR_LEN(text.location), ZSTR_VAL(text.trace), ZSTR_LEN(text.trace));
+    php_jobq_error_text text;
+    const jobq_exception described = php_jobq_describe_exception(exception, job, &text);
+    jobq_job_set_exception(job, &described);
     php_jobq_error_text_free(&text);
 }
 

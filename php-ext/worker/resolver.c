@@ -133,7 +133,7 @@ static void prepare_resolved_handler(php_jobq_attempt *attempt)
     zend_class_entry *ce = class_of(&attempt->given_handler);
     php_jobq_as_job *attribute = php_jobq_is_job_class(ce) ? php_jobq_as_job_of(ce) : NULL;
     if (attribute && !supports_version(attempt, attribute)) {
-        attempt->outcome = JOBQ_OUTCOME_UNSUPPORTED_VERSION;
+        attempt->decision.outcome = JOBQ_OUTCOME_UNSUPPORTED_VERSION;
         return;
     }
 
@@ -150,7 +150,7 @@ static void prepare_resolved_handler(php_jobq_attempt *attempt)
     } else if (options_are_new) {
         /* The worker scheduled this job before it knew the handler's options, such as its timeout.
          * It delivers the job again with those options. */
-        attempt->outcome = JOBQ_OUTCOME_UNSTARTED;
+        attempt->decision.outcome = JOBQ_OUTCOME_UNSTARTED;
     }
     jobq_conf_free(conf);
     attempt->has_handler = rc == 0;
@@ -160,7 +160,7 @@ static void prepare_resolved_handler(php_jobq_attempt *attempt)
 }
 
 /* Asks the resolver for the handler of the attempt's job. If the job may run now, this sets the
- * attempt's `given_handler` and `has_handler`. Otherwise it throws, or sets `outcome` to the
+ * attempt's `given_handler` and `has_handler`. Otherwise it throws, or sets the outcome to the
  * reason. */
 void php_jobq_resolve_handler(php_jobq_attempt *attempt)
 {
@@ -183,5 +183,6 @@ void php_jobq_resolve_handler(php_jobq_attempt *attempt)
         prepare_resolved_handler(attempt);
         return;
     }
-    attempt->outcome = jobq_worker_missing_handler_outcome(worker->worker, (jobq_slice){name, n});
+    attempt->decision.outcome =
+        jobq_worker_missing_handler_outcome(worker->worker, (jobq_slice){name, n});
 }

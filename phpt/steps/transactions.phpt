@@ -50,12 +50,12 @@ work($worker);
 ?>
 --EXPECTF--
 JobQueue\StepFailed: rolled back
-LogicException: step "inside": a transaction is open on the connection "PDO sqlite", and a rollback would not undo the stored step; begin and commit the transaction inside the step, between its checkpoints
-sleep: "LogicException"
-waitFor: "LogicException"
-call: "LogicException"
-left open: "LogicException"
-checkpoint: "LogicException"
+JobQueue\UncommittedTransaction: step "inside": a transaction is open on PDO sqlite, and a rollback would not undo the stored step; begin and commit the transaction inside the step, between its checkpoints
+sleep: "JobQueue\\UncommittedTransaction"
+waitFor: "JobQueue\\UncommittedTransaction"
+call: "JobQueue\\UncommittedTransaction"
+left open: "JobQueue\\UncommittedTransaction"
+checkpoint: "JobQueue\\UncommittedTransaction"
 committed in the step: true
 -- reserve()
 DomainException: the framework refuses guarded

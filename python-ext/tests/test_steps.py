@@ -316,7 +316,7 @@ def mistyped() -> int:
 @pytest.mark.parametrize(
     "handler, error, message",
     [
-        (lambda job: job.step("a", lambda: job.sleep("b", 1)), RuntimeError, 'inside the step "a"'),
+        (lambda job: job.step("a", lambda: job.sleep("b", 1)), RuntimeError, 'inside step "a"'),
         (lambda job: job.using(within=1).step("a", list), TypeError, '"within" does not apply'),
         (lambda job: job.using(tries=-1), ValueError, "tries"),
         (lambda job: job.step("a", 5), TypeError, "requires a function, got int"),
@@ -398,7 +398,7 @@ def test_progress_is_not_stored_inside_a_transaction(tester, where):
     with closing(sqlite3.connect(":memory:")) as db:
         tester.worker.add_connection(db)
         handle = start(tester, write)
-        with pytest.raises(UncommittedTransaction, match='the step "a" cannot .* sqlite3'):
+        with pytest.raises(UncommittedTransaction, match='step "a": a transaction .* sqlite3'):
             tester.run_pending()
         assert not db.in_transaction
     assert [step.name for step in tester.queue.steps(handle)] == ["committed"]

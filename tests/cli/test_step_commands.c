@@ -6,6 +6,7 @@
 #include "harness/harness.h"
 
 #include <jobqueue/jobqueue.h>
+#include <jobqueue/sys/attempt.h>
 #include <jobqueue/sys/console.h>
 #include <stdio.h>
 #include <string.h>
@@ -166,11 +167,16 @@ static void begin_undo(void)
     begin_shipping(JOBQ_STEP_UNDO);
 }
 
+static int fail_without_undos(jobq_job *failing)
+{
+    return jobq_attempt_fail(failing, NULL, /* undo */ false);
+}
+
 /* Leaves the job dead, with the undo of "ship" pending. */
 static void die_while_shipping(void)
 {
     begin_shipping(JOBQ_STEP_RUNNING);
-    settle(jobq_job_fail);
+    settle(fail_without_undos);
 }
 
 static void test_show_names_the_running_step_and_its_key(void **state)
@@ -221,7 +227,9 @@ static void test_failed_undo_is_reported_with_its_remedy(void **state)
     die_while_shipping();
     run(0, "cancel j");
     begin_undo();
-    assert_ok(jobq_job_step_failed(job, &step, &(jobq_step_failure){.is_final = true}));
+    assert_ok(jobq_job_step_failed(job, &step,
+                                   &(jobq_exception){.traits = JOBQ_EXCEPTION_NOT_RETRYABLE},
+                                   (jobq_step_value){0}, NULL));
     settle(jobq_job_done);
     run(0, "show j");
     assert_output("an undo failed; these steps may still be in effect: \"ship\"\n");

@@ -942,7 +942,7 @@ def test_tasks_run_steps_call_tasks_and_wait_for_a_committed_signal(project):
             assert names == ["task_enqueued", *["task_started"] * 3, "task_finished"], names
         (error,) = refreshed(refused).errors
         assert error.exception_class is jobqueue.UncommittedTransaction, error
-        assert 'the step "inside" cannot begin' in error.traceback, error
+        assert 'step "inside": a transaction is open' in error.traceback, error
         assert notes()[4:] == ["committed"], notes()
         """
     )

@@ -111,7 +111,8 @@ static int throw_in_step(jobq_job *job, int arg)
     (void)arg;
     if (jobq_job_step_begin(job, "charge", NULL, &step) == 0 && step.state == JOBQ_STEP_RUNNING) {
         record("charge", job);
-        jobq_job_step_failed(job, &step, &(jobq_step_failure){.message = "declined"});
+        jobq_job_step_failed(job, &step, &(jobq_exception){.message = {"declined", 8}},
+                             (jobq_step_value){0}, NULL);
     }
     return JOBQ_OUTCOME_FAILED;
 }

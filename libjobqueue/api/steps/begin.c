@@ -136,7 +136,41 @@ static int begin_in_undo_run(jobq_job *job, const char *name, jobq_step_kind kin
     return 0;
 }
 
-static int check_job(const jobq_job *job)
+/* ---- whether a step may begin ---------------------------------------------------------------- */
+
+int jobq_step_check_caller(const char *name, const char *enclosing_step,
+                           const char *open_connection)
+{
+    jobq__error_clear();
+    /* A later run skips the enclosing function, and so would never reach this step or its undo. */
+    if (enclosing_step)
+        return jobq__error_set(
+            JOBQ_ESTATE, "step \"%s\" cannot begin inside step \"%s\"; steps cannot be nested",
+            name, enclosing_step);
+    if (open_connection)
+        return jobq__error_set(JOBQ_ETRANSACTION,
+                               "step \"%s\": a transaction is open on %s, and a rollback would not "
+                               "undo the stored step; begin and commit the transaction inside the "
+                               "step, between its checkpoints",
+                               name, open_connection);
+    return 0;
+}
+
+void jobq_job_allow_overlapping_steps(jobq_job *job)
+{
+    if (job)
+        job->steps_may_overlap = true;
+}
+
+static int check_earlier_steps(const jobq_job *job, const char *name)
+{
+    /* A handler that has caught this error may take the step for failed, and charge again. */
+    if (job->lost_result)
+        return jobq__error_set(JOBQ_ESTEPVALUE, "%s", job->lost_result);
+    return job->steps_may_overlap ? 0 : jobq_step_check_caller(name, job->steps->enclosing, NULL);
+}
+
+static int check_job(const jobq_job *job, const char *name)
 {
     if (!job)
         return jobq__error_set(JOBQ_EINVAL, "job must not be NULL");
@@ -144,6 +178,10 @@ static int check_job(const jobq_job *job)
         return jobq__error_set(JOBQ_EINVAL, "a job that is attached to an event cannot run steps");
     if (jobq__queue_is_internal(job->queue)) /* it runs another job's `failed` callback */
         return jobq__error_set(JOBQ_EINVAL, "a failure hook cannot run steps; push a job instead");
+    if (job->has_outcome && !job->suspended)
+        return jobq__error_set(JOBQ_ESTATE,
+                               "step \"%s\" cannot run: the job's outcome is already set (%s)",
+                               name, jobq_outcome_name(job->outcome));
     return jobq__job_check_open(job, JOBQ_ELEASE);
 }
 
@@ -157,10 +195,10 @@ int jobq__step_begin(jobq_job *job, const char *name, jobq_step_kind kind, bool 
     if (!step_out)
         return jobq__error_set(JOBQ_EINVAL, "step_out must not be NULL");
 
-    rc = check_job(job);
+    rc = jobq__step_check_name("step", name);
     if (rc < 0)
         return rc;
-    rc = jobq__step_check_name("step", name);
+    rc = check_job(job, name);
     if (rc < 0)
         return rc;
 
@@ -173,6 +211,9 @@ int jobq__step_begin(jobq_job *job, const char *name, jobq_step_kind kind, bool 
         return rc;
 
     rc = jobq__undo_load(job); /* reads the stored steps once, and sets job->undo_run */
+    if (rc < 0)
+        return rc;
+    rc = check_earlier_steps(job, name);
     if (rc < 0)
         return rc;
     if (job->undo_run)

@@ -35,11 +35,12 @@ void jobq__step_to_public(const jobq__begun_step *begun, jobq_step *step_out)
  * step's timeout. */
 static void mark_running(jobq_job *job, jobq__begun_step *begun, const jobq__policy *policy)
 {
-    /* An empty failure yields just the location, such as `step "charge"`. */
-    begun->where = jobq__step_error_copy(job, begun, &(jobq_step_failure){0}).where.p;
+    /* An empty error yields just the location, such as `step "charge"`. */
+    begun->where = jobq__step_error_copy(job, begun, (jobq__job_error){0}).where.p;
     begun->timeout_ms = policy->timeout_ms;
     /* A process that has crashed cannot work out its backoff, so that is done in advance. */
     begun->backoff_ms = jobq__step_retry_delay(job, policy, begun->record.failures + 1);
+    job->steps->enclosing = begun->name;
     jobq__steps_set_running(job, begun, /* is_running */ true);
 }
 

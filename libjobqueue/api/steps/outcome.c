@@ -18,6 +18,7 @@
  *
  * The same calls serve an "undo", a function that reverses a step as a refund reverses a charge.
  */
+#include <jobqueue/sys/attempt.h>
 #include <string.h>
 
 #include "api/steps/function.h"
@@ -50,13 +51,13 @@ static void forget_failures(jobq__step_record *record)
     record->error_class = record->error_message = NULL;
 }
 
-/* A checkpoint suspends the job if its worker is stopping. Whatever the function returns or throws
- * after that is ignored. In that case, this updates *step and returns true. */
+/* Nothing more is stored for a function once a checkpoint has suspended the job, or the handler has
+ * released or failed it. In that case, this updates *step and returns true. */
 static bool report_if_suspended(const jobq_job *job, jobq_step *step)
 {
     const jobq__begun_step *begun = step ? jobq__steps_find(job, step->handle) : NULL;
 
-    if (!begun || begun->record.state != JOBQ_STEP_SUSPENDED)
+    if (!begun || (begun->record.state != JOBQ_STEP_SUSPENDED && !job->has_explicit_outcome))
         return false;
     jobq__error_clear();
     step->state = JOBQ_STEP_SUSPENDED;
@@ -79,6 +80,7 @@ static int store_result(jobq_job *job, jobq_step *step, jobq_step_value result,
     begun = find_running(job, step);
     if (!begun)
         return JOBQ_EINVAL;
+    job->steps->enclosing = NULL;
 
     record = begun->record;
     forget_failures(&record);
@@ -103,6 +105,8 @@ static int store_result(jobq_job *job, jobq_step *step, jobq_step_value result,
     if (is_undo(begun)) { /* a run performs only one undo */
         jobq__steps_set_event(job, JOBQ__STEP_EVENT_UNDONE, "step \"%s\" was undone", begun->name);
         jobq__undo_end_run(job, begun, step);
+    } else if (why_lost) {
+        job->lost_result = step->error_message;
     }
     return 0;
 }
@@ -120,16 +124,21 @@ int jobq_job_step_done_without_result(jobq_job *job, jobq_step *step, const char
     return store_result(job, step, (jobq_step_value){0}, text);
 }
 
+void jobq_job_ignore_lost_result(jobq_job *job)
+{
+    if (job)
+        job->lost_result = NULL;
+}
+
 /* Stores a failed try and suspends the job until the retry. After a final failure, the job runs
  * again at once, and the step throws its stored error in that new run. The handler's catch block
  * thus never sees variables that the failed function had half changed. */
-static int store_failure(jobq_job *job, jobq__begun_step *begun, const jobq_step_failure *failure,
-                         jobq_step *step_out)
+static int store_failure(jobq_job *job, jobq__begun_step *begun, const jobq__step_failure *failure,
+                         const jobq__policy *policy, jobq_step *step_out)
 {
-    const jobq__job_error error = jobq__step_error_copy(job, begun, failure);
-    const jobq__policy policy = jobq__steps_policy(job, failure->options, is_undo(begun));
+    const jobq__job_error error = jobq__step_error_copy(job, begun, failure->error);
     jobq__step_record record = begun->record;
-    const bool will_retry = jobq__step_count_failure(job, &record, &policy, failure, error);
+    const bool will_retry = jobq__step_count_failure(job, &record, policy, failure, error);
     const int64_t next_run_at_ms = will_retry ? record.due_at_ms : record.ended_at_ms;
     jobq__step_write write = {.record = &record, .makes_no_progress = will_retry};
     int rc;
@@ -150,28 +159,43 @@ static int store_failure(jobq_job *job, jobq__begun_step *begun, const jobq_step
     jobq__steps_set_event(job, will_retry ? JOBQ__STEP_EVENT_RETRY : JOBQ__STEP_EVENT_FAILURE,
                           "%sstep \"%s\" failed %son try %lld", is_undo(begun) ? "undo of " : "",
                           begun->name, will_retry ? "" : "for good ", (long long)record.failures);
+    jobq__step_to_public(begun, step_out);
     jobq__steps_suspend(job, next_run_at_ms, step_out);
     jobq__steps_set_running(job, begun, /* is_running */ false);
-    jobq__step_to_public(begun, step_out);
     if (is_undo(begun) && !will_retry)
         jobq__undo_end_run(job, begun, step_out);
-    return 0;
+    return will_retry;
 }
 
-int jobq_job_step_failed(jobq_job *job, jobq_step *step, const jobq_step_failure *failure)
+int jobq_job_step_failed(jobq_job *job, jobq_step *step, const jobq_exception *exception,
+                         jobq_step_value code, const jobq_conf *options)
 {
+    jobq__step_failure failure = {.code = code};
     jobq__begun_step *begun;
+    jobq__policy policy;
+    int64_t delay_ms;
     int rc;
 
-    if (!failure)
-        return jobq__error_set(JOBQ_EINVAL, "failure must not be NULL");
+    if (!exception)
+        return jobq__error_set(JOBQ_EINVAL, "exception must not be NULL");
     if (report_if_suspended(job, step))
         return 0;
     begun = find_running(job, step);
     if (!begun)
         return JOBQ_EINVAL;
-    rc = jobq__step_check_value("step", begun->name, failure->code, JOBQ__STEPS_MAX_BYTES);
-    return rc < 0 ? rc : store_failure(job, begun, failure, step);
+    job->steps->enclosing = NULL;
+    rc = jobq__step_check_value("step", begun->name, code, JOBQ__STEPS_MAX_BYTES);
+    if (rc < 0)
+        return rc;
+
+    failure.error = (jobq__job_error){exception->class_name, exception->message, exception->where,
+                                      exception->trace};
+    failure.is_final = !jobq_exception_is_retryable(exception, job);
+    policy = jobq__steps_policy(job, options, is_undo(begun));
+    delay_ms = jobq__exception_delay_ms(exception);
+    if (delay_ms >= 0)
+        policy.backoff = (jobq__backoff){.count = 1, .list_ms = {delay_ms}};
+    return store_failure(job, begun, &failure, &policy, step);
 }
 
 /* Makes `record` the step's record in memory, with its own copy of the caller's cursor. The copy is
@@ -202,6 +226,8 @@ int jobq_job_step_checkpoint(jobq_job *job, jobq_step *step, jobq_step_value cur
     jobq__step_write write = {.record = &record};
     int rc;
 
+    if (report_if_suspended(job, step))
+        return 0;
     if (!begun)
         return JOBQ_EINVAL;
     record = begun->record;

@@ -29,29 +29,36 @@ int64_t jobq__step_retry_delay(const jobq_job *job, const jobq__policy *policy, 
     return is_late || is_out_of_tries ? -1 : delay_ms;
 }
 
+static jobq_slice or_empty(jobq_slice text)
+{
+    return text.p ? text : jobq__slice_text("");
+}
+
 /* Converts a step's failure to an error of the job, with a location such as `step "charge" at
  * Order.php:12`. The job owns the strings. */
 jobq__job_error jobq__step_error_copy(jobq_job *job, const jobq__begun_step *begun,
-                                      const jobq_step_failure *failure)
+                                      jobq__job_error error)
 {
     const bool is_undo = begun->record.kind == JOBQ_STEP_KIND_UNDO; /* reverses a step */
-    const char *location = failure->where ? failure->where : "";
+    const jobq_slice location = or_empty(error.where);
     char where[JOBQ__JOB_ERROR_WHERE_MAX];
 
-    jobq__format(where, sizeof(where), "%sstep \"%s\"%s%s", is_undo ? "undo of " : "", begun->name,
-                 *location ? " at " : "", location);
-    return jobq__job_error_copy(
-        job, &job->arena,
-        (jobq__job_error){jobq__slice_text(failure->error_class ? failure->error_class : ""),
-                          jobq__slice_text(failure->message ? failure->message : ""),
-                          jobq__slice_text(where),
-                          jobq__slice_text(failure->trace ? failure->trace : "")});
+    jobq__format(where, sizeof(where), "%sstep \"%s\"%s%.*s", is_undo ? "undo of " : "",
+                 begun->name, location.n ? " at " : "", (int)location.n, (const char *)location.p);
+    return jobq__job_error_copy(job, &job->arena,
+                                (jobq__job_error){or_empty(error.class_name),
+                                                  or_empty(error.message), jobq__slice_text(where),
+                                                  or_empty(error.trace)});
 }
 
-static bool forbids_retry(const jobq__policy *policy, const jobq_step_failure *failure)
+static bool has_class(const jobq__step_failure *failure, const char *class_name)
 {
-    return failure->is_final || (policy->fail_on_timeout && failure->error_class &&
-                                 strcmp(failure->error_class, "timed_out") == 0);
+    return jobq__slice_equal(failure->error.class_name, jobq__slice_text(class_name));
+}
+
+static bool forbids_retry(const jobq__policy *policy, const jobq__step_failure *failure)
+{
+    return failure->is_final || (policy->fail_on_timeout && has_class(failure, "timed_out"));
 }
 
 /* Counts a failed try in `record` and keeps its error. `is_final` means that no retry follows. */
@@ -71,7 +78,7 @@ static void set_failure_fields(const jobq_job *job, jobq__step_record *record,
 }
 
 /* Returns the reason with which a job without steps would die of this final failure. */
-static uint8_t find_reason(const jobq__policy *policy, const jobq_step_failure *failure,
+static uint8_t find_reason(const jobq__policy *policy, const jobq__step_failure *failure,
                            int64_t failures)
 {
     if (failure->is_final)
@@ -82,7 +89,7 @@ static uint8_t find_reason(const jobq__policy *policy, const jobq_step_failure *
 
 /* Counts a try whose function has thrown. Returns whether the step is retried. */
 bool jobq__step_count_failure(const jobq_job *job, jobq__step_record *record,
-                              const jobq__policy *policy, const jobq_step_failure *failure,
+                              const jobq__policy *policy, const jobq__step_failure *failure,
                               jobq__job_error error)
 {
     const int64_t delay_ms = forbids_retry(policy, failure)
@@ -103,19 +110,21 @@ bool jobq__step_count_failure(const jobq_job *job, jobq__step_record *record,
 /* Returns why the previous run ended, from the last entry in the job's history that is not a
  * release. The default is a crash, because a worker that died may have left no entry. The strings
  * are in job->scratch. */
-static jobq_step_failure read_interruption(jobq_job *job)
+static jobq__step_failure read_interruption(jobq_job *job)
 {
-    jobq_step_failure failure = {.error_class = "crashed", .message = JOBQ__LOST_TEXT};
+    const jobq_slice crashed = jobq__slice_text("crashed");
+    jobq__step_failure failure = {
+        .error = {.class_name = crashed, .message = jobq__slice_text(JOBQ__LOST_TEXT)}};
     const jobq_record *found = jobq__job_find_record(job);
     jobq__history_entry entry;
 
     for (size_t i = 0; found && i < found->history_count; i++)
         if (jobq__history_entry_read(found->history[i], &job->scratch.arena, &entry) &&
             entry.outcome.p && strcmp(entry.outcome.p, "released") != 0)
-            failure = (jobq_step_failure){
-                .error_class = entry.outcome.p, .message = entry.message.p, .trace = entry.trace.p};
-    if (strcmp(failure.error_class, "lease_lost") == 0) /* the whole worker died */
-        failure.error_class = "crashed";
+            failure.error = (jobq__job_error){
+                .class_name = entry.outcome, .message = entry.message, .trace = entry.trace};
+    if (has_class(&failure, "lease_lost")) /* the whole worker died */
+        failure.error.class_name = crashed;
     return failure;
 }
 
@@ -123,11 +132,11 @@ static jobq_step_failure read_interruption(jobq_job *job)
  * between the two runs, so no further backoff applies. */
 void jobq__step_count_interruption(jobq_job *job, jobq__begun_step *begun, jobq__policy policy)
 {
-    const jobq_step_failure failure = read_interruption(job);
+    const jobq__step_failure failure = read_interruption(job);
     jobq__step_record *record = &begun->record;
     bool has_crashed_too_often, is_final;
 
-    if (strcmp(failure.error_class, "crashed") == 0)
+    if (has_class(&failure, "crashed"))
         record->crashes++;
     record->error_code = (jobq_step_value){0}; /* only an exception has a code */
 
@@ -138,7 +147,7 @@ void jobq__step_count_interruption(jobq_job *job, jobq__begun_step *begun, jobq_
     policy.backoff = (jobq__backoff){.count = 1};
     is_final = jobq__step_retry_delay(job, &policy, record->failures + 1) < 0 ||
                forbids_retry(&policy, &failure) || has_crashed_too_often;
-    set_failure_fields(job, record, jobq__step_error_copy(job, begun, &failure), is_final);
+    set_failure_fields(job, record, jobq__step_error_copy(job, begun, failure.error), is_final);
     if (is_final)
         record->reason = find_reason(&policy, &failure, record->failures);
 }

@@ -34,6 +34,9 @@ static int begin_function(jobq_job *job, const char *name, const jobq_conf *opti
     jobq__begun_step *begun;
     int rc = jobq__step_begin(job, name, JOBQ_STEP_KIND_FUNCTION, has_undo, &begun, step_out);
 
+    /* An undo run begins no function, and must get past this step to the later undos. */
+    if (rc == 0 && step_out->state == JOBQ_STEP_DONE && step_out->error_class && !job->undo_run)
+        job->lost_result = step_out->error_message;
     if (rc == 0 && step_out->state == JOBQ_STEP_UNDO)
         return jobq__undo_start(job, begun, options, step_out);
     if (rc < 0 || step_out->state != JOBQ_STEP_RUNNING)

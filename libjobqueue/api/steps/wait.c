@@ -285,7 +285,8 @@ int jobq_job_reject_concurrent_wait(jobq_job *job, const char *name)
     if (!job->undo_run)
         jobq__job_force_failure(
             job, JOBQ_OUTCOME_NOT_RETRYABLE, JOBQ__REASON_NONE,
-            jobq__step_error_copy(job, &(jobq__begun_step){.name = name},
-                                  &(jobq_step_failure){.message = jobq_error_message(&error)}));
+            jobq__step_error_copy(
+                job, &(jobq__begun_step){.name = name},
+                (jobq__job_error){.message = jobq__slice_text(jobq_error_message(&error))}));
     return jobq__error_restore(&error);
 }

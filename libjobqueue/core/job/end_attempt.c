@@ -1,26 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Settles a job: ends its attempt with an outcome such as done or failed.
+ * Settles a job: passes the outcome of its attempt to the job's owner, which stores it.
  *
- * What the handler reports is not always the real outcome. The language bindings end a handler by
- * throwing an exception into it, which the handler can catch. The first matching row of this
- * table therefore decides:
- *
- *     during the run                            the handler then     outcome
- *     the library failed the job (must_fail)    does anything        that failure
- *     a step suspended the job                  does anything        SUSPENDED
- *     the timeout or a stop request arrived     returns or throws    TIMED_OUT or STOPPED
- *     otherwise                                                      as reported
- *
- * A step is a part of a handler whose result is stored. One that waits, such as a sleep for a day,
- * suspends the job: this run of the handler ends, and a later one continues.
- *
- * The worker or binding makes two calls:
- *
- *  1. jobq_job_resolve_outcome applies the third row. It is skipped if the handler has chosen an
- *     outcome explicitly, for example with release().
- *  2. jobq_job_settle applies the first two. It then passes the outcome through job->ops to the
- *     job's owner, usually a worker, which stores it.
+ * The caller has chosen the outcome, usually with jobq_attempt_decide. It is overridden here if the
+ * library has failed the job (must_fail) or a step has suspended it, because the stored steps
+ * depend on that.
  */
 #include <jobqueue/steps.h>
 #include <jobqueue/sys/binding.h>
@@ -30,11 +14,8 @@
 #include "core/job/job.h"
 #include "util/clock.h"
 #include "util/error.h"
-#include "util/str.h"
 
 enum { DEFAULT_DELAY = -1 }; /* as delay_ms: the retry policy chooses the delay */
-
-/* ---- 1. resolving the outcome ---------------------------------------------------------------- */
 
 bool jobq_job_is_suspended(const jobq_job *job)
 {
@@ -47,37 +28,6 @@ int jobq__job_peek_interrupt(const jobq_job *job)
     return job && job->ops && job->ops->peek_interrupt ? job->ops->peek_interrupt(job)
                                                        : JOBQ_INTERRUPT_NONE;
 }
-
-/* For a handler that has returned after its timeout, and so has no exception to record. */
-static void set_timeout_error(jobq_job *job)
-{
-    char message[128];
-
-    jobq__format(message, sizeof(message),
-                 "the job exceeded its timeout of %.6g s; the handler returned too late",
-                 (double)job->policy.timeout_ms / 1000);
-    jobq_job_set_error(job, NULL, 0, message, strlen(message), NULL, 0, NULL, 0);
-}
-
-/* An interrupted handler has not finished its work, even if it has returned normally. */
-jobq_outcome jobq_job_resolve_outcome(jobq_job *job, jobq_outcome outcome)
-{
-    const int interruption = jobq__job_peek_interrupt(job);
-    const bool returned_or_threw = outcome == JOBQ_OUTCOME_DONE || outcome == JOBQ_OUTCOME_FAILED;
-    const bool may_hide_interruption = returned_or_threw || outcome == JOBQ_OUTCOME_EXITED;
-
-    if (jobq_job_is_suspended(job) && returned_or_threw)
-        return JOBQ_OUTCOME_SUSPENDED;
-    if (interruption == JOBQ_INTERRUPT_NONE || !may_hide_interruption)
-        return outcome;
-    if (interruption == JOBQ_INTERRUPT_STOP)
-        return JOBQ_OUTCOME_STOPPED;
-    if (jobq__job_error_is_empty(&job->job_error))
-        set_timeout_error(job);
-    return JOBQ_OUTCOME_TIMED_OUT;
-}
-
-/* ---- 2. settling ----------------------------------------------------------------------------- */
 
 /* Returns 0 if the job can still be settled. `code` is the error for a job that is settled
  * already. */
@@ -135,6 +85,9 @@ static int64_t remaining_suspension_ms(const jobq_job *job)
 static void override_outcome(jobq_job *job, jobq_outcome *outcome, int64_t *delay_ms)
 {
     static const char misuse[] = "the handler reported a suspension, but no step suspended the job";
+
+    if (*outcome == JOBQ_OUTCOME_FAILED_BY_HANDLER && !job->keeps_undos)
+        job->cause.gives_up = true;
 
     /* This sets the outcome and error of a job that must_fail. For other jobs, it applies what a
      * framework has reported, for example that the exception was really a timeout. */

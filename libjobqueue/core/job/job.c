@@ -284,8 +284,12 @@ bool jobq_job_is_stopping(const jobq_job *job)
 /* Returns a pending timeout or stop request (JOBQ_INTERRUPT_*), and consumes it. */
 int jobq_job_interrupted(jobq_job *job)
 {
-    return job && job->ops && job->ops->interrupted ? job->ops->interrupted(job)
-                                                    : JOBQ_INTERRUPT_NONE;
+    const int kind =
+        job && job->ops && job->ops->interrupted ? job->ops->interrupted(job) : JOBQ_INTERRUPT_NONE;
+
+    if (kind != JOBQ_INTERRUPT_NONE)
+        job->was_interrupted = true;
+    return kind;
 }
 
 /* Declares that the handler can only have been interrupted at a safe point, such as an `await`. The

@@ -67,6 +67,12 @@ struct jobq_job {
 
     /* ---- set while the handler runs, by it or by its language binding or framework ----------- */
 
+    bool has_outcome; /* by jobq_attempt_set_outcome or jobq_attempt_decide; it is in `outcome` */
+    bool has_explicit_outcome; /* by the former */
+    int64_t explicit_delay_ms;
+    bool keeps_undos;     /* the handler has failed the job, but does not want its undos to run */
+    bool was_interrupted; /* the handler has been told of a timeout or a stop request */
+
     bool is_throttled; /* releasing the job does not count towards max_releases */
     /* A timeout can only have interrupted the handler at a safe point, such as an `await`, so the
      * worker need not replace this process. */
@@ -109,6 +115,8 @@ struct jobq_job {
     jobq_slice step_detail;    /* describes cause.step_event; at most UINT8_MAX bytes */
     uint8_t give_up_reason;    /* a JOBQ__REASON_* that replaces NOT_RETRYABLE, or 0 */
     bool has_concurrent_steps; /* the handler runs steps in concurrent branches */
+    bool steps_may_overlap;    /* a step may begin while another runs */
+    const char *lost_result;   /* why a result of this run's steps was not stored, or NULL */
     bool has_reset_counters;   /* a step was stored, which gave the job all its tries again */
 
     /* ---- set when the library ends the run early, whatever the handler does next ------------- */
@@ -170,6 +178,9 @@ int jobq__job_check_uninterrupted(const jobq_job *job);
  * copy has placeholder texts if memory runs out. */
 jobq__job_error jobq__job_error_copy(const jobq_job *job, jobq__arena *arena,
                                      jobq__job_error error);
+
+/* Returns the delay that the exception asks for, or -1 for the backoff. */
+int64_t jobq__exception_delay_ms(const jobq_exception *exception);
 
 /* ---- for handlers with steps ----------------------------------------------------------------- */
 

@@ -41,6 +41,9 @@ typedef struct {
      * NULL. */
     int (*peek_interrupt)(const jobq_job *job);
 
+    /* Whether the options dont_retry and retry_on allow a retry. NULL if the owner has none. */
+    bool (*may_retry)(const jobq_job *job, const jobq_exception *exception, bool ignore_retry_on);
+
     void (*free)(jobq_job *job);    /* NULL if the owner frees the job */
     int (*progress)(jobq_job *job); /* publishes the progress stored in the job */
     /* Returns the ring buffer for the job's log, or NULL. Without this, the job allocates one. */

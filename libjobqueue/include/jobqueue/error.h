@@ -48,6 +48,9 @@ JOBQ_BEGIN_DECLS
       "an inline job was interrupted; restart the process")                                      \
     X(JOBQ_EINCOMPLETE, -26, "incomplete",                                                       \
       "an action took effect only in part; the message says what remains")                       \
+    X(JOBQ_ESTATE, -27, "invalid_state", "the call is not allowed at this point of a handler")   \
+    X(JOBQ_ETRANSACTION, -28, "uncommitted_transaction", "a step was used inside a transaction") \
+    X(JOBQ_ESTEPVALUE, -29, "invalid_step_value", "a step's result could not be stored")         \
     X(JOBQ_EBUG, -22, "bug", "internal error; please report it as a bug")
 
 #define JOBQ__ERROR_ENUM(constant, value, name, description) constant = (value),

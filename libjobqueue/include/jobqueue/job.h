@@ -86,11 +86,41 @@ JOBQ_API void jobq_job_set_error(jobq_job *job, const char *class_name, size_t c
                                  const char *message, size_t message_n, const char *where,
                                  size_t where_n, const char *trace, size_t trace_n);
 
+/* The traits of an exception, with the classes that have them in PHP and Python. A binding sets all
+ * that apply, and omits those for which it has no class. */
+enum {
+    JOBQ_EXCEPTION_NOT_RETRYABLE = 1 << 0, /* NotRetryable, which includes StepFailed */
+    JOBQ_EXCEPTION_RETRY_AFTER = 1 << 1,   /* RetryAfter; see retry_after_ms */
+    JOBQ_EXCEPTION_FROM_STEP = 1 << 2,     /* is or wraps the failure of a step, wait or call */
+    JOBQ_EXCEPTION_LIBRARY = 1 << 3,       /* any of the binding's own errors */
+    JOBQ_EXCEPTION_TIMEOUT = 1 << 4,       /* is or wraps JobTimeout */
+    JOBQ_EXCEPTION_STOP = 1 << 5,          /* JobStop */
+    JOBQ_EXCEPTION_EXIT = 1 << 6,          /* the handler has asked to exit the process */
+    JOBQ_EXCEPTION_SUSPENSION = 1 << 7,    /* leaves the handler at a SUSPENDED or SKIPPED step */
+    JOBQ_EXCEPTION_BAD_PAYLOAD = 1 << 8,   /* the job's own payload does not fit its handler */
+    JOBQ_EXCEPTION_STEP_MISUSE = 1 << 9    /* InvalidStepValue or UncommittedTransaction */
+};
+
+/* What a handler or a step's function has thrown. Leave unknown parts zero. */
+typedef struct {
+    jobq_slice class_name, message, where, trace; /* as in jobq_job_set_error */
+    unsigned traits;                              /* JOBQ_EXCEPTION_* */
+    int64_t retry_after_ms;                       /* replaces the backoff, unless it is negative */
+    /* For the options `dont_retry` and `retry_on`: whether `object` has the named class or a
+     * subclass of it. If this is NULL, the name is compared with class_name. */
+    bool (*is_instance)(void *object, const char *class_name);
+    void *object;
+} jobq_exception;
+
+/* Calls jobq_job_set_error, unless `exception` is NULL or has no class and no message.
+ * @since 0.1 */
+JOBQ_API void jobq_job_set_exception(jobq_job *job, const jobq_exception *exception);
+
 /* Ends the attempt with the given outcome. `delay_ms` delays the next attempt of a released or
  * failed job. With -1, a failed job uses its backoff and a released job is ready immediately.
  *
  * A job from jobq_queue_reserve is written to the store before the call returns. In a worker, the
- * outcome is passed to the dispatcher.
+ * outcome is passed to the dispatcher. After FAILED_BY_HANDLER, pending undos run (steps.h).
  *
  * Returns 0, JOBQ_EINVAL for invalid arguments or a job that is already settled, JOBQ_ELEASE if the
  * lease was lost, or a store error, after which the call may be repeated. */

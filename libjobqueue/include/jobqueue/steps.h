@@ -20,7 +20,7 @@
  * whatever outcome it is settled (acknowledged) with, and no further step can begin.
  *
  * A step can have an undo, a function that reverses it, such as a refund for a charge. The undo is
- * "pending" from the step's start. If the job gives up (see jobq_job_give_up) or is cancelled, its
+ * "pending" from the step's start. If the job gives up (rule S17) or is cancelled, its
  * pending undos run, newest first and one per run. For example, after "reserve" and "charge":
  *
  *     next run   "reserve" is DONE, and "charge" is UNDO: the handler refunds the charge
@@ -32,6 +32,9 @@
  * The functions that take a job return 0, JOBQ_ELEASE if the lease is lost or the handler was
  * interrupted, JOBQ_ELIMIT if a value or the job's steps are too large, JOBQ_EPAYLOAD, JOBQ_EINVAL
  * or a store error. An error never discards stored steps. Calls on one job must not overlap.
+ *
+ * A step cannot begin while another runs or after the attempt's outcome is set (JOBQ_ESTATE), nor
+ * after a step whose result could not be stored (JOBQ_ESTEPVALUE).
  */
 #ifndef JOBQUEUE_STEPS_H
 #define JOBQUEUE_STEPS_H
@@ -78,14 +81,6 @@ typedef struct {
     jobq_step_value result; /* UNDO: the result of the step's function, if that was stored */
 } jobq_step;
 
-/* What the function of a step threw. Each pointer may be NULL. */
-typedef struct {
-    const char *error_class, *message, *where, *trace;
-    jobq_step_value code;
-    bool is_final;            /* the error must not be retried */
-    const jobq_conf *options; /* handler options; `tries` and `backoff` replace the job's if set */
-} jobq_step_failure;
-
 /* ---- in a handler ---------------------------------------------------------------------------- */
 
 /* Begins a step. It is DONE or FAILED if its outcome is stored, SUSPENDED if the worker is
@@ -116,11 +111,26 @@ JOBQ_API int jobq_job_step_done(jobq_job *job, jobq_step *step, jobq_step_value 
 /* Stores that the function has succeeded, although its result cannot be stored. The step becomes
  * DONE with the error class "result_lost", and `reason` as the message. @since 0.1 */
 JOBQ_API int jobq_job_step_done_without_result(jobq_job *job, jobq_step *step, const char *reason);
-/* Stores that the function of a RUNNING step threw. While the step has tries left, it becomes
- * SUSPENDED for its backoff. Otherwise it is FAILED, and the job is suspended without a delay: the
- * handler should return. The next run finds the step FAILED, and can handle the failure there.
+/* Declares that the handler does not use that lost result, so later steps may begin. @since 0.1 */
+JOBQ_API void jobq_job_ignore_lost_result(jobq_job *job);
+/* Stores that the function of a RUNNING step threw. `code` is the exception's code, if it has one,
+ * and `options` are the step's. The step becomes SUSPENDED. Returns 1 if it will be tried again
+ * after its backoff. After the last try, the next run starts at once and finds the step FAILED.
  * @since 0.1 */
-JOBQ_API int jobq_job_step_failed(jobq_job *job, jobq_step *step, const jobq_step_failure *failure);
+JOBQ_API int jobq_job_step_failed(jobq_job *job, jobq_step *step, const jobq_exception *exception,
+                                  jobq_step_value code, const jobq_conf *options);
+/* Returns false if an exception from a step's function concerns the whole run, as a timeout does.
+ * Throw it on to the handler then, instead of storing it. `job` may be NULL. @since 0.1 */
+JOBQ_API bool jobq_exception_fails_step(const jobq_exception *exception, const jobq_job *job);
+
+/* Checks what only the caller can know before it begins the step `name`, or stores its progress:
+ * the step whose function is making the call, and a database connection that has a transaction
+ * open. Pass their names or NULL. Returns 0, JOBQ_ESTATE or JOBQ_ETRANSACTION. @since 0.1 */
+JOBQ_API int jobq_step_check_caller(const char *name, const char *enclosing_step,
+                                    const char *open_connection);
+/* Lets steps begin while others run in other threads or coroutines. The library then cannot tell
+ * that steps are nested, so pass `enclosing_step` to jobq_step_check_caller. @since 0.1 */
+JOBQ_API void jobq_job_allow_overlapping_steps(jobq_job *job);
 
 /* Waits until `duration_ms` after the first run reached this step: DONE or SUSPENDED. @since 0.1 */
 JOBQ_API int jobq_job_sleep(jobq_job *job, const char *name, int64_t duration_ms,
@@ -181,45 +191,8 @@ JOBQ_API void jobq_job_step_caught(jobq_job *job, const jobq_step *step);
 /* Marks a point of no return: the steps that have begun so far are never undone. This is a step
  * named "commit", which is DONE, SUSPENDED or SKIPPED. @since 0.1 */
 JOBQ_API int jobq_job_commit(jobq_job *job, jobq_step *step_out);
-/* Call this before settling a job whose handler has failed it on purpose, or has not caught the
- * failure of a step. If the outcome would make the job dead, its pending undos then run first.
- * Call it after jobq_job_set_error. Makes no store call. @since 0.1 */
-JOBQ_API void jobq_job_give_up(jobq_job *job);
-/* Gives up and suspends the job, so that its undos run before a framework reports the failure.
- * First set the error with jobq_job_set_error. The job fails with that error after the undos.
- * `outcome` is JOBQ_OUTCOME_FAILED, _FAILED_BY_HANDLER or _NOT_RETRYABLE, and selects the reason.
- *
- * Returns 1 if it has suspended the job, or an error code. Returns 0 and does nothing if no undo is
- * pending, the run has ended, or the job is already being undone. @since 0.1 */
-JOBQ_API int jobq_job_suspend_to_undo(jobq_job *job, jobq_outcome outcome);
 /* Returns 1 if this run only serves to undo the job, 0 if not, or an error code. @since 0.1 */
 JOBQ_API int jobq_job_is_undoing(jobq_job *job);
-
-/* Why a job with undos must fail. The strings are borrowed until it is settled, and never NULL. */
-typedef struct {
-    bool is_undone; /* all undos have run; the error below says why the job was undone */
-    /* The job was cancelled when it was already dead, or was retried after an undo had failed. A
-     * framework has then reported its failure before, and should not report it again. */
-    bool was_dead;
-    const char *reason; /* of the dead job, such as "cancelled" or "undo_failed" */
-    const char *error_class, *message, *trace;
-} jobq_undo_end;
-
-/* Finds out whether the job must now fail because of its undos. Call it when the handler has
- * returned, or a step has ended the run. It returns 1 and fills *end_out in these cases:
- *
- *     the last undo has run
- *     an undo has failed and will not be retried
- *     the handler has not reached a step whose undo is pending, as after a change of its code
- *
- * The job then no longer counts as suspended, and becomes dead with the error in *end_out however
- * it is settled. Otherwise the function returns 0 or an error code.
- *
- * If the handler has caught the failure of a step that has yet to be undone, this function suspends
- * the job, so that the next run can undo the step.
- *
- * The call may be repeated, and makes no store call for a job without steps. @since 0.1 */
-JOBQ_API int jobq_job_check_undos(jobq_job *job, jobq_undo_end *end_out);
 
 /* ---- outside a handler ----------------------------------------------------------------------- */
 

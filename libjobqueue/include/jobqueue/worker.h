@@ -2,7 +2,8 @@
  *
  * The worker, which runs inline (in the calling process) or as a pool. In a pool, the master
  * process supervises, the dispatcher process makes the store calls, and children run the handlers.
- * See doc/internals/architecture.md. A C program runs it with jobq_worker_run.
+ * See doc/internals/architecture.md. A C program runs it with jobq_worker_run. An interpreter can
+ * hang in a forked child, so a language binding must follow doc/guides/bindings.md instead.
  */
 #ifndef JOBQUEUE_WORKER_H
 #define JOBQUEUE_WORKER_H
@@ -73,8 +74,8 @@ enum { JOBQ_EXIT_INTERRUPTED = 13, JOBQ_EXIT_SIGINT = 130 };
 
 /* Runs the worker on `queues`, or on the default queue if `count` is 0. The handler returns a
  * JOBQ_OUTCOME_* outcome, or a negative code to fail the attempt with jobq_error_last. A released
- * job is ready again immediately. The return value is ignored if the handler has already recorded
- * an outcome with jobq_job_settle.
+ * job is ready again immediately. NOT_RETRYABLE and FAILED_BY_HANDLER start the job's undos. The
+ * return value is ignored if the handler has already called jobq_job_settle.
  *
  * Returns the exit code, or an error code if the worker could not start. Does not return in a
  * child. */

@@ -53,6 +53,9 @@ struct jobq__steps {
     size_t begun_count;
     jobq__begun_step *failed;  /* failed steps that run again if the dead job is retried */
     jobq__begun_step *running; /* steps whose functions are running (policy.h) */
+    /* The step whose function has yet to return, or NULL. Unlike `running`, this excludes a step
+     * whose end could not be stored. */
+    const char *enclosing;
 
     /* Set by loading: */
     jobq_counters initial_counters; /* the job's failures and crashes when the run began */

@@ -22,6 +22,7 @@
 #include "util/clock.h"
 #include "util/str.h"
 #include "worker/child/attempt.h"
+#include "worker/common/handlers.h"
 
 /* Saves the job's error for the dispatcher to use if this process dies. The slot has room for one
  * error, and concurrent jobs may call this from several threads. */
@@ -205,6 +206,7 @@ const jobq__job_ops jobq__child_job_ops = {
     .is_stopping = is_job_stopping,
     .interrupted = receive_interrupt,
     .peek_interrupt = peek_interrupt,
+    .may_retry = jobq__worker_may_retry,
     .progress = report_progress,
     .open_log = open_log,
     .acquire_store = acquire_store,

@@ -102,8 +102,14 @@ static const jobq_conf *conf_for(const jobq_worker *worker, const jobq_job *job)
     return job->has_resolved_options ? worker->resolved_conf : NULL;
 }
 
-static bool is_listed(const jobq__names *list, bool (*is_instance)(void *, const char *),
-                      void *exception)
+static bool is_instance(const jobq_exception *exception, const char *class_name)
+{
+    if (exception->is_instance)
+        return exception->is_instance(exception->object, class_name);
+    return jobq__slice_equal(exception->class_name, jobq__slice_text(class_name));
+}
+
+static bool is_listed(const jobq__names *list, const jobq_exception *exception)
 {
     for (size_t i = 0; i < list->count; i++)
         if (is_instance(exception, list->names[i]))
@@ -111,12 +117,11 @@ static bool is_listed(const jobq__names *list, bool (*is_instance)(void *, const
     return false;
 }
 
-/* Whether the options dont_retry and retry_on allow a retry after `exception`. A handler's list
- * replaces the worker's. `requested` means that the exception itself asks for a retry. */
-bool jobq_worker_may_retry(const jobq_worker *worker, const jobq_job *job,
-                           bool (*is_instance)(void *exception, const char *class_name),
-                           void *exception, bool requested)
+/* A handler's list replaces the worker's. */
+bool jobq__worker_may_retry(const jobq_job *job, const jobq_exception *exception,
+                            bool ignore_retry_on)
 {
+    const jobq_worker *worker = job->owner;
     const jobq_conf *handler_conf = conf_for(worker, job);
     /* run_conf is the worker's configuration with the overrides that were passed to run(). */
     const jobq_conf *worker_conf = worker->run_conf ? worker->run_conf : worker->conf;
@@ -125,12 +130,11 @@ bool jobq_worker_may_retry(const jobq_worker *worker, const jobq_job *job,
     const jobq_conf *retry_on_conf =
         handler_conf && jobq__conf_is_set(handler_conf, retry_on) ? handler_conf : worker_conf;
 
-    if (is_listed(&dont_retry_conf->s.dont_retry, is_instance, exception))
+    if (is_listed(&dont_retry_conf->s.dont_retry, exception))
         return false;
     /* retry_on lists the exceptions of the handler, not those of its failure hook. */
-    return requested || retry_on_conf->s.retry_on.count == 0 ||
-           jobq__queue_is_internal(job->queue) ||
-           is_listed(&retry_on_conf->s.retry_on, is_instance, exception);
+    return ignore_retry_on || retry_on_conf->s.retry_on.count == 0 ||
+           jobq__queue_is_internal(job->queue) || is_listed(&retry_on_conf->s.retry_on, exception);
 }
 
 /* Whether the handler wants the maps in its payload decoded as objects. */

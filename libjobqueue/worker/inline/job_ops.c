@@ -18,6 +18,7 @@
  */
 #include "util/clock.h"
 #include "util/error.h"
+#include "worker/common/handlers.h"
 #include "worker/inline/job.h"
 #include "worker/scheduler/control.h"
 #include "worker/scheduler/heartbeat.h"
@@ -242,6 +243,7 @@ const jobq__job_ops jobq__inline_job_ops = {
     .is_stopping = is_job_stopping,
     .interrupted = receive_interrupt,
     .peek_interrupt = peek_interrupt,
+    .may_retry = jobq__worker_may_retry,
     .progress = report_progress,
     .acquire_store = acquire_store,
     .release_store = release_store,

@@ -35,7 +35,8 @@ class Step
      *
      * @throws LeaseLost
      * @throws PayloadException
-     * @throws \LogicException a database transaction is open, or the step has ended
+     * @throws UncommittedTransaction a database transaction is open
+     * @throws \LogicException the step has ended
      */
     public function checkpoint(mixed $cursor): void {}
 }

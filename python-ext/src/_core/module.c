@@ -139,6 +139,8 @@ static PyMethodDef functions[] = {
 
     /* Defined in other files, with core_ before the name. */
     {"preview_schedule", core_preview_schedule, METH_VARARGS, NULL},
+    {"exception_effects", core_exception_effects, METH_VARARGS, NULL},
+    {"check_step_caller", core_check_step_caller, METH_VARARGS, NULL},
     {"validate_task", core_validate_task, METH_VARARGS, NULL},
     {"interrupt", core_interrupt, METH_VARARGS, NULL},
     {"has_signal_handlers", METHOD(core_has_signal_handlers), METH_FASTCALL, NULL},
@@ -164,12 +166,28 @@ static const int_constant outcomes[] = {JOBQ_OUTCOME_LIST(OUTCOME)};
 /* ROLE_* says which process of a worker this is, and STEP_* what the worker's loop must do next
  * (jobqueue/sys/worker.h). */
 static const int_constant constants[] = {
-    {"ROLE_CHILD", JOBQ_ROLE_CHILD},         {"ROLE_INLINE", JOBQ_ROLE_INLINE},
-    {"STEP_STOP", JOBQ_STEP_STOP},           {"STEP_JOB", JOBQ_STEP_JOB},
-    {"STEP_EVENT", JOBQ_STEP_EVENT},         {"STEP_HOOK", JOBQ_STEP_HOOK},
-    {"STEP_WAIT", JOBQ_STEP_WAIT},           {"INTERRUPT_TIMEOUT", JOBQ_INTERRUPT_TIMEOUT},
-    {"INTERRUPT_STOP", JOBQ_INTERRUPT_STOP}, {"EXIT_INTERRUPTED", JOBQ_EXIT_INTERRUPTED},
+    {"ROLE_CHILD", JOBQ_ROLE_CHILD},
+    {"ROLE_INLINE", JOBQ_ROLE_INLINE},
+    {"STEP_STOP", JOBQ_STEP_STOP},
+    {"STEP_JOB", JOBQ_STEP_JOB},
+    {"STEP_EVENT", JOBQ_STEP_EVENT},
+    {"STEP_HOOK", JOBQ_STEP_HOOK},
+    {"STEP_WAIT", JOBQ_STEP_WAIT},
+    {"EXIT_INTERRUPTED", JOBQ_EXIT_INTERRUPTED},
     {"PUSH_CHUNK", JOBQ_PUSH_CHUNK},
+    {"REPORT_EXCEPTION", JOBQ_REPORT_EXCEPTION},
+    {"REPORT_IGNORED", JOBQ_REPORT_IGNORED},
+    {"REPORT_UNDO_END", JOBQ_REPORT_UNDO_END},
+    {"EXCEPTION_NOT_RETRYABLE", JOBQ_EXCEPTION_NOT_RETRYABLE},
+    {"EXCEPTION_RETRY_AFTER", JOBQ_EXCEPTION_RETRY_AFTER},
+    {"EXCEPTION_FROM_STEP", JOBQ_EXCEPTION_FROM_STEP},
+    {"EXCEPTION_LIBRARY", JOBQ_EXCEPTION_LIBRARY},
+    {"EXCEPTION_TIMEOUT", JOBQ_EXCEPTION_TIMEOUT},
+    {"EXCEPTION_STOP", JOBQ_EXCEPTION_STOP},
+    {"EXCEPTION_EXIT", JOBQ_EXCEPTION_EXIT},
+    {"EXCEPTION_SUSPENSION", JOBQ_EXCEPTION_SUSPENSION},
+    {"EXCEPTION_BAD_PAYLOAD", JOBQ_EXCEPTION_BAD_PAYLOAD},
+    {"EXCEPTION_STEP_MISUSE", JOBQ_EXCEPTION_STEP_MISUSE},
 };
 
 static int add_constants(PyObject *module)

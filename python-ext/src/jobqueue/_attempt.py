@@ -27,8 +27,8 @@ from typing import TYPE_CHECKING, Any
 
 from . import _core, _job_log, _process, _streams
 from ._core import Job
+from ._exceptions import Description, classify, deliberate_failure, describe
 from ._middleware import MiddlewareChain
-from ._outcomes import USE_BACKOFF, outcome_of_exception, sentry_status
 from ._reporting import (
     REASONS_LOGGED_BY_ATTEMPT,
     log,
@@ -37,14 +37,12 @@ from ._reporting import (
     log_ignored_exception,
     log_open_transaction,
     record_error,
-    ungrouped,
 )
 from ._runner import Callback
 from ._signals import getsignal
 from ._steps.concurrency import has_running_steps, let_running_steps_finish, with_branches
-from ._steps.run import has_failed_undo, take_retried_error
-from ._steps.undoing import final_undo_error, suspend_for_undos
-from ._tracing import sentry_scope
+from ._steps.run import check_undos, has_failed_undo, take_retried_error
+from ._tracing import sentry_scope, sentry_status
 from ._transactions import Rollback, handle_rollback_result, uncommitted
 from .errors import QueueError
 from .records import Event
@@ -53,12 +51,7 @@ from .tasks import Task, as_handler, split_options
 if TYPE_CHECKING:
     from .worker import Worker
 
-_OUTCOME_EVENTS = {
-    _core.OUTCOME_RELEASED: "job.released",
-    _core.OUTCOME_SUSPENDED: "job.suspended",
-    _core.OUTCOME_DONE: "job.processed",
-}
-OUTCOME_EVENT_NAMES = frozenset([*_OUTCOME_EVENTS.values(), "job.exception"])
+OUTCOME_EVENT_NAMES = "job.processed", "job.released", "job.suspended", "job.exception"
 
 
 class Attempt:
@@ -66,9 +59,9 @@ class Attempt:
 
     `handler_index` is a position in the worker's list of handlers, or -1 if the job has none.
 
-    While the handler runs, these attributes of the job record what has happened:
+    These attributes of the job record what has happened:
 
-        _outcome    (outcome, delay_ms) after release(), fail() or delete(), otherwise None
+        _outcome    the OUTCOME_* that the library has decided, with `_delay_ms` and `_event`
         _interrupt  the INTERRUPT_* that the job has received, or 0
         _has_steps  whether this run uses steps, or an earlier run may have stored some
         _run        the state of this run's steps, or None if it has not needed any
@@ -87,7 +80,6 @@ class Attempt:
         self.job = job
         self.handler_index = handler_index
         self.decode_error = decode_error
-        job._worker = self.core
 
         # What to call. Stages 1 and 2 set these.
         self.handler: Callback | None = None
@@ -96,10 +88,7 @@ class Attempt:
         self.middleware: MiddlewareChain | None = None
 
         # How the attempt has ended. Any stage may set these.
-        self.outcome = _core.OUTCOME_DONE
-        self.delay_ms = USE_BACKOFF  # before the next attempt
         self.error: BaseException | None = None
-        self.explicit_outcome = False  # whether release(), fail() or delete() set the outcome
         self.exit_status: int | None = None  # the status passed to sys.exit()
 
     def run(self) -> None:
@@ -151,7 +140,6 @@ class Attempt:
             self.transactions.close_old_django_connections()
         if self._accept_payload() and self._find_handler() and self._check_connections():
             self._run_handler()
-            self._freeze_outcome()
             if self.transactions.registered or "django.db" in sys.modules:
                 self._end_transactions()
             if self.worker._has_outcome_listener:
@@ -169,10 +157,10 @@ class Attempt:
         """Returns whether the payload was decoded. If it was not, fails the attempt."""
         if self.decode_error is None:
             return True
-        record_error(self.job, self.decode_error)
-        out_of_memory = isinstance(self.decode_error, MemoryError)
-        self._set_outcome(_core.OUTCOME_FAILED if out_of_memory else _core.OUTCOME_UNDECODABLE)
-        self._log_failure(self.decode_error)
+        description = describe(self.decode_error)
+        if not isinstance(self.decode_error, MemoryError):
+            description = description._replace(traits=_core.EXCEPTION_BAD_PAYLOAD)
+        self._decide(self.decode_error, description)
         return False
 
     def _find_handler(self) -> bool:
@@ -196,7 +184,7 @@ class Attempt:
             if handler is not None:
                 ok, result = self.runner.call(self._use_resolved, handler)
                 return self._check_call(ok, result) and bool(result)
-        self._set_outcome(self.core.missing_handler_outcome(self.job.name))
+        self.job._outcome = self.core.missing_handler_outcome(self.job.name)
         return False
 
     def _use_resolved(self, handler: Any) -> bool:
@@ -211,7 +199,7 @@ class Attempt:
         options: dict[str, Any] = {}
         if isinstance(handler, Task):
             if handler.version != self.job.version and self._requires_same_version:
-                self._set_outcome(_core.OUTCOME_UNSUPPORTED_VERSION)
+                self.job._outcome = _core.OUTCOME_UNSUPPORTED_VERSION
                 return False
             self.declared_task = handler
             self.failure_hook, concurrent, options = split_options(
@@ -230,7 +218,7 @@ class Attempt:
                 "register the task to use async_concurrency",
                 self.job.name,
             )
-        self._set_outcome(_core.OUTCOME_UNSTARTED)
+        self.job._outcome = _core.OUTCOME_UNSTARTED
         return False
 
     # ---- 2. running the handler ---------------------------------------------------------------
@@ -246,7 +234,7 @@ class Attempt:
         if not ok:
             log_exception("testing a database connection", error)
             self.core.abandon_connection()
-            self._set_outcome(_core.OUTCOME_UNSTARTED)
+            self.job._outcome = _core.OUTCOME_UNSTARTED
         return bool(ok)
 
     def _run_handler(self) -> None:
@@ -257,6 +245,7 @@ class Attempt:
                 self._handle_raised(error)
                 return
             if self.job._interrupt:  # a listener swallowed the interrupt
+                self._decide()
                 return
         assert self.handler is not None
         handler = self._with_middleware(self.handler) if self.worker._middleware else self.handler
@@ -289,14 +278,12 @@ class Attempt:
                 f'a middleware did not await call_next(), so the handler of "{self.job.name}" '
                 "did not finish"
             )
-        if self.job._has_steps and self._apply_undo_outcome(None if ok else value):
-            return
         if not ok:
             self._handle_raised(value)
-        elif self.job._outcome is not None:
-            self._apply_explicit_outcome()
-        elif value is not None:
+            return
+        if value is not None and not self.job._has_outcome:
             self._store_result(value)
+        self._decide()
 
     def _store_result(self, result: Any) -> None:
         """Records the return value. If that fails, it logs the error; the job is still done."""
@@ -308,35 +295,6 @@ class Attempt:
             cause = str(error).removeprefix("result: ")
             log.error("the result of %s %s cannot be stored: %s", self.job.name, self.job.id, cause)
 
-    def _apply_explicit_outcome(self) -> bool:
-        """Applies release(), fail() or delete(), which override a later return or exception."""
-        explicit_outcome = self.job._outcome  # (outcome, delay_ms)
-        if explicit_outcome is None:
-            return False
-        self._set_outcome(*explicit_outcome)
-        self.explicit_outcome = True
-        return True
-
-    def _apply_undo_outcome(self, error: BaseException | None) -> bool:
-        """Returns True if undoing the job's steps (_steps/undoing.py) has decided the outcome.
-
-        A step can have an undo, such as a refund for a charge. If the job gives up with `error`,
-        it is suspended, and later runs call the undos. After the last one,
-        final_undo_error() returns the error with which the job fails for good.
-        """
-        try:
-            failure = final_undo_error(self.job, error)
-        except QueueError as store_error:
-            self._handle_exception(store_error)
-            return True
-        if failure is None:
-            return error is not None and suspend_for_undos(self.job, error)
-        self.error = failure
-        self._set_outcome(_core.OUTCOME_NOT_RETRYABLE)
-        if failure.reason in REASONS_LOGGED_BY_ATTEMPT:  # _failure_hook.py logs the others
-            self._log_failure(failure)
-        return True
-
     def _check_call(self, ok: bool, value: Any) -> bool:
         """Takes the result of a call(), and returns `ok`. An exception sets the outcome."""
         if not ok:
@@ -344,56 +302,55 @@ class Attempt:
         return ok
 
     def _handle_raised(self, error: BaseException) -> None:
-        """Sets the outcome for whatever application code has raised."""
+        """Describes to the library whatever application code has raised."""
+        job = self.job
         if isinstance(error, SystemExit):
-            self._handle_exit(error)
-        elif self.job.is_suspended():
-            log_ignored_exception(self.job, error)
-        else:
-            self._handle_exception(ungrouped(error))
-
-    def _handle_exception(self, error: BaseException) -> None:
-        interrupt, interrupt_error = self._received_interrupt()
-        # An async handler is interrupted by cancelling it. Report the JobTimeout or JobStop.
-        if interrupt_error is not None and isinstance(error, asyncio.CancelledError):
-            error = interrupt_error.with_traceback(error.__traceback__)
-        self.error = error
-        if self._apply_explicit_outcome():
-            log_exception("a handler that had already set its job's outcome", error)
-            return
-        record_error(self.job, error)
-        self._set_outcome(*outcome_of_exception(self.job, error, interrupt))
-        if self.outcome != _core.OUTCOME_STOPPED:
-            self._log_failure(error)
-
-    def _handle_exit(self, error: SystemExit) -> None:
-        self.exit_status = _process.exit_status(error)
-        message = f"the handler called sys.exit({self.exit_status})"
-        self._retire(message)
-        if self._apply_explicit_outcome():
-            return
-        if not self.job.is_suspended():
+            self.exit_status = _process.exit_status(error)
+            message = f"the handler called sys.exit({self.exit_status})"
+            self._retire(message)
             detail = f": {error.code}" if isinstance(error.code, str) and error.code else ""
-            record_error(self.job, error, message + detail)
-            self._set_outcome(_core.OUTCOME_EXITED)
+            self._decide(error, describe(error, message + detail))
+            return
+
+        # An async handler is interrupted by cancelling it. Report the JobTimeout or JobStop.
+        interrupt = self._interrupt_error()
+        if interrupt is not None and isinstance(error, asyncio.CancelledError):
+            error = interrupt.with_traceback(error.__traceback__)
+        elif job._has_steps and isinstance(error, ExceptionGroup):
+            error = deliberate_failure(job, error) or error
+        self._decide(error, classify(error) if job.is_suspended() else describe(error))
+
+    def _decide(self, error: Any = None, description: Description | None = None) -> None:
+        """Lets the library decide the outcome, and logs the error that it says to report."""
+        try:
+            report = self.job._decide(description)
+        except QueueError as store_error:
+            report, error = _core.REPORT_EXCEPTION, store_error
+        if self.job._outcome == _core.OUTCOME_SUSPENDED:
+            self._report_suspension(report, error)
+        elif report:
+            self._report_error(report, error)
+
+    def _report_suspension(self, report: int, error: BaseException) -> None:
+        if report == _core.REPORT_IGNORED and not isinstance(error, SystemExit):
+            log_ignored_exception(self.job, error)
+        # If a step or an undo has raised and so suspended the job, listeners get its exception.
+        self.error = take_retried_error(self.job)
+        if self.error is not None and has_failed_undo(self.job):
+            self._log_failure(self.error)
+
+    def _report_error(self, report: int, error: BaseException) -> None:
+        if report == _core.REPORT_UNDO_END:
+            self.error = end = check_undos(self.job)
+            if end and end.reason in REASONS_LOGGED_BY_ATTEMPT:  # _failure_hook.py logs the others
+                self._log_failure(end)
+            return
+        if not isinstance(error, SystemExit):
+            self.error = error
+        if report == _core.REPORT_EXCEPTION and self.job._outcome != _core.OUTCOME_STOPPED:
             self._log_failure(error)
-
-    def _set_outcome(self, outcome: int, delay_ms: int = USE_BACKOFF) -> None:
-        self.outcome = outcome
-        self.delay_ms = delay_ms
-
-    def _freeze_outcome(self) -> None:
-        """Makes the outcome final. A handler that swallowed an interrupt has not succeeded."""
-        if self.job.is_suspended():
-            self._set_outcome(_core.OUTCOME_SUSPENDED)
-            # If a step or an undo has raised and so suspended the job, listeners get its exception.
-            self.error = take_retried_error(self.job)
-            if self.error is not None and has_failed_undo(self.job):
-                self._log_failure(self.error)
-        elif self.job._interrupt and not self.explicit_outcome:
-            self.outcome = self.job._resolve_outcome(self.outcome)  # timed out or stopped
-        # From now on the job has an outcome, which listeners and cleanups cannot change.
-        self.job._outcome = self.outcome, self.delay_ms
+        elif report == _core.REPORT_IGNORED and self.error is not None:
+            log_exception("a handler that had already set its job's outcome", error)
 
     # ---- 4. rolling back open transactions ----------------------------------------------------
 
@@ -414,20 +371,14 @@ class Attempt:
 
     def _rollbacks(self, last: bool, awaited: bool) -> Iterator[Rollback]:
         """Yields the rollbacks to run. `awaited` says whether the job has run async code."""
-        failed = self.outcome != _core.OUTCOME_DONE
+        failed = self.job._outcome != _core.OUTCOME_DONE
         return self.transactions.rollbacks(last=last, failed=failed, awaited=awaited)
 
     def _handle_uncommitted(self, connection: str, left_by_job: bool) -> None:
-        """Fails the job, or logs an error, after an explicit transaction had to be rolled back.
-
-        A job whose writes were lost must not count as done. It is not retried either, because that
-        would repeat whatever it has committed.
-        """
-        if left_by_job and self.outcome == _core.OUTCOME_DONE:
+        """Fails the job, or logs an error, after an explicit transaction had to be rolled back."""
+        if left_by_job and self.job._apply_rollback():
             self.error = uncommitted(connection)
-            self.explicit_outcome = False
             record_error(self.job, self.error)
-            self._set_outcome(_core.OUTCOME_NOT_RETRYABLE)
             self._log_failure(self.error)
             return
         is_explained_by_exception = left_by_job and self.error is not None
@@ -443,17 +394,15 @@ class Attempt:
 
     def _outcome_event(self) -> tuple[Sequence[Callback], Event | None]:
         """Returns the listeners and the event for the outcome, or ((), None) if nobody listens."""
-        name = _OUTCOME_EVENTS.get(self.outcome)
-        data: dict[str, Any] = {}
-        if self.error is not None and not self.explicit_outcome:
-            if self.outcome != _core.OUTCOME_SUSPENDED:
-                name = "job.exception"
-            data = {"exception": self.error, "outcome": _core.outcome_name(self.outcome)}
+        name = self.job._event
         listeners = self.worker._listeners.get(name or "", ())
         if not name or not listeners:
             return (), None
-        if self.outcome == _core.OUTCOME_RELEASED:
-            data["delay"] = max(self.delay_ms, 0) / 1000
+        data: dict[str, Any] = {}
+        if name == "job.released":
+            data = {"delay": max(self.job._delay_ms, 0) / 1000}
+        elif self.error is not None and name != "job.processed":
+            data = {"exception": self.error, "outcome": _core.outcome_name(self.job._outcome)}
         return listeners, self._event(name, data)
 
     def _event(self, name: str, data: dict[str, Any] | None = None) -> Event:
@@ -476,7 +425,6 @@ class Attempt:
             self._end_transactions()
 
     def _handle_cleanup_error(self, error: BaseException) -> None:
-        """Fails the job after a cleanup error, unless it already has a more severe outcome."""
         if isinstance(error, SystemExit):
             self.exit_status = _process.exit_status(error)
             record_error(self.job, f"a deferred cleanup called sys.exit({self.exit_status})")
@@ -484,13 +432,12 @@ class Attempt:
             record_error(self.job, error)
             log_exception("a deferred cleanup", error)
         self._retire("a deferred cleanup failed")
-        if self.outcome in (_core.OUTCOME_DONE, _core.OUTCOME_RELEASED, _core.OUTCOME_FAILED):
-            self._set_outcome(_core.OUTCOME_CLEANUP_FAILED)
+        self.job._apply_cleanup_failure()
 
     def _settle(self) -> None:
         _streams.flush_output()
         try:
-            self.core.settle(self.job, self.outcome, self.delay_ms)
+            self.core.settle(self.job)
         except Exception as error:
             log_exception(f"settling job {self.job.id}", error)
         _streams.reopen_standard_streams()
@@ -500,14 +447,16 @@ class Attempt:
     def _sentry_scope(self) -> Any:
         if not self.worker._traces_with_sentry:
             return sentry_scope(self.job)
-        return sentry_scope(self.job, lambda: sentry_status(self.outcome, self.error))
+        return sentry_scope(
+            self.job, lambda: sentry_status(_core.outcome_name(self.job._outcome), self.error)
+        )
 
     def _log_failure(self, error: BaseException) -> None:
-        log_failed_attempt(self.job, _core.outcome_name(self.outcome), error)
+        log_failed_attempt(self.job, _core.outcome_name(self.job._outcome), error)
 
-    def _received_interrupt(self) -> tuple[int, BaseException | None]:
-        """Returns the kind of interrupt that the job received and the matching exception."""
-        return self.core.received_interrupt()
+    def _interrupt_error(self) -> BaseException | None:
+        """Returns the exception for the interrupt that the job has received."""
+        return self.core.received_interrupt()[1]
 
     def _retire(self, reason: str) -> None:
         """Makes this child process exit instead of running another job."""

@@ -62,7 +62,6 @@ class ConcurrentAttempt(Attempt):
     async def _arun_stages(self) -> None:
         if self._accept_payload() and self._find_handler() and self._check_connections():
             await self._arun_handler()
-            self._freeze_outcome()  # listeners can no longer call job.release() or job.fail()
             self._uncancel()
             await self._aend_transactions()
 
@@ -125,9 +124,8 @@ class ConcurrentAttempt(Attempt):
         finally:
             del result  # avoids a reference cycle through an exception's traceback
 
-    def _received_interrupt(self) -> tuple[int, BaseException | None]:
-        """Returns the INTERRUPT_* kind or 0, and the error to report instead of CancelledError."""
-        return self.job._interrupt, self.interrupt_error
+    def _interrupt_error(self) -> BaseException | None:
+        return self.interrupt_error
 
     def _retire(self, reason: str) -> None:
         self.core.retire(NO_REASON)

@@ -56,9 +56,9 @@ class FailureHookAttempt(Attempt):
 
         # `_interrupt` is set if a timeout or stop request has arrived meanwhile.
         if self.failure_hook is not None and not self.job._interrupt:
-            ok, hook_error = self.runner.call(self.failure_hook, self.info, error)
-            if not ok:
-                self._handle_raised(hook_error)  # fails this attempt of the internal job
+            if not self._check_call(*self.runner.call(self.failure_hook, self.info, error)):
+                return
+        self._decide()
 
     def _report_dead_job(
         self, info: JobInfo, error: RecordedError | None
@@ -95,7 +95,9 @@ class ConcurrentHook(FailureHookAttempt, ConcurrentAttempt):
             exit_request = await self.runner.afire(*self._report_dead_job(self.info, error))
             self._handle_listener_exit(exit_request)
         if self.failure_hook is not None:
-            self._check_call(*await self.runner.acall(self.failure_hook, self.info, error))
+            if not self._check_call(*await self.runner.acall(self.failure_hook, self.info, error)):
+                return
+        self._decide()
 
 
 def recorded_error(info: JobInfo) -> RecordedError | None:

@@ -23,7 +23,8 @@ from typing import Any
 from . import _core
 from ._branches import is_replaying_to_undo
 from ._core import Job
-from ._reporting import deliberate_failure, record_error
+from ._exceptions import describe
+from ._reporting import record_error
 from ._values import placeholders_of
 from .errors import _interruption
 from .queue import Member, Seconds, Value
@@ -43,8 +44,8 @@ def _check_may_set_outcome(job: Job, method: str) -> None:
         raise RuntimeError(f"{method}(): the job of an event is read-only")
     if job._lease_lost:  # the reservation has ended, so another worker may have the job
         raise _interruption("lease_lost")
-    if job._outcome is not None:
-        outcome = _core.outcome_name(job._outcome[0])
+    if job._has_outcome:
+        outcome = _core.outcome_name(job._outcome)
         raise RuntimeError(f"{method}(): the job's outcome is already set ({outcome})")
     if method in ("done", "retry") and job._kind != "reserved":
         raise RuntimeError(
@@ -58,29 +59,10 @@ def _fail_attempt(job: Job, method: str, delay: Seconds | None, error: Any) -> N
     if error is not None and not isinstance(error, BaseException):
         raise TypeError(f"{method}(): error must be an exception or None, got {error!r}")
     _check_may_set_outcome(job, method)
-    if error is not None:
-        record_error(job, error)
-        if job._has_steps and deliberate_failure(job, error) is not None:
-            # This does not prevent retries: it makes the undos run if this was the job's last try.
-            job._give_up()
-    job._set_outcome(_core.OUTCOME_FAILED, delay, None)
-
-
-def _fail_if_undos_cannot_continue(job: Job) -> None:
-    """Keeps a job from Queue.reserve() that is being undone from being released forever.
-
-    Suppose that "charge" must be undone, but the code always calls release() before it reaches that
-    step. _check_undos() detects this, and makes the job dead whichever outcome is set afterwards.
-    """
-    has_used_steps = job._run is not None
-    if has_used_steps and job.is_undoing():
-        job._check_undos()
-
-
-def _request_undos(job: Job) -> None:
-    """If undos are pending, suspends the job. They run next, and only then is the job dead."""
-    job._give_up()
-    job._suspend_to_undo(_core.OUTCOME_FAILED_BY_HANDLER)
+    if error is None:
+        job._set_outcome(_core.OUTCOME_FAILED, delay)
+    else:
+        job._set_outcome(_core.OUTCOME_FAILED, delay, None, describe(error))
 
 
 class JobMethods:
@@ -101,9 +83,7 @@ class JobMethods:
         if error is not None:
             return _fail_attempt(self, "release", delay, error)
         _check_may_set_outcome(self, "release")
-        if self._kind == "reserved":
-            _fail_if_undos_cannot_continue(self)
-        self._set_outcome(_core.OUTCOME_RELEASED, delay, None)
+        self._set_outcome(_core.OUTCOME_RELEASED, delay)
 
     def throttle(self: Any, delay: Seconds) -> None:
         """Releases the job and pauses similar jobs for `delay`, as after an HTTP 429.
@@ -129,14 +109,12 @@ class JobMethods:
             # attempt here would keep the handler's other asyncio tasks from reaching their undos.
             return
         record_error(self, reason)
-        if undo and self._has_steps:
-            _request_undos(self)
-        self._set_outcome(_core.OUTCOME_FAILED_BY_HANDLER, None, None)
+        self._fail(bool(undo))
 
     def delete(self: Any) -> None:
         """Marks the job as done, even if the handler raises afterwards."""
         _check_may_set_outcome(self, "delete")
-        self._set_outcome(_core.OUTCOME_DONE, None, None)
+        self._set_outcome(_core.OUTCOME_DONE)
 
     def done(self: Any, result: Any = None) -> None:
         """Completes a job obtained from Queue.reserve().

@@ -11,15 +11,7 @@ from contextlib import contextmanager, suppress
 from types import FunctionType, TracebackType
 from typing import TYPE_CHECKING
 
-from .errors import (
-    NotRetryable,
-    QueueError,
-    RecordedError,
-    RetryAfter,
-    StepError,
-    StepFailed,
-    Suspended,
-)
+from .errors import RecordedError, RetryAfter, StepFailed, Suspended
 
 if TYPE_CHECKING:
     from ._core import Job
@@ -145,78 +137,28 @@ def _utf8(text: str) -> bytes:
     return text.encode(errors="backslashreplace")
 
 
-def record_error(job: Job, error: str | BaseException, text: str = "") -> None:
-    """Sets the error that is stored with the job's outcome. `text` replaces its message."""
+def record_error(job: Job, error: str | BaseException) -> None:
+    """Sets the error that is stored with the job's outcome."""
     if isinstance(error, str):
         cls, message, location, trace = "", error, "", ""
     else:
         cls, message, location, trace = describe_error(error)
     job._set_error(
-        _utf8(cls) or None, _utf8(text or message), _utf8(location) or None, _utf8(trace) or None
+        _utf8(cls) or None, _utf8(message), _utf8(location) or None, _utf8(trace) or None
     )
 
 
-# ---- classifying an exception ------------------------------------------------------------------
-
-_MAX_CHAINED_EXCEPTIONS = 16
-
-
-def may_retry(job: Job, error: BaseException, ignore_retry_on: bool = False) -> bool:
-    """Returns False if the error is a NotRetryable, or dont_retry or retry_on excludes it."""
-    if isinstance(error, NotRetryable):
-        return False
-    # The handler's options dont_retry and retry_on list classes by short or qualified name.
-    classes = type(error).__mro__
-    names = {name for c in classes for name in (c.__name__, c.__qualname__, class_name(c))}
-    ignore_retry_on = ignore_retry_on or isinstance(error, RetryAfter)
-    return job._worker is None or job._worker.may_retry(job, names, ignore_retry_on)
-
-
-def deliberate_failure(job: Job, error: BaseException) -> BaseException | None:
-    """Returns the error, or the member of its group, with which the job gives up (rule S17)."""
-    if isinstance(error, ExceptionGroup):
-        for member in error.exceptions:
-            if (failure := deliberate_failure(job, member)) is not None:
-                return failure
-    if _is_caused_by_step(error):
-        return error
-    # Errors such as InvalidStepValue report a bug, and retry_on also excludes every bug.
-    if isinstance(error, QueueError) or may_retry(job, error, ignore_retry_on=True):
-        return None
-    return error
-
-
-def _is_caused_by_step(error: BaseException) -> bool:
-    """Follows only `raise ... from`, because a bug in an `except` block also has a __context__."""
-    for _ in range(_MAX_CHAINED_EXCEPTIONS):
-        if isinstance(ungrouped(error), StepError):
-            return True
-        if error.__cause__ is None:
-            break
-        error = error.__cause__
-    return False
+MAX_CHAINED_EXCEPTIONS = 16
 
 
 def exception_chain(error: BaseException) -> list[BaseException]:
     """Returns the exception followed by its causes."""
     found: list[BaseException] = []
     current: BaseException | None = error
-    while current is not None and current not in found and len(found) < _MAX_CHAINED_EXCEPTIONS:
+    while current is not None and current not in found and len(found) < MAX_CHAINED_EXCEPTIONS:
         found.append(current)
         current = current.__cause__ or current.__context__
     return found
-
-
-def ungrouped(error: BaseException) -> BaseException:
-    """Returns the first StepError inside an ExceptionGroup, or else the error itself.
-
-    An asyncio.TaskGroup wraps the failure of job.astep(), which must still be recognised.
-    """
-    if isinstance(error, ExceptionGroup):
-        for member in map(ungrouped, error.exceptions):
-            if isinstance(member, StepError):
-                return member
-    return error
 
 
 # ---- logging -----------------------------------------------------------------------------------

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 from ._loaded import sentry_client
 from ._reporting import logging_errors
+from .errors import RetryAfter
 from .records import JobInfo
 
 if TYPE_CHECKING:
@@ -68,3 +69,18 @@ def _set_transaction_data(
     transaction.set_data("messaging.message.id", job.id)
     transaction.set_data("messaging.message.retry.count", job.attempt - 1)
     transaction.set_data("messaging.message.receive.latency", waited * 1000)
+
+
+_SENTRY_STATUSES = {
+    "done": "ok",
+    "suspended": "ok",
+    "released": "aborted",
+    "unstarted": "aborted",
+    "stopped": "cancelled",
+    "timed_out": "deadline_exceeded",
+}
+
+
+def sentry_status(outcome: str, error: BaseException | None) -> str:
+    failed = "aborted" if isinstance(error, RetryAfter) else "internal_error"
+    return _SENTRY_STATUSES.get(outcome, failed)

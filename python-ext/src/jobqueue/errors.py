@@ -269,6 +269,8 @@ _CLASSES: dict[str, tuple[type[QueueError], str | None]] = {
     "job_dead": (JobDead, "id"),
     "incomplete": (ActionIncomplete, None),
     "pending": (WaitTimeout, "id"),
+    "uncommitted_transaction": (UncommittedTransaction, None),
+    "invalid_step_value": (InvalidStepValue, None),
     "timed_out": (JobTimeout, None),
     "stopped": (JobStop, None),
     "cancelled": (JobStop, None),
@@ -291,6 +293,8 @@ def _make(
     # A driver's configuration error (wrong password, newer schema) is not a usage error.
     if code == "invalid_argument" or (code == "configuration" and not driver):
         return ValueError(message)
+    if code == "invalid_state":
+        return RuntimeError(message)
     if code == "out_of_memory":
         return MemoryError(message)
     cls, attribute = _CLASSES.get(code, (QueueError, None))

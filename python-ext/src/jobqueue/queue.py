@@ -213,7 +213,7 @@ class Queue(AdminMethods):
             record_error(job, error)
             # If the failure cannot be stored, whoever reserves the job next will fail it instead.
             with suppress(QueueError):
-                job._set_outcome(_core.OUTCOME_UNDECODABLE, None, None)
+                job._set_outcome(_core.OUTCOME_UNDECODABLE)
         return None
 
     # ---- listeners ---------------------------------------------------------------------------

@@ -221,7 +221,7 @@ class JobTester:
 
     def _is_expected(self, attempt: Attempt) -> bool:
         """Whether a test continues after this attempt, which has raised no exception."""
-        return attempt.outcome in _SUCCESSFUL
+        return attempt.job._outcome in _SUCCESSFUL
 
     def _inspect_attempt(self, attempt: Attempt) -> None:
         """Runs after each attempt, and saves its failure for run_pending() to raise."""
@@ -249,16 +249,16 @@ class JobTester:
     def _failure_of(self, attempt: Attempt) -> BaseException | None:
         """Returns the attempt's exception, or an AssertionError if it failed without one."""
         job = attempt.job
-        error: BaseException | None = attempt.error or attempt.decode_error
+        error = attempt.error
         if error is not None:
             return error
-        if attempt.outcome == _core.OUTCOME_UNKNOWN_NAME:
+        if attempt.job._outcome == _core.OUTCOME_UNKNOWN_NAME:
             return AssertionError(
                 f'the job "{job.name}" has no handler; add one with worker.register(task)'
             )
         if self._is_expected(attempt):
             return None
-        outcome = _core.outcome_name(attempt.outcome)
+        outcome = _core.outcome_name(attempt.job._outcome)
         return AssertionError(f'the job "{job.name}" ended with the outcome {outcome}')
 
     # ---- immediate mode ----------------------------------------------------------------------

@@ -110,20 +110,27 @@ static void assert_stored(const char *name, const char *result)
     assert_value(result);
 }
 
-static jobq_step_state throw_error(const jobq_conf *options)
+/* Returns whether the step will be tried again. */
+static bool throw_error(const jobq_conf *options)
 {
-    const jobq_step_failure failure = {"Declined",  "no funds",           "pay.c:1", "trace",
-                                       json("402"), /* is_final */ false, options};
+    const jobq_exception error = {.class_name = jobq__slice_text("Declined"),
+                                  .message = jobq__slice_text("no funds"),
+                                  .where = jobq__slice_text("pay.c:1"),
+                                  .trace = jobq__slice_text("trace")};
+    const int rc = jobq_job_step_failed(job, &step, &error, json("402"), options);
 
-    assert_ok(jobq_job_step_failed(job, &step, &failure));
-    return step.state;
+    assert_in_range(rc, 0, 1);
+    assert_int_equal(step.state, JOBQ_STEP_SUSPENDED);
+    return rc;
 }
 
 /* Fails a step for good, and reaches it again in the next run. */
 static void fail_step(const char *name)
 {
     assert_int_equal(begin(name), JOBQ_STEP_RUNNING);
-    assert_ok(jobq_job_step_failed(job, &step, &(jobq_step_failure){.is_final = true}));
+    assert_ok(jobq_job_step_failed(job, &step,
+                                   &(jobq_exception){.traits = JOBQ_EXCEPTION_NOT_RETRYABLE},
+                                   (jobq_step_value){0}, NULL));
     assert_true(jobq_job_is_suspended(job));
     run_again();
     assert_int_equal(begin(name), JOBQ_STEP_FAILED);
@@ -304,13 +311,13 @@ static void test_retry_continues_from_the_checkpoint(void **state)
         assert_value(i < 2 ? "2" : "300");
         assert_ok(jobq_job_step_checkpoint(job, &step, json(i < 1 ? "2" : "300")));
     }
-    assert_int_equal(throw_error(NULL), JOBQ_STEP_FAILED);
+    assert_false(throw_error(NULL));
     run_again();
     assert_ok(jobq_job_fail(job));
     retry_dead(/* fresh */ false);
     assert_int_equal(begin("loop"), JOBQ_STEP_RUNNING);
     assert_value("300");
-    assert_int_equal(throw_error(NULL), JOBQ_STEP_SUSPENDED);
+    assert_true(throw_error(NULL));
 }
 
 static void test_every_run_sees_the_last_failure(void **state)
@@ -326,7 +333,9 @@ static void test_every_run_sees_the_last_failure(void **state)
     end_suspended();
     assert_true(run());
     begin("charge");
-    throw_error(options);
+    assert_false(throw_error(options));
+    run_again();
+    begin("charge");
     for (int i = 0; i < 2; i++) {
         assert_int_equal(step.state, JOBQ_STEP_FAILED);
         assert_string_equal(step.error_class, "Declined");
@@ -340,6 +349,33 @@ static void test_every_run_sees_the_last_failure(void **state)
     jobq_conf_free(options);
 }
 
+static void test_nested_step_is_refused(void **state)
+{
+    jobq_step inner;
+
+    (void)state;
+    start(NULL, NULL);
+    begin("outer");
+    assert_code(jobq_job_sleep(job, "inner", 1, &inner), JOBQ_ESTATE);
+    assert_ok(jobq_job_step_done(job, &step, json("1")));
+    assert_int_equal(begin("next"), JOBQ_STEP_RUNNING);
+}
+
+/* Rule S2. */
+static void test_no_step_follows_a_lost_result_that_is_used(void **state)
+{
+    (void)state;
+    start(NULL, NULL);
+    begin("charge");
+    assert_ok(jobq_job_step_done_without_result(job, &step, "too large"));
+    assert_code(jobq_job_step_begin(job, "again", NULL, &step), JOBQ_ESTEPVALUE);
+    run_again();
+    assert_int_equal(begin("charge"), JOBQ_STEP_DONE);
+    assert_code(jobq_job_step_begin(job, "again", NULL, &step), JOBQ_ESTEPVALUE);
+    jobq_job_ignore_lost_result(job);
+    assert_int_equal(begin("again"), JOBQ_STEP_RUNNING);
+}
+
 static void test_step_is_not_retried_after_the_deadline(void **state)
 {
     (void)state;
@@ -348,7 +384,7 @@ static void test_step_is_not_retried_after_the_deadline(void **state)
     throw_error(NULL);
     run_after_backoff();
     begin("charge");
-    assert_int_equal(throw_error(NULL), JOBQ_STEP_FAILED);
+    assert_false(throw_error(NULL));
 }
 
 static void test_retry_reopens_only_the_step_that_ended_the_job(void **state)
@@ -486,6 +522,7 @@ static void test_interruption_uses_a_try_of_each_concurrent_step(void **state)
     (void)state;
     start("tries", "2");
     for (int i = 0; i < 2; i++) {
+        jobq_job_allow_overlapping_steps(job);
         assert_int_equal(begin("a"), JOBQ_STEP_RUNNING);
         assert_int_equal(begin("b"), JOBQ_STEP_RUNNING);
         run_after_rescue();
@@ -741,6 +778,7 @@ static void test_concurrent_step_ends_after_the_suspension(void **state)
 
     (void)state;
     start(NULL, NULL);
+    jobq_job_allow_overlapping_steps(job);
     begin("slow");
     running = step;
     wait_for(-1);
@@ -1126,6 +1164,8 @@ int main(void)
         STEP_TEST(test_invalid_arguments_are_rejected),
         STEP_TEST(test_retry_continues_from_the_checkpoint),
         STEP_TEST(test_every_run_sees_the_last_failure),
+        STEP_TEST(test_nested_step_is_refused),
+        STEP_TEST(test_no_step_follows_a_lost_result_that_is_used),
         STEP_TEST(test_step_is_not_retried_after_the_deadline),
         STEP_TEST(test_retry_reopens_only_the_step_that_ended_the_job),
         STEP_TEST(test_progress_renews_the_tries_of_a_rescued_job),

@@ -6,12 +6,14 @@
  *
  *     a-f  a function with an undo       n  a function without one     .  a commit
  *     k    a call with an undo           w  a wait for a signal        !  a bug
+ *     #    a call of fail()
  *     l    a call without one
  *
  * The trace has the letter of each function that starts, and the capital letter for its undo.
  */
 #include "harness/actions.h"
 #include "unit/core/store.h"
+#include <jobqueue/sys/attempt.h>
 
 #include <ctype.h>
 #include <jobqueue/jobqueue.h>
@@ -73,7 +75,9 @@ static int run_function(jobq_job *job, char letter, jobq_step *step)
     if (during_function)
         during_function(letter);
     if (strchr(failing, letter))
-        return jobq_job_step_failed(job, step, &(jobq_step_failure){.message = "refused"});
+        return jobq_job_step_failed(job, step,
+                                    &(jobq_exception){.message = jobq__slice_text("refused")},
+                                    (jobq_step_value){0}, NULL);
     return jobq_job_step_done(job, step, (jobq_step_value){0});
 }
 
@@ -112,9 +116,13 @@ static int run_step(jobq_job *job, char letter, jobq_step *step)
 static jobq_outcome handle(jobq_job *job)
 {
     const char *next = strcmp(jobq_job_id(job), id) == 0 ? handler : child_handler;
+    jobq_exception uncaught = {.traits = JOBQ_EXCEPTION_FROM_STEP | JOBQ_EXCEPTION_NOT_RETRYABLE};
     jobq_step step = {.state = JOBQ_STEP_DONE};
+    jobq_decision decision;
 
     for (; *next && step.state == JOBQ_STEP_DONE; next++) {
+        if (*next == '#')
+            return JOBQ_OUTCOME_FAILED_BY_HANDLER;
         if (*next == '!')
             return JOBQ_OUTCOME_NOT_RETRYABLE;
         if (run_step(job, *next, &step) < 0)
@@ -122,10 +130,9 @@ static jobq_outcome handle(jobq_job *job)
     }
     if (step.state != JOBQ_STEP_FAILED || jobq_job_is_suspended(job))
         return JOBQ_OUTCOME_DONE;
-    jobq_job_set_error(job, NULL, 0, step.error_message, strlen(step.error_message), NULL, 0, NULL,
-                       0);
-    jobq_job_give_up(job);
-    return JOBQ_OUTCOME_NOT_RETRYABLE;
+    uncaught.message = jobq__slice_text(step.error_message);
+    jobq_attempt_decide(job, &uncaught, &decision);
+    return decision.outcome;
 }
 
 /* ---- helpers --------------------------------------------------------------------------------- */
@@ -203,6 +210,13 @@ static void test_undos_run_newest_first_including_the_failed_step(void **state)
     assert_dead("anbccCBA", "not_retryable");
     assert_string_equal(keys['c'], keys['C']);
     assert_string_not_equal(keys['a'], keys['b']);
+}
+
+static void test_failing_a_job_runs_its_undos(void **state)
+{
+    (void)state;
+    start("ab#", "");
+    assert_dead("abBA", "failed_by_handler");
 }
 
 static void test_only_a_step_with_an_undo_costs_a_second_write(void **state)
@@ -624,6 +638,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_undos_run_newest_first_including_the_failed_step),
+        TEST(test_failing_a_job_runs_its_undos),
         TEST(test_only_a_step_with_an_undo_costs_a_second_write),
         TEST(test_steps_before_a_commit_are_neither_undone_nor_repeated),
         TEST(test_bug_undoes_nothing_until_the_dead_job_is_cancelled),

@@ -122,16 +122,11 @@ static void test_run_options_override_constructor(void **state)
     jobq_conf_free(overrides);
 }
 
-static bool is_same_name(void *thrown, const char *name)
+static bool may_retry(jobq_worker *worker, jobq_job *job, char thrown)
 {
-    return strcmp(thrown, name) == 0;
-}
-
-static bool may_retry(const jobq_worker *worker, const jobq_job *job, char thrown)
-{
-    char name[] = {thrown, 0};
-
-    return jobq_worker_may_retry(worker, job, is_same_name, name, /* requested */ false);
+    job->owner = worker;
+    return jobq__worker_may_retry(job, &(jobq_exception){.class_name = {&thrown, 1}},
+                                  /* ignore_retry_on */ false);
 }
 
 /* The handler's option overrides the worker's. */

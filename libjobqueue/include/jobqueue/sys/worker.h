@@ -7,8 +7,8 @@
  *     role = jobq_worker_start(worker, queues, n, NULL, &code);
  *     if (role == JOBQ_ROLE_MASTER) return code;             // the pool has exited
  *     while ((step = jobq_worker_next(worker, &job, &event)) > 0) {
- *         if (step == JOBQ_STEP_JOB) { run the handler; jobq_job_settle(job, ...); }
- *         else if (step == JOBQ_STEP_HOOK) { run the failure hook; jobq_job_settle(job, ...); }
+ *         if (step == JOBQ_STEP_JOB) { run the handler, and end the attempt (attempt.h) }
+ *         else if (step == JOBQ_STEP_HOOK) { run the failure hook, and end the attempt }
  *         else { call the event's listeners }
  *     }
  *     return jobq_worker_finish(worker);                     // does not return in a child
@@ -24,6 +24,7 @@
 #ifndef JOBQUEUE_SYS_WORKER_H
 #define JOBQUEUE_SYS_WORKER_H
 
+#include <jobqueue/sys/attempt.h>
 #include <jobqueue/sys/binding.h>
 #include <jobqueue/sys/events.h>
 #include <jobqueue/worker.h>
@@ -87,13 +88,6 @@ JOBQ_API int jobq_worker_handler_index(const jobq_worker *worker, const jobq_job
  * of its name is registered, and otherwise JOBQ_OUTCOME_UNKNOWN_NAME. @since 0.1 */
 JOBQ_API jobq_outcome jobq_worker_missing_handler_outcome(const jobq_worker *worker,
                                                           jobq_slice name);
-
-/* Returns whether the options `dont_retry` and `retry_on` allow a retry after the job's exception.
- * `is_instance` reports whether `exception` has the named class or a subclass of it. `requested`
- * means that the exception asks for a retry, so that `retry_on` need not list it. @since 0.1 */
-JOBQ_API bool jobq_worker_may_retry(const jobq_worker *worker, const jobq_job *job,
-                                    bool (*is_instance)(void *exception, const char *class_name),
-                                    void *exception, bool requested);
 
 /* Returns whether the job's handler has the option maps=object, with which PHP decodes the maps in
  * a payload as objects instead of arrays. */
@@ -344,12 +338,6 @@ JOBQ_API void jobq_job_fatal(jobq_job *job, const char *text, size_t n);
 /* Records why the handler's result cannot be stored. `text` is copied, and readers of the result
  * receive it as a payload error. @since 0.1 */
 JOBQ_API void jobq_job_set_result_error(jobq_job *job, const char *text, size_t n);
-
-/* Returns the outcome to settle with when a handler has ended with `outcome` without settling the
- * job explicitly. After an interruption DONE, FAILED and EXITED become TIMED_OUT or STOPPED,
- * because a handler that swallows the interruption has not completed its work. jobq_worker_run
- * calls this itself. */
-JOBQ_API jobq_outcome jobq_job_resolve_outcome(jobq_job *job, jobq_outcome outcome);
 
 /* Declares that the handler can only have been interrupted at a point where it expects cancellation
  * (such as an `await`) and has left no thread running. The process is then reused, unless it has

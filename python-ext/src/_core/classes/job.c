@@ -99,6 +99,7 @@ PyObject *core_job_make(core_queue *queue, jobq_job *job, core_job_kind kind, Py
     self->lock = queue->parent ? &queue->parent->lock : &queue->lock;
     self->job = job;
     self->kind = kind;
+    self->decision.delay_ms = -1;
     self->has_steps = jobq_job_may_have_steps(job);
     self->needs_lock = kind == CORE_JOB_RESERVED; /* it uses the Queue's connection */
     core_job_copy_numbers(self);
@@ -116,7 +117,6 @@ void core_job_detach(core_job *job)
         jobq_job_free(job->job);
     }
     job->job = NULL;
-    Py_CLEAR(job->worker);
 }
 
 bool core_job_check_not_ended(core_job *self)
@@ -137,7 +137,6 @@ static int job_traverse(core_job *self, visitproc visit, void *arg)
     Py_VISIT(self->tags);
     Py_VISIT(self->cleanups);
     Py_VISIT(self->step_state);
-    Py_VISIT(self->worker);
     Py_VISIT((PyObject *)self->queue);
     return 0;
 }
@@ -149,7 +148,6 @@ static int job_clear(core_job *self)
     Py_CLEAR(self->tags);
     Py_CLEAR(self->cleanups);
     Py_CLEAR(self->step_state);
-    Py_CLEAR(self->worker);
     return 0;
 }
 
@@ -166,7 +164,6 @@ static void job_dealloc(core_job *self)
     Py_XDECREF(self->name);
     Py_XDECREF(self->queue_name);
     Py_XDECREF(self->flow_id);
-    Py_XDECREF(self->outcome);
     Py_XDECREF((PyObject *)self->queue);
     Py_XDECREF(self->module);
     PyObject_GC_Del(self);
@@ -234,9 +231,11 @@ static PyMemberDef members[] = {
     {"_concurrent", T_BOOL, offsetof(core_job, concurrent), READONLY, NULL},
     {"_has_steps", T_BOOL, offsetof(core_job, has_steps), 0, NULL},
     {"_lease_lost", T_BOOL, offsetof(core_job, lease_lost), READONLY, NULL},
-    {"_outcome", T_OBJECT, offsetof(core_job, outcome), 0, NULL},
+    {"_has_outcome", T_BOOL, offsetof(core_job, has_outcome), READONLY, NULL},
+    {"_outcome", T_INT, offsetof(core_job, decision.outcome), 0, NULL},
+    {"_delay_ms", T_LONGLONG, offsetof(core_job, decision.delay_ms), READONLY, NULL},
+    {"_event", T_STRING, offsetof(core_job, decision.event), READONLY, NULL},
     {"_cleanups", T_OBJECT, offsetof(core_job, cleanups), 0, NULL},
-    {"_worker", T_OBJECT, offsetof(core_job, worker), 0, NULL},
     {"_run", T_OBJECT, offsetof(core_job, step_state), 0, NULL},
     {NULL, 0, 0, 0, NULL},
 };

@@ -48,11 +48,12 @@ typedef struct {
     long long numbers[CORE_JOB_COPIED_NUMBERS]; /* indexed by JOBQ_JOB_* */
     PyObject *id, *name, *queue_name, *flow_id, *payload, *context, *tags;
 
+    bool has_outcome;       /* by release(), fail() or delete(), or because the handler has ended */
+    jobq_decision decision; /* what the worker settles the job with */
+
     /* The state of this run. Each may be NULL. */
-    PyObject *outcome;    /* once it is final: the tuple (outcome, delay in ms or -1 for none) */
     PyObject *cleanups;   /* the list of callables that were passed to Job.defer() */
     PyObject *step_state; /* what jobqueue/_steps/run.py tracks, as Job._run */
-    PyObject *worker;     /* the native Worker while it runs the job */
 
     core_queue *queue; /* the Queue that the job belongs to */
     /* `lock` is held during store calls, and normally points to the lock of `queue`. A concurrent
@@ -72,6 +73,11 @@ void core_job_copy_numbers(core_job *self);
 void core_job_detach(core_job *job);
 /* Raises RuntimeError and returns false if the job has ended. */
 bool core_job_check_not_ended(core_job *self);
+
+/* An "O&" converter from the tuple of _exceptions.describe() to a jobq_exception that borrows it. */
+int core_exception_read(PyObject *description, void *exception_out);
+PyObject *core_exception_effects(PyObject *module, PyObject *args);
+PyObject *core_check_step_caller(PyObject *module, PyObject *args);
 
 /* The type's method table (job_methods.c). */
 extern PyMethodDef core_job_methods[];

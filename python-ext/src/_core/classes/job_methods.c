@@ -204,7 +204,10 @@ PyMethodDef core_job_methods[] = {
     {"_set_result", METHOD(core_job_set_result), METH_VARARGS, NULL},
     {"_set_error", METHOD(core_job_set_error), METH_VARARGS, NULL},
     {"_set_outcome", METHOD(core_job_set_outcome), METH_VARARGS, NULL},
-    {"_resolve_outcome", METHOD(core_job_resolve_outcome), METH_O, NULL},
+    {"_fail", METHOD(core_job_fail), METH_O, NULL},
+    {"_decide", METHOD(core_job_decide), METH_O, NULL},
+    {"_apply_rollback", METHOD(core_job_apply_rollback), METH_NOARGS, NULL},
+    {"_apply_cleanup_failure", METHOD(core_job_apply_cleanup_failure), METH_NOARGS, NULL},
     {"_done_statement", METHOD(core_job_done_statement), METH_VARARGS, NULL},
 
     /* Timeouts and stop requests (job_lease.c). */
@@ -230,8 +233,6 @@ PyMethodDef core_job_methods[] = {
 
     /* Reversing the steps of a failed job (step_undo.c). */
     {"_commit", METHOD(core_job_commit), METH_NOARGS, NULL},
-    {"_give_up", METHOD(core_job_give_up), METH_NOARGS, NULL},
-    {"_suspend_to_undo", METHOD(core_job_suspend_to_undo), METH_VARARGS, NULL},
     {"_check_undos", METHOD(core_job_check_undos), METH_NOARGS, NULL},
     {NULL, NULL, 0, NULL},
 };

@@ -54,7 +54,7 @@ static inline bool core_job_require_active(core_job *self, const char *method)
 {
     if (core_job_check_not_ended(self) && self->kind == CORE_JOB_EVENT) {
         PyErr_Format(PyExc_RuntimeError, "%s(): the job of an event is read-only", method);
-    } else if (self->kind == CORE_JOB_RESERVED && self->outcome) {
+    } else if (self->kind == CORE_JOB_RESERVED && self->has_outcome) {
         PyErr_Format(PyExc_RuntimeError, "%s(): the job has ended", method);
     }
     return !PyErr_Occurred();
@@ -64,7 +64,10 @@ static inline bool core_job_require_active(core_job *self, const char *method)
 PyObject *core_job_set_result(core_job *self, PyObject *args);
 PyObject *core_job_set_outcome(core_job *self, PyObject *args);
 PyObject *core_job_set_error(core_job *self, PyObject *args);
-PyObject *core_job_resolve_outcome(core_job *self, PyObject *value);
+PyObject *core_job_fail(core_job *self, PyObject *undo);
+PyObject *core_job_decide(core_job *self, PyObject *description);
+PyObject *core_job_apply_rollback(core_job *self, PyObject *unused);
+PyObject *core_job_apply_cleanup_failure(core_job *self, PyObject *unused);
 PyObject *core_job_done_statement(core_job *self, PyObject *args);
 
 /* job_lease.c */

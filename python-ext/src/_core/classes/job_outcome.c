@@ -4,8 +4,8 @@
  *
  *     in the application      the package calls
  *     return 42               _set_result(42, convert)
- *     raise ValueError("x")   _set_error(b"ValueError", b"x", location, trace)
- *     job.release(30)         _set_outcome(OUTCOME_RELEASED, 30, None)
+ *     raise ValueError("x")   _decide(describe(error))
+ *     job.release(30)         _set_outcome(OUTCOME_RELEASED, 30)
  *
  * In a handler, these calls only change the Job in memory. After the handler has ended, the worker
  * settles the job, which means that it writes the outcome to the store. A job from Queue.reserve()
@@ -67,29 +67,135 @@ PyObject *core_job_set_result(core_job *self, PyObject *args)
     return store_exception_as_result(self);
 }
 
-/* _set_outcome(outcome, delay or None, result) */
+/* The names end with an empty one, and need no GIL. */
+static bool is_instance(void *class_names, const char *wanted)
+{
+    for (const char *name = class_names; *name; name += strlen(name) + 1) {
+        if (strcmp(name, wanted) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static int read_text(PyObject *bytes, void *slice_out)
+{
+    char *p;
+    Py_ssize_t n;
+    if (PyBytes_AsStringAndSize(bytes, &p, &n) < 0) {
+        return 0;
+    }
+    *(jobq_slice *)slice_out = (jobq_slice){n ? p : NULL, (size_t)n};
+    return 1;
+}
+
+int core_exception_read(PyObject *description, void *exception_out)
+{
+    jobq_exception *out = exception_out;
+    PyObject *class_names;
+    long long retry_after_ms;
+    if (!PyArg_ParseTuple(description, "ILS(O&O&O&O&)", &out->traits, &retry_after_ms, &class_names,
+                          read_text, &out->class_name, read_text, &out->message, read_text,
+                          &out->where, read_text, &out->trace)) {
+        return 0;
+    }
+    if (!out->message.p) {
+        out->message.p = ""; /* an empty message is not an unknown one */
+    }
+    out->retry_after_ms = retry_after_ms;
+    out->is_instance = is_instance;
+    out->object = PyBytes_AsString(class_names);
+    return 1;
+}
+
+/* exception_effects(description, job) returns (is retryable, gives up, fails its step). `job` may
+ * also be an object that only imitates a Job. */
+PyObject *core_exception_effects(PyObject *module, PyObject *args)
+{
+    jobq_exception exception;
+    PyObject *object;
+    if (!PyArg_ParseTuple(args, "O&O", core_exception_read, &exception, &object)) {
+        return NULL;
+    }
+    const bool is_job = PyObject_TypeCheck(object, (PyTypeObject *)core_state_of(module)->job_type);
+    const jobq_job *job = is_job ? ((core_job *)object)->job : NULL;
+    return Py_BuildValue("(NNN)", PyBool_FromLong(jobq_exception_is_retryable(&exception, job)),
+                         PyBool_FromLong(jobq_exception_gives_up(&exception, job)),
+                         PyBool_FromLong(jobq_exception_fails_step(&exception, job)));
+}
+
+/* Takes the result of the library's call that sets `outcome`. */
+static PyObject *note_outcome(core_job *self, jobq_outcome outcome, int rc)
+{
+    self->lease_lost = rc == JOBQ_ELEASE;
+    if (!core_check(self->state, rc)) {
+        return NULL;
+    }
+    self->has_outcome = true;
+    self->decision.outcome = outcome;
+    Py_RETURN_NONE;
+}
+
+/* _set_outcome(outcome[, delay or None[, result[, description of an error]]]) */
 PyObject *core_job_set_outcome(core_job *self, PyObject *args)
 {
-    PyObject *delay, *result;
+    PyObject *delay = Py_None, *result = Py_None;
+    jobq_exception error = {0};
     int64_t delay_ms = -1; /* none was given */
     int outcome, rc = 0;
-    if (!PyArg_ParseTuple(args, "iOO", &outcome, &delay, &result) ||
+    if (!PyArg_ParseTuple(args, "i|OOO&", &outcome, &delay, &result, core_exception_read, &error) ||
         (delay != Py_None && !core_read_duration(delay, "delay", &delay_ms)) ||
         !core_job_check_not_ended(self) || !set_result(self, result)) {
         return NULL;
     }
-    if (self->kind == CORE_JOB_RESERVED) {
-        CALL_LOCKED(self, rc, jobq_job_settle(self->job, (jobq_outcome)outcome, delay_ms));
-    } else {
-        jobq_job_record_outcome(self->job, (jobq_outcome)outcome, delay_ms);
-    }
+    JOB_CALL(self, self->needs_lock || self->has_steps, rc,
+             jobq_attempt_set_outcome(self->job, (jobq_outcome)outcome, delay_ms, &error));
+    return note_outcome(self, (jobq_outcome)outcome, rc);
+}
 
-    self->lease_lost = rc == JOBQ_ELEASE;
-    if (core_check(self->state, rc)) {
-        Py_XDECREF(self->outcome);
-        self->outcome = Py_BuildValue("(iL)", outcome, (long long)delay_ms);
+/* _fail(undo) follows _set_error(). */
+PyObject *core_job_fail(core_job *self, PyObject *undo)
+{
+    int rc = 0;
+    JOB_CALL(self, self->needs_lock || self->has_steps, rc,
+             jobq_attempt_fail(self->job, NULL, undo == Py_True));
+    return note_outcome(self, JOBQ_OUTCOME_FAILED_BY_HANDLER, rc);
+}
+
+/* _decide(description of the handler's exception, or None) fills self->decision, and returns its
+ * REPORT_*. In place of REPORT_LAST_ERROR, it raises that error. */
+PyObject *core_job_decide(core_job *self, PyObject *description)
+{
+    jobq_exception exception;
+    const bool has_raised = description != Py_None;
+    const bool may_use_store = self->has_steps || (has_raised && self->needs_lock);
+    if ((has_raised && !core_exception_read(description, &exception)) ||
+        !core_job_begin_call(self, may_use_store)) {
+        return NULL;
     }
-    return PyErr_Occurred() ? NULL : Py_NewRef(Py_None);
+    if (may_use_store) {
+        WITHOUT_GIL(
+            jobq_attempt_decide(self->job, has_raised ? &exception : NULL, &self->decision));
+        core_lock_release(self->lock);
+    } else {
+        jobq_attempt_decide(self->job, has_raised ? &exception : NULL, &self->decision);
+    }
+    self->has_outcome = true;
+    if (self->decision.report == JOBQ_REPORT_LAST_ERROR) {
+        return core_none_or_raise(self->state, jobq_error_code(jobq_error_last()));
+    }
+    return PyLong_FromLong(self->decision.report);
+}
+
+PyObject *core_job_apply_rollback(core_job *self, PyObject *Py_UNUSED(unused))
+{
+    return PyBool_FromLong(jobq_decision_apply_rollback(&self->decision));
+}
+
+PyObject *core_job_apply_cleanup_failure(core_job *self, PyObject *Py_UNUSED(unused))
+{
+    jobq_decision_apply_cleanup_failure(&self->decision);
+    Py_RETURN_NONE;
 }
 
 /* _set_error(class, message, location, trace), each as bytes or None */
@@ -105,17 +211,6 @@ PyObject *core_job_set_error(core_job *self, PyObject *args)
     jobq_job_set_error(self->job, class, (size_t)class_n, message, (size_t)message_n, location,
                        (size_t)location_n, trace, (size_t)trace_n);
     Py_RETURN_NONE;
-}
-
-/* Returns the outcome to record instead of `value`. A handler that caught JobTimeout or JobStop has
- * not finished its work, so its job counts as timed out or stopped. */
-PyObject *core_job_resolve_outcome(core_job *self, PyObject *value)
-{
-    const long outcome = PyLong_AsLong(value);
-    if (PyErr_Occurred() || !core_job_check_not_ended(self)) {
-        return NULL;
-    }
-    return PyLong_FromLong(jobq_job_resolve_outcome(self->job, (jobq_outcome)outcome));
 }
 
 /* _done_statement(JOBQ_PLACEHOLDER_*, result) returns the (SQL, parameters) with which the

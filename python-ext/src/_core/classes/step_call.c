@@ -63,22 +63,9 @@ bool core_job_lock(core_job *self)
         return false;
     }
     self->used_store = true; /* makes the worker wait for the lock before it ends the job */
-    return core_job_begin_call(self, /* lock */ true);
-}
-
-/* Like core_job_lock, but also fails once the handler has called release(), fail() or delete().
- * These set self->outcome, a tuple that starts with a jobq_outcome. */
-bool core_job_lock_for_step(core_job *self)
-{
-    if (!core_job_lock(self)) {
+    if (!core_job_begin_call(self, /* lock */ true)) {
         return false;
     }
-    if (self->outcome) {
-        PyErr_Format(
-            PyExc_RuntimeError, "cannot run a step: the job's outcome is already set (%s)",
-            jobq_outcome_name((jobq_outcome)PyLong_AsLong(PyTuple_GetItem(self->outcome, 0))));
-        core_lock_release(self->lock);
-        return false;
-    }
+    jobq_job_allow_overlapping_steps(self->job); /* in threads and asyncio tasks */
     return true;
 }

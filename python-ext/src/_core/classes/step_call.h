@@ -12,8 +12,6 @@
 /* Takes the job's lock. That serializes the steps of a job, and keeps the worker from ending the
  * job while another thread reads a step. Returns false after raising. */
 bool core_job_lock(core_job *self);
-/* The same, but also fails after release(), fail() or delete(). */
-bool core_job_lock_for_step(core_job *self);
 
 /* Returns the step as the tuple that step_call.c describes, or NULL after raising. */
 PyObject *core_step_make_tuple(core_job *self, const jobq_step *step);
@@ -31,7 +29,7 @@ static inline jobq_step_value core_step_borrow_value(PyObject *bytes)
 #define STEP_CALL(job, step, result, call)                   \
     do {                                                     \
         int rc_;                                             \
-        if (core_job_lock_for_step(job)) {                   \
+        if (core_job_lock(job)) {                            \
             WITHOUT_GIL(rc_ = (call));                       \
             if (core_check((job)->state, rc_)) {             \
                 result = core_step_make_tuple(job, &(step)); \

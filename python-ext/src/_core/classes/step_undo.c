@@ -18,30 +18,6 @@ PyObject *core_job_commit(core_job *self, PyObject *Py_UNUSED(unused))
     return result;
 }
 
-/* _give_up() only marks the job, and does not prevent a retry. If this attempt's outcome would fail
- * the job for good, the mark makes the pending undos run first. */
-PyObject *core_job_give_up(core_job *self, PyObject *Py_UNUSED(unused))
-{
-    if (!core_job_check_not_ended(self)) {
-        return NULL;
-    }
-    jobq_job_give_up(self->job);
-    Py_RETURN_NONE;
-}
-
-/* _suspend_to_undo(outcome) suspends a failing job at once, so that its pending undos run before
- * the failure is reported. Returns whether it has done so. */
-PyObject *core_job_suspend_to_undo(core_job *self, PyObject *args)
-{
-    int outcome, rc;
-    if (!PyArg_ParseTuple(args, "i", &outcome) || !core_job_lock(self)) {
-        return NULL;
-    }
-    WITHOUT_GIL(rc = jobq_job_suspend_to_undo(self->job, (jobq_outcome)outcome));
-    core_lock_release(self->lock);
-    return core_check(self->state, rc) ? PyBool_FromLong(rc) : NULL;
-}
-
 PyObject *core_job_is_undoing(core_job *self, PyObject *Py_UNUSED(unused))
 {
     int rc;
@@ -63,7 +39,7 @@ PyObject *core_job_check_undos(core_job *self, PyObject *Py_UNUSED(unused))
     if (!core_job_lock(self)) {
         return NULL;
     }
-    WITHOUT_GIL(rc = jobq_job_check_undos(self->job, &end));
+    WITHOUT_GIL(rc = jobq_attempt_check_undos(self->job, &end));
     core_lock_release(self->lock);
     if (rc <= 0) {
         return core_none_or_raise(self->state, rc);

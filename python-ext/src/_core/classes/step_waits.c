@@ -81,7 +81,7 @@ static PyObject *call_children(core_job *self, const char *name, const jobq_call
 {
     jobq_step step = {0};
     int rc = 0;
-    if (!core_job_lock_for_step(self)) {
+    if (!core_job_lock(self)) {
         return NULL;
     }
 

@@ -14,6 +14,18 @@
 #include "classes/step_call.h"
 #include "codec/codec.h"
 
+/* check_step_caller(name, enclosing step or None, open connection or None) */
+PyObject *core_check_step_caller(PyObject *module, PyObject *args)
+{
+    core_str_arg name = {.name = "name"};
+    const char *enclosing, *connection;
+    if (!PyArg_ParseTuple(args, "O&zz", core_str_arg_read, &name, &enclosing, &connection)) {
+        return NULL;
+    }
+    return core_none_or_raise(core_state_of(module),
+                              jobq_step_check_caller(name.p, enclosing, connection));
+}
+
 /* _step_begin(name, options, undoable) begins a step, or returns its stored outcome. `undoable` is
  * truthy if the step has an undo, a function that reverses it. */
 PyObject *core_job_step_begin(core_job *self, PyObject *args)
@@ -84,18 +96,16 @@ PyObject *core_job_step_done_without_result(core_job *self, PyObject *args)
     return result;
 }
 
-/* _step_failed(handle, (class, message, location, trace) as bytes, code, is final, options) stores
- * the exception of a step's function. `code` is its attribute code or errno, or None. A final
- * failure is not retried. */
+/* _step_failed(handle, description, code, options) stores the exception of a step's function.
+ * `code` is its attribute code or errno, or None. Returns (step, whether it is retried). */
 PyObject *core_job_step_failed(core_job *self, PyObject *args)
 {
     Py_ssize_t handle;
-    jobq_step_failure failure = {0};
-    int is_final;
+    jobq_exception exception;
+    int rc = 0;
     PyObject *code, *options, *result = NULL;
-    if (!PyArg_ParseTuple(args, "n(yyyy)OpO!", &handle, &failure.error_class, &failure.message,
-                          &failure.where, &failure.trace, &code, &is_final, &PyDict_Type,
-                          &options)) {
+    if (!PyArg_ParseTuple(args, "nO&OO!", &handle, core_exception_read, &exception, &code,
+                          &PyDict_Type, &options)) {
         return NULL;
     }
 
@@ -105,15 +115,14 @@ PyObject *core_job_step_failed(core_job *self, PyObject *args)
     }
     jobq_step step = {.state = JOBQ_STEP_RUNNING, .handle = (size_t)handle};
     jobq_conf *conf = core_conf_make(self->state, JOBQ_SCOPE_HANDLER, options);
-    failure.code = core_step_borrow_value(bytes);
-    failure.is_final = is_final;
-    failure.options = conf;
+    const jobq_step_value value = core_step_borrow_value(bytes);
     if (conf) {
-        STEP_CALL(self, step, result, jobq_job_step_failed(self->job, &step, &failure));
+        STEP_CALL(self, step, result,
+                  rc = jobq_job_step_failed(self->job, &step, &exception, value, conf));
     }
     jobq_conf_free(conf);
     Py_DECREF(bytes);
-    return result;
+    return result ? Py_BuildValue("(NN)", result, PyBool_FromLong(rc)) : NULL;
 }
 
 /* _steps_caught(tuple of handles) says that the handler runs steps concurrently, and that it has

@@ -46,10 +46,6 @@ PyObject *core_job_is_suspended(core_job *self, PyObject *unused);
 
 /* Makes the steps so far final, so that they are never undone. */
 PyObject *core_job_commit(core_job *self, PyObject *unused);
-/* Only marks the job: if this attempt would fail it for good, the undos run first. */
-PyObject *core_job_give_up(core_job *self, PyObject *unused);
-/* Suspends a failing job at once, so that its next run executes the undos. */
-PyObject *core_job_suspend_to_undo(core_job *self, PyObject *args);
 PyObject *core_job_is_undoing(core_job *self, PyObject *unused);
 /* After the handler has ended: returns why the job must now fail (for example, its last undo has
  * run), or None. */

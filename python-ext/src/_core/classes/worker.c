@@ -194,33 +194,6 @@ static PyObject *worker_listen(core_worker *self, PyObject *event)
     return name ? core_none_or_raise(self->state, jobq_worker_listen(self->worker, name)) : NULL;
 }
 
-/* The library calls this for the classes listed in dont_retry and retry_on. */
-static bool is_class_of_exception(void *class_names, const char *name)
-{
-    PyObject *key = PyErr_Occurred() ? NULL : core_str_or_none(name);
-    const bool found = key && PySet_Contains(class_names, key) == 1;
-    Py_XDECREF(key);
-    return found;
-}
-
-/* may_retry(job, class_names, requested) returns whether the options dont_retry and retry_on allow
- * a retry after an exception. `class_names` is a set with the names of its class and base classes.
- * `requested` means that the exception itself asks for a retry. */
-static PyObject *worker_may_retry(core_worker *self, PyObject *args)
-{
-    core_job *job;
-    PyObject *names;
-    int requested;
-    if (!PyArg_ParseTuple(args, "O!O!p:may_retry", self->state->job_type, &job, &PySet_Type, &names,
-                          &requested) ||
-        !core_job_check_not_ended(job)) {
-        return NULL;
-    }
-    const bool retries =
-        jobq_worker_may_retry(self->worker, job->job, is_class_of_exception, names, requested);
-    return PyErr_Occurred() ? NULL : PyBool_FromLong(retries);
-}
-
 /* ---- control --------------------------------------------------------------------------------- */
 
 /* Asks the worker to replace this child process. If the child dies before the job ends, the job's
@@ -417,7 +390,6 @@ static PyMethodDef methods[] = {
     {"set_resolved_options", METHOD(worker_set_resolved_options), METH_O, NULL},
     {"missing_handler_outcome", METHOD(worker_missing_handler_outcome), METH_O, NULL},
     {"listen", METHOD(worker_listen), METH_O, NULL},
-    {"may_retry", METHOD(worker_may_retry), METH_VARARGS, NULL},
 
     /* The worker's loop, in the order of use */
     {"start", METHOD(core_worker_start), METH_VARARGS, NULL},

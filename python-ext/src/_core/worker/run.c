@@ -162,14 +162,13 @@ PyObject *core_worker_mark_concurrent(core_worker *self, PyObject *Py_UNUSED(arg
     Py_RETURN_NONE;
 }
 
-/* settle(job, outcome, delay in ms or -1) records the outcome of the current job or a concurrent
- * one, and invalidates its Job. With -1, a failed job uses its backoff. */
+/* settle(job) stores the decision for the current job or a concurrent one, and invalidates its
+ * Job. */
 PyObject *core_worker_settle(core_worker *self, PyObject *args)
 {
     core_job *job;
-    int outcome, rc = -1;
-    long long delay_ms;
-    if (!PyArg_ParseTuple(args, "O!iL:settle", self->state->job_type, &job, &outcome, &delay_ms) ||
+    int rc = -1;
+    if (!PyArg_ParseTuple(args, "O!:settle", self->state->job_type, &job) ||
         !core_job_check_not_ended(job)) {
         return NULL;
     }
@@ -178,9 +177,10 @@ PyObject *core_worker_settle(core_worker *self, PyObject *args)
      * job's lock waits for that call. WORKER_CALL would not, since it locks nothing in a child. */
     const bool may_be_in_store_call = job->used_store || job->concurrent;
     if (!may_be_in_store_call) {
-        WORKER_CALL(self, rc, jobq_job_settle(job->job, (jobq_outcome)outcome, delay_ms));
+        WORKER_CALL(self, rc,
+                    jobq_job_settle(job->job, job->decision.outcome, job->decision.delay_ms));
     } else if (core_lock_acquire(job->lock)) {
-        WITHOUT_GIL(rc = jobq_job_settle(job->job, (jobq_outcome)outcome, delay_ms));
+        WITHOUT_GIL(rc = jobq_job_settle(job->job, job->decision.outcome, job->decision.delay_ms));
         core_lock_release(job->lock);
     }
     if (job->concurrent) {

@@ -6,7 +6,7 @@ run, and the handler later starts again from the top. If the step "charge" has t
 
     run  the step's function  the step's state  the handler gets
     1    raises OSError       "suspended"       Suspended; run 2 follows after the backoff
-    2    raises OSError       "failed"          Suspended; run 3 follows at once
+    2    raises OSError       "suspended"       Suspended; run 3 follows at once
     3    is not called        "failed"          StepFailed, which it may catch
 
 The handler thus never sees the OSError itself. Runs 1 and 2 use prepare_failure(), and run 3 uses
@@ -20,18 +20,11 @@ from contextlib import suppress
 from typing import Any
 
 from .._callbacks import is_loop_running
-from .._core import Job
-from .._reporting import describe_error, log_failed_attempt, may_retry
+from .._core import EXCEPTION_RETRY_AFTER, Job
+from .._exceptions import Description, describe, effects
+from .._reporting import log_exception, log_failed_attempt
 from .._transactions import Transactions
-from ..errors import (
-    InvalidStepValue,
-    JobStop,
-    JobTimeout,
-    LeaseLost,
-    RetryAfter,
-    StepFailed,
-    UncommittedTransaction,
-)
+from ..errors import LeaseLost, StepFailed
 from .outcome import Outcome, c_string, outcome_or_suspend
 from .run import Run
 
@@ -51,28 +44,30 @@ def prepare_failure(
 
     `begun` is the C library's reply when the step began. `timed_out` refers to the step's timeout.
     """
-    if isinstance(error, JobStop | JobTimeout | UncommittedTransaction | InvalidStepValue):
+    if not effects(job, error).fails_step:
         raise error
     # An open transaction could lock the database in which the failure is about to be stored.
     if Transactions.active and not is_loop_running():
         Transactions.active.roll_back_failed_step()
 
-    if isinstance(error, RetryAfter):
-        options = {**options, "backoff": error.seconds}
-    texts = tuple(map(c_string, describe_error(error)))  # class, message, location, trace
-    is_final = not may_retry(job, error)
-    if timed_out:  # "timed_out" replaces the class, and the step may be retried
-        texts, is_final = (b"timed_out", *texts[1:]), False
+    description = describe(error)
+    if timed_out:  # it is retried after the backoff, whichever exception the function has raised
+        description = Description(
+            EXCEPTION_RETRY_AFTER, -1, b"", (b"timed_out", *description.texts[1:])
+        )
 
     def store() -> Outcome:
         try:
-            fields = job._step_failed(begun.handle, texts, _code_of(error), is_final, options)
+            fields, is_retried = job._step_failed(
+                begun.handle, description, _code_of(error), options
+            )
         except (LeaseLost, RuntimeError):  # the job was interrupted or has already ended
             raise error from error.__cause__
-        if Outcome(*fields).state == "suspended":  # the step has tries left
+        if is_retried:
             _note_retry(job, error, is_undo=begun.state == "undo")
-        # Raise Suspended after the last try too, although the step's own state is then "failed".
-        return outcome_or_suspend(name, ("suspended",) if job.is_suspended() else fields)
+        elif job._has_outcome:  # nothing was stored
+            log_exception("a step that had already set its job's outcome", error)
+        return outcome_or_suspend(name, fields)
 
     context = contextvars.copy_context()  # log handlers such as Sentry's read it
     return lambda: context.run(store)

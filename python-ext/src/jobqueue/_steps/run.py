@@ -45,8 +45,6 @@ class Run:
         # The exception of the step or undo that has suspended the job.
         self.retried_error: Exception | None = None
         self.has_failed_undo = False  # retried_error comes from an undo, and is not logged yet
-        # Set once InvalidStepValue was raised because a step's result could not be stored.
-        self.unstored_result_message: str | None = None
 
         # Makes a blocking call in this run's thread. Django's immediate backend replaces it.
         self.in_thread: Callable[[Callable[[], Any]], Awaitable[Any]]

@@ -34,7 +34,7 @@ from .._step_functions import StepFunction
 from ..errors import InvalidStepValue
 from .failures import prepare_failure, stored_failure
 from .outcome import Outcome, outcome_or_suspend
-from .preconditions import check_may_begin, check_no_transaction, enclosing_step
+from .preconditions import check_caller, check_may_begin, enclosing_step
 from .run import Run, begin_in_branch
 from .values import prepare_result, prepare_write
 
@@ -116,7 +116,7 @@ class Step(Generic[C]):
         return cast(StepFunction, self._undo if self._is_undoing else self._function)
 
     def _prepare_checkpoint(self, cursor: C) -> Callable[[], None]:
-        check_no_transaction(self.name, "cannot store a checkpoint")
+        check_caller(self.name)
         conversion = self._function_or_undo().cursor
         store = prepare_write(
             self._job._step_checkpoint, self.name, self._handle, conversion, cursor
@@ -161,7 +161,7 @@ class Step(Generic[C]):
 
     def _prepare_done(self, result: Any) -> Callable[[], Outcome]:
         """Returns a function that stores the step as done. An undo's result is ignored."""
-        check_no_transaction(self.name, "cannot store its result")
+        check_caller(self.name)
         if self._is_undoing:
             return lambda: outcome_or_suspend(self.name, self._job._step_done(self._handle, None))
         return prepare_result(self._job, self.name, self._handle, self._result_conversion, result)
@@ -170,8 +170,6 @@ class Step(Generic[C]):
         """Returns the result of a finished step, or raises StepFailed or InvalidStepValue."""
         if outcome.state == "done":
             if outcome.error_message:  # the function succeeded, but its result was not stored
-                # Later steps of this run raise too, so that none compensates for a success.
-                Run.of(self._job).unstored_result_message = outcome.error_message
                 raise InvalidStepValue(outcome.error_message)
             return self._result_conversion.decode(outcome.value)
         # If the same asyncio task goes on to another step, it must have caught this failure.

@@ -131,7 +131,7 @@ class TaskHandler:
         released nor failed here completes.
         """
         job = run.job
-        if job._outcome is not None:  # for example, on_reject has released the job
+        if job._has_outcome:  # for example, on_reject has released the job
             return
 
         # This returns whether a timeout or a stop has reached the job, and the exception for it.

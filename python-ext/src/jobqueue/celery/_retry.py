@@ -66,7 +66,7 @@ class TaskRun:
 
         `raised` is the exception that ended the task. Any other value means that there was none.
         """
-        if self.retry_at is None or self.job._outcome is not None:
+        if self.retry_at is None or self.job._has_outcome:
             return
 
         # The job's history gets the most specific error that is known.
@@ -102,13 +102,13 @@ class ConsumedJobs:
             self._remove_from_waiting(job)
             if job in self._running:
                 self._acknowledged.add(job)
-            elif job._outcome is None:
+            elif not job._has_outcome:
                 job.done()
 
     def reject(self, job: Job, requeue: bool) -> None:
         with self._lock:
             self._remove_from_waiting(job)
-            if job._outcome is None:
+            if not job._has_outcome:
                 if requeue:
                     job.release()
                 else:
@@ -132,7 +132,7 @@ class ConsumedJobs:
                 is_acknowledged = run.job in self._acknowledged
                 self._running.remove(run.job)
                 self._acknowledged.discard(run.job)
-                if is_acknowledged and run.job._outcome is None:
+                if is_acknowledged and not run.job._has_outcome:
                     run.job.done()
 
 

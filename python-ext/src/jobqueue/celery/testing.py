@@ -45,7 +45,7 @@ class JobTester(testing.JobTester):
         """As in Celery's eager mode, a task that calls retry() does not fail the test."""
         is_task = attempt.job.name in self.worker.app.tasks
         # retry() makes the handler itself end the attempt as failed, with another to follow.
-        is_retry = is_task and attempt.explicit_outcome and attempt.outcome == OUTCOME_FAILED
+        is_retry = is_task and attempt.job._outcome == OUTCOME_FAILED
         return is_retry or super()._is_expected(attempt)
 
     def pushed(self, task: object = None, /, **arguments: Any) -> list[JobInfo]:

@@ -24,7 +24,8 @@ from django.utils.module_loading import import_string
 
 from .._callbacks import await_result, is_awaitable
 from .._core import decode, encode
-from .._reporting import class_name, deliberate_failure, describe_error, log_exception, may_retry
+from .._exceptions import Description, deliberate_failure, effects
+from .._reporting import class_name, describe_error, log_exception
 from .._steps.outcome import Outcome
 from .._steps.run import Run
 from .._steps.step import Step
@@ -100,7 +101,7 @@ class ImmediateJob(StepMethods):
     """
 
     attempt = 1
-    _worker = None
+    _has_outcome = False
 
     def __init__(self, id: str, alias: str) -> None:
         self.id = id
@@ -143,12 +144,12 @@ class ImmediateJob(StepMethods):
     def _step_done_without_result(self, handle: int, reason: bytes) -> Outcome:
         return Outcome("done", error_message=reason.decode())
 
-    def _step_failed(self, handle: int, error_texts: Any, code: Any, *unused: Any) -> Outcome:
+    def _step_failed(self, handle: int, error: Description, code: Any, options: Any) -> Any:
         """`code` is the exception's code or errno. A failed Outcome carries it as its value."""
         if handle in self._undos:  # whether or not the task catches the failure
             self._run_undo(self._undos.pop(handle))
-        error_class, message, location, trace = (text.decode() for text in error_texts)
-        return Outcome(
+        error_class, message, location, trace = (text.decode() for text in error.texts)
+        failure = Outcome(
             "failed",
             handle=handle,
             has_value=True,
@@ -158,6 +159,7 @@ class ImmediateJob(StepMethods):
             error_location=location,
             error_trace=trace,
         )
+        return failure, False  # it is not retried
 
     def _sleep(self, name: str, seconds: Any) -> Outcome:
         return Outcome("done")
@@ -227,7 +229,7 @@ class ImmediateJob(StepMethods):
             return _done_with(child._run_task(message))
         except Exception as error:
             # As in a worker, a child's error_class is the reason why the child job is dead.
-            reason = "attempts_exhausted" if may_retry(child, error) else "not_retryable"
+            reason = "attempts_exhausted" if effects(child, error).is_retryable else "not_retryable"
             class_and_message = describe_error(error)[:2]
             text = ": ".join(class_and_message)
             return Outcome("failed", error_class=reason, error_message=text, child_id=child.id)
