@@ -180,7 +180,8 @@ int jobq_payload_to_json(int format, const void *p, size_t n, char **text_out, s
         return rc;
     }
     *text_out = printer.out.p;
-    *n_out = printer.out.n;
+    if (n_out)
+        *n_out = printer.out.n;
     return 0;
 }
 

@@ -124,8 +124,8 @@ JOBQ_API int jobq_payload_check(int format, const void *p, size_t n);
 
 /* ---- JSON conversion ------------------------------------------------------------------------- */
 
-/* Converts a body to NUL-terminated JSON. Free *text_out with jobq_text_free. Returns 0 or an error
- * code. */
+/* Converts a body to NUL-terminated JSON. Free *text_out with jobq_text_free. `n_out` may be NULL.
+ * Returns 0 or an error code. */
 JOBQ_API int jobq_payload_to_json(int format, const void *p, size_t n, char **text_out,
                                   size_t *n_out);
 /* Parses one JSON value and appends it to the writer. Returns 0 or an error code. */
