@@ -105,6 +105,7 @@ nav:
       - FastAPI: frameworks/fastapi.md
       - Flask and SQLAlchemy: frameworks/flask.md
       - C: guides/c.md
+      - Writing a binding: guides/bindings.md
   - Switching:
       - Switching from Horizon: switching/horizon.md
       - Switching from Messenger's transports: switching/messenger.md

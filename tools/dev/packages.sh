@@ -23,6 +23,7 @@ declare -A PACKAGES=(
     [suite-laravel]='git'
     [suite-server]='prometheus'
     [suite-tools]='git pmccabe universal-ctags'
+    [ruby]='ruby ruby-ffi'
     [package]='php-pear composer php-mbstring php-xml php-zip unzip php-redis python3-pip python3-venv python3-wheel-whl'
     [matrix]='buildah debootstrap util-linux'
     [musl]='musl-tools'

@@ -194,6 +194,7 @@ install_for_suites() {
             frameworks | package) groups+=(binaries libraries composer package suite-docs) ;;
             *) groups+=(libraries composer) ;;
         esac
+        [[ $suite != examples || $SPEED = fast ]] || groups+=(ruby)
     done
     need_packages "${groups[@]}"
 }
