@@ -452,6 +452,50 @@ def test_the_runbooks_search_finds_the_cause(given, fault, word):
     assert given(faulty_report, fault, 1).select(f"--search={word}") == {("report", ADA)}
 
 
+@case()
+def test_an_exception_on_the_last_try_is_the_dead_jobs_error(given):
+    job = given(jobs_in_every_state).show("charge", ADA)
+    assert (job["state"], outcomes(job)) == ("dead", ["failed"])
+    assert job["last_error"]["message"] == "declined private42xerror"
+
+
+# For each ending of a saga with two tries: what runs after its first step, and a pattern for the
+# dead job's error, or None if the job is done (rules S2, S3, S17).
+ENDINGS = {
+    "return": ("", None),
+    "bug": ("", "declined"),
+    "not_retryable": ("release", "declined"),
+    "fail": ("release", "declined"),
+    "fail_in_step": ("release", "declined"),
+    "step_failure": ("pay pay release", "declined"),
+    "wrapped_step_failure": ("pay pay release", "declined"),
+    "caught_step_failure": ("pay pay refund", None),
+    "nested_step": ("release", 'step "pay" cannot begin inside step "outer"'),
+    "lost_result": ("", '"connect" .* but its .* stored'),
+}
+
+
+def ended_booking(shop, ending):
+    shop.tries = 2
+    shop.order(("booking", ADA, ending))
+    shop.work_until(lambda: all(job["state"] in ("dead", "done") for job in shop.jobs()))
+
+
+@pytest.mark.parametrize("ending", ENDINGS)
+@case(except_in("celery") + OWN_WORKERS)  # Celery's tasks have no steps
+class TestOutcome:
+    def test_the_same_steps_undos_and_hooks_run(self, given, ending):
+        effects, error = ENDINGS[ending]
+        hooks = ["failure hook"] if error else []
+        assert given(ended_booking, ending).ledger() == ["reserve", *effects.split(), *hooks]
+
+    def test_the_job_ends_with_the_same_error(self, given, ending):
+        _, error = ENDINGS[ending]
+        dead = given(ended_booking, ending).jobs("--state=dead")
+        assert len(dead) == (1 if error else 0)
+        assert all(re.search(error, job["last_error"]["message"]) for job in dead)
+
+
 # 4. A deletion removes exactly the listed jobs, with their data (rules F4, F7, F8, F9).
 
 

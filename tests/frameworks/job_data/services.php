@@ -7,6 +7,8 @@ declare(strict_types=1);
 
 namespace Shop;
 
+use JobQueue\{NotRetryable, StepFailed};
+
 function path(string $name): string
 {
     return getenv('SHOP_DIRECTORY') . "/$name";
@@ -67,6 +69,55 @@ function buildReport(string $fault): void
     $rows = str_repeat('x', str_contains($fault, 'memory') ? 300 << 20 : 1);
     while ($rows) {
         sleep(1);
+    }
+}
+
+/** Completes a step that has an undo, and then ends in the given way. */
+function book(callable $step, callable $fail, string $ending): void
+{
+    $pay = function (): void {
+        record('pay');
+        throw new \RuntimeException('declined');
+    };
+
+    $step('reserve', fn() => record('reserve'), undo: fn() => record('release'));
+    switch ($ending) {
+        case 'bug':
+            throw new \RuntimeException('declined');
+        case 'not_retryable':
+            throw new class ('declined') extends \RuntimeException implements NotRetryable {};
+        case 'fail':
+            $fail(new \RuntimeException('declined'));
+            break;
+        case 'fail_in_step':
+            try {
+                $step('pay', fn() => $fail(new \RuntimeException('declined')));
+            } catch (\LogicException) {
+            }
+            record('continued');
+            break;
+        case 'step_failure':
+            $step('pay', $pay);
+            break;
+        case 'wrapped_step_failure':
+            try {
+                $step('pay', $pay);
+            } catch (StepFailed $e) {
+                throw new \RuntimeException('declined', previous: $e);
+            }
+            break;
+        case 'caught_step_failure':
+            try {
+                $step('pay', $pay, undo: fn() => record('refund'));
+            } catch (StepFailed) {
+            }
+            break;
+        case 'nested_step':
+            $step('outer', fn() => $step('pay', $pay));
+            break;
+        case 'lost_result':
+            $step('connect', fn() => STDIN)->close();
+            $step('pay', $pay);
     }
 }
 

@@ -6,7 +6,10 @@ import os
 import signal
 import sys
 import time
+from contextlib import suppress
 from pathlib import Path
+
+from jobqueue import NotRetryable, StepFailed
 
 DIRECTORY = Path(os.environ["SHOP_DIRECTORY"])
 LOGGING = {
@@ -68,6 +71,42 @@ def build_report(fault):
     rows = b"x" * (300 << 20 if fault == "max_memory" else 1)
     while rows:
         time.sleep(1)
+
+
+def book(job, ending):
+    """Completes a step that has an undo, and then ends in the given way."""
+
+    def pay():
+        record("pay")
+        raise RuntimeError("declined")
+
+    job.step("reserve", lambda: record("reserve"), undo=lambda: record("release"))
+    match ending:
+        case "bug":
+            raise RuntimeError("declined")
+        case "not_retryable":
+            raise NotRetryable("declined")
+        case "fail":
+            job.fail("declined")
+        case "fail_in_step":
+            with suppress(Exception):
+                job.step("pay", lambda: job.fail("declined"))
+            record("continued")
+        case "step_failure":
+            job.step("pay", pay)
+        case "wrapped_step_failure":
+            try:
+                job.step("pay", pay)
+            except StepFailed as error:
+                raise RuntimeError("declined") from error
+        case "caught_step_failure":
+            with suppress(StepFailed):
+                job.step("pay", pay, undo=lambda: record("refund"))
+        case "nested_step":
+            job.step("outer", lambda: job.step("pay", pay))
+        case "lost_result":
+            job.step("connect", lambda: sys.stdin).close()
+            job.step("pay", pay)
 
 
 def connect(token):

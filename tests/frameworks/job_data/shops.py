@@ -12,6 +12,7 @@ its kind, a customer's number and a text, which is usually the customer's addres
     sync       fails three times, with a backoff of an hour
     import     does the same, and each attempt changes the job
     shipment   has three child jobs: one completes, one fails and one waits
+    booking    has a step with an undo, and ends as the text says
     chain      completes its first member; the others wait, and do not name the customer
     mailing    is a chain whose members all name the customer
     callback   completes, and its callback waits

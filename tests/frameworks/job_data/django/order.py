@@ -30,6 +30,8 @@ def place(kind, customer, text):
         case "chain":
             members = [receipt, parcel("member", "idle"), parcel("last")]
             return backend.queue.chain(members, catch=parcel("catch"))
+        case "booking":
+            return tasks.book_trip.enqueue(text).id
         case "mailing":
             later = backend.message(tasks.send_receipt.using(queue_name="idle"), customer, text)
             return backend.queue.chain([receipt, later, later], catch=parcel("catch"))

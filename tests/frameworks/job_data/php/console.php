@@ -19,6 +19,7 @@ $classes = [
     SyncAccount::class,
     Deliver::class,
     ShipOrder::class,
+    BookTrip::class,
     ExportData::class,
     BuildReport::class,
     ConnectAccount::class,

@@ -86,6 +86,17 @@ final class ShipOrder extends CustomerJob
     }
 }
 
+#[AsJob('trip.book', backoff: 0)]
+final class BookTrip extends ShopJob
+{
+    public function __construct(private string $ending) {}
+
+    public function handle(Job $job): void
+    {
+        book($job->step(...), $job->fail(...), $this->ending);
+    }
+}
+
 #[AsJob('data.export')]
 final class ExportData extends CustomerJob
 {

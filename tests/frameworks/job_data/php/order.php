@@ -30,6 +30,7 @@ placeOrders(function (string $kind, int $customer, string $text): string {
         'charge' => $queue->push(new ChargeCard($customer, $text), tags: $tags),
         'sync' => $queue->push(new SyncAccount($customer, $text), tags: $tags),
         'shipment' => $queue->push(new ShipOrder($customer, $text), tags: $tags),
+        'booking' => $queue->push(new BookTrip($text)),
         'export' => $queue->push(new ExportData($customer, $text), tags: $tags),
         'note' => $queue->push(new SaveNote(json_decode($text, true))),
         'meeting' => $queue->push(new SaveNote(new \DateTimeImmutable($text))),

@@ -39,6 +39,8 @@ def place(kind, customer, text):
         case "chain":
             members = [receipt, parcel("member", "idle"), parcel("last")]
             return Queue().chain(members, catch=parcel("catch"))
+        case "booking":
+            return shop.book_trip.delay(text)
         case "mailing":
             later = shop.send_receipt.using(queue="idle").message(customer, text)
             return Queue().chain([receipt, later, later], catch=parcel("catch"))

@@ -50,6 +50,11 @@ def ship_order(job: Job, customer: int, email: str) -> None:
     job.call_all("parcels", parcels)
 
 
+@task(backoff=0, failed=note_failure)
+def book_trip(job: Job, ending: str) -> None:
+    services.book(job, ending)
+
+
 @task(tags=TAGS)
 def export_data(customer: int, email: str) -> None:
     services.export()

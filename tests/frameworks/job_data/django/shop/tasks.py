@@ -53,6 +53,11 @@ def ship_order(context, customer, email):
     context.job.call_all("parcels", parcels)
 
 
+@task(backoff=0, takes_context=True)
+def book_trip(context, ending):
+    services.book(context.job, ending)
+
+
 @task(tags=TAGS)
 def export_data(customer, email):
     services.export()

@@ -96,6 +96,20 @@ final class ShipOrder extends CustomerJob
     }
 }
 
+final class BookTrip extends ShopJob
+{
+    use HasSteps;
+
+    public $tries = 2; // A job with steps does not take the worker's.
+
+    public function __construct(public string $ending) {}
+
+    public function handle(): void
+    {
+        book($this->step(...), $this->fail(...), $this->ending);
+    }
+}
+
 final class ExportData extends CustomerJob
 {
     public function handle(): void

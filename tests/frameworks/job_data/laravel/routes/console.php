@@ -34,6 +34,7 @@ function place(string $kind, int $customer, string $text): string
             'charge' => new ChargeCard($customer, $text),
             'sync' => new SyncAccount($customer, $text),
             'shipment' => new ShipOrder($customer, $text),
+            'booking' => new BookTrip($text),
             'export' => new ExportData($customer, $text),
             'note' => new SaveNote(json_decode($text, true)),
             'meeting' => new SaveNote(new \DateTimeImmutable($text)),

@@ -87,6 +87,12 @@ final class Handlers
     }
 
     #[AsMessageHandler]
+    public function bookTrip(BookTrip $message): void
+    {
+        book($this->steps->step(...), $this->steps->fail(...), $message->ending);
+    }
+
+    #[AsMessageHandler]
     public function exportData(ExportData $message): void
     {
         export();

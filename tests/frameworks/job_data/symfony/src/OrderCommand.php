@@ -36,6 +36,7 @@ final class OrderCommand
             'sync' => new SyncAccount($customer, $text),
             'import' => new ImportPages($customer, $text),
             'shipment' => new ShipOrder($customer, $text),
+            'booking' => new BookTrip($text),
             'export' => new ExportData($customer, $text),
             'note' => new SaveNote(json_decode($text, true)),
             'meeting' => new SaveNote(new \DateTimeImmutable($text)),

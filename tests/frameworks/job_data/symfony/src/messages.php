@@ -46,6 +46,12 @@ final class Deliver
 final class ShipOrder extends CustomerMessage {}
 
 #[AsMessage('default')]
+final class BookTrip
+{
+    public function __construct(public string $ending) {}
+}
+
+#[AsMessage('default')]
 final class ExportData extends CustomerMessage {}
 
 #[AsMessage('default')]
