@@ -21,7 +21,7 @@ def steps_until_refused(handler):
     with JobTester() as tester:
         tester.worker.handle("a", lambda job, payload: handler(job, tester.worker))
         id = tester.queue.push("a")
-        with pytest.raises(UncommittedTransaction, match='the step "refused" cannot'):
+        with pytest.raises(UncommittedTransaction, match='step "refused": a transaction is open'):
             tester.run_pending()
         return sorted(step.name for step in tester.queue.steps(id) if step.state == "done")
 
