@@ -98,7 +98,7 @@ const jobq__option jobq__options[] = {
          "PostgreSQL: wake workers with LISTEN; set to false to poll behind a transaction pooler"},
     {"ca", JOBQ__TYPE_TEXT, C, COMMON, FIELD(ca), FORMAT("a path of at most 4096 bytes"),
      .check = jobq__check_path,
-     .description = "TLS: CA certificate file to use instead of the system trust store"},
+     .description = "TLS: CA file or directory, instead of the system trust store"},
     {"cert", JOBQ__TYPE_TEXT, C, COMMON, FIELD(cert), FORMAT("a path of at most 4096 bytes"),
      .check = jobq__check_path, .description = "TLS: client certificate file"},
     {"key", JOBQ__TYPE_TEXT, C, COMMON, FIELD(key), FORMAT("a path of at most 4096 bytes"),

@@ -119,6 +119,7 @@ static const option_alias aliases[] = {
     /* We cannot skip only the check of the host name, so verification stays on. */
     {MYSQL | REDIS, TLS_ON, VERIFY_HOST_NAMES, FALSE_VALUES, NULL, NULL},
     {MYSQL | REDIS, TLS_ON, "ssl-ca ssl_ca sslca ssl_ca_certs ssl[cafile]", NULL, "ca", NULL},
+    {MYSQL | REDIS, TLS_ON, "ssl_capath ssl_ca_path", NULL, "ca", NULL},
     {MYSQL | REDIS, TLS_ON, "ssl-cert ssl_cert ssl_certfile ssl[local_cert]", NULL, "cert", NULL},
     {MYSQL | REDIS, TLS_ON, "ssl-key ssl_key ssl_keyfile ssl[local_pk]", NULL, "key", NULL},
 };

@@ -101,6 +101,11 @@ static int unknown_option_error(struct query_options *query, const char *name)
     const char *suggestion = jobq__str_nearest(name, option_name_at, query);
     char allowed[700];
 
+    /* It may come from a framework's settings, where our option names would not help. */
+    if (!suggestion && strncmp(name, "ssl", 3) == 0)
+        return jobq__error_set_subject(
+            JOBQ_ECONF, name, strlen(name),
+            "the TLS setting \"%.64s\" is not supported; give jobqueue a DSN without it", name);
     if (!suggestion) {
         jobq__str_list(allowed, sizeof(allowed), supported_option_name_at, query);
         return jobq__error_set_subject(JOBQ_ECONF, name, strlen(name),

@@ -69,6 +69,13 @@ int jobq__fd_wait(int fd, int64_t timeout_ms)
     return n > 0 ? 1 : n;
 }
 
+bool jobq__is_directory(const char *path)
+{
+    struct stat st;
+
+    return stat(path, &st) == 0 && S_ISDIR(st.st_mode);
+}
+
 bool jobq__fd_identify(int fd, jobq__fd_identity *out)
 {
     struct stat st;

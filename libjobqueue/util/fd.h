@@ -20,6 +20,7 @@ void jobq__fd_drain(int fd);
 int jobq__fd_wait(int fd, int64_t timeout_ms);
 /* Reads the start of a file as a string, which is empty on error. */
 void jobq__read_file(const char *path, char *out, size_t size);
+bool jobq__is_directory(const char *path);
 /* Identifies an open file, to detect that a handler closed a descriptor and reused its number. */
 typedef struct {
     uint64_t device, inode;

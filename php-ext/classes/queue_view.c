@@ -9,6 +9,7 @@
  */
 #include "php_jobqueue.h"
 
+#include <jobqueue/sys/dsn.h>
 #include <jobqueue/sys/view.h>
 #include <zend_interfaces.h>
 #include <zend_weakrefs.h>
@@ -208,4 +209,43 @@ ZEND_METHOD(JobQueue_Internal_QueueInternals, usesDatabase)
     const int rc = queue ? jobq_queue_uses_database(queue->queue, dsn) : 0;
     php_jobq_check(rc);
     RETURN_BOOL(rc > 0);
+}
+
+/* Converts the value in place, so that its array owns the text. */
+static const char *convert_setting(zval *value)
+{
+    if (Z_ISREF_P(value)) {
+        zend_unwrap_reference(value);
+    }
+    if (Z_TYPE_P(value) == IS_TRUE || Z_TYPE_P(value) == IS_FALSE) {
+        return Z_TYPE_P(value) == IS_TRUE ? "true" : "false";
+    }
+    convert_to_string(value);
+    return Z_STRVAL_P(value);
+}
+
+ZEND_METHOD(JobQueue_Internal_QueueInternals, buildDsn)
+{
+    zend_string *scheme, *name;
+    HashTable *settings;
+    zval *value;
+    char *dsn;
+    ZEND_PARSE_PARAMETERS_START(2, 2)
+        Z_PARAM_PATH_STR(scheme)
+        Z_PARAM_ARRAY_HT(settings)
+    ZEND_PARSE_PARAMETERS_END();
+    HashTable *copy = zend_array_dup(settings);
+    const char **texts = ecalloc(2 * (size_t)zend_hash_num_elements(copy) + 1, sizeof(*texts));
+    size_t count = 0;
+    ZEND_HASH_FOREACH_STR_KEY_VAL (copy, name, value) {
+        texts[count++] = name ? ZSTR_VAL(name) : "";
+        texts[count++] = convert_setting(value);
+    }
+    ZEND_HASH_FOREACH_END();
+    if (php_jobq_check(jobq_dsn_build(ZSTR_VAL(scheme), texts, &dsn)) == SUCCESS) {
+        RETVAL_STRING(dsn);
+        jobq_text_free(dsn);
+    }
+    efree(texts);
+    zend_array_destroy(copy);
 }

@@ -399,6 +399,7 @@ def test_unsuitable_connection_is_rejected() -> None:
     [
         ("postgresql://other:secret@127.0.0.1:5432/shop", True),
         ("postgresql:///shop?host=localhost&port=5432", True),
+        ("postgresql://localhost/shop?ssl_cipher=HIGH", True),
         ("postgresql://localhost:5433/shop", False),
         ("postgresql://localhost/jobs", False),
         ("postgresql://db.example/shop", False),

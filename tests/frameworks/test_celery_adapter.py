@@ -121,6 +121,10 @@ def test_a_memory_broker_never_reaches_the_real_store():
         {"broker": "redis://host", "broker_password": "secret"},
         {"broker": "redis://one;redis://two"},
         {"broker": "sentinel://:secret@host"},
+        {
+            "broker": "sentinel://host",
+            "broker_transport_options": {"master_name": "a", "sentinel_kwargs": {"ssl": True}},
+        },
     ],
 )
 def test_publishing_without_a_usable_store_names_the_setting(settings):
@@ -138,6 +142,12 @@ def test_publishing_without_a_usable_store_names_the_setting(settings):
 )
 def test_the_settings_of_a_redis_broker_apply_to_the_store(settings, option):
     assert option in Celery(broker="redis://host", **settings).queue.dsn
+
+
+def test_the_tls_settings_of_an_sql_broker_apply_to_the_store():
+    options = {"connect_args": {"sslmode": "verify-full"}}
+    app = Celery(broker="sqla+postgresql://host/shop", broker_transport_options=options)
+    assert app.queue.dsn.endswith("/shop?sslmode=verify-full")
 
 
 class LibraryCelery(celery.Celery):

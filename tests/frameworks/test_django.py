@@ -351,21 +351,6 @@ def test_mariadb_needs_no_dsn(project):
     )
 
 
-@pytest.mark.parametrize(
-    "settings, expected",
-    [
-        ({"HOST": "db", "PASSWORD": "a@/"}, "mysql://app:a%40%2F@db:3306/shop"),
-        ({"HOST": "/run/my.sock"}, "mysql://app:@localhost/shop?socket=%2Frun%2Fmy.sock"),
-        ({"HOST": "::1", "OPTIONS": {"ssl": {"ca": "a"}}}, "mysql://app:@[::1]:3306/shop?ca=a"),
-    ],
-)
-def test_mysql_settings_become_a_dsn(settings, expected):
-    from jobqueue.django._dsn import _mysql_dsn
-
-    defaults = {"NAME": "shop", "USER": "app", "PASSWORD": "", "PORT": "", "OPTIONS": {}}
-    assert _mysql_dsn(defaults | settings) == expected
-
-
 @on_sqlite
 def test_a_limit_that_leaves_the_settings_is_removed(project):
     project.options["LIMITS"] = [

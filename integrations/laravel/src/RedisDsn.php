@@ -5,7 +5,10 @@ declare(strict_types=1);
 
 namespace JobQueue\Laravel;
 
+use Illuminate\Foundation\Application;
 use Illuminate\Support\Arr;
+use Illuminate\Support\Str;
+use JobQueue\Internal\QueueInternals;
 
 /**
  * Translates a Redis connection in config/database.php to a DSN such as redis://:password@host:6379/0?prefix=jobqueue.
@@ -15,6 +18,9 @@ use Illuminate\Support\Arr;
  */
 final class RedisDsn
 {
+    /** Options of PHP's TLS streams without which the connection is at least as strict. */
+    private const IGNORED_TLS = ['verify_peer_name', 'allow_self_signed', 'SNI_enabled', 'disable_compression'];
+
     /** @param array<string, mixed> $all the section `redis` of config/database.php */
     public static function of(string $name, #[\SensitiveParameter] array $all): string
     {
@@ -23,7 +29,7 @@ final class RedisDsn
         if ($entry === null) {
             $known = Arr::except($all + ($all['clusters'] ?? []), ['client', 'options', 'clusters']);
 
-            throw Dsn::unknownConnection('redis', $name, $known);
+            throw Store::unknownConnection("redis:$name", array_keys($known));
         }
         $nodes = self::nodes($entry);
         // The order in which Laravel's connectors merge the settings.
@@ -32,8 +38,9 @@ final class RedisDsn
             $isCluster ? $all['clusters']['options'] ?? [] : [],
             $entry['options'] ?? [],
         );
+        $options['parameters'] = $options['parameters'][$name] ?? ($options['parameters'] ?? []);
         $isSentinel = ($options['replication'] ?? null) === 'sentinel';
-        $config = self::mergeSettings($nodes[0], $options, $isSentinel);
+        $config = self::mergeSettings($nodes[0], $options, $isSentinel) + Arr::only($all, 'client');
 
         return self::url($config, $nodes, $isSentinel, $isCluster);
     }
@@ -44,7 +51,7 @@ final class RedisDsn
         $nodes = [];
         // The entry is one node or a list. With array_map(), a stack trace would show their passwords as its arguments.
         foreach (isset($entry[0]) ? Arr::except($entry, 'options') : [$entry] as $node) {
-            $nodes[] = Dsn::expandUrl($node);
+            $nodes[] = Store::expandUrl($node);
         }
 
         return $nodes;
@@ -58,7 +65,7 @@ final class RedisDsn
     ): array {
         // With Sentinel, the nodes are the sentinels, and their login is not that of the Redis server.
         $config = array_merge(
-            $options['parameters'] ?? [],
+            $options['parameters'],
             Arr::whereNotNull(Arr::except($firstNode, $isSentinel ? ['username', 'password'] : [])),
             $options,
             Arr::only($firstNode, 'prefix'),
@@ -78,49 +85,71 @@ final class RedisDsn
         bool $isCluster,
     ): string {
         $host = $config['host'] ?? '127.0.0.1';
-        $parameters = ['prefix' => ($config['prefix'] ?? '') . 'jobqueue'];
+        $database = $config['database'] ?? 0;
+        $settings = [
+            'user' => (string) ($config['username'] ?? ''), // env() turns "false" into false.
+            'password' => (string) ($config['password'] ?? ''),
+            'prefix' => ($config['prefix'] ?? '') . 'jobqueue',
+        ];
         if (($config['scheme'] ?? null) === 'unix' || preg_match('~^(unix://)?/~', $host)) {
-            $path = explode('/', ltrim($config['path'] ?? str_replace('unix://', '', $host), '/'));
+            $settings += ['path' => $config['path'] ?? Str::after($host, '://'), 'db' => $database];
 
-            return Dsn::url('redis+unix', $config, [], $path, $parameters + ['db' => $config['database'] ?? null]);
+            return QueueInternals::buildDsn('redis+unix', $settings);
         }
-        $parameters += self::tls($config, $host);
-        $addresses = array_map(
-            fn($node) => Dsn::address(preg_replace('~^\w+://~', '', $node['host'] ?? $host), $node['port'] ?? null),
-            $nodes,
-        );
+        $nodes = $isSentinel || $isCluster ? $nodes : [$nodes[0]];
+        $settings += self::tls($config, $host, $isCluster) + [
+            'host' => implode(',', array_map(fn($node) => Str::after($node['host'] ?? $host, '://'), $nodes)),
+            'port' => implode(',', array_map(fn($node) => $node['port'] ?? '', $nodes)),
+        ];
 
         return match (true) {
-            $isSentinel => Dsn::url(
+            $isSentinel => QueueInternals::buildDsn(
                 'redis-sentinel',
-                $config,
-                $addresses,
-                [$config['service'] ?? 'mymaster', $config['database'] ?? 0],
-                $parameters + [
+                $settings + [
+                    'path' => ($config['service'] ?? 'mymaster') . "/$database",
                     'sentinel_user' => $nodes[0]['username'] ?? null,
                     'sentinel_password' => $nodes[0]['password'] ?? null,
                 ],
             ),
-            $isCluster => Dsn::url('redis-cluster', $config, $addresses, [], $parameters),
-            default => Dsn::url('redis', $config, [$addresses[0]], [$config['database'] ?? 0], $parameters),
+            $isCluster => QueueInternals::buildDsn('redis-cluster', $settings),
+            default => QueueInternals::buildDsn('redis', $settings + ['path' => $database]),
         };
     }
 
-    /** Returns the DSN's parameters for TLS, if it is on. Predis and PhpRedis have several places for the settings. */
-    private static function tls(#[\SensitiveParameter] array $config, string $host): array
+    private static function tls(#[\SensitiveParameter] array $config, string $host, bool $isCluster): array
     {
-        $schemes = [$config['scheme'] ?? '', $config['driver'] ?? '', strstr($host, '://', before_needle: true)];
-        if (!array_intersect($schemes, ['tls', 'ssl', 'rediss'])) {
+        // Each client ignores the other's options. Those of PhpRedis turn TLS on, unless the host has a scheme.
+        $isPredis = ($config['client'] ?? null) === 'predis';
+        $ssl = $isPredis ? $config['ssl'] ?? null : self::streamOptions($config['context'] ?? null, $isCluster);
+        $schemes = array_filter([$config['scheme'] ?? '', $config['driver'] ?? '', strstr($host, '://', true)]);
+        if (isset($config['replication'])) {
+            $schemes[] = $config['parameters']['scheme'] ?? ''; // of the master, whereas the nodes are sentinels
+        }
+        $isImplied = !$isPredis && is_array($ssl) && ($isCluster || !$schemes);
+        if (!$isImplied && !preg_grep('/^(tls|ssl|rediss)/i', $schemes)) {
             return [];
         }
-        $context = $config['context'] ?? [];
-        $ssl = $config['ssl'] ?? ($context['stream'] ?? ($context['ssl'] ?? $context));
 
-        return Dsn::tls(
-            $ssl['verify_peer'] ?? true,
-            $ssl['cafile'] ?? null,
-            $ssl['local_cert'] ?? null,
-            $ssl['local_pk'] ?? null,
-        );
+        $verify = $ssl['verify_peer'] ?? true;
+        $ssl = array_filter(Arr::except($ssl ?? [], self::IGNORED_TLS));
+        $ca = $ssl['cafile'] ?? ($ssl['capath'] ?? (string) ini_get('openssl.cafile'));
+        $settings = ['tls' => true] + ($verify ? ['ca' => $ca] : ['verify' => false]);
+        if (!$verify || ($ssl['peer_name'] ?? null) === Str::after($host, '://')) {
+            unset($ssl['peer_name']);
+        }
+        foreach (Arr::dot(Arr::except($ssl, ['verify_peer', 'cafile', 'capath', 'stream', 'ssl'])) as $name => $value) {
+            $settings["ssl[$name]"] = $value;
+        }
+
+        return $settings;
+    }
+
+    private static function streamOptions(#[\SensitiveParameter] ?array $context, bool $isCluster): ?array
+    {
+        if ($context && (int) Application::VERSION >= 13) {
+            return $context['stream'] ?? ($context['ssl'] ?? Arr::except($context, 'auth'));
+        }
+
+        return $isCluster ? $context : $context['stream'] ?? null;
     }
 }

@@ -9,13 +9,15 @@ use Illuminate\Contracts\Foundation\Application;
 use Illuminate\Database\Connection;
 use Illuminate\Database\ConnectionResolverInterface;
 use Illuminate\Support\Arr;
+use Illuminate\Support\ConfigurationUrlParser;
 use JobQueue\Internal\QueueInternals;
+use JobQueue\Shared\MysqlSettings;
 
 /**
  * Builds the DSN (connection string) of the store, the database or Redis server that holds the jobs.
  *
  * A queue connection has either the setting `dsn`, or a `store` such as "redis:cache" that names a connection in
- * config/database.php. SqlDsn and RedisDsn translate the settings of such a connection.
+ * config/database.php.
  *
  * @internal
  */
@@ -115,7 +117,7 @@ final class Store
     {
         $name = $this->databaseOf($queueConfig);
         // A store that names no database connection is taken to have the schema and prefix of the default one.
-        $settingsAtBoot = Dsn::expandUrl($this->bootConfig['connections'][$name ?? $this->bootConfig['default']]);
+        $settingsAtBoot = self::expandUrl($this->bootConfig['connections'][$name ?? $this->bootConfig['default']]);
         // For an SQLite connection, dsn() would return the separate file next to the database.
         $dsn = $name === null ? $this->dsn($queueConfig) : $this->dsnOfConnection($name);
         $client = new \JobQueue\Queue($dsn); // This does not connect. It only serves to compare the two DSNs.
@@ -144,7 +146,9 @@ final class Store
     private function dsnOfConnection(string $name): string
     {
         $connections = $this->bootConfig['connections'];
-        $config = Dsn::expandUrl($connections[$name] ?? throw Dsn::unknownConnection('database', $name, $connections));
+        $config = self::expandUrl(
+            $connections[$name] ?? throw self::unknownConnection("database:$name", array_keys($connections)),
+        );
 
         return $this->databaseDsn($config) ??
             throw Settings::invalid(
@@ -157,18 +161,48 @@ final class Store
     /** Converts the settings of a database connection to a DSN, or to null if its driver cannot hold a store. */
     public function databaseDsn(#[\SensitiveParameter] array $config): ?string
     {
-        $config = Dsn::expandUrl($config);
+        $config = self::expandUrl($config);
         // With separate read and write servers, the first write server is used.
         $write = $config['write'] ?? [];
         $config = array_merge($config, $write[0] ?? $write);
-        $host = (string) Arr::first((array) ($config['host'] ?? null));
+        $server = [
+            'user' => $config['username'] ?? null,
+            'password' => (string) ($config['password'] ?? ''), // env() turns "false" into false.
+            'host' => Arr::first((array) ($config['host'] ?? null)),
+            'port' => $config['connect_via_port'] ?? ($config['port'] ?? null),
+            'path' => $config['connect_via_database'] ?? ($config['database'] ?? null),
+        ];
+        $socket = $config['unix_socket'] ?? null;
 
         return match ($config['driver'] ?? null) {
             'sqlite' => $this->sqliteDatabase($config['database']),
-            'pgsql' => SqlDsn::postgresql($config, $host),
-            'mysql', 'mariadb' => SqlDsn::mysql($config, $host),
+            'pgsql' => QueueInternals::buildDsn(
+                'postgresql',
+                $server + Arr::only($config, ['sslmode', 'sslcert', 'sslkey', 'sslrootcert']),
+            ),
+            'mysql', 'mariadb' => QueueInternals::buildDsn(
+                'mysql',
+                MysqlSettings::socket('pdo_mysql', $socket ? null : $server['host'], $socket) +
+                    MysqlSettings::pdoTls($config['options'] ?? []) +
+                    $server,
+            ),
             default => null,
         };
+    }
+
+    /** Replaces a connection's `url` by the separate settings that it contains. */
+    public static function expandUrl(#[\SensitiveParameter] array|string $config): array
+    {
+        try {
+            return (new ConfigurationUrlParser())->parseConfiguration($config);
+        } catch (\InvalidArgumentException $e) {
+            throw new \InvalidArgumentException($e->getMessage()); // The original's stack trace has the URL.
+        }
+    }
+
+    public static function unknownConnection(string $store, array $names): \InvalidArgumentException
+    {
+        return Settings::invalid('store', $store, 'a connection in config/database.php: ' . implode(', ', $names));
     }
 
     private function sqliteDatabase(string $path): string
@@ -182,7 +216,7 @@ final class Store
 
     private static function sqlite(string $path): string
     {
-        return 'sqlite:' . strtr($path, ['%' => '%25', '?' => '%3F', '#' => '%23']);
+        return QueueInternals::buildDsn('sqlite', ['path' => $path]);
     }
 
     public function bootConfig(): array

@@ -36,7 +36,7 @@ DATABASES = [
     ),
     (
         {"driver": "mariadb", **SERVER, "unix_socket": "/my.sock"},
-        f"mysql://{LOGIN}/shop?socket=%2Fmy.sock",
+        f"mysql://{LOGIN}localhost/shop?socket=%2Fmy.sock",
     ),
     (
         {"driver": "mysql", **SERVER, "options": {PDO_MYSQL_SSL_CA: "/ca"}},
@@ -61,12 +61,16 @@ REDIS = [
         "redis://u:s@r:6380/3?prefix=jobqueue&tls=true&ca=%2Fca",
     ),
     (
-        {"own": {"host": "tls://r", "port": 1, "ssl": {"verify_peer": False}}},
+        {"client": "predis", "own": {"host": "tls://r", "port": 1, "ssl": {"verify_peer": False}}},
         "redis://r:1/0?prefix=jobqueue&tls=true&verify=false",
     ),
     (
         {"own": {"host": "/run/r.sock", "port": 0, "database": 4, "prefix": "a:"}},
         "redis+unix:///run/r.sock?prefix=a%3Ajobqueue&db=4",
+    ),
+    (
+        {"clusters": {"own": [{"host": "a"}], "options": {"context": {"cafile": "/ca"}}}},
+        "redis-cluster://a?prefix=jobqueue&tls=true&ca=%2Fca",
     ),
     (
         {"clusters": {"own": [{"host": "a", "port": 1}, {"host": "b", "port": 2}]}},

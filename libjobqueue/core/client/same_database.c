@@ -12,42 +12,40 @@
 #include "core/client/view.h"
 #include "driver/store.h"
 #include "util/error.h"
+#include "util/str.h"
 
-/* Returns a query parameter of the DSN, or else `otherwise`, or else "". */
-static const char *option_or(const jobq__store *store, const char *name, jobq_slice otherwise)
+typedef struct {
+    const char *host, *database;
+    long port;
+} location;
+
+/* These options of libpq override the parts of the URL. */
+static int read_option(void *user_data, const char *name, const char *value, size_t n)
 {
-    const char *value = jobq__dsn_option(&store->config, name);
+    location *where = user_data;
 
-    if (value)
-        return value;
-    return otherwise.n ? otherwise.p : "";
+    (void)n;
+    if (strcmp(name, "host") == 0)
+        where->host = value;
+    else if (strcmp(name, "dbname") == 0)
+        where->database = value;
+    else if (strcmp(name, "port") == 0)
+        where->port = strtol(value, NULL, 10);
+    return 0;
 }
 
-/* Returns "localhost" for every local address, including a Unix socket. */
-static const char *host_of(const jobq__store *store)
+/* Fills in what read_option has not. Every local address, including a socket, is "localhost". */
+static void complete_location(location *where, const jobq_driver_config *config, int default_port)
 {
-    const char *host = option_or(store, "host", store->config.host);
-    const bool is_local = !host[0] || host[0] == '/' || strcmp(host, "127.0.0.1") == 0 ||
-                          strcmp(host, "::1") == 0 || strcmp(host, "[::1]") == 0;
+    const char *host = where->host ? where->host : config->host.p;
+    const char *database = where->database ? where->database : config->path.p;
+    const bool is_local = !host || !host[0] || host[0] == '/' ||
+                          jobq__str_list_contains("127.0.0.1 ::1 [::1]", host, strlen(host));
 
-    return is_local ? "localhost" : host;
-}
-
-static long port_of(const jobq__store *store)
-{
-    const long port = strtol(option_or(store, "port", jobq__slice(NULL, 0)), NULL, 10);
-
-    if (port)
-        return port;
-    return store->config.port ? store->config.port : store->driver->tx_dialect->default_port;
-}
-
-/* Strips the leading slash, which the path still has if the DSN has no host. */
-static const char *database_name_of(const jobq__store *store)
-{
-    const char *name = option_or(store, "dbname", store->config.path);
-
-    return name + (name[0] == '/');
+    where->host = is_local ? "localhost" : host;
+    where->database = database + (database[0] == '/'); /* a DSN without a host keeps the slash */
+    if (!where->port)
+        where->port = config->port ? config->port : default_port;
 }
 
 bool jobq__is_same_file(const char *a, const char *b)
@@ -58,33 +56,38 @@ bool jobq__is_same_file(const char *a, const char *b)
            (stat(a, &x) == 0 && stat(b, &y) == 0 && x.st_dev == y.st_dev && x.st_ino == y.st_ino);
 }
 
-static bool is_same_database(const jobq__store *a, const jobq__store *b)
+static bool is_same_database(const jobq__store *store, const jobq_driver_config *config,
+                             location other)
 {
+    const jobq_driver *driver = jobq__driver_find(config->scheme, strlen(config->scheme));
+    location own = {0};
+
     /* Only SQL drivers have a tx_dialect, and each has its own. */
-    if (!a->driver->tx_dialect || a->driver->tx_dialect != b->driver->tx_dialect)
+    if (!driver || !driver->tx_dialect || driver->tx_dialect != store->driver->tx_dialect)
         return false;
-    if (a->file || b->file)
-        return a->file && b->file && jobq__is_same_file(a->file, b->file);
-    return strcasecmp(host_of(a), host_of(b)) == 0 && port_of(a) == port_of(b) &&
-           strcmp(database_name_of(a), database_name_of(b)) == 0;
+    if (store->file)
+        return jobq__is_same_file(store->file, config->path.p);
+    for (size_t i = 0; i < store->config.extra_count; i++)
+        read_option(&own, store->config.extra[i].name, store->config.extra[i].value, 0);
+    complete_location(&own, &store->config, driver->tx_dialect->default_port);
+    complete_location(&other, config, driver->tx_dialect->default_port);
+    return strcasecmp(own.host, other.host) == 0 && own.port == other.port &&
+           strcmp(own.database, other.database) == 0;
 }
 
-/* Returns 1 or 0, or JOBQ_ENOMEM. The temporary handle only parses `dsn` and never connects. */
+/* The options are not validated, because the application may use some that we do not support. */
 int jobq_queue_uses_database(const jobq_queue *queue, const char *dsn)
 {
-    jobq_queue *other = NULL;
-    bool is_same;
-    int rc;
+    jobq__arena arena = {0};
+    jobq_driver_config config;
+    location other = {0};
+    const int rc =
+        queue && dsn ? jobq__dsn_parse(dsn, &arena, &config, read_option, &other) : JOBQ_EINVAL;
+    const bool is_same = rc == 0 && is_same_database(queue->store, &config, other);
 
-    jobq__error_clear();
-    /* Without a colon it would be the name of a connection. */
-    if (!queue || !dsn || !strchr(dsn, ':'))
-        return 0;
-    rc = jobq_queue_new(dsn, NULL, &other);
+    jobq__arena_free(&arena);
     if (rc == JOBQ_ENOMEM)
         return rc;
-    is_same = rc == 0 && is_same_database(queue->store, other->store);
-    jobq_queue_free(other);
     jobq__error_clear();
     return is_same;
 }

@@ -18,6 +18,14 @@ final class QueueInternals
     public static function isPaused(\JobQueue\Queue $queue, string $name): bool {}
 
     /**
+     * Builds a DSN from user, password, host, port, path and options, without those that are null or "". See
+     * jobq_dsn_build() in jobqueue/sys/dsn.h.
+     *
+     * @phpstan-param array<string, mixed> $settings
+     */
+    public static function buildDsn(string $scheme, #[\SensitiveParameter] array $settings): string {}
+
+    /**
      * Returns whether the store is in the SQL database that $dsn names, which is a DSN as for new Queue(). It compares
      * the driver, host, port and database name, or the SQLite file, and does not connect.
      */

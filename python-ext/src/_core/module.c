@@ -8,6 +8,7 @@
 
 #include <dlfcn.h>
 #include <jobqueue/sys/array.h>
+#include <jobqueue/sys/dsn.h>
 
 static struct PyModuleDef definition;
 
@@ -128,11 +129,32 @@ static PyObject *register_secret(PyObject *module, PyObject *bytes)
     return core_none_or_raise(core_state_of(module), jobq_secret_register(p, (size_t)n));
 }
 
+/* build_dsn(base, name, value, ...) takes bytes, because a path need not be UTF-8. */
+static PyObject *build_dsn(PyObject *module, PyObject *args)
+{
+    const Py_ssize_t count = PyTuple_Size(args);
+    const char **texts = PyMem_Calloc((size_t)count + 1, sizeof(*texts));
+    char *dsn = NULL;
+    if (!texts) {
+        return PyErr_NoMemory();
+    }
+    bool ok = count % 2 == 1 || PyErr_BadArgument();
+    for (Py_ssize_t i = 0; ok && i < count; i++) {
+        ok = PyArg_Parse(PyTuple_GetItem(args, i), "y", &texts[i]);
+    }
+    ok = ok && core_check(core_state_of(module), jobq_dsn_build(texts[0], texts + 1, &dsn));
+    PyObject *result = ok ? PyUnicode_FromString(dsn) : NULL;
+    jobq_text_free(dsn);
+    PyMem_Free(texts);
+    return result;
+}
+
 static PyMethodDef functions[] = {
     {"encode", encode, METH_O, "encode(value, /)\n--\n\nSerializes a payload to bytes."},
     {"decode", decode, METH_O, "decode(body, /)\n--\n\nDeserializes a payload from bytes."},
     {"drivers", drivers, METH_NOARGS,
      "drivers()\n--\n\nReturns the names of the built-in drivers."},
+    {"build_dsn", build_dsn, METH_VARARGS, NULL},
     {"check_event", check_event, METH_VARARGS, NULL},
     {"outcome_name", outcome_name, METH_O, NULL},
     {"register_secret", register_secret, METH_O, NULL},

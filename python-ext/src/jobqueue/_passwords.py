@@ -10,6 +10,8 @@ import re
 import sys
 from typing import Any
 
+from . import _core
+
 # Matches from "://", from a mistyped ":/" before an "@", or from "password=" to the end. All of the
 # rest is hidden, because the password of a malformed DSN can be anywhere.
 _CREDENTIALS = re.compile(r"(:/+(?=.*@)|://|password\s*=).*", re.IGNORECASE | re.DOTALL)
@@ -24,6 +26,15 @@ class Dsn(str):
 
     def __repr__(self) -> str:
         return repr(_mask(self[:]))  # the slice is a plain str
+
+    @classmethod
+    def build(cls, base: str, /, **settings: Any) -> Dsn:
+        """Calls jobq_dsn_build() of jobqueue/sys/dsn.h with the settings that are not None."""
+        texts = [base]
+        for name, value in settings.items():
+            if value is not None:
+                texts += name, str(value).lower() if isinstance(value, bool) else str(value)
+        return cls(_core.build_dsn(*[text.encode(errors="surrogateescape") for text in texts]))
 
 
 def hide_in_settings(settings: dict[str, Any]) -> None:

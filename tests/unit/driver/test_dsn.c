@@ -6,6 +6,7 @@
  */
 #include "harness/harness.h"
 
+#include <jobqueue/sys/dsn.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -309,10 +310,39 @@ static void test_explicit_options_override_dsn(void **state)
     jobq_conf_free(conf);
 }
 
+static void test_builds_dsn_from_settings(void **state)
+{
+    static const struct {
+        const char *expected, *base, *settings[7];
+    } cases[] = {
+        {"sqlite:/a%3F%25%C3%A9.db", "sqlite", {"path", "/a?%é.db"}},
+        {"mysql://a%40b:%3A%2F@db", "mysql", {"user", "a@b", "password", ":/", "host", "db"}},
+        {"mysql://db:1", "mysql", {"host", "db:1", "port", "2", "ca", ""}},
+        {"redis://me:@r", "redis", {"user", "me", "host", "r", "port", "0"}},
+        {"redis-cluster://[::1]:1,b,[::2]:3",
+         "redis-cluster",
+         {"host", "::1,b,[::2]", "port", "1,,3"}},
+        {"postgresql://a:1,b:1/shop", "postgresql", {"host", "a,b", "port", "1", "path", "shop"}},
+        {"postgresql:///shop?host=%2Fa%3Ab", "postgresql", {"host", "/a:b", "path", "shop"}},
+        {"postgresql://?port=1", "postgresql", {"port", "1"}},
+        {"redis://r?db=1&prefix=a%26b", "redis://r?db=1", {"prefix", "a&b"}},
+    };
+
+    (void)state;
+    for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+        char *dsn = NULL;
+
+        assert_ok(jobq_dsn_build(cases[i].base, cases[i].settings, &dsn));
+        assert_string_equal(dsn, cases[i].expected);
+        jobq_text_free(dsn);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_splits_dsn_into_parts),
+        cmocka_unit_test(test_builds_dsn_from_settings),
         cmocka_unit_test(test_rejects_malformed_dsns),
         cmocka_unit_test(test_passwords_are_masked),
         cmocka_unit_test(test_rejects_invalid_store_settings),

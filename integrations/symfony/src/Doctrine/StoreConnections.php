@@ -46,6 +46,9 @@ final class StoreConnections
                         : 'Install doctrine/doctrine-bundle.'),
             );
         }
+        if (!extension_loaded('jobqueue')) {
+            return "doctrine://$name"; // The fallback opens no store.
+        }
 
         return StoreDsn::of($this->configured[$name]()) ??
             throw new InvalidArgumentException(

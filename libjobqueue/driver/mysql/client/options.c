@@ -2,11 +2,11 @@
  *
  * Parses the DSN's socket and TLS options and passes them to the client library.
  */
-#include <jobqueue/sys/array.h>
-#include <strings.h>
+#include <string.h>
 
 #include "driver/mysql/mysql.h"
 #include "util/bundled.h"
+#include "util/fd.h"
 
 const char *const jobq__mysql_option_names[] = {"socket", "tls", NULL};
 
@@ -20,22 +20,6 @@ static int config_error(const char *problem)
         problem);
 }
 
-static int parse_tls_option(const char *value, bool *value_out)
-{
-    static const struct {
-        const char *text;
-        bool is_on;
-    } spellings[] = {{"on", true},   {"true", true},   {"yes", true}, {"1", true},
-                     {"off", false}, {"false", false}, {"no", false}, {"0", false}};
-
-    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(spellings); i++)
-        if (strcasecmp(value, spellings[i].text) == 0) {
-            *value_out = spellings[i].is_on;
-            return 0;
-        }
-    return config_error("the option tls must be on or off");
-}
-
 static bool implies_tls(const jobq_driver_config *config)
 {
     return config->ca || config->cert || config->key || (config->verify && config->verify_explicit);
@@ -44,16 +28,12 @@ static bool implies_tls(const jobq_driver_config *config)
 int jobq__mysql_parse_options(mysql_store *store)
 {
     const jobq_driver_config *config = store->config;
+    const char *tls = jobq__dsn_option(config, "tls"); /* dsn_alias.c has made it on or off */
     int rc = 0;
 
-    store->tls = implies_tls(config);
-    /* The caller has rejected all names but those in jobq__mysql_option_names. */
-    for (size_t i = 0; i < config->extra_count && rc == 0; i++)
-        if (strcmp(config->extra[i].name, "socket") == 0)
-            store->socket = config->extra[i].value;
-        else
-            rc = parse_tls_option(config->extra[i].value, &store->tls);
-    if (rc == 0 && !store->tls && implies_tls(config))
+    store->socket = jobq__dsn_option(config, "socket");
+    store->tls = tls ? strcmp(tls, "off") != 0 : implies_tls(config);
+    if (!store->tls && implies_tls(config))
         rc = config_error("tls=off cannot be combined with ca, cert, key or verify=true");
 
     store->database = config->path.n ? config->path.p : "";
@@ -95,9 +75,12 @@ int jobq__mysql_apply_options(const mysql_store *store, MYSQL *db)
     if (store->tls) {
         const char *ca = config->ca ? config->ca : jobq__bundled_ca_file();
 
+        failed |= mysql_ssl_set(db, config->key, config->cert, NULL, NULL, NULL);
         /* The CA is passed only with verify=true. Given a CA, libmariadb verifies the certificate
          * even if MYSQL_OPT_SSL_VERIFY_SERVER_CERT is off. */
-        failed |= mysql_ssl_set(db, config->key, config->cert, verify ? ca : NULL, NULL, NULL);
+        if (verify && ca)
+            failed |= mysql_options(
+                db, jobq__is_directory(ca) ? MYSQL_OPT_SSL_CAPATH : MYSQL_OPT_SSL_CA, ca);
         failed |= mysql_options(db, MYSQL_OPT_SSL_ENFORCE, &on);
         failed |= mysql_options(db, MYSQL_OPT_SSL_VERIFY_SERVER_CERT, &verify);
     }

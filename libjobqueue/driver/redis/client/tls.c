@@ -15,6 +15,7 @@
 #include "util/alloc.h"
 #include "util/bundled.h"
 #include "util/error.h"
+#include "util/fd.h"
 
 enum { MAX_WRITE_SIZE = 1 << 30 }; /* SSL_write() takes an int */
 
@@ -178,7 +179,9 @@ static int load_files(rds_tls_settings *settings, SSL_CTX *context)
     const char *ca = config->ca ? config->ca : jobq__bundled_ca_file();
     bool ok = true;
 
-    if (config->ca)
+    if (config->ca && jobq__is_directory(ca))
+        ok = SSL_CTX_load_verify_locations(context, NULL, ca) == 1;
+    else if (config->ca)
         ok = SSL_CTX_load_verify_locations(context, ca, NULL) == 1;
     else if (config->verify)
         ok = use_system_cas(settings, ca, context);

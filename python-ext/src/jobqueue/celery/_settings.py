@@ -12,7 +12,7 @@ import ssl
 import sys
 from collections.abc import Iterator
 from typing import Any
-from urllib.parse import quote, urlencode, urlsplit
+from urllib.parse import parse_qsl, unquote, urlsplit
 
 import celery
 from celery.exceptions import ImproperlyConfigured
@@ -73,14 +73,12 @@ def _dsn(conf: Any) -> str:
         raise ValueError(f"broker_url does not include {', '.join(others)}")
 
     transport = conf.broker_transport_options
-    url, options = _sentinel_dsn(urls, transport) if is_sentinel else (urls[0], {})
-    if is_redis(url):
-        options |= _tls_options(conf.broker_use_ssl)
-        if prefix := transport.get("global_keyprefix"):
-            options["prefix"] = f"{prefix}jobqueue"
-    query = urlencode({key: value for key, value in options.items() if value}, quote_via=quote)
-    separator = "&" if "?" in url else "?"
-    return f"{url}{separator}{query}" if query else str(url)
+    if not is_redis(urls):  # SQLAlchemy passes connect_args to the database's client
+        return Dsn.build(urls[0], **_tls_options(transport.get("connect_args")))
+    options = _tls_options(conf.broker_use_ssl) | {"tls": True} if conf.broker_use_ssl else {}
+    if prefix := transport.get("global_keyprefix"):
+        options["prefix"] = f"{prefix}jobqueue"
+    return _sentinel_dsn(urls, transport, options) if is_sentinel else Dsn.build(urls[0], **options)
 
 
 def broker_urls(setting: Any) -> list[str]:
@@ -92,32 +90,35 @@ def is_redis(broker_url: Any) -> bool:
     return any(url.startswith(("redis", "sentinel")) for url in broker_urls(broker_url))
 
 
-def _sentinel_dsn(urls: list[str], transport: Any) -> tuple[str, dict[str, Any]]:
-    """Returns a DSN and its options. As in kombu, the first URL has the login and database.
-
-    "sentinel://:pw@a/1" and "sentinel://b" become "redis-sentinel://:pw@a,b/MASTER_NAME/1".
-    """
+def _sentinel_dsn(urls: list[str], transport: Any, options: dict[str, Any]) -> str:
+    """As in kombu, the first URL has the login and database."""
     if not transport.get("master_name"):
         raise ValueError("a sentinel:// broker needs master_name in broker_transport_options")
-    first = urlsplit(urls[0])
-    login, at_sign, _host = first.netloc.rpartition("@")
-    hosts = ",".join(urlsplit(url).netloc.rpartition("@")[2] for url in urls)
-    path = f"/{quote(transport['master_name'], safe='')}/{first.path.strip('/') or 0}"
-    sentinel = transport.get("sentinel_kwargs") or {}
-    dsn = first._replace(scheme="redis-sentinel", netloc=login + at_sign + hosts, path=path)
-    return dsn.geturl(), {
+    first, sentinel = urlsplit(urls[0]), transport.get("sentinel_kwargs") or {}
+    sentinel_tls = _tls_options(sentinel)
+    if sentinel_tls.pop("ssl", False) and not (
+        "tls" in options and sentinel_tls == _tls_options(options)
+    ):
+        raise ValueError("sentinel_kwargs and broker_use_ssl have different TLS settings")
+    settings = {
+        "user": unquote(first.username or ""),
+        "password": unquote(first.password or ""),
+        "host": ",".join(urlsplit(url).netloc.rpartition("@")[2] for url in urls),
+        "path": f"{transport['master_name']}/{first.path.strip('/') or 0}",
         "sentinel_user": sentinel.get("username"),
         "sentinel_password": sentinel.get("password"),
     }
+    return Dsn.build("redis-sentinel", **options | settings | dict(parse_qsl(first.query)))
 
 
-def _tls_options(use_ssl: Any) -> dict[str, Any]:
-    """Converts broker_use_ssl to options of a Redis DSN, which accepts the same keys."""
-    options = dict(use_ssl) if isinstance(use_ssl, dict) else {}
+def _tls_options(arguments: Any) -> dict[str, Any]:
+    """Selects the TLS settings among a client's arguments. A DSN accepts the same names."""
+    items = arguments.items() if isinstance(arguments, dict) else ()
+    options = {name: value for name, value in items if name.startswith("ssl")}
     mode = options.get("ssl_cert_reqs", "")
     if not isinstance(mode, str):  # a constant such as ssl.CERT_REQUIRED, or None
         options["ssl_cert_reqs"] = ssl.VerifyMode(mode or 0).name
-    return {**options, "tls": "true"} if use_ssl else {}
+    return options
 
 
 def as_names(names: Any) -> list[str]:

@@ -10,7 +10,6 @@ from __future__ import annotations
 
 import os
 from typing import Any, NamedTuple
-from urllib.parse import quote, urlencode
 
 from django.core.exceptions import ImproperlyConfigured
 
@@ -28,17 +27,7 @@ _CLIENT_OPTIONS = {
     "server_side_binding",
 }
 
-# The OPTIONS of a MySQL database that say how to connect, and that a DSN accepts by the same name.
-_MYSQL_DSN_OPTIONS = {
-    "connect_timeout",
-    "ssl_ca",
-    "ssl_cert",
-    "ssl_key",
-    "ssl_verify_cert",
-    "ssl_verify_identity",
-    "unix_socket",
-}
-# Those that affect only Django's own session.
+# The OPTIONS of a MySQL database that affect only Django's own session.
 _MYSQL_SESSION_OPTIONS = {
     "autocommit",
     "charset",
@@ -114,9 +103,10 @@ def _is_test_database(connection: Any, real_name: Any) -> bool:
 def dsn_of(connection: Any) -> str:
     """Returns the DSN of a Django connection's database, or raises ImproperlyConfigured."""
     if connection.vendor == "postgresql":
-        return Dsn(_postgresql_dsn(connection.settings_dict))
+        return _postgresql_dsn(connection.settings_dict)
     if connection.vendor == "mysql":
-        return Dsn(_mysql_dsn(connection.settings_dict))
+        options = _mysql_options(connection.settings_dict["OPTIONS"])
+        return _mysql_dsn(connection.settings_dict, options)
     if connection.vendor != "sqlite":
         raise ImproperlyConfigured(
             f"jobqueue cannot derive a DSN from the {connection.vendor} database "
@@ -131,69 +121,51 @@ def dsn_of(connection: Any) -> str:
             f'jobqueue cannot derive a DSN from the SQLite URI "{name}"; set "DSN" in the OPTIONS '
             "of the task backend"
         )
-    return "sqlite:" + quote(os.path.abspath(name))
+    return Dsn.build("sqlite", path=os.path.abspath(name))
 
 
 def is_database_of(queue: Queue, connection: Any) -> bool:
     """Whether the queue's store is in the database of a Django connection."""
-    settings = connection.settings_dict
-    if connection.vendor == "mysql":
-        # dsn_of() rejects some MySQL options, but only the address matters here. An empty HOST or
-        # the path of a socket means the local server.
-        host = settings["HOST"] if settings["HOST"][:1] not in ("", "/") else "localhost"
-        name = quote(settings["NAME"], safe="")
-        return queue._uses_database(f"mysql://{host}:{settings['PORT'] or 3306}/{name}")
+    if connection.vendor == "mysql":  # dsn_of() rejects some options, which do not matter here
+        return queue._uses_database(_mysql_dsn(connection.settings_dict, {}))
     try:
         return queue._uses_database(dsn_of(connection))
     except ImproperlyConfigured:
         return False
 
 
+def _server(settings: dict[str, Any]) -> dict[str, Any]:
+    names = {"USER": "user", "PASSWORD": "password", "HOST": "host", "PORT": "port", "NAME": "path"}
+    return {name: settings[key] for key, name in names.items() if settings[key]}
+
+
 def _postgresql_dsn(settings: dict[str, Any]) -> str:
     options = settings["OPTIONS"]
     parameters = {key: value for key, value in options.items() if key not in _CLIENT_OPTIONS}
-    for key in ("HOST", "PORT", "USER", "PASSWORD"):
-        if settings[key]:
-            parameters[key.lower()] = settings[key]
     if role := options.get("assume_role"):
         parameters["options"] = f"{parameters.get('options', '')} -c role={role}".lstrip()
-    query = urlencode({k: v for k, v in parameters.items() if v is not None}, quote_via=quote)
-    return f"postgresql:///{quote(settings['NAME'] or '', safe='')}?{query}".removesuffix("?")
+    return Dsn.build("postgresql", **parameters | _server(settings))
 
 
-def _mysql_dsn(settings: dict[str, Any]) -> str:
-    parameters = _mysql_parameters(settings["OPTIONS"])
-    host = settings["HOST"] or "localhost"
-    if host.startswith("/"):
-        parameters["socket"] = host
-        host = "localhost"
-    elif ":" in host:  # an IPv6 address
-        host = f"[{host}]"
-    if host != "localhost" or settings["PORT"]:  # "localhost" alone selects the default socket
-        host += f":{settings['PORT'] or 3306}"
-
-    user, password, name = (
-        quote(settings[key] or "", safe="") for key in ("USER", "PASSWORD", "NAME")
-    )
-    query = urlencode(parameters, quote_via=quote)
-    return f"mysql://{user}:{password}@{host}/{name}?{query}".removesuffix("?")
+def _mysql_dsn(settings: dict[str, Any], options: dict[str, Any]) -> str:
+    server = _server(settings)
+    if settings["HOST"][:1] in ("", "/"):
+        server |= {"host": "localhost", "socket": settings["HOST"]}
+    return Dsn.build("mysql", **server | options)
 
 
-def _mysql_parameters(options: dict[str, Any]) -> dict[str, Any]:
-    """Converts the OPTIONS of a MySQL database to parameters of a DSN.
-
-    An unknown option is an error, because it could select another server or require TLS.
-    """
-    parameters = {}
+def _mysql_options(options: dict[str, Any]) -> dict[str, Any]:
+    """An unknown option is an error, because it could select another server or require TLS."""
+    parameters: dict[str, Any] = {}
     for key, value in options.items():
-        if value is None or key in _MYSQL_SESSION_OPTIONS:
+        if value in (None, {}) or key in _MYSQL_SESSION_OPTIONS:
             continue
-        if key in _MYSQL_DSN_OPTIONS:
-            parameters[key] = str(value).lower() if isinstance(value, bool) else value
-        elif key == "ssl_mode":
-            parameters["ssl-mode"] = value
-        elif key == "ssl" and isinstance(value, dict) and value.keys() <= {"ca", "cert", "key"}:
-            parameters.update(value)
+        if key == "ssl" and isinstance(value, dict):
+            parameters |= {"tls": True} | {f"ssl_{name}": each for name, each in value.items()}
+        elif key == "ssl_disabled":
+            parameters |= {"ssl_mode": "DISABLED"} if value else {}
+        elif key.startswith("ssl") or key in ("connect_timeout", "unix_socket"):
+            parameters[key] = value
         else:
             raise ImproperlyConfigured(
                 f'jobqueue cannot derive a DSN from a MySQL database with the option "{key}"; '

@@ -10,12 +10,11 @@ import os
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
-from urllib.parse import quote
 
 from django.conf import settings
 from django.core.exceptions import ImproperlyConfigured
 
-from .._passwords import hide_in_settings
+from .._passwords import Dsn, hide_in_settings
 
 # Each pair has the classes that a value may have, and their description for an error message.
 _STRING = (str, "a string")
@@ -85,4 +84,4 @@ def _in_base_directory(dsn: str) -> str:
     is_relative_file = dsn.startswith("sqlite:") and path[:1] not in ("", "/", ":", "?")
     if base is None or not is_relative_file:
         return dsn
-    return f"sqlite:{quote(os.path.abspath(base))}/{path}"
+    return Dsn.build("sqlite", path=os.path.abspath(base)) + f"/{path}"
