@@ -57,6 +57,9 @@ static int close_bracket(jobq_reader *r, const bracket_frame *stack, int *depth,
     if (!top || top->closer != r->p[at])
         return jobq__json_malformed(r, at, "unmatched closing bracket");
     count = top->commas + top->has_value;
+    /* Callers allocate room for `count` values. Each takes at least one byte and a separator. */
+    if (count > r->n / 2)
+        return jobq__json_malformed(r, at, "a list or object has too many commas");
     memcpy(r->counts.p + top->count_index * sizeof(count), &count, sizeof(count));
     --*depth;
     return 0;
