@@ -11,6 +11,7 @@
 #include <math.h>
 #include <string.h>
 
+#include "config/clean.h"
 #include "config/conf_table.h"
 #include "payload/json_text.h"
 #include "util/duration.h"
@@ -158,13 +159,17 @@ static int set_string(char **field, jobq__arena *strings, const char *p, size_t 
 
 static int read_string(const target *t, const char *p, size_t n)
 {
+    char shortened[JOBQ__UNIQUE_MAX_BYTES];
+    jobq_slice text = {p, n};
     int rc = t->option->check ? t->option->check(p, n) : 0;
 
     if (rc < 0)
         return rc;
     if (t->option->type == JOBQ__TYPE_KEYWORD && find_keyword(t->option->keywords, p, n) < 0)
         return JOBQ_EINVAL;
-    return set_string(t->field, t->strings, p, n);
+    if (t->option->offset == offsetof(jobq__settings, unique))
+        text = jobq__shorten_key(text, shortened);
+    return set_string(t->field, t->strings, text.p, text.n);
 }
 
 /* An ENUM option stores the index of its keyword, whereas a KEYWORD option stores the text. */
@@ -255,6 +260,20 @@ static int add_valid_name(const jobq__option *option, jobq__names *list, jobq__a
         (option->check && option->check(p, n) < 0))
         return JOBQ_EINVAL;
     return add_name(list, strings, p, n);
+}
+
+/* Drops a tag that is blank, repeated or one too many. A label is not worth a failed push. */
+static int add_tag(jobq__names *list, jobq__arena *strings, const char *p, size_t n)
+{
+    char cleaned[JOBQ__TAG_MAX_BYTES];
+    const jobq_slice tag = jobq__clean_tag((jobq_slice){p, n}, cleaned);
+
+    if (tag.n == 0 || list->count == JOBQ__TAGS_MAX)
+        return 0;
+    for (size_t i = 0; i < list->count; i++)
+        if (strlen(list->names[i]) == tag.n && memcmp(list->names[i], tag.p, tag.n) == 0)
+            return 0;
+    return add_name(list, strings, tag.p, tag.n);
 }
 
 static int add_weight(jobq__weight_list *list, const char *p, size_t n)
@@ -365,6 +384,8 @@ int jobq__option_append(const jobq__option *option, jobq__settings *s, jobq__are
 
         return backoff->exponential ? JOBQ_EINVAL : add_backoff(backoff, p, n);
     }
+    if (option->offset == offsetof(jobq__settings, tags))
+        return add_tag(field_of(option, s), strings, p, n);
     if (option->type == JOBQ__TYPE_NAMES)
         return add_valid_name(option, field_of(option, s), strings, p, n);
     if (option->type == JOBQ__TYPE_WEIGHTS)

@@ -173,9 +173,10 @@ int jobq_conf_add_value(jobq_conf *conf, const char *name, const jobq_token *ele
         *expected_out = "a string or a number as each element";
         return jobq__error_invalid(name, "%s: expected %s", name, *expected_out);
     }
-    jobq__str_put_double(text, /* digits */ 15,
-                         element->kind == JOBQ_INT ? (double)element->as.integer
-                                                   : element->as.number);
+    if (element->kind == JOBQ_INT)
+        jobq__format(text, sizeof(text), "%lld", (long long)element->as.integer);
+    else
+        jobq__str_put_double(text, /* digits */ 15, element->as.number);
     return jobq_conf_add(conf, name, text, strlen(text));
 }
 

@@ -15,7 +15,7 @@
 #include "util/str.h"
 
 /* In UTF-8, the control characters U+0080 to U+009F are 0xc2 followed by a byte below 0xa0. */
-static bool has_control(const char *p, size_t n)
+bool jobq__has_control(const char *p, size_t n)
 {
     for (size_t i = 0; i < n; i++) {
         unsigned char c = (unsigned char)p[i];
@@ -39,7 +39,7 @@ static int fail_validation(const char *what, const char *allowed, const char *p,
 /* A label is 1 to `max` bytes of UTF-8 without control characters. */
 static bool is_label(const char *p, size_t n, size_t max)
 {
-    return p && n >= 1 && n <= max && jobq__utf8_valid(p, n) && !has_control(p, n);
+    return p && n >= 1 && n <= max && jobq__utf8_valid(p, n) && !jobq__has_control(p, n);
 }
 
 int jobq__check_name(const char *p, size_t n)
@@ -51,7 +51,7 @@ int jobq__check_name(const char *p, size_t n)
 }
 
 /* Whether the text begins or ends with an ASCII, no-break, em or ideographic space. */
-static bool has_outer_space(const char *p, size_t n)
+bool jobq__has_outer_space(const char *p, size_t n)
 {
     static const char *const spaces[] = {" ", "\xc2\xa0", "\xe2\x80\x83", "\xe3\x80\x80"};
 
@@ -66,7 +66,7 @@ static bool has_outer_space(const char *p, size_t n)
 
 int jobq__check_queue(const char *p, size_t n)
 {
-    if (is_label(p, n, 128) && !memchr(p, ',', n) && !has_outer_space(p, n))
+    if (jobq__is_queue_name((jobq_slice){p, n}))
         return 0;
     return fail_validation("queue", JOBQ__QUEUE_FORMAT, p, n);
 }
@@ -74,13 +74,8 @@ int jobq__check_queue(const char *p, size_t n)
 /* Like jobq__check_queue, but leaves the thread's error unchanged. */
 bool jobq__is_queue_name(jobq_slice name)
 {
-    struct jobq_error last;
-    int rc;
-
-    jobq__error_save(&last);
-    rc = name.p ? jobq__check_queue(name.p, name.n) : JOBQ_EINVAL;
-    jobq__error_restore(&last);
-    return rc == 0;
+    return is_label(name.p, name.n, 128) && !memchr(name.p, ',', name.n) &&
+           !jobq__has_outer_space(name.p, name.n);
 }
 
 static bool is_id_char(char c, bool first)
@@ -106,10 +101,10 @@ bool jobq_id_is_flow(const char *id, size_t n)
            memcmp(id, JOBQ__FLOW_ID_PREFIX, strlen(JOBQ__FLOW_ID_PREFIX)) == 0;
 }
 
-/* Checks a deduplication key. Unlike a label, it may contain control characters. */
+/* Checks a deduplication key. Unlike a label, it may be long and contain control characters. */
 int jobq__check_unique(const char *p, size_t n)
 {
-    return n >= 1 && n <= 255 && jobq__utf8_valid(p, n) && !memchr(p, '\0', n) ? 0 : JOBQ_EINVAL;
+    return n >= 1 && jobq__utf8_valid(p, n) && !memchr(p, '\0', n) ? 0 : JOBQ_EINVAL;
 }
 
 /* A group name cannot contain "*", because a limit uses it as a wildcard, as in "shop:*". */

@@ -48,4 +48,7 @@ int jobq__check_schema(const char *p, size_t n);
 int jobq__check_path(const char *p, size_t n);
 int jobq__check_output(const char *p, size_t n); /* a log format or log file */
 
+bool jobq__has_control(const char *p, size_t n);
+bool jobq__has_outer_space(const char *p, size_t n);
+
 #endif

@@ -23,10 +23,36 @@ def test_tags_are_stored_with_the_job(queue: Queue) -> None:
     assert options_of(queue, queue.push("a", tags=[])) == {}
 
 
-@pytest.mark.parametrize("tags", [[""], ["a,b"], ["a\nb"], ["x" * 129], ["x"] * 17])
-def test_invalid_tags_are_rejected(tags: list[str]) -> None:
-    with pytest.raises(ValueError, match='"tags" must be at most 16 tags, each 1 to 128 bytes'):
-        Queue("memory:").push("a", tags=tags)
+@pytest.mark.parametrize(
+    "tags, stored",
+    [
+        (["", "a\0b", "a\x85b", 2**62], ["a b", str(2**62)]),
+        ("a, b,", ["a", "b"]),
+        (list("aabcdefghijklmnopq"), list("abcdefghijklmnop")),
+    ],
+)
+def test_tags_are_cleaned(tags: Any, stored: list[str]) -> None:
+    """Checks rule A11."""
+    queue = Queue("memory:")
+    assert options_of(queue, queue.push("a", tags=tags))["tags"] == stored
+
+
+def test_pauses_and_limits_clean_their_tag_too(queue: Queue) -> None:
+    tag = "Lovelace, Ada" * 20
+    ids = [queue.push("a", tags=[each]) for each in (tag, tag, tag + "!")]
+    queue.pause("default", tag=tag)
+    running = [queue.reserve() for _ in ids]
+    assert [job.id for job in running if job] == [ids[2]]
+    queue.limit("default", tag=tag, concurrency=1)
+    queue.resume("default", tag=tag)
+    running += [queue.reserve() for _ in ids]
+    assert [job.id for job in running if job] == [ids[2], ids[0]]
+    assert queue.remove_limit("default", tag=tag)
+
+
+def test_a_long_unique_key_stays_distinct(queue: Queue) -> None:
+    first, other, again = (queue.push("a", unique="é" * 150 + end) for end in "121")
+    assert first == again != other
 
 
 def test_the_command_line_reads_tags_from_json_and_from_an_option(queue: Queue, dsn: str) -> None:

@@ -154,13 +154,6 @@ def test_each_task_of_a_canvas_has_only_its_own_tags(tester):  # rule F9
     assert [tags(job) for job in seen] == [["ada"], [], ["ada"], ["ada"], []]
 
 
-@pytest.mark.parametrize(
-    "value, expected", [("Lovelace,Ada\n", "Lovelace Ada"), ("é" * 99, "é" * 59)]
-)
-def test_a_tag_takes_any_value(value, expected):
-    assert tags(app.queue.find(declared.delay(value, "").id)) == [f"customer:{expected}"]
-
-
 def test_a_tag_has_the_value_of_an_enum():
     result = declared.delay(42, Enum("Plan", {"PAID": "paid"}, type=str).PAID)
     assert tags(app.queue.find(result.id)) == ["customer:42", "paid"]

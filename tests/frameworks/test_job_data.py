@@ -9,6 +9,7 @@ A *scenario* places orders and runs workers. The cases that only read its outcom
 `given`, which runs it once. A case that changes something uses its own `shop`.
 """
 import functools
+import hashlib
 import json
 import re
 from contextlib import ExitStack
@@ -286,6 +287,48 @@ def test_an_instant_has_the_same_spelling(shop):
     shop.order(*(("meeting", *each) for each in enumerate(times)))
     shown = "2030-01-02T03:04:05.123456Z"
     assert [job["arguments"] for job in shop.jobs(f"--arg=value={shown}")] == [{"value": shown}] * 2
+
+
+def shortened(start, text):
+    return f"{start}~{hashlib.sha256(text.encode()).hexdigest()[:32]}"
+
+
+# The text of a job's first tag and of its unique key, and the stored tags (rule A11).
+LONG = "é" * 150
+LABELS = {
+    "separators": (" Lovelace,Ada\n", ["Lovelace Ada", "shop"]),
+    "wide_space": ("\u3000Ada\xa0", ["Ada", "shop"]),
+    "long": (LONG + "1", [shortened("é" * 47, LONG + "1"), "shop"]),
+    "similar": (LONG + "2", [shortened("é" * 47, LONG + "2"), "shop"]),
+}
+
+
+def labels(shop):
+    shop.order(*(("label", i, text) for i, (text, _) in enumerate(LABELS.values())))
+
+
+@pytest.mark.parametrize("number, label", list(enumerate(LABELS)), ids=list(LABELS))
+@case()
+class TestSameTags:
+    def test_they_are_stored(self, given, number, label):
+        assert given(labels).show("label", number)["options"]["tags"] == LABELS[label][1]
+
+    def test_the_given_and_the_stored_tag_select_the_job(self, given, number, label):
+        text, [stored, _] = LABELS[label]
+        for tag in text, stored:
+            assert given(labels).select(f"--tag={tag}") == {("label", number)}
+
+
+@case()
+def test_the_same_blank_and_repeated_tags_are_dropped(shop):
+    shop.order(("label", 0, ", "), ("label", 1, "shop\n"))
+    assert [shop.show("label", i)["options"]["tags"] for i in (0, 1)] == [["shop"]] * 2
+
+
+@case(except_in("celery"))  # Celery has no unique tasks
+def test_only_the_same_long_key_is_a_duplicate(shop):
+    shop.order(("label", 0, LONG + "1"), ("label", 1, LONG + "2"), ("label", 2, LONG + "1"))
+    assert shop.orders_of(shop.jobs()) >= {("label", 1)} and len(shop.jobs()) == 2
 
 
 # 2. A job keeps its id and history through its retries (rule E4).

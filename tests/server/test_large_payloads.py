@@ -15,7 +15,7 @@ from traffic import counting_proxy
 from jobqueue import Worker
 
 HTML = "lorem ipsum " * 40_000 + "needle"
-SHOWN = HTML[:129] + "…"
+SHOWN = HTML[:128] + "…"
 
 
 def push_in_every_state(queue):

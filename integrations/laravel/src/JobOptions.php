@@ -33,9 +33,6 @@ use JobQueue\Laravel\Attributes\Unique;
  */
 final class JobOptions
 {
-    private const MAX_TAGS = 16;
-    private const MAX_TAG_BYTES = 128;
-
     /** @var array<string, array<string, object|false>> the results of findAttribute(), by class and attribute */
     private static array $attributes = [];
 
@@ -139,7 +136,7 @@ final class JobOptions
         $events = array_filter($this->methodArguments, is_object(...));
         $tags = $this->applicationTags($events) ?: $this->models($events);
 
-        return self::storableTags([$this->batchTag(), ...$tags]);
+        return self::tagTexts([$this->batchTag(), ...$tags]);
     }
 
     /** Returns the tag by which the store and the dashboard link a job to its batch, or "" outside a batch. */
@@ -205,14 +202,13 @@ final class JobOptions
     }
 
     /**
-     * Cuts tags to the number and length that the store accepts, and replaces commas and control characters. A label is
-     * not worth a failed dispatch.
+     * Converts tags to strings that Laravel's JSON payload accepts. A label is not worth a failed dispatch.
      *
      * @return list<string>
      */
-    public static function storableTags(array $tags): array
+    public static function tagTexts(array $tags): array
     {
-        $storable = [];
+        $texts = [];
         foreach ($tags as $tag) {
             try {
                 $text =
@@ -224,16 +220,12 @@ final class JobOptions
             } catch (\Throwable) {
                 continue; // A model may have a composite key, or have been selected without its key.
             }
-            $text = trim(mb_strcut(preg_replace('/[\p{Cc},]/u', ' ', $text), 0, self::MAX_TAG_BYTES, 'UTF-8'));
-            if ($text !== '' && !in_array($text, $storable, true)) {
-                $storable[] = $text;
-            }
-            if (count($storable) === self::MAX_TAGS) {
-                break;
+            if ($text !== '') {
+                $texts[] = $text;
             }
         }
 
-        return $storable;
+        return $texts;
     }
 
     /**

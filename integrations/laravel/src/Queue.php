@@ -270,7 +270,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         if ($this->isReplacement()) {
             $message['payload']['connection'] = $this->connectionName;
         }
-        $tags = JobOptions::storableTags((array) ($fields['tags'] ?? []));
+        $tags = JobOptions::tagTexts((array) ($fields['tags'] ?? []));
 
         return $message + $options + ($tags ? ['tags' => $tags] : []);
     }

@@ -32,8 +32,7 @@ final class SentryListener
             return;
         }
 
-        $payload = $job->payload();
-        $jobTags = $payload['jobqueue']['tags'] ?? JobOptions::storableTags((array) ($payload['tags'] ?? []));
+        $jobTags = $job instanceof Job ? $job->native()->tags : $job->info->options['tags'] ?? [];
         $sentryTags = ['job.name' => $job->resolveName(), 'job.tags' => implode(',', $jobTags) ?: '-'];
         \Sentry\configureScope(fn($scope) => $scope->setTags($sentryTags));
     }

@@ -59,6 +59,7 @@ final class UniqueKey
             default => null,
         };
 
+        // Operators see the key, and its parts can contain addresses or a database's password.
         return hash('sha256', serialize([$class, $uniqueId(), $recipient, $group, self::tenant($store)]));
     }
 

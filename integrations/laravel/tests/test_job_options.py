@@ -110,7 +110,7 @@ def test_tags_are_cut_to_what_the_store_accepts(app):
     app.php(
         r"""
         class Tagged extends Fixtures\TestJob {
-            function tags() { return ["a,b\n", '', null, str_repeat('é', 100), "\xff", ...range(1, 50)]; }
+            function tags() { return ["a,b\n", '', null, str_repeat('é', 64), "\xff", ...range(1, 50)]; }
         }
         dispatch(job('a', class: 'Tagged'));
         dispatch(job('b', users: new Illuminate\Database\Eloquent\Collection([user(1), user(2)])));

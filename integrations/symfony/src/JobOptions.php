@@ -23,9 +23,6 @@ use Symfony\Component\Messenger\Stamp\StampInterface;
 #[\Attribute(\Attribute::TARGET_CLASS)]
 final class JobOptions implements StampInterface
 {
-    private const MAX_KEY_BYTES = 255;
-    private const MAX_TAG_BYTES = 128;
-
     /** @var array<class-string, array<class-string, self>> the results of attributesOf() */
     private static array $attributes = [];
 
@@ -90,9 +87,8 @@ final class JobOptions implements StampInterface
         if ($this->unique === null && $this->debounce === null) {
             return null;
         }
-        $key = "$class:$this->unique";
 
-        return strlen($key) > self::MAX_KEY_BYTES ? hash('sha256', $key) : $key;
+        return "$class:$this->unique";
     }
 
     /** @return array<class-string, self> by the interface or class that has the attribute, most specific last */
@@ -116,44 +112,14 @@ final class JobOptions implements StampInterface
      */
     private function mergedWith(self $other, \Closure $expand): self
     {
-        $tags = $this->tags;
-        foreach ($other->tags as $template) {
-            $tag = $expand($template);
-            if ($tag === $template) {
-                // A literal tag is left for the push to validate, because the programmer can correct it.
-                $tags[] = $tag;
-                continue;
-            }
-            $tag = self::storableTag($tag);
-            if ($tag !== '') {
-                $tags[] = $tag;
-            }
-        }
-
         return new self(
             $other->priority ?? $this->priority,
             $other->group === null ? $this->group : $expand($other->group),
             $other->unique === null ? $this->unique : $expand($other->unique),
             $other->debounce ?? $this->debounce,
             $other->maxWait ?? $this->maxWait,
-            array_values(array_unique($tags)),
+            array_values(array_unique([...$this->tags, ...array_map($expand, array_values($other->tags))])),
         );
-    }
-
-    /**
-     * Returns a valid tag: UTF-8 of at most MAX_TAG_BYTES, without control characters or commas. A dispatch must not
-     * fail because a property contains unusual user input.
-     */
-    private static function storableTag(string $tag): string
-    {
-        $tag = (string) preg_replace('/[\p{Cc},]/u', ' ', mb_scrub($tag, 'UTF-8'));
-        if (strlen($tag) > self::MAX_TAG_BYTES) {
-            // Symfony's polyfill has no mb_strcut(). Keep one byte too many, and remove the character that this byte
-            // belongs to: its first byte and any continuation bytes (0x80 to 0xbf).
-            $tag = (string) preg_replace('/[^\x80-\xbf][\x80-\xbf]*$/', '', substr($tag, 0, self::MAX_TAG_BYTES + 1));
-        }
-
-        return trim($tag);
     }
 
     /**

@@ -27,9 +27,6 @@ use Symfony\Component\Messenger\Transport\Serialization\SerializerInterface;
  */
 final class PayloadReviser
 {
-    /** The number of tags that a job can have. */
-    private const MAX_TAGS = 16;
-
     /** The stamps that differ between attempts but need not be stored, because each delivery adds them again. */
     private const ATTEMPT_STAMPS = [
         BusNameStamp::class,
@@ -63,7 +60,7 @@ final class PayloadReviser
             'priority' => $new->priority,
             // Null keeps the group. Setting it again would cost the job its place among messages that run in order.
             'group' => $new->group === $old->group ? null : $new->group,
-            'tags' => array_slice(array_unique([...$job->tags, ...$new->tags]), 0, self::MAX_TAGS),
+            'tags' => [...$job->tags, ...$new->tags],
         ];
         $payload = $this->payloads->build($envelope);
         Transport::translateErrors(static fn() => JobInternals::revise($job, [$job->name, $payload] + $options));

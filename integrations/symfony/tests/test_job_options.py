@@ -29,16 +29,6 @@ def test_a_stamp_overrides_the_attribute(pool):
     assert 'the property "shop" must be a scalar' in error
 
 
-@pytest.mark.parametrize("shop, expected", [("Smith,Sons", "Smith Sons"), ("é" * 70, "é" * 61)])
-def test_a_tag_takes_any_value(pool, shop, expected):
-    job = pool.run(
-        f"""{DISPATCH}; {DESCRIBE};
-        $id = $dispatch(new Sync('{shop}'), new JobOptions(group: 'a'));
-        return $describe({STORE}->find($id))"""
-    )
-    assert job[-1] == [f"shop:{expected}"]
-
-
 def test_debounce_keeps_the_last_message(pool):
     assert (
         pool.run(

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "api/admin/search.h"
+#include "config/clean.h"
 #include "core/job/id.h"
 #include "core/job/info.h"
 #include "payload/arguments.h"
@@ -35,13 +36,15 @@ static bool has_name(const jobq_info *job, const char *name)
     return own && (strcmp(own, name) == 0 || strcmp(jobq_display_name(own), name) == 0);
 }
 
-static bool has_tag(const jobq_info *job, const char *tag)
+static bool has_tag(const jobq_info *job, const char *given)
 {
+    char cleaned[JOBQ__TAG_MAX_BYTES];
+    const jobq_slice tag = jobq__clean_tag(jobq__slice_text(given), cleaned);
     const char *own;
     size_t n;
 
     for (size_t i = 0; (own = jobq_info_tag(job, i, &n)) != NULL; i++)
-        if (jobq__slice_equal(jobq__slice(own, n), jobq__slice_text(tag)))
+        if (jobq__slice_equal(jobq__slice(own, n), tag))
             return true;
     return false;
 }

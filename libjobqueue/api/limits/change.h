@@ -8,13 +8,15 @@
 
 #include <jobqueue/limits.h>
 
+#include "config/settings.h"
 #include "orchestration/limits/rules.h"
 
 typedef struct {
     /* The rule and its subject, such as a job name. The subject is NULL for the queue's own limit.
      * An empty rule removes the stored one. */
     jobq__shared_rule item;
-    jobq_attribution attribution; /* who sets the rule, and why */
+    char cleaned_tag[JOBQ__TAG_MAX_BYTES]; /* item.subject may point here */
+    jobq_attribution attribution;          /* who sets the rule, and why */
     bool is_pause;
     bool is_throttle; /* a pause that a handler has requested with throttle() */
     int64_t ttl_ms;   /* how long a pause lasts; 0 means until it is resumed */

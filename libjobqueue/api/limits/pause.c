@@ -21,7 +21,7 @@
 static int store_pause(jobq__store *store, jobq_slice queue, jobq_selector jobs,
                        jobq__rule_change change)
 {
-    int rc = jobq__subject_parse(queue.p, queue.n, jobs, &change.item);
+    int rc = jobq__subject_parse(queue.p, queue.n, jobs, &change);
 
     change.is_pause = true;
     change.item.rule.paused_until_ms = JOBQ__UNTIL_RESUMED; /* unless change.ttl_ms is set */
@@ -69,7 +69,7 @@ static int check_groups_resumed(jobq_queue *queue, jobq_slice queue_name, jobq_s
 int jobq__pause_remove(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs)
 {
     jobq__rule_change change = {.is_pause = true}; /* its empty rule removes the stored one */
-    const int rc = jobq__subject_parse(name, n, jobs, &change.item);
+    const int rc = jobq__subject_parse(name, n, jobs, &change);
     int removed;
 
     if (rc < 0)

@@ -66,16 +66,13 @@ int jobq_queue_limit(jobq_queue *queue, const char *name, size_t n, jobq_selecto
 int jobq__limit_parse(const char *name, size_t n, jobq_selector jobs, const jobq_conf *options,
                       jobq_attribution attribution, jobq__rule_change *out)
 {
-    jobq__rule_change change = {.attribution = attribution};
-
     if (!options || options->scope != JOBQ_SCOPE_LIMIT)
         return jobq__error_invalid("options", "options must have the scope JOBQ_SCOPE_LIMIT");
-    change.item.rule = rule_from_options(options, jobs.group);
-    if (jobq__subject_parse(name, n, jobs, &change.item) < 0 ||
-        check_rule(options, &change.item, jobs.group) < 0 ||
-        jobq__attribution_check(attribution) < 0)
+    *out = (jobq__rule_change){.attribution = attribution};
+    out->item.rule = rule_from_options(options, jobs.group);
+    if (jobq__subject_parse(name, n, jobs, out) < 0 ||
+        check_rule(options, &out->item, jobs.group) < 0 || jobq__attribution_check(attribution) < 0)
         return JOBQ_EINVAL;
-    *out = change;
     return 0;
 }
 
@@ -94,7 +91,7 @@ int jobq_queue_limit_as(jobq_queue *queue, const char *name, size_t n, jobq_sele
 int jobq_queue_remove_limit(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs)
 {
     jobq__rule_change change = {0}; /* an empty rule removes the stored one */
-    int rc = jobq__subject_parse(name, n, jobs, &change.item);
+    int rc = jobq__subject_parse(name, n, jobs, &change);
 
     if (rc < 0)
         return rc;

@@ -8,6 +8,7 @@
 
 #include <string.h>
 
+#include "config/clean.h"
 #include "core/queue.h"
 #include "payload/arguments.h"
 #include "util/error.h"
@@ -51,8 +52,10 @@ const char *jobq__subject_text(jobq_selector jobs)
     return jobs.arg ? jobs.arg : jobs.group;
 }
 
-int jobq__subject_parse(const char *queue, size_t n, jobq_selector jobs, jobq__shared_rule *out)
+int jobq__subject_parse(const char *queue, size_t n, jobq_selector jobs, jobq__rule_change *change)
 {
+    jobq__shared_rule *out = &change->item;
+
     jobq__error_clear();
     if (!queue)
         return jobq__error_invalid("queue", "a group, job name, tag or argument requires a queue");
@@ -63,12 +66,14 @@ int jobq__subject_parse(const char *queue, size_t n, jobq_selector jobs, jobq__s
     if (!!jobs.group + !!jobs.name + !!jobs.tag + !!jobs.arg > 1)
         return jobq__error_invalid("group",
                                    "select either a group, a job name, a tag or an argument");
-    /* Tags have the same format as queue names. */
-    if (jobs.tag && !jobq__is_queue_name(jobq__slice_text(jobs.tag)))
-        return jobq__error_invalid("tag", "tag must be " JOBQ__QUEUE_FORMAT);
 
     out->kind = kind_of(jobs);
     out->subject = jobq__slice_text(jobq__subject_text(jobs));
+    if (jobs.tag) {
+        out->subject = jobq__clean_tag(out->subject, change->cleaned_tag);
+        if (out->subject.n == 0)
+            return jobq__error_invalid("tag", "tag must not be empty");
+    }
     if (jobs.group && is_prefix(out->subject)) {
         out->kind = JOBQ__BY_PREFIX;
         out->subject.n--; /* a prefix is stored without its "*" */

@@ -9,12 +9,12 @@
 
 #include <jobqueue/limits.h>
 
-#include "orchestration/limits/rules.h"
+#include "api/limits/change.h"
 
-/* Validates the queue's name and the selector, and sets out->kind and out->subject. An empty
+/* Validates the queue's name and the selector, and sets the item's kind and subject. An empty
  * selector means the whole queue, and gives JOBQ__BY_GROUP with a NULL subject. Returns 0 or
  * JOBQ_EINVAL. */
-int jobq__subject_parse(const char *queue, size_t n, jobq_selector jobs, jobq__shared_rule *out);
+int jobq__subject_parse(const char *queue, size_t n, jobq_selector jobs, jobq__rule_change *change);
 /* Returns the subject as it is shown to users, or NULL for an empty selector. */
 const char *jobq__subject_text(jobq_selector jobs);
 

@@ -22,8 +22,6 @@ from ._secret import CIPHERTEXT
 from .options import FIXED_OPTIONS
 
 _PLACEHOLDER = re.compile(r"\{([^{}]*)\}")
-_INVALID_IN_TAG = re.compile(r"[,\x00-\x1f\x7f-\x9f]")
-_MAX_TAG_BYTES = 128
 
 
 class DeclaredPush:
@@ -129,8 +127,7 @@ class DeclaredPush:
         def replacement(placeholder: re.Match[str]) -> str:
             return _tag_text(self._reject_secret("tags", value_of(placeholder[1])))
 
-        tags = [_storable_tag(_PLACEHOLDER.sub(replacement, tag)) for tag in self._tags]
-        return [tag for tag in tags if tag]
+        return [_PLACEHOLDER.sub(replacement, tag) for tag in self._tags]
 
     def _reject_secret(self, option: str, value: Any) -> Any:
         """Returns the value, unless it contains a Secret (an encrypted string) at any depth."""
@@ -142,14 +139,9 @@ class DeclaredPush:
         return value
 
 
-def _storable_tag(tag: str) -> str:
-    """Cleans and shortens a tag, so that a push cannot fail because of what a user has typed."""
-    encoded = _INVALID_IN_TAG.sub(" ", tag).encode(errors="replace")
-    return encoded[:_MAX_TAG_BYTES].decode(errors="ignore").strip(" ")
-
-
 def _tag_text(value: Any) -> str:
-    return str(value.value if isinstance(value, Enum) else value)
+    text = str(value.value if isinstance(value, Enum) else value)
+    return text.encode(errors="replace").decode()  # UTF-8 has no lone surrogates
 
 
 def _digest(arguments: dict[str, Any]) -> str:

@@ -195,7 +195,7 @@ static const struct {
     {P, "id", "", "1 to 128"},
     {P, "queue", "a,b", "without commas"},
     {P, "queue", " a", "option \"queue\""},
-    {P, "unique", "", "1 to 255 bytes"},
+    {P, "unique", "", "non-empty"},
     {P, "retry_until", "0", "above 0"},
     {P, "expires", "-5", "above 0"},
     {P, "on_expire", "maybe", "must be dead or drop, got \"maybe\""},

@@ -34,7 +34,6 @@ from ._retry import current_run
 TAGS = "jobqueue_tags"  # the name of a message header, and of an option of @app.task
 HIDDEN = "jobqueue_hidden"  # a header: the task has its own argsrepr or kwargsrepr
 REPRS = "argsrepr", "kwargsrepr"
-_MAX_TAGS = 16
 # kombu's own serializers. A custom one may encrypt the arguments, so these are then not shown.
 _PLAIN_CONTENT_TYPES = {
     "application/json",
@@ -85,7 +84,7 @@ class Call:
         if run and run.is_retry(headers):  # retry(headers=...) replaces the task's headers
             tags += _as_list(run.headers.get(TAGS))
         if tags:
-            headers[TAGS] = list(dict.fromkeys(tags))[:_MAX_TAGS]
+            headers[TAGS] = list(dict.fromkeys(tags))  # each retry would otherwise repeat them
 
     def _were_reprs_replaced(self, headers: Mapping[str, Any]) -> bool:
         """Whether the application has changed argsrepr or kwargsrepr in before_task_publish."""
