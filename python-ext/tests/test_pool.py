@@ -357,6 +357,30 @@ def test_pool_events(program: Program) -> None:
     assert by_name["child.started"][1] is False and by_name["child.stopping"][1] is False
 
 
+def test_events_outlive_the_child_that_had_yet_to_read_them(program: Program) -> None:
+    """Rule M1. A listener kills the child, so its own event must not be repeated."""
+    ids = [program.queue.push("fails", i, tries=2, backoff=3600) for i in range(40)]
+    process = program.start(
+        """
+        def listener(event):
+            record(event.job.id)
+            if event.job.payload % 10 == 0:
+                os.kill(os.getpid(), signal.SIGKILL)
+        worker.on("job.retrying", listener)
+        @on("fails")
+        def fails(job, payload): raise ValueError("no")
+        """,
+        stop_when_empty=False,
+        output="quiet",
+    )
+    try:
+        wait_for(lambda: len(program.records()) >= len(ids), "every event")
+    finally:
+        process.terminate()
+        program.wait(process)
+    assert sorted(program.records()) == sorted(ids)
+
+
 def test_failure_hook_runs_after_a_crash(program: Program) -> None:
     """Rule F6: the failure hook runs in a live child."""
     program.queue.push("crash", {"n": 1})

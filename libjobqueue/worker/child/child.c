@@ -117,8 +117,10 @@ static int open_message(jobq_worker *worker, const jobq__job_message *message, u
     child->message_is_event = message->kind == JOBQ__MSG_EVENT;
     child->cursor = cursor;
 
-    if (child->message_is_event)
+    if (child->message_is_event) {
+        atomic_store(&child->slot->opened_event_end, cursor);
         return jobq__child_open_event(worker, message, event_out);
+    }
     if (!jobq__slot_begin(child->slot, message->delivery_number))
         return 0; /* the dispatcher has revoked the job */
     return jobq__child_open_job(worker, message, job_out);

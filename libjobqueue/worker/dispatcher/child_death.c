@@ -175,8 +175,7 @@ static void free_child(jobq__scheduler *scheduler, jobq__child_state *child)
     const size_t i = (size_t)(child - scheduler->children);
     jobq__slot *slot = child->slot;
 
-    if (scheduler->events->last_recipient == child)
-        scheduler->events->last_recipient = NULL;
+    jobq__event_queue_take_back(scheduler, child);
     jobq__slot_release_body(slot, jobq__slot_body_buffer(shared, i));
     jobq__slot_release_result(slot, jobq__slot_result_buffer(shared, i));
     memset(child, 0, sizeof(*child));

@@ -115,6 +115,9 @@ typedef struct {
      * child looks them up for the dispatcher, which schedules the job (scheduler/resolve.h). */
     jobq__policy resolved_policy;
 
+    /* Child: the position in `jobs` after the last event that it has begun to handle. */
+    jobq__atomic_u64 opened_event_end;
+
     /* The ring buffers, which carry the messages of messages.h. */
     jobq__ring jobs;    /* from the dispatcher to the child */
     jobq__ring results; /* from the child to the dispatcher */

@@ -248,3 +248,33 @@ void jobq__event_queue_deliver(jobq__scheduler *scheduler)
         jobq__event_queue_drop(scheduler);
     }
 }
+
+void jobq__event_queue_take_back(jobq__scheduler *scheduler, const jobq__child_state *child)
+{
+    jobq__event_queue *events = scheduler->events;
+    jobq__pending_event **link = &events->first;
+    jobq__slot *slot = child->slot;
+    uint64_t cursor = atomic_load(&slot->jobs.tail);
+    const jobq__job_message *message;
+    size_t n;
+
+    if (events->last_recipient == child)
+        events->last_recipient = NULL;
+    while ((message = jobq__ring_peek(&slot->jobs, jobq__slot_base(slot), &cursor, &n)) != NULL) {
+        jobq__pending_event *pending;
+
+        /* The listener of an opened event may be what has killed the child. */
+        if (message->kind != JOBQ__MSG_EVENT || cursor == atomic_load(&slot->opened_event_end))
+            continue;
+        pending = jobq__zalloc(sizeof(*pending));
+        if (!pending)
+            return;
+        jobq__buf_add(&pending->bytes, message, n);
+        pending->next = *link;
+        if (!pending->next)
+            events->last = pending;
+        *link = pending;
+        link = &pending->next;
+        events->count++;
+    }
+}

@@ -48,6 +48,8 @@ void jobq__event_queue_add(jobq__scheduler *scheduler, const char *event, jobq_s
 
 /* Sends the waiting events to children, as far as those can take them. */
 void jobq__event_queue_deliver(jobq__scheduler *scheduler);
+/* Returns the events that a dead child has not read to the front of the queue. */
+void jobq__event_queue_take_back(jobq__scheduler *scheduler, const jobq__child_state *child);
 /* Removes the oldest event. The queue must not be empty. */
 void jobq__event_queue_drop(jobq__scheduler *scheduler);
 /* Whether an event is queued or may soon be. The latter applies while a child is exiting because of

@@ -5,8 +5,8 @@
  *
  * The binding itself emits worker.starting, worker.stopping, child.*, job.processing,
  * job.processed, job.released, job.suspended, job.exception and job.failed. The library detects the
- * following events, and jobq_worker_next delivers them in order and at most once. The table shows
- * whether an event has a job, and its data fields:
+ * following events, and jobq_worker_next delivers them at most once, and in order unless a child
+ * exits. The table shows whether an event has a job, and its data fields:
  *
  *     event             job   data
  *     looping           -     none; before each job, and while idle at the interval of the
