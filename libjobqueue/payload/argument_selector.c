@@ -94,14 +94,28 @@ typedef struct {
     bool matches;
 } comparison;
 
+/* Whether `name` is like "ids.2" for the list "ids". PHP's array_filter() leaves gaps in a list's
+ * keys, which makes it a map. */
+static bool is_element_of(jobq_slice name, jobq_slice list)
+{
+    const char *p = name.p;
+
+    if (name.n < list.n + 2 || memcmp(p, list.p, list.n) != 0 || p[list.n] != '.')
+        return false;
+    for (size_t i = list.n + 1; i < name.n; i++)
+        if (p[i] < '0' || p[i] > '9')
+            return false;
+    return true;
+}
+
 static bool compare_argument(void *context, const jobq__argument *argument)
 {
     comparison *wanted = context;
+    const bool is_named = jobq__text_is(argument->name, wanted->name.p, wanted->name.n);
 
-    if (!jobq__text_is(argument->name, wanted->name.p, wanted->name.n))
-        return true;
-    wanted->matches = value_matches(argument->value, wanted->value);
-    return false;
+    if (is_named || is_element_of(argument->name, wanted->name))
+        wanted->matches = value_matches(argument->value, wanted->value);
+    return !is_named && !wanted->matches;
 }
 
 int jobq__arguments_match(const jobq__header *header, jobq_slice body, jobq_slice selector,

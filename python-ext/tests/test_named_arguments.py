@@ -88,6 +88,7 @@ def test_summary_keeps_all_top_level_arguments_or_none(queue: Queue) -> None:
     [
         ("42", [42, "42", 42.0, [1, 42], list(range(50))], [421, "042", "42 ", {"id": 42}]),
         ("ada@example.com", ["ada@example.com"], ["ada@example.com.au", "Ada@example.com"]),
+        ("7", [{0: 5, 2: 7}, {i * 2: 50 - i for i in range(50)}], [{7: 1}, {"2a": 7}]),
         ("a=b", ["a=b"], ["a", "b"]),
         ("true", [True, "true"], [1, False]),
         ("null", [None], [""]),
