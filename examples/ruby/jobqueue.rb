@@ -14,6 +14,10 @@ module JobQueue
   class JobStop < Error; end
   class Suspended < Exception; end # no StandardError, so that a plain `rescue` lets it pass
 
+  class InvalidStepValue < Error
+    include NotRetryable
+  end
+
   # Stands for the exception that a step's block has raised in an earlier run.
   class StepFailed < Error
     include NotRetryable
@@ -21,20 +25,21 @@ module JobQueue
 
     def initialize(step)
       @texts = %i[error_class error_message error_where error_trace].map { |field| step[field] }
-      super(step[:error_message])
+      super(step[:error_message].force_encoding("UTF-8"))
     end
   end
 
   TRAITS = {
-    not_retryable: NotRetryable, from_step: StepFailed, library: Error,
-    timeout: JobTimeout, stop: JobStop, exit: SystemExit, suspension: Suspended
+    not_retryable: NotRetryable, library: Error, stop: JobStop, exit: SystemExit,
+    suspension: Suspended
   }.freeze
+  TRAITS_OF_CAUSES = { from_step: StepFailed, timeout: JobTimeout }.freeze
 
   # A jobq_exception, which keeps its strings alive.
   class Description
     def initialize(error)
       @struct = C::Exception.new
-      @struct[:traits] = TRAITS.select { |_, type| error.is_a?(type) }.keys
+      @struct[:traits] = traits_of(error)
       @struct[:is_instance] = ->(_, name) { error.class.ancestors.map(&:name).include?(name) }
       @strings = %i[class_name message where trace].zip(texts_of(error)).map do |field, text|
         @struct[field][:n] = text.to_s.bytesize
@@ -45,6 +50,12 @@ module JobQueue
     def to_ptr = @struct.to_ptr
 
     private
+
+    def traits_of(error)
+      chain = Enumerator.produce(error, &:cause).take_while(&:itself)
+      TRAITS.select { |_, type| error.is_a?(type) }.keys +
+        TRAITS_OF_CAUSES.select { |_, type| chain.any?(type) }.keys
+    end
 
     def texts_of(error)
       return error.texts if error.is_a?(StepFailed)
@@ -59,9 +70,9 @@ module JobQueue
     private
 
     def check(code)
-      raise Error, C.jobq_error_message(C.jobq_error_last) if code.negative?
+      return code unless code.negative?
 
-      code
+      raise Error, C.jobq_error_message(C.jobq_error_last).force_encoding("UTF-8")
     end
 
     # Returns the pointer that the block's call writes to its output parameter.
@@ -74,8 +85,10 @@ module JobQueue
     # The library knows the options, and parses their values from text.
     def set_options(conf, options)
       options.each do |name, value|
-        text = Array(value).join(",")
-        check C.jobq_conf_set(conf, name.to_s, text, text.bytesize)
+        setter = value.is_a?(Array) ? :jobq_conf_add : :jobq_conf_set
+        Array(value).map(&:to_s).each do |text|
+          check C.send(setter, conf, name.to_s, text, text.bytesize)
+        end
       end
     end
 
@@ -163,7 +176,7 @@ module JobQueue
 
       # The call has changed the state.
       case step[:state]
-      when :done then decode(*step[:value].values)
+      when :done then result_of(step)
       when :failed then raise StepFailed, step
       else raise Suspended
       end
@@ -173,13 +186,25 @@ module JobQueue
 
     def call(step)
       result = yield
-    rescue StandardError => e
+    rescue Exception => e
       description = Description.new(e)
       raise unless C.jobq_exception_fails_step(description, @handle)
 
       check C.jobq_job_step_failed(@handle, step, description, C::StepValue.new, nil)
     else
+      store(step, result)
+    end
+
+    def store(step, result)
       check C.jobq_job_step_done(@handle, step, encode(result))
+    rescue JSON::JSONError, EncodingError => e
+      check C.jobq_job_step_done_without_result(@handle, step, e.message)
+    end
+
+    def result_of(step)
+      raise InvalidStepValue, step[:error_message] if step[:error_class]
+
+      decode(*step[:value].values)
     end
   end
 

@@ -48,6 +48,7 @@ module JobQueue
     attach_function :jobq_error_message, [:pointer], :string
     attach_function :jobq_conf_new, %i[int int], :pointer
     attach_function :jobq_conf_set, %i[pointer string string size_t], :int
+    attach_function :jobq_conf_add, %i[pointer string string size_t], :int
     attach_function :jobq_conf_free, [:pointer], :void
     attach_function :jobq_payload_to_json, %i[int pointer size_t pointer pointer], :int
     attach_function :jobq_text_free, [:pointer], :void
@@ -79,6 +80,7 @@ module JobQueue
     attach_function :jobq_job_step_begin, %i[pointer string pointer pointer], :int
     attach_function :jobq_job_step_begin_with_undo, %i[pointer string pointer pointer], :int
     attach_function :jobq_job_step_done, [:pointer, :pointer, StepValue.by_value], :int
+    attach_function :jobq_job_step_done_without_result, %i[pointer pointer string], :int
     attach_function :jobq_exception_fails_step, %i[pointer pointer], :bool
     attach_function :jobq_job_step_failed,
                     [:pointer, :pointer, :pointer, StepValue.by_value, :pointer], :int

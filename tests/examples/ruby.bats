@@ -55,6 +55,18 @@ assert_dead_job() {
     assert_dead_job 'order not_retryable KeyError'
 }
 
+@test "a wrapped failure of a step starts the undos" {
+    run_case wrapped
+    assert_lines '^(charge|refund)$' charge,refund
+    assert_dead_job 'order attempts_exhausted IOError'
+}
+
+@test "a step whose result cannot be encoded is not repeated" {
+    run_case unencodable
+    assert_lines '^(charge|measure|refund)$' charge,measure
+    assert_dead_job 'order not_retryable JobQueue::InvalidStepValue'
+}
+
 @test "a bug leaves the undos pending" {
     run_case bug
     assert_lines '^(charge|refund)$' charge

@@ -11,6 +11,13 @@ worker.handle("order", dont_retry: IndexError) do |job|
   when "dont_retry" then {}.fetch(:card)
   when "bug" then nil.total
   when "nested" then job.step("outer") { job.step("inner") { puts "inner" } }
+  when "wrapped"
+    begin
+      job.step("pay") { raise "refusé" }
+    rescue JobQueue::StepFailed => e
+      raise IOError, "échec: #{e.message}"
+    end
+  when "unencodable" then job.step("measure") { puts("measure") || Float::NAN }
   when "timeout" then IO.pipe { |reader, _| reader.read }
   when "threads" then puts Thread.new { `echo joined` }.value
   end

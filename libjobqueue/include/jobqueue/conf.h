@@ -46,7 +46,7 @@ JOBQ_API int jobq_conf_set(jobq_conf *conf, const char *name, const char *value,
 JOBQ_API int jobq_conf_set_int(jobq_conf *conf, const char *name, int64_t value);
 JOBQ_API int jobq_conf_set_double(jobq_conf *conf, const char *name, double value);
 JOBQ_API int jobq_conf_set_bool(jobq_conf *conf, const char *name, bool value);
-/* Appends one element to a list option (backoff, dont_retry or weights). Fails like
+/* Appends one element to a list option such as backoff or tags. Fails like
  * jobq_conf_set. */
 JOBQ_API int jobq_conf_add(jobq_conf *conf, const char *name, const char *value, size_t n);
 

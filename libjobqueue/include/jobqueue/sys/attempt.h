@@ -55,6 +55,7 @@ typedef struct {
  *     the job's undos have ended, or cannot continue    NOT_RETRYABLE
  *     a step has suspended the job, or its undos begin  SUSPENDED
  *     the handler has set an outcome                    that outcome
+ *     the exception is or wraps the interrupt           TIMED_OUT or STOPPED
  *     the exception rules out a retry                   NOT_RETRYABLE or UNDECODABLE
  *     jobq_job_interrupted has reported an interrupt    TIMED_OUT or STOPPED
  *     otherwise                                         DONE, FAILED or EXITED
