@@ -18,9 +18,8 @@ from jobqueue import Queue, Worker
 @pytest.mark.parametrize("dsn", STORES, indirect=True)
 def test_completed_jobs_are_listed_and_counted_by_name(dsn, queue, server):
     api = Api(server)
-    slow = queue.push(
-        "report", {"nested": {"k": "secret"}}, queue="a", tags=["user:7"], context={"k": "secret"}
-    )
+    payload = {"nested": {"k": "argument", "deeper": {"k": "secret"}}}
+    slow = queue.push("report", payload, queue="a", tags=["user:7"], context={"k": "secret"})
     work(dsn, "a", "sleep 0.2")
     kept = queue.push("mail", "kept payload", queue="b", track=True)
     quick = queue.push("mail", queue="b")
@@ -36,6 +35,7 @@ def test_completed_jobs_are_listed_and_counted_by_name(dsn, queue, server):
         slow: [slow],
         "report": [slow],
         "user:7": [slow],
+        "argument": [slow],
         "secret": [],
         "kept payload": [kept],
     }.items():
