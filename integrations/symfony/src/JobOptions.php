@@ -118,7 +118,7 @@ final class JobOptions implements StampInterface
             $other->unique === null ? $this->unique : $expand($other->unique),
             $other->debounce ?? $this->debounce,
             $other->maxWait ?? $this->maxWait,
-            array_values(array_unique([...$this->tags, ...array_map($expand, array_values($other->tags))])),
+            array_values(array_unique([...$this->tags, ...array_map($expand, $other->tags)])),
         );
     }
 
