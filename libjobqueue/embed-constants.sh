@@ -5,11 +5,11 @@
 # Prints the C constants that a driver's SQL or Lua can use, one "NAME VALUE" per line. This lets a
 # value that C also needs be defined only in its C header. embed-sql.sh and embed-lua.sh call it.
 #
-# It reads the public headers and those in driver/ and its subdirectories interface/, sql/ and
-# DRIVER/. It prints the error codes, and the enumerators and macros whose names start with JOBQ_,
-# PG_ or RDS_. A value must be a decimal integer, a letter, an earlier constant, or the sum or
-# product of two of those.
-# Other constants are omitted, so using one is a build error.
+# It reads the public headers and those in driver/ and its subdirectories interface/, sql/, store/
+# and DRIVER/, whose own subdirectories come last. It prints the error codes, and the enumerators
+# and macros whose names start with JOBQ_, PG_ or RDS_. A value must be a decimal integer, a letter,
+# an earlier constant, or the sum or product of two of those. Other constants are omitted, so using
+# one is a build error.
 #
 # JOBQ__REASON_CASES is derived from JOBQ__REASON_LIST. It is the SQL "WHEN number THEN 'name' ..."
 # for every reason why a job can be dead.
@@ -85,4 +85,5 @@ in_enum || /^(typedef )?enum [a-z_ ]*[{]/ {
 
 END { print "JOBQ__REASON_CASES" reasons }
 ' $(find include -name '*.h' | sort) driver/interface/*.h driver/*.h driver/sql/*.h \
-    "driver/$1"/*.h core/job/reason.h
+    $(find driver -path 'driver/store/*.h' | sort) "driver/$1"/*.h \
+    $(find driver -path "driver/$1/*/*.h" | sort) core/job/reason.h

@@ -13,7 +13,7 @@
 #     #include "driver/pgsql/sql/schema.sql.inc"
 #         ;
 #
-# A file in sql/queries/ becomes a header with one macro for each query and constant:
+# A file below sql/queries/ becomes a header with one macro for each query and constant:
 #
 #     -- constant: MINUTE_MS = 60000
 #
@@ -37,8 +37,8 @@
 # - Parameters are numbered in the order of the `params` line, which may be repeated to continue
 #   the list. They become $1, $2, ... for PostgreSQL and ?1, ?2, ... for the other drivers.
 # - Constants and fragments must be defined before they are used. Those in queries/common.sql are
-#   available in every file of that driver. The line "-- include: other.sql" adds those that are
-#   defined in another file of the same directory, but not those that it includes in turn.
+#   available in every file of that driver. The line "-- include: jobs/other.sql" adds those that
+#   are defined in queries/jobs/other.sql, but not those that it includes in turn.
 # - The arguments of a fragment may contain constants and parameters, but no other fragment.
 # - Inside single quotes, only constants are replaced.
 # - An unknown name is an error. The exceptions are {SCHEMA} and {CHANNEL}, which the PostgreSQL
@@ -251,7 +251,7 @@ for file in ${*:-$(find driver -name '*.sql')}; do
     common=$directory/sql/queries/common.sql
     if [ "$common" = "$file" ]; then common=/dev/null; fi
     case $directory in driver/pgsql) marker='$' ;; *) marker='?' ;; esac
-    includes=$(sed -n "s|^-- include: |${file%/*}/|p" "$file")
+    includes=$(sed -n "s|^-- include: |$directory/sql/queries/|p" "$file")
     # shellcheck disable=SC2086 # The paths contain no spaces.
     constants=$constants awk -v marker="$marker" -v target="$file" "$compile" \
         "$common" $includes "$file" >"$output/$file.tmp"
