@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-# Builds the library, the program and the C tests without recursive make. sources.am has the file lists.
+# Builds the library, the program and the C tests without recursive make. autogen.sh lists the files in sources.am.
 include sources.am
 
 ACLOCAL_AMFLAGS = -I m4

@@ -1,9 +1,10 @@
 #!/bin/sh
 # SPDX-License-Identifier: MIT
-# Generates `configure` and `Makefile.in` from configure.ac and Makefile.am.
+# Generates `configure` and `Makefile.in` from configure.ac, Makefile.am and the source files' names.
 set -eu
 cd "$(dirname "$0")"
 mkdir -p m4 build-aux
+tools/gen-sources
 autoreconf --install --force
 
 # Add the quotes that libtool needs to install into a directory whose name contains a space.

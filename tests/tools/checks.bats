@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-# Consistency of the source tree: file lists, layering, generated files and the library's public interface.
+# Consistency of the source tree: layering, generated files and the library's public interface.
 load ../helpers
 
 @test "the generated files are up to date" { "$ROOT/tools/generate" --check; }

@@ -30,7 +30,14 @@ locked() (
     "$@" 9>&-
 )
 
+# source_list VARIABLE...: prints lists from sources.am, one entry per line.
+source_list() {
+    local name
+    for name; do sed -n "/^$name =/,/^\$/p" "$ROOT/sources.am" | sed '1d;s/\\$//' | xargs -r printf '%s\n'; done
+}
+
 configure_tree() {
+    "$ROOT/tools/gen-sources"
     [ -x "$ROOT/configure" ] && [ -f "$ROOT/Makefile.in" ] ||
         step "preparing configure" "$BUILD/logs/autogen.log" "$ROOT/autogen.sh"
     local options=("${CONFIGURE_OPTIONS[@]}") extra=() wanted

@@ -18,11 +18,8 @@ ARM64_LIBRARIES=(libc6-dev libcmocka-dev libevent-dev libhiredis-dev libmariadb-
 WORKER_TESTS=(job_lifecycle async child_exit control events failure_hooks final_attempts inline kill output pool rescue
     results_and_fencing sd_notify signals sqlite_locks timeouts)
 
-# listed_sources VARIABLE...: prints file lists of sources.am
-listed_sources() {
-    local name
-    for name; do sed -n "/^$name = /,/[^\\\\]\$/p" "$ROOT/sources.am"; done | grep -oE '[^ ]+\.(c|sql)\b'
-}
+# listed_sources VARIABLE...: prints the C and SQL files in lists of sources.am
+listed_sources() { "$ROOT/tools/gen-sources" && source_list "$@" | grep -E '\.(c|sql)$'; }
 
 # platform_prepare DIRECTORY: embeds the SQL, Lua and static files, and links the client libraries' headers without the host's
 # C library headers

@@ -31,9 +31,6 @@ SPEED=all   # which tests of a suite to run: fast, slow or all; tests/run-test a
 # Most tests wait for signals, leases or servers, so more files than processors can run at once.
 TEST_JOBS=${JOBQUEUE_TEST_JOBS:-$(($(nproc) * 4))}
 
-# source_list VARIABLE: prints a list from sources.am, one entry per line.
-source_list() { sed -n "/^$1 =/,/^\$/p" "$ROOT/sources.am" | sed '1d;s/\\$//' | xargs -rn 1; }
-
 # driver_lists SUFFIX: prints the lists SQLITE_SUFFIX, REDIS_SUFFIX and so on, for the drivers in this build.
 driver_lists() {
     local driver
