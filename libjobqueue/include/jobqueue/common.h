@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Macros and conventions shared by all public headers. The "store" is the database or Redis server
- * that holds the jobs, and a "driver" is the code for one kind of store.
+ * Macros and conventions shared by all public headers. Their terms are defined in
+ * doc/getting-started/concepts.md and doc/reference/glossary.md.
  *
  * A string with a length parameter need not be NUL-terminated and may contain NUL bytes. Durations
  * (suffix _ms) are in milliseconds. Timestamps (suffix _at_ms) are milliseconds since the Unix

@@ -5,10 +5,6 @@
  * miss a job that changes its state meanwhile, or visit it twice. An action repeats its scan to
  * find such jobs.
  *
- * A dead job has failed for good or was cancelled. A blocked job waits for a concurrency or rate
- * limit. A summary is the short record, without a payload, that the history keeps of a done job. A
- * flow is a chain, batch or graph of jobs.
- *
  * A scan belongs to the thread and the process that use its queue handle.
  */
 #ifndef JOBQUEUE_FILTER_H
@@ -183,8 +179,7 @@ typedef struct {
     bool dry_run; /* only report the jobs */
     bool fresh;   /* a retry discards the job's stored steps, so that they all run again */
     bool hard;    /* a cancellation interrupts and then kills a running handler */
-    /* A deletion normally skips a job that may still have to undo its completed steps, for example
-     * by refunding a payment (steps.h). This deletes such jobs too. */
+    /* A deletion normally skips a job with pending undos. This deletes such jobs too. */
     bool without_undo;
     /* A cutoff on the store's clock. Jobs that were pushed after it are left alone. If only dead
      * jobs are selected, the time of death counts instead. 0 is replaced with the current time. */

@@ -1,16 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Administration: inspect jobs without reserving them, retry or delete dead jobs, read statistics
- * and run diagnostics. Jobs are always loaded in pages of bounded size.
- *
- * A jobq_queue is a connection to the store, the database that holds all queues. Where a function
- * works on one queue, `name` is that queue's name. An `n` after a string is its length in bytes.
- *
- * Terms:
- *
- *     flow     a chain, batch or graph of jobs (flow.h)
- *     step     a part of a handler whose outcome is stored, so that a retry skips it (steps.h)
- *     summary  the short record that remains of a done job (jobq_queue_recent)
+ * Inspects jobs without reserving them, reads statistics and runs diagnostics. Jobs are always
+ * loaded in pages of bounded size. Where a function works on one queue, `name` is that queue's
+ * name.
  */
 #ifndef JOBQUEUE_INSPECT_H
 #define JOBQUEUE_INSPECT_H
@@ -330,9 +322,8 @@ typedef struct {
 /* What jobq_queue_pause_worker and jobq_queue_stop_worker have asked of a worker. */
 typedef enum { JOBQ_WORKER_RUNNING, JOBQ_WORKER_PAUSED, JOBQ_WORKER_STOPPING } jobq_worker_state;
 
-/* A live worker. It is a master process whose children run the handlers, or a single (inline)
- * process. A process that calls jobq_queue_reserve is listed too, with the queues that it has asked
- * for, a pid of 0, and no handlers or jobs. */
+/* A live worker. A process that calls jobq_queue_reserve is listed too, with the queues that it has
+ * asked for, a pid of 0, and no handlers or jobs. */
 typedef struct {
     const char *id, *host;
     const char *name;            /* the worker option `name`, or NULL */

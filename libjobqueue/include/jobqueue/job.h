@@ -2,13 +2,6 @@
  *
  * A reserved job, obtained from a worker or from jobq_queue_reserve. Returned strings are borrowed
  * from the job.
- *
- * To settle a job is to end its attempt with an outcome (to acknowledge it). A worker is either a
- * single process or a pool, in which children run the handlers and a dispatcher process makes the
- * store calls. A snoozed job is postponed without using a try.
- *
- * A lease is a worker's time-limited claim on its jobs. If it is not renewed, the jobs go to
- * another worker, and the lease is "lost". A dead job has failed for good or was cancelled.
  */
 #ifndef JOBQUEUE_JOB_H
 #define JOBQUEUE_JOB_H
@@ -21,7 +14,7 @@ JOBQ_BEGIN_DECLS
 
 typedef struct jobq_job jobq_job;
 
-/* The outcome of an attempt. */
+/* The outcome of an attempt. A snoozed job is postponed without using a try. */
 #define JOBQ_OUTCOME_LIST(X)                                                                       \
     X(JOBQ_OUTCOME_DONE, "done")                           /* the handler returned */              \
     X(JOBQ_OUTCOME_FAILED, "failed")                       /* failure: the handler threw */        \
@@ -73,8 +66,7 @@ JOBQ_API int64_t jobq_job_get(const jobq_job *job, jobq_job_number which);
 /* Returns the encoded payload, for jobq_reader_open. `n_out` receives its size and `format_out` a
  * JOBQ_FORMAT_*; both may be NULL. */
 JOBQ_API const void *jobq_job_body(const jobq_job *job, size_t *n_out, int *format_out);
-/* Reads the i-th key and value of the context, a map of strings such as trace ids that was pushed
- * with the job. Returns false if `i` is out of range. */
+/* Reads the i-th key and value of the job's context. Returns false if `i` is out of range. */
 JOBQ_API bool jobq_job_context(const jobq_job *job, size_t i, const char **key, size_t *key_n,
                                const char **value, size_t *value_n);
 /* Returns the job's tags, separated by commas (borrowed), or NULL if it has none. @since 0.1 */
@@ -167,7 +159,7 @@ JOBQ_API int jobq_job_progress(jobq_job *job, double percent, const char *note, 
  * for one job must not overlap. @since 0.1 */
 JOBQ_API void jobq_job_log(jobq_job *job, const char *message, size_t n);
 /* Returns true if the job's result will be retained, because of the options track and keep_done or
- * because the job is in a chain, batch or graph. @since 0.1 */
+ * because the job is in a flow. @since 0.1 */
 JOBQ_API bool jobq_job_is_kept(const jobq_job *job);
 /* Sets the result to store if the job completes. `body` is encoded in `format` (JOBQ_FORMAT_*) and
  * is copied. Does nothing if the result will not be retained.

@@ -2,10 +2,9 @@
  *
  * Queue handles and the messages pushed through them.
  *
- * A handle (jobq_queue) gives access to all queues of one store, the database or Redis server that
- * holds the jobs. It has one connection, which it opens on first use. It is not thread-safe. A
- * forked process may keep using the handle: it opens its own connection and leaves the parent's
- * undisturbed.
+ * A handle (jobq_queue) gives access to all queues of one store. It has one connection, which it
+ * opens on first use. It is not thread-safe. A forked process may keep using the handle: it opens
+ * its own connection and leaves the parent's undisturbed.
  */
 #ifndef JOBQUEUE_QUEUE_H
 #define JOBQUEUE_QUEUE_H
@@ -64,9 +63,8 @@ JOBQ_API jobq_writer *jobq_message_payload(jobq_message *m);
 /* Sets an already encoded payload (JOBQ_FORMAT_*), which overrides the writer's output. The bytes
  * are copied now and validated by the push. Returns 0 or an error code. */
 JOBQ_API int jobq_message_set_body(jobq_message *m, int format, const void *p, size_t n);
-/* Copies a key and value into the job's context, a map of strings such as trace ids. Both must be
- * UTF-8, keys must be unique, and the whole context is limited to 8192 bytes. Returns 0,
- * JOBQ_EINVAL or JOBQ_ENOMEM. */
+/* Copies a key and value into the job's context. Both must be UTF-8, keys must be unique, and the
+ * whole context is limited to 8192 bytes. Returns 0, JOBQ_EINVAL or JOBQ_ENOMEM. */
 JOBQ_API int jobq_message_add_context(jobq_message *m, const char *key, size_t key_n,
                                       const char *value, size_t value_n);
 /* Returns the message's push options (borrowed). Change them with jobq_conf_set. */

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Parameterised statements. The application supplies Redis scripts as guards (conditions for a
- * push) and as fenced statements (which run only while a job is still reserved). It receives SQL to
- * push or complete a job inside its own transaction.
+ * Parameterised statements. The application supplies Redis scripts as guards (queue.h) and as
+ * fenced statements (job.h). It receives SQL to push or complete a job inside its own transaction.
  */
 #ifndef JOBQUEUE_STATEMENT_H
 #define JOBQUEUE_STATEMENT_H

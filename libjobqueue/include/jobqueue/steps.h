@@ -17,7 +17,7 @@
  *
  * To suspend a job is to end its run without using a try, so that it continues later. Once a
  * function has reported JOBQ_STEP_SUSPENDED, the handler should return. The job is then suspended
- * whatever outcome it is settled (acknowledged) with, and no further step can begin.
+ * whatever outcome it is settled with, and no further step can begin.
  *
  * A step can have an undo, a function that reverses it, such as a refund for a charge. The undo is
  * "pending" from the step's start. If the job gives up (rule S17) or is cancelled, its

@@ -94,9 +94,9 @@ JOBQ_API jobq_restart_mark jobq_queue_restart_mark(jobq_queue *queue);
 
 /* ---- flows ----------------------------------------------------------------------------------- */
 
-/* Makes a flow (a chain, batch or graph) validate its member jobs and callbacks without changing
- * the store. A dry run and jobq_flow_set_id let a caller report errors and the id at once, but
- * store the flow after its own database transaction. Has no effect after the first member.
+/* Makes a flow validate its member jobs and callbacks without changing the store. A dry run and
+ * jobq_flow_set_id let a caller report errors and the id at once, but store the flow after its own
+ * database transaction. Has no effect after the first member.
  * @since 0.1 */
 JOBQ_API void jobq_flow_set_dry_run(jobq_flow *flow);
 /* Gives the flow the id of a dry run with the same members. Use each id only once. Returns 0, or

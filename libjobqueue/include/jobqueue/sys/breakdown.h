@@ -43,9 +43,9 @@ typedef struct {
     bool hide_payloads; /* leave out the arguments and the messages of errors */
 } jobq_breakdown_options;
 
-/* Reads and counts up to `max_jobs` jobs from a scan, the iterator of filter.h. jobq_scan_finish
- * then reports any store error, and where to continue. Returns NULL if out of memory. The result
- * does not depend on the scan, and must be freed with jobq_breakdown_free. @since 0.1 */
+/* Reads and counts up to `max_jobs` jobs from a scan. jobq_scan_finish then reports any store
+ * error, and where to continue. Returns NULL if out of memory. The result does not depend on the
+ * scan, and must be freed with jobq_breakdown_free. @since 0.1 */
 JOBQ_API jobq_breakdown *jobq_scan_breakdown(jobq_scan *scan,
                                              const jobq_breakdown_options *options);
 /* Accepts NULL. */

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The events that a PHP or Python application can listen to. A "child" is a process of the worker
- * that runs handlers.
+ * The events that a PHP or Python application can listen to.
  *
  * The binding itself emits worker.starting, worker.stopping, child.*, job.processing,
  * job.processed, job.released, job.suspended, job.exception and job.failed. The library detects the
@@ -35,7 +34,7 @@
 JOBQ_BEGIN_DECLS
 
 /* Columns: event name, process that emits the event. "run" is the process that called the worker's
- * run(). A failure hook is a dead job's `failed` callback. */
+ * run(). */
 #define JOBQ_EVENT_LIST(X)                  \
     X("worker.starting", "run")             \
     X("worker.stopping", "run")             \

@@ -11,8 +11,8 @@
 
 JOBQ_BEGIN_DECLS
 
-/* Whether the text has the form of a short id, with or without the prefix "flow~" that the ids of
- * flows (chains, batches and graphs) have. @since 0.1 */
+/* Whether the text has the form of a short id, with or without the prefix "flow~" of a flow's id.
+ * @since 0.1 */
 JOBQ_API bool jobq_id_is_short(const char *text);
 
 /* Writes the id of the job or flow that a short id stands for, and returns 1. Returns 0 if `text`

@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
  * What a job's steps and undos are doing now, as the console and the dashboard show it.
- *
- * A step is a part of a handler whose outcome is stored, so that a retry skips it. Its undo is a
- * compensating function, which runs if the job is cancelled or gives up (fails for good).
- * jobqueue/steps.h describes both.
  */
 #ifndef JOBQUEUE_SYS_STEP_SUMMARY_H
 #define JOBQUEUE_SYS_STEP_SUMMARY_H
@@ -27,9 +23,8 @@ typedef enum {
 typedef struct {
     jobq_step_info info;
     const char *title; /* such as "send" or "send #2" */
-    /* "running", "retrying", "waiting", "done", "failed", "timed_out", "unused" (a value that was
-     * sent to the job, and that no step has received yet), or "unfinished" if the job has left the
-     * step without an outcome. */
+    /* "running", "retrying", "waiting", "done", "failed", "timed_out", "unused" (a signal that no
+     * step has received yet), or "unfinished" if the job has left the step without an outcome. */
     const char *status;
     bool can_retry_from; /* the job is dead, and its undos allow a retry from this step */
 } jobq_step_entry;

@@ -56,8 +56,8 @@ JOBQ_API void jobq_view_free(jobq_queue *view);
  * JOBQ_EINVAL. @since 0.1 */
 JOBQ_API void jobq_view_set_in_transaction(jobq_queue *view, bool in_transaction);
 
-/* Adds jobs to the chain, batch or graph of a running job, like jobq_job_add_members, but in the
- * application's transaction, which must end before the job does. @since 0.1 */
+/* Adds jobs to the flow of a running job, like jobq_job_add_members, but in the application's
+ * transaction, which must end before the job does. @since 0.1 */
 JOBQ_API int jobq_view_add_members(jobq_queue *view, jobq_job *job, jobq_message *const *m,
                                    size_t n);
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * The interface through which a language binding drives a worker. The binding asks for one "step"
- * at a time: a job to run, a dead job's failure hook (its `failed` callback), or an event. These
- * are unrelated to the durable steps of steps.h. The loop is:
+ * at a time: a job to run, a dead job's failure hook, or an event. These are unrelated to the
+ * durable steps of steps.h. The loop is:
  *
  *     role = jobq_worker_start(worker, queues, n, NULL, &code);
  *     if (role == JOBQ_ROLE_MASTER) return code;             // the pool has exited
@@ -13,13 +13,11 @@
  *     }
  *     return jobq_worker_finish(worker);                     // does not return in a child
  *
- * A worker runs inline, in the calling process, or as a pool. In a pool, the master process
- * supervises, the dispatcher process makes the store calls, and children run the loop above.
- * Children are forked with the application already loaded, unless the option `preload` is false.
+ * In a pool, the children run this loop. They are forked with the application already loaded,
+ * unless the option `preload` is false.
  *
- * To settle a job is to record the outcome of its attempt; DONE, FAILED and so on stand for the
- * JOBQ_OUTCOME_* values. A job is interrupted when a timeout, or a forced stop or cancellation,
- * ends its handler early.
+ * DONE, FAILED and so on stand for the JOBQ_OUTCOME_* values. A job is interrupted when a timeout,
+ * or a forced stop or cancellation, ends its handler early.
  */
 #ifndef JOBQUEUE_SYS_WORKER_H
 #define JOBQUEUE_SYS_WORKER_H
@@ -63,10 +61,9 @@ JOBQ_API void jobq_worker_set_interpreter(const char *path);
  * once after jobq_worker_handle has succeeded. @since 0.1 */
 JOBQ_API void jobq_worker_set_handler_queue(jobq_worker *worker, const char *queue);
 
-/* A binding may have a "resolver", which finds handlers for job names that were not registered, for
- * example by loading a class of that name. Call this before the worker starts if such handlers have
- * options of their own. Then call jobq_worker_set_resolved_options each time the resolver finds a
- * handler. @since 0.1 */
+/* Call this before the worker starts if the handlers that the resolver finds have options of their
+ * own. Then call jobq_worker_set_resolved_options each time the resolver finds a handler. @since
+ * 0.1 */
 JOBQ_API void jobq_worker_expect_resolved_options(jobq_worker *worker);
 
 /* Reports the options of the handler that the resolver found for the current job or failure hook.
