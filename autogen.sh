@@ -4,7 +4,7 @@
 set -eu
 cd "$(dirname "$0")"
 mkdir -p m4 build-aux
-tools/gen-sources
+tools/generate/sources
 autoreconf --install --force
 
 # Add the quotes that libtool needs to install into a directory whose name contains a space.

@@ -1,4 +1,4 @@
-# Configures the documentation site. Build it with ./dev docs, which first collects the pages with tools/gen-site.
+# Configures the documentation site. Build it with ./dev docs, which first collects the pages with tools/generate/site.
 site_name: jobqueue
 site_description: Background jobs for PHP and Python, run by a native core
 # The release workflow sets these addresses.
@@ -38,7 +38,7 @@ plugins:
       handlers:
         python:
           options:
-            extensions: [tools/python_reference.py]
+            extensions: [tools/generate/python_reference.py]
             filters: ["!^_"]
             inherited_members: true
             members_order: [__all__, alphabetical]

@@ -112,7 +112,7 @@ def build_dashboard() -> None:
     A failure does not stop the installation, because only `jobqueue serve` needs the pages. It then
     serves a page that says how to get them.
     """
-    script = Path("tools/build-dashboard")
+    script = Path("tools/compile/dashboard")
     # Without network access, npm's retries would delay the installation by minutes.
     env = {"npm_config_fetch_retries": "0", "npm_config_fetch_timeout": "30000", **os.environ}
     if script.is_file() and subprocess.run([script], env=env, check=False).returncode != 0:
@@ -164,7 +164,7 @@ class BuildExtension(build_ext):
                 f"(Debian: apt-get install {' '.join(absent)})"
             )
         modules = f"{msgpack.split()[0]} libcrypto"
-        if os.environ.get("JOBQUEUE_BUNDLED_CLIENTS"):  # set by tools/package-wheel
+        if os.environ.get("JOBQUEUE_BUNDLED_CLIENTS"):  # set by tools/package/wheel
             ext.define_macros.append(("JOBQ_BUNDLED_CLIENTS", None))
             modules += " libevent"  # other builds load it at run time
         required = os.environ.get("JOBQUEUE_WITH", "").split()

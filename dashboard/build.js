@@ -4,7 +4,7 @@ import * as esbuild from "esbuild";
 
 /**
  * Returns a comment with the licenses of the bundled packages, which must accompany their code.
- * tools/components.py reads it from the release files.
+ * tools/package/components.py reads it from the release files.
  */
 function licenses() {
     const { packages } = JSON.parse(readFileSync("package-lock.json", "utf8"));

@@ -4,7 +4,7 @@
 #
 # Converts the server's static files to the rows of a C array, and writes them to
 # OUTPUT_DIRECTORY/server/assets.inc. The files are the OpenAPI description and, if
-# tools/build-dashboard has built it, the dashboard.
+# tools/compile/dashboard has built it, the dashboard.
 set -eu
 export LC_ALL=C
 library=$(dirname "$0")

@@ -32,7 +32,7 @@ jobs:
         with:
           fetch-depth: 0 # with the tags
           persist-credentials: false # Git would prefer them to SPLIT_TOKEN
-      - run: tools/check-tag "v$(tools/version)"
+      - run: tools/release/check-tag "v$(tools/release/version)"
       - if: ${{ !cancelled() }}
         run: gh auth setup-git && tools/release/publish check-access "$ACCOUNT"
         env:
@@ -102,7 +102,7 @@ jobs:
       - name: Build the wheel, and test it without the libraries that it bundles
         timeout-minutes: 90
         run: |
-          JOBQUEUE_CLIENTS=$PWD/dist/clients tools/package-wheel-macos build/release/python dist/python/*.tar.gz
+          JOBQUEUE_CLIENTS=$PWD/dist/clients tools/package/wheel-macos build/release/python dist/python/*.tar.gz
           rm -r dist/clients
           brew uninstall --ignore-dependencies msgpack hiredis
           tests/package/check-wheel build/release/python

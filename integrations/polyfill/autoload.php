@@ -1,7 +1,7 @@
 <?php
 
 // SPDX-License-Identifier: MIT
-// Declares the types of the extension in a PHP that lacks it, when the first one is needed. tools/gen-polyfill.php
+// Declares the types of the extension in a PHP that lacks it, when the first one is needed. tools/generate/polyfill.php
 // fills in their names as the arguments at the end of this file.
 //
 // The types get a Composer ClassLoader of their own, because the simpler ways have drawbacks:

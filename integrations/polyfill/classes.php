@@ -1,7 +1,7 @@
 <?php
 
 // SPDX-License-Identifier: MIT
-// The classes of the extension that also work without it. php-ext/classes/stubs/ documents them. tools/gen-polyfill.php
+// The classes of the extension that also work without it. php-ext/classes/stubs/ documents them. tools/generate/polyfill.php
 // adds all other types, and writes the result to each Composer package.
 
 namespace JobQueue;

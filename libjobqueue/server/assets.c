@@ -26,7 +26,7 @@ static const char page_without_dashboard[] =
     "<li>Install a release package. These contain the pages and do not need Node.js.</li>\n"
     "<li>If you used pip, install npm, and repeat <code>pip install</code> with "
     "<code>--force-reinstall --no-cache-dir</code>. Add <code>-v</code> to see errors.</li>\n"
-    "<li>Run <code>tools/build-dashboard</code> in a clone. Then build jobqueue again, or start "
+    "<li>Run <code>tools/compile/dashboard</code> in a clone. Then build jobqueue again, or start "
     "the server with <code>--assets=CLONE/dashboard/dist</code>.</li>\n</ul>\n</html>\n";
 
 static const char *find_content_type(const char *path)

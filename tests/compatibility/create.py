@@ -19,7 +19,7 @@ def create(version: str) -> None:
     release = HERE / version.partition("rc")[0]  # a candidate has the formats of its release
     if any(path.parent == release for path in frozen_files()):
         sys.exit(
-            f"the stores of {release.name} are frozen; set the next version with tools/version, "
+            f"the stores of {release.name} are frozen; set the next version with tools/release/version, "
             "and see doc/internals/migrations.md"
         )
     release.mkdir(exist_ok=True)

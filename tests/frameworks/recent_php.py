@@ -14,5 +14,5 @@ def build_recent_php():
     subprocess.run(["ln", "-sfn", BUILD / ".libs", PHP / ".libs"], check=True)
     env = os.environ | {"PHPIZE": f"{PHP}/bin/phpize", "PHP_CONFIG": f"{PHP}/bin/php-config"}
     # Several test files may need it at once.
-    subprocess.run(["flock", PHP, ROOT / "tools/build-php-ext", PHP], env=env, check=True)
+    subprocess.run(["flock", PHP, ROOT / "tools/compile/php-ext", PHP], env=env, check=True)
     return f"{PHP}/bin/php", f"{PHP}/php-ext/modules/jobqueue.so"

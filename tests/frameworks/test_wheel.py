@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""The self-contained wheel (tools/package-wheel) works on a system without client libraries, and in
+"""The self-contained wheel (tools/package/wheel) works on a system without client libraries, and in
 a process that has loaded other copies of SQLite, libpq and OpenSSL."""
 import os
 import re
@@ -62,7 +62,7 @@ def site(tmp_path_factory):
         (tools / name).symlink_to(Path(sys.executable).with_name(name))
     build = os.environ | {"PATH": f"{tools}:{os.environ['PATH']}", "CFLAGS": "-O0"}
     build |= {"PYTHONPATH": "", "JOBQUEUE_ALLOW_OLD_SOURCES": "1"}
-    wheel = run(ROOT / "tools/package-wheel", directory, **build).strip()
+    wheel = run(ROOT / "tools/package/wheel", directory, **build).strip()
     assert "-cp311-abi3-manylinux_2_34_" in wheel
     run(SYSTEM_PYTHON, "-m", "pip", "install", "--no-index", "--target", directory / "site", wheel)
     return directory / "site"

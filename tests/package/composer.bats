@@ -31,7 +31,7 @@ follow_page() {
 }
 
 @test "the archives are reproducible" {
-    TZ=Asia/Tokyo "$ROOT/tools/package-composer" "$BATS_TEST_TMPDIR/again"
+    TZ=Asia/Tokyo "$ROOT/tools/package/composer" "$BATS_TEST_TMPDIR/again"
     diff -r "$RELEASE" "$BATS_TEST_TMPDIR/again"
 }
 
@@ -94,7 +94,7 @@ END
     export GIT_{AUTHOR,COMMITTER}_NAME=test GIT_{AUTHOR,COMMITTER}_EMAIL=test@example.com
     cd "$BATS_TEST_TMPDIR"
     git init -q --bare --initial-branch=main split.git
-    split() { "$ROOT/tools/split-composer" "$RELEASE/composer-$1-$VERSION.zip" "$PWD/split.git"; }
+    split() { "$ROOT/tools/release/split-composer" "$RELEASE/composer-$1-$VERSION.zip" "$PWD/split.git"; }
     split jobqueue
     split jobqueue
     [ "$(git -C split.git rev-list --count main)" = 1 ]

@@ -17,7 +17,7 @@ release_dir() (
     exec 9>"$directory.lock"
     flock 9
     if [ ! -e "$directory.done" ]; then
-        CFLAGS=-O0 "$ROOT/tools/package-$1" "$directory" >&2 9>&- || exit
+        CFLAGS=-O0 "$ROOT/tools/package/$1" "$directory" >&2 9>&- || exit
         touch "$directory.done"
     fi
     echo "$directory"

@@ -17,7 +17,7 @@ setup() { cd "$BATS_TEST_TMPDIR"; }
 bare_php() { "$PHP" -n -d "extension=$INSTALLED" "$@"; }
 
 @test "the packages are reproducible" {
-    TZ=Asia/Tokyo "$ROOT/tools/package-php" .
+    TZ=Asia/Tokyo "$ROOT/tools/package/php" .
     diff -r "${PACKAGE%/*}" .
 }
 
@@ -49,7 +49,7 @@ assert_valid_package() {
     cp -a "$ROOT"/{tools,libjobqueue} .
     ln -s "$ROOT"/{dashboard,php-ext,phpt,tests,composer.json,LICENSE,*.md} .
     sed -i 's/JOBQ_VERSION ".*"/JOBQ_VERSION "1.2.3rc1"/' libjobqueue/include/jobqueue/version.h
-    tools/package-php dist
+    tools/package/php dist
     assert_valid_package dist/jobqueue-*.tgz
 }
 

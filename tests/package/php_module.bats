@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-# The prebuilt PHP module (tools/package-php-module) reaches every store over TLS with its own libraries, also while PHP
+# The prebuilt PHP module (tools/package/php-module) reaches every store over TLS with its own libraries, also while PHP
 # has loaded other copies of them. MODULES names a directory with built modules; otherwise one is built.
 # Set MYSQLD, as for tools/server, to test MySQL in place of MariaDB.
 load helpers

@@ -30,10 +30,10 @@ configure_fails() {
 @test "the archive and its bill of materials are reproducible" {
     mkdir first
     cp "$ARCHIVE" first/
-    TZ=Asia/Tokyo "$ROOT/tools/package-source" "$PWD/second"
+    TZ=Asia/Tokyo "$ROOT/tools/package/source" "$PWD/second"
     cmp first/*.tar.gz second/*.tar.gz
 
-    for directory in first second; do SOURCE_DATE_EPOCH=1 "$ROOT/tools/gen-sbom" "$PWD/$directory"; done
+    for directory in first second; do SOURCE_DATE_EPOCH=1 "$ROOT/tools/package/sbom" "$PWD/$directory"; done
     cmp first/*.json second/*.json
     grep -q "$(sha256sum "$ARCHIVE" | cut -d' ' -f1)" first/*.json
 }

@@ -7,14 +7,14 @@ setup() {
     cd "$BATS_TEST_TMPDIR"
     mkdir tools dist
     cp "$ROOT/dev" .
-    cp -R "$ROOT/tools/dev" "$ROOT/tools/package-source" tools/
+    cp -R "$ROOT/tools/dev" "$ROOT/tools/package" tools/
     touch dist/existing-release
 }
 
 teardown() { [ -e "$BATS_TEST_TMPDIR/dist/existing-release" ]; }
 
 @test "building a release requires a git clone" {
-    for command in './dev package' './dev matrix zts' 'tools/package-source dist'; do
+    for command in './dev package' './dev matrix zts' 'tools/package/source dist'; do
         run -1 $command
         output_matches 'is not a git clone'
         [[ $output != *fatal:* ]]

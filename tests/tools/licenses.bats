@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-# tools/gen-licenses and tools/gen-sbom describe what a release file contains. The files here have no real code.
+# tools/package/licenses and tools/package/sbom describe what a release file contains. The files here have no real code.
 load ../helpers
 
 # binary FILE LICENSE: writes a file that embeds a dashboard with one npm package
@@ -18,7 +18,7 @@ setup() {
     binary module/jobqueue.so ISC
 }
 
-gen_licenses() { "$ROOT/tools/gen-licenses" sources "$@"; }
+gen_licenses() { "$ROOT/tools/package/licenses" sources "$@"; }
 pack_wheel() { "$PYTHON" -m zipfile -c dist/libjobqueue-1.whl wheel/*; }
 
 @test "a wheel's metadata has the licenses of its libraries and npm packages" {
@@ -57,7 +57,7 @@ pack_wheel() { "$PYTHON" -m zipfile -c dist/libjobqueue-1.whl wheel/*; }
 @test "the bill of materials has a wheel's license, and its components with package URLs" {
     gen_licenses wheel
     pack_wheel
-    SOURCE_DATE_EPOCH=1 "$ROOT/tools/gen-sbom" dist
+    SOURCE_DATE_EPOCH=1 "$ROOT/tools/package/sbom" dist
     run -0 cat dist/*.spdx.json
     output_matches '"licenseConcluded": "MIT AND Apache-2.0 AND BSL-1.0 AND ISC AND LGPL-2.1-or-later"'
     output_matches "\"versionInfo\": \"$(pkg-config --modversion openssl)\""
@@ -69,12 +69,12 @@ pack_wheel() { "$PYTHON" -m zipfile -c dist/libjobqueue-1.whl wheel/*; }
 @test "the bill of materials finds the dashboard in a source archive" {
     binary app.js ISC
     tar czf dist/source.tar.gz app.js
-    SOURCE_DATE_EPOCH=1 "$ROOT/tools/gen-sbom" dist
+    SOURCE_DATE_EPOCH=1 "$ROOT/tools/package/sbom" dist
     grep '"licenseConcluded": "MIT AND ISC"' dist/*.spdx.json
 }
 
 @test "the bill of materials refuses a wheel that does not list its libraries" {
     pack_wheel
-    run -1 "$ROOT/tools/gen-sbom" dist
+    run -1 "$ROOT/tools/package/sbom" dist
     output_matches 'components.json does not list it'
 }

@@ -37,7 +37,7 @@ source_list() {
 }
 
 configure_tree() {
-    "$ROOT/tools/gen-sources"
+    "$ROOT/tools/generate/sources"
     [ -x "$ROOT/configure" ] && [ -f "$ROOT/Makefile.in" ] ||
         step "preparing configure" "$BUILD/logs/autogen.log" "$ROOT/autogen.sh"
     local options=("${CONFIGURE_OPTIONS[@]}") extra=() wanted
@@ -95,7 +95,7 @@ build_library() {
 try_dashboard() {
     local failed=$ROOT/build/.no-dashboard
     [ ! -e "$failed" ] || return 0
-    if ! command -v npm >/dev/null && "$ROOT/tools/build-dashboard" 2>/dev/null; then return; fi
+    if ! command -v npm >/dev/null && "$ROOT/tools/compile/dashboard" 2>/dev/null; then return; fi
     (build_dashboard) </dev/null >&2 && return
     note "continuing without the dashboard's pages; ./dev build tries again"
     mkdir -p "$ROOT/build" && touch "$failed"
@@ -105,7 +105,7 @@ try_dashboard() {
 make_extension() {
     local log=$BUILD/logs/php-ext.log
     [ -f "$(php_extension)" ] || note "building the PHP extension"
-    CFLAGS=$EXTENSION_CFLAGS "$ROOT/tools/build-php-ext" "$BUILD" >"$log" 2>&1 </dev/null && return
+    CFLAGS=$EXTENSION_CFLAGS "$ROOT/tools/compile/php-ext" "$BUILD" >"$log" 2>&1 </dev/null && return
     grep -v "^libtool: " "$log" | tail -n 40 >&2
     die "failed: building the PHP extension (complete log: $log)"
 }
@@ -113,7 +113,7 @@ make_extension() {
 make_python() {
     local log=$BUILD/logs/python-ext.log
     [ -d "$BUILD/python-ext/lib" ] || note "building the Python module"
-    CFLAGS=$EXTENSION_CFLAGS "$ROOT/tools/build-python-ext" "$BUILD" >"$log" 2>&1 </dev/null && return
+    CFLAGS=$EXTENSION_CFLAGS "$ROOT/tools/compile/python-ext" "$BUILD" >"$log" 2>&1 </dev/null && return
     tail -n 40 "$log" >&2
     die "failed: building the Python module (complete log: $log)"
 }
@@ -134,7 +134,7 @@ python_exec() {
     PYTHONPATH=$(python_path) LD_LIBRARY_PATH=$(library_path) exec "$PYTHON" "$@"
 }
 
-# run_mkdocs OPTION...: builds the site from the pages of tools/gen-site, and the jobqueue package in PYTHONPATH
+# run_mkdocs OPTION...: builds the site from the pages of tools/generate/site, and the jobqueue package in PYTHONPATH
 run_mkdocs() {
     install_mkdocs
     PATH=$BUILD/mkdocs/bin:$PATH NO_MKDOCS_2_WARNING=1 python -B -m mkdocs build --config-file "$ROOT/mkdocs.yml" "$@"

@@ -8,7 +8,7 @@ c_files() {
 }
 shell_files() {
     local file
-    for file in "$ROOT"/{dev,autogen.sh,.ci/run,examples/demo/run,phpt/run,tests/run-test} "$ROOT"/tools/{,release/}* "$ROOT"/tools/dev/*.sh "$ROOT"/libjobqueue/*.sh; do
+    for file in "$ROOT"/{dev,autogen.sh,.ci/run,examples/demo/run,phpt/run,tests/run-test} "$ROOT"/tools/{,*/,*/*/}* "$ROOT"/libjobqueue/*.sh; do
         [ -f "$file" ] && { [[ $file == *.sh ]] || head -n 1 "$file" | grep -q '^#!.*sh$'; } && echo "$file"
     done
 }
@@ -106,9 +106,9 @@ lint() {
     local tool
     prepare_lint
     lint_step generate "$ROOT/dev" generate --check
-    for tool in check-includes check-budgets; do lint_step "$tool" "$ROOT/tools/$tool"; done
-    lint_step check-rules "$ROOT/tools/check-rules" --strict
-    "$ROOT/tools/check-size" || LINT_FAILED=$((LINT_FAILED + 1))
+    for tool in includes budgets; do lint_step "check-$tool" "$ROOT/tools/check/$tool"; done
+    lint_step check-rules "$ROOT/tools/check/rules" --strict
+    "$ROOT/tools/check/size" || LINT_FAILED=$((LINT_FAILED + 1))
     lint_step clang-format check_c_format
     lint_step columns check_line_length
     lint_step markdown check_prose_width

@@ -5,22 +5,22 @@
 # it builds and installs the Debian packages, runs the PHP and Python suites against the apt, pecl and pip
 # installations, and builds the source release. This takes tens of minutes, so it is not part of `./dev test`.
 #
-# "zts" tests thread-safe PHP (tools/dev/zts.sh). "spaces" tests a clone whose path contains spaces. "servers" is
-# described in tools/dev/matrix_servers.sh.
-# "routes" is described in tools/dev/matrix_routes.sh, and "readme" in tools/dev/matrix_readme.sh.
-# "interpreters" and "symfony" are described in tools/dev/matrix_interpreters.sh.
-# "posix", "musl", "cross", "macos" and "arm64" are described in tools/dev/matrix_platforms.sh.
+# "zts" tests thread-safe PHP (tools/dev/matrix/zts.sh). "spaces" tests a clone whose path contains spaces. "servers" is
+# described in tools/dev/matrix/servers.sh.
+# "routes" is described in tools/dev/matrix/routes.sh, and "readme" in tools/dev/matrix/readme.sh.
+# "interpreters" and "symfony" are described in tools/dev/matrix/interpreters.sh.
+# "posix", "musl", "cross", "macos" and "arm64" are described in tools/dev/matrix/platforms.sh.
 # shellcheck shell=bash disable=SC2034,SC1091
 
-. "$ROOT/tools/dev/matrix_servers.sh"
-. "$ROOT/tools/dev/matrix_interpreters.sh"
-. "$ROOT/tools/dev/matrix_platforms.sh"
-. "$ROOT/tools/dev/matrix_routes.sh"
-. "$ROOT/tools/dev/matrix_readme.sh"
+. "$ROOT/tools/dev/matrix/servers.sh"
+. "$ROOT/tools/dev/matrix/interpreters.sh"
+. "$ROOT/tools/dev/matrix/platforms.sh"
+. "$ROOT/tools/dev/matrix/routes.sh"
+. "$ROOT/tools/dev/matrix/readme.sh"
 
 MATRIX=(routes bookworm trixie zts spaces readme servers interpreters symfony posix musl cross arm64)
 
-# "DESCRIPTION | FUNCTION of tools/dev/matrix_steps.sh [ARGUMENT]"; a failure skips the release's remaining steps
+# "DESCRIPTION | FUNCTION of tools/dev/matrix/steps.sh [ARGUMENT]"; a failure skips the release's remaining steps
 MATRIX_STEPS='
 Debian packages are built                                | build_debs
 apt installs them                                        | install_debs
@@ -103,7 +103,7 @@ run_in_root() {
         LANG=C.UTF-8 DEBIAN_FRONTEND=noninteractive PYTHONDONTWRITEBYTECODE=1 MAKEFLAGS=-j"$(nproc)" \
         JOBQUEUE_TEST_REDIS="${JOBQUEUE_TEST_REDIS:-}" JOBQUEUE_TEST_POSTGRES="${JOBQUEUE_TEST_POSTGRES:-}" \
         JOBQUEUE_TEST_MARIADB="${JOBQUEUE_TEST_MARIADB:-}" bash -euo pipefail -c \
-        'mount -t proc proc /proc; mount -t tmpfs tmpfs /dev/shm; cd /src/jobqueue; . tools/dev/matrix_steps.sh; "$@"' step "$@"
+        'mount -t proc proc /proc; mount -t tmpfs tmpfs /dev/shm; cd /src/jobqueue; . tools/dev/matrix/steps.sh; "$@"' step "$@"
 }
 
 # matrix_step NAME LOG COMMAND…: runs the command and prints a TAP line with its duration and test counts
@@ -155,7 +155,7 @@ matrix_spaces() {
 
 matrix() {
     local environment failed=0 prepared=
-    . "$ROOT/tools/dev/zts.sh"
+    . "$ROOT/tools/dev/matrix/zts.sh"
     mkdir -p "$BUILD/logs"
     [ $# -gt 0 ] || set -- "${MATRIX[@]}"
     for environment; do

@@ -86,7 +86,7 @@ need_packages() {
 # build_dashboard: builds dashboard/dist, and installs Node.js first if necessary.
 build_dashboard() {
     command -v npm >/dev/null || need_packages node
-    "$ROOT/tools/build-dashboard"
+    "$ROOT/tools/compile/dashboard"
 }
 
 # conda_environment PREFIX ARGUMENT...: creates an environment from conda-forge, unless it exists with these arguments.

@@ -14,7 +14,7 @@
 rehearsal_tree() {
     mkdir -p "$2"
     matrix_tree "$2"
-    "$2/tools/version" set "$1" "$(date +%F)"
+    "$2/tools/release/version" set "$1" "$(date +%F)"
     git -C "$2" init --quiet
     git -C "$2" add --all --force
     git -C "$2" -c user.name=rehearsal -c user.email=rehearsal@example.com commit --quiet --no-gpg-sign --message "$1"
@@ -72,7 +72,7 @@ rehearse() {
         fi
     done
 
-    "$REHEARSAL/tree/tools/check-tag" "v$version" || note "the tag check stops only a real release"
+    "$REHEARSAL/tree/tools/release/check-tag" "v$version" || note "the tag check stops only a real release"
     say "the files are in $REHEARSAL/dist"
     [ ${#failed[@]} = 0 ] || die "some steps failed; repeat them with ./dev rehearse $version ${failed[*]}"
 }
