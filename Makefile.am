@@ -8,7 +8,7 @@ AM_CPPFLAGS = -D_GNU_SOURCE \
     -DJOBQ_WITH_SQLITE=$(JOBQ_WITH_SQLITE) -DJOBQ_WITH_REDIS=$(JOBQ_WITH_REDIS) \
     -DJOBQ_WITH_PGSQL=$(JOBQ_WITH_PGSQL) -DJOBQ_WITH_MYSQL=$(JOBQ_WITH_MYSQL) \
     "-DJOBQ_LEFT_OUT=($(JOBQ_LEFT_OUT))" \
-    -I$(srcdir)/libjobqueue -I$(srcdir)/libjobqueue/include -I$(srcdir)/tests \
+    -I$(srcdir)/libjobqueue -I$(srcdir)/libjobqueue/include -I$(srcdir)/tests -I$(srcdir)/tests/support \
     $(MSGPACK_CFLAGS) $(CRYPTO_CFLAGS) $(CLIENT_CFLAGS) $(CMOCKA_CFLAGS)
 # The client libraries of the enabled drivers.
 CLIENT_CFLAGS = $(SQLITE_CFLAGS) $(REDIS_CFLAGS) $(PGSQL_CFLAGS) $(MYSQL_CFLAGS)
@@ -154,20 +154,20 @@ check_LTLIBRARIES = tests/libreplay.la
 check_PROGRAMS = $(FUZZ_TARGETS) $(DRIVER_FUZZ)
 tests_libreplay_la_SOURCES = tests/fuzz/replay.c
 
-# The audit (tests/audit/audit.h) uses the constants, SQL fragments and Lua functions of the drivers.
+# The audit (tests/support/audit/audit.h) uses the constants, SQL fragments and Lua functions of the drivers.
 check_LTLIBRARIES += tests/libaudit.la
 tests_libaudit_la_SOURCES = $(AUDIT_C)
 tests_libaudit_la_CPPFLAGS = $(AM_CPPFLAGS) -Iembedded
-check_PROGRAMS += tests/audit/audit
-tests_audit_audit_SOURCES = tests/audit/main.c
-tests_audit_audit_LDADD = tests/libaudit.la libjobqueue-core.la
-EMBEDDED_AUDIT = tests/audit/queries/sqlite.sql.inc tests/audit/queries/pgsql.sql.inc \
-    tests/audit/queries/mysql.sql.inc tests/audit/driver/redis/scripts.inc
+check_PROGRAMS += tests/support/audit/audit
+tests_support_audit_audit_SOURCES = tests/support/audit/main.c
+tests_support_audit_audit_LDADD = tests/libaudit.la libjobqueue-core.la
+EMBEDDED_AUDIT = tests/support/audit/queries/sqlite.sql.inc tests/support/audit/queries/pgsql.sql.inc \
+    tests/support/audit/queries/mysql.sql.inc tests/support/audit/driver/redis/scripts.inc
 $(tests_libaudit_la_OBJECTS): | $(EMBEDDED_SQL) $(EMBEDDED_AUDIT)
-tests/audit/queries/%.sql.inc: $(srcdir)/tests/audit/queries/%.sql $(EMBEDDED_SQL)
-	$(AM_V_GEN)EMBED_DRIVER=$* $(SHELL) $(srcdir)/libjobqueue/embed-sql.sh embedded ../tests/audit/queries/$*.sql
-tests/audit/driver/redis/scripts.inc: tests/audit/redis.lua $(EMBEDDED_LUA)
-	$(AM_V_GEN)$(SHELL) $(srcdir)/libjobqueue/embed-lua.sh tests/audit '$(abs_srcdir)/tests/audit/redis.lua'
+tests/support/audit/queries/%.sql.inc: $(srcdir)/tests/support/audit/queries/%.sql $(EMBEDDED_SQL)
+	$(AM_V_GEN)EMBED_DRIVER=$* $(SHELL) $(srcdir)/libjobqueue/embed-sql.sh embedded ../tests/support/audit/queries/$*.sql
+tests/support/audit/driver/redis/scripts.inc: tests/support/audit/redis.lua $(EMBEDDED_LUA)
+	$(AM_V_GEN)$(SHELL) $(srcdir)/libjobqueue/embed-lua.sh tests/support/audit '$(abs_srcdir)/tests/support/audit/redis.lua'
 
 if HAVE_CMOCKA
 check_LTLIBRARIES += tests/libharness.la

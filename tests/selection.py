@@ -22,7 +22,12 @@ STORES = {
 ROOT = Path(__file__).resolve().parent.parent
 SLOW_DIRECTORIES = {
     ROOT / directory
-    for directory in ("integrations", "tests/compatibility", "tests/faults", "tests/frameworks")
+    for directory in (
+        "integrations",
+        "tests/release/compatibility",
+        "tests/reliability/faults",
+        "tests/applications/frameworks",
+    )
 }
 
 

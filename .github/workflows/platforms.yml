@@ -91,7 +91,7 @@ jobs:
           id=$(./jobqueue push mail.send '{"to": "ada@example.com"}' --track)
           ./jobqueue work --exec=../examples/deploy/handle-job --stop-when-empty
           ./jobqueue wait "$id" --timeout=5
-          python3 ../tests/package/check-serve ./jobqueue serve
+          python3 ../tests/release/package/check-serve ./jobqueue serve
       - if: matrix.part == 'php'
         run: |
           brew install php
@@ -117,4 +117,4 @@ jobs:
           export PATH="$RUNNER_TEMP/venv/bin:$PATH"
           pip install setuptools pytest
           ./dev demo
-          JOBQUEUE_EXTENSION=$PWD/build/php-ext/modules/jobqueue.so ./dev python -m pytest tests/fallback
+          JOBQUEUE_EXTENSION=$PWD/build/php-ext/modules/jobqueue.so ./dev python -m pytest tests/release/fallback

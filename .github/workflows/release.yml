@@ -105,7 +105,7 @@ jobs:
           JOBQUEUE_CLIENTS=$PWD/dist/clients tools/package/wheel-macos build/release/python dist/python/*.tar.gz
           rm -r dist/clients
           brew uninstall --ignore-dependencies msgpack hiredis
-          tests/package/check-wheel build/release/python
+          tests/release/package/check-wheel build/release/python
       - uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
         with:
           name: optional-macos-wheel

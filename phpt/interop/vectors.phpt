@@ -1,13 +1,13 @@
 --TEST--
 Reference payloads decode and encode exactly; malformed payloads are kept and reported (rules A5, A6, A7)
 --DESCRIPTION--
-The vectors are MessagePack bodies with their expected values; see tests/interop/vectors/README.md.
+The vectors are MessagePack bodies with their expected values; see tests/applications/interop/vectors/README.md.
 --EXTENSIONS--
 jobqueue
 sqlite3
 --SKIPIF--
 <?php
-if (!is_file(__DIR__ . '/../../tests/interop/vectors/payload.json') && !is_file((string) getenv('JOBQ_SRCDIR') . '/tests/interop/vectors/payload.json')) {
+if (!is_file(__DIR__ . '/../../tests/applications/interop/vectors/payload.json') && !is_file((string) getenv('JOBQ_SRCDIR') . '/tests/applications/interop/vectors/payload.json')) {
     die('skip the file of test vectors is not installed');
 }
 ?>
@@ -75,7 +75,7 @@ function same(mixed $a, mixed $b): bool
     return is_object($a) ? get_class($a) === get_class($b) && $a == $b : $a === $b;
 }
 
-$vectors = json_decode(file_get_contents(is_file($file = __DIR__ . '/../../tests/interop/vectors/payload.json') ? $file : getenv('JOBQ_SRCDIR') . '/tests/interop/vectors/payload.json'));
+$vectors = json_decode(file_get_contents(is_file($file = __DIR__ . '/../../tests/applications/interop/vectors/payload.json') ? $file : getenv('JOBQ_SRCDIR') . '/tests/applications/interop/vectors/payload.json'));
 $dsn = store('?synchronous=normal');
 $queue = new Queue($dsn);
 $queue->migrate();

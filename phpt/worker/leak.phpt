@@ -1,5 +1,5 @@
 --TEST--
-Memory of a child stays flat over many jobs of every kind (tests/bench/leak.php runs a million)
+Memory of a child stays flat over many jobs of every kind (tests/performance/bench/leak.php runs a million)
 --DESCRIPTION--
 work() runs a worker until its queues are empty; ledger() returns the lines that any process has
 passed to record().

@@ -1,7 +1,7 @@
 --TEST--
 The worker rolls back what any user code leaves open on a named connection, but not an earlier transaction (rule D7)
 --DESCRIPTION--
-tests/interop/test_misbehaving_jobs.py has the common cases.
+tests/applications/interop/test_misbehaving_jobs.py has the common cases.
 work() runs a worker until its queues are empty; ledger() returns the lines that any process has passed to record().
 job_summary() prints NAME STATE REASON LAST_OUTCOME and the counters, or "gone" for a job that is done.
 --EXTENSIONS--

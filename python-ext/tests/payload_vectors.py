@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""Loads the payload test vectors. tests/interop/vectors/README.md describes their format."""
+"""Loads the payload test vectors. tests/applications/interop/vectors/README.md describes their
+format.
+"""
 from __future__ import annotations
 
 import base64
@@ -14,7 +16,7 @@ from typing import Any
 HERE = Path(__file__).resolve().parent
 # The vectors are in the repository, or next to these tests in a source distribution.
 ROOTS = [Path(os.environ.get("JOBQ_SRCDIR") or HERE.parents[1]), HERE.parent]
-PATHS = [root / "tests/interop/vectors/payload.json" for root in ROOTS]
+PATHS = [root / "tests/applications/interop/vectors/payload.json" for root in ROOTS]
 VECTORS = json.loads(next(path for path in PATHS if path.is_file()).read_text())
 
 

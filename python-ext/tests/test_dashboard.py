@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""jobqueue.Dashboard. The handlers that it shares with `jobqueue serve` are in tests/server."""
+"""jobqueue.Dashboard. The handlers that it shares with `jobqueue serve` are in
+tests/interfaces/server.
+"""
 import json
 import os
 import re

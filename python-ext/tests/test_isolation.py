@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
 """What one job must not pass on to others: transactions, signal handlers and Sentry's scope (rule
-D7). tests/frameworks/test_isolation.py runs the table of misbehaving jobs with each library.
+D7). tests/applications/frameworks/test_isolation.py runs the table of misbehaving jobs with each
+library.
 
 The `program` fixture (conftest.py) runs a worker script in a subprocess. In the script, @on(name)
 registers a handler and record() passes values to the test.

@@ -5,9 +5,9 @@
 
 . "$ROOT/tools/dev/suites.sh"
 
-FALLBACK_TESTS=(tests/fallback
-    tests/interop/test_pools.py::test_{pools_run_under_their_names_and_options,rolling_restart_applies_new_code_and_new_pools}
-    tests/interop/test_pools.py::test_killed_supervisor_leaves_no_processes)
+FALLBACK_TESTS=(tests/release/fallback
+    tests/applications/interop/test_pools.py::test_{pools_run_under_their_names_and_options,rolling_restart_applies_new_code_and_new_pools}
+    tests/applications/interop/test_pools.py::test_killed_supervisor_leaves_no_processes)
 
 # Only the files that include util/platform.h are compiled again. The other objects come from the ordinary build.
 # shellcheck disable=SC2046 # lists of options

@@ -94,7 +94,7 @@ build_dashboard() {
 conda_environment() {
     local prefix=$1 update=${JOBQUEUE_UPDATE_PINS:-} pin_file pins=() wanted
     shift
-    pin_file=$ROOT/tests/pins/${prefix##*/}-$(uname -s)-$(uname -m).txt
+    pin_file=$ROOT/tests/support/pins/${prefix##*/}-$(uname -s)-$(uname -m).txt
     [ -n "$update" ] || [ ! -f "$pin_file" ] || mapfile -t pins <"$pin_file"
     wanted="$* ${pins[*]} $([[ $1 != --file=* ]] || cksum <"${1#*=}")"
     [ -n "$update" ] || [ "$(cat "$prefix/.arguments" 2>/dev/null)" != "$wanted" ] || return 0
@@ -109,8 +109,8 @@ install_linters() { conda_environment "$BUILD/linters" actionlint ruff; }
 # Debian 12's mkdocstrings cannot show inherited methods. ruff formats the signatures.
 install_mkdocs() { conda_environment "$BUILD/mkdocs" python=3.12 'mkdocs<2' mkdocs-material mkdocstrings-python ruff; }
 install_zig() { conda_environment "$BUILD/zig" zig; }
-install_frameworks() { conda_environment "$ROOT/build/frameworks" --file="$ROOT/tests/frameworks/environment.yml"; }
+install_frameworks() { conda_environment "$ROOT/build/frameworks" --file="$ROOT/tests/applications/frameworks/environment.yml"; }
 install_frameworks_php() { conda_environment "$BUILD/frameworks-php" php=8.5; }
 install_frameworks_django52() {
-    conda_environment "$ROOT/build/frameworks-django52" --file="$ROOT/tests/frameworks/environment-django52.yml"
+    conda_environment "$ROOT/build/frameworks-django52" --file="$ROOT/tests/applications/frameworks/environment-django52.yml"
 }

@@ -15,12 +15,12 @@ update_pins() {
     LARAVEL_VERSION=13 TEST_PHP_EXECUTABLE=$BUILD/frameworks-php/bin/php "$ROOT/integrations/laravel/tests/install-app" "$BUILD"
     LARAVEL_VERSION=13 TEST_PHP_EXECUTABLE=$BUILD/frameworks-php/bin/php "$ROOT/integrations/laravel/tests/horizon/install-app" "$BUILD"
     "$ROOT/integrations/symfony/tests/install-app" "$BUILD"
-    "$ROOT/tools/composer-install" "$BUILD/tracing" "$ROOT/tests/frameworks/tracing/composer.json"
-    "$ROOT/tools/composer-install" "$BUILD/symfony-job-data" "$ROOT/tests/frameworks/job_data/symfony/composer.json" "$ROOT/integrations/symfony"
-    "$ROOT/tools/composer-install" "$BUILD/analysers" "$ROOT/tests/package/stubs/composer.json"
-    "$ROOT/tests/examples/install-shop" "$BUILD/shop"
+    "$ROOT/tools/composer-install" "$BUILD/tracing" "$ROOT/tests/applications/frameworks/tracing/composer.json"
+    "$ROOT/tools/composer-install" "$BUILD/symfony-job-data" "$ROOT/tests/applications/frameworks/job_data/symfony/composer.json" "$ROOT/integrations/symfony"
+    "$ROOT/tools/composer-install" "$BUILD/analysers" "$ROOT/tests/release/package/stubs/composer.json"
+    "$ROOT/tests/release/examples/install-shop" "$BUILD/shop"
     command -v npm >/dev/null || need_packages node
-    for directory in . tests/bench/peers tests/dashboard; do
+    for directory in . tests/performance/bench/peers tests/interfaces/dashboard; do
         (cd "$ROOT/$directory" && npm update --package-lock-only --ignore-scripts --no-audit --no-fund)
     done
 }

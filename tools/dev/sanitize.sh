@@ -78,7 +78,7 @@ fuzz_one() {
     mkdir -p "$directory/corpus"
     step "building the fuzz target $name" "$BUILD/logs/build-$name.log" \
         clang -g -O1 -std=c11 -D_GNU_SOURCE "$FUZZ_STRICT" "$FUZZ_SANITIZERS,fuzzer" -I"$ROOT/libjobqueue" \
-        -I"$ROOT/libjobqueue/include" -I"$ROOT/tests" -I"$BUILD/embedded" "$ROOT/tests/fuzz/$name.c" "$BUILD/.libs/libjobqueue-core.a" \
+        -I"$ROOT/libjobqueue/include" -I"$ROOT/tests"{,/support} -I"$BUILD/embedded" "$ROOT/tests/fuzz/$name.c" "$BUILD/.libs/libjobqueue-core.a" \
         $(make_value MSGPACK_LIBS CRYPTO_LIBS SQLITE_LIBS REDIS_LIBS PGSQL_LIBS MYSQL_LIBS) -lm -o "$directory/fuzz"
     note "fuzzing $name for $2 s"
     (cd "$directory" && ./fuzz -max_total_time="$2" -timeout=60 -print_final_stats=1 corpus "$ROOT/tests/fuzz/corpus/$name") >"$log" 2>&1 || {
@@ -103,7 +103,7 @@ run_chaos() {
     env JOBQ_SRCDIR="$ROOT" JOBQUEUE_BIN="$BUILD/.libs/jobqueue" LD_LIBRARY_PATH="$(library_path)" \
         JOBQUEUE_CHAOS_SECONDS="$seconds" JOBQUEUE_CHAOS_WORKERS="${JOBQUEUE_CHAOS_WORKERS:-20}" "$BUILD/tests/integration/test_chaos" || return
     export JOBQUEUE_TEST_STEP_FAULTS=${JOBQUEUE_TEST_STEP_FAULTS:-$((4 * seconds))}
-    python_exec -B -m pytest -qs --tb=short -p no:cacheprovider -p tests.selection tests/faults/{test_steps,test_saga_faults,broken_drivers}.py
+    python_exec -B -m pytest -qs --tb=short -p no:cacheprovider -p tests.selection tests/reliability/faults/{test_steps,test_saga_faults,broken_drivers}.py
 }
 
 # run_fuzz [SECONDS [TARGET...]]

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
 # ./dev test: selects test files by suite and runs them with Automake's parallel test driver (`make check`).
-# The log of each file is in the build directory, for example build/tests/cli/push.log.
+# The log of each file is in the build directory, for example build/tests/interfaces/cli/push.log.
 # shellcheck shell=bash
 
 # Listed roughly by duration, so that the longest files start first.
@@ -15,16 +15,16 @@ MAIN_TESTS=(
     contract phpt unit
     integrations/laravel/tests/test_{dispatching,pool}.py
     integrations/symfony/tests/test_messenger.py
-    tests/docs/test_{five_minutes,from_celery}.py
+    tests/release/docs/test_{five_minutes,from_celery}.py
     tests/integration/test_{job_lifecycle,limits,pool,rescue,signals,steps,timeouts,transactional_push}.c
     python-ext/tests/test_{arguments,asyncio,flows,guarantees,payload,queue,steps,tasks,testing,transactions,undos,worker}.py
-    tests/interop/test_{action_selection,interop,parity}.py
-    tests/cli/{inspect,push}.bats
-    tests/server/test_{api,http}.py
+    tests/applications/interop/test_{action_selection,interop,parity}.py
+    tests/interfaces/cli/{inspect,push}.bats
+    tests/interfaces/server/test_{api,http}.py
 )
 
 # This slow test of the server suite runs alone. On busy processors, more workers see a job before one has taken it.
-IDLE_WORKERS_TEST=tests/server/test_idle_workers.py
+IDLE_WORKERS_TEST=tests/interfaces/server/test_idle_workers.py
 
 SPEED=all   # which tests of a suite to run: fast, slow or all; tests/run-test applies it
 
@@ -37,6 +37,9 @@ driver_lists() {
     for driver in $(built_drivers); do source_list "${driver^^}_$1"; done
 }
 
+# pytest_files DIRECTORY: omits the tests with Horizon, which test_laravel_13.py runs in their own application.
+pytest_files() { find "$1" -name 'test_*.py' ! -path '*/horizon/*' | sort; }
+
 # suite_files SUITE: prints the suite's test files, relative to the repository root. A test file is a suite of its own.
 suite_files() (
     cd "$ROOT" || exit
@@ -45,12 +48,13 @@ suite_files() (
         unit) source_list UNIT_TESTS ;;
         contract) driver_lists TESTS && source_list CONTRACT_TESTS ;;
         integration) source_list INTEGRATION_TESTS ;;
-        cli) source_list CLI_TESTS && ls tests/cli/*.bats ;;
-        tools | fuzz | examples | dashboard | package) ls tests/"$1"/*.bats ;;
-        docs | interop | faults | compatibility | combinations | fpm | frameworks) ls tests/"$1"/test_*.py ;;
-        server) printf '%s\n' tests/server/test_*.py | grep -vxF "$IDLE_WORKERS_TEST" ;;
-        python) ls python-ext/tests/test_*.py ;;
-        laravel | symfony) ls integrations/"$1"/tests/test_*.py ;;
+        cli) source_list CLI_TESTS && ls tests/interfaces/cli/*.bats ;;
+        fuzz) ls tests/fuzz/*.bats ;;
+        tools | examples | dashboard | package) ls tests/*/"$1"/*.bats ;;
+        docs | interop | faults | compatibility | combinations | fpm | frameworks) pytest_files tests/*/"$1" ;;
+        server) printf '%s\n' tests/interfaces/server/test_*.py | grep -vxF "$IDLE_WORKERS_TEST" ;;
+        python) pytest_files python-ext/tests ;;
+        laravel | symfony) pytest_files integrations/"$1"/tests ;;
         phpt) for driver in $(built_drivers); do echo "phpt/${SERVER_OF[$driver]:-sqlite}.store"; done ;;
     esac
 )
@@ -59,7 +63,8 @@ suite_files() (
 suite_of() {
     case $1 in
         python-ext/*) echo python ;;
-        *) cut -d / -f 2 <<<"$1" ;;
+        tests/unit/* | tests/contract/* | tests/integration/* | tests/fuzz/* | integrations/*) cut -d / -f 2 <<<"$1" ;;
+        *) cut -d / -f 3 <<<"$1" ;;
     esac
 }
 
@@ -82,7 +87,7 @@ validate_suites() {
         if [[ $argument != */* ]]; then
             one_of suite "${SUITES[*]} $1" "$argument"
         elif [[ ! -f $ROOT/$argument || ! $argument =~ ^[a-z].*(/test_[^/]*\.(c|py)|\.bats)$ ]]; then
-            die_usage "unknown test file \"$argument\" (allowed: test_*.c, test_*.py or *.bats, such as tests/cli/push.bats)"
+            die_usage "unknown test file \"$argument\" (allowed: test_*.c, test_*.py or *.bats, such as tests/interfaces/cli/push.bats)"
         fi
     done
 }
@@ -222,7 +227,7 @@ run_suites() {
         --all) set -- "${SUITES[@]}" ;;
         --list) printf '%s\n' "${SUITES[@]}"; return ;;
     esac
-    needed=" ${*//\// } "   # a file needs what the suite in its path needs
+    needed=" $(for suite; do suite_of "$suite"; done | xargs) "
     # Two runs in one build directory would overwrite each other's logs.
     mkdir -p "$BUILD"
     exec 8>"$BUILD/.suites"

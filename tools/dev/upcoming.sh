@@ -26,7 +26,7 @@ upcoming_php() {
 # upcoming_python NAME ENVIRONMENT-FILE TEST-FILE...
 upcoming_python() {
     local prefix=$BUILD/upcoming/$1
-    conda_environment "$prefix" --file="$ROOT/tests/frameworks/$2" pip
+    conda_environment "$prefix" --file="$ROOT/tests/applications/frameworks/$2" pip
     matrix_step "$1: the branch is installed" "$LOG" \
         "$prefix/bin/python" -m pip install --upgrade "git+https://github.com/$1/$1@main" &&
         upcoming_tests "$1" "$prefix/bin/python" "${@:3}"
@@ -34,8 +34,8 @@ upcoming_python() {
 
 upcoming_laravel() { upcoming_php laravel laravel/framework; }
 upcoming_symfony() { upcoming_php symfony symfony/messenger; }
-upcoming_django() { upcoming_python django environment.yml tests/frameworks/test_django.py; }
-upcoming_celery() { upcoming_python celery environment-django52.yml tests/frameworks/test_celery*.py; }
+upcoming_django() { upcoming_python django environment.yml tests/applications/frameworks/test_django.py; }
+upcoming_celery() { upcoming_python celery environment-django52.yml tests/applications/frameworks/test_celery*.py; }
 
 upcoming() {
     local framework failed=0

@@ -1,7 +1,8 @@
 <?php
 
 // SPDX-License-Identifier: MIT
-// Tests that the PHPUnit trait runs application code as the guides write it. tests/tools/phpunit.bats runs this file.
+// Tests that the PHPUnit trait runs application code as the guides write it. tests/release/tools/phpunit.bats runs this
+// file.
 
 declare(strict_types=1);
 

@@ -1,7 +1,7 @@
 <?php
 
 // SPDX-License-Identifier: MIT
-// Tests the PHPUnit trait by using it. tests/tools/phpunit.bats runs this file.
+// Tests the PHPUnit trait by using it. tests/release/tools/phpunit.bats runs this file.
 
 declare(strict_types=1);
 

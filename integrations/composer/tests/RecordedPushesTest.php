@@ -1,7 +1,7 @@
 <?php
 
 // SPDX-License-Identifier: MIT
-// Tests that give the same result with and without the extension. tests/tools/phpunit.bats runs them both ways.
+// Tests that give the same result with and without the extension. tests/release/tools/phpunit.bats runs them both ways.
 
 declare(strict_types=1);
 

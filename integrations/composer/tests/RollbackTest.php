@@ -1,7 +1,8 @@
 <?php
 
 // SPDX-License-Identifier: MIT
-// Tests that a rollback undoes a push under the PHPUnit trait (rule B8). tests/tools/phpunit.bats runs this file.
+// Tests that a rollback undoes a push under the PHPUnit trait (rule B8). tests/release/tools/phpunit.bats runs this
+// file.
 
 declare(strict_types=1);
 

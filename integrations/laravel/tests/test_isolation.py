@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from application import DRIVER, POOL
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[3] / "tests/isolation"))
+sys.path.insert(0, str(Path(__file__).resolve().parents[3] / "tests/support/isolation"))
 import misbehaving_jobs  # noqa: E402
 
 LISTENER = "Queue::after(fn ($event) => unserialize($event->job->payload()['data']['command'])->run('listener'));"

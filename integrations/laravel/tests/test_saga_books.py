@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""The orders of tests/saga/saga_cases.py with Eloquent."""
+"""The orders of tests/support/saga/saga_cases.py with Eloquent."""
 import json
 import sys
 from pathlib import Path
@@ -8,7 +8,7 @@ import pytest
 from application import DRIVER, POOL
 
 ROOT = Path(__file__).resolve().parents[3]
-sys.path += [str(ROOT / "tests/saga"), str(ROOT / "python-ext/tests")]
+sys.path += [str(ROOT / "tests/support/saga"), str(ROOT / "python-ext/tests")]
 from saga_shop import PHP_SAGA, REDELIVERY_SECONDS, Shop, php_handler  # noqa: E402
 from stores import fresh_store  # noqa: E402
 

@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""What one message leaves in a database connection or an entity manager does not affect the next (rule D7)."""
+"""What one message leaves in a database connection or an entity manager does not affect the next
+(rule D7).
+"""
 import json
 import sys
 from dataclasses import asdict
@@ -8,7 +10,7 @@ from pathlib import Path
 import pytest
 from symfony_app import POOL, STOCK, TRANSPORT, php_string
 
-sys.path.append(str(Path(__file__).resolve().parents[3] / "tests/isolation"))
+sys.path.append(str(Path(__file__).resolve().parents[3] / "tests/support/isolation"))
 import misbehaving_jobs  # noqa: E402
 
 CREATE = """$this->db->executeStatement('CREATE TABLE entries (id VARCHAR(40) PRIMARY KEY, label VARCHAR(255) NOT NULL)');
@@ -43,7 +45,8 @@ def test_misbehaving_jobs_do_not_harm_correct_ones(make_app, worker, database, v
             features.add("hides_raw_begin")
         jobs = misbehaving_jobs.jobs(database, features)
         if variant == "no-auto-commit":
-            # Once Doctrine has closed a lost connection, nothing tells an explicit transaction from its own.
+            # Once Doctrine has closed a lost connection, nothing tells an explicit transaction from
+            # its own.
             jobs = [job for job in jobs if "kill_session" not in job.steps]
         app.use_database(database, as_store=variant != "no-reset" and database != "sqlite")
         # The application allows three tries, and the stamp uses up one.
@@ -148,7 +151,9 @@ def test_a_retry_repeats_a_successful_handler_whose_writes_were_rolled_back(pool
 def test_a_doctrine_failure_transport_on_the_same_connection_loses_nothing(
     make_app, worker, boot, copies
 ):
-    """Without auto-commit, Messenger's Doctrine transport never commits the copy, so the dead job is the record."""
+    """Without auto-commit, Messenger's Doctrine transport never commits the copy, so the dead job
+    is the record.
+    """
     leak = listen("MessageFailed", f"$this->db->beginTransaction(); {insert('lost')}")
     with make_app(worker) as app:
         app.env["TEST_FAILURE_DSN"] = "doctrine://default"

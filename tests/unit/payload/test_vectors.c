@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Tests the vectors in tests/interop/vectors/payload.json (rule A5). A valid vector must decode to
- * its value and encode to its bytes. An invalid one must fail with the listed error.
+ * Tests the vectors in tests/applications/interop/vectors/payload.json (rule A5). A valid vector
+ * must decode to its value and encode to its bytes. An invalid one must fail with the listed error.
  *
  * The file has one vector per line, so entries are extracted by string search. Values are parsed
  * with the library's JSON reader after two rewrites: {"$int": "N"} becomes N, and the other type
@@ -317,7 +317,7 @@ static void test_vectors(void **state)
     char *at;
 
     (void)state;
-    body_load(&text, path ? path : "tests/interop/vectors/payload.json");
+    body_load(&text, path ? path : "tests/applications/interop/vectors/payload.json");
     jobq__buf_text(&text);
     at = text.p;
     while ((at = strstr(at, entry_start)) != NULL)

@@ -29,7 +29,7 @@ platform_prepare() {
     for file in $(listed_sources LIBRARY_SQL); do
         sh "$ROOT/libjobqueue/embed-sql.sh" embedded "${file#libjobqueue/}" || return
     done
-    EMBED_DRIVER=sqlite sh "$ROOT/libjobqueue/embed-sql.sh" embedded ../tests/audit/queries/sqlite.sql || return
+    EMBED_DRIVER=sqlite sh "$ROOT/libjobqueue/embed-sql.sh" embedded ../tests/support/audit/queries/sqlite.sql || return
     sh "$ROOT/libjobqueue/embed-lua.sh" embedded && sh "$ROOT/libjobqueue/embed-assets.sh" embedded &&
         ln -sf /usr/include/{msgpack,msgpack.h,sqlite3.h,hiredis,zlib.h,zconf.h,postgresql,mariadb,event2} include/ &&
         ln -sf /usr/include/openssl/* /usr/include/*-linux-*/openssl/* include/openssl/
@@ -43,7 +43,7 @@ platform_compile() {
     # shellcheck disable=SC2016 # expanded by the inner shell
     (cd "$ROOT" && xargs -P "$(nproc)" -I{} bash -c 'file=$1; shift; "$@" -c "$file" -o "$0/${file//\//-}.o"' \
         "$directory" {} "$@" -std=c11 -O0 -g0 -Wall -Werror -D_GNU_SOURCE -DJOBQ_LEFT_OUT=0 \
-        -Ilibjobqueue -Ilibjobqueue/include -Itests -I"$shared" -I"$shared/embedded" \
+        -Ilibjobqueue -Ilibjobqueue/include -Itests -Itests/support -I"$shared" -I"$shared/embedded" \
         -isystem "$shared/include" -isystem "$shared/include/postgresql" -isystem "$shared/include/mariadb")
 }
 

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
 # ./dev matrix routes: tests each way of installing, from its release file to a finished job, the dashboard and an upgrade.
-# ./dev matrix route-wheel tests one of them. tests/package/follow-route does the work, in an overlay of a minimal Debian.
+# ./dev matrix route-wheel tests one of them. tests/release/package/follow-route does the work, in an overlay of a minimal Debian.
 # The root file systems are kept in build/routes/ for later runs. These variables change a run:
 #
 #   DEBIAN_RELEASES  the releases to test; by default "bookworm trixie" (Debian 12 and 13)
@@ -40,7 +40,7 @@ prepare_route_roots() {
 
 # follow_route NAME RELEASE DIRECTORY
 follow_route() {
-    unshare --mount --pid --fork --kill-child --mount-proc "$ROOT/tests/package/follow-route" "$1" "$BUILD/routes/$2" "$3"
+    unshare --mount --pid --fork --kill-child --mount-proc "$ROOT/tests/release/package/follow-route" "$1" "$BUILD/routes/$2" "$3"
 }
 
 # php_modules DIRECTORY: builds the prebuilt module for the PHP of each Debian release. It takes the oldest available

@@ -38,7 +38,7 @@ check_program() {
     jobqueue --dsn=sqlite:/tmp/program.db push greet '{"to": "Ada"}'
     jobqueue --dsn=sqlite:/tmp/program.db stats | grep -q '^default  *1 '
     man -w jobqueue
-    tests/package/check-serve jobqueue serve --dsn=sqlite:/tmp/program.db
+    tests/release/package/check-serve jobqueue serve --dsn=sqlite:/tmp/program.db
 }
 
 check_pytest_plugin() {

@@ -21,10 +21,10 @@ zts_threads() {
     local config=$1/php/bin/php-config directory
     directory=$(mktemp -d)
     # shellcheck disable=SC2046 # word splitting is intended
-    cc -std=gnu11 -Wall -Werror -Wno-unused-parameter -g -pthread "$ROOT/tests/package/threads.c" -o "$1/threads" -rdynamic \
+    cc -std=gnu11 -Wall -Werror -Wno-unused-parameter -g -pthread "$ROOT/tests/release/package/threads.c" -o "$1/threads" -rdynamic \
         $("$config" --includes) "$1/php/lib/libphp.a" $("$config" --libs) &&
         echo "extension=$1/php-ext-bundled/modules/jobqueue.so" >"$directory/jobqueue.ini" &&
-        THREADS_DIRECTORY=$directory PHP_INI_SCAN_DIR=$directory timeout 120 "$1/threads" "$ROOT/tests/package/threads.php" &&
+        THREADS_DIRECTORY=$directory PHP_INI_SCAN_DIR=$directory timeout 120 "$1/threads" "$ROOT/tests/release/package/threads.php" &&
         # 6 threads x 5 requests x 20 jobs; any thread may run any job
         [ "$(sort -u "$directory/completed" | wc -l)" = 600 ] && [ "$(wc -l <"$directory/completed")" = 600 ] && rm -rf "$directory"
 }

@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""A switched application that still has Horizon. tests/frameworks/test_laravel_13.py runs this."""
+"""A switched application that still has Horizon. tests/applications/frameworks/test_laravel_13.py
+runs this.
+"""
 import json
 import os
 

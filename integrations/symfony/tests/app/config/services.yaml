@@ -64,7 +64,7 @@ framework:
             App\PlaceOrder: plain
             App\CheckOrder: plain
 
-# For tests/frameworks/signals/cases.py.
+# For tests/applications/frameworks/signals/cases.py.
 when@signals:
     framework:
         messenger:

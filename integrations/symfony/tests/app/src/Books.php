@@ -11,7 +11,7 @@ use Symfony\Component\EventDispatcher\Attribute\AsEventListener;
 use Symfony\Component\Messenger\Attribute\AsMessageHandler;
 use Symfony\Component\Messenger\Event\WorkerMessageFailedEvent;
 
-/** Runs tests/saga/saga.php with Doctrine ORM. */
+/** Runs tests/support/saga/saga.php with Doctrine ORM. */
 final class Books
 {
     public function __construct(private readonly EntityManagerInterface $entities, private readonly Steps $steps) {}

@@ -19,7 +19,7 @@ use Symfony\Component\Messenger\Middleware\MiddlewareInterface;
 use Symfony\Component\Messenger\Middleware\StackInterface;
 use Symfony\Component\Messenger\Stamp\ReceivedStamp;
 
-/** Runs the jobs of tests/isolation/misbehaving_jobs.py. */
+/** Runs the jobs of tests/support/isolation/misbehaving_jobs.py. */
 final class Steps implements MiddlewareInterface
 {
     public function __construct(private readonly Connection $db, private readonly EntityManagerInterface $entities) {}

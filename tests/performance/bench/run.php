@@ -1,0 +1,621 @@
+<?php
+
+/* SPDX-License-Identifier: MIT
+ *
+ * The entry point of ./dev bench [GROUP] [STORE...] [OPTION...]. Runs the benchmarks and compares each result with
+ * its entry in TARGETS. doc/internals/performance.md has the results and the method.
+ *
+ *     --json, --markdown  select the output format
+ *     --quick             uses a tenth of the jobs, to check that the benchmarks work
+ *     --against=TREE      compares this build with the one in another source tree
+ *
+ * In TARGETS, to drain is to run all jobs of a queue. A baseline is a minimal hand-written queue on
+ * the same store (baseline.h). An aged store holds many old jobs. Tracked and kept jobs stay in the
+ * store after they complete.
+ */
+require __DIR__ . '/benchmark.php';
+require __DIR__ . '/stores.php';
+require __DIR__ . '/throughput.php';
+require __DIR__ . '/scheduling.php';
+require __DIR__ . '/laravel_application.php';
+require __DIR__ . '/laravel.php';
+require __DIR__ . '/application_benchmark.php';
+require __DIR__ . '/applications.php';
+require __DIR__ . '/mail.php';
+require __DIR__ . '/celery.php';
+require __DIR__ . '/peers.php';
+require __DIR__ . '/production_site.php';
+require __DIR__ . '/production.php';
+require __DIR__ . '/features.php';
+require __DIR__ . '/limits.php';
+require __DIR__ . '/capacity.php';
+require __DIR__ . '/bulk_actions.php';
+require __DIR__ . '/queues.php';
+require __DIR__ . '/store_workloads.php';
+require __DIR__ . '/orchestration.php';
+require __DIR__ . '/steps.php';
+require __DIR__ . '/dashboard_client.php';
+require __DIR__ . '/dashboard.php';
+require __DIR__ . '/compare_builds.php';
+
+const OPTIONS = ['--json', '--markdown', '--quick', '--against'];
+/* Groups of measurements that can be selected by name. All of them run by default. */
+const GROUPS = [
+    'peers' => Peers::class,
+    'celery' => Celery::class,
+    'production' => Production::class,
+    'throughput' => Throughput::class,
+    'scheduling' => Scheduling::class,
+    'laravel' => Laravel::class,
+    'mail' => Mail::class,
+    'applications' => Applications::class,
+    'features' => Features::class,
+    'limits' => Limits::class,
+    'capacity' => Capacity::class,
+    'bulk' => BulkActions::class,
+    'queues' => Queues::class,
+    'stores' => StoreWorkloads::class,
+    'orchestration' => Orchestration::class,
+    'steps' => Steps::class,
+    'dashboard' => Dashboard::class,
+];
+/* name => [class, driver name] */
+const STORES = [
+    'sqlite' => [SqliteStore::class, 'sqlite'],
+    'redis' => [RedisStore::class, 'redis'],
+    'postgres' => [PostgresStore::class, 'pgsql'],
+    'mariadb' => [MariadbStore::class, 'mysql'],
+];
+/* measurement => [description, unit, baseline measurement, comparison, target or one per entry of STORES].
+ * A comparison that ends in "ratio" applies to the measurement divided by its baseline. Rows without a target are
+ * informational. */
+const TARGETS = [
+    'against_laravel' => ['Laravel, 5 ms jobs, against queue:work', '/s', 'peer_laravel', null, null],
+    'mail_rate' => ['Laravel, mail jobs, against queue:work', '/s', 'polling_mail_rate', null, null],
+    'mail_memory' => ['Laravel, mail jobs: memory of eight processes', 'MB', 'polling_mail_memory', null, null],
+    'mail_wait' => ['Laravel, p95 wait, against --sleep=0.1', 'ms', 'polling_mail_wait', null, null],
+    'mail_wait_against_blocking' => ['Laravel, p95 wait, against block_for', 'ms', 'blocking_mail_wait', null, null],
+    'against_messenger' => ['Symfony, 5 ms jobs, against messenger:consume', '/s', 'peer_messenger', null, null],
+    'against_celery_early' => ['Celery, 5 ms tasks, against solo workers', '/s', 'peer_celery_early', null, null],
+    'against_celery_late' => ['Celery, 5 ms tasks, with acks_late', '/s', 'peer_celery_late', '>= ratio', 1.7],
+    'against_bullmq' => ['empty jobs, against BullMQ', '/s', 'peer_bullmq', '>= ratio', 5],
+    'against_graphile' => ['empty jobs, against graphile-worker', '/s', 'peer_graphile', '>= ratio', 1.5],
+    'against_dbos' => ['steps of eight jobs at a time, against DBOS', '/s', 'peer_dbos', '>= ratio', 2],
+    'against_dbosAsync' => ['steps of 100 async jobs at 1 ms, against DBOS', '/s', 'peer_dbosAsync', '>= ratio', 2],
+    'jobqueue_first_plain_cpu' => ['first dispatch, plain: server CPU', 'ms', 'stock_first_plain_cpu', '<= ratio', 4],
+    'jobqueue_first_delayed_cpu' => [
+        'first dispatch, delayed: server CPU',
+        'ms',
+        'stock_first_delayed_cpu',
+        '<= ratio',
+        4,
+    ],
+    'jobqueue_first_transaction_cpu' => [
+        'first dispatch, in a transaction: server CPU',
+        'ms',
+        'stock_first_transaction_cpu',
+        '<= ratio',
+        4,
+    ],
+    'jobqueue_50_plain_store_trips' => [
+        'plain job, 50 workers against 1: store calls',
+        '',
+        'jobqueue_1_plain_store_trips',
+        '<= ratio',
+        2,
+    ],
+    'jobqueue_50_plain_cpu' => [
+        'plain job, 50 workers against 1: server CPU',
+        'ms',
+        'jobqueue_1_plain_cpu',
+        '<= ratio',
+        2,
+    ],
+    'jobqueue_50_grouped_store_trips' => [
+        'grouped job, 50 workers against 1: store calls',
+        '',
+        'jobqueue_1_grouped_store_trips',
+        '<= ratio',
+        2,
+    ],
+    'jobqueue_50_grouped_cpu' => [
+        'grouped job, 50 workers against 1: server CPU',
+        'ms',
+        'jobqueue_1_grouped_cpu',
+        '<= ratio',
+        2,
+    ],
+    'jobqueue_50_limited_store_trips' => [
+        'limited job, 50 workers against 1: store calls',
+        '',
+        'jobqueue_1_limited_store_trips',
+        '<= ratio',
+        2,
+    ],
+    'jobqueue_50_limited_cpu' => [
+        'limited job, 50 workers against 1: server CPU',
+        'ms',
+        'jobqueue_1_limited_cpu',
+        '<= ratio',
+        2,
+    ],
+    'push' => ['single push', '/s', 'baseline_push', '>= ratio', 0.7],
+    'fresh' => ['single push, new connection each time', '/s', 'baseline_fresh', null, null],
+    'push_many' => ['bulk push', '/s', 'baseline_push_many', '>= ratio', 0.6],
+    'drain' => ['drain, one child, PHP handler', '/s', 'baseline_drain', '>= ratio', [0.5, 0.5, 0.6, 0.6]],
+    'python_push' => ['Python: single push', '/s', 'baseline_push', '>= ratio', 0.7],
+    'python_push_many' => ['Python: bulk push', '/s', 'baseline_push_many', null, null],
+    'python_drain' => ['Python: drain, one child, against PHP', '/s', 'drain', '>= ratio', 0.7],
+    'drain2' => ['drain, two children', '/s', 'baseline_drain', '>= ratio', [0.5, 0.5, 0.6, 0.6]],
+    'aof_push' => ['with append-only file: single push', '/s', 'baseline_aof_push', '>= ratio', 0.7],
+    'aof_push_many' => ['with append-only file: bulk push', '/s', 'baseline_aof_push_many', '>= ratio', 0.6],
+    'aof_drain' => ['with append-only file: drain', '/s', 'baseline_aof_drain', '>= ratio', 0.5],
+    'latency_p50' => [
+        'push to handler start, idle worker, p50',
+        'ms',
+        'baseline_latency_p50',
+        '<',
+        [15.0, 0.6, 1.5, null],
+    ],
+    'latency_p99' => [
+        'push to handler start, idle worker, p99',
+        'ms',
+        'baseline_latency_p99',
+        '<',
+        [25.0, 2.0, 5.0, null],
+    ],
+    'push_p50' => ['duration of that push, p50', 'ms', null, null, null],
+    'push_p99' => ['duration of that push, p99', 'ms', null, null, null],
+    'cost' => ['CPU of the whole worker per 10,000 jobs', 's', 'baseline_cost', '<=', [0.25, 0.08, 0.12, 0.2]],
+    'store_cost' => ['CPU of the store per 10,000 jobs drained', 's', 'baseline_store_cost', null, null],
+    'depth' => ['drain with 1,000,000 waiting', '/s', 'depth_shallow', '>= ratio', 0.85],
+    'depth_delayed' => ['drain with 1,000,000 delayed jobs present', '/s', 'depth_shallow', '>= ratio', 0.85],
+    'depth_dead' => ['drain with 100,000 dead jobs present', '/s', 'depth_shallow', '>= ratio', 0.85],
+    'syscalls_load' => ['system calls per job under load', '', null, '<=', 0.5],
+    'trips_single' => ['round trips per job, one at a time', '', null, '<=', 2.05],
+    'transactions_single' => ['transactions per job, one at a time', '', null, '<=', 2.05],
+    'commits_single' => ['disk syncs per job, one at a time', '', null, '<=', 1.05],
+    'syscalls_single' => ['system calls per job, one at a time', '', null, null, null],
+    'memory_master' => ['private memory of the master', 'MB', null, '<=', 8.0],
+    'memory_dispatcher' => ['private memory of the dispatcher', 'MB', null, '<=', 8.0],
+    'memory_child' => ['memory of a child, minus a bare interpreter', 'MB', null, '<=', 2.0],
+    'memory_worker' => ['proportional memory of the whole worker', 'MB', null, null, null],
+    'memory_job' => ['bytes per waiting job excluding its body', '', null, '<=', 200],
+    'first_job' => ['time from startup to the first job', 'ms', null, '<=', 30.0],
+    'due_first' => ['100,000 due at once: delay of the first start', 'ms', null, '<', 100.0],
+    'due_rate' => ['100,000 due at once: drain', '/s', 'due_drain', '>= ratio', 0.5],
+    'due_once' => ['100,000 due at once: each ran once (1 = yes)', '', null, '>=', 1],
+    'due_stall' => ['100,000 due at once: slowest concurrent push', 'ms', null, '<', 250.0],
+    'open_transaction' => ['drain during a long-running transaction', '/s', 'open_drain', '>= ratio', 0.5],
+    'beside_long_p50' => ['latency while one child is busy, p50', 'ms', 'latency_p50', '<', [15.0, 2.0, 3.0, null]],
+    'beside_long_p99' => ['latency while one child is busy, p99', 'ms', 'latency_p99', '<', [25.0, 10.0, 10.0, null]],
+    'idle_stop' => ['time until an idle worker exits after SIGTERM', 'ms', null, null, null],
+    'idle_restart' => ['time until an idle worker exits after a restart request', 'ms', null, null, null],
+    'wait_latency' => ['time from a push until wait() returns, p50', 'ms', null, null, null],
+    'killed_child' => ['time to resume after a child is killed', 'ms', null, '<=', 50.0],
+    'idle_cpu' => ['CPU of an idle worker', '% of a core', null, '<', 1.0],
+    'idle_store' => ['store commands of an idle worker, heartbeat included', '/s', null, '<=', [0.3, 0.5, 0.5, 2.3]],
+    'schedule_uniform' => ['10 ms jobs, 64 children: share of ideal', '', null, '>=', 0.9],
+    'schedule_mixed' => ['2% slow jobs, 4 workers of 8: share of ideal', '', null, '>=', 0.85],
+    'schedule_short_then_long' => ['trivial then 1 s, 4 workers of 4: share of ideal', '', null, '>=', 0.7],
+    'urgent_latency' => ['urgent job after jobs turn from trivial to 0.2 s', 'ms', null, '<=', 450],
+    'mixed_time' => ['2% slow jobs against prefetch=0: time', 's', 'no_prefetch_mixed_time', '<= ratio', 1.15],
+    'mixed_memory' => ['2% slow jobs against prefetch=0: peak memory', 'MB', 'no_prefetch_mixed_memory', '<= ratio', 2],
+    'large_time' => ['small then 500 KB against prefetch=0: time', 's', 'no_prefetch_large_time', '<= ratio', 1.15],
+    'large_memory' => [
+        'small then 500 KB against prefetch=0: peak memory',
+        'MB',
+        'no_prefetch_large_memory',
+        '<= ratio',
+        2,
+    ],
+    'final_attempts' => ['drain with tries=1, one child', '/s', null, null, null],
+    'final_attempts8' => ['drain with tries=1, eight children', '/s', null, null, null],
+    'laravel_bridge_rate' => ['Laravel, tries=1, against queue:work: drain', '/s', 'laravel_stock_rate', null, null],
+    'laravel_bridge_cpu' => [
+        'Laravel against queue:work: CPU per empty job',
+        'ms',
+        'laravel_stock_cpu',
+        '<= ratio',
+        0.6,
+    ],
+    'laravel_bridge_memory' => [
+        'Laravel against queue:work: memory of 16 processes',
+        'MB',
+        'laravel_stock_memory',
+        '<= ratio',
+        0.35,
+    ],
+    'app_laravel' => ['Laravel jobqueue:work, against ideal', '/s', 'app_ideal', null, null],
+    'app_laravel_tries' => ['Laravel jobqueue:work --tries=3, against ideal', '/s', 'app_ideal', null, null],
+    'app_python' => ['Python tasks, against ideal', '/s', 'app_ideal', '>= ratio', 0.9],
+    'app_symfony' => ['Symfony jobqueue:work, against ideal', '/s', 'app_ideal', '>= ratio', 0.8],
+    'app_django' => ['Django tasks, against ideal', '/s', 'app_ideal', '>= ratio', 0.8],
+    'feature_tracked' => ['results kept with track, against plain', '/s', 'feature_plain', '>= ratio', 0.5],
+    'feature_kept' => ['results kept with keep_done, against plain', '/s', 'feature_plain', '>= ratio', 0.5],
+    'feature_idempotent_push' => [
+        'idempotent jobs, against plain: bulk push',
+        '/s',
+        'feature_plain_push',
+        '>= ratio',
+        0.5,
+    ],
+    'feature_idempotent' => ['idempotent jobs, against plain: drain', '/s', 'feature_plain', '>= ratio', 0.5],
+    'feature_retried' => ['jobs that fail once, against plain', '/s', 'feature_plain', '>= ratio', 0.2],
+    'feature_dead' => ['jobs that die, against plain', '/s', 'feature_plain', '>= ratio', 0.2],
+    'feature_many_queues' => ['worker of 60 queues, against one queue', '/s', 'feature_plain', '>= ratio', 0.7],
+    'rate_share' => ['rate-limited backlog: share of the configured rate', '', null, 'up to 1 from', 0.95],
+    'limits_grouped' => ['5 ms jobs in a group, against plain', '/s', 'limits_plain', null, null],
+    'limits_rate' => ['5 ms jobs below a rate limit, against plain', '/s', 'limits_plain', null, null],
+    'limits_concurrency' => ['5 ms jobs at concurrency 8, against plain', '/s', 'limits_plain', null, null],
+    'limits_grouped_trips' => ['round trips per job in a group', '', 'limits_plain_trips', null, null],
+    'limits_rate_trips' => ['round trips per job below a rate limit', '', 'limits_plain_trips', null, null],
+    'limits_concurrency_trips' => ['round trips per job at concurrency 8', '', 'limits_plain_trips', null, null],
+    'backlog_1000_worker' => ['1,000 queues, backlog: worker CPU', 'ms', 'backlog_10_worker', '<= ratio', 3],
+    'backlog_1000_server' => ['1,000 queues, backlog: server CPU', 'ms', 'backlog_10_server', '<= ratio', 3],
+    'backlog_1000_trips' => ['1,000 queues, backlog: round trips', '', 'backlog_10_trips', '<= ratio', 3],
+    'single_1000_worker' => ['1,000 queues, prefetch=0: worker CPU', 'ms', 'single_10_worker', '<= ratio', 3],
+    'single_1000_server' => ['1,000 queues, prefetch=0: server CPU', 'ms', 'single_10_server', '<= ratio', 3],
+    'single_1000_trips' => ['1,000 queues, prefetch=0: round trips', '', 'single_10_trips', '<= ratio', 3],
+    'trickle_1000_worker' => ['1,000 queues, trickle: worker CPU', 'ms', 'trickle_10_worker', '<= ratio', 3],
+    'trickle_1000_server' => ['1,000 queues, trickle: server CPU', 'ms', 'trickle_10_server', '<= ratio', 3],
+    'trickle_1000_trips' => ['1,000 queues, trickle: round trips', '', 'trickle_10_trips', '<= ratio', 3],
+    'bulk_delete_ready' => ['delete half of the ready jobs, against a drain', 's', 'bulk_drain', '<= ratio', 3],
+    'bulk_delete_ready_cpu' => ['delete half of the ready jobs: CPU', 's', 'bulk_drain_cpu', null, null],
+    'bulk_delete_dead' => ['delete half of the dead jobs, against a drain', 's', 'bulk_drain', '<= ratio', 3],
+    'bulk_delete_dead_cpu' => ['delete half of the dead jobs: CPU', 's', 'bulk_drain_cpu', null, null],
+    'bulk_cancel' => ['cancel 20,000 ready jobs', 's', null, null, null],
+    'bulk_cancel_cpu' => ['cancel 20,000 ready jobs: CPU', 's', null, null, null],
+    'cluster_imbalance' => ['Redis Cluster: CPU of the busiest node / the mean', '', null, '<=', 1.2],
+    'analyzed_drain' => ['drain after ANALYZE, against without', '/s', 'unanalyzed_drain', '>= ratio', 0.9],
+    'fpm_bridge' => ['Laravel dispatch in php-fpm, against persistent PDO', 'ms', 'fpm_stock', '<= ratio', 1],
+    'commands_with_30' => ['commands per job, 30 idle workers against one', '', 'commands_with_1', '<= ratio', 3],
+    'aged_push' => ['aged store against small: push', 'ms', 'small_push', '<= ratio', 2],
+    'aged_push_id' => ['aged store against small: push with an id', 'ms', 'small_push_id', '<= ratio', 2],
+    'aged_push_unique' => [
+        'aged store against small: push with a unique key',
+        'ms',
+        'small_push_unique',
+        '<= ratio',
+        2,
+    ],
+    'aged_find' => ['aged store against small: find two jobs', 'ms', 'small_find', '<= ratio', 2],
+    'aged_find_missing' => ['aged store against small: find an unknown id', 'ms', 'small_find_missing', '<= ratio', 2],
+    'aged_wait' => ['aged store against small: wait for a finished job', 'ms', 'small_wait', '<= ratio', 2],
+    'aged_cancel' => ['aged store against small: cancel two jobs', 'ms', 'small_cancel', '<= ratio', 2],
+    'aged_reserve' => ['aged store against small: reserve', 'ms', 'small_reserve', '<= ratio', 2],
+    'aged_settle' => ['aged store against small: acknowledge', 'ms', 'small_settle', '<= ratio', 2],
+    'aged_retry' => ['aged store against small: retry a dead job', 'ms', 'small_retry', '<= ratio', 2],
+    'aged_delete' => ['aged store against small: delete a dead job', 'ms', 'small_delete', '<= ratio', 2],
+    'batch_drain' => ['drain of batch members, against plain', '/s', 'unlimited_drain', '>= ratio', 0.25],
+    'limited_drain' => ['drain under a limit not reached, against plain', '/s', 'unlimited_drain', '>= ratio', 0.25],
+    'tag_limited_drain' => ['drain under a limit by tag, against by group', '/s', 'limited_drain', '>= ratio', 0.5],
+    'many_blocked_latency' => [
+        'latency behind 1,000,000 blocked, against 1,000',
+        'ms',
+        'few_blocked_latency',
+        '<= ratio',
+        2,
+    ],
+    'chain_link' => ['one link of a chain, against push to start', 'ms', 'plain_latency', '<= ratio', 4],
+    'large_batch_memory' => [
+        'memory to create a batch of 1,000,000, against 10,000',
+        'MB',
+        'small_batch_memory',
+        '<= ratio',
+        1.5,
+    ],
+    'step_trips' => ['round trips per step', '', null, '<=', 1.05],
+    'step_syncs' => ['disk syncs per step', '', null, '<=', 1.05],
+    'step_rate' => ['steps of eight jobs at a time', '/s', null, null, null],
+    'signal_latency' => ['signal to resumed handler, against push to start', 'ms', 'start_latency', '<= ratio', 3],
+    'waiting_drain' => ['drain beside many suspended jobs', '/s', 'none_waiting_drain', '>= ratio', 0.85],
+    'calls_for_300' => ['store calls for 300 children, against 30', '', 'calls_for_30', '<= ratio', 12],
+    'large_page_overview' => ['large store against small: overview', 'ms', 'small_page_overview', '<= ratio', 3],
+    'large_page_queues' => ['large store against small: list of queues', 'ms', 'small_page_queues', '<= ratio', 3],
+    'large_page_queue' => ['large store against small: one queue', 'ms', 'small_page_queue', '<= ratio', 3],
+    'large_page_jobs' => ['large store against small: jobs of one queue', 'ms', 'small_page_jobs', '<= ratio', 3],
+    'large_page_all_jobs' => [
+        'large store against small: jobs of all queues',
+        'ms',
+        'small_page_all_jobs',
+        '<= ratio',
+        3,
+    ],
+    'large_page_ready_jobs' => ['large store against small: ready jobs', 'ms', 'small_page_ready_jobs', '<= ratio', 3],
+    'large_page_delayed_jobs' => [
+        'large store against small: delayed jobs',
+        'ms',
+        'small_page_delayed_jobs',
+        '<= ratio',
+        3,
+    ],
+    'large_page_reserved_jobs' => [
+        'large store against small: reserved jobs',
+        'ms',
+        'small_page_reserved_jobs',
+        '<= ratio',
+        3,
+    ],
+    'large_page_job' => ['large store against small: one job', 'ms', 'small_page_job', '<= ratio', 3],
+    'large_page_dead' => ['large store against small: groups of dead jobs', 'ms', 'small_page_dead', '<= ratio', 3],
+    'large_page_workers' => ['large store against small: workers', 'ms', 'small_page_workers', '<= ratio', 3],
+    'large_page_schedules' => ['large store against small: schedules', 'ms', 'small_page_schedules', '<= ratio', 3],
+    'large_page_flows' => ['large store against small: flows', 'ms', 'small_page_flows', '<= ratio', 3],
+    'large_page_doctor' => ['large store against small: doctor', 'ms', 'small_page_doctor', '<= ratio', 3],
+    'large_page_search' => ['large store against small: one step of a search', 'ms', 'small_page_search', null, null],
+    'large_page_queue_dead' => [
+        'large store against small: dead groups of a queue',
+        'ms',
+        'small_page_queue_dead',
+        null,
+        null,
+    ],
+    'large_page_doctor_again' => [
+        'large store against small: running doctor again',
+        'ms',
+        'small_page_doctor_again',
+        null,
+        null,
+    ],
+    'watched_drain' => ['drain with ten open dashboards, against none', '/s', 'unwatched_drain', '>= ratio', 0.95],
+];
+
+function median(array $values): float
+{
+    sort($values);
+    return $values[intdiv(count($values), 2)];
+}
+
+/* Returns the median of the per-repetition ratios, or the ratio of the medians if the repetitions are not paired. */
+function ratio(array $results, string $name, string $base): float
+{
+    [$a, $b] = [$results[$name], $results[$base]];
+    if (count($a) !== count($b)) {
+        return median($a) / median($b);
+    }
+    return median(array_map(fn($x, $y) => $x / $y, $a, $b));
+}
+
+function evaluate(array $results, string $store): array
+{
+    $rows = [];
+    foreach (array_intersect_key(TARGETS, $results) as $name => [$description, $unit, $base, $relation, $targets]) {
+        $target = is_array($targets) ? $targets[array_search($store, array_keys(STORES), true)] : $targets;
+        $relation = $target === null ? null : $relation;
+        $base = isset($results[$base]) ? $base : null;
+        $value = median($results[$name]);
+        $ratio = $base === null ? null : ratio($results, $name, $base);
+        $met = match ($relation) {
+            '>= ratio' => $ratio >= $target,
+            '<= ratio' => $ratio <= $target,
+            '>=' => $value >= $target,
+            '<=' => $value <= $target,
+            'up to 1 from' => $value >= $target && $value <= 1,
+            '<' => $value < $target,
+            null => null,
+        };
+        $rows[$name] = [
+            'description' => $description,
+            'unit' => $unit,
+            'baseline' => $base === null ? null : median($results[$base]),
+            'value' => $value,
+            'ratio' => $ratio,
+            'target' => $relation === null ? null : "$relation $target",
+            'met' => $met,
+        ];
+    }
+    return $rows;
+}
+
+/* ---- output ------------------------------------------------------------------------------------- */
+
+function number(?float $n, string $unit = ''): string
+{
+    $digits = match (true) {
+        $n === null, $n >= 1000 => 0,
+        $n >= 10, floor($n) === $n => $n >= 100 || floor($n) === $n ? 0 : 1,
+        default => abs($n) < 0.1 ? 4 : 2,
+    };
+    return $n === null ? '' : number_format($n, $digits) . ($unit === '' ? '' : " $unit");
+}
+
+/* Rounds to two significant digits, because more would suggest a precision that the figures do not have. */
+function rounded(float $n): string
+{
+    $decimals = $n > 0 && is_finite($n) ? 1 - (int) floor(log10($n)) : 0;
+    return number_format(round($n, $decimals), max(0, $decimals));
+}
+
+function cells(array $row): array
+{
+    return [
+        $row['description'],
+        number($row['baseline'], $row['unit']),
+        number($row['value'], $row['unit']),
+        $row['ratio'] === null ? '' : sprintf('%.2f', $row['ratio']),
+        $row['target'] ?? '',
+        match ($row['met']) {
+            true => 'met',
+            false => 'not met',
+            null => '',
+        },
+    ];
+}
+
+const HEADINGS = ['Measurement', 'Baseline', 'Result', 'Ratio', 'Target', 'Status'];
+
+function table(array $rows): string
+{
+    $text = '';
+    foreach ([HEADINGS, ...array_map(cells(...), array_values($rows))] as $cells) {
+        $text .= rtrim(sprintf('%-52s %14s %14s %6s  %-14s %s', ...$cells)) . "\n";
+    }
+    return $text;
+}
+
+function markdown(array $rows): string
+{
+    return markdown_table([HEADINGS, ...array_map(cells(...), array_values($rows))]);
+}
+
+/* The first line holds the headings. */
+function markdown_table(array $lines): string
+{
+    array_splice($lines, 1, 0, [array_fill(0, count($lines[0]), '---')]);
+    return implode('', array_map(fn($cells) => '| ' . implode(' | ', $cells) . " |\n", $lines));
+}
+
+/* Describes the operating system, the PHP version and the processor. */
+function machine(): string
+{
+    preg_match('/^PRETTY_NAME="?([^"\n]+)/m', (string) @file_get_contents('/etc/os-release'), $system);
+    preg_match_all('/^model name\s*:\s*(.+)$/m', (string) @file_get_contents('/proc/cpuinfo'), $cores);
+    return sprintf(
+        '%s, PHP %s, %d cores (%s)',
+        $system[1] ?? PHP_OS,
+        PHP_VERSION,
+        count($cores[1]),
+        $cores[1][0] ?? 'unknown',
+    );
+}
+
+function usage_error(string $message): never
+{
+    fwrite(STDERR, "bench: $message\n");
+    exit(2);
+}
+
+/* Returns [options, store names, benchmark classes]. */
+function arguments(string $build, array $arguments): array
+{
+    $flags = array_values(array_filter($arguments, fn($argument) => str_starts_with($argument, '-')));
+    $groups = array_intersect_key(GROUPS, array_flip($arguments));
+    $names = array_values(array_diff($arguments, $flags, array_keys(GROUPS)));
+    $options = [];
+    foreach ($flags as $argument) {
+        [$option, $value] = explode('=', $argument, 2) + [1 => null];
+        if (!in_array($option, OPTIONS, true)) {
+            usage_error("unknown option \"$option\" (allowed: " . implode(', ', OPTIONS) . ')');
+        }
+        $options[$option] = $value;
+    }
+    foreach (array_diff($names, array_keys(STORES)) as $name) {
+        usage_error("unknown store or group \"$name\", expected one of " . implode(', ', array_keys(STORES + GROUPS)));
+    }
+    if ($groups && array_key_exists('--against', $options)) {
+        usage_error('--against cannot be limited to the group "' . array_key_first($groups) . '"');
+    }
+    if (
+        array_key_exists('--against', $options) &&
+        !is_file("{$options['--against']}/build/php-ext/modules/jobqueue.so")
+    ) {
+        usage_error("--against={$options['--against']}: no build found; run ./dev build in that tree");
+    }
+    $built = array_keys(array_filter(STORES, fn($store) => is_executable("$build/tests/performance/bench/baseline_$store[1]")));
+    foreach (array_diff($names, $built) as $name) {
+        usage_error("$name is not built: its client library was missing when the tree was configured");
+    }
+    return [$options, $names ?: $built, array_values($groups ?: GROUPS)];
+}
+
+/* Copies the library, the PHP extension and the Python package, so that a rebuild during the run does not affect it. */
+function copy_binaries(string $build, string $binaries): void
+{
+    @mkdir($binaries, recursive: true);
+    foreach (glob("$build/.libs/libjobqueue.so*") as $file) {
+        copy($file, "$binaries/" . basename($file));
+    }
+    copy("$build/php-ext/modules/jobqueue.so", "$binaries/jobqueue.so");
+    $package = escapeshellarg("$binaries/python");
+    exec("rm -rf $package && cp -rL " . escapeshellarg("$build/python-ext/lib") . " $package");
+}
+
+/* Starts the store, calls $measure with it, and returns the measurements with a description of the run. */
+function on_store(string $build, string $name, bool $quick, callable $measure): array
+{
+    [$class, $driver] = STORES[$name];
+    [$start, $load] = [microtime(true), sys_getloadavg()[0]];
+    $store = new $class($name, $driver, $build);
+    try {
+        $title = $store->title();
+        $results = $measure($store);
+    } finally {
+        $store->close();
+    }
+    return [
+        'store' => $name,
+        'title' => $title,
+        'load' => [$load, sys_getloadavg()[0]],
+        'seconds' => round(microtime(true) - $start),
+        'quick' => $quick,
+        'raw' => $results,
+    ];
+}
+
+function describe_run(array $result): string
+{
+    return sprintf(
+        '%s. %s; load %.1f before and %.1f after, %d s',
+        $result['title'],
+        machine(),
+        ...$result['load'],
+        ...[$result['seconds']],
+    );
+}
+
+function compare(string $build, string $name, bool $quick): void
+{
+    $result = on_store(
+        $build,
+        $name,
+        $quick,
+        fn($store) => (new BuildComparison($build, $store, $quick))->compare([
+            'this' => "$build/bench/lib",
+            'other' => "$build/bench/other",
+        ]),
+    );
+    printf("%s\n\n%s\n", describe_run($result), changes($result['raw']));
+}
+
+function report(string $build, string $name, array $options, array $groups): array
+{
+    $quick = array_key_exists('--quick', $options);
+    $result = on_store(
+        $build,
+        $name,
+        $quick,
+        fn($store) => array_merge(...array_map(fn($group) => (new $group($build, $store, $quick))->run(), $groups)),
+    );
+    $result['results'] = evaluate($result['raw'], $name);
+    $format = array_key_exists('--markdown', $options) ? markdown(...) : table(...);
+    if ($result['raw'] && !array_key_exists('--json', $options)) {
+        $tables = array_filter([
+            $result['results'] ? $format($result['results']) : '',
+            Production::tables($result['raw']),
+            Capacity::tables($result['raw'], $name),
+        ]);
+        printf(
+            "%s%s\n\n%s\n",
+            describe_run($result),
+            $quick ? '; --quick results are not representative' : '',
+            implode("\n", $tables),
+        );
+    }
+    return $result;
+}
+
+$build = $argv[1];
+[$options, $names, $groups] = arguments($build, array_slice($argv, 2));
+copy_binaries($build, "$build/bench/lib");
+if (isset($options['--against'])) {
+    copy_binaries("{$options['--against']}/build", "$build/bench/other");
+    foreach ($names as $name) {
+        compare($build, $name, array_key_exists('--quick', $options));
+    }
+    exit();
+}
+$results = array_map(fn($name) => report($build, $name, $options, $groups), $names);
+if (array_key_exists('--json', $options)) {
+    echo json_encode(['machine' => machine(), 'stores' => $results], JSON_PRETTY_PRINT | JSON_UNESCAPED_SLASHES), "\n";
+}
