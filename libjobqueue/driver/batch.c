@@ -1,11 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Helpers for the two containers of the driver interface:
- *
- * - A batch is a list of the jobs, or of the workers, that a driver returns. It has nothing to do
- *   with the job batches of applications. Its items live in one arena, so they stay valid until the
- *   batch is reset or freed.
- * - A slice is a pointer and a length. A NULL pointer means that there is no value.
+ * Result batches, and comparisons of slices.
  */
 #include <string.h>
 
@@ -46,7 +41,6 @@ jobq_slice jobq_batch_copy(jobq_batch *batch, const void *p, size_t n)
     return jobq__arena_slice(&batch->arena, p, n);
 }
 
-/* Returns false if out of memory. A NULL slice is copied as NULL, which is not a failure. */
 bool jobq__batch_copy_slice(jobq_batch *batch, jobq_slice *to, jobq_slice from)
 {
     *to = from.p ? jobq_batch_copy(batch, from.p, from.n) : (jobq_slice){0};
@@ -75,7 +69,6 @@ jobq_slice jobq__slice_text(const char *s)
     return jobq__slice(s, s ? strlen(s) : 0);
 }
 
-/* Returns whether one of the newline-separated `lines` equals the `n` bytes at `line`. */
 bool jobq__lines_contain(jobq_slice lines, const char *line, size_t n)
 {
     const char *p = lines.p, *end = p ? p + lines.n : p;
@@ -104,7 +97,6 @@ int jobq__slice_compare(jobq_slice a, jobq_slice b)
     return order ? order : (a.n > b.n) - (a.n < b.n);
 }
 
-/* This function and the next adapt jobq__slice_compare for qsort and bsearch. */
 int jobq__compare_slices(const void *a, const void *b)
 {
     return jobq__slice_compare(*(const jobq_slice *)a, *(const jobq_slice *)b);

@@ -1,17 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Encodes and decodes the library's own stored state, such as rate limits and schedules. An integer
- * has eight big-endian bytes. A byte string is preceded by its length, which is -1 if the string is
- * absent (has a NULL pointer). After an error a decoder only returns zeros, so callers check
- * `failed` once, at the end.
- *
- * A record is a sequence of such fields followed by a seal: a version byte and a checksum, which
- * reveal damage. A later version of the library can add fields in an extension. This version does
- * not decode them, but can copy them when it rewrites the record during a rolling upgrade.
- *
- *     plain       fields, version, checksum
- *     extended    fields, extension, extension's length, version | HAS_EXTENSION, checksum
- */
+/* SPDX-License-Identifier: MIT */
 #include "driver/codec.h"
 
 #include <string.h>
@@ -40,13 +27,12 @@ void jobq__encode_bytes(jobq__buf *out, jobq_slice bytes)
         jobq__buf_add(out, bytes.p, bytes.n);
 }
 
-/* Writes a C string including its NUL, so that decoding it needs no copy. */
 void jobq__encode_text(jobq__buf *out, const char *text)
 {
     jobq__encode_bytes(out, jobq__slice(text, text ? strlen(text) + 1 : 0));
 }
 
-/* Writes a job that is to be pushed later. jobq__decode_push must use the same order. */
+/* jobq__decode_push must use the same order. */
 void jobq__encode_push(jobq__buf *out, const jobq_push *push)
 {
     const jobq_slice strings[] = {push->id,   push->queue,  push->name, push->header,
@@ -118,8 +104,6 @@ const char *jobq__decode_text(jobq__decoder *in)
     return in->failed ? NULL : text.p;
 }
 
-/* Reads the key at which a scan of the key-value store continues, or an absent slice if the scan
- * starts at the beginning. A key's first byte is its type, which must be `kind`. */
 jobq_slice jobq__decode_cursor(jobq__decoder *in, char kind)
 {
     const jobq_slice key = jobq__decode_bytes(in);
@@ -169,14 +153,12 @@ static void add_seal(jobq__buf *out, size_t start, uint8_t version)
         jobq__encode_int(out, checksum_of(out->p + start, out->n - start));
 }
 
-/* Turns the fields from offset `start` to the end of `out` into a record. */
 void jobq__record_seal(jobq__buf *out, size_t start)
 {
     add_seal(out, start, JOBQ__RECORD_VERSION);
 }
 
-/* Adds an extension to the record at the end of `out`, which begins at `start`. The extension
- * overwrites the old seal, and a new seal follows it. */
+/* The extension overwrites the old seal, and a new seal follows it. */
 void jobq__record_extend(jobq__buf *out, size_t start, jobq_slice extension)
 {
     if (out->failed)
@@ -187,8 +169,7 @@ void jobq__record_extend(jobq__buf *out, size_t start, jobq_slice extension)
     add_seal(out, start, JOBQ__RECORD_VERSION | HAS_EXTENSION);
 }
 
-/* Verifies a record's seal and locates its fields and its extension. Returns false if the record is
- * absent, damaged or of an unknown version. */
+/* Returns false if the record is absent, damaged or of an unknown version. */
 static bool split_record(jobq_slice stored, jobq_slice *fields_out, jobq_slice *extension_out)
 {
     const unsigned char *bytes = stored.p;
@@ -232,8 +213,6 @@ jobq_slice jobq__record_extension(jobq_slice stored)
     return extension;
 }
 
-/* Returns a decoder for the record's fields. If the record is absent or damaged, the decoder starts
- * out failed, and jobq__record_close tells the two cases apart. */
 jobq__decoder jobq__record_open(jobq_slice stored)
 {
     jobq_slice fields, extension;
@@ -243,7 +222,6 @@ jobq__decoder jobq__record_open(jobq_slice stored)
     return jobq__decoder_of(fields);
 }
 
-/* Returns whether decoding succeeded. Unread bytes count as damage. */
 jobq__record_state jobq__record_close(const jobq__decoder *in)
 {
     if (in->is_absent)

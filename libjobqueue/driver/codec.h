@@ -27,7 +27,7 @@
 #define JOBQ__INDEX_QUEUE jobq__slice_text("\x01,index")
 
 void jobq__encode_int(jobq__buf *out, int64_t value);
-/* Writes the length and the bytes. An absent slice (a NULL pointer) is decoded as absent. */
+/* Writes the length, which is -1 for an absent slice, and the bytes. */
 void jobq__encode_bytes(jobq__buf *out, jobq_slice bytes);
 /* A text is stored with its NUL, so that it can be decoded without a copy. */
 void jobq__encode_text(jobq__buf *out, const char *text);

@@ -1,7 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Error messages and polling helpers shared by all drivers.
- */
+/* SPDX-License-Identifier: MIT */
 #include "driver/common.h"
 
 #include <errno.h>
@@ -42,8 +39,6 @@ int jobq__error_wait_failed(const char *driver)
                                   strerror(errno));
 }
 
-/* Returns how long to sleep before the next poll. The caller keeps *interval_ms, initially 0,
- * between calls. It grows by half each time, up to `max_ms`. */
 int64_t jobq__poll_backoff(int64_t *interval_ms, int64_t max_ms)
 {
     const int64_t limit_ms = jobq__max(max_ms, FIRST_INTERVAL_MS);
@@ -53,8 +48,6 @@ int64_t jobq__poll_backoff(int64_t *interval_ms, int64_t max_ms)
     return current_ms;
 }
 
-/* Appends the result of one check to the report of `jobqueue doctor`. `check` (its name) and
- * `advice` are not copied. */
 int jobq__add_finding(jobq_diagnose_params *report, int severity, const char *check,
                       const char *advice, const char *fmt, ...)
 {

@@ -16,7 +16,7 @@ enum {
     JOBQ__TOP_PRIORITY = 9  /* the lowest is 0 */
 };
 
-/* The limits of the activity log, which holds the dashboard's metrics and recent jobs. */
+/* The limits of the activity log. */
 enum {
     JOBQ__ACTIVITY_RETENTION_MS = 86400000, /* a day */
     JOBQ__SUMMARY_RETENTION_MS = 691200000, /* eight days, the longest of any kind of entry */
@@ -30,7 +30,8 @@ int jobq__error_invalid_cursor(void);                                 /* JOBQ_EI
 int jobq__error_lease_expired(const char *driver, jobq_slice worker); /* JOBQ_ELEASE */
 int jobq__error_wait_failed(const char *driver); /* JOBQ_EINTR or JOBQ_EIO, depending on errno */
 
-/* Appends a finding for `jobqueue doctor`, truncated to 1000 bytes. Returns 0 or JOBQ_ENOMEM. */
+/* Appends a finding for `jobqueue doctor`, truncated to 1000 bytes. `check` and `advice` are not
+ * copied. Returns 0 or JOBQ_ENOMEM. */
 JOBQ_PRINTF(5, 6)
 int jobq__add_finding(jobq_diagnose_params *report, int severity, const char *check,
                       const char *advice, const char *fmt, ...);
@@ -52,17 +53,14 @@ static inline void jobq__keep_earliest(int64_t *earliest_ms, int64_t at_ms)
         *earliest_ms = at_ms;
 }
 
-/* Returns whether the exchange's commit must wait for the disk. An exchange is one store call that
- * records the outcomes of finished jobs and the list of running jobs, and reserves new jobs. The
- * outcomes and the list must survive a power failure. A reservation alone need not wait for the
- * disk, because losing it only leaves the jobs ready. */
+/* Whether the commit must wait for the disk. Settlements and the running list must survive a power
+ * failure. Losing a reservation only leaves the jobs ready. */
 static inline bool jobq__exchange_must_persist(const jobq_exchange *exchange)
 {
     return exchange->settle_count > 0 || exchange->running_count > 0;
 }
 
-/* Returns the exchange's list of running jobs as bytes. The pointer is NULL if the list is
- * empty. */
+/* Absent if the running list is empty. */
 static inline jobq_slice jobq__running_bytes(const jobq_exchange *exchange)
 {
     return (jobq_slice){exchange->running_count ? exchange->running : NULL,

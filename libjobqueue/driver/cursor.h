@@ -1,15 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Parses and formats the cursors with which the SQL drivers list jobs page by page. A cursor is the
- * sort key of a page's last job: its priority (encoded to sort in ascending order), time and
- * primary key, as in "19.1700000000000.42".
+ * The cursors of SQL listings. A cursor is the rank, time and seq of a page's last job, as in
+ * "19.1700000000000.42".
  *
- * Blocked jobs, which wait for a concurrency or rate limit, are sorted first by their group (such
- * as a customer), so their cursors end with a colon and the stored group name, as in
- * "19.1700000000000.42:61636d65". That is in hexadecimal digits, because users copy cursors and the
- * name may contain control characters.
- *
- * Every function returns 0 or an error code. Strings are allocated in the listing's output batch.
+ * Blocked jobs are sorted by lane first, so their cursors end with it, as in
+ * "19.1700000000000.42:61636d65". It is in hexadecimal, because users copy cursors and a lane may
+ * contain control characters.
  */
 #ifndef JOBQ_DRIVER_CURSOR_H
 #define JOBQ_DRIVER_CURSOR_H
@@ -26,10 +22,10 @@ enum { JOBQ__CURSOR_PARTS = 3 };
 
 typedef struct {
     bool set;                         /* false: start at the first job */
-    int64_t part[JOBQ__CURSOR_PARTS]; /* the priority, the time and the primary key */
+    int64_t part[JOBQ__CURSOR_PARTS]; /* rank, time, seq */
 } jobq__cursor;
 
-/* Parses the three numbers of a cursor. A NULL text selects the first page. */
+/* An absent text selects the first page. */
 static inline int jobq__cursor_read(jobq_slice text, jobq__cursor *out)
 {
     const char *p = text.p;
@@ -57,7 +53,7 @@ static inline int jobq__cursor_read(jobq_slice text, jobq__cursor *out)
 static inline int jobq__cursor_decode_hex_group(const char *hex, size_t n, jobq_batch *out,
                                                 jobq_slice *group_out)
 {
-    unsigned char group[JOBQ_LANE_MAX]; /* the longest stored group name */
+    unsigned char group[JOBQ_LANE_MAX];
 
     if (n == 0 || n % 2 != 0 || n / 2 > sizeof(group))
         return jobq__error_invalid_cursor();
@@ -72,8 +68,7 @@ static inline int jobq__cursor_decode_hex_group(const char *hex, size_t n, jobq_
     return group_out->p ? 0 : jobq__error_nomem();
 }
 
-/* Parses the cursor list->after, with or without a group. *group_out is set only for a listing of
- * blocked jobs, and is left unchanged on its first page. */
+/* *group_out is set only for a listing of blocked jobs, and is left unchanged on its first page. */
 static inline int jobq__cursor_read_with_group(const jobq_list_params *list, jobq__cursor *out,
                                                jobq_slice *group_out)
 {
@@ -106,7 +101,6 @@ static inline int jobq__cursor_write(const int64_t part[JOBQ__CURSOR_PARTS], job
     return text_out->p ? 0 : jobq__error_nomem();
 }
 
-/* Appends a colon and a group's name to a cursor. */
 static inline int jobq__cursor_add_group(jobq_slice *cursor, jobq_slice group, jobq_batch *out)
 {
     char *text = jobq_batch_alloc(out, cursor->n + 1 + 2 * group.n + /* NUL */ 1);

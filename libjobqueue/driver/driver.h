@@ -1,14 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * The store layer, through which the rest of the library calls drivers. A store is the database
- * that holds the jobs, and a DSN is its URL. This layer connects on first use and after a fork,
- * validates arguments, and splits requests that exceed the driver's limit.
+ * The store layer, through which the rest of the library calls drivers. It connects on first use
+ * and after a fork, validates arguments, and splits requests that exceed the driver's limit.
  *
- * Most jobq__store_* functions wrap one driver operation. driver/interface/ has the details of
- * those operations and their parameter structs. The last sections here are helpers for drivers.
- *
- * Functions that return int return 0 or a negative error code unless stated otherwise. A slice (a
- * pointer and a length) is "absent" if its pointer is NULL.
+ * Most jobq__store_* functions wrap the operation of that name, which interface/ documents. They
+ * return 0 or an error code unless stated otherwise. The last sections are helpers for drivers.
  */
 #ifndef JOBQ_DRIVER_DRIVER_H
 #define JOBQ_DRIVER_DRIVER_H
@@ -19,8 +15,7 @@
 
 /* ---- results --------------------------------------------------------------------------------- */
 
-/* The list of jobs or workers that a driver returns, and their memory. A zero-initialized batch is
- * empty. */
+/* A zero-initialized batch is empty. */
 struct jobq_batch {
     jobq__arena arena;
     jobq_record *first, *last;
@@ -29,8 +24,7 @@ struct jobq_batch {
 };
 void jobq__batch_reset(jobq_batch *batch); /* empties the batch but keeps its memory */
 void jobq__batch_free(jobq_batch *batch);
-/* Copies a slice into the batch's memory. An absent one stays absent. Returns false if out of
- * memory. */
+/* An absent slice stays absent. Returns false if out of memory. */
 bool jobq__batch_copy_slice(jobq_batch *batch, jobq_slice *to, jobq_slice from);
 
 /* ---- store handles --------------------------------------------------------------------------- */
@@ -47,7 +41,7 @@ void jobq__store_free(jobq__store *store);
 void jobq__store_disconnect(jobq__store *store);
 bool jobq__store_is_open(const jobq__store *store); /* by this process */
 const jobq_driver *jobq__store_driver(const jobq__store *store);
-const char *jobq__store_masked_dsn(const jobq__store *store); /* password masked */
+const char *jobq__store_masked_dsn(const jobq__store *store);
 const char *jobq__store_connection(const jobq__store *store); /* its name, such as "default" */
 /* Returns the absolute path of the store's file, or NULL if it has none. */
 const char *jobq__store_file(const jobq__store *store);
@@ -63,35 +57,30 @@ int jobq__store_schema(jobq__store *store);
  * stored, and the items of this and all later chunks have the error code as their result. */
 int jobq__store_push(jobq__store *store, jobq_push *items, size_t n);
 
-/* An exchange stores "settlements" (the outcomes of finished jobs) and reserves new jobs in one
- * call. If the store rejects a value, the settlements are retried one by one. Sets
- * exchange->settled if every settlement has a known result, even if the call fails.
+/* If the store rejects a value, the settlements are retried one by one. Sets exchange->settled if
+ * every settlement has a known result, even if the call fails.
  *
- * An exchange can also replace the stored list of the worker's running jobs. If a settlement is
- * skipped because another transaction has locked its job, that job must stay listed. The new list
- * is then not sent, and running_count is set to 0. */
+ * If a settlement is skipped because another transaction has locked its job, that job must stay on
+ * the running list. The new list is then not sent, and running_count is set to 0. */
 int jobq__store_exchange(jobq__store *store, jobq_exchange *exchange);
 /* After a failed exchange, this is the result of each settlement that is not known to be
  * committed. */
 enum { JOBQ__UNCONFIRMED = 1 };
 
-/* Renews a worker's lease, its time-limited claim to the jobs that it has reserved. */
 int jobq__store_renew(jobq__store *store, jobq_renewal *params);
 int jobq__store_deregister(jobq__store *store, jobq_slice worker);
 int jobq__store_list_reserved(jobq__store *store, jobq_slice worker, jobq_batch *out);
 int jobq__store_workers(jobq__store *store, jobq_batch *out); /* live workers */
 /* Live workers, and workers whose lease has expired but which still hold jobs. */
 int jobq__store_leases(jobq__store *store, jobq_batch *out);
-/* Blocks until a queue may have a ready job. Returns a JOBQ_WAIT_* reason or an error code. */
+/* Returns JOBQ_WAIT_* or an error code. */
 int jobq__store_wait(jobq__store *store, const jobq_wait *params);
-/* Finds out which of a worker's many queues have work. */
 int jobq__store_watch(jobq__store *store, jobq_watch *params);
-/* Makes due jobs ready, recovers the jobs of expired leases, and deletes expired data. */
 int jobq__store_maintain(jobq__store *store, jobq_maintenance *params);
 
 /* ---- inspecting jobs and queues -------------------------------------------------------------- */
 
-/* Finds a job by its id. Searches all queues if `queue` is absent. */
+/* Searches all queues if `queue` is absent. */
 int jobq__store_find(jobq__store *store, jobq_slice queue, jobq_slice id, jobq_batch *out);
 /* The same, but leaves out a body or result of more than JOBQ_LARGE_BYTES. */
 int jobq__store_find_brief(jobq__store *store, jobq_slice queue, jobq_slice id, jobq_batch *out);
@@ -102,36 +91,28 @@ int jobq__store_list(jobq__store *store, jobq_list_params *params);
 int jobq__store_counts(jobq__store *store, jobq_slice queue, jobq_counts *counts_out);
 int jobq__store_queues(jobq__store *store, jobq_batch *out);
 int jobq__store_all_queues(jobq__store *store, jobq_batch *out); /* including internal queues */
-/* Counts a long queue's jobs one page at a time. Requires a driver that has this operation. */
+/* Requires a driver that has this operation. */
 int jobq__store_count_backlog(jobq__store *store, jobq_backlog_page *page);
-/* Checks the store for problems, and reports them in `params`. */
 int jobq__store_diagnose(jobq__store *store, jobq_diagnose_params *params);
 
 /* ---- administration -------------------------------------------------------------------------- */
 
-/* Applies an action, such as a retry or a deletion, to any number of unreserved jobs. */
+/* Accepts any number of jobs. */
 int jobq__store_update_jobs(jobq__store *store, jobq_update_params *params);
-/* Moves jobs to another queue. */
 int jobq__store_change_queue(jobq__store *store, jobq_queue_change *params);
-/* Reads or changes pauses and restart requests. */
 int jobq__store_control(jobq__store *store, jobq_control *params);
 int jobq__store_cancel(jobq__store *store, jobq_cancel_params *params);
 /* Cancels the jobs in chunks of the driver's max_batch (see jobq_driver.cancel). */
 int jobq__store_cancel_many(jobq__store *store, jobq_cancel_params *jobs, size_t n);
-/* Deletes a queue's waiting jobs. */
 int jobq__store_clear(jobq__store *store, jobq_clear_params *params);
-/* Reads or sets the maximum size of a queue. */
 int jobq__store_capacity(jobq__store *store, jobq_capacity_params *params);
-/* Inserts jobs exactly as another store has returned them. */
 int jobq__store_restore(jobq__store *store, const jobq_restore *params);
 
 /* ---- the activity log: time series for monitoring -------------------------------------------- */
 
 int jobq__store_add_activity(jobq__store *store, const jobq_activity *entries, size_t n);
 int jobq__store_read_activity(jobq__store *store, jobq_activity_range *range);
-/* Deletes the oldest entries, and returns them without their data. */
 int jobq__store_pop_activity(jobq__store *store, jobq_activity_range *range);
-/* Deletes the entries outside the range. */
 int jobq__store_trim_activity(jobq__store *store, const jobq_activity_range *range);
 /* Whether the latest jobq__store_add_activity found the server out of memory. */
 bool jobq__store_was_full(const jobq__store *store);
@@ -140,36 +121,24 @@ int jobq__store_memory_limit(jobq__store *store, int64_t *bytes_out);
 
 /* ---- the application's own statements and transactions --------------------------------------- */
 
-/* Executes a handler's statement, but only if its worker still holds the job. */
 int jobq__store_execute_fenced(jobq__store *store, jobq_fenced_params *params);
-/* Builds the SQL that pushes or completes a job in the application's transaction. */
 int jobq__store_tx_statement(jobq__store *store, jobq_tx_params *params);
-/* Reads the id of a server's database, to compare it with that of the application's connection.
- * Requires a driver whose tx_dialect has `identify`. */
+/* Requires a driver whose tx_dialect has `identify`. */
 int jobq__store_identify(jobq__store *store, jobq_database *database);
-/* Lists the queues with pushes or signals that such transactions have committed, but that the
- * workers have yet to apply. */
 int jobq__store_deferred_queues(jobq__store *store, jobq_batch *out);
 
 /* ---- the state of limits, schedules, flows and steps ----------------------------------------- */
 
-/* Reads from a queue's key-value data and from its log of job events. */
 int jobq__store_kv_read(jobq__store *store, jobq_kv_read *params);
-/* Reads waiting jobs without reserving them. Their ids, names and group names are never absent, and
- * are NUL-terminated. */
+/* The jobs' ids, names and lanes are never absent, and are NUL-terminated. */
 int jobq__store_peek(jobq__store *store, jobq_peek *peek);
-/* Atomically writes key-value data together with the resulting changes to jobs. */
 int jobq__store_kv_commit(jobq__store *store, jobq_kv_commit *commit);
-/* Reads or writes named values that are stored with a job, such as the results of its steps. */
 int jobq__store_attachments(jobq__store *store, jobq_attachments *params);
 
 /* ---- the store's clock, and support for applications' tests ---------------------------------- */
 
 int jobq__store_now(jobq__store *store, int64_t *now_ms_out);
-/* Moves the store's clock forward. */
 int jobq__store_advance_time(jobq__store *store, int64_t ms);
-/* These imitate a rollback. The first gives the following writes a label (0 = none), and the second
- * reverts the pushes, flows and signals that have the label. */
 int jobq__store_label_writes(jobq__store *store, int64_t label);
 int jobq__store_undo_writes(jobq__store *store, int64_t label);
 
@@ -213,9 +182,8 @@ int jobq__compare_kv_keys(const void *a, const void *b);
 
 /* ---- other helpers --------------------------------------------------------------------------- */
 
-/* Failure-hook jobs, which run the application's `failed` callback for a dead job, go to an
- * internal queue, whose name is this byte followed by the name of the failed job's queue. Users
- * cannot name or list internal queues. */
+/* Failure-hook jobs go to an internal queue, whose name is this byte followed by the name of the
+ * failed job's queue. Users cannot name or list internal queues. */
 enum { JOBQ__INTERNAL_QUEUE_MARK = 1 };
 
 static inline bool jobq__queue_is_internal(jobq_slice queue)
@@ -223,7 +191,6 @@ static inline bool jobq__queue_is_internal(jobq_slice queue)
     return queue.n > 0 && *(const char *)queue.p == JOBQ__INTERNAL_QUEUE_MARK;
 }
 
-/* A lease token identifies one reservation of a job. */
 static inline bool jobq__token_equal(jobq_lease_token a, jobq_lease_token b)
 {
     return a.word[0] == b.word[0] && a.word[1] == b.word[1] && a.word[2] == b.word[2];

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The parser for DSNs, the URLs that name a store. It does not access the environment, files or the
- * network.
+ * The DSN parser. It does not access the environment, files or the network.
  *
  *     scheme:path?options                                sqlite:queue.db
  *     scheme://[user[:password]@]host[:port][/path]?...  redis://:secret@10.0.0.1:6379/0
@@ -59,7 +58,6 @@ static void split_user(dsn_parts *parts, const char *p, size_t n)
     }
 }
 
-/* Splits "user:password@host:port" at its last '@', if it has one. */
 static void split_authority(dsn_parts *parts, const char *p, size_t n)
 {
     const char *at = jobq__memrchr(p, '@', n);
@@ -160,7 +158,6 @@ static bool value_contains_password(jobq_slice name, const char *value)
     return false;
 }
 
-/* Decodes one "name=value" and appends it to `options`. */
 static int read_option(const char *p, size_t n, const char *scheme, jobq__arena *arena,
                        jobq__dsn_options *options)
 {
@@ -194,8 +191,7 @@ static bool has_option_after_password(const jobq__dsn_options *options)
     return false;
 }
 
-/* Parses the query string, translates the scheme and option names of other libraries to ours, and
- * passes each resulting option to the callback `option`, unless that is NULL. */
+/* `option` may be NULL. It gets the options after their aliases have been translated. */
 static int read_query(const char *query, jobq_driver_config *config, jobq__arena *arena,
                       option_fn option, void *user_data)
 {

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The handling of DSNs, the URLs that name a store: parsing (dsn.c), aliases (dsn_alias.c) and
- * masking (dsn_mask.c).
+ * What the DSN parser, its aliases and the masking of passwords share.
  */
 #ifndef JOBQ_DRIVER_DSN_H
 #define JOBQ_DRIVER_DSN_H

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Translates the DSNs (connection URLs) of frameworks and hosting providers, so that DATABASE_URL
- * and REDIS_URL work unchanged. doc/reference/dsn.md lists the aliases.
+ * Translates the DSNs of frameworks and hosting providers, so that DATABASE_URL and REDIS_URL work
+ * unchanged. doc/reference/dsn.md lists the aliases.
  *
  * TLS parameters fail closed: a mode without an equivalent becomes the next stricter one, and
  * unknown values and contradictions are errors.
@@ -144,8 +144,8 @@ static bool list_contains(const char *list, const char *item)
     return false;
 }
 
-/* Returns the row of `schemes` for a scheme, or NULL. Ignores the client library that SQLAlchemy
- * appends (postgresql+psycopg), and the db+ or sqla+ that Celery prepends. */
+/* Ignores the client library that SQLAlchemy appends (postgresql+psycopg), and the db+ or sqla+
+ * that Celery prepends. */
 static const scheme_alias *find_scheme(const char *name)
 {
     const bool has_prefix = strncmp(name, "db+", 3) == 0 || strncmp(name, "sqla+", 5) == 0;

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Masks the passwords in a DSN (a connection URL). The input may be malformed, typically because a
- * password is not percent-encoded, so this does not use the parser and masks too much when in
- * doubt.
+ * Masks the passwords in a DSN. The input may be malformed, typically because a password is not
+ * percent-encoded, so this does not use the parser and masks too much when in doubt.
  *
  * Two passes mark the secret characters in an array of flags, one for parameters and one for the
  * credentials before the host. Each run of marked characters then becomes "***":
@@ -18,8 +17,7 @@
 #include "util/process.h"
 #include "util/str.h"
 
-/* Returns whether a parameter's value should be masked. A name that contains "%" counts, because it
- * could be an encoded form of any name. */
+/* A name that contains "%" counts, because it could be an encoded form of any name. */
 static bool may_be_secret_name(const char *p, size_t n)
 {
     static const char *const fragments[] = {"pass", "pwd", "secret", "auth", "token", "%"};
@@ -30,8 +28,7 @@ static bool may_be_secret_name(const char *p, size_t n)
     return false;
 }
 
-/* Returns whether the text ends with the name of a password option. The parser rejects DSNs based
- * on this, so it is narrower than may_be_secret_name. */
+/* The parser rejects DSNs based on this, so it is narrower than may_be_secret_name. */
 bool jobq__dsn_is_password_name(const char *p, size_t n)
 {
     static const char *const suffixes[] = {"password", "passwd", "pass", "pwd",
@@ -134,8 +131,7 @@ const char *jobq__dsn_mask(const char *dsn, jobq__arena *arena)
     return masked;
 }
 
-/* Masks a URL in a longer text, such as "--dsn=redis://...", in place. The text cannot grow, so its
- * end is cut off if "***" is longer than the password. */
+/* The text cannot grow, so its end is cut off if "***" is longer than the password. */
 void jobq__dsn_mask_within(char *text)
 {
     char *dsn = strstr(text, "://");

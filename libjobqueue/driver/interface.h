@@ -3,13 +3,12 @@
  * The interface that a store driver implements. doc/internals/driver-contract.md specifies the
  * guarantees of each operation, and tests/contract/ verifies them.
  *
- * A store is the database that holds the jobs, and the core is the rest of the library. A driver
- * contains no policy. It does not count tries, and it treats headers and bodies as opaque bytes. It
- * retries only transient store errors such as deadlocks. The store layer (driver/store_*.c)
+ * A driver contains no policy. It does not count tries, and it treats headers and bodies as opaque
+ * bytes. It retries only transient store errors such as deadlocks. The store layer
  * validates arguments and sizes before it calls the driver.
  *
  * Input slices are borrowed for the duration of the call. Output is allocated in the caller's
- * jobq_batch, a result list with its own memory. A slice is "absent" if its pointer is NULL.
+ * jobq_batch.
  *
  * A plain job needs three operations: `push` stores it, `exchange` reserves it for a worker and
  * later records its outcome, and `renew` keeps that worker's lease alive. The headers in interface/
@@ -70,14 +69,14 @@ typedef struct jobq_driver {
     /* --- the connection --- */
     int (*open)(const jobq_driver_config *config, void **store_out);
     void (*close)(void *store);      /* accepts NULL */
-    void (*after_fork)(void *store); /* after fork: frees the handle without sending anything */
+    void (*after_fork)(void *store); /* frees the handle without sending anything */
     int (*schema)(void *store);      /* creates or migrates the schema; safe to run concurrently */
 
     /* --- pushing and running jobs --- */
     int (*push)(void *store, jobq_push *items, size_t n);
     int (*exchange)(void *store, jobq_exchange *params);
     int (*renew)(void *store, jobq_renewal *params);
-    /* Deregisters a worker. Its record is deleted only if it has no reserved jobs. */
+    /* Deletes the worker's record, unless it has reserved jobs. */
     int (*deregister)(void *store, jobq_slice worker);
     /* Lists the id, queue and token of each job that the worker has reserved. */
     int (*list_reserved)(void *store, jobq_slice worker, jobq_batch *out);
@@ -142,9 +141,8 @@ typedef struct jobq_driver {
      * with that label. */
     int (*label_writes)(void *store, int64_t label);
     int (*undo_writes)(void *store, int64_t label);
-    /* Required with tx_statement. Lists the queues (only `queue` is set) with pushes or signals
-     * that applications have committed, but that no worker has applied yet. Those are stored as
-     * messages with a job id (interface/journal.h). */
+    /* Required with tx_statement. Lists the queues (only `queue` is set) that have deferred pushes
+     * or signals, which are journal messages with a job id. */
     int (*deferred_queues)(void *store, jobq_batch *out);
     /* Required if `counts` takes longer the more jobs there are. */
     int (*count_backlog)(void *store, jobq_backlog_page *page);

@@ -1,13 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Splits the name of a lane, which is what the store keeps in a job's `group` field.
- *
- * Jobs that wait for a limit are queued by group, such as a customer's name. If a pause or limit
- * applies to only some jobs of a group, those wait in a separate list, a lane, so that they do not
- * hold up the others. Its name is the group, optionally followed by JOBQ_LANE_SEPARATOR and a
- * suffix that identifies those pauses and limits (orchestration/limits/selectors.h).
- *
- * A slice is absent if its pointer is NULL.
+ * Splits a lane's name into its group and its suffix (see JOBQ_LANE_SEPARATOR).
  */
 #ifndef JOBQ_DRIVER_LANE_H
 #define JOBQ_DRIVER_LANE_H

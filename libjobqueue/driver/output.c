@@ -1,9 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * An application can push or complete a job in its own transaction, by executing a statement that
- * the driver builds. The driver returns the SQL and the parameters, which must therefore be copied
- * into the caller's memory (`out`).
- */
+/* SPDX-License-Identifier: MIT */
 #include "driver/output.h"
 
 #include <string.h>
@@ -11,8 +6,6 @@
 #include "util/error.h"
 #include "util/str.h"
 
-/* Returns the bytes as a text parameter of the form \x00ff, or SQL NULL for a NULL pointer. Sets
- * *out_of_memory on failure and never clears it, so a caller can check once after several calls. */
 jobq_param jobq__tx_hex(jobq_batch *out, jobq_slice bytes, bool *out_of_memory)
 {
     static const char prefix[] = "\\x";
@@ -30,7 +23,6 @@ jobq_param jobq__tx_hex(jobq_batch *out, jobq_slice bytes, bool *out_of_memory)
     return (jobq_param){.type = JOBQ_PARAM_TEXT, .bytes = {text, length}};
 }
 
-/* Stores a deep copy of the SQL and its parameters in request->statement. */
 int jobq__tx_set_statement(jobq_tx_params *request, const char *text, const jobq_param *params,
                            size_t count)
 {

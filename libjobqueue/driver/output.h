@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Helpers for pushing or completing a job in the application's own transaction. The driver does not
- * execute such a statement. It returns the SQL and the parameters, and the application runs them on
- * its own connection. All output is allocated in the request's `out` batch, which the caller owns.
+ * Builds the output of tx_statement in the request's batch.
  */
 #ifndef JOBQ_DRIVER_OUTPUT_H
 #define JOBQ_DRIVER_OUTPUT_H
@@ -17,8 +15,8 @@ static inline jobq_param jobq__tx_database_id(const jobq_tx_params *request)
                                             .bytes = jobq__slice_text(request->database->id)}
                              : (jobq_param){.type = JOBQ_PARAM_NULL};
 }
-/* Encodes bytes as "\x..." in the batch. A NULL pointer becomes SQL NULL. Sets *out_of_memory if
- * the allocation fails. */
+/* Encodes bytes as "\x00ff", or SQL NULL if absent. Sets *out_of_memory on failure and never clears
+ * it, so a caller can check once after several calls. */
 jobq_param jobq__tx_hex(jobq_batch *out, jobq_slice bytes, bool *out_of_memory);
 /* Copies the SQL and its parameters into request->statement. Returns 0 or JOBQ_ENOMEM. */
 int jobq__tx_set_statement(jobq_tx_params *request, const char *text, const jobq_param *params,

@@ -67,7 +67,6 @@ enum { SQLITE_BIT = 1, REDIS_BIT = 2, PGSQL_BIT = 4, MYSQL_BIT = 8 };
     "configure libjobqueue again with --with-%s, and run: make clean && make install"
 #endif
 
-/* The optional drivers, their names in build options, and their build dependencies. */
 static const struct {
     const char *name, *build_option, *schemes, *dependency;
     int reason;
@@ -97,7 +96,6 @@ static const char *scheme_at(void *user_data, size_t i)
     return i < JOBQ_ARRAY_LENGTH(all) ? all[i] : NULL;
 }
 
-/* Writes the names of the built-in drivers, separated by commas, or "none". */
 void jobq__driver_list(char *out, size_t size)
 {
     size_t used = 0;
@@ -130,7 +128,6 @@ static int unknown_scheme_error(const char *scheme, size_t n)
     return jobq__error_config("unknown store \"%s\" in the DSN (built in: %s)", name, driver_names);
 }
 
-/* Returns the driver for a DSN's scheme, or NULL with the last error set. */
 const jobq_driver *jobq__driver_find(const char *scheme, size_t n)
 {
     for (size_t i = 0; drivers[i]; i++)

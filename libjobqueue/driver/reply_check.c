@@ -1,16 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Protects the library from a faulty server or damaged data. store_*.c passes the results of
- * driver operations (driver/interface.h) through these functions:
- *
- * - A "check" fails the call if the reply contradicts the request.
- * - A "sanitize" function forces the fields of each record into their valid ranges, so that one
- *   damaged job does not fail a call that also returns healthy ones.
- *
- * Each queue also has a journal, a log of job events from which the library applies limits. Its
- * "arrivals" are the entries that count the jobs that have begun to wait for a limit. A job's
- * "admission" flags say that it has passed its limits.
- */
+/* SPDX-License-Identifier: MIT */
 #include "driver/reply_check.h"
 
 #include <jobqueue/inspect.h>
@@ -42,8 +30,8 @@ int jobq__reply_check_pushes(const jobq_driver *driver, const jobq_push *items, 
     return 0;
 }
 
-/* Checks the result of a scan of the key-value store. Its callers remove the range's common prefix
- * from each key, so a key outside the range could make them read out of bounds. */
+/* Callers remove the range's common prefix from each key, so a key outside the range could make
+ * them read out of bounds. */
 static int check_range(const jobq_driver *driver, const jobq_kv_range *range)
 {
     if (range->count > range->limit)
@@ -58,8 +46,6 @@ static int check_range(const jobq_driver *driver, const jobq_kv_range *range)
     return 0;
 }
 
-/* Checks a read of a queue's keys and journal. If `claim_refused` is set, another process had
- * locked them, and nothing was read. */
 int jobq__reply_check_kv_read(const jobq_driver *driver, const jobq_kv_read *read)
 {
     int rc = jobq__reply_check_clock(driver, read->now_ms);
@@ -73,8 +59,6 @@ int jobq__reply_check_kv_read(const jobq_driver *driver, const jobq_kv_read *rea
     return rc;
 }
 
-/* Checks a read of waiting jobs. A range can ask for the jobs of one lane, which is a list of jobs
- * that wait for the same limits. */
 int jobq__reply_check_peek(const jobq_driver *driver, const jobq_peek *peek)
 {
     for (size_t i = 0; i < peek->range_count; i++) {
@@ -93,8 +77,7 @@ int jobq__reply_check_peek(const jobq_driver *driver, const jobq_peek *peek)
     return 0;
 }
 
-/* Checks a reply with a job's attachments (its stored key-value pairs). The three error codes are
- * valid answers that carry no data. */
+/* The three error codes are valid answers that carry no data. */
 int jobq__reply_check_attachments(const jobq_driver *driver, const jobq_attachments *reply)
 {
     if (reply->result == JOBQ_ELEASE || reply->result == JOBQ_EEXISTS ||
@@ -203,14 +186,13 @@ static void sanitize_job_numbers(jobq_record *job)
     job->admission &= ADMISSION_FLAGS;
 }
 
-/* Sanitizes `job` and the jobs that follow it in the batch. */
 int jobq__reply_sanitize_jobs(jobq_batch *batch, jobq_record *job, uint8_t fallback_state)
 {
     for (; job; job = job->next) {
         sanitize_job_numbers(job);
         if (job->state >= JOBQ_STATES)
             job->state = fallback_state;
-        truncate_bytes(&job->group, JOBQ_LANE_MAX); /* `group` holds the name of its lane */
+        truncate_bytes(&job->group, JOBQ_LANE_MAX);
         if (!sanitize_name(batch, &job->id, ID_MAX_BYTES) ||
             !sanitize_name(batch, &job->queue, QUEUE_MAX_BYTES) ||
             !sanitize_name(batch, &job->name, NAME_MAX_BYTES) ||
@@ -302,7 +284,6 @@ void jobq__reply_sanitize_counts(jobq_counts *counts)
 /* Low enough to add up the 1440 per-minute entries of a day without overflow. */
 #define MAX_ACTIVITY_SUM (INT64_C(1) << 52)
 
-/* Sanitizes the entries that hold the dashboard's metrics. */
 void jobq__reply_sanitize_activity(jobq_activity_range *range)
 {
     for (jobq_activity *entry = range->entries; entry; entry = entry->next) {

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Validates what a driver has read from its database, so that the layers above can rely on it even
- * if the server is faulty or its data is damaged. store_*.c calls these functions after the
- * driver's operations, whose parameter structs (driver/interface/) hold both request and reply.
+ * if the server is faulty or its data is damaged.
  */
 #ifndef JOBQ_DRIVER_REPLY_CHECK_H
 #define JOBQ_DRIVER_REPLY_CHECK_H
@@ -22,13 +21,12 @@
 int jobq__reply_check_clock(const jobq_driver *driver, int64_t now_ms);
 /* Each push whose unique key was taken names the job that has the key. */
 int jobq__reply_check_pushes(const jobq_driver *driver, const jobq_push *items, size_t n);
-/* A read of a queue's key-value map and event log has a valid time, no more items than were
- * requested, and no key outside the requested ranges. */
+/* The time is valid, there are no more items than were requested, and no key is outside its
+ * range. */
 int jobq__reply_check_kv_read(const jobq_driver *driver, const jobq_kv_read *read);
-/* A peek, which reads waiting jobs without reserving them, has no more jobs than were requested,
- * and only jobs of the requested groups. */
+/* There are no more jobs than were requested, and only jobs of the requested lanes. */
 int jobq__reply_check_peek(const jobq_driver *driver, const jobq_peek *peek);
-/* A job's attachments (its stored key-value pairs) are well-formed and sorted by key. */
+/* The attachments are well-formed and sorted by key. */
 int jobq__reply_check_attachments(const jobq_driver *driver, const jobq_attachments *reply);
 
 /* ---- correcting damaged values --------------------------------------------------------------- */
@@ -41,17 +39,11 @@ int jobq__reply_check_attachments(const jobq_driver *driver, const jobq_attachme
 /* Sanitizes `job` and the jobs that follow it in `batch`. A job whose state is invalid gets
  * `fallback_state`. */
 int jobq__reply_sanitize_jobs(jobq_batch *batch, jobq_record *job, uint8_t fallback_state);
-/* Sanitizes a list of the registered workers. */
 int jobq__reply_sanitize_workers(jobq_batch *batch);
-/* Sanitizes the jobs that a peek has read. */
 int jobq__reply_sanitize_peek(jobq_peek *peek);
-/* Sanitizes the entries of a queue's event log, the journal. */
 void jobq__reply_sanitize_journal(jobq_kv_read *read);
-/* Sanitizes the numbers of jobs in each state. */
 void jobq__reply_sanitize_counts(jobq_counts *counts);
-/* Sanitizes the metrics for the dashboard. */
 void jobq__reply_sanitize_activity(jobq_activity_range *range);
-/* Sanitizes the operator's instructions to workers: the restart counter and the ends of pauses. */
 void jobq__reply_sanitize_control(jobq_control *control);
 /* Limits a time to the years 1970 to 9999, which every language can represent. */
 void jobq__reply_sanitize_time(int64_t *ms);

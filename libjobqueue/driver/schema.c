@@ -1,11 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Decides whether this library can use a store's schema, must migrate it, or must refuse it.
- *
- * A store records its schema `version` (0 if it has no schema), and as `compatible_version` the
- * oldest version whose libraries can still use it. For example, a library of version 7 can use a
- * store of version 8 with compatible_version 7, which allows rolling deployments.
- */
+/* SPDX-License-Identifier: MIT */
 #include "driver/schema.h"
 
 #include <inttypes.h>
@@ -22,8 +15,6 @@ static int schema_error(const char *driver, const char *location, const char *ca
                                   driver, location ? ": " : "", location ? location : "", cause);
 }
 
-/* Returns JOBQ__SCHEMA_OUTDATED, JOBQ__SCHEMA_CURRENT, JOBQ__SCHEMA_NEWER (but compatible), or a
- * negative error code if the schema can be neither used nor migrated. */
 int jobq__schema_classify(jobq__schema schema, const char *driver, const char *location)
 {
     /* A store without a valid compatible_version allows no older library. */
@@ -49,7 +40,6 @@ int jobq__schema_classify(jobq__schema schema, const char *driver, const char *l
     return schema_error(driver, location, cause);
 }
 
-/* Like jobq__schema_classify, but an outdated schema is an error too. */
 int jobq__schema_require(jobq__schema schema, const char *driver, const char *location)
 {
     const int state = jobq__schema_classify(schema, driver, location);
@@ -64,8 +54,6 @@ int jobq__schema_require(jobq__schema schema, const char *driver, const char *lo
     return schema_error(driver, location, cause);
 }
 
-/* The check for `jobqueue doctor`. Returns 1 if the schema is current. Otherwise adds a finding to
- * the report, and returns 0 or JOBQ_ENOMEM. */
 int jobq__schema_diagnose(jobq__schema schema, const char *driver, jobq_diagnose_params *report)
 {
     const int state = jobq__schema_require(schema, driver, NULL);

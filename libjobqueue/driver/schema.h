@@ -12,7 +12,7 @@ enum {
     JOBQ__FIRST_SCHEMA_VERSION = 7, /* lower numbers were never released */
     JOBQ__SCHEMA_VERSION = 7,
     /* A store that this library has migrated can be used by libraries of this schema version or
-     * later. */
+     * later, which allows rolling deployments. */
     JOBQ__COMPATIBLE_VERSION = 7,
     JOBQ__MIGRATION_COUNT = JOBQ__SCHEMA_VERSION - JOBQ__FIRST_SCHEMA_VERSION + 1
 };

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The library's handle to a store (the database that holds the jobs). The struct is shared by
- * the store_*.c files and the cache of persistent connections.
+ * The store handle, which only the store layer, views and the cache of persistent connections look
+ * into.
  */
 #ifndef JOBQ_DRIVER_STORE_H
 #define JOBQ_DRIVER_STORE_H
@@ -12,23 +12,21 @@ struct jobq__store {
     const jobq_driver *driver;
     size_t extra_owners; /* beyond the first; each owner calls jobq__store_free */
 
-    /* The connection, which is opened on first use (store_connect.c). */
+    /* The connection, which is opened on first use. */
     void *handle;            /* the driver's own state; NULL if not open */
     int64_t fork_generation; /* jobq__fork_generation() at opening; differs after a fork */
     bool schema_done;        /* the automatic migration need not run for this handle */
     bool was_full;           /* see jobq__store_was_full */
 
-    /* The configuration. */
     jobq_driver_config config;
     jobq__arena arena;      /* owns the strings in config */
     const char *connection; /* the name under which the application has configured the store */
-    const char *dsn;        /* the complete DSN */
-    const char *masked_dsn; /* the DSN with passwords masked */
-    const char *file;       /* the full path of an SQLite file, or NULL */
-    bool is_default;        /* neither the caller nor the environment gave a DSN */
+    const char *dsn;
+    const char *masked_dsn;
+    const char *file; /* the full path of an SQLite file, or NULL */
+    bool is_default;  /* neither the caller nor the environment gave a DSN */
 
-    /* A view writes through the application's own database connection (core/client/view.c). Only
-     * its `driver` and `handle` are set. */
+    /* In a view (core/client/view.c), only `driver` and `handle` are set. */
     bool is_view;
     /* Identifies the store's database, so that a view can check that the application's connection
      * leads to the same one. It stays valid after a disconnect. */

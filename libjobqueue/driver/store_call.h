@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Helpers for the store_*.c files, which wrap the operations of a database driver. A wrapper checks
- * its arguments, calls the driver, and checks the results.
- *
- * Each check returns 0, or sets the last error and returns its code.
+ * Helpers for the wrappers of driver operations. Each check returns 0, or sets the last error and
+ * returns its code.
  */
 #ifndef JOBQ_DRIVER_STORE_CALL_H
 #define JOBQ_DRIVER_STORE_CALL_H
@@ -41,8 +39,7 @@ static inline int check_feature(const jobq_driver *driver, bool used, unsigned f
                            name);
 }
 
-/* Checks the length of a queue name. The library's internal queues are named after a user's queue
- * with a one-byte prefix, so they may be one byte longer. */
+/* An internal queue's name has a one-byte prefix. */
 static inline int check_queue(jobq_slice queue)
 {
     return check_length("queue", queue, 1,
@@ -59,7 +56,6 @@ static inline int check_lease(jobq_slice worker, int64_t lease_ms)
                            (long long)lease_ms);
 }
 
-/* Checks the fields of a job that is to be pushed. */
 int jobq__store_check_push(const jobq_driver *driver, const jobq_push *item);
 
 /* Opens the store and, if automatic migration is enabled, ensures that the schema is current. */

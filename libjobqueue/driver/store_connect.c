@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Opens and closes the connection to a store (the database that holds the jobs).
+ * Opens and closes the connection to a store.
  *
  * Connecting is lazy: operations begin with jobq__store_ensure_ready. It opens a new connection on
  * first use, after a fork, and if a connection that was cached between web requests no longer
@@ -43,7 +43,7 @@ void jobq__store_free(jobq__store *store)
         return;
     }
     jobq__store_disconnect(store);
-    if (store->attachment.destroy) /* the user data of jobq_queue_attach */
+    if (store->attachment.destroy)
         store->attachment.destroy(store->attachment.data);
     jobq__arena_free(&store->arena);
     jobq__free(store);
@@ -108,7 +108,7 @@ int jobq__store_ensure_ready(jobq__store *store)
 {
     int rc;
 
-    if (store->is_view) /* a view borrows the application's own database connection */
+    if (store->is_view)
         return 0;
     rc = open_handle(store);
     if (rc < 0 || store->schema_done)

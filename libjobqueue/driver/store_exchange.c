@@ -1,10 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Passes a worker's main request, the "exchange", to the database driver. An exchange stores the
- * outcomes of finished jobs (the "settlements") and reserves up to `want` new jobs.
- *
- * It is normally one driver call, made by send_part. It is split into several calls (parts) in
- * three cases:
+ * Passes an exchange to the driver. That is normally one call (send_part), but is split into
+ * several parts in three cases:
  *
  * - It exceeds the driver's batch size. jobq__store_exchange, the entry point, sends one batch at a
  *   time.
@@ -51,9 +48,8 @@ static void copy_part_output(jobq_exchange *exchange, const jobq_exchange *part,
 /* Makes one driver call, which stores the `n` settlements at `settle` and reserves up to `want`
  * jobs, and copies its output to `exchange`.
  *
- * An exchange also replaces the store's list of the worker's running jobs, which count as crashed
- * if the worker dies. A finished job must stay on that list until its outcome is stored, so only
- * the last part sends the new list. A running_count of 0 keeps the old one. */
+ * A finished job must stay on the running list until its outcome is stored, so only the last part
+ * sends the new list. A running_count of 0 keeps the old one. */
 static int send_part(jobq__store *store, jobq_exchange *exchange, jobq_settlement *settle, size_t n,
                      size_t want)
 {
@@ -77,7 +73,6 @@ static int send_part(jobq__store *store, jobq_exchange *exchange, jobq_settlemen
     if (n > 0)
         rc = translate_write_error(store, rc);
 
-    /* Damaged data in the store must not reach the worker. */
     rc = rc ? rc : jobq__reply_check_clock(store->driver, part.now_ms);
     rc = sanitize_new_jobs(rc, exchange->out, last_old_job, /* fallback_state */ JOBQ_RESERVED);
     sanitize_due_times(&part);
@@ -89,7 +84,6 @@ static int send_part(jobq__store *store, jobq_exchange *exchange, jobq_settlemen
     return rc;
 }
 
-/* Does the rest of an exchange, such as reserving jobs, once its settlements have been sent. */
 static int send_without_settlements(jobq__store *store, jobq_exchange *exchange, size_t want)
 {
     return send_part(store, exchange, NULL, 0, want);
@@ -113,7 +107,6 @@ static int send_single_settlement(jobq__store *store, jobq_exchange *exchange,
     return rc == JOBQ_EINVAL ? 0 : rc;
 }
 
-/* Repeats a part that the store has rejected, with one call for each settlement. */
 static int send_one_by_one(jobq__store *store, jobq_exchange *exchange, jobq_settlement *settle,
                            size_t n, size_t want)
 {

@@ -1,18 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Wraps the driver operations with which the library keeps the state of a queue's limits, schedules
- * and batches. That state is a key-value map and a "journal" of unprocessed events. For example,
- * the customer "acme" may run one job at a time, and its other jobs wait in a list, its "lane":
- *
- *     kv_read     Takes the queue's lock, the "claim". Returns acme's counters from the map, the
- *                 journal entry "job 7 is done", and the "arrival" of 2 more jobs in acme's lane.
- *     peek        Returns the first jobs of that lane, in case some of them are paused.
- *     kv_commit   Atomically writes the counters, moves the paused job 8 to another lane, makes
- *                 job 9 ready ("admits" it), and releases the claim.
- *
- * Each wrapper enforces the size limits of one call, so that the drivers need not. After a read,
- * jobq__reply_check_* rejects an impossible reply, and jobq__reply_sanitize_* repairs damaged
- * values. interface/kv.h and interface/admission.h document the parameters.
+ * Wraps the coordinator's operations, and enforces the size limits of one call.
  */
 #include "driver/store_call.h"
 
@@ -25,8 +13,6 @@ static int check_keys(const jobq_kv *items, size_t count)
     return rc;
 }
 
-/* If another process has the claim that this call asks for, the driver sets `claim_refused` and
- * reads nothing. */
 int jobq__store_kv_read(jobq__store *store, jobq_kv_read *params)
 {
     int rc = check_length("queue", params->queue, 1, QUEUE_MAX_BYTES);
@@ -47,7 +33,6 @@ int jobq__store_kv_read(jobq__store *store, jobq_kv_read *params)
     return rc;
 }
 
-/* Each range names a lane. A single range without a lane reads ready jobs instead. */
 int jobq__store_peek(jobq__store *store, jobq_peek *peek)
 {
     int rc = check_length("queue", peek->queue, 1, QUEUE_MAX_BYTES);
@@ -80,7 +65,6 @@ static int check_moves(const jobq_kv_commit *commit)
     return rc;
 }
 
-/* A commit can also push new jobs, and append `messages` to the journal for a later read. */
 int jobq__store_kv_commit(jobq__store *store, jobq_kv_commit *commit)
 {
     size_t admitted = 0;

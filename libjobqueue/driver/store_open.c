@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Creates the handle of a store (the database that holds the jobs), without connecting.
- * jobq__store_new takes the DSN, the store's URL, from its argument, the environment or the
- * default. It then selects the driver and applies the options.
+ * Creates a store handle without connecting: resolves the DSN, selects the driver and applies the
+ * options.
  */
 #include <jobqueue/sys/binding.h>
 
@@ -24,8 +23,7 @@
 
 enum { CONNECTION_NAME_MAX = 64 };
 
-/* How to read environment variables, and whether this is a web server. A language extension can
- * replace it. */
+/* A binding can replace it. */
 static jobq_environment runtime = {.get_variable = getenv};
 
 void jobq_environment_set(jobq_environment environment)
@@ -215,8 +213,6 @@ static int copy_location(jobq__store *copy, const jobq__store *store)
     return copy->connection && (copy->file || !store->file) ? 0 : jobq__error_nomem();
 }
 
-/* Creates a second handle for the same store. The in-memory store, which lacks JOBQ_FEATURE_SHARED,
- * can have only one. */
 int jobq__store_clone(const jobq__store *store, jobq_conf *conf, jobq__store **clone_out)
 {
     jobq__store *copy = NULL;

@@ -1,17 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The store layer, through which the rest of the library calls the driver of a store (the database
- * that holds the jobs). A typical function jobq__store_X:
- *
- * 1. validates its arguments, so that the drivers need not,
- * 2. connects if necessary and calls the driver's operation X (CALL_DRIVER), and
- * 3. rejects or corrects implausible results, which damaged data could cause (reply_check.c).
- *
- * A driver appends jobs to a list (jobq_batch) that may already have some. Step 3 then covers the
- * jobs after `last_old_job`, and replaces an invalid state with `fallback_state`.
- *
- * interface/ documents the operations and their parameters. Those that need more than this pattern
- * have store_*.c files of their own.
+ * The simple wrappers of driver operations. Each validates its arguments, calls the driver, and
+ * rejects or corrects implausible results.
  */
 #include <jobqueue/inspect.h>
 
@@ -22,7 +12,6 @@ enum { STATEMENT_MAX_BYTES = 65536 };
 
 /* ---- workers --------------------------------------------------------------------------------- */
 
-/* The heartbeat, which extends the worker's lease. */
 int jobq__store_renew(jobq__store *store, jobq_renewal *params)
 {
     int rc = check_lease(params->worker, params->lease_ms);
@@ -44,7 +33,6 @@ int jobq__store_list_reserved(jobq__store *store, jobq_slice worker, jobq_batch 
     return sanitize_new_jobs(rc, out, last_old_job, /* fallback_state */ JOBQ_RESERVED);
 }
 
-/* Lists the live workers, and those whose lease has expired but which still hold jobs. */
 int jobq__store_leases(jobq__store *store, jobq_batch *out)
 {
     const int rc = CALL_DRIVER(store, workers, out);
@@ -52,7 +40,6 @@ int jobq__store_leases(jobq__store *store, jobq_batch *out)
     return rc ? rc : jobq__reply_sanitize_workers(out);
 }
 
-/* Lists only the workers whose lease is valid. */
 int jobq__store_workers(jobq__store *store, jobq_batch *out)
 {
     jobq_worker_record **link = &out->first_worker;
@@ -63,7 +50,6 @@ int jobq__store_workers(jobq__store *store, jobq_batch *out)
     if (rc < 0)
         return rc;
 
-    /* Rebuild the linked list without the expired workers. */
     out->last_worker = NULL;
     for (jobq_worker_record *worker = *link; worker; worker = worker->next) {
         if (worker->lease_expires_at_ms <= now_ms) {
@@ -78,7 +64,6 @@ int jobq__store_workers(jobq__store *store, jobq_batch *out)
     return 0;
 }
 
-/* Blocks until a job may be ready. */
 int jobq__store_wait(jobq__store *store, const jobq_wait *params)
 {
     int rc = jobq__store_ensure_ready(store);
@@ -87,7 +72,6 @@ int jobq__store_wait(jobq__store *store, const jobq_wait *params)
     return rc ? rc : store->driver->wait(store->handle, params);
 }
 
-/* Finds out which of many queues have work. */
 int jobq__store_watch(jobq__store *store, jobq_watch *params)
 {
     const int rc = CALL_DRIVER(store, watch, params);
@@ -138,7 +122,6 @@ int jobq__store_find(jobq__store *store, jobq_slice queue, jobq_slice id, jobq_b
     return find_job(store, queue, id, /* omits_large */ false, out);
 }
 
-/* Leaves out the job's body or result if it is large. */
 int jobq__store_find_brief(jobq__store *store, jobq_slice queue, jobq_slice id, jobq_batch *out)
 {
     return find_job(store, queue, id, /* omits_large */ true, out);
@@ -176,7 +159,6 @@ int jobq__store_all_queues(jobq__store *store, jobq_batch *out)
     return CALL_DRIVER(store, queues, out);
 }
 
-/* Lists the queues, without the library's internal queues and invalid names. */
 int jobq__store_queues(jobq__store *store, jobq_batch *out)
 {
     jobq_record *last_kept = out->last, **link;
@@ -203,7 +185,6 @@ int jobq__store_queues(jobq__store *store, jobq_batch *out)
 
 /* ---- administration -------------------------------------------------------------------------- */
 
-/* Retries jobs, deletes them or runs them now, in parts of the driver's batch size. */
 int jobq__store_update_jobs(jobq__store *store, jobq_update_params *params)
 {
     size_t max = store->driver->max_batch;
@@ -212,13 +193,10 @@ int jobq__store_update_jobs(jobq__store *store, jobq_update_params *params)
     for (size_t done = 0; done < params->count && rc == 0; done += max) {
         jobq_update_params part = *params;
 
-        /* A retry applies only to dead jobs, and "run now" only to delayed ones. */
         if (params->action != JOBQ_UPDATE_DELETE)
             part.states =
                 JOBQ_STATE_BIT(params->action == JOBQ_UPDATE_RETRY ? JOBQ_DEAD : JOBQ_DELAYED);
 
-        /* These arrays have one element per job. A "fence" is the job's delivery number as the
-         * caller has read it, by which the driver skips a job that has run since. */
         part.ids += done;
         part.fences = params->fences ? params->fences + done : NULL;
         part.results += done;
@@ -240,7 +218,6 @@ int jobq__store_change_queue(jobq__store *store, jobq_queue_change *params)
               : translate_write_error(store, store->driver->change_queue(store->handle, params));
 }
 
-/* Reads or changes pauses and restart requests. */
 int jobq__store_control(jobq__store *store, jobq_control *params)
 {
     int rc = params->queue.p ? check_length("queue", params->queue, 1, QUEUE_MAX_BYTES) : 0;
@@ -275,7 +252,6 @@ int jobq__store_clear(jobq__store *store, jobq_clear_params *params)
     return rc ? rc : CALL_DRIVER(store, clear, params);
 }
 
-/* Reads or sets the maximum number of jobs in a queue. */
 int jobq__store_capacity(jobq__store *store, jobq_capacity_params *params)
 {
     int rc = check_length("queue", params->queue, 1, QUEUE_MAX_BYTES);
@@ -287,9 +263,6 @@ int jobq__store_capacity(jobq__store *store, jobq_capacity_params *params)
 }
 
 /* ---- statistics ------------------------------------------------------------------------------ */
-
-/* "Activity" is the time series behind the dashboard. One entry has, for example, a queue's backlog
- * in one minute. */
 
 int jobq__store_add_activity(jobq__store *store, const jobq_activity *entries, size_t n)
 {
@@ -328,7 +301,6 @@ int jobq__store_read_activity(jobq__store *store, jobq_activity_range *range)
     return rc;
 }
 
-/* Deletes a queue's oldest entries and returns them. */
 int jobq__store_pop_activity(jobq__store *store, jobq_activity_range *range)
 {
     int rc;
@@ -340,15 +312,12 @@ int jobq__store_pop_activity(jobq__store *store, jobq_activity_range *range)
     return rc;
 }
 
-/* Deletes entries that are outside the range. */
 int jobq__store_trim_activity(jobq__store *store, const jobq_activity_range *range)
 {
     return CALL_DRIVER(store, trim_activity, range);
 }
 
 /* ---- attachments ----------------------------------------------------------------------------- */
-
-/* Attachments are key-value pairs that are stored with a job, such as intermediate results. */
 
 static int check_attachment_writes(const jobq_driver *driver, const jobq_kv *writes, size_t count)
 {
@@ -375,14 +344,13 @@ int jobq__store_attachments(jobq__store *store, jobq_attachments *params)
     params->awaited_value = jobq__slice(NULL, 0);
     params->items = NULL;
     params->item_count = 0;
-    /* Only a handle that borrows the application's database connection lacks this operation. */
+    /* Only a view lacks this operation. */
     if (!store->driver->attachments)
         return jobq__error_set(JOBQ_EUNSUPPORTED, "steps and signals cannot be accessed through "
                                                   "the application's connection");
     rc = rc ? rc : check_length("id", params->id, 1, ID_MAX_BYTES);
     if (rc == 0 && params->worker.p)
         rc = check_length("worker", params->worker, 1, ID_MAX_BYTES);
-    /* A job can wait for a key to be written, but only the worker that runs it may request that. */
     if (rc == 0 && params->awaited.p)
         rc = params->worker.p
                  ? check_length("awaited key", params->awaited, 1, JOBQ_ATTACHMENT_KEY_MAX)
@@ -394,8 +362,6 @@ int jobq__store_attachments(jobq__store *store, jobq_attachments *params)
 
 /* ---- the application's statements and transactions ------------------------------------------- */
 
-/* Executes the application's statement only if the worker still owns its job. The text below
- * completes the error "the sqlite store does not support ...". */
 int jobq__store_execute_fenced(jobq__store *store, jobq_fenced_params *params)
 {
     int rc = check_length("execute_fenced", params->statement.text, 1, STATEMENT_MAX_BYTES);
@@ -407,7 +373,6 @@ int jobq__store_execute_fenced(jobq__store *store, jobq_fenced_params *params)
     return rc ? rc : CALL_DRIVER(store, execute_fenced, params);
 }
 
-/* Builds the SQL with which the application pushes or completes a job in its own transaction. */
 int jobq__store_tx_statement(jobq__store *store, jobq_tx_params *params)
 {
     int rc = params->push ? jobq__store_check_push(store->driver, params->push) : 0;
@@ -418,7 +383,6 @@ int jobq__store_tx_statement(jobq__store *store, jobq_tx_params *params)
     return rc ? rc : CALL_DRIVER(store, tx_statement, params);
 }
 
-/* Identifies the store's database, to check that the application's connection uses the same one. */
 int jobq__store_identify(jobq__store *store, jobq_database *database)
 {
     return CALL_DRIVER(store, tx_dialect->identify, database);
@@ -426,20 +390,17 @@ int jobq__store_identify(jobq__store *store, jobq_database *database)
 
 /* ---- other operations ------------------------------------------------------------------------ */
 
-/* Counts one page of a queue's waiting and reserved jobs. A single count could take too long. */
 int jobq__store_count_backlog(jobq__store *store, jobq_backlog_page *page)
 {
     page->count = 0;
     return CALL_DRIVER(store, count_backlog, page);
 }
 
-/* Lists the queues in which an application's transaction has left a push or signal to carry out. */
 int jobq__store_deferred_queues(jobq__store *store, jobq_batch *out)
 {
     return store->driver->deferred_queues ? CALL_DRIVER(store, deferred_queues, out) : 0;
 }
 
-/* Inserts jobs exactly as they were read from another store. */
 int jobq__store_restore(jobq__store *store, const jobq_restore *params)
 {
     return CALL_DRIVER(store, restore, params);
@@ -463,8 +424,6 @@ int jobq__store_advance_time(jobq__store *store, int64_t ms)
     return CALL_DRIVER(store, advance_time, ms);
 }
 
-/* Test helpers label the writes to a memory store, so that jobq__store_undo_writes can revert them
- * when the application rolls back. */
 int jobq__store_label_writes(jobq__store *store, int64_t label)
 {
     if (!store->driver->label_writes)

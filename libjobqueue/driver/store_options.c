@@ -2,10 +2,10 @@
  *
  * Applies the connection options of a new store handle.
  *
- * Each option in the query string of the DSN (the store's URL) is either one of ours, or a "client
- * option", which is passed on to the database's client library, such as libpq. Our options are
- * merged with those that the caller gave in code (a jobq_conf), and then copied into the plain
- * struct that the driver reads (jobq_driver_config).
+ * Each option in the query string of the DSN is either one of ours, or a "client option", which is
+ * passed on to the database's client library, such as libpq. Our options are merged with those that
+ * the caller gave in code (a jobq_conf), and then copied into the plain struct that the driver
+ * reads (jobq_driver_config).
  */
 #include <jobqueue/sys/array.h>
 #include <jobqueue/sys/binding.h>
@@ -15,7 +15,6 @@
 #include "util/error.h"
 #include "util/str.h"
 
-/* Collects the options of a DSN's query string. */
 struct query_options {
     jobq__store *store;
     jobq_conf *conf; /* receives our options */
@@ -79,7 +78,6 @@ static bool supports_option(const jobq_driver *driver, const char *name)
     return true;
 }
 
-/* Like option_name_at, but skips options that this driver does not support. */
 static const char *supported_option_name_at(void *user_data, size_t i)
 {
     const struct query_options *query = user_data;
@@ -124,8 +122,7 @@ static bool is_client_option(const jobq_driver *driver, const char *name)
     return driver->accepts_option && driver->accepts_option(name);
 }
 
-/* Stores one option of the query string. Ours takes precedence over a client option of the same
- * name. */
+/* Our option takes precedence over a client option of the same name. */
 static int apply_option(void *user_data, const char *name, const char *value, size_t n)
 {
     struct query_options *query = user_data;
@@ -178,17 +175,15 @@ static bool copy_option(jobq__store *store, const char *value, const char **copy
     return !value || *copy_out;
 }
 
-/* Copies the connection's options into the driver's configuration. Each of them must also be part
- * of the key in core/client/persistent.c. */
+/* Each of these options must also be part of the key in core/client/persistent.c. */
 static int fill_driver_config(jobq__store *store, const jobq_conf *conf)
 {
     jobq_driver_config *config = &store->config;
     const jobq__settings *settings = &conf->s;
 
     config->migrate = settings->migrate;
-    /* `verify` says whether to check the server's TLS certificate. The DSN parser has set a
-     * default, which is false if the DSN only asks for encryption, as ssl-mode=REQUIRED does. The
-     * default applies unless the user has given `ca` or `verify`. */
+    /* The DSN parser has set a default, which is false if the DSN only asks for encryption, as
+     * ssl-mode=REQUIRED does. The default applies unless the user has given `ca` or `verify`. */
     if (settings->ca || jobq__conf_is_set(conf, verify))
         config->verify = settings->verify;
     config->verify_explicit = jobq__conf_is_set(conf, verify);

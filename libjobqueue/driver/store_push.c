@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Validates new jobs, so that the database drivers need not, and passes them to the driver in
- * batches.
+ * Validates new jobs, and passes them to the driver in chunks.
  */
 #include "driver/store_call.h"
 #include "util/clock.h"
@@ -38,8 +37,6 @@ int jobq__store_check_push(const jobq_driver *driver, const jobq_push *item)
     return 0;
 }
 
-/* Pushes the items in parts of the driver's batch size. After an error, earlier parts stay stored,
- * and all remaining items get the error code as their result. */
 static int check_and_push(jobq__store *store, jobq_push *items, size_t n)
 {
     size_t max = store->driver->max_batch, done = 0;

@@ -1,9 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Collects a driver's answer to a worker that asks which of its many queues have work (see
- * watch.h). The answer has a flag for each queue, and says whether some work can be done now
- * (is_due) and when further work can be (timer_ms).
- */
+/* SPDX-License-Identifier: MIT */
 #include "driver/watch.h"
 
 #include <stdlib.h>
@@ -11,7 +6,6 @@
 
 #include "util/clock.h"
 
-/* Returns the queue's index, or watch->count if it is not watched. */
 size_t jobq__watch_find(const jobq_watch *watch, jobq_slice queue)
 {
     const jobq_slice *found =
@@ -27,13 +21,9 @@ void jobq__watch_clear(jobq_watch *watch)
     watch->timer_ms = 0;
 }
 
-/* Notes that the queue has work that is due in `due_in_ms`. If another process has locked that
- * work, `claimed_ms` is the time until the lock ends. Work that is due soon sets the queue's flag
- * too, so that a busy worker can set a timer for it. */
 void jobq__watch_report(jobq_watch *watch, jobq_slice queue, int64_t due_in_ms, int64_t claimed_ms)
 {
     const size_t i = jobq__watch_find(watch, queue);
-    /* The work can start once it is due and the other process's lock has ended. */
     const int64_t wait_ms = jobq__min(jobq__max(due_in_ms, claimed_ms), INT32_MAX);
 
     if (i == watch->count)

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The parameters of the driver operations that add, read and delete statistics over time.
- *
- * A slice is "absent" if its pointer is NULL.
+ * The parameters of the operations on the activity log.
  */
 #ifndef JOBQ_DRIVER_INTERFACE_ACTIVITY_H
 #define JOBQ_DRIVER_INTERFACE_ACTIVITY_H
@@ -16,9 +14,8 @@ enum { JOBQ_ACTIVITY_METRICS = 3 };
 /* A result of add_activity: it has stored the entries, but the server is out of memory. */
 enum { JOBQ_ACTIVITY_STORE_FULL = 1 };
 
-/* An entry of the activity log, the time series behind the dashboard (core/activity_log.h). For
- * example, one entry has a queue's backlog in one minute. The kind determines what the numbers
- * mean. No slice is absent.
+/* An entry of the activity log (core/activity_log.h). For example, one entry has a queue's backlog
+ * in one minute. The kind determines what the numbers mean. No slice is absent.
  *
  * An entry is identified by its kind, queue, time and label. Adding an entry that exists adds the
  * sums, keeps the greater peak and replaces the data. */

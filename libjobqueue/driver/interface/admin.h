@@ -1,13 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The parameters of the driver operations with which an operator changes jobs and queues: `cancel`,
- * `update_jobs`, `change_queue`, `clear` and `capacity`.
- *
- * A job is "waiting" if it is ready, delayed, or blocked by a limit. Some jobs need extra care: a
- * "journaled" job's end is reported to its chain or batch, "attachments" are its saved progress and
- * signals, and a "successor" waits for another job's unique key.
- *
- * A slice is "absent" if its pointer is NULL.
+ * The parameters of `cancel`, `update_jobs`, `change_queue`, `clear` and `capacity`.
  */
 #ifndef JOBQ_DRIVER_INTERFACE_ADMIN_H
 #define JOBQ_DRIVER_INTERFACE_ADMIN_H
@@ -39,7 +32,7 @@ typedef struct {
     uint8_t reason;     /* why it is dead */
     int64_t keep_ms;    /* how long the dead job is kept; 0 = forever */
     jobq_slice history; /* an entry to append to its history; absent = none */
-    const struct jobq_push *failure_hook; /* the job that runs its `failed` callback, or NULL */
+    const struct jobq_push *failure_hook; /* may be NULL */
 
     /* Output: 0 if the job is now dead or deleted, JOBQ_EEXISTS if it is reserved, JOBQ_ENOTFOUND
      * if it is neither waiting nor reserved. */
@@ -68,8 +61,8 @@ typedef struct {
     bool only_plain;       /* leave out the jobs that are journaled or have attachments */
     const jobq_slice *ids; /* distinct */
     size_t count;          /* at most max_batch */
-    /* NULL, or each job's delivery counter (jobq_record.fence) as the caller has read it. A job
-     * whose counter is now higher has run in the meantime, and gets JOBQ_ENOTFOUND. */
+    /* NULL, or each job's fence as the caller has read it. A job whose fence is now higher has run
+     * in the meantime, and gets JOBQ_ENOTFOUND. */
     const int64_t *fences;
     /* RETRY, RUN_NOW of one job: if the body is present, this is applied with the action. */
     jobq_payload_edit edit;
@@ -93,8 +86,8 @@ typedef struct {
     const jobq_slice *ids;     /* distinct, and of jobs that are not journaled */
     /* As in jobq_update_params, but checked only for jobs that have attachments. */
     const int64_t *fences;
-    /* Jobs under a limit (admitted or blocked, see admission.h) take turns by due time. Such a
-     * job's due time is lowered to this one, so that it stays ahead of later jobs in the target. */
+    /* Admitted and blocked jobs take turns by due time. Such a job's due time is lowered to this
+     * one, so that it stays ahead of later jobs in the target. */
     const int64_t *available_at_ms;
 
     /* Output: 0, or the first of these that applies:

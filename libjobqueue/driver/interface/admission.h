@@ -2,14 +2,10 @@
  *
  * How a driver holds jobs back for concurrency and rate limits.
  *
- * Limits count jobs by "group", a name such as a customer's. A job that has a group waits in the
- * state "blocked" until it is "admitted", that is, made ready. The driver knows no limits: the
- * library's coordinator decides (doc/internals/coordination.md).
+ * A driver knows no limits: the coordinator decides. For example, the group "tenant-1" has a
+ * concurrency limit of 2:
  *
- * For example, the group "tenant-1" has a concurrency limit of 2:
- *
- * 1. A, B and C are pushed. The driver stores them as blocked, and writes an "arrival" of 3 jobs to
- *    the queue's event log, the journal (journal.h).
+ * 1. A, B and C are pushed. The driver stores them as blocked, and writes an arrival of 3 jobs.
  * 2. The coordinator reads that, and passes a jobq_admission for 2 jobs to kv_commit (kv.h). The
  *    driver makes A and B ready, and gives them the flag ADMITTED.
  * 3. A ends. The driver clears its flags, and reports that change in the journal.
@@ -17,8 +13,6 @@
  *
  * Counting is not enough if a rule covers only some of a group's jobs, such as those of one name.
  * The coordinator then looks at the blocked jobs (jobq_peek), and sets some aside (jobq_move).
- *
- * A slice is "absent" if its pointer is NULL.
  */
 #ifndef JOBQ_DRIVER_INTERFACE_ADMISSION_H
 #define JOBQ_DRIVER_INTERFACE_ADMISSION_H
@@ -41,10 +35,7 @@ enum {
     JOBQ_ADMISSION_WATCHED = 16
 };
 
-/* A lane is a separate waiting list within a group. For example, if SendMail jobs are paused, those
- * of the group "tenant-1" move to their own lane, so that its other jobs can run.
- *
- * A stored job's `group` field holds the name of its lane: the group that it was pushed with,
+/* A stored job's `group` field holds the name of its lane: the group that it was pushed with,
  * optionally followed by this byte and a suffix of printable ASCII. To a driver, each lane is a
  * group of its own, except that a manual retry removes the suffix, and that listing a group
  * includes all of its lanes. */

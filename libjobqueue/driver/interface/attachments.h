@@ -1,13 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The parameters of the driver operation `attachments`, which atomically changes and then reads a
- * job's attachments (doc/internals/driver-contract.md).
- *
- * Attachments hold the results of the job's steps (parts of a handler that a retry does not repeat)
- * and the signals (messages) that were sent to it. To a driver, they are an ordered map of opaque
- * keys and values, which is deleted with the job.
- *
- * A slice is "absent" if its pointer is NULL.
+ * The parameters of `attachments`, which atomically changes and then reads a job's attachments. To
+ * a driver, they are an ordered map of opaque keys and values, which is deleted with the job.
  */
 #ifndef JOBQ_DRIVER_INTERFACE_ATTACHMENTS_H
 #define JOBQ_DRIVER_INTERFACE_ATTACHMENTS_H

@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The parameters of the driver operation `control`, with which an operator pauses queues and
- * restarts workers. The requests are kept in the store, where every worker reads them.
- *
- * A slice is "absent" if its pointer is NULL.
+ * The parameters of `control`, which pauses queues and restarts workers.
  */
 #ifndef JOBQ_DRIVER_INTERFACE_CONTROL_H
 #define JOBQ_DRIVER_INTERFACE_CONTROL_H
@@ -29,9 +26,9 @@ typedef struct {
     jobq_batch *out;
 
     /* Output: */
-    jobq_pause *pauses;      /* unexpired pauses, allocated in `out` */
-    int64_t generation;      /* grows with each restart request; 0 = there was none */
-    int64_t control_version; /* changes with each pause, resume, restart and cancel request */
+    jobq_pause *pauses; /* unexpired pauses, allocated in `out` */
+    int64_t generation; /* grows with each restart request; 0 = there was none */
+    int64_t control_version;
     int64_t now_ms;
 } jobq_control;
 

@@ -1,10 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The parameters of the driver operation `exchange`, a worker's main call. In one round trip, it
- * settles finished jobs (records their outcomes) and reserves new ones.
- *
- * A worker holds its jobs under a lease. If that expires, they are "rescued": returned to their
- * queues for other workers.
+ * The parameters of `exchange`, which settles finished jobs and reserves new ones in one round
+ * trip.
  */
 #ifndef JOBQ_DRIVER_INTERFACE_EXCHANGE_H
 #define JOBQ_DRIVER_INTERFACE_EXCHANGE_H
@@ -33,10 +30,7 @@ typedef struct {
     jobq_batch *out;             /* receives the reserved jobs in execution order */
     bool want_ready_jobs_locked; /* compute ready_jobs_locked even if that costs a query */
 
-    /* The running list names the reserved jobs that the worker starts, as opposed to those that it
-     * has only prefetched. If its lease expires, the listed jobs count as crashed.
-     *
-     * If running_count > 0, replace the stored list, as durably as the settlements and without
+    /* If running_count > 0, replace the running list, as durably as the settlements and without
      * extending the lease. Do not store it before the settlements: it omits the settled jobs, so if
      * the worker died in between, their attempts would not be counted. */
     const jobq_lease_token *running;
@@ -50,7 +44,6 @@ typedef struct {
     bool running_stored;
     int64_t now_ms;      /* store clock */
     int64_t next_due_ms; /* store time at which maintenance is next due, 0 = unknown */
-    /* Changes with each pause, resume, restart and cancel request, so that workers notice them. */
     int64_t control_version;
     bool settled;    /* after an error: whether the settlements were committed anyway */
     bool found_lock; /* a settlement met a row lock; see skip_locked */

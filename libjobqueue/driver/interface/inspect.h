@@ -1,12 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The parameters of the driver operations `find`, `list`, `counts` and `count_backlog`, which read
- * a queue for the dashboard and the command line.
- *
- * A "blocked" job waits for a concurrency or rate limit, in a waiting list called a lane
- * (admission.h). A "dead" job has failed for good or was cancelled.
- *
- * A slice is "absent" if its pointer is NULL.
+ * The parameters of `find`, `list`, `counts` and `count_backlog`.
  */
 #ifndef JOBQ_DRIVER_INTERFACE_INSPECT_H
 #define JOBQ_DRIVER_INTERFACE_INSPECT_H
@@ -66,8 +60,8 @@ enum {
     JOBQ_BACKLOG_PARTS
 };
 
-/* Counts a queue's backlog (its waiting and reserved jobs) in pages, so that no call takes long.
- * Each call counts the next page of one JOBQ_BACKLOG_* part. */
+/* Counts a queue's backlog in pages, so that no call takes long. Each call counts the next page of
+ * one JOBQ_BACKLOG_* part. */
 typedef struct {
     jobq_slice queue;
     int part;      /* JOBQ_BACKLOG_* */
@@ -75,9 +69,9 @@ typedef struct {
 
     /* The sort key after which the page starts. The driver moves it to the page's last job. For the
      * first page, the numbers are -1 and the lane is empty. */
-    int64_t rank;    /* the priority, as the driver encodes it */
-    int64_t time;    /* the due time */
-    int64_t seq;     /* the primary key */
+    int64_t rank;
+    int64_t time; /* the due time */
+    int64_t seq;
     jobq_slice lane; /* sorts before the numbers */
 
     jobq_batch *out; /* owns the memory of the new `lane` */

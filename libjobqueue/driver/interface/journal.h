@@ -1,14 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * A queue's journal is a log of events, such as "this job of a batch is done". A driver appends an
- * entry atomically with the change that it reports.
- *
- * The coordinator is the part of the library that applies limits, fires schedules and advances
- * chains and batches. It reads the entries with kv_read, and deletes them with kv_commit (kv.h).
- *
- * A job under a limit is "blocked" in its group until an "admission" makes it ready (admission.h).
- *
- * A slice is "absent" if its pointer is NULL.
+ * The entries of a queue's journal. A driver appends one atomically with the change that it
+ * reports. kv_read returns them, and kv_commit deletes them.
  */
 #ifndef JOBQ_DRIVER_INTERFACE_JOURNAL_H
 #define JOBQ_DRIVER_INTERFACE_JOURNAL_H
@@ -43,13 +36,13 @@ typedef enum {
 typedef struct {
     int64_t position[2];                  /* identifies the entry; only the driver interprets it */
     uint8_t kind;                         /* a jobq_journal_kind */
-    uint8_t old_admission, new_admission; /* JOBQ_ADMISSION_*: how the job counts against limits */
+    uint8_t old_admission, new_admission; /* JOBQ_ADMISSION_* */
     uint8_t event;                        /* a jobq_job_event */
     uint8_t reason;                       /* why the job is dead */
-    jobq_slice group;                     /* such as a tenant; absent if the job has none */
+    jobq_slice group;                     /* absent if the job has none */
     int64_t count;
     int64_t mark;
-    jobq_slice id, header; /* the job's id and encoded options */
+    jobq_slice id, header; /* of the job */
     jobq_slice data;
 } jobq_journal_entry;
 

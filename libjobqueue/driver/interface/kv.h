@@ -1,19 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * The parameters of the driver operations `kv_read` and `kv_commit`, the coordinator's storage. The
- * coordinator is the part of the library that applies limits, fires schedules and advances chains
- * and batches.
- *
- * A driver keeps three things per queue: an ordered map of opaque keys and values, a log of job
- * events (journal.h), and the "claim", an expiring lock that lets one process at a time update
- * both. One run of the coordinator has these steps (doc/internals/coordination.md):
- *
- * 1. kv_read takes the claim, and returns keys and journal entries. For example, an "arrival" entry
- *    says that 3 jobs of the group "acme" have begun to wait for a limit.
- * 2. The coordinator decides what to do, such as to "admit" 2 of them, which makes them ready.
- * 3. kv_commit stores the decision, deletes the processed entries, and releases the claim.
- *
- * A slice is "absent" if its pointer is NULL.
+ * The parameters of `kv_read` and `kv_commit`, the coordinator's storage. A round begins with a
+ * read, which takes the claim and returns keys and journal entries. Its commit stores the
+ * decisions, deletes the processed entries and releases the claim.
  */
 #ifndef JOBQ_DRIVER_INTERFACE_KV_H
 #define JOBQ_DRIVER_INTERFACE_KV_H
@@ -106,7 +95,7 @@ typedef struct {
      * value that was read (empty for none).
      *
      * The claim does not keep out an application's own transaction (tx_dialect.h), which may have
-     * written the key since step 1. A driver that supports such transactions locks the key, and
+     * written the key since the read. A driver that supports such transactions locks the key, and
      * reports JOBQ_COMMIT_CLAIM_LOST if its value differs. */
     jobq_kv expected;
 
@@ -118,8 +107,8 @@ typedef struct {
     size_t message_count;
 
     /* --- jobs under limits (admission.h) --- */
-    /* A move puts a job into another waiting line, so apply the moves before the admissions. They
-     * need a claim, and name at most JOBQ_KV_MAX_KEYS distinct jobs. */
+    /* A move puts a job into another lane, so apply the moves before the admissions. They need a
+     * claim, and name at most JOBQ_KV_MAX_KEYS distinct jobs. */
     const jobq_move *moves;
     size_t move_count;
     const jobq_admission *admissions; /* the groups are distinct */

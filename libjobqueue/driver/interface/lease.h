@@ -1,12 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The parameters of the driver operations `renew`, `workers` and `maintain`.
- *
- * A worker has one lease for all jobs that it has reserved, and renews it with a heartbeat. If the
- * worker dies, the lease expires. Another worker's periodic maintenance then "rescues" the jobs: it
- * returns them to their queues.
- *
- * A slice is "absent" if its pointer is NULL.
+ * The parameters of `renew`, `workers` and `maintain`. A worker has one lease for all of its
+ * reserved jobs.
  */
 #ifndef JOBQ_DRIVER_INTERFACE_LEASE_H
 #define JOBQ_DRIVER_INTERFACE_LEASE_H
@@ -18,8 +13,7 @@
 typedef struct {
     jobq_slice worker;
     int64_t lease_ms;
-    /* Replaces the stored list of the jobs that the worker has started. If the lease expires, these
-     * count as crashed, unlike the jobs that it has only prefetched. */
+    /* Replaces the running list. */
     const jobq_lease_token *running;
     size_t running_count;
 
@@ -34,8 +28,8 @@ typedef struct {
 
     /* Output: */
     int64_t now_ms;
-    int64_t reserved;        /* number of jobs reserved by this worker */
-    int64_t control_version; /* changes with each pause, resume, restart and cancel request */
+    int64_t reserved; /* number of jobs reserved by this worker */
+    int64_t control_version;
 } jobq_renewal;
 
 /* A worker as its last jobq_renewal described it. `running` and `reserved` count its jobs. */
@@ -49,8 +43,7 @@ jobq_worker_record *jobq_batch_add_worker(jobq_batch *batch);
 /* Makes due delayed jobs ready, rescues jobs of expired workers and purges expired data. */
 typedef struct {
     size_t limit; /* maximum number of jobs to process */
-    /* A job "stalls" if it is rescued before it has started. This many stalls in a row count as one
-     * crash, so that a job cannot be rescued forever. */
+    /* This many stalls in a row count as one crash, so that a job cannot be rescued forever. */
     int64_t stalls_per_crash;
     /* False just after an outage of the store, so that live workers can first renew their lease. */
     bool allow_rescue;

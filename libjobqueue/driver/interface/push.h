@@ -9,11 +9,6 @@
  *     REPLACE, A is waiting   A takes B's payload and due time, but keeps its own id.
  *     REPLACE, A is running   B is stored as A's "successor", and waits for the key. A has at most
  *                             one successor, so a further push replaces B.
- *
- * Two fields concern the queue's journal (journal.h), a log of events. The coordinator, code that
- * runs in the workers, processes it in the background.
- *
- * A slice is "absent" if its pointer is NULL.
  */
 #ifndef JOBQ_DRIVER_INTERFACE_PUSH_H
 #define JOBQ_DRIVER_INTERFACE_PUSH_H
@@ -39,7 +34,7 @@ enum {
 /* A job to store. */
 typedef struct jobq_push {
     jobq_slice id, queue, name;
-    jobq_slice header, body; /* its encoded options and its payload, both opaque to drivers */
+    jobq_slice header, body; /* opaque to drivers */
     int32_t version;         /* of the handler */
     uint8_t priority;
 
@@ -50,7 +45,7 @@ typedef struct jobq_push {
 
     /* --- when it ends --- */
     /* A driver only stores and returns these two. They are not in the header, because
-     * JOBQ_DUPLICATE_REPLACE overwrites that. A job that runs a `failed` callback has neither. */
+     * JOBQ_DUPLICATE_REPLACE overwrites that. A failure hook has neither. */
     int64_t dedup_ms; /* how long the id then stays in use, or 0 */
     bool tracked;     /* the result is kept */
 

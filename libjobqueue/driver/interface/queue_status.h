@@ -1,11 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The coordinator is the part of the library that applies limits, fires schedules and advances
- * chains and batches. It runs inside the workers, for one queue at a time. Drivers return this
- * status together with reserved jobs, so that a worker needs no extra query to learn when to run
- * it.
- *
- * A job under a limit is "blocked" until the coordinator "admits" it, which makes it ready.
+ * An exchange returns this status, so that a worker needs no extra query to learn when a round is
+ * due.
  */
 #ifndef JOBQ_DRIVER_INTERFACE_QUEUE_STATUS_H
 #define JOBQ_DRIVER_INTERFACE_QUEUE_STATUS_H
@@ -24,12 +20,11 @@ enum {
     JOBQ_QUEUE_PRIORITY_SHIFT = 4
 };
 
-/* Tells whether the coordinator has work to do for a queue (doc/internals/coordination.md). */
 typedef struct {
     bool reported;            /* false: the driver did not examine this queue */
     uint8_t flags;            /* JOBQ_QUEUE_* */
     int64_t due_at_ms;        /* when the coordinator must next run, possibly past; 0 = never */
-    int64_t claimed_until_ms; /* when a running coordinator's lock expires, or 0 */
+    int64_t claimed_until_ms; /* 0 = not claimed */
 } jobq_queue_status;
 
 #endif

@@ -1,19 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * A job as a driver returns it from the store (jobq_record), and the result list that owns its
- * memory (jobq_batch). Comments name the driver operations (../interface.h) that set a field:
- * `exchange` reserves jobs for a worker, and `find` and `list` only read them. The "core" is the
- * library above the drivers.
- *
- * A slice is "absent" if its pointer is NULL.
+ * A job as a driver returns it, and the batch that owns its memory.
  */
 #ifndef JOBQ_DRIVER_INTERFACE_RECORD_H
 #define JOBQ_DRIVER_INTERFACE_RECORD_H
 
 #include <jobqueue/queue.h>
 
-/* Identifies a "delivery": one reservation of a job by a worker. Only the driver interprets it. All
- * zeros means none. */
+/* Identifies a delivery. Only the driver interprets it. All zeros means none. */
 typedef struct {
     uint64_t word[3];
 } jobq_lease_token;
@@ -38,8 +32,6 @@ typedef struct {
     jobq_slice key, value;
 } jobq_kv;
 
-/* One job at a time owns a unique key. A "successor" is a job that waits to take the key over (see
- * JOBQ_DUPLICATE_REPLACE). */
 enum { JOBQ_UNIQUE_NONE, JOBQ_UNIQUE_OWNER, JOBQ_UNIQUE_SUCCESSOR };
 
 /* With `omits_large`, find and list leave out a body, and a done job's result, above this size. */
@@ -49,13 +41,12 @@ enum { JOBQ_LARGE_BYTES = 4096 };
  * filter for listings that matches all the others. */
 enum { JOBQ_REASON_CANCELLED = 11, JOBQ_REASON_ANY_FAILURE = 255 };
 
-/* A job as read from a store. */
 typedef struct jobq_record {
     struct jobq_record *next;
     jobq_slice id, queue, name;
-    jobq_slice header, body; /* its encoded options and its payload */
-    jobq_slice unique;       /* its unique key */
-    int32_t version;         /* of the handler */
+    jobq_slice header, body;
+    jobq_slice unique;
+    int32_t version; /* of the handler */
     uint8_t priority;
     uint8_t state;    /* a jobq_state */
     uint8_t reason;   /* why it is dead */
@@ -69,14 +60,14 @@ typedef struct jobq_record {
     /* Its deliveries: */
     jobq_lease_token token; /* set only by exchange and list_reserved */
     jobq_counters counters;
-    int64_t fence;    /* increases with every delivery; unlike the counters, it is never reset */
-    bool was_rescued; /* it was taken back from a worker whose lease expired */
-    uint8_t cancel;   /* pending JOBQ_CANCEL_* request; set by exchange, list_reserved and find */
+    int64_t fence; /* increases with every delivery; unlike the counters, it is never reset */
+    bool was_rescued;
+    uint8_t cancel; /* pending JOBQ_CANCEL_* request; set by exchange, list_reserved and find */
 
-    /* For chains and batches (journal.h), and for concurrency and rate limits (admission.h): */
+    /* For the coordinator: */
     bool journaled;    /* its end is reported to its chain or batch */
-    uint8_t admission; /* JOBQ_ADMISSION_*: how it counts against the limits */
-    jobq_slice group;  /* whose limits apply, such as a tenant's; absent = none */
+    uint8_t admission; /* JOBQ_ADMISSION_* */
+    jobq_slice group;  /* its lane; absent = none */
 
     /* Set only by find and list: */
     int64_t sequence;         /* the push order of a group's jobs with the same enqueued_at_ms */
@@ -93,7 +84,6 @@ typedef struct jobq_record {
     /* Set only by find, and by list without keys_only: */
     uint8_t unique_role; /* JOBQ_UNIQUE_* */
 
-    /* Its "attachments", the values that are saved with it, such as signals and step results: */
     /* Set by find, list (even with keys_only) and exchange. It may stay true after all were
      * deleted. exchange may overlook those added since the job's previous delivery ended. */
     bool has_attachments;

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * The parameters of the driver operation `restore`, the writing half of copying one store to
- * another. record.h describes the jobs, and journal.h the unprocessed events that are copied with
- * them.
+ * another.
  */
 #ifndef JOBQ_DRIVER_INTERFACE_RESTORE_H
 #define JOBQ_DRIVER_INTERFACE_RESTORE_H
@@ -13,8 +12,8 @@
 /* Adds jobs and journal entries to a queue exactly as another store has returned them. The driver
  * checks neither ids, keys nor the capacity, and adds no entries of its own. The caller guarantees:
  * - No worker uses the store, and no job is reserved.
- * - A ready job that has a group (such as a tenant) is marked as admitted by the group's limits.
- * - A job that waits for a unique key comes in a later call than the job that holds the key.
+ * - A ready job that has a group is admitted.
+ * - A successor comes in a later call than its key's owner.
  *
  * A delayed job may already be due. Jobs that otherwise sort equally keep the order in which they
  * are restored, and so do entries. A failed call may have stored a part. */

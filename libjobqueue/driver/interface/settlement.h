@@ -1,11 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * A settlement is the write that records what has become of a reserved job, such as "done" or
- * "retry in 10 s". The library decides that, and the driver applies it in its operation `exchange`.
- *
- * Groups and admissions concern only jobs under a concurrency or rate limit (admission.h).
- *
- * A slice is "absent" if its pointer is NULL.
+ * Settlements, which the core decides and `exchange` applies.
  */
 #ifndef JOBQ_DRIVER_INTERFACE_SETTLEMENT_H
 #define JOBQ_DRIVER_INTERFACE_SETTLEMENT_H
@@ -51,8 +46,8 @@ typedef struct {
     jobq_slice group;
     /* RETRY: if `body` is present, it replaces the job's, and so do `header` and `priority`. */
     jobq_slice header, body;
-    /* An optional internal job that runs the dead job's `failed` callback. It is inserted
-     * atomically with a successful settlement, unless its id already exists. */
+    /* May be NULL. It is inserted atomically with a successful settlement, unless its id already
+     * exists. */
     const struct jobq_push *failure_hook;
 
     /* Output: 0, or why nothing changed: JOBQ_ELEASE, JOBQ_EINVAL (the store rejected a value) or

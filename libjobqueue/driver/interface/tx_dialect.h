@@ -1,11 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * The SQL that a driver supplies for views. A "view" (core/client/view.c) is a queue handle that
- * writes through the application's own database connection, so that its writes commit or roll back
- * with the application's transaction.
- *
- * To create a chain or batch, or to signal a job, a view writes to the queue's key-value map (kv.h)
- * and appends a message to its event log, the journal (journal.h). A worker does the rest.
+ * The SQL that a driver supplies for views (core/client/view.c). To create a flow or signal a job,
+ * a view writes the queue's keys and appends a message to its journal. The coordinator does the
+ * rest.
  */
 #ifndef JOBQ_DRIVER_INTERFACE_TX_DIALECT_H
 #define JOBQ_DRIVER_INTERFACE_TX_DIALECT_H
@@ -67,7 +64,7 @@ typedef struct {
      * fails. */
     const char *empty_begin, *empty_commit;
     const char *queue_add;   /* (queue) creates it unless it exists */
-    const char *version_get; /* returns their version, and the oldest one compatible with it */
+    const char *version_get; /* returns the two numbers of jobq__schema */
     int version;             /* the version that `schema` creates */
     const char *schema;      /* the statements that create the schema */
     /* Returns the length of the first statement in `sql`, or 0 if there is none or no memory. */

@@ -25,7 +25,7 @@ typedef struct {
     uint64_t hash; /* of the names, so that a driver can recognize the previous call's list */
 
     /* Output: */
-    bool *has_work;   /* per queue: a job is ready, or a limit, schedule or batch is soon due */
+    bool *has_work;   /* per queue: a job is ready, or a round is soon due */
     bool is_due;      /* some of that work can be done now */
     int64_t timer_ms; /* monotonic time at which further work can be done; 0 = not known */
 } jobq_watch;
@@ -37,8 +37,8 @@ typedef struct {
     int64_t timeout_ms; /* -1 = no limit */
     int64_t poll_ms;    /* polling interval, which the driver may adjust to its needs */
     int wake_fd;        /* -1 = none; the driver polls it and does not read it */
-    /* The store's counter of pause, resume, restart and cancel requests, as the caller last saw it.
-     * A change ends the wait with JOBQ_WAIT_CONTROL. NULL = ignore. */
+    /* The control version as the caller last saw it. A change ends the wait with JOBQ_WAIT_CONTROL.
+     * NULL = ignore. */
     const int64_t *control_version;
     /* An optional job id, for a caller that awaits that job's result. The wait also returns
      * JOBQ_WAIT_JOBS when the job may have finished. To ignore other jobs, set queue_count to 0.

@@ -1,12 +1,7 @@
-/* SPDX-License-Identifier: MIT
- *
- * Reads a job's attachments from a query result, for all SQL drivers. Attachments are named values
- * that are stored with a job, such as its intermediate results.
- */
+/* SPDX-License-Identifier: MIT */
 #include "driver/sql/jobs.h"
 #include "util/error.h"
 
-/* The caller has advanced to the first row. */
 int jobq__sql_read_attachments(jobq__sql_rows *rows, jobq_attachments *params)
 {
     enum { KEY, VALUE };

@@ -1,11 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Reads jobs from query results: one job, a page of a listing, or a worker's reservations. The
- * SQLite, PostgreSQL and MySQL drivers share this code and supply the queries. jobs.h describes the
- * columns. Results are allocated in a jobq_batch, the caller's output buffer.
- *
- * A job's seq is its primary key, and its rank is the sort key that encodes its priority.
- */
+/* SPDX-License-Identifier: MIT */
 #include "driver/cursor.h"
 #include "driver/sql/sql.h"
 #include "util/error.h"
@@ -115,7 +108,6 @@ int jobq__sql_read_jobs(jobq__sql_rows *rows, jobq_batch *out)
     return rc;
 }
 
-/* Decodes a listing's cursor into the sort key after which the page starts. */
 int jobq__sql_begin_page(jobq_list_params *list, jobq__sql_sort_key *after_out)
 {
     const int64_t lowest = INT64_C(-4000000000000000000); /* can be negated without overflow */
@@ -124,20 +116,18 @@ int jobq__sql_begin_page(jobq_list_params *list, jobq__sql_sort_key *after_out)
     const int rc = jobq__cursor_read_with_group(list, &cursor, &lane);
 
     list->next = list->last = jobq__slice(NULL, 0);
-    /* Blocked jobs (those that wait for a limit) are sorted first by `lane`, a string that starts
-     * with the name of their group. A listing of only the group "customer-7" can therefore skip all
-     * lanes before "customer-7". */
+    /* A lane starts with its group's name, so a listing of one group can skip all lanes before that
+     * name. */
     if (list->state == JOBQ_BLOCKED && list->group.p && jobq__slice_compare(lane, list->group) < 0)
         *after_out = (jobq__sql_sort_key){lowest, lowest, lowest, list->group};
-    else if (cursor.set) /* a later page */
+    else if (cursor.set)
         *after_out = (jobq__sql_sort_key){cursor.part[0], cursor.part[1], cursor.part[2], lane};
-    else /* the first page */
+    else
         *after_out = (jobq__sql_sort_key){lowest, lowest, lowest, lane};
     return rc;
 }
 
-/* Reads up to list->limit jobs. The query asks for one more. If that row exists, there is a next
- * page. Its cursor is that of this page's last job, which jobq__cursor_set leaves in list->last. */
+/* The query asks for one row more than list->limit. If that exists, there is a next page. */
 int jobq__sql_read_page(jobq__sql_rows *rows, jobq_list_params *list)
 {
     int rc;
@@ -160,7 +150,6 @@ int jobq__sql_read_page(jobq__sql_rows *rows, jobq_list_params *list)
     return rc;
 }
 
-/* Reads a worker's reservations. The nonce is a random number that identifies one of them. */
 int jobq__sql_read_reserved_jobs(jobq__sql_rows *rows, jobq_batch *out)
 {
     enum { ID, QUEUE, SEQ, NONCE, USES_JOURNAL, CANCEL };

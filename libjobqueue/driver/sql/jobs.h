@@ -1,16 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Converts between jobs and table rows, for all SQL drivers. A driver runs its own query and passes
- * the result (rows.h) to a function below. That function reads the columns by position, so its
- * comment lists them in the order in which the query must select them.
- *
- * Most columns are simply copied to the matching field of jobq_record, and are documented there
- * (driver/interface/record.h). These three have other names there:
- *
- * - `seq` is the job's primary key, which increases with each push.
- * - `rank` is its priority as a sort key: 0 or 1 for priority 9, 18 or 19 for priority 0.
- * - `lane` names the list in which it waits for a concurrency or rate limit. This is the job's
- *   group, such as "tenant-1", sometimes with a suffix. It is stored in jobq_record.group.
+ * Converts between jobs and rows. Columns have the names of jobq_record's fields, except that
+ * `lane` is its `group`.
  */
 #ifndef JOBQ_DRIVER_SQL_JOBS_H
 #define JOBQ_DRIVER_SQL_JOBS_H
@@ -24,20 +15,14 @@
 enum { JOBQ__SQL_COUNTER_COLUMNS = 12 };
 void jobq__sql_read_counters(const jobq__sql_rows *rows, int first_column, jobq_record *job);
 
-/* Reads the result of a lookup by id. Columns:
+/* Reads the result of `find`. Columns:
  *
  *     queue, state (JOBQ_READY, ...), rank, available_at, id, name, version, unique_key
  *     the columns of jobq__sql_read_counters
- *     died_at, reason                                when and why it failed permanently
- *     rescued, reserved_by, reserved_until, cancel   its delivery to a worker
- *     header, body                                   its encoded options and its payload
- *     error, history, result, keep_until             what its attempts have left, and until when
- *     lane, admission                                how it counts against limits
- *     journaled, tracked, dedup_ms                   what to report and keep when it ends
- *     unique_role, goes_first                        its turn for its unique key, and in its lane
- *     has_attachments, awaited                       its saved step results and signals
- *     seq
- *     omitted_bytes                                  the body's size, if the query left it out */
+ *     died_at, reason, rescued, reserved_by, reserved_until, cancel
+ *     header, body, error, history, result, keep_until
+ *     lane, admission, journaled, tracked, dedup_ms, unique_role, goes_first
+ *     has_attachments, awaited, seq, omitted_bytes */
 int jobq__sql_read_jobs(jobq__sql_rows *rows, jobq_batch *out);
 
 /* Listings use keyset pagination: a page starts after the sort key of the previous page's last job.
@@ -45,7 +30,7 @@ int jobq__sql_read_jobs(jobq__sql_rows *rows, jobq_batch *out);
  * when they became due, and then by seq. A part that a state does not use is 0. */
 typedef struct {
     int64_t rank, time, seq;
-    jobq_slice lane; /* only for jobs that wait for a limit, which are sorted by this first */
+    jobq_slice lane; /* only for blocked jobs, which are sorted by this first */
 } jobq__sql_sort_key;
 
 /* Resets the output of a listing and decodes its cursor. The driver then selects up to
@@ -57,15 +42,10 @@ int jobq__sql_begin_page(jobq_list_params *list, jobq__sql_sort_key *after_out);
  * those of jobq__sql_read_jobs, then the sort key's rank, time and seq. */
 int jobq__sql_read_page(jobq__sql_rows *rows, jobq_list_params *list);
 
-/* Reads a worker's reservations. Columns:
- *
- *     id, queue
- *     seq, nonce, uses_journal  the parts of the token that identifies the reservation (token.h)
- *     cancel */
+/* Columns: id, queue, the token's seq, nonce and uses_journal, cancel. */
 int jobq__sql_read_reserved_jobs(jobq__sql_rows *rows, jobq_batch *out);
 
-/* Reads the result of a peek, which looks at waiting jobs without reserving them. Each element of
- * peek->ranges asks for some jobs, such as the first 10 of one lane. Columns:
+/* Columns:
  *
  *     the index in peek->ranges; rows with the same index must be adjacent
  *     id, name, header, lane, admission, was_attempted, enqueued_at
@@ -73,8 +53,7 @@ int jobq__sql_read_reserved_jobs(jobq__sql_rows *rows, jobq_batch *out);
  *     body */
 int jobq__sql_read_peeked_jobs(jobq__sql_rows *rows, jobq_peek *peek);
 
-/* Reads the named values that are stored with a job into params->items. The caller has already
- * advanced to the first row. Columns: key, value. */
+/* The caller has already advanced to the first row. Columns: key, value. */
 int jobq__sql_read_attachments(jobq__sql_rows *rows, jobq_attachments *params);
 
 /* Converts a job to the parameters of the INSERT with which `jobqueue copy` restores it.

@@ -1,10 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Converts between journal entries and table rows, for all SQL drivers. The journal is a queue's
- * log of job events, such as "job 7 is done". Workers read it to update limits, batches and chains.
- * An entry's old and new "admission" say how the job counts against limits before and after it.
- * jobq_journal_entry (driver/interface/) describes the other fields.
- */
+/* SPDX-License-Identifier: MIT */
 #include "driver/sql/sql.h"
 #include "util/error.h"
 #include <jobqueue/sys/array.h>
@@ -40,7 +34,6 @@ int jobq__sql_read_entry(const jobq__sql_rows *row, jobq_batch *out, jobq_journa
     return 0;
 }
 
-/* Converts an entry to the parameters of the INSERT that copies it into another store. */
 void jobq__sql_entry_values(const jobq_journal_entry *entry, jobq_param out[JOBQ__SQL_ENTRY_VALUES])
 {
     const int64_t numbers[] = {entry->kind,  entry->old_admission, entry->new_admission,

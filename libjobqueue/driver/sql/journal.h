@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Converts between journal entries and table rows, for all SQL drivers. The journal is a queue's
- * log of job events, such as "job 7 is done". Workers read it to update limits, batches and chains.
- * jobq_journal_entry (driver/interface/) describes the fields.
+ * Converts between journal entries and rows.
  */
 #ifndef JOBQ_DRIVER_SQL_JOURNAL_H
 #define JOBQ_DRIVER_SQL_JOURNAL_H

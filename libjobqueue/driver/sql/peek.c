@@ -1,12 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Reads the result of a peek, for all SQL drivers. A peek looks at jobs that wait for a concurrency
- * or rate limit, without reserving them.
- *
- * The request has several ranges, such as "the first 10 jobs of customer 7". One query answers them
- * all. Each row starts with the index of its range, and the rows of a range are adjacent.
- * jobq_peeked_job (driver/interface/) describes the other columns.
- */
+/* SPDX-License-Identifier: MIT */
 #include "driver/sql/sql.h"
 #include "util/error.h"
 

@@ -1,9 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Converts a job with its complete state to the parameters of an INSERT. The SQL drivers use this
- * when `jobqueue copy` brings jobs from another store. Their statements all take the parameters in
- * this order. jobq_record (driver/interface/) describes the fields.
- */
+/* SPDX-License-Identifier: MIT */
 #include "driver/sql/sql.h"
 #include <jobqueue/sys/array.h>
 
@@ -11,8 +6,6 @@ void jobq__sql_job_values(const jobq_record *job, jobq_param out[JOBQ__SQL_JOB_V
 {
     const jobq_counters *c = &job->counters;
     const bool is_admitted = job->admission & JOBQ_ADMISSION_ADMITTED;
-    /* The rank is the priority as a sort key. A job that has already waited for a limit and was
-     * admitted sorts just before the other jobs of its priority. */
     const int rank = jobq__sql_rank(job->priority) - (is_admitted ? 1 : 0);
     const jobq_slice strings[] = {job->id, job->name, job->unique, job->group};
     const jobq_slice blobs[] = {job->header, job->body, job->awaited, job->error,

@@ -2,8 +2,7 @@
  *
  * A query result in a form that is the same for SQLite, PostgreSQL and MySQL. A driver runs its own
  * query, wraps the result in a jobq__sql_rows, and passes it to a shared reader such as
- * jobq__sql_read_jobs(). The reader copies the values to a jobq_batch, the caller's output buffer.
- * The driver then frees the result.
+ * jobq__sql_read_jobs(). The reader copies the values to a batch. The driver then frees the result.
  *
  * Each reader lists the columns that it expects, in order. NULL is read as 0 or as an absent slice.
  * Times are milliseconds since 1970 on the store's clock. A reader returns 0, or sets the last

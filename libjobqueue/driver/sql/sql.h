@@ -17,9 +17,8 @@
 /* ---- ranks ----------------------------------------------------------------------------------- */
 
 /* Jobs are delivered in ascending order of rank. Each priority has two ranks: the top priority 9
- * has 0 and 1, and priority 0 has 18 and 19. A job is pushed with the odd rank. If it has to wait
- * for a concurrency or rate limit, it gets the even rank when the limit "admits" it, so that it
- * does not wait a second time behind the ready jobs. */
+ * has 0 and 1, and priority 0 has 18 and 19. A job is pushed with the odd rank. An admission gives
+ * it the even one, so that it does not wait a second time behind the ready jobs. */
 enum { JOBQ__RANKS = 20 };
 
 /* Returns the rank of a job that is not admitted. */
@@ -51,8 +50,8 @@ static inline jobq_param jobq__sql_blob(jobq_slice value)
     return (jobq_param){.type = value.p ? JOBQ_PARAM_BYTES : JOBQ_PARAM_NULL, .bytes = value};
 }
 
-/* Initializers for a driver's jobq_tx_dialect, the queries that run in the application's own
- * transaction. Each driver defines these SQL_TX_* macros with its own SQL. */
+/* Initializers for a driver's jobq_tx_dialect. Each driver defines these SQL_TX_* macros with its
+ * own SQL. */
 /* clang-format off */
 #define JOBQ__SQL_TX_QUERIES \
     .database_get = SQL_TX_DATABASE_GET, \
@@ -68,8 +67,8 @@ static inline jobq_param jobq__sql_blob(jobq_slice value)
 
 /* ---- settlements and waits ------------------------------------------------------------------- */
 
-/* A settlement is the outcome that a worker reports for a job. Several can share one UPDATE only if
- * they store the same counters. `deliveries` does not matter, because the store counts it. */
+/* Settlements can share one UPDATE only if they store the same counters. `deliveries` does not
+ * matter, because the store counts it. */
 static inline bool jobq__sql_same_counters(const jobq_counters *a, const jobq_counters *b)
 {
     return a->failures == b->failures && a->crashes == b->crashes && a->releases == b->releases &&
@@ -78,7 +77,6 @@ static inline bool jobq__sql_same_counters(const jobq_counters *a, const jobq_co
            a->suspensions == b->suspensions;
 }
 
-/* Whether a settlement has an error, history or result. */
 static inline bool jobq__sql_has_details(const jobq_settlement *settlement)
 {
     return settlement->error.p || settlement->history.p || settlement->stored_result.p;
@@ -87,8 +85,8 @@ static inline bool jobq__sql_has_details(const jobq_settlement *settlement)
 /* Hashes a list of queue names, so that a driver can recognize the list later. For example, if a
  * worker waits on the queues that its last fetch has just found empty, they need no second check.
  *
- * Without `include_internal`, the library's own queues for `failed` callbacks are ignored. The
- * example needs that, because a wait always lists them and a fetch only sometimes. */
+ * Without `include_internal`, the queues of failure hooks are ignored. The example needs that,
+ * because a wait always lists them and a fetch only sometimes. */
 static inline int64_t jobq__sql_hash_queues(const jobq_slice *queues, size_t n,
                                             bool include_internal)
 {

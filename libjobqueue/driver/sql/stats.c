@@ -1,9 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Converts result rows to queue names, job counts, worker records, pauses and metrics. The SQLite,
- * PostgreSQL and MySQL drivers share this code and supply the queries. Each enumeration lists the
- * columns of a query in order. rows->next() returns 1 for a row, 0 at the end, or an error.
- */
+/* SPDX-License-Identifier: MIT */
 #include "driver/sql/sql.h"
 #include "driver/watch.h"
 #include "util/error.h"
@@ -52,11 +47,9 @@ int jobq__sql_read_counts(jobq__sql_rows *rows, jobq_counts *counts_out)
     return 0;
 }
 
-/* A large queue is counted in pages. This reads one page's count, and the sort key of its
- * last job, after which the next page starts. Without a row, `page` is unchanged. */
 int jobq__sql_read_backlog_page(jobq__sql_rows *rows, jobq_backlog_page *page)
 {
-    enum { COUNT, LANE, RANK, TIME, SEQ }; /* the last four are a jobq__sql_sort_key (jobs.h) */
+    enum { COUNT, LANE, RANK, TIME, SEQ };
     const int rc = rows->next(rows);
 
     if (rc <= 0)
@@ -68,9 +61,6 @@ int jobq__sql_read_backlog_page(jobq__sql_rows *rows, jobq_backlog_page *page)
     return rows->copy(rows, LANE, page->out, &page->lane) ? 0 : jobq__error_nomem();
 }
 
-/* Stores in `watch` which of a worker's queues have work: a ready job, or a background task such as
- * firing a schedule. A row says in how many milliseconds the work is due, and for how many more
- * another worker holds the lock (the claim) that the task needs. */
 int jobq__sql_read_work(jobq__sql_rows *rows, jobq_watch *watch)
 {
     enum { QUEUE, DUE_IN, CLAIMED_FOR };
@@ -128,8 +118,6 @@ int jobq__sql_read_workers(jobq__sql_rows *rows, jobq_batch *out)
     return rc;
 }
 
-/* Reads one row per pause. Every row repeats two counters: the control version counts pauses,
- * restarts and cancel requests, and the generation only restarts. */
 int jobq__sql_read_control(jobq__sql_rows *rows, jobq_control *control)
 {
     enum { NOW, CONTROL_VERSION, GENERATION, QUEUE, UNTIL, ATTRIBUTION };
@@ -160,8 +148,6 @@ int jobq__sql_read_control(jobq__sql_rows *rows, jobq_control *control)
     return rc;
 }
 
-/* Reads entries of the dashboard's activity log until their weights add up to range->weight. A
- * weight is an entry's size, and is usually 1. */
 int jobq__sql_read_activity(jobq__sql_rows *rows, jobq_activity_range *range)
 {
     enum { QUEUE, LABEL, AT, WEIGHT, SUMS, PEAK = SUMS + JOBQ_ACTIVITY_SUMS, DATA };

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The lease token of the SQL drivers. A worker gets a token with each job that it reserves, and
- * returns it with the outcome. The driver can then tell whether that reservation is still in force.
+ * The lease token of the SQL drivers.
  */
 #ifndef JOBQ_DRIVER_SQL_TOKEN_H
 #define JOBQ_DRIVER_SQL_TOKEN_H
@@ -10,12 +9,11 @@
 
 /* The indexes of the token's three words. */
 enum {
-    JOBQ__TOKEN_SEQ, /* the job's primary key */
-    /* Whether the job's end may have to be written to the journal, the log of job events from which
-     * limits, batches and chains are updated. Only the MySQL driver sets this, to choose a
-     * statement before it has read the job. */
+    JOBQ__TOKEN_SEQ,
+    /* Whether the job's end may have to be written to the journal. Only the MySQL driver sets this,
+     * to choose a statement before it has read the job. */
     JOBQ__TOKEN_USES_JOURNAL,
-    JOBQ__TOKEN_NONCE /* a random number chosen for each reservation */
+    JOBQ__TOKEN_NONCE
 };
 
 static inline jobq_lease_token jobq__sql_token(int64_t seq, int64_t nonce, bool uses_journal)
