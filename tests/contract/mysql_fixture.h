@@ -12,8 +12,8 @@
 #ifndef JOBQ_TESTS_MYSQL_FIXTURE_H
 #define JOBQ_TESTS_MYSQL_FIXTURE_H
 
-#include "contract/contract.h"
-#include "contract/guarantees.h"
+#include "contract/shared/contract.h"
+#include "contract/shared/guarantees.h"
 
 #include <mysql.h>
 #include <stdio.h>

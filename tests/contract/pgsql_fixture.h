@@ -5,7 +5,7 @@
 #ifndef JOBQ_TESTS_PGSQL_FIXTURE_H
 #define JOBQ_TESTS_PGSQL_FIXTURE_H
 
-#include "contract/contract.h"
+#include "contract/shared/contract.h"
 
 #include <libpq-fe.h>
 #include <stdio.h>

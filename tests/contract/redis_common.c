@@ -17,7 +17,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "contract/guarantees.h"
+#include "contract/shared/guarantees.h"
 #include "driver/queue_tag.h"
 #include "util/clock.h"
 

@@ -5,7 +5,7 @@
 #ifndef JOBQ_TESTS_REDIS_COMMON_H
 #define JOBQ_TESTS_REDIS_COMMON_H
 
-#include "contract/contract.h"
+#include "contract/shared/contract.h"
 
 void test_capacity_is_exact_with_concurrent_producers(void **state);
 void test_set_capacity_during_pushes(void **state);

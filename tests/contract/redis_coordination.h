@@ -6,7 +6,7 @@
 #ifndef JOBQ_TESTS_REDIS_COORDINATION_H
 #define JOBQ_TESTS_REDIS_COORDINATION_H
 
-#include "contract/contract.h"
+#include "contract/shared/contract.h"
 #include "orchestration/coordinator/txn/txn.h"
 
 void test_tokens_and_marks_keep_all_bits(void **state);

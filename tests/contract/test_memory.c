@@ -2,7 +2,7 @@
  *
  * Runs the tests that every driver must pass (contract.c) on SQLite in memory.
  */
-#include "contract/contract.h"
+#include "contract/shared/contract.h"
 
 static const char *fresh_dsn(void)
 {

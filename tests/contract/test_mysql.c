@@ -3,8 +3,8 @@
  * Runs the driver contract suite on MariaDB or MySQL, and tests connecting, the schema and the
  * storage of strings.
  */
-#include "contract/coordination.h"
 #include "contract/mysql_fixture.h"
+#include "contract/shared/coordination.h"
 
 #include <arpa/inet.h>
 #include <netinet/in.h>

@@ -3,8 +3,8 @@
  * Tests the MySQL driver's coordination operations with locks, frozen clients and a large backlog,
  * and counts the statements of settlements and attachments.
  */
-#include "contract/coordination.h"
 #include "contract/mysql_fixture.h"
+#include "contract/shared/coordination.h"
 
 #include <jobqueue/inspect.h>
 #include <signal.h>

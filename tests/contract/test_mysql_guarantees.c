@@ -2,9 +2,9 @@
  *
  * Tests capacity, replacing unique keys and retention on MariaDB or MySQL.
  */
-#include "contract/guarantees.h"
 #include "contract/mysql_fixture.h"
-#include "contract/random_workload.h"
+#include "contract/shared/guarantees.h"
+#include "contract/shared/random_workload.h"
 
 #include <signal.h>
 #include <sys/wait.h>

@@ -2,8 +2,8 @@
  *
  * Tests the MySQL driver's diagnostics, and its cost in a store with many old jobs.
  */
-#include "contract/guarantees.h"
 #include "contract/mysql_fixture.h"
+#include "contract/shared/guarantees.h"
 #include "driver/schema.h"
 
 #include <jobqueue/inspect.h>

@@ -2,8 +2,8 @@
  *
  * Tests the application's own transactions on MariaDB or MySQL.
  */
-#include "contract/guarantees.h"
 #include "contract/mysql_fixture.h"
+#include "contract/shared/guarantees.h"
 
 #include <signal.h>
 #include <sys/wait.h>

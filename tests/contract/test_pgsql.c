@@ -8,8 +8,8 @@
  * result is 0 (stored), 1 (key conflict), 2 (replaced) or an error. shift() advances the server's
  * clock.
  */
-#include "contract/coordination.h"
 #include "contract/pgsql_fixture.h"
+#include "contract/shared/coordination.h"
 
 #include <netinet/in.h>
 #include <signal.h>

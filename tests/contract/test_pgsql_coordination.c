@@ -4,8 +4,8 @@
  * transactions that commit late or keep rows locked, and deleted rows that an old snapshot keeps in
  * the indexes. sql/functions/journal_read.sql explains the floor, and *_gaps.sql the gaps.
  */
-#include "contract/coordination.h"
 #include "contract/pgsql_fixture.h"
+#include "contract/shared/coordination.h"
 
 static PGconn *application;
 

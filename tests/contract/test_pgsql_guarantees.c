@@ -11,8 +11,8 @@
  * In raw SQL, `seq` is the primary key of a job, `rank` encodes its priority, and state 0 means
  * ready, delayed or reserved.
  */
-#include "contract/guarantees.h"
 #include "contract/pgsql_fixture.h"
+#include "contract/shared/guarantees.h"
 
 #include <locale.h>
 #include <signal.h>

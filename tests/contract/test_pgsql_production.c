@@ -6,8 +6,8 @@
  * SQL, job states are 0 (ready, delayed or reserved), 3 (done) and 4 (dead), and rank encodes the
  * priority. `fence` increases with each delivery.
  */
-#include "contract/guarantees.h"
 #include "contract/pgsql_fixture.h"
+#include "contract/shared/guarantees.h"
 
 #include <sys/wait.h>
 #include <unistd.h>

@@ -14,10 +14,10 @@
  * unique key to its owner and its successor. "{PREFIX}:routes" maps ids without a queue tag to
  * their queues.
  */
-#include "contract/guarantees.h"
-#include "contract/random_workload.h"
 #include "contract/redis_common.h"
 #include "contract/redis_coordination.h"
+#include "contract/shared/guarantees.h"
+#include "contract/shared/random_workload.h"
 #include "core/job/job_error.h"
 
 #include <netinet/in.h>

@@ -10,9 +10,9 @@
  * `seq` is the job's primary key, key_state 2 marks a successor, and relative deadlines count from
  * `deadline_base`.
  */
-#include "contract/contract.h"
-#include "contract/coordination.h"
-#include "contract/guarantees.h"
+#include "contract/shared/contract.h"
+#include "contract/shared/coordination.h"
+#include "contract/shared/guarantees.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -98,10 +98,10 @@ run_chaos() {
     check_seconds chaos "$seconds"
     export JOBQUEUE_TEST_SEED=${JOBQUEUE_TEST_SEED:-$((RANDOM * 32768 + RANDOM + 1))}
     build_all
-    build_target tests/integration/test_chaos
+    build_target tests/integration/failures/test_chaos
     cd "$ROOT" || return
     env JOBQ_SRCDIR="$ROOT" JOBQUEUE_BIN="$BUILD/.libs/jobqueue" LD_LIBRARY_PATH="$(library_path)" \
-        JOBQUEUE_CHAOS_SECONDS="$seconds" JOBQUEUE_CHAOS_WORKERS="${JOBQUEUE_CHAOS_WORKERS:-20}" "$BUILD/tests/integration/test_chaos" || return
+        JOBQUEUE_CHAOS_SECONDS="$seconds" JOBQUEUE_CHAOS_WORKERS="${JOBQUEUE_CHAOS_WORKERS:-20}" "$BUILD/tests/integration/failures/test_chaos" || return
     export JOBQUEUE_TEST_STEP_FAULTS=${JOBQUEUE_TEST_STEP_FAULTS:-$((4 * seconds))}
     python_exec -B -m pytest -qs --tb=short -p no:cacheprovider -p tests.selection tests/reliability/faults/{test_steps,test_saga_faults,broken_drivers}.py
 }

@@ -16,7 +16,9 @@ MAIN_TESTS=(
     integrations/laravel/tests/test_{dispatching,pool}.py
     integrations/symfony/tests/test_messenger.py
     tests/release/docs/test_{five_minutes,from_celery}.py
-    tests/integration/test_{job_lifecycle,limits,pool,rescue,signals,steps,timeouts,transactional_push}.c
+    tests/integration/worker/test_{job_lifecycle,pool,signals,timeouts}.c
+    tests/integration/features/test_{limits,steps,transactional_push}.c
+    tests/integration/failures/test_rescue.c
     python-ext/tests/test_{arguments,asyncio,flows,guarantees,payload,queue,steps,tasks,testing,transactions,undos,worker}.py
     tests/applications/interop/test_{action_selection,interop,parity}.py
     tests/interfaces/cli/{inspect,push}.bats

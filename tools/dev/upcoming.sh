@@ -35,7 +35,7 @@ upcoming_python() {
 upcoming_laravel() { upcoming_php laravel laravel/framework; }
 upcoming_symfony() { upcoming_php symfony symfony/messenger; }
 upcoming_django() { upcoming_python django environment.yml tests/applications/frameworks/test_django.py; }
-upcoming_celery() { upcoming_python celery environment-django52.yml tests/applications/frameworks/test_celery*.py; }
+upcoming_celery() { upcoming_python celery environment-django52.yml tests/applications/frameworks/celery/test_celery*.py; }
 
 upcoming() {
     local framework failed=0

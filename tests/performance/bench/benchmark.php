@@ -430,7 +430,7 @@ abstract class Benchmark
     /* Runs phases of the baseline program and returns its measurements. */
     protected function baseline(string ...$phases): array
     {
-        $program = "$this->build/tests/performance/bench/baseline_{$this->store->driver}";
+        $program = "$this->build/tests/performance/bench/baselines/baseline_{$this->store->driver}";
         $command = [$program, $this->store->baselineAddress(), (string) $this->scaled(100_000), ...$phases];
         exec(implode(' ', array_map(escapeshellarg(...), $command)), $lines, $status);
         if ($status !== 0) {

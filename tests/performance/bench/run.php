@@ -15,27 +15,27 @@
  */
 require __DIR__ . '/benchmark.php';
 require __DIR__ . '/stores.php';
-require __DIR__ . '/throughput.php';
-require __DIR__ . '/scheduling.php';
+require __DIR__ . '/groups/throughput.php';
+require __DIR__ . '/groups/scheduling.php';
 require __DIR__ . '/laravel_application.php';
-require __DIR__ . '/laravel.php';
+require __DIR__ . '/groups/laravel.php';
 require __DIR__ . '/application_benchmark.php';
-require __DIR__ . '/applications.php';
-require __DIR__ . '/mail.php';
-require __DIR__ . '/celery.php';
-require __DIR__ . '/peers.php';
+require __DIR__ . '/groups/applications.php';
+require __DIR__ . '/groups/mail.php';
+require __DIR__ . '/groups/celery.php';
+require __DIR__ . '/groups/peers.php';
 require __DIR__ . '/production_site.php';
-require __DIR__ . '/production.php';
-require __DIR__ . '/features.php';
-require __DIR__ . '/limits.php';
-require __DIR__ . '/capacity.php';
-require __DIR__ . '/bulk_actions.php';
-require __DIR__ . '/queues.php';
-require __DIR__ . '/store_workloads.php';
-require __DIR__ . '/orchestration.php';
-require __DIR__ . '/steps.php';
+require __DIR__ . '/groups/production.php';
+require __DIR__ . '/groups/features.php';
+require __DIR__ . '/groups/limits.php';
+require __DIR__ . '/groups/capacity.php';
+require __DIR__ . '/groups/bulk_actions.php';
+require __DIR__ . '/groups/queues.php';
+require __DIR__ . '/groups/store_workloads.php';
+require __DIR__ . '/groups/orchestration.php';
+require __DIR__ . '/groups/steps.php';
 require __DIR__ . '/dashboard_client.php';
-require __DIR__ . '/dashboard.php';
+require __DIR__ . '/groups/dashboard.php';
 require __DIR__ . '/compare_builds.php';
 
 const OPTIONS = ['--json', '--markdown', '--quick', '--against'];
@@ -512,7 +512,7 @@ function arguments(string $build, array $arguments): array
     ) {
         usage_error("--against={$options['--against']}: no build found; run ./dev build in that tree");
     }
-    $built = array_keys(array_filter(STORES, fn($store) => is_executable("$build/tests/performance/bench/baseline_$store[1]")));
+    $built = array_keys(array_filter(STORES, fn($store) => is_executable("$build/tests/performance/bench/baselines/baseline_$store[1]")));
     foreach (array_diff($names, $built) as $name) {
         usage_error("$name is not built: its client library was missing when the tree was configured");
     }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Durable steps in jobs from jobq_queue_reserve, on the memory store (rules S1-S10). Child jobs
- * have their own suite, and tests/integration/test_steps.c covers workers.
+ * have their own suite, and tests/integration/features/test_steps.c covers workers.
  *
  * "Reported:" marks a failure that users of another system have reported. Progress that is stored
  * inside an application's transaction (rails#55174) is tested in the bindings, which can see one.

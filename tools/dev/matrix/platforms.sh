@@ -47,21 +47,25 @@ platform_compile() {
         -isystem "$shared/include" -isystem "$shared/include/postgresql" -isystem "$shared/include/mariadb")
 }
 
+worker_test_sources() (
+    cd "$ROOT" && for name in "${WORKER_TESTS[@]}"; do echo tests/integration/*/"test_$name.c"; done
+)
+
 # platform_build PLATFORM COMPILER...: compiles the library with the SQLite driver, and the worker's tests
 platform_build() {
     local directory=$BUILD/platforms/$1
     shift
     rm -rf "$directory"
     (platform_prepare "$BUILD/platforms") &&
-        { listed_sources LIBRARY_C SQLITE_C HELPER_C AUDIT_C && printf 'tests/integration/test_%s.c\n' "${WORKER_TESTS[@]}"; } |
+        { listed_sources LIBRARY_C SQLITE_C HELPER_C AUDIT_C && worker_test_sources; } |
         platform_compile "$directory" "$@" -Wextra -DJOBQ_WITH_SQLITE=1 -DJOBQ_WITH_{REDIS,PGSQL,MYSQL}=0 &&
-        find "$directory" -name '*.o' ! -name 'tests-integration-test_*' -exec ar rcs "$directory/all.a" {} +
+        find "$directory" -name '*.o' ! -name 'tests-integration-*-test_*' -exec ar rcs "$directory/all.a" {} +
 }
 
 # platform_run PLATFORM TEST: links the test with the function PLATFORM_link, and runs it
 platform_run() {
     local directory=$BUILD/platforms/$1
-    "$1_link" -o "$directory/test_$2" "$directory/tests-integration-test_$2.c.o" "$directory/all.a" &&
+    "$1_link" -o "$directory/test_$2" "$directory"/tests-integration-*-"test_$2.c.o" "$directory/all.a" &&
         JOBQ_SRCDIR=$ROOT JOBQUEUE_TEST_STORES=sqlite "$ROOT/tests/run-test" "$directory/test_$2"
 }
 

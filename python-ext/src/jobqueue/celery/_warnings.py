@@ -3,7 +3,7 @@
 """Finds the settings that the worker ignores, so that it can name them when it starts.
 
 They are not errors, because the tasks still run.
-tests/applications/frameworks/celery_settings.toml classifies all of Celery's settings.
+tests/applications/frameworks/celery/celery_settings.toml classifies all of Celery's settings.
 """
 from __future__ import annotations
 

@@ -5,10 +5,13 @@ import json
 import os
 import shutil
 import subprocess
+import sys
 from pathlib import Path
 
-from recent_php import build_recent_php
 from runner import BUILD, HERE, ROOT, Runner
+
+sys.path.append(str(HERE.parent))
+from recent_php import build_recent_php  # noqa: E402
 
 
 @functools.cache

@@ -2,7 +2,7 @@
 
 /* SPDX-License-Identifier: MIT
  *
- * The producers of ../mail.php, which run in the Laravel application.
+ * The producers of ../groups/mail.php, which run in the Laravel application.
  */
 use Fixtures\MailJob;
 

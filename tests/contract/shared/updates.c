@@ -1,0 +1,581 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Tests that every driver must pass for deleting jobs and running them now by id (rule F4), for
+ * changing their queue (rule F11), and for listings that continue while their jobs are changed.
+ */
+#include "contract/shared/coordination.h"
+
+#include <jobqueue/inspect.h>
+#include <stdio.h>
+#include <string.h>
+
+enum { HOUR_MS = 3600000, DUE = JOBQ_STATES /* ready, but not yet moved by maintenance */ };
+
+static const jobq_update_params deletion = {.action = JOBQ_UPDATE_DELETE, .states = JOBQ_ANY_STATE};
+static const jobq_update_params run_now = {.action = JOBQ_UPDATE_RUN_NOW};
+
+static int update(jobq_update_params params, const char *id)
+{
+    const jobq_slice ids[] = {TEXT("unknown"), TEXT(id)};
+    int results[2];
+
+    params.ids = ids;
+    params.count = 2;
+    params.results = results;
+    assert_ok(jobq__store_update_jobs(store, &params));
+    assert_int_equal(results[0], JOBQ_ENOTFOUND);
+    return results[1];
+}
+
+/* Queue "q" must have no ready job if the job has to run to reach its state. */
+static void store_in_state(jobq_push item, int state)
+{
+    jobq_settlement end;
+
+    item.delay_ms = state == JOB_DELAYED || state == DUE ? HOUR_MS : 0;
+    if (state == JOB_BLOCKED)
+        item.group = TEXT("g");
+    assert_int_equal(push_item(&item), 0);
+    if (state == DUE)
+        pass_time(HOUR_MS + 1000, 0);
+    if (state != JOB_RESERVED && state != JOB_DONE && state != JOB_DEAD)
+        return;
+    end = settlement(reserve_one("w", "q", item.id.p),
+                     state == JOB_DONE ? JOBQ_OP_DONE : JOBQ_OP_DEAD);
+    end.keep_ms = HOUR_MS;
+    end.reason = state == JOB_DEAD;
+    end.history = end.stored_result = TEXT("detail");
+    if (state != JOB_RESERVED)
+        assert_int_equal(settle_with("w", &end), 0);
+}
+
+static void retry_later(const jobq_record *job, const char *awaited)
+{
+    jobq_batch out = {0};
+    jobq_attachments wait = {.queue = job->queue,
+                             .id = job->id,
+                             .worker = TEXT("w"),
+                             .token = job->token,
+                             .writes = &(jobq_kv){TEXT("k"), TEXT("v")},
+                             .write_count = 1,
+                             .awaited = jobq__slice_text(awaited),
+                             .out = &out};
+    jobq_settlement retry = settlement(job, JOBQ_OP_RETRY);
+
+    assert_ok(jobq__store_attachments(store, &wait));
+    jobq__batch_free(&out);
+    retry.delay_ms = HOUR_MS;
+    retry.awaits = awaited != NULL;
+    retry.counters.failures = 2;
+    assert_int_equal(settle_with("w", &retry), 0);
+}
+
+/* Stores the suspended job "owner" and its "successor". */
+static void store_owner_and_successor(void)
+{
+    jobq_push item = job_item("owner", "q");
+
+    item.unique = TEXT("key");
+    item.on_duplicate = JOBQ_DUPLICATE_REPLACE;
+    store_in_state(item, JOB_RESERVED);
+    item.id = TEXT("successor");
+    assert_int_equal(push_item(&item), ITEM_REPLACED);
+    retry_later(got.first, "signal");
+}
+
+/* ---- deleting -------------------------------------------------------------------------------- */
+
+/* Each push needs the id, the unique key and the capacity of the previous job. */
+static void test_update_deletes_only_in_the_given_states(void **state)
+{
+    jobq_push item = job_item("a", "q");
+
+    (void)state;
+    item.unique = TEXT("key");
+    set_queue_capacity(1);
+    for (int s = 0; s <= DUE; s++) {
+        jobq_update_params params = deletion;
+
+        if (s == JOB_RESERVED)
+            continue;
+        store_in_state(item, s);
+        params.states ^= JOBQ_STATE_BIT(s == DUE ? JOB_READY : s);
+        assert_int_equal(update(params, "a"), JOBQ_ENOTFOUND);
+        params.states ^= JOBQ_ANY_STATE;
+        params.dry_run = true;
+        assert_int_equal(update(params, "a"), 0);
+        params.dry_run = false;
+        assert_int_equal(update(params, "a"), 0);
+        assert_null(find_job("a"));
+        assert_int_equal(count_all_jobs("q"), 0);
+        contract_check();
+    }
+    push_job("b", "q");
+    assert_int_equal(push_item(&item), JOBQ_EFULL);
+}
+
+static void test_update_deletes_a_reserved_job_only_after_its_return(void **state)
+{
+    (void)state;
+    for (int rescues = 0; rescues < 2; rescues++) {
+        store_in_state(job_item("a", "q"), JOB_RESERVED);
+        assert_int_equal(update(deletion, "a"), JOBQ_ENOTFOUND);
+        if (rescues) {
+            pass_time(HOUR_MS, HOUR_MS);
+            maintain_all();
+        } else {
+            assert_int_equal(settle_op("w", got.first, JOBQ_OP_REQUEUE), 0);
+        }
+        assert_int_equal(update(deletion, "a"), 0);
+        assert_int_equal(count_all_jobs("q"), 0);
+        contract_check();
+    }
+}
+
+static void test_update_reports_deletions_in_the_journal(void **state)
+{
+    (void)state;
+    store_in_state(grouped_item("done", NULL, /* journaled */ true), JOB_DONE);
+    store_in_state(grouped_item("a", "g", /* journaled */ true), JOB_BLOCKED);
+    admit("g", 1, ADMITTED);
+    discard_journal();
+    assert_int_equal(update(deletion, "done"), 0);
+    assert_int_equal(update(deletion, "a"), 0);
+    expect_journal("", "g:1>0", "a:cleared");
+}
+
+static void test_update_passes_the_key_of_a_deleted_owner(void **state)
+{
+    (void)state;
+    store_owner_and_successor();
+    assert_int_equal(update(deletion, "owner"), 0);
+    maintain_without_rescue();
+    reserve_one("w", "q", "successor");
+    contract_check();
+}
+
+static void test_update_deletes_an_owner_together_with_its_successor(void **state)
+{
+    const jobq_slice ids[] = {TEXT("owner"), TEXT("successor"), TEXT("owner")};
+    jobq_update_params params = deletion;
+
+    (void)state;
+    params.count = 2;
+    params.results = (int[2]){0};
+    for (params.ids = ids; params.ids < ids + 2; params.ids++) {
+        store_owner_and_successor();
+        assert_ok(jobq__store_update_jobs(store, &params));
+        assert_true(params.results[0] == 0 && params.results[1] == 0);
+        assert_int_equal(count_all_jobs("q"), 0);
+        contract_check();
+    }
+}
+
+static void test_update_retries_the_first_of_the_jobs_that_share_a_key(void **state)
+{
+    const jobq_slice ids[] = {TEXT("first"), TEXT("second"), TEXT("elsewhere")};
+    int results[3];
+    jobq_update_params retry = {
+        .action = JOBQ_UPDATE_RETRY, .ids = ids, .count = 3, .results = results};
+
+    (void)state;
+    for (int i = 0; i < 3; i++) {
+        jobq_push item = job_item(ids[i].p, i < 2 ? "q" : "r");
+
+        item.unique = TEXT("key");
+        assert_int_equal(push_item(&item), 0);
+        assert_int_equal(cancel_job(ids[i].p, HOUR_MS), 0);
+    }
+    assert_ok(jobq__store_update_jobs(store, &retry));
+    assert_int_equal(results[0], 0);
+    assert_int_equal(results[1], JOBQ_EEXISTS);
+    assert_int_equal(results[2], 0);
+    assert_int_equal(find_job("second")->state, JOB_DEAD);
+}
+
+static void test_update_can_be_limited_to_plain_jobs(void **state)
+{
+    jobq_update_params params = deletion;
+
+    (void)state;
+    params.only_plain = true;
+    store_owner_and_successor();
+    store_in_state(grouped_item("member", NULL, /* journaled */ true), JOB_READY);
+    assert_int_equal(update(params, "owner"), JOBQ_EPENDING);
+    assert_int_equal(update(params, "member"), JOBQ_EPENDING);
+    assert_int_equal(update(params, "successor"), 0);
+    assert_int_equal(count_all_jobs("q"), 2);
+}
+
+/* ---- running now ----------------------------------------------------------------------------- */
+
+static void test_update_run_now_keeps_the_counters(void **state)
+{
+    jobq_push item = job_item("a", "q");
+
+    (void)state;
+    item.unique = TEXT("key");
+    store_in_state(item, JOB_RESERVED);
+    retry_later(got.first, /* awaited */ NULL);
+    assert_int_equal(update((jobq_update_params){JOBQ_UPDATE_RUN_NOW, .dry_run = true}, "a"), 0);
+    assert_int_equal(update(run_now, "a"), 0);
+    assert_int_equal(update(run_now, "a"), JOBQ_ENOTFOUND);
+    assert_int_equal(reserve_one("w", "q", "a")->counters.failures, 2);
+}
+
+static void test_update_run_now_blocks_a_job_with_a_group(void **state)
+{
+    (void)state;
+    store_in_state(grouped_item("a", "g", /* journaled */ false), JOB_DELAYED);
+    assert_int_equal(update(run_now, "a"), 0);
+    assert_int_equal(find_job("a")->state, JOB_BLOCKED);
+    expect_journal("g:1", "", "");
+}
+
+static void test_update_run_now_refuses_jobs_that_wait_for_more_than_time(void **state)
+{
+    (void)state;
+    store_owner_and_successor();
+    assert_int_equal(update(run_now, "owner"), JOBQ_EINVAL);
+    assert_int_equal(update(run_now, "successor"), JOBQ_EEXISTS);
+    assert_int_equal(count_jobs("q").delayed, 2);
+}
+
+static void run_a_now(int unused)
+{
+    (void)unused;
+    assert_int_equal(update(run_now, "a"), 0);
+}
+
+static void test_update_run_now_wakes_a_waiting_worker(void **state)
+{
+    const jobq_slice queue = TEXT("q");
+
+    (void)state;
+    store_in_state(job_item("a", "q"), JOB_DELAYED);
+    assert_int_equal(reserve_jobs("w", "q", 1), 0);
+    expect_wake_up((jobq_wait){.queues = &queue, .queue_count = 1, .poll_ms = 20, .wake_fd = -1},
+                   run_a_now, 0);
+}
+
+/* ---- paging ---------------------------------------------------------------------------------- */
+
+/* Removes the last job of each page from the listing: with the action, or else by cancelling it. */
+static void expect_every_job_listed(int state, const jobq_update_params *action)
+{
+    static const char *const ids[] = {"a", "b", "c", "d", "e", "f", "g"};
+    enum { JOBS = 7 };
+    jobq_batch listed = {0};
+    jobq_list_params list = {.queue = TEXT("q"),
+                             .state = (uint8_t)(state == DUE ? JOB_READY : state),
+                             .limit = 2,
+                             .out = &listed};
+
+    for (int i = 0; i < JOBS; i++) {
+        jobq_push item = job_item(ids[i], "q");
+
+        item.priority = (uint8_t)(i % 2);
+        store_in_state(item, state);
+    }
+    do {
+        list.after = list.next;
+        assert_ok(jobq__store_list(store, &list));
+        assert_int_equal(
+            action ? update(*action, listed.last->id.p) : cancel_job(listed.last->id.p, 0), 0);
+    } while (list.next.p);
+    assert_int_equal(listed.count, JOBS);
+    for (const jobq_record *job = listed.first; job; job = job->next)
+        update(deletion, job->id.p);
+    for (int i = 0; i < JOBS; i++)
+        assert_null(find_job(ids[i]));
+    jobq__batch_free(&listed);
+}
+
+static void test_update_between_pages_skips_no_job(void **state)
+{
+    (void)state;
+    expect_every_job_listed(JOB_DELAYED, &run_now);
+    expect_every_job_listed(JOB_DEAD, &(jobq_update_params){.action = JOBQ_UPDATE_RETRY});
+    for (int s = 0; s <= DUE; s++) {
+        if (s != JOB_RESERVED)
+            expect_every_job_listed(s, &deletion);
+        if (s != JOB_RESERVED && s != JOB_DONE && s != JOB_DEAD)
+            expect_every_job_listed(s, NULL);
+    }
+}
+
+static void test_update_leaves_a_job_that_has_run_since_it_was_read(void **state)
+{
+    static const int ops[] = {JOBQ_OP_REQUEUE, JOBQ_OP_RETRY, JOBQ_OP_DEAD};
+    jobq_update_params guarded = deletion;
+    int64_t fences[2] = {0};
+
+    (void)state;
+    guarded.fences = fences;
+    for (size_t i = 0; i < sizeof(ops) / sizeof(ops[0]); i++) {
+        push_job("a", "q");
+        fences[1] = find_job("a")->fence;
+        assert_int_equal(settle_op("w", reserve_one("w", "q", "a"), ops[i]), 0);
+        assert_int_equal(update(guarded, "a"), JOBQ_ENOTFOUND);
+        fences[1] = find_job("a")->fence;
+        assert_int_equal(update(guarded, "a"), 0);
+    }
+}
+
+/* ---- editing --------------------------------------------------------------------------------- */
+
+static int edit(jobq_update_params params, const char *header)
+{
+    const jobq_slice id = TEXT("a");
+    int result;
+
+    params.edit = (jobq_payload_edit){jobq__slice_text(header), TEXT("new body"), TEXT("edited")};
+    params.ids = &id;
+    params.count = 1;
+    params.results = &result;
+    assert_ok(jobq__store_update_jobs(store, &params));
+    return result;
+}
+
+static void test_update_edits_a_dead_or_delayed_job(void **state)
+{
+    (void)state;
+    for (int is_dead = 0; is_dead <= 1; is_dead++) {
+        const char *header = is_dead ? "new header" : NULL;
+        const jobq_record *job;
+
+        store_in_state(job_item("a", "q"), is_dead ? JOB_DEAD : JOB_DELAYED);
+        assert_int_equal(
+            edit(is_dead ? (jobq_update_params){.action = JOBQ_UPDATE_RETRY} : run_now, header), 0);
+        job = find_job("a");
+        assert_int_equal(job->history_count, 1 + is_dead);
+        assert_true(jobq__slice_equal(job->history[is_dead], TEXT("edited")));
+        job = reserve_one("w", "q", "a");
+        assert_true(jobq__slice_equal(job->header, jobq__slice_text(header)));
+        assert_true(jobq__slice_equal(job->body, TEXT("new body")));
+        assert_int_equal(settle_op("w", job, JOBQ_OP_DONE), 0);
+    }
+}
+
+static void test_update_edits_nothing_in_a_dry_run_or_a_refused_retry(void **state)
+{
+    jobq_update_params retry = {.action = JOBQ_UPDATE_RETRY, .dry_run = true};
+    jobq_push item = job_item("a", "q");
+
+    (void)state;
+    item.unique = TEXT("key");
+    store_in_state(item, JOB_DEAD);
+    assert_int_equal(edit(retry, NULL), 0);
+    item.id = TEXT("owner");
+    store_in_state(item, JOB_READY);
+    retry.dry_run = false;
+    assert_int_equal(edit(retry, NULL), JOBQ_EEXISTS);
+    assert_true(jobq__slice_equal(find_job("a")->body, item.body));
+    assert_int_equal(find_job("a")->history_count, 1);
+}
+
+/* ---- changing the queue ---------------------------------------------------------------------- */
+
+static int change_with(jobq_queue_change change, const char *id, int64_t fence)
+{
+    const jobq_slice ids[] = {TEXT("unknown"), TEXT(id)};
+    const int64_t fences[] = {0, fence}, times[] = {0, 1000};
+    int results[2], rc;
+
+    change.count = 2;
+    change.ids = ids;
+    change.fences = fences;
+    change.available_at_ms = times;
+    change.results = results;
+    rc = jobq__store_change_queue(store, &change);
+    if (rc == JOBQ_EUNSUPPORTED && strstr(jobq_error_message(jobq_error_last()), "Redis Cluster"))
+        skip_because("a Cluster cannot change the queue of a job");
+    assert_ok(rc);
+    assert_int_equal(results[0], JOBQ_ENOTFOUND);
+    contract_check();
+    return results[1];
+}
+
+static int change_queue(const char *id, const char *source, const char *target)
+{
+    return change_with((jobq_queue_change){TEXT(source), .target = TEXT(target)}, id, INT32_MAX);
+}
+
+/* Each push needs the unique key and the capacity of the previous job. */
+static void test_change_queue_keeps_the_job(void **state)
+{
+    static const int states[] = {JOB_READY, JOB_DELAYED, JOB_BLOCKED, JOB_DEAD, DUE};
+
+    (void)state;
+    set_queue_capacity(1);
+    for (size_t i = 0; i < sizeof(states) / sizeof(states[0]); i++) {
+        const char id[] = {(char)('a' + i), '\0'};
+        jobq_queue_change change = {TEXT("q"), TEXT(id), .dead = states[i] != JOB_DEAD};
+        jobq_push item = job_item(id, "q");
+        const jobq_record *job;
+        jobq_record old;
+
+        item.unique = TEXT("key");
+        store_in_state(item, states[i]);
+        old = *find_job(id);
+        assert_int_equal(change_with(change, id, 0), JOBQ_ENOTFOUND);
+        change.dead = !change.dead;
+        change.dry_run = true;
+        assert_int_equal(change_with(change, id, 0), 0);
+        change.dry_run = false;
+        assert_int_equal(change_with(change, id, 0), 0);
+        assert_int_equal(change_with(change, id, 0), JOBQ_ENOTFOUND);
+        job = find_job(id);
+        assert_string_equal(job->queue.p, id);
+        assert_int_equal(job->state, old.state);
+        assert_int_equal(job->available_at_ms,
+                         old.state == JOB_BLOCKED ? 1000 : old.available_at_ms);
+        assert_int_equal(job->enqueued_at_ms, old.enqueued_at_ms);
+        assert_int_equal(job->keep_until_ms, old.keep_until_ms);
+        assert_int_equal(job->history_count, old.history_count);
+        assert_int_equal(job->unique_role, old.unique_role);
+        assert_int_equal(count_all_jobs("q"), 0);
+        assert_int_equal(count_all_jobs(id), 1);
+    }
+}
+
+static void test_change_queue_takes_a_reserved_job_only_after_its_return(void **state)
+{
+    (void)state;
+    for (int rescues = 0; rescues < 2; rescues++) {
+        store_in_state(job_item("a", "q"), JOB_RESERVED);
+        assert_int_equal(change_queue("a", "q", "r"), JOBQ_ENOTFOUND);
+        assert_int_equal(cancel_job("a", 0), JOBQ_EEXISTS);
+        if (rescues) {
+            pass_time(HOUR_MS, HOUR_MS);
+            maintain_all();
+        } else {
+            assert_int_equal(settle_op("w", got.first, JOBQ_OP_REQUEUE), 0);
+        }
+        assert_int_equal(change_queue("a", "q", "r"), 0);
+        assert_int_equal(reserve_one("w", "r", "a")->fence, 2);
+        assert_int_equal(got.first->counters.stalls, rescues);
+        assert_int_not_equal(got.first->cancel, 0);
+        assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
+        contract_check();
+    }
+}
+
+static void test_change_queue_writes_both_journals(void **state)
+{
+    (void)state;
+    push_grouped("a", "g");
+    move_first("g", "g\2x", 0);
+    admit("g\2x", 1, ADMITTED);
+    discard_journal();
+    assert_int_equal(change_queue("a", "q", "r"), 0);
+    expect_journal("", "g\2x:1>0", "");
+    assert_int_equal(find_job("a")->state, JOB_BLOCKED);
+    assert_int_equal(find_job("a")->available_at_ms, 1000);
+    assert_int_equal(change_queue("a", "r", "q"), 0);
+    expect_journal("g:1", "", "");
+}
+
+static void test_change_queue_removes_the_default_group(void **state)
+{
+    (void)state;
+    push_grouped("a", "g");
+    move_first("g", "\1\2x", 0);
+    assert_int_equal(change_queue("a", "q", "r"), 0);
+    assert_null(reserve_one("w", "r", "a")->group.p);
+}
+
+static void test_change_queue_invalidates_a_peek(void **state)
+{
+    jobq_move move;
+
+    (void)state;
+    push_grouped("a", "g");
+    /* Later changes leave its available_at_ms alone. */
+    assert_int_equal(change_queue("a", "q", "r"), 0);
+    assert_int_equal(change_queue("a", "r", "q"), 0);
+    move = move_to(peek_lane("g", 1).jobs, "g\2x", 0);
+    assert_int_equal(change_queue("a", "q", "r"), 0);
+    commit_moves(&move, 1);
+    assert_string_equal(find_job("a")->group.p, "g");
+}
+
+static void test_change_queue_keeps_the_attachments(void **state)
+{
+    jobq_batch out = {0};
+    jobq_attachments signal = {.queue = TEXT("r"),
+                               .id = TEXT("a"),
+                               .writes = &(jobq_kv){TEXT("signal"), TEXT("v")},
+                               .write_count = 1,
+                               .read = true,
+                               .out = &out};
+    const jobq_queue_change change = {.source = TEXT("q"), .target = TEXT("r")};
+
+    (void)state;
+    store_in_state(job_item("a", "q"), JOB_RESERVED);
+    retry_later(got.first, "signal");
+    assert_int_equal(change_with(change, "a", /* fence */ 0), JOBQ_ENOTFOUND);
+    assert_int_equal(change_with(change, "a", /* fence */ 1), 0);
+    assert_ok(jobq__store_attachments(store, &signal));
+    jobq__batch_free(&out);
+    assert_int_equal(signal.item_count, 2);
+    assert_true(reserve_one("w", "r", "a")->has_attachments);
+    assert_int_equal(got.first->counters.failures, 2);
+}
+
+static void test_change_queue_respects_unique_keys(void **state)
+{
+    jobq_push item = job_item("other", "r");
+
+    (void)state;
+    store_owner_and_successor();
+    assert_int_equal(change_queue("owner", "q", "r"), JOBQ_EPENDING);
+    assert_int_equal(change_queue("successor", "q", "r"), JOBQ_EPENDING);
+    assert_int_equal(update(deletion, "successor"), 0);
+    item.unique = TEXT("key");
+    assert_int_equal(push_item(&item), 0);
+    assert_int_equal(change_queue("owner", "q", "r"), JOBQ_EEXISTS);
+    assert_int_equal(update(deletion, "other"), 0);
+    assert_int_equal(change_queue("owner", "q", "r"), 0);
+    assert_int_equal(push_item(&item), ITEM_CONFLICT);
+}
+
+static void test_change_queue_uses_capacity_and_keeps_the_id_in_use(void **state)
+{
+    jobq_push same = job_item("b", "r"), another = job_item("c", "q");
+
+    (void)state;
+    set_queue_capacity(2);
+    push_job("a", "q");
+    push_job("b", "r");
+    assert_int_equal(change_queue("b", "r", "q"), 0);
+    assert_int_equal(push_item(&another), JOBQ_EFULL);
+    assert_int_equal(push_item(&same), JOBQ_EEXISTS);
+}
+
+const struct CMUnitTest update_tests[] = {
+    cmocka_unit_test(test_update_deletes_only_in_the_given_states),
+    cmocka_unit_test(test_update_deletes_a_reserved_job_only_after_its_return),
+    cmocka_unit_test(test_update_reports_deletions_in_the_journal),
+    cmocka_unit_test(test_update_passes_the_key_of_a_deleted_owner),
+    cmocka_unit_test(test_update_deletes_an_owner_together_with_its_successor),
+    cmocka_unit_test(test_update_retries_the_first_of_the_jobs_that_share_a_key),
+    cmocka_unit_test(test_update_can_be_limited_to_plain_jobs),
+    cmocka_unit_test(test_update_run_now_keeps_the_counters),
+    cmocka_unit_test(test_update_run_now_blocks_a_job_with_a_group),
+    cmocka_unit_test(test_update_run_now_refuses_jobs_that_wait_for_more_than_time),
+    TEST_ON_STORES(test_update_run_now_wakes_a_waiting_worker, .with = JOBQ_FEATURE_SHARED),
+    cmocka_unit_test(test_update_between_pages_skips_no_job),
+    cmocka_unit_test(test_update_leaves_a_job_that_has_run_since_it_was_read),
+    cmocka_unit_test(test_update_edits_a_dead_or_delayed_job),
+    cmocka_unit_test(test_update_edits_nothing_in_a_dry_run_or_a_refused_retry),
+    cmocka_unit_test(test_change_queue_keeps_the_job),
+    cmocka_unit_test(test_change_queue_takes_a_reserved_job_only_after_its_return),
+    cmocka_unit_test(test_change_queue_writes_both_journals),
+    cmocka_unit_test(test_change_queue_removes_the_default_group),
+    cmocka_unit_test(test_change_queue_invalidates_a_peek),
+    cmocka_unit_test(test_change_queue_keeps_the_attachments),
+    cmocka_unit_test(test_change_queue_respects_unique_keys),
+    cmocka_unit_test(test_change_queue_uses_capacity_and_keeps_the_id_in_use),
+    {0},
+};
