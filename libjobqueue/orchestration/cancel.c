@@ -1,17 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Cancels jobs, for operators and for cancelled flows (chains, batches and graphs).
- *
- * A waiting job becomes dead, and a running job is asked to stop.
- *
- * A handler can divide its work into "steps", whose results the store keeps with the job as
- * "attachments". A step can have an "undo", a function that compensates it, such as the refund of a
- * charge. A job with such steps must not simply become dead: a worker first runs its undos
- * (steps/request_undo.h). A job without attachments has no steps, and therefore nothing to undo.
- *
- * Cancelling thus has two stages: read the job to see whether it has steps, and then change it. The
- * job is not locked in between, so a worker may run it meanwhile. jobq__cancel_member does both
- * stages. Actions call jobq__cancel_prepare for each job, and then jobq__cancel_execute once.
+ * A job with pending undos must not simply become dead (steps/request_undo.h). Cancelling therefore
+ * reads the job to see whether it has steps, and then changes it. The job is not locked in between,
+ * so a worker may run it meanwhile.
  */
 #include "orchestration/cancel.h"
 
@@ -42,7 +33,6 @@ int jobq__cancel_prepare(const jobq_record *record, int64_t keep_dead_ms, jobq__
     params->skip_with_attachments = !record->has_attachments;
     params->reason = JOBQ__REASON_CANCELLED;
     params->keep_ms = jobq__retry_keep_cancelled_ms(record, keep_dead_ms);
-    /* The failure hook is a new job that runs the application's `failed` callback. */
     params->failure_hook = jobq__failure_hook_build(arena, &dead_job);
     return params->id.p && params->failure_hook ? 0 : jobq__error_nomem();
 }
@@ -75,8 +65,7 @@ int jobq__cancel_execute(jobq__store *store, jobq_cancel_params *jobs, size_t n)
     return rc;
 }
 
-/* Reads the job into `batch`. Returns 0 or an error code, which is JOBQ_ENOTFOUND for an unknown id
- * or for one of the library's internal jobs. */
+/* Returns JOBQ_ENOTFOUND also for an internal job. */
 static int find_job(jobq__store *store, jobq_slice queue, jobq_slice id, jobq_batch *batch)
 {
     const int rc = jobq__store_find(store, queue, id, batch);
@@ -98,7 +87,6 @@ jobq__cancelled_job jobq__cancelled_job_of(const jobq_record *record)
     return job;
 }
 
-/* Makes a worker undo the job's steps if that is needed, and otherwise cancels it directly. */
 static int undo_or_cancel(jobq__store *store, const jobq_record *record, jobq_cancel_params *params)
 {
     const int undo = jobq__cancel_by_undoing(store, record, params->hard, params->skip_locked);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Cancels jobs. A waiting job becomes dead with the reason "cancelled", and a running job is asked
- * to stop. This is the common code of an operator's cancellation and of stopping a flow.
+ * Cancels jobs, for operators and for stopped flows. A waiting job becomes dead, and a running job
+ * is asked to stop.
  *
  * `keep_dead_ms` is the configured retention of dead jobs.
  */
@@ -13,9 +13,9 @@
 /* What the caller needs in order to follow up on a cancellation, for example to cancel the job's
  * children. It describes the job as it was just before. */
 typedef struct {
-    char queue[129];    /* the name of its queue, NUL-terminated */
+    char queue[129];
     bool was_delivered; /* a worker has fetched it at least once, so it may have children */
-    bool is_journaled;  /* the store logs its end, so that its flow can react */
+    bool is_journaled;
 } jobq__cancelled_job;
 
 jobq__cancelled_job jobq__cancelled_job_of(const jobq_record *record);

@@ -1,23 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Gives fetched jobs back to the store if a pause, concurrency limit or rate limit keeps them from
- * starting. Workers fetch such jobs because producers do not know the limits, and push jobs as
- * ready.
- *
- * Such a job becomes "blocked": it waits in a named list, a "lane", until it is "admitted", which
- * counts it against its limit and makes it ready again. Suppose that a queue may run 5 jobs at a
- * time, and that its SendMail jobs are paused. jobq__job_must_block (blocking.h) then decides:
+ * Suppose that a queue may run 5 jobs at a time, and that its SendMail jobs are paused.
+ * jobq__job_must_block (blocking.h) then decides:
  *
  *     fetched job            must wait for        as shown by    is blocked in
  *     SendMail               the pause            record->hold   record->hold->lane
  *     Resize, just pushed    the queue's limit    queue_flags    the default lane
  *     Resize, admitted       nothing
- *
- * The first job is "held": it is stopped by a pause or limit that covers only some jobs of the
- * queue. Its own lane keeps it out of the way of the others. jobq__mark_held_jobs sets record->hold
- * after a fetch, in memory only.
- *
- * One store call, the "exchange", both fetches jobs and gives them back.
  */
 #include "orchestration/coordinator/blocking.h"
 
@@ -34,15 +23,12 @@ static jobq_slice new_lane_if_blocked(const jobq_record *record)
     return record->hold ? record->hold->lane : jobq__slice_text(JOBQ__DEFAULT_GROUP);
 }
 
-/* Returns what the worker stores, in place of "done" or "retry", to block a fetched job. */
 jobq__disposition jobq__block_disposition(const jobq_record *record)
 {
     return (jobq__disposition){
         .op = JOBQ_OP_BLOCK, .counters = record->counters, .lane = new_lane_if_blocked(record)};
 }
 
-/* Gives all fetched jobs back to the store without running them: blocks those that must wait, and
- * requeues the others. A settlement is the request that ends one reservation. */
 int jobq__return_jobs(jobq__store *store, const jobq_exchange *fetch, uint8_t queue_flags)
 {
     jobq_settlement *const settlements =
@@ -68,8 +54,7 @@ int jobq__return_jobs(jobq__store *store, const jobq_exchange *fetch, uint8_t qu
     return jobq__store_exchange(store, &exchange);
 }
 
-/* The metrics count a push when the job is first fetched, so every fetch must do this. `fence`
- * numbers a job's deliveries. */
+/* The metrics count a push when the job is first fetched, so every fetch must do this. */
 static void count_pushes(jobq__metrics_buffer *metrics, jobq_slice queue,
                          const jobq_exchange *fetch)
 {
@@ -91,11 +76,6 @@ static bool is_mostly_held(const jobq_batch *batch)
     return held > others;
 }
 
-/* When a limit is set on a long queue, ordinary fetches would block its jobs only a few at a time.
- * This fetches a large batch just to block the jobs that must wait, and requeues the rest.
- *
- * Returns 1 if the caller should repeat the call: most jobs were held, and more of those may be in
- * the way of jobs that could run. Otherwise returns 0 or an error code. */
 int jobq__block_ready_jobs(jobq__store *store, jobq_slice worker, int64_t lease_ms,
                            jobq_slice queue, jobq__metrics_buffer *metrics)
 {

@@ -1,11 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Gives fetched jobs back to the store if a pause, concurrency limit or rate limit keeps them from
- * starting. Workers fetch such jobs because producers do not know the limits, and push jobs as
- * ready.
- *
- * The job then waits in the state "blocked" until it is "admitted": counted against its limit and
- * made ready again. record->admission holds flags about this, or 0 if the job was not admitted.
+ * Gives fetched jobs back to the store if a pause or limit keeps them from starting. Workers fetch
+ * such jobs because producers do not know the rules.
  */
 #ifndef JOBQ_ORCHESTRATION_COORDINATOR_BLOCKING_H
 #define JOBQ_ORCHESTRATION_COORDINATOR_BLOCKING_H
@@ -14,9 +10,7 @@
 #include "core/metrics.h"
 #include "orchestration/coordinator/hold.h"
 
-/* Whether a fetched job must be blocked instead of started. `queue_flags` (JOBQ_QUEUE_*) comes from
- * the queue's status in the fetch. Call jobq__mark_held_jobs first, which marks a job as "held" if
- * a pause or limit for particular jobs stops it. */
+/* `queue_flags` comes from the queue's status in the fetch. Call jobq__mark_held_jobs first. */
 static inline bool jobq__job_must_block(const jobq_record *record, uint8_t queue_flags)
 {
     if (record->hold)
@@ -28,12 +22,11 @@ static inline bool jobq__job_must_block(const jobq_record *record, uint8_t queue
     return queue_flags & JOBQ_QUEUE_LIMITED; /* a limit on the whole queue */
 }
 
-/* Returns the outcome that a worker must store to block such a job. It is valid as long as the
- * record is. */
+/* The result is valid as long as the record is. */
 jobq__disposition jobq__block_disposition(const jobq_record *record);
 
 /* Gives all fetched jobs back to the store: blocks those that must wait for an admission, and
- * requeues the others. Returns 0 or an error code. */
+ * requeues the others. */
 int jobq__return_jobs(jobq__store *store, const jobq_exchange *fetch, uint8_t queue_flags);
 
 /* When a limit is set on a long queue, ordinary fetches would block its jobs only a few at a time.

@@ -1,13 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Runs the coordinator from an API call, instead of waiting for a worker to run it. The coordinator
- * is the code that applies a queue's limits, schedules and flows, in iterations called "rounds"
- * (round.h).
- *
- * It also applies "deferred" pushes: an application has committed them in its own database
- * transaction, but they are not jobs yet (deferred.h). A call that lists jobs, for example, must
- * catch up first, or it would miss the new jobs.
- */
+/* SPDX-License-Identifier: MIT */
 #include "orchestration/coordinator/catch_up.h"
 
 #include <string.h>
@@ -20,9 +11,6 @@
 
 enum { CATCH_UP_PAUSE_MS = 5, DROP_GROUPS_TIMEOUT_MS = 5 * JOBQ__CATCH_UP_MS };
 
-/* Runs rounds until no work is left or the timeout expires. Errors are ignored, because workers
- * will do the same work later. Returns true if deferred pushes remain because a job is locked: for
- * example, a push must replace a job whose row another transaction is changing. */
 bool jobq__coordinator_catch_up(jobq__store *store, jobq_slice queue, int64_t timeout_ms)
 {
     const int64_t until_ms = jobq__clock_mono_ms() + timeout_ms;
@@ -33,8 +21,8 @@ bool jobq__coordinator_catch_up(jobq__store *store, jobq_slice queue, int64_t ti
 
         if (is_caught_up || jobq__clock_mono_ms() >= until_ms)
             break;
-        /* An immediate round would achieve nothing if another process has locked this queue, or if
-         * the remaining work is not due yet, such as the retry of a message to another queue. */
+        /* An immediate round would achieve nothing if another process has the claim, or if the
+         * remaining work is not due yet, such as the retry of a message to another queue. */
         if (!round.committed || round.status.due_at_ms > round.now_ms)
             jobq__fd_wait(/* only sleep */ -1, CATCH_UP_PAUSE_MS);
     }
@@ -42,18 +30,14 @@ bool jobq__coordinator_catch_up(jobq__store *store, jobq_slice queue, int64_t ti
     return round.found_locked_job;
 }
 
-/* A round examines only some groups. Others may remain if it has tried to make jobs ready
- * (`added`), has passed over deleted jobs, or has left work for the next round. */
+/* A round examines only some groups. */
 static bool may_have_more_groups(const jobq__round_params *round)
 {
     return round->added > 0 || round->has_skipped_jobs || round->unfinished;
 }
 
-/* Deletes the state that limits have left in an emptied queue, which would otherwise stay listed.
- *
- * The coordinator keeps state for each group of jobs that share a limit, and is not told when the
- * waiting ("blocked") jobs of a group are deleted. It learns that a group is empty only by trying
- * to make its jobs ready, so these rounds ask for as many jobs as possible. */
+/* The coordinator is not told when blocked jobs are deleted. It learns that a group is empty only
+ * by trying to admit its jobs, so these rounds ask for as many as possible. */
 void jobq__coordinator_drop_empty_groups(jobq__store *store, jobq_slice queue)
 {
     const int64_t until_ms = jobq__clock_mono_ms() + DROP_GROUPS_TIMEOUT_MS;
@@ -75,9 +59,7 @@ void jobq__coordinator_drop_empty_groups(jobq__store *store, jobq_slice queue)
 
 /* ---- deferred pushes and signals (deferred.h) ------------------------------------------------ */
 
-/* Applies the deferred pushes and signals of `queue`, or of all queues if queue.p is NULL. If a job
- * that they must change is locked, this tries again, at most `lock_retries` times in total.
- * Returns 0 or an error code. */
+/* `lock_retries` is the total for all queues. */
 static int apply_deferred(jobq__store *store, jobq_slice queue, int lock_retries)
 {
     jobq_batch queues = {0};
@@ -111,10 +93,6 @@ int jobq__deferred_await(jobq__store *store, jobq_slice queue)
 }
 
 /* ---- fetched jobs that a deferred push replaces ---------------------------------------------- */
-
-/* Suppose that a job with the unique key "report:7" is ready, and the application commits a push
- * that replaces it with new arguments. Until a round applies the push, a worker can still fetch the
- * old job. jobq__deferred_refetch is called after a fetch, so that the old job does not run. */
 
 static bool has_fetched_unique_job(const jobq_exchange *fetch, jobq_slice queue)
 {
@@ -161,8 +139,6 @@ static void clear_fetch_results(jobq_exchange *fetch)
     memset(fetch->status, 0, fetch->queue_count * sizeof(*fetch->status));
 }
 
-/* If a deferred push may replace a fetched job, this requeues all fetched jobs, applies the pushes
- * and fetches again. Returns 0 or an error code. */
 int jobq__deferred_refetch(jobq__store *store, jobq_exchange *fetch)
 {
     jobq_exchange second_fetch = *fetch; /* writes to the same `out` and `status` buffers */
@@ -176,8 +152,7 @@ int jobq__deferred_refetch(jobq__store *store, jobq_exchange *fetch)
         return rc;
     clear_fetch_results(fetch);
 
-    /* The store call that fetches jobs (an "exchange") also reports the worker's finished and
-     * running jobs. The first call has reported them, so the second call must not. */
+    /* The first exchange has already reported the finished and running jobs. */
     second_fetch.settle_count = second_fetch.running_count = 0;
     rc = jobq__deferred_apply(store, /* all queues */ jobq__slice(NULL, 0));
     if (rc >= 0)

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Runs the coordinator for a caller that cannot wait for a worker to do so. The coordinator is the
- * background work that applies a queue's limits, fires its schedules and advances its chains and
- * batches. It works in iterations called "rounds" (round.h).
+ * Runs rounds for an API call that cannot wait for a worker to do so.
  */
 #ifndef JOBQ_ORCHESTRATION_COORDINATOR_CATCH_UP_H
 #define JOBQ_ORCHESTRATION_COORDINATOR_CATCH_UP_H
@@ -13,25 +11,19 @@
  * until no work is left or the timeout expires. Errors are ignored, because workers will do the
  * same work later.
  *
- * The result does not mean success. It is true if deferred operations (see below) remain because
- * another transaction has locked a job that they must change. */
+ * The result does not mean success. It is true if deferred operations remain because another
+ * transaction has locked a job that they must change. */
 bool jobq__coordinator_catch_up(jobq__store *store, jobq_slice queue, int64_t timeout_ms);
 enum { JOBQ__CATCH_UP_MS = 1000 }; /* the usual timeout */
 
-/* Call this after moving all jobs out of a queue. Limits keep counters for each group of jobs, such
- * as a tenant's, and these would keep the empty queue listed until a worker serves it. This catches
- * up, and then deletes the counters unless a job still waits for a limit. */
+/* Call this after moving all jobs out of a queue, which the state of its groups would otherwise
+ * keep listed. Catches up, and deletes that state unless a job is still blocked. */
 void jobq__coordinator_drop_empty_groups(jobq__store *store, jobq_slice queue);
 
 /* ---- deferred operations --------------------------------------------------------------------- */
 
-/* Inside the application's own transaction, looking for a duplicate job or sending a signal (a
- * value for which a job can wait) would lock rows until the commit. Such a push or signal is
- * "deferred": the transaction only stores a message, and a later round applies it (deferred.h). */
-
 /* Applies the deferred operations of `queue`, or of all queues if queue.p is NULL. A call that
- * lists jobs, for example, would otherwise miss committed pushes. Returns 0, or an error code if
- * the store cannot be read. */
+ * lists jobs, for example, would otherwise miss committed pushes. */
 int jobq__deferred_apply(jobq__store *store, jobq_slice queue);
 
 /* Like jobq__deferred_apply, but tries again for about a second if a locked job is in the way. This

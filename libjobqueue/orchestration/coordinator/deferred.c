@@ -1,18 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Pushes and signals that an application makes inside its own database transaction. A signal is a
- * named value that is sent to a job, which can wait for it.
- *
- * Checking a unique key or delivering a signal there would lock rows until the application commits.
- * The operation is therefore deferred: the transaction only inserts a message into the queue's
- * journal (its event log). The coordinator, which reads the journal in iterations called "rounds"
- * (round.h), applies the message after the commit.
- *
- * This file encodes and applies those messages. Their first byte, the "owner", tells pushes and
- * signals from each other and from the messages of other modules.
- *
- * jobq__txn_fail(txn, rc) fails the round's transaction only if `rc` is an error.
- */
+/* SPDX-License-Identifier: MIT */
 #include "orchestration/coordinator/deferred.h"
 
 #include <string.h>
@@ -45,7 +31,7 @@ int jobq__deferred_encode_signal(jobq__buf *out, const char *id, const char *nam
 {
     jobq__buf_reset(out);
     jobq__buf_addc(out, JOBQ__OWNER_SIGNALS);
-    /* The token is an idempotency key for the delivery. It must not be 0, which means none. */
+    /* A token of 0 would mean none. */
     jobq__encode_int(out, token ? token : (int64_t)(jobq__rng_u64() | 1));
     jobq__encode_bytes(out, jobq__slice(id, strlen(id) + 1)); /* with the NUL */
     jobq__encode_bytes(out, jobq__slice(name, strlen(name) + 1));
@@ -63,8 +49,6 @@ static bool is_message_for(const jobq_journal_entry *entry, jobq__owner owner)
     return entry->kind == JOBQ_JOURNAL_MESSAGE && jobq__decode_byte(&in) == owner;
 }
 
-/* Returns how many entries one round can apply: those before the first signal that follows a push.
- * The push may create the signal's job, which exists only after this round has committed. */
 size_t jobq__deferred_count_processable(const jobq_journal_entry *entries, size_t count)
 {
     bool has_push = false;
@@ -77,7 +61,7 @@ size_t jobq__deferred_count_processable(const jobq_journal_entry *entries, size_
     return count;
 }
 
-/* Decodes a push and adds it to the round's commit. Its delay counts from `pushed_at_ms`. */
+/* The push's delay counts from `pushed_at_ms`. */
 static void apply_push(jobq__txn *txn, jobq__decoder *in, int64_t pushed_at_ms)
 {
     const bool driver_defers_pushes = jobq__store_driver(txn->store)->deferred_queues != NULL;
@@ -117,8 +101,8 @@ static void apply_push(jobq__txn *txn, jobq__decoder *in, int64_t pushed_at_ms)
     jobq__txn_push(txn, &push);
 }
 
-/* Decodes a signal and delivers it at once, outside the round's commit. If that commit fails, the
- * next round delivers it again, and the duplicate is recognized by its token. */
+/* The signal is delivered outside the round's commit. If that commit fails, the next round delivers
+ * it again, and the duplicate is recognized by its token. */
 static void deliver_signal(jobq__txn *txn, jobq__decoder *in)
 {
     const int64_t token = jobq__decode_int(in);
@@ -143,7 +127,6 @@ static void deliver_signal(jobq__txn *txn, jobq__decoder *in)
         jobq__txn_fail(txn, rc);
 }
 
-/* Applies the pushes and signals among the round's entries. Returns the number of signals. */
 size_t jobq__deferred_run(const jobq__round *round)
 {
     size_t signals = 0;

@@ -1,14 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Pushes and signals that an application makes inside its own database transaction. A signal is a
- * named value, such as an approval, that is sent to a job which can wait for it.
+ * Pushes and signals that an application makes inside its own database transaction.
  *
- * Looking for a duplicate job, or delivering a signal, would lock rows until the application
- * commits. The operation is therefore deferred:
- *
- * 1. The application's transaction only inserts a message into the queue's journal, its event log.
- * 2. Once that is committed, the coordinator (background work that the workers share) reads the
- *    message and performs the operation. One iteration of the coordinator is a "round" (round.h).
+ * Checking a unique key or delivering a signal there would lock rows until the application commits.
+ * Its transaction therefore only adds a message to the journal, and a round performs the operation.
  */
 #ifndef JOBQ_ORCHESTRATION_COORDINATOR_DEFERRED_H
 #define JOBQ_ORCHESTRATION_COORDINATOR_DEFERRED_H

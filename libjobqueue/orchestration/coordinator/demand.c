@@ -1,22 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides, after each fetch (a jobq_exchange), whether a worker should have blocked jobs made
- * ready, and how many.
- *
- * A job that has a group, such as a customer, or is under a concurrency or rate limit, waits in the
- * state "blocked". Workers take turns to run a "round" of the coordinator, which "admits" such
- * jobs: it makes them ready and counts them against their limits. Ordinary jobs need no admission.
- *
- * A round admits only about as many jobs as the worker asks for, its "demand". Otherwise a new
- * customer would wait behind another's backlog of ready jobs. If a fetch wants 10 jobs:
+ * If a fetch wants 10 jobs:
  *
  *     it gets                      demand   because
  *     3 jobs                       20       nothing is ready now; this covers two more fetches
  *     10 admitted jobs             0        more may be ready
  *     4 admitted and 6 ordinary    6        blocked jobs must not starve behind ordinary ones
- *
- * The fetch also returns each queue's flags (JOBQ_QUEUE_*), which the last round has stored. They
- * tell jobq__round_has_work whether another round would achieve anything.
  */
 #include "orchestration/coordinator/demand.h"
 
@@ -29,7 +18,6 @@ static void count_fetched_job(jobq__queue_demand *counts, const jobq_record *rec
     if (record->admission)
         return;
     counts->unadmitted++;
-    /* Producers do not know the limits, so a job that needs an admission may be pushed as ready. */
     if (jobq__job_must_block(record, queue_flags))
         counts->to_block++;
 }
@@ -41,17 +29,12 @@ static size_t demand_for_fairness(size_t unadmitted, uint8_t queue_flags)
     return queue_flags & JOBQ_QUEUE_LIMITED ? 0 : unadmitted;
 }
 
-/* Returns the lowest priority worth admitting after a full fetch, or 0 for any. If the `last` job
- * from this queue has priority 5, more like it may be ready. An admitted job of priority 4 would
- * wait behind them while it counts against its limit.
- *
- * Groups take turns, so one group's priority sets no minimum for the others. */
+/* Groups take turns, so one group's priority sets no minimum for the others. */
 static uint8_t min_priority_to_admit(const jobq_record *last)
 {
     return last && !jobq__group_is_user_defined(last->group) ? last->priority : 0;
 }
 
-/* Computes the demand of each queue of a fetch. `out` has one element per queue. */
 void jobq__demand_measure(const jobq_exchange *exchange, jobq__queue_demand *out)
 {
     const jobq_record *record = exchange->out->first;
@@ -78,8 +61,8 @@ void jobq__demand_measure(const jobq_exchange *exchange, jobq__queue_demand *out
     }
 }
 
-/* A round has work if a timer or event is due, if it can admit jobs, or if it can "revoke" some:
- * block admitted jobs again because they are below min_priority.
+/* A round has work if a timer or event is due, if it can admit jobs, or if it can revoke admissions
+ * below min_priority.
  *
  * HAS_RUNNABLE says that the limits would let some blocked job run, but not at which priority. To
  * avoid a useless round after every fetch, a round that leaves nothing to do at its min_priority

@@ -1,12 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Works out, after each fetch (a jobq_exchange), how many more jobs a worker should ask to have
- * admitted: its "demand".
- *
- * A job that has a group (such as a customer), or to which a limit applies, waits in the state
- * "blocked". The coordinator (round.h) "admits" it when the limits allow, which makes it ready. It
- * admits only about as many jobs as the workers can take. The ready queue thus stays short, and a
- * new customer does not wait behind another customer's backlog.
+ * Works out a worker's demand after a fetch. Rounds admit only about as many jobs as the workers
+ * can take, so that a new group does not wait behind another's backlog of ready jobs.
  */
 #ifndef JOBQ_ORCHESTRATION_COORDINATOR_DEMAND_H
 #define JOBQ_ORCHESTRATION_COORDINATOR_DEMAND_H
@@ -32,9 +27,8 @@ typedef struct {
 /* Call this after a successful fetch. Fills one element of `out` for each of its queues. */
 void jobq__demand_measure(const jobq_exchange *exchange, jobq__queue_demand *out);
 
-/* Whether a run of the coordinator (a "round") has work to do in a queue. `status` is from the
- * fetch; `demand` and `min_priority` are from jobq__demand_measure. Another process may already be
- * doing that work. */
+/* `status` is from the fetch; `demand` and `min_priority` are from jobq__demand_measure. Another
+ * process may already be doing the work. */
 bool jobq__round_has_work(const jobq_queue_status *status, size_t demand, uint8_t min_priority,
                           int64_t now_ms);
 

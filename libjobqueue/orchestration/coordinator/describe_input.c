@@ -1,9 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Describes a timer or an entry of the journal (a queue's event log), for the warning that it could
- * not be processed. These are the two kinds of "input" to the background work on a queue's limits,
- * schedules and flows (chains and batches).
- */
+/* SPDX-License-Identifier: MIT */
 #include "orchestration/coordinator/describe_input.h"
 
 #include <jobqueue/flow.h>
@@ -30,8 +25,6 @@ static jobq_slice find_flow_id(jobq_slice bytes)
     return jobq__slice(NULL, 0);
 }
 
-/* A timer belongs to a schedule, a flow, or the limit of a group of jobs, such as a customer's.
- * jobq__lane_group removes the internal suffix that a name may have. */
 static input_description describe_timer(jobq_kv stored)
 {
     jobq__timer timer;

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Describes a timer or an entry of the journal (a queue's event log), for the warning that it could
- * not be processed. These are the two kinds of "input" to the background work on a queue's limits,
- * schedules and flows (chains and batches).
+ * Describes an input for the warning that it could not be processed.
  */
 #ifndef JOBQ_ORCHESTRATION_COORDINATOR_DESCRIBE_INPUT_H
 #define JOBQ_ORCHESTRATION_COORDINATOR_DESCRIBE_INPUT_H

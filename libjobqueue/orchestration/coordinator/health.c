@@ -1,10 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * The check of `jobqueue doctor` for a queue's coordinator, the code that applies limits, schedules
- * and flows (round.h). It reports the error of the coordinator's last run if that failed. It also
- * lists the timers and events that could not be processed and were set aside for a retry
- * (txn/aside.h). Both are read from the queue's key-value map.
- */
+/* SPDX-License-Identifier: MIT */
 #include "orchestration/coordinator/health.h"
 
 #include "orchestration/coordinator/describe_input.h"

@@ -1,31 +1,20 @@
-/* SPDX-License-Identifier: MIT
- *
- * Finds the fetched jobs that must not start because of a pause or limit (a "rule") for only some
- * jobs of their queue. Workers do fetch such jobs, because producers do not know the rules.
- *
- * Suppose that the job name SendMail has a rate limit. The name, tag or argument by which a rule
- * chooses its jobs is its "selector". A SendMail job is then fetched twice:
- *
- * 1. The first time, this file marks it as "held", and the worker gives it back to the store.
- * 2. There it waits in a list, a "lane". A lane's name is the jobs' group (such as a customer, or
- *    else JOBQ__DEFAULT_GROUP) with their selectors as a suffix: here, default group + SendMail.
- * 3. When the limit has room, the job is counted against it and becomes ready again.
- * 4. At the second fetch, record->group has the name of that lane. Its suffix proves that the job
- *    has passed the SendMail limit, so the job starts.
- */
+/* SPDX-License-Identifier: MIT */
 #include "orchestration/coordinator/hold.h"
 
 #include "orchestration/limits/selectors.h"
 #include "util/error.h"
 
-/* Whether a fetched job that matches the set `selectors` must not start. */
+/* Whether a fetched job that matches `selectors` must not start.
+ *
+ * If the name SendMail has a rate limit, such a job is fetched twice. The first time it is held,
+ * and blocked in a lane whose suffix names SendMail. After its admission, that suffix proves that
+ * it has passed the limit. */
 static bool is_held(const jobq__txn *txn, const jobq__shared_rules *rules,
                     const jobq_record *record, jobq_slice selectors)
 {
-    /* The job has passed only the limits that its lane's suffix names. */
     if (!jobq__selectors_include(jobq__lane_suffix(record->group), selectors))
         return true;
-    /* It has passed them all, but a selector or its group may have been paused since. */
+    /* It has passed all its limits, but a selector or its group may have been paused since. */
     for (jobq_slice id; jobq__selectors_next(&selectors, &id);)
         if (jobq__rule_for_selector(txn, rules, id).paused_until_ms)
             return true;
@@ -33,7 +22,7 @@ static bool is_held(const jobq__txn *txn, const jobq__shared_rules *rules,
 }
 
 /* hold->lane is for a job that has no lane yet, and so no group. Any other job first returns to the
- * lane in record->group (blocking.c). */
+ * lane in record->group. */
 static void mark_as_held(jobq__txn *txn, jobq_batch *fetched, jobq_record *record,
                          jobq_slice selectors)
 {
@@ -46,8 +35,7 @@ static void mark_as_held(jobq__txn *txn, jobq_batch *fetched, jobq_record *recor
         jobq__txn_fail(txn, jobq__error_nomem());
 }
 
-/* Sets `hold` in the fetched jobs of the transaction's queue that must not start. If the queue's
- * rules are unreadable, none may start. */
+/* If the queue's rules are unreadable, no job may start. */
 static void mark_held_in_queue(jobq__txn *txn, jobq_batch *fetched)
 {
     jobq__shared_rules rules;
@@ -74,7 +62,7 @@ int jobq__mark_held_jobs(jobq__store *store, const jobq_exchange *fetch)
     int rc = 0;
 
     for (size_t i = 0; fetch->status && i < fetch->queue_count && rc == 0; i++) {
-        jobq__txn txn; /* only reads the queue's rules, and remembers an error */
+        jobq__txn txn;
 
         /* A queue without this flag has neither selectors nor paused groups. */
         if (!(fetch->status[i].flags & JOBQ_QUEUE_SELECTIVE))

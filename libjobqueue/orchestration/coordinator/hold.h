@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Checks fetched jobs against the pauses and limits that apply only to some jobs of a queue, such
- * as those named SendMail. A job that must wait for one of them is "held". That is only a note in
- * memory; the worker must then give the job back to the store (blocking.h).
+ * Compares fetched jobs with the rules for selectors and paused groups.
  */
 #ifndef JOBQ_ORCHESTRATION_COORDINATOR_HOLD_H
 #define JOBQ_ORCHESTRATION_COORDINATOR_HOLD_H
@@ -10,11 +8,11 @@
 #include "driver/driver.h"
 
 struct jobq__hold {
-    jobq_slice lane; /* names the list in which the job will wait, unless it already has one */
+    jobq_slice lane; /* where the job will wait, unless it already has a lane */
 };
 
-/* Sets record->hold in each held job of a fetch. This takes one read for each queue that has such
- * pauses or limits. Returns 0 or an error code. */
+/* Sets record->hold, in memory only, in each fetched job that a selector's rule or a group's pause
+ * holds back. This takes one read for each queue that has such rules. */
 int jobq__mark_held_jobs(jobq__store *store, const jobq_exchange *fetch);
 
 #endif

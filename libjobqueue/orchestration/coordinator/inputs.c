@@ -1,22 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads the inputs of the coordinator, and deletes those that it has processed. The coordinator is
- * the background work that applies a queue's limits, fires its schedules and advances its flows
- * (chains, batches and graphs). It works in "rounds", each of which is one transaction (round.h).
- *
- * An ordinary round has these inputs, in this order:
- *
- * 1. The timers that are due.
- * 2. A page of "arrivals": entries of the journal (the queue's event log) which say that jobs of a
- *    group, such as one customer, have begun to wait for a limit.
- * 3. A page of the other journal entries, such as "job 7 is done" or a message from another queue.
- *
- * An input that cannot be processed is "set aside": it is stored under a key of its own
- * (txn/aside.h). From time to time, a round retries a page of those instead of reading new inputs.
- *
- * round.c calls jobq__inputs_read once. It then makes an "attempt": jobq__inputs_begin, the actual
- * processing, jobq__inputs_end and the commit. If the attempt fails, round.c repeats it with half
- * as many inputs, until it succeeds or a single failing input is left to be set aside.
+ * An ordinary round takes the due timers, a page of arrivals and a page of the other journal
+ * entries, in this order. A retry round takes a page of set-aside inputs instead.
  */
 #include "orchestration/coordinator/inputs.h"
 
@@ -45,8 +30,6 @@ static const jobq_journal_entry *decode_entries(jobq__txn *txn, const jobq__inpu
     return entries;
 }
 
-/* Shortens the list of inputs to what one commit can handle. has_backlog then says that inputs
- * remain for the next round. */
 static void truncate_to_one_commit(jobq__txn *txn, jobq__inputs *inputs)
 {
     const jobq_journal_entry *entries = decode_entries(txn, inputs);
@@ -55,12 +38,9 @@ static void truncate_to_one_commit(jobq__txn *txn, jobq__inputs *inputs)
     if (!entries)
         return;
 
-    /* One entry may push a job, and a later one send it a signal (a value for which it can wait).
-     * The job exists only after this round has committed, so stop before the signal. */
     count = jobq__deferred_count_processable(entries, inputs->count);
     if (count < inputs->count)
         inputs->has_backlog = true;
-    /* Stop before there are too many events for flows. One entry can contain many. */
     count = jobq__flows_limit_entries(entries, count, &inputs->has_backlog);
 
     /* If these are set-aside inputs, the next retry continues at the first one that was cut off. */
@@ -98,9 +78,6 @@ static void list_set_aside_inputs(jobq__txn *txn, jobq__inputs *inputs)
             jobq__aside_read(txn, inputs->retry.cursor, inputs->items, &inputs->next_aside);
 }
 
-/* Takes the "claim", the queue's lock, for claim_ms and lists the inputs. The prefetch calls only
- * announce reads, which the store call for the claim then performs. Returns 1, 0 if another process
- * has the claim, or an error code. */
 int jobq__inputs_read(jobq__txn *txn, int64_t claim_ms, jobq__inputs *out)
 {
     int claimed;
@@ -116,7 +93,7 @@ int jobq__inputs_read(jobq__txn *txn, int64_t claim_ms, jobq__inputs *out)
     if (claimed <= 0)
         return claimed;
 
-    out->retry = jobq__aside_retry_load(txn); /* when to retry the set-aside inputs */
+    out->retry = jobq__aside_retry_load(txn);
     out->is_retry = jobq__aside_retry_is_due(txn, &out->retry);
     out->has_backlog = out->is_retry; /* a retry leaves all new inputs to the next round */
     if (out->is_retry)
@@ -128,18 +105,12 @@ int jobq__inputs_read(jobq__txn *txn, int64_t claim_ms, jobq__inputs *out)
     return txn->error ? txn->error : 1;
 }
 
-/* An application can push or signal a job inside its own database transaction. Where that would
- * lock rows until it commits, it only writes a message, and a round performs the "deferred"
- * operation later (deferred.h). These are the only messages that have a job id. */
+/* Deferred operations are the only messages that have a job id. */
 static bool is_deferred(const jobq_journal_entry *entry)
 {
     return entry->kind == JOBQ_JOURNAL_MESSAGE && entry->id.n > 0;
 }
 
-/* Called when an attempt has failed on a locked job, which a deferred operation may have needed. So
- * that the other inputs need not wait for the lock, this rolls the attempt back and lists them
- * again without the deferred ones, which stay in the journal. Returns false, and does not roll
- * back, if there are none or the round retries set-aside inputs. */
 bool jobq__inputs_omit_deferred(jobq__txn *txn, jobq__inputs *inputs)
 {
     jobq_kv_read *read = &inputs->read;
@@ -164,8 +135,7 @@ static bool is_timer(const jobq__input *input)
     return input->timer.key.p != NULL;
 }
 
-/* Decodes an input and adds it to the round's timers, arrivals or entries. Returns false if it is
- * unreadable. */
+/* Returns false if the input is unreadable. */
 static bool add_to_round(jobq__round *round, const jobq__input *input)
 {
     jobq_journal_entry entry;
@@ -203,11 +173,6 @@ static void remove_new_inputs(jobq__txn *txn, const jobq__inputs *inputs, size_t
     jobq__journal_consume(txn, &inputs->read, count - timer_count);
 }
 
-/* Resets `round` and gives it the first `count` inputs. An input that cannot be processed gets an
- * error text in `problem` instead, which makes jobq__inputs_end set it aside.
- *
- * `set_aside_reason` is normally NULL. Once round.c has isolated a failing input, it passes the
- * error here, in a last attempt that only sets that input aside. */
 void jobq__inputs_begin(const jobq__inputs *inputs, size_t count,
                         const jobq__input *set_aside_reason, jobq__round *round)
 {
@@ -243,8 +208,6 @@ void jobq__inputs_begin(const jobq__inputs *inputs, size_t count,
     }
 }
 
-/* Sets aside the inputs that have a problem, schedules their retry, and describes the first of them
- * in `warning`. */
 void jobq__inputs_end(const jobq__inputs *inputs, const jobq__round *round, char *warning,
                       size_t size)
 {

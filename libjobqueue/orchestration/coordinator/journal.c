@@ -1,15 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Pages through a queue's journal, its event log, and validates the entries. The reader is the
- * coordinator, the background work on limits, schedules, chains and batches. Entries include:
- *
- *     arrival   3 jobs of the group "acme" have begun to wait for a limit
- *     change    job 7 is done
- *     message   a request such as "push this job", for one module of the coordinator, its "owner"
- *
- * The coordinator works in transactions called "rounds". Each reads a page of arrivals and a page
- * of the other entries into `read`, and deletes those that it has processed.
- */
+/* SPDX-License-Identifier: MIT */
 #include "orchestration/coordinator/journal.h"
 
 enum { MAX_GROUP_BYTES = JOBQ_LANE_MAX };
@@ -40,14 +29,13 @@ void jobq__journal_resume_at_cursor(jobq__txn *txn, jobq_kv_read *read)
 
     if (read->arrival_count < JOBQ__ARRIVAL_PAGE || !has_valid_cursor)
         return;
-    jobq__txn_fail(txn, jobq__store_kv_read(txn->store, &next)); /* sets txn->error if it fails */
+    jobq__txn_fail(txn, jobq__store_kv_read(txn->store, &next));
     if (!txn->error && next.arrival_count > 0) {
         read->arrivals = next.arrivals;
         read->arrival_count = next.arrival_count;
     }
 }
 
-/* Deletes the first `count` entries of `read`, counting the arrivals first. */
 void jobq__journal_consume(jobq__txn *txn, const jobq_kv_read *read, size_t count)
 {
     jobq_kv_commit *commit = &txn->commit;
@@ -66,15 +54,12 @@ void jobq__journal_consume(jobq__txn *txn, const jobq_kv_read *read, size_t coun
 
 static bool has_field_out_of_range(const jobq_journal_entry *entry)
 {
-    /* MESSAGE and DEAD_DELETED are the highest values of their enumerations. `mark` is a number
-     * whose meaning depends on the kind, such as the time at which a message was written. */
+    /* MESSAGE and DEAD_DELETED are the highest values of their enumerations. */
     return entry->kind > JOBQ_JOURNAL_MESSAGE || entry->event > JOBQ_JOB_EVENT_DEAD_DELETED ||
            entry->group.n > MAX_GROUP_BYTES || entry->count < 0 || entry->count > INT32_MAX ||
            entry->mark < 0 || entry->mark > JOBQ__RECORD_NUMBER_MAX;
 }
 
-/* Validates and copies an entry, and removes a message's checksum from the copy. Returns false if
- * the entry is unreadable. */
 bool jobq__journal_decode_entry(const jobq_journal_entry *entry, jobq_journal_entry *copy_out)
 {
     jobq__decoder in;
@@ -86,8 +71,7 @@ bool jobq__journal_decode_entry(const jobq_journal_entry *entry, jobq_journal_en
     if (entry->kind != JOBQ_JOURNAL_MESSAGE)
         return true;
 
-    /* A message's first byte must name a known owner. Those that can have timers are limits,
-     * schedules and flows. The other two serve an application's transactions (deferred.h). */
+    /* A message's first byte must name a known owner. */
     in = jobq__record_open(entry->data); /* if the checksum is wrong, the owner reads as 0 */
     copy_out->data = jobq__slice(in.p, in.n);
     owner = (jobq__owner)jobq__decode_byte(&in);

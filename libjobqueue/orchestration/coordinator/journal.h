@@ -1,12 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Pages through a queue's journal, the log of events such as "job 7 is done", and validates its
- * entries. The reader is the coordinator: the background work on limits, schedules and flows
- * (chains and batches), which handles one page in each transaction ("round").
- *
- * An "arrival" is an entry which says that jobs of a group, such as one customer, have begun to
- * wait for a limit. Arrivals have their own pages, which are sorted by group. A stored cursor names
- * the group at which the last round stopped, so that a busy group "a" cannot hide group "b".
+ * Pages through a queue's journal, and validates its entries.
  */
 #ifndef JOBQ_ORCHESTRATION_COORDINATOR_JOURNAL_H
 #define JOBQ_ORCHESTRATION_COORDINATOR_JOURNAL_H
@@ -17,10 +11,7 @@
  * (JOBQ_KV_MAX_KEYS). */
 enum { JOBQ__JOURNAL_PAGE = 500, JOBQ__ARRIVAL_PAGE = 500 };
 
-/* Adds the cursor to the transaction's next read. */
 void jobq__journal_prefetch_cursor(jobq__txn *txn);
-/* `read` has the first page of arrivals. If that is full, replaces it by the page after the cursor,
- * so that all groups get a turn. */
 void jobq__journal_resume_at_cursor(jobq__txn *txn, jobq_kv_read *read);
 /* Makes the commit delete the first `count` entries of `read`, counting the arrivals first, and
  * moves the cursor. */

@@ -1,20 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Runs the coordinator (round.h) for programs that fetch jobs with jobq_queue_reserve instead of
- * running a worker. Nobody else may be there to fire their schedules, advance their flows or make
- * the jobs ready that wait for a limit.
- *
- * Each fetch reports which queues have such work. This file runs a "round" (one iteration of the
- * coordinator) for each. It then tells the caller to fetch again if a job may have become ready
- * that should run before the fetched one.
- *
- * For example, a caller fetches from "high,low" and gets a job of "low", because the jobs of "high"
- * wait for a rate limit. The round for "high" makes one of them ready, so the caller fetches again.
- *
- * A round's `demand` is how many waiting jobs it should make ready ("admit"). Afterwards, `added`
- * is nonzero if there may be new jobs to fetch. A round's "claim" is a lock that keeps other
- * processes from running a round for the same queue.
- */
+/* SPDX-License-Identifier: MIT */
 #include "orchestration/coordinator/on_reserve.h"
 
 #include "orchestration/coordinator/demand.h"
@@ -31,8 +15,6 @@ static bool run_round(jobq_queue *queue, jobq__round_params *round)
 {
     int rc;
 
-    /* The previous round's duration determines how long the claim lasts, and the number of
-     * consecutive failures determines the backoff. */
     round->duration_ms = queue->round_duration_ms;
     round->failures = queue->round_failures;
     rc = jobq__count_if_failed(queue, jobq__coordinator_meet_demand(queue->store, round));
@@ -75,7 +57,9 @@ static bool may_have_any_job(const jobq__round_params *round)
 }
 
 /* For a caller that has fetched `job`: whether the round for queue i may have made a job ready that
- * should run first. Queues are listed in order of precedence. */
+ * should run first. Queues are listed in order of precedence. For example, a fetch from "high,low"
+ * gets a job of "low" while those of "high" are blocked, and the round for "high" then admits
+ * one. */
 static bool may_have_better_job(const jobq__round_params *round, const jobq_record *job,
                                 const jobq__queue_demand *demands, size_t i)
 {
@@ -87,7 +71,6 @@ static bool may_have_better_job(const jobq__round_params *round, const jobq_reco
     return round->added > 0;
 }
 
-/* Returns 1 if the caller should fetch again, 0 if not, or an error code. */
 int jobq__coordinate_after_fetch(jobq_queue *queue, const jobq_exchange *fetch)
 {
     jobq__queue_demand *demands =
@@ -129,8 +112,6 @@ int jobq__coordinate_after_fetch(jobq_queue *queue, const jobq_exchange *fetch)
     return fetch_again;
 }
 
-/* Called when a job's outcome has been stored, which may let the next job of a flow or limit
- * start. */
 void jobq__coordinate_after_settlement(jobq_queue *queue, jobq_slice name)
 {
     jobq__round_params round = {.queue = name};

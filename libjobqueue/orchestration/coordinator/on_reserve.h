@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Runs the coordinator (limits, schedules and flows) for callers of jobq_queue_reserve, which may
- * be the only consumers of their queues.
- *
- * A "round" is one iteration of the coordinator for one queue (round.h).
+ * Runs rounds for callers of jobq_queue_reserve, which may be the only consumers of their queues.
  */
 #ifndef JOBQ_ORCHESTRATION_COORDINATOR_ON_RESERVE_H
 #define JOBQ_ORCHESTRATION_COORDINATOR_ON_RESERVE_H
@@ -14,9 +11,9 @@
  * Returns 1 if the caller should fetch again, because a job may now be ready that goes before the
  * fetched one (if any). Otherwise returns 0 or JOBQ_ENOMEM. A round that fails is not an error. */
 int jobq__coordinate_after_fetch(jobq_queue *queue, const jobq_exchange *fetch);
-/* Runs one round for the queue `name`. Call it after storing the outcome of a job ("settling" it)
- * that belongs to a flow or counts towards a limit. Errors are ignored, because the next round by
- * any process does the same work. */
+/* Runs one round for the queue `name`. Call it after settling a job that belongs to a flow or
+ * counts towards a limit. Errors are ignored, because the next round by any process does the same
+ * work. */
 void jobq__coordinate_after_settlement(jobq_queue *queue, jobq_slice name);
 
 #endif

@@ -1,25 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Runs the coordinator, the code that applies a queue's limits, fires its schedules and advances
- * its flows (chains, batches and graphs). The coordinator has no process of its own. Any worker
- * that sees such work pending runs one iteration of it, which is called a round:
+ * A round takes the claim, reads its inputs, lets the modules add the consequences to a
+ * transaction, commits, and delivers the outbox. The commit deletes the inputs, so if the process
+ * dies earlier, the next round reads them again.
  *
- * 1. Take the queue's claim, a lock that expires.
- * 2. Read the inputs: the timers that are due, and a page of the journal, which is the log in which
- *    the store records events such as "job 7 is done".
- * 3. Let limits/, flows/ and schedules/ add the consequences to a transaction.
- * 4. Commit. This also deletes the inputs and releases the claim, so if the process dies earlier,
- *    the next round reads the same inputs.
- * 5. Deliver the messages that step 3 has produced for other queues.
- *
- * One bad input must not stop the queue. A round that fails is therefore repeated with the first
- * half of its inputs, and so on. If a single input still fails, it is set aside for a later retry
- * (txn/aside.h). If that fails too, all processes back off from the queue's rounds.
- *
- * Start reading at jobq__coordinator_run_round, in the last section.
- *
- * `params` (round.h) holds both the arguments and the results of a round. In the results, `added`
- * tells the worker that there may be new jobs to fetch, and `unfinished` asks for another round.
+ * One bad input must not stop the queue. A failed attempt is repeated with the first half of its
+ * inputs, and so on. A single input that still fails is set aside. If that fails too, all processes
+ * back off from the queue's rounds.
  */
 #include "orchestration/coordinator/round.h"
 
@@ -54,13 +41,13 @@ typedef struct {
     jobq__txn txn;
     jobq__inputs inputs;
     /* Of the current attempt: */
-    jobq__round round;              /* what limits/, flows/ and schedules/ see */
-    jobq_kv_range next_groups;      /* the groups, such as customers, whose turn is next */
-    jobq__outbox outbox;            /* messages for other queues */
+    jobq__round round; /* what limits/, flows/ and schedules/ see */
+    jobq_kv_range next_groups;
+    jobq__outbox outbox;
     const jobq__tick_result *ticks; /* what the schedules have pushed or skipped */
 } runner;
 
-/* ---- one attempt (steps 3 and 4) ------------------------------------------------------------- */
+/* ---- one attempt ----------------------------------------------------------------------------- */
 
 /* The key that holds the error of the queue's last round, for `jobqueue doctor`. */
 static jobq_slice failure_key(jobq__txn *txn)
@@ -68,7 +55,6 @@ static jobq_slice failure_key(jobq__txn *txn)
     return jobq__txn_key(txn, JOBQ__KEY_FAILURE, jobq__slice(NULL, 0));
 }
 
-/* Adds the keys that every round needs to the next read, which saves round trips. */
 static void prefetch_keys(runner *self)
 {
     jobq__txn_prefetch(&self->txn, failure_key(&self->txn));
@@ -87,7 +73,6 @@ static void prefetch_keys(runner *self)
 static int commit_round(const jobq__outbox *outbox, jobq__round_params *params)
 {
     jobq_kv_commit *commit = &outbox->txn->commit;
-    /* `sender` is set if another queue's round has started this one to process its messages. */
     const bool is_local = !params->sender && jobq__outbox_is_empty(outbox);
     int rc;
 
@@ -99,14 +84,12 @@ static int commit_round(const jobq__outbox *outbox, jobq__round_params *params)
     params->now_ms = commit->now_ms;
     params->status = commit->status;
     params->added += commit->push_count;
-    /* An admission makes jobs ready that were waiting for a limit. */
     for (size_t i = 0; i < commit->admission_count; i++)
         params->added += (size_t)commit->admissions[i].count;
     return 0;
 }
 
-/* Handles the first `count` inputs and commits. `set_aside_reason` is normally NULL. Otherwise the
- * inputs are not handled, but stored with that error for a later retry. */
+/* Handles the first `count` inputs and commits. See jobq__inputs_begin for `set_aside_reason`. */
 static int attempt(runner *self, size_t count, const jobq__input *set_aside_reason)
 {
     jobq__round_params *params = self->params;
@@ -121,8 +104,6 @@ static int attempt(runner *self, size_t count, const jobq__input *set_aside_reas
     /* A commit holds a limited number of writes. Limits go first, because they cannot leave any of
      * their writes for the next round. */
     jobq__limits_run(round, &self->next_groups);
-    /* This carries out the "deferred" pushes and signals, which applications have left in the
-     * journal from within their own database transactions (deferred.h). */
     params->added = jobq__deferred_run(round);
     params->added += jobq__flows_run(round, &self->outbox, params->warning, warning_size);
     jobq__outbox_store(&self->outbox);
@@ -166,8 +147,7 @@ static int set_first_input_aside(runner *self, int attempt_error)
     return reason.problem.p ? roll_back_and_attempt(self, /* count */ 1, &reason) : attempt_error;
 }
 
-/* Processes the inputs, and after a failure tries again with fewer of them. Returns 0, or the error
- * of the last attempt. */
+/* Returns 0, or the error of the last attempt. */
 static int run_attempts(runner *self)
 {
     size_t count = self->inputs.count;
@@ -182,8 +162,8 @@ static int run_attempts(runner *self)
                              : roll_back_and_attempt(self, count, /* set_aside_reason */ NULL);
     }
 
-    /* Halve the inputs until the round succeeds or one is left. The count is rounded up, so a round
-     * that began with one input also gets a second try before giving up on it. */
+    /* The count is rounded up, so a round that began with one input also gets a second try before
+     * giving up on it. */
     while (count > 0 && is_permanent_error(rc)) {
         count = (count + 1) / 2;
         rc = roll_back_and_attempt(self, count, /* set_aside_reason */ NULL);
@@ -204,7 +184,6 @@ static void make_all_processes_back_off(jobq__txn *txn, jobq__round_params *para
 
     jobq__error_save(&cause);
     jobq__txn_rollback(txn);
-    /* The value is built in the encoder's buffer. jobq__txn_sealed returns it with a checksum. */
     jobq__buf_adds(jobq__txn_encoder(txn), jobq_error_message(&cause));
     jobq__txn_put(txn, failure_key(txn), jobq__txn_sealed(txn));
     txn->commit.replicas = JOBQ_REPLICAS_NO_WAIT;
@@ -216,7 +195,6 @@ static void make_all_processes_back_off(jobq__txn *txn, jobq__round_params *para
     jobq__error_restore(&cause);
 }
 
-/* After a failed round, sets the exponential backoff and the warning in `params`. */
 static void back_off(jobq__txn *txn, jobq__round_params *params, int rc)
 {
     const int doublings =
@@ -233,11 +211,10 @@ static void back_off(jobq__txn *txn, jobq__round_params *params, int rc)
         make_all_processes_back_off(txn, params);
 }
 
-/* ---- delivering messages (step 5) ------------------------------------------------------------ */
+/* ---- delivering messages --------------------------------------------------------------------- */
 
-/* A job in queue A may belong to a batch that is stored in queue B, so A's round sends B a message
- * when the job ends. It then runs B's rounds as well, because B may have no worker. This is
- * recursive, because those rounds may send messages too. */
+/* The sender of a message also runs the rounds of its destination, which may have no worker. This
+ * is recursive, because those rounds may send messages too. */
 
 enum {
     ROUNDS_PER_DESTINATION = 4,
@@ -307,8 +284,6 @@ static void deliver_messages(jobq__outbox *outbox, jobq__round_params *params)
 
 /* ---- the round ------------------------------------------------------------------------------- */
 
-/* Tells params->on_skip about scheduled runs that did not take place, and fills in the remaining
- * results in `params`. */
 static void report_outcome(runner *self)
 {
     jobq__round_params *params = self->params;
@@ -363,17 +338,13 @@ int jobq__coordinator_run_round(jobq__store *store, jobq__round_params *params)
     return rc;
 }
 
-/* A round examines only some of the jobs that wait for a limit. Suppose that none of those could
- * start, because their limit is reached or they were deleted, but jobs behind them might. This
- * function detects that case, in which another round is worthwhile. */
+/* Whether none of the examined jobs could start, but jobs behind them might. */
 static bool has_only_skipped_jobs(const jobq__round_params *params)
 {
     return params->has_skipped_jobs && params->added == 0 &&
            params->status.flags & JOBQ_QUEUE_HAS_RUNNABLE;
 }
 
-/* Runs rounds for a worker that has room for params->demand jobs. They make up to that many jobs
- * ready that have been waiting for a limit. */
 int jobq__coordinator_meet_demand(jobq__store *store, jobq__round_params *params)
 {
     enum { MAX_ROUNDS = 4 };

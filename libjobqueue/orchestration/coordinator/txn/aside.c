@@ -1,19 +1,8 @@
-/* SPDX-License-Identifier: MIT
- *
- * A dead-letter area for timers and events that cannot be processed.
- *
- * A queue's background work on limits, schedules, chains and batches runs in transactions called
- * "rounds". A round's "inputs" are due timers, and entries of the journal, the queue's log of
- * events such as "job 7 is done". One input that always fails, such as the timer of a damaged
- * schedule, would hold up all the others. It is therefore "set aside": moved to a key of its own in
- * the queue's key-value map, together with its error message (input->problem). aside_retry.h
- * decides when it is tried again.
- */
+/* SPDX-License-Identifier: MIT */
 #include "orchestration/coordinator/txn/aside.h"
 
 #include <jobqueue/sys/array.h>
 
-/* Encodes all fields of an input, in the order in which jobq__aside_decode reads them. */
 static jobq_slice encode_input(jobq__txn *txn, const jobq__input *input)
 {
     const jobq_journal_entry *entry = &input->entry;
@@ -57,8 +46,7 @@ bool jobq__aside_decode(jobq_kv stored, jobq__input *input_out)
     return true;
 }
 
-/* Returns a unique key for the input at `position` in this round. Keys sort by time. `claim`, the
- * random id of the round's lock, distinguishes the rounds of one millisecond. */
+/* Keys sort by time. The claim's token distinguishes the rounds of one millisecond. */
 static jobq_slice new_key(jobq__txn *txn, size_t position)
 {
     jobq__buf *key = jobq__txn_encoder(txn);
@@ -70,7 +58,6 @@ static jobq_slice new_key(jobq__txn *txn, size_t position)
     return jobq__txn_encoded(txn);
 }
 
-/* Stores an input that has failed, or deletes the stored copy of one that has now succeeded. */
 void jobq__aside_update(jobq__txn *txn, const jobq__input *input, size_t position)
 {
     const jobq_kv stored = input->aside; /* NULL slices unless an earlier round has stored it */
@@ -87,8 +74,6 @@ static jobq_kv_range aside_range(jobq__txn *txn, size_t limit)
                                   limit);
 }
 
-/* Reads the page of inputs that starts at the key `cursor`, and returns their number. A NULL cursor
- * selects the first page. *next_out is the next page's cursor, or NULL after the last page. */
 size_t jobq__aside_read(jobq__txn *txn, jobq_slice cursor, jobq__input *inputs_out,
                         jobq_slice *next_out)
 {
@@ -114,8 +99,7 @@ bool jobq__aside_has_inputs(jobq__txn *txn)
     return jobq__txn_next_page(txn, &first);
 }
 
-/* Deletes the inputs that cannot be decoded, as many as fit into one commit. This need not lock the
- * queue: a concurrent round can at worst store a deleted input again. */
+/* This needs no claim: a concurrent round can at worst store a deleted input again. */
 int jobq__aside_delete_unreadable(jobq__store *store, jobq_slice queue)
 {
     jobq__txn txn;

@@ -1,13 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * A dead-letter area for timers and events that cannot be processed.
- *
- * A queue's background work on limits, schedules, chains and batches runs in transactions called
- * "rounds". A round's "inputs" are due timers, and entries of the journal, the queue's log of
- * events such as "job 7 is done". One input that always fails, such as the timer of a damaged
- * schedule, would hold up all the others. It is therefore "set aside": moved to a key of its own in
- * the queue's key-value map, together with its error message (input->problem). aside_retry.h
- * decides when it is tried again.
+ * A dead-letter area for a round's inputs. One that always fails, such as the timer of a damaged
+ * schedule, would hold up all others. It is therefore moved to a key of its own, together with its
+ * error message, and retried after a backoff.
  */
 #ifndef JOBQ_ORCHESTRATION_COORDINATOR_TXN_ASIDE_H
 #define JOBQ_ORCHESTRATION_COORDINATOR_TXN_ASIDE_H
@@ -27,11 +22,11 @@ bool jobq__aside_has_inputs(jobq__txn *txn);
  * after the last page. */
 size_t jobq__aside_read(jobq__txn *txn, jobq_slice cursor, jobq__input *inputs_out,
                         jobq_slice *next_out);
-/* Decodes a set-aside input from its key and value. Returns false if it is unreadable. */
+/* Returns false if the input is unreadable. */
 bool jobq__aside_decode(jobq_kv stored, jobq__input *input_out);
 
 /* Deletes the set-aside inputs that cannot be decoded, as many as fit into one commit. This is part
- * of clearing a queue. Returns 0 or an error code. */
+ * of clearing a queue. */
 int jobq__aside_delete_unreadable(jobq__store *store, jobq_slice queue);
 
 #endif

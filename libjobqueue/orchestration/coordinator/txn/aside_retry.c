@@ -1,14 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides when to retry the timers and events that could not be processed.
- *
- * A queue's background work on limits, schedules, chains and batches runs in transactions called
- * "rounds". A round's "inputs" are due timers, and entries of the journal, the queue's log of
- * events such as "job 7 is done". An input that fails is "set aside" in a dead-letter area
- * (aside.h).
- *
- * These inputs are retried a page at a time. So that new inputs do not starve, two kinds of rounds
- * alternate. They share one stored jobq__aside_retry:
+ * Set-aside inputs are retried a page at a time. So that new inputs do not starve, two kinds of
+ * rounds alternate. They share one stored jobq__aside_retry:
  *
  * 1. When retry.at_ms is due, a round retries one page. It stores the position of the next page in
  *    retry.cursor, and sets at_ms to UNSCHEDULED.
@@ -48,8 +41,8 @@ void jobq__aside_prefetch(jobq__txn *txn)
     jobq__txn_prefetch(txn, retry_key(txn));
 }
 
-/* Returns the stored retry. If it is missing, unreadable, or too far ahead because the clock has
- * stepped back, this returns an unscheduled retry that starts at the first page. */
+/* If the retry is missing, unreadable, or too far ahead because the clock has stepped back, this
+ * returns an unscheduled retry that starts at the first page. */
 jobq__aside_retry jobq__aside_retry_load(jobq__txn *txn)
 {
     jobq__decoder in = jobq__record_open(jobq__txn_get(txn, retry_key(txn)));
@@ -68,7 +61,6 @@ bool jobq__aside_retry_is_due(const jobq__txn *txn, const jobq__aside_retry *ret
     return is_scheduled(retry) && retry->at_ms <= txn->now_ms;
 }
 
-/* Step 1 at the top of this file. `next` is a NULL slice after the last page. */
 void jobq__aside_end_retry(jobq__txn *txn, jobq__aside_retry retry, jobq_slice next)
 {
     if (!next.p)
@@ -77,8 +69,6 @@ void jobq__aside_end_retry(jobq__txn *txn, jobq__aside_retry retry, jobq_slice n
         txn, (jobq__aside_retry){.at_ms = UNSCHEDULED, .delay_ms = retry.delay_ms, .cursor = next});
 }
 
-/* Steps 2 and 3 at the top of this file. `has_set_aside` says whether an input has failed in this
- * round. */
 void jobq__aside_end_ordinary_round(jobq__txn *txn, jobq__aside_retry retry, bool has_set_aside)
 {
     const bool may_have_inputs = retry.exists || has_set_aside;
@@ -86,7 +76,7 @@ void jobq__aside_end_ordinary_round(jobq__txn *txn, jobq__aside_retry retry, boo
     if (!may_have_inputs)
         return;
     if (is_scheduled(&retry)) {
-        save_retry(txn, retry); /* each round must request the next one anew */
+        save_retry(txn, retry); /* each round must request the next one again */
     } else if (has_set_aside || jobq__aside_has_inputs(txn)) {
         retry.at_ms = txn->now_ms + (retry.cursor.p ? 0 : retry.delay_ms);
         save_retry(txn, retry);

@@ -1,15 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides when to retry the timers and events that could not be processed.
- *
- * A queue's background work on limits, schedules, chains and batches runs in transactions called
- * "rounds". A round's "inputs" are due timers, and entries of the journal, the queue's log of
- * events such as "job 7 is done". An input that fails is "set aside" in a dead-letter area
- * (aside.h).
- *
- * When the retry is due, a "retry round" takes a page of those inputs instead of new ones. It does
- * not schedule the next retry. Only an "ordinary round", which takes new inputs, does that, so new
- * inputs cannot starve.
+ * Decides when to retry the set-aside inputs.
  */
 #ifndef JOBQ_ORCHESTRATION_COORDINATOR_TXN_ASIDE_RETRY_H
 #define JOBQ_ORCHESTRATION_COORDINATOR_TXN_ASIDE_RETRY_H
@@ -28,7 +19,7 @@ typedef struct {
 void jobq__aside_prefetch(jobq__txn *txn);
 /* Returns the stored record. If it is missing or damaged, the result is one that is not due. */
 jobq__aside_retry jobq__aside_retry_load(jobq__txn *txn);
-/* Whether this is to be a retry round. */
+/* Whether this is to be a retry round, which takes set-aside inputs instead of new ones. */
 bool jobq__aside_retry_is_due(const jobq__txn *txn, const jobq__aside_retry *retry);
 
 /* Ends a retry round. `next` is the first key that it has not handled, or a NULL slice if it has

@@ -1,15 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Delivers the messages in a queue's transactional outbox (outbox.h) to other queues, such as "a
- * job of your batch is done". This follows each "round", the transaction that does a queue's
- * background work and writes those messages. For each destination:
+ * Delivery takes three steps for each destination:
  *
- * 1. Append the messages to the destination's journal (its event log), oldest first.
- * 2. Have the destination process them now (delivery->process), because it may have no worker.
+ * 1. Append the messages to its journal, oldest first.
+ * 2. Have it process them (delivery->process).
  * 3. Delete the messages from the outbox. If step 2 could not finish, an empty message is left as a
  *    reminder. It is never delivered, but makes the sender's later rounds repeat step 2.
- *
- * If any of this is left for a later round, delivery->unfinished is set.
  */
 #include "orchestration/coordinator/txn/deliver.h"
 
@@ -18,8 +14,6 @@
 #include "util/error.h"
 #include "util/str.h"
 
-/* Returns the queue to which a message is addressed. The name is empty if the message's key is
- * damaged. */
 static jobq_slice destination_of(const jobq_kv *message)
 {
     return jobq__outbox_destination_of(message->key);
@@ -84,8 +78,7 @@ static void deliver_to(jobq__txn *cleanup, jobq__outbox_delivery *delivery, cons
 }
 
 /* Returns the messages to deliver now, sorted by destination and then by age, or NULL if there are
- * none. It merges the old messages that earlier rounds have left (outbox->stored) into the buffer
- * of this round's new messages (outbox->written). */
+ * none. */
 static const jobq_kv *merge_messages(jobq__outbox *outbox, jobq__outbox_delivery *delivery,
                                      size_t *count_out)
 {
@@ -117,7 +110,7 @@ void jobq__outbox_deliver(jobq__outbox *outbox, jobq__outbox_delivery *delivery)
     if (!messages)
         return;
 
-    /* The cleanup needs no lock. At worst, a concurrent round delivers a message a second time. */
+    /* The cleanup needs no claim. At worst, a concurrent round delivers a message a second time. */
     jobq__txn_init(&cleanup, outbox->txn->store, outbox->txn->queue);
     cleanup.commit.replicas = JOBQ_REPLICAS_NO_WAIT;
     cleanup.commit.helps_to_drain = true;

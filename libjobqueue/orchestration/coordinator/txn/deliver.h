@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Delivers the messages in a queue's transactional outbox (outbox.h) to other queues, such as "a
- * job of your batch is done". This follows each "round", the transaction that does a queue's
- * background work and writes those messages.
+ * Delivers the messages of an outbox to other queues.
  */
 #ifndef JOBQ_ORCHESTRATION_COORDINATOR_TXN_DELIVER_H
 #define JOBQ_ORCHESTRATION_COORDINATOR_TXN_DELIVER_H

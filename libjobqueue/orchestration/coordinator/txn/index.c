@@ -1,21 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Records which queues have schedules, flows (chains and batches) or paused jobs, so that listing
- * those need not read every queue.
- *
- * Each queue keeps such data in a sorted key-value map. The first byte of a key, its "kind", says
- * what the key holds. The index is the map of an internal queue. If the queue "mail" has a
- * schedule, the index has the key JOBQ__KEY_SCHEDULE + "mail", with an empty value.
- *
- * A map is accessed through a jobq__txn (txn.h). That keeps its first error in txn.error, so the
- * calls on it need not be checked one by one.
+ * If the queue "mail" has a schedule, JOBQ__INDEX_QUEUE has the key JOBQ__KEY_SCHEDULE + "mail"
+ * with an empty value.
  */
 #include "orchestration/coordinator/txn/index.h"
 
 #include "config/validate.h"
 #include "util/error.h"
 
-/* Records that `queue` has keys of this kind. */
 int jobq__index_add_queue(jobq__store *store, jobq__key_kind kind, jobq_slice queue)
 {
     jobq__txn txn;
@@ -24,7 +16,7 @@ int jobq__index_add_queue(jobq__store *store, jobq__key_kind kind, jobq_slice qu
 
     jobq__txn_init(&txn, store, JOBQ__INDEX_QUEUE);
     key = jobq__txn_key(&txn, kind, queue);
-    /* This needs no lock, because concurrent writers store the same value. */
+    /* This needs no claim, because concurrent writers store the same value. */
     if (!jobq__txn_get(&txn, key).p) {
         jobq__txn_put(&txn, key, jobq__slice_text(""));
         jobq__txn_commit(&txn);
@@ -34,7 +26,7 @@ int jobq__index_add_queue(jobq__store *store, jobq__key_kind kind, jobq_slice qu
     return rc;
 }
 
-/* Whether the key has a valid queue name after its first byte. Damaged keys are ignored. */
+/* Damaged keys are ignored. */
 static bool names_a_queue(jobq_slice key)
 {
     return jobq__is_queue_name(jobq__slice((const char *)key.p + 1, key.n - 1));
@@ -50,8 +42,6 @@ static void add_queue_name(jobq__txn *txn, jobq_slice key, jobq_batch *out)
         jobq__txn_fail(txn, jobq__error_nomem());
 }
 
-/* Lists the queues that may have keys of this kind. Each becomes a record in `out`, of which only
- * the field `queue` is set. */
 int jobq__index_queues(jobq__store *store, jobq__key_kind kind, jobq_batch *out)
 {
     jobq__txn txn;

@@ -1,12 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Packs the events of flows (chains, batches and graphs), such as "job 7 is done", into messages,
- * and unpacks them. The events themselves are opaque here.
- *
- * A message is an entry in the receiving queue's journal (event log). One from another queue may
- * arrive twice (outbox.h), so it carries its sender's name and a sequence number. Errors are
- * recorded in the transaction.
- */
+/* SPDX-License-Identifier: MIT */
 #include "orchestration/coordinator/txn/message.h"
 
 #include "orchestration/coordinator/txn/sequence.h"
@@ -20,7 +12,6 @@ typedef struct {
     bool is_unreadable;
 } message;
 
-/* Returns an encoded message with the events of `list`, and empties the list. */
 jobq_slice jobq__event_list_pack(jobq__txn *txn, jobq__event_list *list, jobq_slice source,
                                  int64_t number)
 {
@@ -28,7 +19,7 @@ jobq_slice jobq__event_list_pack(jobq__txn *txn, jobq__event_list *list, jobq_sl
 
     if (list->events.failed)
         jobq__txn_fail(txn, jobq__error_nomem());
-    jobq__buf_addc(out, JOBQ__OWNER_FLOWS); /* says which module the message is for */
+    jobq__buf_addc(out, JOBQ__OWNER_FLOWS);
     jobq__encode_bytes(out, source);
     jobq__encode_int(out, number);
     jobq__encode_int(out, txn->now_ms);
@@ -39,8 +30,7 @@ jobq_slice jobq__event_list_pack(jobq__txn *txn, jobq__event_list *list, jobq_sl
     return jobq__txn_sealed(txn);
 }
 
-/* A journal also has messages for other modules, whose first byte is not JOBQ__OWNER_FLOWS. For
- * such a message, and for an unreadable one, the result has no events. */
+/* The result has no events if the message has another owner or is unreadable. */
 static message decode_message(jobq__decoder in)
 {
     message decoded = {0};
@@ -57,15 +47,14 @@ static message decode_message(jobq__decoder in)
     return decoded;
 }
 
-/* ../journal.c has already verified and removed the checksum of an entry. */
+/* The round has already verified and removed the seal of an entry. */
 static message message_of(const jobq_journal_entry *entry)
 {
     return entry->kind == JOBQ_JOURNAL_MESSAGE ? decode_message(jobq__decoder_of(entry->data))
                                                : (message){0};
 }
 
-/* Sends the events to the transaction's own queue, which needs no outbox: the commit itself appends
- * the message to the journal. It cannot be duplicated, so it has no source or number. */
+/* A message to the own queue cannot be duplicated, so it has no source or number. */
 void jobq__event_list_flush(jobq__event_list *list, jobq__txn *txn)
 {
     if (list->count > 0)
@@ -73,7 +62,6 @@ void jobq__event_list_flush(jobq__event_list *list, jobq__txn *txn)
                          jobq__event_list_pack(txn, list, jobq__slice(NULL, 0), /* number */ 0));
 }
 
-/* `packed` is a result of jobq__event_list_pack, with its checksum. Returns 0 if it is damaged. */
 int64_t jobq__message_age_ms(jobq_slice packed, int64_t now_ms)
 {
     const message decoded = decode_message(jobq__record_open(packed));
@@ -86,8 +74,6 @@ size_t jobq__message_event_count(const jobq_journal_entry *entry)
     return (size_t)message_of(entry).count;
 }
 
-/* jobq__message_receive needs the numbers that were already received from the sender. This adds
- * them to the transaction's next read. */
 void jobq__message_prefetch(jobq__txn *txn, const jobq_journal_entry *entry)
 {
     const message decoded = message_of(entry);
@@ -96,15 +82,14 @@ void jobq__message_prefetch(jobq__txn *txn, const jobq_journal_entry *entry)
         jobq__txn_prefetch(txn, jobq__txn_key(txn, JOBQ__KEY_LAST_RECEIVED, decoded.source));
 }
 
-/* Records the message's arrival, and returns its events. A duplicate yields no events. */
 jobq_slice jobq__message_receive(jobq__txn *txn, const jobq_journal_entry *entry)
 {
     const message decoded = message_of(entry);
     jobq_slice key;
 
     if (decoded.is_unreadable)
-        jobq__txn_fail_input(txn); /* the message is kept for a later retry */
-    if (!decoded.source.p)         /* not from another queue, so it cannot be a duplicate */
+        jobq__txn_fail_input(txn);
+    if (!decoded.source.p) /* not from another queue, so it cannot be a duplicate */
         return decoded.events;
     key = jobq__txn_key(txn, JOBQ__KEY_LAST_RECEIVED, decoded.source);
     return jobq__sequence_accept(txn, key, decoded.number) ? decoded.events : jobq__slice(NULL, 0);

@@ -1,11 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Packs the events of flows (chains, batches and graphs), such as "job 7 is done", into messages,
- * and unpacks them. The events themselves are opaque here.
- *
- * A message is an entry in the receiving queue's journal (event log). One from another queue may
- * arrive twice (outbox.h), so it carries its sender's name and a sequence number. Errors are
- * recorded in the transaction.
+ * Packs the events of flows into journal messages, and unpacks them.
  */
 #ifndef JOBQ_ORCHESTRATION_COORDINATOR_TXN_MESSAGE_H
 #define JOBQ_ORCHESTRATION_COORDINATOR_TXN_MESSAGE_H
@@ -35,15 +30,14 @@ void jobq__event_list_flush(jobq__event_list *list, jobq__txn *txn);
 /* Returns the events as the message `number` from the queue `source`, and empties the list. */
 jobq_slice jobq__event_list_pack(jobq__txn *txn, jobq__event_list *list, jobq_slice source,
                                  int64_t number);
-/* Returns the age of such a message, or 0 if it is unreadable. */
+/* `packed` includes the seal. Returns 0 if it is unreadable. */
 int64_t jobq__message_age_ms(jobq_slice packed, int64_t now_ms);
 
 /* ---- receiving ------------------------------------------------------------------------------- */
 
 /* Returns the number of events in a journal entry, which is 0 unless it is a message for flows. */
 size_t jobq__message_event_count(const jobq_journal_entry *entry);
-/* Adds the record of the numbers seen from the entry's sender to the transaction's next read. Call
- * it for all entries before receiving them, so that one round trip serves them all. */
+/* Call this for all entries before receiving them, so that one round trip serves them all. */
 void jobq__message_prefetch(jobq__txn *txn, const jobq_journal_entry *entry);
 /* Marks the message as seen, and returns its encoded events. The slice is empty for a duplicate,
  * and for an entry that is not a message for flows. */

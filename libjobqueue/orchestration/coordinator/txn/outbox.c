@@ -1,20 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * A transactional outbox. When a job of a flow (a chain, batch or graph) ends in queue A, and the
- * flow's state is in queue B, B must receive the event "job done" exactly once. However, a commit
- * can change only one queue.
- *
- * Each queue has a key-value map, and a journal: an event log that a worker processes in
- * transactions called "rounds". The event travels as follows:
- *
- * 1. A round of A packs its events for B into a message with the next number, say 7. It commits the
- *    message under the key (OUTBOX, B, 7), and sets the counter (LAST_SENT, B) to 7.
- * 2. deliver.c appends the message to B's journal, and then deletes the OUTBOX key. After a crash
- *    between the two, a later round appends the message again.
- * 3. A round of B notes 7 in its counter (LAST_RECEIVED, A), and so ignores a second copy.
- *
- * A transaction keeps its first error, so the jobq__txn_* calls here need no checks.
- */
+/* SPDX-License-Identifier: MIT */
 #include "orchestration/coordinator/txn/outbox.h"
 
 #include <string.h>
@@ -37,8 +21,6 @@ static jobq_kv_range range_of_kind(jobq__txn *txn, jobq__key_kind kind)
                                   MAX_KEYS_PER_READ);
 }
 
-/* Starts a round's outbox. The transaction's next read fills outbox->stored with the messages that
- * earlier rounds have left undelivered. */
 void jobq__outbox_init(jobq__outbox *outbox, jobq__txn *txn)
 {
     *outbox = (jobq__outbox){.txn = txn, .stored = range_of_kind(txn, JOBQ__KEY_OUTBOX)};
@@ -63,8 +45,7 @@ static jobq_slice message_key(jobq__txn *txn, jobq_slice to_queue, int64_t numbe
     return jobq__txn_encoded(txn);
 }
 
-/* Adds the events collected for a destination to the transaction, as its next numbered message.
- * Also lists the message in outbox->written, which deliver.c reads after the commit. */
+/* Adds the events collected for a destination to the transaction, as its next numbered message. */
 static void store_message(jobq__outbox *outbox, destination *to)
 {
     jobq__txn *txn = outbox->txn;
@@ -79,7 +60,6 @@ static void store_message(jobq__outbox *outbox, destination *to)
         jobq__txn_fail(txn, jobq__error_nomem());
 }
 
-/* Returns the buffer to which the caller must write one event for `queue`, or NULL on error. */
 jobq__buf *jobq__outbox_add(jobq__outbox *outbox, jobq_slice queue)
 {
     destination *to = outbox->destinations;
@@ -103,7 +83,6 @@ jobq__buf *jobq__outbox_add(jobq__outbox *outbox, jobq_slice queue)
     return &to->list.events;
 }
 
-/* Packs the remaining events into messages. A round calls this once, after its last event. */
 void jobq__outbox_store(jobq__outbox *outbox)
 {
     for (destination *to = outbox->destinations; to; to = to->next)
@@ -118,7 +97,6 @@ bool jobq__outbox_is_empty(const jobq__outbox *outbox)
     return outbox->stored.count == 0 && !outbox->destinations;
 }
 
-/* Returns the queue in a key from message_key, or "" if the key is malformed. */
 jobq_slice jobq__outbox_destination_of(jobq_slice key)
 {
     enum { OTHER_BYTES = 1 + 1 + sizeof(int64_t) }; /* the kind, the NUL and the number */
@@ -131,8 +109,6 @@ jobq_slice jobq__outbox_destination_of(jobq_slice key)
     return jobq__slice(name, length);
 }
 
-/* For `jobqueue doctor`: counts the queue's missing incoming messages, and finds the age of its
- * oldest undelivered outgoing one. */
 int jobq__outbox_inspect(jobq__store *store, jobq_slice queue, jobq__outbox_health *out)
 {
     jobq__txn txn;

@@ -1,19 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * The data that the coordinator passes to its modules. The coordinator is background work that the
- * workers share. Its modules apply a queue's limits, fire its schedules and advance its flows
- * (chains, batches and graphs of jobs).
- *
- * It works in "rounds" (coordinator/round.c), each of which is one transaction. The inputs of a
- * round are the timers that are due, such as a schedule's next run, and the entries of the journal,
- * the store's log of events such as "this job is done".
+ * The data that a round passes to its modules.
  *
  * Each module picks out the inputs that concern it. The commit deletes all inputs, so a module that
- * cannot finish its work sets a new timer for the rest.
- *
- * A module that cannot handle an input fails the transaction. So that one bad input does not hold
- * up the queue, the round then finds it and "sets it aside": it stores the input separately, to be
- * tried again later (aside.h).
+ * cannot finish its work sets a timer for the rest. One that cannot handle an input fails the
+ * transaction, and the round then finds that input and sets it aside.
  */
 #ifndef JOBQ_ORCHESTRATION_COORDINATOR_TXN_ROUND_H
 #define JOBQ_ORCHESTRATION_COORDINATOR_TXN_ROUND_H
@@ -34,29 +25,23 @@ typedef struct {
 } jobq__input;
 
 typedef struct {
-    jobq__txn *txn; /* the round's transaction, which has locked the queue */
+    jobq__txn *txn; /* has the claim */
     jobq__input *inputs;
     size_t input_count;
 
     /* The same inputs, decoded for the modules. Unreadable ones are left out. */
-    jobq_journal_entry *entries;  /* the journal entries other than `arrivals`, oldest first */
-    jobq_journal_entry *arrivals; /* the entries which say that jobs began to wait for a limit */
-    jobq__timer *timers;          /* earliest first */
+    jobq_journal_entry *entries; /* the journal entries other than `arrivals`, oldest first */
+    jobq_journal_entry *arrivals;
+    jobq__timer *timers; /* earliest first */
     size_t entry_count, arrival_count, timer_count;
     bool has_backlog; /* the journal may have more entries than these */
 
-    /* The remaining fields are for limits. A job under a limit waits until a round "admits" it,
-     * which makes it ready and counts it against the limit. */
+    /* For limits/. jobq__round_params describes the fields of the same names. */
 
-    size_t demand; /* how many jobs the worker would like to have admitted; may be 0 */
-    /* No job of a lower priority is admitted. While the worker is busy with jobs of priority 5, a
-     * job of priority 0 would occupy a place in its limit without starting. */
+    size_t demand;
     uint8_t min_priority;
-    /* Output: the highest priority among the admitted jobs that were pushed without a group, or 0.
-     * The worker gives back the less urgent jobs that it has prefetched. */
+    /* Output: */
     uint8_t admitted_priority;
-    /* Output: some of the examined jobs could not start, or had been deleted. Even if this round
-     * has admitted nothing, another one may find jobs behind them. */
     bool has_skipped_jobs;
 } jobq__round;
 

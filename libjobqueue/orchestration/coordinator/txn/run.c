@@ -1,11 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Runs a callback in a transaction on a queue's key-value map, and repeats it after a conflict.
- * API calls use this to change a limit or a schedule, for example.
- *
- * Each try takes the queue's "claim" (a lock that expires), calls the callback, and commits,
- * which also releases the claim. If another process has the claim, or takes it before the
- * commit, the next try follows after a short random pause.
+ * Runs a callback in a transaction that has the claim, and repeats it after a conflict.
  */
 #include "orchestration/coordinator/txn/txn.h"
 
@@ -28,7 +23,7 @@ enum {
 enum { CONFLICT = JOBQ_COMMIT_CLAIM_LOST };
 
 /* Releases the claim of a failed transaction with an empty commit. Every commit stores the queue's
- * flags and wake_at_ms (when its next timer is due), so this one passes them back unchanged. */
+ * flags and wake_at_ms, so this one passes them back unchanged. */
 static void release_claim(jobq__txn *txn, const jobq_kv_read *read)
 {
     jobq_kv_commit release = {.queue = txn->queue,
@@ -57,22 +52,21 @@ static int commit_or_release(jobq__txn *txn, const jobq_kv_read *claim_read)
         rc = jobq__txn_commit(txn);
     }
 
-    /* The commit has met a locked database row, and was told not to wait for it. */
     if (rc == JOBQ_EBUSY && txn->commit.no_wait) {
         jobq__error_clear();
         rc = CONFLICT;
     }
 
-    /* A commit can have the condition that one key still has an `expected` value. If that key is
-     * locked or has changed, the result is CONFLICT although this process still has the claim.
-     * The claim also remains if the commit was rejected because the queue is full. */
+    /* If the `expected` key is locked or has changed, the result is CONFLICT although this process
+     * still has the claim. The claim also remains if the commit was rejected because the queue is
+     * full. */
     may_have_failed_condition = rc == CONFLICT && txn->commit.expected.key.p;
     if (may_have_failed_condition || txn->commit.result == JOBQ_EFULL)
         release_claim(txn, claim_read);
     return rc;
 }
 
-/* Takes the claim, calls `change` and commits. Returns 0, an error code, or CONFLICT. */
+/* Returns 0, an error code, or CONFLICT. */
 static int run_once(jobq__txn *txn, bool force, void (*change)(jobq__txn *, void *),
                     void *user_data)
 {

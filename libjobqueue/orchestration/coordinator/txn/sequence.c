@@ -1,10 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Sequence numbers for the messages between two queues, by which the receiver ignores duplicates.
- *
- * If queue A sends to queue B (outbox.h), each keeps a counter in its key-value map: A under the
- * key (LAST_SENT, B), and B under (LAST_RECEIVED, A). Errors are recorded in the transaction.
- */
+/* SPDX-License-Identifier: MIT */
 #include "orchestration/coordinator/txn/sequence.h"
 
 #include "util/error.h"
@@ -42,8 +36,6 @@ static counter get_counter(jobq__txn *txn, jobq_slice key)
     return found;
 }
 
-/* The counter is built in the transaction's scratch buffer. jobq__txn_encoder
- * empties that buffer, and jobq__txn_sealed returns a copy with a checksum. */
 static void put_counter(jobq__txn *txn, jobq_slice key, counter value)
 {
     jobq__buf *out = jobq__txn_encoder(txn);

@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Sequence numbers for the messages between two queues, by which the receiver ignores duplicates.
- *
- * If queue A sends to queue B (outbox.h), each keeps the highest number in its key-value map: A
- * under the `key` (LAST_SENT, B), and B under (LAST_RECEIVED, A). B also keeps the gaps: after the
- * messages 1, 2 and 5, it still accepts 3 and 4. Errors are recorded in the transaction.
+ * Sequence numbers, by which a queue ignores duplicate messages.
  */
 #ifndef JOBQ_ORCHESTRATION_COORDINATOR_TXN_SEQUENCE_H
 #define JOBQ_ORCHESTRATION_COORDINATOR_TXN_SEQUENCE_H

@@ -1,13 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Durable timers, such as "the schedule `report` is due at 09:00". They are used by the
- * coordinator, the code in each worker that applies limits, fires schedules and advances batches
- * and chains. One run of the coordinator is called a round (../round.h).
- *
- * A timer is stored in the queue's ordered key-value map, so that the earliest one sorts first:
+ * Timers are stored so that the earliest one sorts first:
  *
  *     key:    JOBQ__KEY_TIMER | due time | owner (schedules) | subject ("report")
- *     value:  a format version and a checksum of the key, together called its "seal"
+ *     value:  the seal of the key
  *
  * Idle workers do not read the timers. They watch one time per queue, wake_at_ms, and start a round
  * when it has come. This file keeps that time no later than the earliest timer.
@@ -16,7 +12,6 @@
 
 #include <string.h>
 
-/* Encodes the timer's key in the transaction's buffer, and returns it. */
 static jobq_slice timer_key(jobq__txn *txn, jobq__timer timer)
 {
     jobq__buf *key = jobq__txn_encoder(txn);
@@ -29,7 +24,6 @@ static jobq_slice timer_key(jobq__txn *txn, jobq__timer timer)
     return jobq__txn_encoded(txn);
 }
 
-/* Decodes a stored timer. Returns false if it is damaged or has an unknown format. */
 bool jobq__timer_decode(jobq_kv stored, jobq__timer *timer_out)
 {
     enum { VALUE_MAX = 256 }; /* the seal, and fields that a later version may add */
@@ -51,7 +45,6 @@ bool jobq__timer_decode(jobq_kv stored, jobq__timer *timer_out)
     return jobq__record_open(jobq__slice(record, stored.key.n + stored.value.n)).n == stored.key.n;
 }
 
-/* Requests a round no later than `at_ms`. A wake_at_ms of 0 means that none is requested yet. */
 void jobq__txn_wake_by(jobq__txn *txn, int64_t at_ms)
 {
     if (txn->wake_at_ms == 0 || at_ms < txn->wake_at_ms)
@@ -77,10 +70,6 @@ void jobq__timer_cancel(jobq__txn *txn, jobq__timer timer)
 
 /* ---- firing timers --------------------------------------------------------------------------- */
 
-/* A round reads the earliest timers, counts those that are due, fires and deletes them, and then
- * sets the time of the next round. */
-
-/* Returns the key range to read for the `limit` earliest timers. */
 jobq_kv_range jobq__timers_range(jobq__txn *txn, size_t limit)
 {
     const jobq_slice prefix = jobq__txn_key(txn, JOBQ__KEY_TIMER, jobq__slice(NULL, 0));
@@ -88,8 +77,6 @@ jobq_kv_range jobq__timers_range(jobq__txn *txn, size_t limit)
     return jobq__txn_prefix_range(txn, prefix, limit);
 }
 
-/* Returns when the timer is due. An unreadable one is due now, so that the round reports it and
- * moves it out of the way. */
 static int64_t due_at(const jobq__txn *txn, jobq_kv stored)
 {
     jobq__timer timer;
@@ -106,9 +93,7 @@ size_t jobq__timers_count_due(const jobq__txn *txn, const jobq_kv_range *range)
     return count;
 }
 
-/* Schedules the next round for the earliest timer that remains after the first `fired` of `range`.
- * If the whole range has fired but the store has more timers, those may be due too, so the next
- * round follows at once. If no timer remains, no round is requested. */
+/* If the whole range has fired but the store has more timers, those may be due too. */
 void jobq__timers_reset_wake_time(jobq__txn *txn, const jobq_kv_range *range, size_t fired)
 {
     if (fired < range->count)

@@ -1,23 +1,16 @@
 /* SPDX-License-Identifier: MIT
  *
- * Durable timers, such as "the schedule `report` is due at 09:00". They are used by the
- * coordinator, the code in each worker that applies a queue's limits, fires its schedules and
- * advances its flows (batches, chains and graphs of jobs). One run of the coordinator is a "round"
- * (../round.h), which changes the store through a transaction, `txn`.
- *
- * Each queue has a sorted key-value map in the store. A timer is an entry of that map whose key
- * sorts by due time. It fires once, in the first round at or after that time: the round passes it
- * to the module that owns it, and deletes it. The reason for the timer may be gone by then, so the
- * owner must check that there is still something to do.
+ * Durable timers. A timer fires once, in the first round at or after its time, which passes it to
+ * its owner and deletes it. The reason for the timer may be gone by then, so the owner must check
+ * that there is still something to do.
  */
 #ifndef JOBQ_ORCHESTRATION_COORDINATOR_TXN_TIMERS_H
 #define JOBQ_ORCHESTRATION_COORDINATOR_TXN_TIMERS_H
 
 #include "orchestration/coordinator/txn/txn.h"
 
-/* The module that handles a timer. The same values address messages, the requests for the
- * coordinator in a queue's event log. They are stored, in a timer's key or as a message's first
- * byte. */
+/* The module that handles a timer or journal message. The values are stored, in a timer's key or as
+ * a message's first byte. */
 typedef enum {
     JOBQ__OWNER_LIMITS = 'l',
     JOBQ__OWNER_SCHEDULES = 's',
@@ -43,7 +36,7 @@ typedef struct {
 
 /* ---- setting timers -------------------------------------------------------------------------- */
 
-/* The transaction must hold the queue's lock (its "claim", see txn.h). */
+/* The transaction must have the claim. */
 
 /* Setting a timer that exists, or cancelling one that does not, has no effect. */
 void jobq__timer_set(jobq__txn *txn, jobq__timer timer);
@@ -54,17 +47,15 @@ void jobq__txn_wake_by(jobq__txn *txn, int64_t at_ms);
 
 /* ---- firing timers (../inputs.c) ------------------------------------------------------------- */
 
-/* Step 1: returns a request to read the `limit` earliest timers. The caller has the store execute
- * it, which fills in its `items`. */
+/* Returns the range to read for the `limit` earliest timers. */
 jobq_kv_range jobq__timers_range(jobq__txn *txn, size_t limit);
-/* Step 2: returns how many items at the start of the range are due. A damaged timer counts as due,
- * so that the round reports it and moves it out of the way. */
+/* Returns how many items at the start of the range are due. An unreadable timer counts as due, so
+ * that the round sets it aside. */
 size_t jobq__timers_count_due(const jobq__txn *txn, const jobq_kv_range *range);
-/* Step 3: decodes one of those items. Returns false if it is damaged or has an unknown format.
- * *timer_out is set in any case. */
+/* Returns false if the timer is unreadable. *timer_out is set in any case. */
 bool jobq__timer_decode(jobq_kv stored, jobq__timer *timer_out);
-/* Step 4: once the caller has deleted the first `fired` items, schedules the next round for the
- * earliest remaining timer. This replaces the time that was requested before. */
+/* Once the caller has deleted the first `fired` items, schedules the next round for the earliest
+ * remaining timer. This replaces the time that was requested before. */
 void jobq__timers_reset_wake_time(jobq__txn *txn, const jobq_kv_range *range, size_t fired);
 
 #endif

@@ -1,21 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * A client-side transaction on the ordered key-value map in which a queue keeps its limits,
- * schedules and flows (chains, batches and graphs of jobs). It has three stages:
- *
- * 1. Take the queue's "claim", a lock with a random token and an expiry time.
- * 2. Read and write keys. Callers prefetch the keys that they will need, and the first
- *    jobq__txn_get reads them all in one round trip. Values are cached, and writes stay in
- *    memory.
- * 3. Commit: one atomic store call applies the writes and releases the claim. It fails if
- *    another process has taken the claim since.
- *
- * txn.h has an example and documents each function. run.c repeats a transaction after a
- * conflict.
- *
- * A slice with a NULL pointer is "absent", and stands for a key that does not exist. The first
- * error is kept in txn->error, and later reads and the commit then do nothing.
- */
+/* SPDX-License-Identifier: MIT */
 #include "orchestration/coordinator/txn/txn.h"
 
 #include <string.h>
@@ -24,7 +7,7 @@
 #include "util/rng.h"
 
 enum {
-    READ_BYTES = 4 << 20,  /* per range of keys, and for the queue's event log */
+    READ_BYTES = 4 << 20,  /* per range of keys, and for the journal */
     COMMIT_BYTES = 8 << 20 /* a soft limit; see jobq__txn_has_room */
 };
 
@@ -59,8 +42,6 @@ void jobq__txn_fail(jobq__txn *txn, int rc)
         txn->error = rc;
 }
 
-/* Fails the transaction because its input, a timer or an event, cannot be decoded. The input is
- * then set aside for a later retry (aside.h), with the message "it is damaged or ...". */
 void jobq__txn_fail_input(jobq__txn *txn)
 {
     if (txn->error)
@@ -69,8 +50,7 @@ void jobq__txn_fail_input(jobq__txn *txn)
     txn->error = jobq__error_set(JOBQ_EPROTO, "it " JOBQ__IS_UNREADABLE);
 }
 
-/* Forgets the error, the changes and the cache, but keeps the claim. Nothing is freed, because
- * txn->batch owns the memory until jobq__txn_free. */
+/* Nothing is freed, because txn->batch owns the memory until jobq__txn_free. */
 void jobq__txn_rollback(jobq__txn *txn)
 {
     txn->error = 0;
@@ -121,7 +101,6 @@ jobq__arena *jobq__txn_arena(jobq__txn *txn)
 
 /* ---- building keys and values ---------------------------------------------------------------- */
 
-/* Returns an empty buffer in which to build a key or value. jobq__txn_encoded then copies it. */
 jobq__buf *jobq__txn_encoder(jobq__txn *txn)
 {
     jobq__buf_reset(&txn->scratch);
@@ -135,7 +114,6 @@ jobq_slice jobq__txn_encoded(jobq__txn *txn)
     return jobq__txn_copy(txn, jobq__slice(txn->scratch.p ? txn->scratch.p : "", txn->scratch.n));
 }
 
-/* Like jobq__txn_encoded, but first appends a format version and a checksum. */
 jobq_slice jobq__txn_sealed(jobq__txn *txn)
 {
     jobq__record_seal(&txn->scratch, /* start */ 0);
@@ -154,7 +132,6 @@ jobq_slice jobq__txn_key(jobq__txn *txn, jobq__key_kind kind, jobq_slice name)
     return jobq__slice(key, name.n + 1);
 }
 
-/* Returns the smallest key that sorts after `key`. */
 jobq_slice jobq__txn_key_after(jobq__txn *txn, jobq_slice key)
 {
     jobq__buf *next = jobq__txn_encoder(txn);
@@ -276,8 +253,7 @@ int jobq__txn_fetch(jobq__txn *txn)
     return execute_read(txn, &read);
 }
 
-/* Iterates over a range of keys. `page` is empty at the first call, and has the previous page at
- * later calls. Returns false at the end or after an error. */
+/* `page` is empty at the first call, and has the previous page at later calls. */
 bool jobq__txn_next_page(jobq__txn *txn, jobq_kv_range *page)
 {
     if (page->count > 0) {
@@ -301,7 +277,6 @@ jobq_slice jobq__txn_get(jobq__txn *txn, jobq_slice key)
     return found->kv.value;
 }
 
-/* Reads waiting jobs, rather than keys, into each range. The jobs are not reserved. */
 void jobq__txn_peek(jobq__txn *txn, jobq_peek_range *ranges, size_t count, bool with_bodies)
 {
     for (size_t done = 0; done < count && !txn->error; done += JOBQ_KV_MAX_ITEMS) {
@@ -320,12 +295,6 @@ void jobq__txn_peek(jobq__txn *txn, jobq_peek_range *ranges, size_t count, bool 
 
 /* ---- taking the claim ------------------------------------------------------------------------ */
 
-/* Takes the claim and reads the prefetched keys, in one round trip. Returns 1 on success, 0 if
- * another process has the claim, or an error code.
- *
- * Two properties of the queue come with the claim: its flags (such as whether it has a limit), and
- * wake_at_ms, the time at which a worker must next process its timers. The caller may change them
- * for the commit. The stored_ copies are for a rollback. */
 int jobq__txn_try_claim(jobq__txn *txn, jobq_kv_read *read)
 {
     read->claim = (int64_t)(jobq__rng_u64() >> 1) | 1; /* positive, and never 0 */
@@ -369,9 +338,6 @@ void jobq__txn_put(jobq__txn *txn, jobq_slice key, jobq_slice value)
     txn->bytes += value.n;
 }
 
-/* Like jobq__txn_put, but safe during a rolling upgrade. A later version of the library may have
- * added fields (an "extension") to the old value. They are copied to the new value, so that this
- * process does not drop them. */
 void jobq__txn_update(jobq__txn *txn, jobq_slice key, jobq_slice record)
 {
     const item *found = find_or_add_item(txn, key);
@@ -402,7 +368,6 @@ void jobq__txn_push(jobq__txn *txn, const jobq_push *push)
     txn->bytes += push->header.n + push->body.n;
 }
 
-/* Adds a message to the queue's event log. */
 void jobq__txn_append(jobq__txn *txn, jobq_slice message)
 {
     jobq__buf_add(&txn->messages, &message, sizeof(message));
@@ -410,14 +375,12 @@ void jobq__txn_append(jobq__txn *txn, jobq_slice message)
     txn->bytes += message.n;
 }
 
-/* Gives a job a new position among those that wait for a limit. */
 void jobq__txn_move(jobq__txn *txn, const jobq_move *move)
 {
     jobq__buf_add(&txn->moves, move, sizeof(*move));
     txn->commit.move_count++;
 }
 
-/* Makes jobs that wait for a limit ready to run. */
 void jobq__txn_admit(jobq__txn *txn, const jobq_admission *admission)
 {
     jobq__buf_add(&txn->admissions, admission, sizeof(*admission));
@@ -426,7 +389,6 @@ void jobq__txn_admit(jobq__txn *txn, const jobq_admission *admission)
 
 /* ---- committing ------------------------------------------------------------------------------ */
 
-/* Adds the writes, pushes and messages of `other`, so that one commit applies both. */
 void jobq__txn_merge(jobq__txn *txn, const jobq__txn *other)
 {
     const jobq_push *pushes = (const void *)other->pushes.p;
@@ -445,8 +407,8 @@ void jobq__txn_merge(jobq__txn *txn, const jobq__txn *other)
         jobq__txn_append(txn, messages[i]);
 }
 
-/* Whether the caller may add more work to this commit. The thresholds are fractions of the size
- * limits, because callers check only between pieces of work, each of which may add many changes. */
+/* The thresholds are fractions of the size limits, because callers check only between pieces of
+ * work, each of which may add many changes. */
 bool jobq__txn_has_room(const jobq__txn *txn)
 {
     return txn->commit.write_count < JOBQ_KV_MAX_KEYS / 4 &&

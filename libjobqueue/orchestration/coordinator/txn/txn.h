@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Besides its jobs, each queue has an ordered key-value map for its limits, schedules and flows
- * (chains, batches and graphs). This is a transaction on that map. It caches the keys that it
- * reads, collects changes in memory, and applies them with one atomic commit. For example, a
- * callback of jobq__txn_run could do this:
+ * A transaction on the keys of one queue. It caches the keys that it reads, collects changes in
+ * memory, and applies them with one atomic commit. For example, a callback of jobq__txn_run could
+ * do this:
  *
  *     key = jobq__txn_key(txn, JOBQ__KEY_BATCH, id);
  *     if (!jobq__txn_get(txn, key).p) {
@@ -15,11 +14,7 @@
  * returns that error, so callers need not check each step. Slices that a transaction returns stay
  * valid until it is freed. A slice is "absent" if its pointer is NULL.
  *
- * A transaction that changes existing keys must first take the queue's "claim", a lock that
- * expires.
- *
- * The main user is the coordinator, which processes a queue's timers and its journal (the log of
- * job events) in iterations called "rounds". See doc/internals/coordination.md.
+ * A transaction that changes existing keys must first take the queue's claim.
  */
 #ifndef JOBQ_ORCHESTRATION_COORDINATOR_TXN_TXN_H
 #define JOBQ_ORCHESTRATION_COORDINATOR_TXN_TXN_H
@@ -38,15 +33,15 @@ typedef enum {
 
     /* Rounds */
     JOBQ__KEY_TIMER = 't',          /* a time at which a round must run (timers.h) */
-    JOBQ__KEY_ARRIVAL_CURSOR = 'a', /* where rounds continue to read about newly waiting jobs */
+    JOBQ__KEY_ARRIVAL_CURSOR = 'a', /* the group after which arrivals are read next */
     JOBQ__KEY_FAILURE = 'E',        /* the error of the queue's last round */
-    JOBQ__KEY_ASIDE = 'x',          /* a timer or event that could not be processed (aside.h) */
+    JOBQ__KEY_ASIDE = 'x',          /* a set-aside input (aside.h) */
     JOBQ__KEY_ASIDE_RETRY = 'X',    /* when those are tried again */
 
-    /* limits/. A group is a set of jobs that share limits, such as those of one customer. */
+    /* limits/ */
     JOBQ__KEY_GROUP = 'g',        /* a group's use of its limits */
     JOBQ__KEY_RUNNABLE = 'r',     /* a group that may start a job, sorted by whose turn it is */
-    JOBQ__KEY_WAIT_LIST = 'h',    /* jobs that wait for the same condition (limits/wait_list.h) */
+    JOBQ__KEY_WAIT_LIST = 'h',    /* a lane in a wait list (limits/lanes.h) */
     JOBQ__KEY_QUEUE_STATE = 'q',  /* the whole queue's use of its limits */
     JOBQ__KEY_GROUP_RULE = 'l',   /* the limits that are set for one group */
     JOBQ__KEY_SHARED_RULES = 'L', /* all other limits that are set in the queue */
@@ -105,8 +100,7 @@ void jobq__txn_init(jobq__txn *txn, jobq__store *store, jobq_slice queue);
 void jobq__txn_free(jobq__txn *txn);
 /* Records `rc` as the transaction's error if it is the first negative code. */
 void jobq__txn_fail(jobq__txn *txn, int rc);
-/* Fails the transaction because a timer or journal message cannot be decoded. The coordinator then
- * stores that input for a later retry, so that it does not hold up the others (aside.h). */
+/* Fails the transaction because a timer or journal message cannot be decoded. */
 void jobq__txn_fail_input(jobq__txn *txn);
 /* Forgets the error, the changes and the cached keys. The claim and all slices stay valid. */
 void jobq__txn_rollback(jobq__txn *txn);
@@ -125,7 +119,7 @@ jobq__arena *jobq__txn_arena(jobq__txn *txn);
  * jobq__txn_encoded for a copy that the transaction owns. There is only one such buffer. */
 jobq__buf *jobq__txn_encoder(jobq__txn *txn);
 jobq_slice jobq__txn_encoded(jobq__txn *txn);
-/* Like jobq__txn_encoded, but appends a format version and checksum (driver/codec.h). */
+/* Like jobq__txn_encoded, but appends a seal (driver/codec.h). */
 jobq_slice jobq__txn_sealed(jobq__txn *txn);
 /* Returns the key that consists of `kind` and `name`. It does not disturb the encoder. */
 jobq_slice jobq__txn_key(jobq__txn *txn, jobq__key_kind kind, jobq_slice name);
@@ -180,12 +174,10 @@ void jobq__txn_update(jobq__txn *txn, jobq_slice key, jobq_slice record);
 void jobq__txn_delete(jobq__txn *txn, jobq_slice key);
 
 /* The same commit can also change the queue's jobs and its journal. */
-void jobq__txn_push(jobq__txn *txn, const jobq_push *push); /* enqueues a job */
-void jobq__txn_append(jobq__txn *txn, jobq_slice message);  /* to the queue's journal */
-/* Jobs that a concurrency or rate limit holds back wait in ordered lists ("lanes"). This moves a
- * job from jobq__txn_peek to a position in a lane, even if the job was ready to run. */
+void jobq__txn_push(jobq__txn *txn, const jobq_push *push);
+void jobq__txn_append(jobq__txn *txn, jobq_slice message); /* to the queue's journal */
+/* Moves a job from jobq__txn_peek to a position in a lane, even if the job was ready. */
 void jobq__txn_move(jobq__txn *txn, const jobq_move *move);
-/* Makes the first jobs of a lane ready to run. */
 void jobq__txn_admit(jobq__txn *txn, const jobq_admission *admission);
 
 /* ---- committing ------------------------------------------------------------------------------ */
