@@ -1,23 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Stores or removes one "rule" of a queue: a limit, or a pause of some jobs. An `item` is a rule
- * with a kind and a subject, which say what jobs it covers. A group is a label given at the push.
+ * Where a rule is stored depends on its subject:
  *
  *     kind       subject      rule             stored in
  *     BY_GROUP   "tenant-7"   concurrency 2    a key of its own, as there may be very many
  *     BY_GROUP   "tenant-7"   paused           shared rules: the sorted array `items`
  *     BY_NAME    "Export"     10 per minute    shared rules: the sorted array `items`
  *     BY_GROUP   none         concurrency 50   shared rules: `queue`, the whole queue's limit
- *
- * The "shared rules" are one record per queue. add_writes makes a change in three steps:
- *
- * 1. Replace the stored rule.
- * 2. For a new limit, revoke "admissions": jobs that the old limits have let through, but that have
- *    not started, must wait again.
- * 3. Notify the workers.
- *
- * A jobq__txn is a transaction on one queue. It keeps its first error in `error`, and later reads
- * and writes do nothing, so not every call is checked.
  */
 #include "api/limits/change.h"
 
@@ -91,7 +80,7 @@ static jobq__rule make_rule(jobq__txn *txn, const jobq__rule_change *change, job
     return rule;
 }
 
-/* A "throttle" is a pause that a handler requests. Those must leave room for an operator's. */
+/* Throttles must leave room for an operator's pauses. */
 static int max_rules(const jobq__rule_change *change)
 {
     if (change->is_throttle)
@@ -135,7 +124,6 @@ static void insert_rule_at(jobq__shared_rules *rules, size_t index, jobq__shared
     rules->count++;
 }
 
-/* Removes the subject's old rule from the sorted array, and inserts the new one if there is one. */
 static void replace_rule(jobq__txn *txn, jobq__shared_rules *rules, const jobq__rule_change *change)
 {
     jobq__shared_rule item = change->item;
@@ -228,7 +216,6 @@ static void revoke_admissions(jobq__txn *txn, void *user_data)
     progress->has_more_admissions = jobq__limits_revoke_admissions(txn, &progress->change->item);
 }
 
-/* Adds the writes for the change to the transaction, and sets the outputs in `progress`. */
 static void add_writes(jobq__txn *txn, change_progress *progress, bool revokes_admissions)
 {
     const jobq__rule_change *change = progress->change;
@@ -248,13 +235,11 @@ static void add_writes(jobq__txn *txn, change_progress *progress, bool revokes_a
         return;
     if (revokes_admissions)
         revoke_admissions(txn, progress);
-    /* Make workers apply the change to the waiting jobs. They also retry the events that they have
-     * failed to process ("set aside"), in case an unreadable old rule was the cause. */
+    /* An unreadable old rule may be why inputs were set aside. */
     jobq__limits_announce_change(txn, groups);
     jobq__aside_retry_now(txn);
 }
 
-/* A callback for jobq__txn_run, which locks the queue before the call and commits after it. */
 static void change_rule(jobq__txn *txn, void *user_data)
 {
     change_progress *progress = user_data;
@@ -275,13 +260,11 @@ int jobq__rule_change_apply(jobq__store *store, jobq_slice queue, const jobq__ru
     return rc < 0 ? rc : progress.changed;
 }
 
-/* An application may set the same limit in every web request. A trial run finds out whether
- * anything would change, so that those calls do not take the lock that workers need. */
 int jobq__rule_change_apply_if_needed(jobq__store *store, jobq_slice queue,
                                       const jobq__rule_change *change)
 {
     change_progress progress = {.change = change};
-    jobq__txn trial; /* takes no lock, and is never committed */
+    jobq__txn trial; /* takes no claim, and is never committed */
     int rc;
 
     jobq__txn_init(&trial, store, queue);

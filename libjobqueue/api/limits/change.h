@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Stores or removes one "rule" of a queue: a concurrency or rate limit, or a pause of some of its
- * jobs. The caller has validated the rule.
+ * Stores or removes one rule of a queue.
  */
 #ifndef JOBQ_API_LIMITS_CHANGE_H
 #define JOBQ_API_LIMITS_CHANGE_H
@@ -33,13 +32,13 @@ bool jobq__limits_are_equal(const jobq__rule *a, const jobq__rule *b);
 jobq_slice jobq__limit_key(jobq__txn *txn, const jobq__rule_change *change);
 jobq__rule jobq__limit_load(jobq__txn *txn, const jobq__rule_change *change);
 
-/* Locks the queue and applies the change. Returns 1 if the stored rule was different, 0 if not, or
+/* Takes the claim and applies the change. Returns 1 if the stored rule was different, 0 if not, or
  * an error code. */
 int jobq__rule_change_apply(jobq__store *store, jobq_slice queue, const jobq__rule_change *change);
 
-/* Does the same, but first finds out without the lock whether there is anything to write.
+/* Does the same, but first finds out without the claim whether there is anything to write.
  * Applications set their limits at every start or even in every request, and would otherwise hold
- * up the workers, which need that lock too. */
+ * up the workers, which need the claim too. */
 int jobq__rule_change_apply_if_needed(jobq__store *store, jobq_slice queue,
                                       const jobq__rule_change *change);
 

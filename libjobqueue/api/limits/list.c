@@ -1,17 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Lists concurrency and rate limits with their current usage, and lists pauses. Every result is a
- * jobq_limits list, in which a pause is also described by a jobq_limit. There are three sources:
- *
- * - The limit of one group (a label given at the push, such as "tenant-7") has its own key in the
- *   queue's key-value data. There can be many, so they are read in pages.
- * - One record per queue, the "shared rules", has the queue's other limits and the pauses of some
- *   of its jobs. These select jobs by name, tag or argument (a "selector"), or by group, as in the
- *   prefix "tenant-*".
- * - The pauses of whole queues and of workers are in one list for the whole store.
- *
- * The key-value data is read through a jobq__txn, which fetches all prefetched keys in one store
- * call. It also remembers the first error, so the functions that take one return no error code.
+ * Lists limits with their usage, and pauses, which are also described by a jobq_limit. There are
+ * three sources: the rules of single groups, which are read in pages, the shared rules, and the
+ * store's list of paused queues and workers.
  */
 #include <jobqueue/limits.h>
 #include <string.h>
@@ -45,7 +36,6 @@ static const char *copy_name(jobq_limits *list, jobq__txn *txn, jobq_slice name,
     return copy;
 }
 
-/* Decodes who set a rule and why, into strings that the list owns. */
 static jobq_attribution copy_attribution(jobq_limits *list, jobq__txn *txn, jobq_slice stored)
 {
     jobq_slice copy = {0};
@@ -70,7 +60,7 @@ static void add_unreadable(jobq_limits *list, jobq__txn *txn, const char *group)
     jobq__buf_add(&list->items, &limit, sizeof(limit));
 }
 
-/* Adds one limit or pause. `usage` is NULL for a prefix or a pause, which have no counters. */
+/* `usage` is NULL for a prefix or a pause, which have no counters. */
 static void add_rule(jobq_limits *list, jobq__txn *txn, const jobq__shared_rule *item,
                      const jobq__usage *usage)
 {
@@ -90,16 +80,12 @@ static void add_rule(jobq_limits *list, jobq__txn *txn, const jobq__shared_rule 
         .per_ms = rule->per_ms,
         .weight = rule->weight,
         .ordered = rule->ordered == JOBQ__ORDERED_UNSET ? -1 : rule->ordered == JOBQ__ORDERED_YES,
-        /* A job uses a limit as soon as it is let through ("admitted"), even before it starts. In a
-         * group that runs in order, a job also keeps its place while it waits for a retry. */
         .concurrency_used = usage ? usage->admitted + usage->retrying : -1,
-        /* Admitted jobs that have yet to start, and those that have started within `per_ms`. */
         .rate_used = usage ? usage->unstarted + usage->started : -1};
 
     jobq__buf_add(&list->items, &limit, sizeof(limit));
 }
 
-/* Adds the limit of the whole queue, and those for prefixes, job names, tags and arguments. */
 static void add_shared_rules(jobq_limits *list, jobq__txn *txn, jobq__queue_state *state)
 {
     jobq__shared_rules rules;
@@ -235,8 +221,8 @@ int jobq_queue_pauses(jobq_queue *queue, const char *name, size_t n, jobq_limits
 
 /* ---- pauses of whole queues and of workers --------------------------------------------------- */
 
-/* The store's list mixes pauses of queues with requests to pause or stop workers (core/pauses.h).
- * Each of these two functions adds an entry of its own kind, and ignores any other. */
+/* The store's list mixes pauses of queues with requests to pause or stop workers
+ * (core/pauses.h). */
 
 static void add_if_queue_pause(jobq_limits *list, const jobq_pause *pause)
 {
@@ -295,7 +281,6 @@ int jobq_queue_paused_workers(jobq_queue *queue, jobq_limits **pauses_out)
 
 /* ---- reading a list -------------------------------------------------------------------------- */
 
-/* Returns the pause of the queue `name`, or else the pause of all queues, or else NULL. */
 const jobq_limit *jobq_limits_find_pause(const jobq_limits *pauses, const char *name)
 {
     const jobq_limit *pause, *global = NULL;

@@ -1,12 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Pauses and resumes some of the jobs of a queue, selected by a job name, a tag, an argument, a
- * group (a label given at the push, such as "tenant-7"), or a prefix of groups ("tenant-*").
- *
- * A pause comes from an operator, or from a handler that calls throttle(), for example after an API
- * has answered "429 Too Many Requests". It is stored as a "rule", in one record with the queue's
- * limits (the "shared rules"). The rule's "subject" says which jobs it covers.
- */
+/* SPDX-License-Identifier: MIT */
 #include "api/limits/pause.h"
 
 #include "api/limits/change.h"
@@ -25,13 +17,11 @@ static int store_pause(jobq__store *store, jobq_slice queue, jobq_selector jobs,
 
     change.is_pause = true;
     change.item.rule.paused_until_ms = JOBQ__UNTIL_RESUMED; /* unless change.ttl_ms is set */
-    /* The index tells which queues may have pauses, so that they can be listed. */
     rc = rc < 0 ? rc : jobq__index_add_queue(store, JOBQ__KEY_SHARED_RULES, queue);
     rc = rc < 0 ? rc : jobq__rule_change_apply(store, queue, &change);
     return rc < 0 ? rc : 0;
 }
 
-/* `name` is the name of the queue, and `n` is its length. */
 int jobq__pause_add(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs,
                     int64_t ttl_ms, jobq_attribution attribution)
 {
@@ -96,8 +86,7 @@ static int pause_similar_jobs(jobq__store *store, jobq_job *job, int64_t delay_m
 
     if (rc < 0)
         return rc;
-    /* Limits may have given the stored job an internal group, or added a suffix to its own. Use
-     * only the name that the application gave. */
+    /* The stored group may be the default group, or have a lane's suffix. */
     if (rc == 0 && jobq__group_is_user_defined(stored->group)) {
         const jobq_slice given = jobq__lane_group(stored->group);
 

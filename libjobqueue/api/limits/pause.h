@@ -9,7 +9,7 @@
 
 /* These implement jobq_queue_pause_jobs and jobq_queue_resume_jobs for a selector that is not
  * empty. `name` (`n` bytes) is the queue's name. A `ttl_ms` of 0 pauses the jobs until they are
- * resumed. Both return 0 or an error code. */
+ * resumed. */
 int jobq__pause_add(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs,
                     int64_t ttl_ms, jobq_attribution attribution);
 int jobq__pause_remove(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs);

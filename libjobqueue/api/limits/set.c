@@ -1,13 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The public functions that set and remove concurrency and rate limits. They validate the options
- * and convert them to a "rule", which change.c stores.
- *
- * A limit is for the whole queue `name`, unless `jobs` selects a job name, a tag, an argument, a
- * group (a label given at the push, such as "tenant-7"), or a prefix of groups ("tenant-*").
- *
- * Groups have two more options: `weight` is a group's share of the job starts, and `ordered` makes
- * its jobs run one at a time, in order.
+ * Validates the options of a limit, and converts them to a rule.
  */
 #include "api/limits/set.h"
 

@@ -1,9 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Validates which jobs a limit or pause is to cover, and converts that to the stored form: a kind
- * and a text, the "subject". The application can select a job name, a tag, an argument, a group (a
- * label given at the push, such as "tenant-7"), or a prefix of groups ("tenant-*").
- */
+/* SPDX-License-Identifier: MIT */
 #include "api/limits/subject.h"
 
 #include <string.h>

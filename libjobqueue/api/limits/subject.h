@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The "subject" of a limit or pause says which jobs of a queue it covers: a job name, a tag, an
- * argument, a group (a label given at the push, such as "tenant-7"), or a prefix of groups
- * ("tenant-*"). The application gives it as a jobq_selector, in which at most one field is set.
+ * Converts a jobq_selector to the kind and subject of a rule.
  */
 #ifndef JOBQ_API_LIMITS_SUBJECT_H
 #define JOBQ_API_LIMITS_SUBJECT_H

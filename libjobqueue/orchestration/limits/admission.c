@@ -1,21 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Enforces concurrency limits, rate limits and pauses. A job to which one applies is "blocked"
- * until this code "admits" it, which makes it ready. Blocked jobs belong to groups, such as one
- * per customer, which take turns.
+ * Suppose that the group "acme" has a concurrency of 2, two running jobs and five blocked ones.
+ * When one job ends, the next round:
  *
- * A worker that wants jobs runs a "round", a transaction (`txn`) on the queue's key-value map.
- * The round calls jobq__limits_run, at the end of this file.
- *
- * Suppose that the group "acme" has a concurrency of 2, two running jobs and five blocked ones. One
- * job ends, which the store notes in the journal, the queue's event log. The next round:
- *
- * 1. Loads acme, because the journal names it, and the groups that are next in line. The line is an
- *    index of the "runnable" groups, those that could start a job. It is sorted by `turn`, a number
- *    that grows whenever a group is served. `next_groups` is the start of that index.
+ * 1. Loads acme, because the journal names it, and the groups whose turn is next.
  * 2. Lowers acme's usage from 2 to 1, which makes it runnable.
  * 3. Admits as many jobs as the worker wants, lowest turn first. If that is one job, and acme has
- *    turn 70 and "globex" turn 60, globex is served and acme enters the index.
+ *    turn 70 and "globex" turn 60, globex is served and acme enters the runnable index.
  * 4. Stores the flag HAS_RUNNABLE, because acme still waits. Each fetch returns the queue's flags,
  *    so the next worker that wants a job knows that it should run a round.
  */
@@ -30,9 +21,8 @@
 #include "orchestration/limits/revoke.h"
 #include "orchestration/limits/unreadable.h"
 
-enum { MAX_REVOKED = 250 }; /* jobs that one round blocks again */
+enum { MAX_REVOKED = 250 }; /* per round */
 
-/* Adds the keys that every round needs to the transaction's next read. */
 void jobq__limits_prefetch(const jobq__round *round, jobq_kv_range *next_groups)
 {
     jobq__queue_state_prefetch(round->txn);
@@ -54,8 +44,7 @@ static jobq_peek_range read_overtaken_jobs(const jobq__round *round, const jobq_
     return overtaken;
 }
 
-/* Blocks those jobs again. Their slots become free when the next round reads the resulting journal
- * entries. */
+/* Their slots become free when the next round reads the resulting journal entries. */
 static void revoke_overtaken_jobs(jobq__txn *txn, const jobq__loaded_groups *groups,
                                   const jobq_peek_range *overtaken)
 {
@@ -100,9 +89,8 @@ static uint8_t remaining_work_flags(jobq__queue_state *queue, const jobq_peek_ra
     if (may_revoke_more || (has_room && jobq__queue_has_runnable(queue, min_priority)))
         return flags;
 
-    /* Nothing is left to do at min_priority. Suppose that workers are busy with jobs of priority 5,
-     * and only jobs of priority 0 are blocked. Each fetch would start a round that admits nothing.
-     * To prevent that, the high bits of the flags store the 5 (see jobq__round_has_work). */
+    /* Nothing is left to do at min_priority. Storing it keeps each further fetch from starting a
+     * useless round (see jobq__round_has_work). */
     return (uint8_t)(flags | min_priority << JOBQ_QUEUE_PRIORITY_SHIFT);
 }
 
@@ -114,7 +102,6 @@ void jobq__limits_run(jobq__round *round, const jobq_kv_range *prefetched)
     jobq__loaded_groups groups = {0};
     jobq_peek_range overtaken = {0};
 
-    /* Load the queue's limits and their usage, and the groups that this round needs. */
     jobq__queue_state_load(txn, &queue);
     jobq__limits_expire_pauses(txn, &queue.rules);
     if (!queue.unreadable) {
@@ -135,14 +122,12 @@ void jobq__limits_run(jobq__round *round, const jobq_kv_range *prefetched)
     if (txn->error || !groups.items) /* no groups were loaded if the queue is unreadable */
         return;
 
-    /* Bring the groups up to date. One that was idle gets no credit for the turns it has missed. */
     jobq__limits_repair_indexes(txn, &queue, &groups, &next_groups);
     jobq__limits_update_groups(round, &groups);
     revoke_overtaken_jobs(txn, &groups, &overtaken);
     for (size_t i = 0; i < groups.count; i++)
         jobq__turn_catch_up(&groups.items[i], queue.last_served_turn);
 
-    /* Admit as many jobs as the worker wants and the limits allow, and save the new state. */
     jobq__admit_fairly(round, &queue, groups.items, groups.count,
                        last_known_place(&queue, &groups, &next_groups));
     for (size_t i = 0; i < groups.count; i++)

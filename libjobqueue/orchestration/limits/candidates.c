@@ -1,15 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Chooses which of a group's waiting jobs to "admit", that is, to make ready for workers. A group
- * is a set of jobs that share limits, such as one customer's.
- *
  * Suppose that a group has the jobs Export 1, Export 2 and Mail, and that only one Export may run
- * at a time. Export 2 must not hold up Mail, so a group has several waiting lines, called "lanes".
- * Jobs are pushed into its `base` lane. Each other lane is for the jobs that match certain
- * `selectors`, which are job names, tags or arguments that have a limit or pause.
- *
- * Jobs are admitted in rounds, each of which is one transaction (`txn`). In a round, fairness.c
- * makes three calls, each with a section below:
+ * at a time.
  *
  * 1. jobq__candidates_read merges the first jobs of each lane into a sorted list of candidates.
  * 2. jobq__candidates_next, called repeatedly, returns the first that may start. The caller sets
@@ -21,12 +13,10 @@
  *        Mail       base             base                yes
  *
  * 3. jobq__candidates_finish moves both exports to their lane. It also records each lane's
- *    `condition`, which is what its first job waits for. Later rounds skip {Export} until its limit
- *    has room for another job.
+ *    condition. Later rounds skip {Export} until its limit has room for another job.
  *
- * In an "ordered" group, jobs run one at a time and none may overtake another. If Export 2 is held
- * back there, Mail waits too. A job that returns to such a group, as for a retry, has the flag
- * `goes_first` so that it keeps its place at the front.
+ * In an ordered group, Mail would wait behind Export 2. A job that returns to such a group, as for
+ * a retry, has the flag `goes_first` so that it keeps its place at the front.
  */
 #include "orchestration/limits/candidates.h"
 
@@ -85,8 +75,6 @@ static size_t count_lanes_to_read(const jobq__candidates *self)
     return count;
 }
 
-/* Returns how many jobs to read from a lane: as many as the caller wants (demand) and the limits
- * allow, and some spare ones (lookahead) in case the first jobs are held back. */
 static int64_t count_jobs_to_read(const jobq__candidates *self, const jobq__lane *lane)
 {
     const int64_t group_room = jobq__usage_room(&self->group->usage);
@@ -137,8 +125,6 @@ static bool stays_first(const jobq__candidates *self, const jobq_peeked_job *job
     return !has_more_urgent_job(self, job->priority);
 }
 
-/* Works out where a job belongs. `stored` remains the job as it was read, and `job` is a copy that
- * receives any change of position. */
 static jobq__candidate make_candidate(const jobq__candidates *self, jobq__lane *source,
                                       const jobq_peeked_job *job)
 {
@@ -150,9 +136,8 @@ static jobq__candidate make_candidate(const jobq__candidates *self, jobq__lane *
     /* The job changes lanes if it matches a limit that its current lane does not wait for. */
     if (!jobq__selectors_include(source->selectors, selectors)) {
         candidate.lane = jobq__lane_get(txn, &self->group->base, selectors);
-        /* `turn` is a place in the line of groups, in which a group moves back whenever it is
-         * served. A new lane keeps the group's present place. Otherwise each admitted Mail would
-         * send Export 2 behind the exports of other groups. */
+        /* A new lane keeps the group's present place. Otherwise each admitted Mail would send
+         * Export 2 behind the exports of other groups. */
         if (candidate.lane->turn == 0)
             candidate.lane->turn = self->group->turn;
     }
@@ -179,8 +164,7 @@ static void collect_candidates(jobq__candidates *self)
     qsort(self->items, self->count, sizeof(*self->items), compare_candidates);
 }
 
-/* Fills each group's `items` with its sorted candidates. All lanes share one read and its size
- * limit. The jobs' bodies are read only if they are needed to tell which limits apply. */
+/* All lanes share one read and its size limit. */
 void jobq__candidates_read(jobq__txn *txn, jobq__candidates *const *groups, size_t count)
 {
     const bool with_bodies = count > 0 && jobq__rules_need_bodies(groups[0]->queue->rules);
@@ -218,16 +202,13 @@ static bool unread_job_may_come_first(const jobq__candidates *self,
     return false;
 }
 
-/* Returns what the candidate needs in order to start: room in the limits of its selectors, and a
- * round that admits its priority. While workers are busy with more urgent jobs, a round admits
- * nothing below min_priority. */
 static jobq__condition condition_of(const jobq__candidates *self, const jobq__candidate *candidate)
 {
     /* The top priority passes every min_priority, so this waits only for the selectors. */
     jobq__condition condition = {candidate->lane->selectors, JOBQ__TOP_PRIORITY};
 
-    /* Lanes with equal conditions share one stored list (wait_list.h). To keep the lists few, the
-     * job's priority is recorded only if it is what holds the job back. */
+    /* Lanes with equal conditions share one wait list. To keep the lists few, the job's priority is
+     * recorded only if it is what holds the job back. */
     if (candidate->job.priority < self->min_priority)
         condition.priority = candidate->job.priority;
     return condition;
@@ -238,8 +219,6 @@ static bool can_start(const jobq__candidates *self, const jobq__candidate *candi
     return jobq__condition_holds(self->queue, condition_of(self, candidate), self->min_priority);
 }
 
-/* Returns the job to admit next, or NULL. *is_unknown_out is set if too few jobs were read to tell
- * which is next. */
 jobq__candidate *jobq__candidates_next(jobq__candidates *self, bool *is_unknown_out)
 {
     jobq__candidate *first = NULL;
@@ -350,9 +329,6 @@ static bool was_read_in_vain(const jobq__lane *lane)
     return lane->admitting == 0 && (!lane->has_jobs || is_less_urgent || waits_for_another_limit);
 }
 
-/* Updates the lanes, and adds the moves to the commit. Returns the number of lanes and jobs that
- * were read in vain, from which the caller sets the next round's `lookahead`. If 100 held-back
- * exports are ahead of a Mail, each round thus reads further, and a few rounds reach the Mail. */
 int64_t jobq__candidates_finish(jobq__candidates *self)
 {
     int64_t read_in_vain = 0;

@@ -1,18 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Chooses which of a group's waiting jobs may run next, when limits or priorities hold back only
- * some of them. A group is a set of jobs that share limits, such as one customer's. Its jobs are
- * "blocked" until they are "admitted", which makes them ready for workers.
- *
- * For example, a group has the jobs Export, Export, Mail, and only one Export may run at a time.
- * The first Export and Mail are admitted. The second Export moves to a separate waiting line, a
- * "lane" (lanes.h), where it does not hold up later jobs. The "candidates" for admission are the
- * first few jobs of each lane.
- *
- * In an ordered group, jobs run one at a time and none may overtake another, so Mail would wait.
- *
- * fairness.c uses this within one transaction (`txn`), whose changes reach the store when it
- * commits. The structs last only as long as that transaction.
+ * Chooses which of a group's blocked jobs may run next, when selectors or priorities hold back only
+ * some of them. The candidates are the first few jobs of each lane. The structs last for one round.
  */
 #ifndef JOBQ_ORCHESTRATION_LIMITS_CANDIDATES_H
 #define JOBQ_ORCHESTRATION_LIMITS_CANDIDATES_H
@@ -51,8 +40,8 @@ void jobq__candidates_read(jobq__txn *txn, jobq__candidates *const *groups, size
  * *is_unknown_out is true only in the second case. */
 jobq__candidate *jobq__candidates_next(jobq__candidates *self, bool *is_unknown_out);
 
-/* Step 3: moves the candidates that belong in another lane, like the second Export above. Also
- * records which lanes still have jobs, and what those wait for.
+/* Step 3: moves the candidates that belong in another lane. Also records which lanes still have
+ * jobs, and what those wait for.
  *
  * Returns how much was read in vain: the number of jobs that were only moved, plus the number of
  * lanes that turned out to be empty or held back. The higher it is, the larger the caller makes the

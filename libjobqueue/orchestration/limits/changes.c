@@ -1,16 +1,8 @@
-/* SPDX-License-Identifier: MIT
- *
- * Tells workers that a queue's limit or pause has changed, so that they look again at the jobs
- * that wait for it. The notice is a message in the journal, the queue's event log. A worker
- * reads it in its next "round", a transaction (`txn`) that decides which waiting jobs may run
- * (admission.h).
- */
+/* SPDX-License-Identifier: MIT */
 #include "orchestration/limits/changes.h"
 
 #include "orchestration/coordinator/txn/timers.h"
 
-/* Adds a message to the journal, so that the next round applies a changed limit. `group` is a name,
- * a prefix such as "customer-*", or empty. The first byte addresses the message to this module. */
 void jobq__limits_announce_change(jobq__txn *txn, jobq_slice group)
 {
     jobq__buf *message = jobq__txn_encoder(txn);
@@ -21,8 +13,6 @@ void jobq__limits_announce_change(jobq__txn *txn, jobq_slice group)
     jobq__txn_append(txn, jobq__txn_sealed(txn));
 }
 
-/* Returns the group in a message from jobq__limits_announce_change, or a NULL slice if the entry is
- * something else. */
 jobq_slice jobq__limits_announced_group(const jobq_journal_entry *entry)
 {
     jobq__decoder in = jobq__decoder_of(entry->data);
@@ -32,8 +22,6 @@ jobq_slice jobq__limits_announced_group(const jobq_journal_entry *entry)
     return jobq__decode_rest(&in);
 }
 
-/* Removes the pauses that have ended from `rules`, the queue's list of limits and pauses. If a
- * pause has an end in the future, requests a round for that time. */
 void jobq__limits_expire_pauses(jobq__txn *txn, jobq__shared_rules *rules)
 {
     const size_t count = rules->count;

@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Tells workers that a queue's limit or pause has changed, so that they look again at the jobs
- * that wait for it. The notice is a message in the journal, the queue's event log. A worker
- * reads it in its next "round", a transaction (`txn`) that decides which waiting jobs may run
- * (admission.h).
+ * Tells rounds, through a journal message, that a rule has changed.
  */
 #ifndef JOBQ_ORCHESTRATION_LIMITS_CHANGES_H
 #define JOBQ_ORCHESTRATION_LIMITS_CHANGES_H
@@ -19,8 +16,8 @@ void jobq__limits_announce_change(jobq__txn *txn, jobq_slice group);
  * something else. */
 jobq_slice jobq__limits_announced_group(const jobq_journal_entry *entry);
 
-/* Removes the pauses that have ended from `rules`, the queue's list of limits and pauses. If a
- * pause has an end in the future, requests a round for that time. */
+/* Removes the pauses that have ended from `rules`. If a pause has an end in the future, requests a
+ * round for that time. */
 void jobq__limits_expire_pauses(jobq__txn *txn, jobq__shared_rules *rules);
 
 #endif

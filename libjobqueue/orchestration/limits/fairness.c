@@ -1,23 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Shares a queue fairly between groups of jobs, such as customers. Their jobs are blocked until
- * this code admits them, which makes them ready. Jobs without a group form the default group.
+ * Groups are served one job per turn (stride.h), until the demand is met or the limits are full.
  *
- * Start at jobq__admit_fairly, at the end. It runs once per round, a transaction of the queue's
- * background work. Groups take turns in proportion to their weights (stride.h), one job per turn,
- * until the worker has enough jobs or the limits are full. A round works in one of two ways.
+ * Usually a round serves by count. If the worker wants 6 jobs, and acme has twice the weight of
+ * beta, the store is told to admit the first 4 jobs of acme and the first 2 of beta. No job is
+ * read.
  *
- * Usually it serves by count. If the worker wants 6 jobs, and acme has twice the weight of beta,
- * the store is told to admit the first 4 jobs of acme and the first 2 of beta. No job is read.
- *
- * It serves by peeking if the choice depends on the jobs: on their priority, or on a "selector", a
- * job name, tag or argument that has its own limit. The first jobs of each group are then read as
- * candidates. A job that a selector holds back is skipped, and moves to a separate waiting line of
- * its group, a "lane". For example, if only one Export may run at a time:
- *
- *     lane of acme         before the round           after it
- *     base (new jobs)      Export 1, Export 2, Mail   empty: Export 1 and Mail were admitted
- *     base.next (Export)   does not exist             Export 2
+ * It serves by peeking if the choice depends on the jobs' priorities or selectors. The first jobs
+ * of each group are then read as candidates (candidates.h).
  */
 #include "orchestration/limits/fairness.h"
 
@@ -27,14 +17,12 @@ typedef struct {
     jobq__round *round;
     jobq__queue_state *queue;
     jobq__stride_scheduler order;
-    jobq__eligible_group *default_group; /* the jobs pushed without a group; may be NULL */
+    jobq__eligible_group *default_group; /* may be NULL */
     int64_t demand;                      /* how many more jobs to admit */
     /* When peeking: the jobs that were read for each group in order.eligible, or NULL for none. */
     jobq__candidates **candidates;
 } admitter;
 
-/* Returns the flags to store with an admitted job. They record whether its group runs in strict
- * order, and whether it counts against a rate limit. */
 static uint8_t admission_flags(const admitter *self, const jobq__group_state *group,
                                const jobq__lane *lane)
 {
@@ -47,9 +35,8 @@ static uint8_t admission_flags(const admitter *self, const jobq__group_state *gr
            (has_rate ? JOBQ_ADMISSION_RATE_LIMITED : 0);
 }
 
-/* Counts one admission towards the limits of the group, the queue and the selectors. The job takes
- * its share of all of them at once, so that it never occupies one while it waits for another.
- * add_admissions_to_commit later tells the store. */
+/* The job takes its share of the limits of the group, the queue and the selectors at once, so that
+ * it never occupies one while it waits for another. */
 static void admit_from_lane(admitter *self, jobq__eligible_group *group, jobq__lane *lane)
 {
     const uint8_t flags = admission_flags(self, group->state, lane);
@@ -64,12 +51,10 @@ static void admit_from_lane(admitter *self, jobq__eligible_group *group, jobq__l
 static void serve_by_count(admitter *self, jobq__eligible_group *group)
 {
     jobq__stride_charge(&self->order, group);
-    /* `arrived` and `taken` are the totals of the jobs that have entered and left that lane. */
     jobq__group_set_counts(group->state, group->state->arrived, group->state->taken + 1);
     admit_from_lane(self, group, &group->state->base);
 }
 
-/* Asks the store to make the chosen number of jobs ready in each of the group's lanes. */
 static void add_admissions_to_commit(const admitter *self, const jobq__group_state *group)
 {
     jobq__txn *txn = self->round->txn;
@@ -90,7 +75,6 @@ static void add_admissions_to_commit(const admitter *self, const jobq__group_sta
 
 /* ---- serving by peeking ---------------------------------------------------------------------- */
 
-/* Whether the jobs themselves must be read, because counting them is not enough. */
 static bool must_peek(const admitter *self)
 {
     /* Jobs below min_priority must stay blocked, because more urgent jobs are already ready. Also,
@@ -165,8 +149,6 @@ static void admit_candidate(admitter *self, jobq__eligible_group *group, jobq__c
 {
     candidate->is_admitted = true;
     admit_from_lane(self, group, candidate->lane);
-    /* The worker uses admitted_priority to give back the less urgent jobs that it has
-     * prefetched. */
     if (group == self->default_group && candidate->job.priority > self->round->admitted_priority)
         self->round->admitted_priority = candidate->job.priority;
 }
@@ -239,8 +221,6 @@ static jobq__eligible_group *find_default_group(const jobq__stride_scheduler *or
     return found;
 }
 
-/* Admits up to round->demand jobs. A queue can have more groups than a round loads, so `groups` is
- * complete only up to the place `last_loaded` in the serving order. */
 void jobq__admit_fairly(jobq__round *round, jobq__queue_state *queue, jobq__group_state *groups,
                         size_t group_count, jobq__place last_loaded)
 {

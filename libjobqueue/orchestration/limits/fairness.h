@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Shares a queue fairly between groups of jobs, such as customers.
- *
- * A group's jobs wait in the state "blocked" until they are "admitted", that is, made ready for
- * workers. admission.c admits jobs in transactions called rounds, and this module chooses whose.
- * Groups take turns in proportion to their weights; stride.h defines that order.
+ * Shares a round's admissions between the groups, in proportion to their weights.
  */
 #ifndef JOBQ_ORCHESTRATION_LIMITS_FAIRNESS_H
 #define JOBQ_ORCHESTRATION_LIMITS_FAIRNESS_H

@@ -1,28 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Loads and saves the counters behind the concurrency and rate limits of one group of jobs. A job
- * with a limit starts out "blocked". A "round" is one transaction that loads this state, admits
- * (makes ready) the jobs that the limits allow, and saves the state again.
- *
- * Suppose that each customer's jobs are a group with a concurrency of 2, and that "acme" has one
- * running job and five blocked ones. The queue's sorted key-value map then has:
- *
- *     GROUP, "acme"            its usage (1 of 2 slots), its 5 blocked jobs, and its turn, say 70
- *     RUNNABLE, 70, "acme"     an index entry, present while the group could start another job
- *
- * The group with the lowest turn is served next (stride.h), so a round reads only the start of
- * the index. The keys of an idle group are deleted.
- *
- * A group's blocked jobs wait in lists called "lanes". All start in its "base lane". If the job
- * name Export has its own limit, acme's exports move aside so that its mails can pass them:
- *
- *     lane     jobs               waits for                   a round finds it through
- *     base     Mail, Mail, Mail   acme's limit                the RUNNABLE index
- *     Export   Export, Export     acme's and Export's limit   Export's wait list (wait_list.h)
- *
- * A lane that needs a wait list is "conditional". That includes the base lane while it has to let
- * more urgent jobs go first.
- */
+/* SPDX-License-Identifier: MIT */
 #include "orchestration/limits/group_state.h"
 
 #define MAX_COUNT JOBQ__RECORD_NUMBER_MAX
@@ -77,7 +53,6 @@ static void update_runnable_key(jobq__txn *txn, jobq__queue_state *queue, jobq__
     group->runnable_turn = new_turn;
 }
 
-/* Returns the group's name, which follows the byte for the kind of key. */
 jobq_slice jobq__key_group(jobq_slice key)
 {
     return jobq__slice((const char *)key.p + 1, key.n - 1);
@@ -94,7 +69,6 @@ bool jobq__group_has_room(const jobq__group_state *group)
     return group->unreadable == NULL && jobq__usage_room(&group->usage) > 0;
 }
 
-/* `arrived` and `taken` are running totals of the jobs that have entered and left the base lane. */
 void jobq__group_set_counts(jobq__group_state *group, int64_t arrived, int64_t taken)
 {
     group->arrived = arrived;
@@ -102,19 +76,17 @@ void jobq__group_set_counts(jobq__group_state *group, int64_t arrived, int64_t t
     group->base.has_jobs = arrived > taken;
 }
 
-/* Corrects the number of jobs in the base lane to `count`, for example after blocked jobs were
- * deleted. Correcting 10 arrived and 4 taken to 2 jobs gives 12 arrived and 10 taken.
+/* Correcting 10 arrived and 4 taken to 2 jobs gives 12 arrived and 10 taken.
  *
- * Lowering `arrived` to 6 would be wrong. When the store finds a lane empty, it logs an event such
- * as "the first 10 arrivals are gone". A later round reads that and raises `taken` to 10
- * (journal.c). The 2 jobs count as new arrivals, so that an event still unread cannot hide them. */
+ * Lowering `arrived` to 6 would be wrong. A SHORTFALL may say that the first 10 arrivals are gone,
+ * which raises `taken` to 10. The 2 jobs count as new arrivals, so that an entry still unread
+ * cannot hide them. */
 void jobq__group_recount(jobq__group_state *group, int64_t count)
 {
     if (group->arrived - group->taken != count)
         jobq__group_set_counts(group, group->arrived + count, group->arrived);
 }
 
-/* out->name must be set. Returns false if the record is unreadable. */
 bool jobq__group_state_decode(jobq__txn *txn, jobq_slice value, const jobq__rule *rule,
                               jobq__group_state *out)
 {
@@ -131,8 +103,7 @@ bool jobq__group_state_decode(jobq__txn *txn, jobq_slice value, const jobq__rule
     return jobq__record_close(&in) != JOBQ__RECORD_UNREADABLE;
 }
 
-/* If a record is damaged, the result's `unreadable` is a text that names it for error messages.
- * Such a group admits no jobs and is not saved. */
+/* An unreadable group admits no jobs and is not saved. */
 jobq__group_state jobq__group_state_load(jobq__txn *txn, const jobq__queue_state *queue,
                                          jobq_slice name)
 {
@@ -147,8 +118,6 @@ jobq__group_state jobq__group_state_load(jobq__txn *txn, const jobq__queue_state
     return group;
 }
 
-/* Writes the GROUP record. It is built in the transaction's one encoding buffer, whose contents
- * jobq__txn_sealed returns with a checksum. */
 void jobq__group_state_put(jobq__txn *txn, jobq_slice key, const jobq__group_state *group)
 {
     jobq__buf *value = jobq__txn_encoder(txn);
@@ -170,8 +139,6 @@ static bool has_blocked_jobs(const jobq__group_state *group)
     return false;
 }
 
-/* Writes or deletes the group's record and index keys, and updates the counts of groups in
- * `queue`. */
 void jobq__group_state_save(jobq__txn *txn, jobq__queue_state *queue, jobq__group_state *group)
 {
     const jobq_slice key = jobq__txn_key(txn, JOBQ__KEY_GROUP, group->name);
@@ -183,10 +150,8 @@ void jobq__group_state_save(jobq__txn *txn, jobq__queue_state *queue, jobq__grou
     update_runnable_key(txn, queue, group);
     jobq__lanes_update_keys(&queue->lanes, &group->base, group->name, group->turn,
                             jobq__group_has_room(group));
-    /* Jobs that were pushed without a group are in the default group, which users do not see. */
     if (!jobq__group_is_user_defined(group->name))
         queue->has_default_group = is_active;
-    /* This sets a timer for when the rate limit will allow another job. */
     jobq__usage_end_round(txn, &group->usage, group->name, has_waiting);
 
     if (is_active != group->was_active)

@@ -1,18 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Repairs the indexes by which workers find the next group of jobs to serve under a queue's limits.
- * They can be wrong after the store has lost or damaged a record.
- *
- * Suppose that jobs are grouped by customer, and that Export jobs have a limit. Alice's exports
- * then wait in a line of their own, a "lane", and her other jobs in her `base` lane. Her group's
- * record says which index keys she should have. Keys are sorted by "turn", a place in line:
- *
- *     in Alice's record       index key               the index lists
- *     runnable_turn = 70      RUNNABLE, 70, alice     the groups that could start a job
- *     the Export lane's key   Export, 65, her lane    the lanes that wait for Export: a "wait list"
- *
- * A worker's "round" is a transaction that reads the first keys of the indexes, loads those groups,
- * lets their jobs start, and saves the groups with new keys. It calls this file after loading:
+ * A group's record says which keys it should have in the runnable index and the wait lists. Suppose
+ * that Alice's has the runnable_turn 70:
  *
  * 1. A key that disagrees with the record, such as (RUNNABLE, 50, alice), is deleted. Saving Alice
  *    would replace only her key 70, so key 50 would stay at the front forever.
@@ -31,14 +20,12 @@ static void start_index_rebuild(jobq__txn *txn, jobq__queue_state *queue)
     jobq__txn_wake_by(txn, txn->now_ms);
 }
 
-/* An index key is valid if the group's record is readable and refers to the same key. */
 static bool is_valid_runnable_key(jobq__txn *txn, const jobq__group_state *group, jobq_slice key)
 {
     return group && !group->unreadable &&
            jobq__slice_equal(key, jobq__runnable_key(txn, group->runnable_turn, group->name));
 }
 
-/* `lane` is a lane's name: that of its group, and a suffix that identifies it within the group. */
 static bool is_valid_wait_list_key(jobq__txn *txn, jobq__group_state *group, jobq_slice lane,
                                    jobq_slice key)
 {

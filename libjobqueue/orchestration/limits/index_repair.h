@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Repairs the indexes by which workers find the next group of jobs (such as a customer's) to
- * serve under a queue's limits. They can be wrong after the store has lost or damaged a record.
+ * Repairs the runnable index and the wait lists.
  */
 #ifndef JOBQ_ORCHESTRATION_LIMITS_INDEX_REPAIR_H
 #define JOBQ_ORCHESTRATION_LIMITS_INDEX_REPAIR_H
@@ -9,8 +8,8 @@
 #include "orchestration/limits/loaded_groups.h"
 
 /* Checks the index keys that jobq__next_groups_read has read against the records in `groups`,
- * and deletes the invalid ones. If there are any, later transactions scan all groups to restore
- * missing keys. Call this before changing the groups. */
+ * and deletes the invalid ones. If there are any, later rounds scan all groups to restore missing
+ * keys. Call this before changing the groups. */
 void jobq__limits_repair_indexes(jobq__txn *txn, jobq__queue_state *queue,
                                  const jobq__loaded_groups *groups,
                                  const jobq_kv_range *next_groups);

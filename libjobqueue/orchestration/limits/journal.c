@@ -1,10 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Keeps the counters of a queue's concurrency and rate limits up to date.
- *
- * A job under a limit is "blocked" until a worker "admits" it, which makes it ready. Workers do so
- * in transactions called "rounds". Instead of counting jobs, a round updates stored counters from
- * the journal, the store's log of job events. Suppose that the group "alice" may run 2 at once:
+ * Instead of counting jobs, a round updates stored counters from the journal. Suppose that the
+ * group "alice" may run 2 at once:
  *
  *     what happens                      journal entry     arrived  taken  usage.admitted
  *     3 jobs are pushed                 ARRIVAL of 3      3        0      0
@@ -13,16 +10,6 @@
  *     the blocked job is deleted                          3        2      1
  *     a round tries to admit it                           3        3      2
  *     the store reports it missing      SHORTFALL of 1    3        3      1
- *
- * So arrived - taken estimates the blocked jobs. A CHANGE or SHORTFALL has the flags old_admission
- * and new_admission, which say how its jobs counted against the limits before and after it.
- *
- * A limit can also select jobs by name, tag or argument. If Alice's exports must wait for such a
- * "selector", they move from her base "lane" (waiting line) to one of their own (lanes.h). In their
- * entries, `group` is "alice" with the selectors as a suffix.
- *
- * A round updates the queue's counters first, because the free slots decide which groups it loads.
- * It then applies the same entries to those groups.
  */
 #include "orchestration/limits/journal.h"
 
@@ -40,8 +27,6 @@ static int64_t count_changed_jobs(const jobq_journal_entry *entry)
 
 static void apply_to_queue(jobq__queue_state *queue, const jobq_journal_entry *entry)
 {
-    /* If a group's record is damaged, its entries are marked in `reason` and retried later
-     * (unreadable.h). The queue must not count them twice. */
     if (entry->reason != JOBQ__ALREADY_APPLIED_TO_QUEUE)
         jobq__queue_change_usage(queue, jobq__lane_suffix(entry->group), entry->old_admission,
                                  entry->new_admission, count_changed_jobs(entry));
@@ -70,9 +55,9 @@ static void apply_to_group(jobq__txn *txn, const jobq__loaded_groups *groups,
     jobq__usage_change(&group->usage, entry->old_admission, entry->new_admission,
                        count_changed_jobs(entry));
     if (selectors.n > 0) {
-        /* The jobs of an ordered group run strictly in sequence. When one fails and returns to its
-         * lane, the store writes a CHANGE and an ARRIVAL. This round may have read only the CHANGE,
-         * so it assumes the ARRIVAL. The next job could otherwise overtake the retry. */
+        /* When a job of an ordered group fails and returns to its lane, the store writes a CHANGE
+         * and an ARRIVAL. This round may have read only the CHANGE, so it assumes the ARRIVAL. The
+         * next job could otherwise overtake the retry. */
         if (entry->kind == JOBQ_JOURNAL_ARRIVAL || entry->old_admission & JOBQ_ADMISSION_ORDERED)
             jobq__lane_get(txn, &group->base, selectors)->has_jobs = true;
     } else if (entry->kind == JOBQ_JOURNAL_ARRIVAL) {

@@ -1,11 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Updates the usage of a queue's limits from its journal, the store's log of job events. For
- * example, a job that has ended frees a slot.
- *
- * Jobs under a concurrency or rate limit are "blocked" until a worker "admits" them, which makes
- * them ready. They belong to groups, such as one per customer. Workers admit jobs in "rounds",
- * each of which is one transaction (`txn`) on the queue's key-value map.
+ * Updates the counters of the queue and its groups from the journal.
  */
 #ifndef JOBQ_ORCHESTRATION_LIMITS_JOURNAL_H
 #define JOBQ_ORCHESTRATION_LIMITS_JOURNAL_H

@@ -1,28 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Stores a group's "lanes". They divide its waiting jobs, so that those whose limit is full do not
- * hold up the others.
- *
- * Suppose that at most 2 Export jobs may run at once, and that jobs are grouped by customer. A job
- * name, tag or argument with a limit or pause, here Export, is a "selector". Jobs with the same
- * selectors share a lane, so Alice's mails can pass her exports. A group's record lists its lanes:
- *
- *     group   lane       jobs             condition        turn
- *     alice   (base)     Mail, Mail       none             0
- *     alice   {Export}   Export, Export   room in Export   70
- *     bob     {Export}   Export           room in Export   85
- *
- * The condition is what the lane waits for. The turn is its place in line, or 0 if it has not had
- * to wait. When an export ends, the next one must be found without reading every group. So a lane
- * with a condition also has a key in a sorted index, the condition's "wait list" (wait_list.h):
- *
- *     {Export}, 70, alice {Export}     served first
- *     {Export}, 85, bob {Export}
- *
- * A "round" is a transaction that makes the allowed jobs ready. It decodes the lanes with their
- * `stored_condition`, works out each `condition` afresh (candidates.c), updates the keys, and
- * encodes the lanes again.
- */
+/* SPDX-License-Identifier: MIT */
 #include "orchestration/limits/lanes.h"
 
 #include "driver/common.h"
@@ -36,7 +12,6 @@ static jobq_slice key_of_lane(jobq__txn *txn, jobq_slice group, const jobq__lane
                                jobq__lane_name(txn, group, lane->selectors));
 }
 
-/* Until the round has read its jobs, a lane waits only for its own selectors. */
 void jobq__lane_init(jobq__lane *lane, jobq_slice selectors)
 {
     const jobq__condition condition = {selectors, JOBQ__TOP_PRIORITY};
@@ -45,8 +20,6 @@ void jobq__lane_init(jobq__lane *lane, jobq_slice selectors)
         (jobq__lane){.selectors = selectors, .stored_condition = condition, .condition = condition};
 }
 
-/* A group's lanes are a linked list that starts at `base`. Finds the lane with these selectors, or
- * appends it. If memory runs out, the transaction is marked as failed and `base` is returned. */
 jobq__lane *jobq__lane_get(jobq__txn *txn, jobq__lane *base, jobq_slice selectors)
 {
     jobq__lane *last = base;
@@ -64,7 +37,7 @@ jobq__lane *jobq__lane_get(jobq__txn *txn, jobq__lane *base, jobq_slice selector
     return last->next;
 }
 
-/* Whether the lane belongs in a wait list. The three cases are:
+/* The three cases are:
  * - Its jobs match a selector, as Alice's exports do.
  * - Its group must run in order, so that her mails wait for the limit of an export ahead of them.
  * - Workers are busy with more urgent jobs. The condition then has the priority of the lane's first
@@ -75,7 +48,6 @@ bool jobq__lane_is_conditional(const jobq__lane *lane)
            lane->condition.priority < JOBQ__TOP_PRIORITY;
 }
 
-/* Reads the lanes in a group's record into the linked list that starts at `base`. */
 void jobq__lanes_decode(jobq__txn *txn, jobq__decoder *in, jobq_slice group, jobq__lane *base)
 {
     jobq__lane_init(base, jobq__slice_text(""));
@@ -94,7 +66,7 @@ void jobq__lanes_encode(jobq__buf *out, const jobq__lane *base)
 {
     for (const jobq__lane *lane = base; lane; lane = lane->next) {
         /* A base lane that has not had to wait needs no entry, because the group's counts
-         * (group_state.h) show whether it has jobs. */
+         * show whether it has jobs. */
         if (!lane->has_jobs || (lane == base && lane->turn == 0))
             continue;
         jobq__buf_addc(out, MORE);
@@ -106,7 +78,7 @@ void jobq__lanes_encode(jobq__buf *out, const jobq__lane *base)
     jobq__buf_addc(out, END);
 }
 
-/* Replaces the lane's key in the store. A NULL slice means that the lane has no key. */
+/* A NULL slice means that the lane has no key. */
 static void replace_wait_list_key(jobq__txn *txn, jobq__lane *lane, jobq_slice key)
 {
     if (jobq__slice_equal(key, lane->key))
@@ -118,12 +90,9 @@ static void replace_wait_list_key(jobq__txn *txn, jobq__lane *lane, jobq_slice k
     lane->key = key;
 }
 
-/* Puts each lane of a group into the wait list for its current condition, and removes it from its
- * old one. While the group's own limits are full, its lanes are in no list. */
 void jobq__lanes_update_keys(jobq__queue_lanes *queue, jobq__lane *base, jobq_slice group,
                              int64_t group_turn, bool group_has_room)
 {
-    /* Jobs without a group need no keys to be found, because every round loads their lanes. */
     const bool needs_keys = jobq__group_is_user_defined(group);
 
     for (jobq__lane *lane = base; lane; lane = lane->next) {
@@ -132,8 +101,6 @@ void jobq__lanes_update_keys(jobq__queue_lanes *queue, jobq__lane *base, jobq_sl
         jobq_slice key = {0};
 
         lane->stored_condition = lane->condition;
-        /* A lane keeps the turn that its group had when the wait began. Each of Alice's mails
-         * raises her group's turn, and must not send her exports to the back of their list. */
         if (is_waiting && lane->turn == 0)
             lane->turn = group_turn;
         if (is_listed)

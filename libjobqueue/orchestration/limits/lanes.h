@@ -1,11 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Divides a group's waiting jobs into "lanes", so that jobs whose limit is full do not hold up the
- * others.
+ * The lanes of a group, which keep jobs whose limit is full from holding up the others.
  *
- * Suppose that at most 2 Export jobs may run at once, and that jobs are grouped by customer. A job
- * name, tag or argument with a limit or pause, here Export, is a "selector". Jobs with the same
- * selectors share a lane, so Alice's mails can pass her exports:
+ * Suppose that at most 2 Export jobs may run at once, and that jobs are grouped by customer.
+ * Alice's mails can pass her exports:
  *
  *     group   lane       jobs             condition (what the lane waits for)
  *     alice   (base)     Mail, Mail       none
@@ -13,21 +11,18 @@
  *     bob     {Export}   Export           room in the limit of Export
  *
  * The lanes are stored in their group's record. A lane with a condition also has a key in that
- * condition's "wait list" (wait_list.h), an index that is sorted by `turn`, the lane's place in
- * line. Both are updated in each "round", a transaction that makes the allowed jobs ready.
+ * condition's wait list, so that the next export can be found without reading every group.
  */
 #ifndef JOBQ_ORCHESTRATION_LIMITS_LANES_H
 #define JOBQ_ORCHESTRATION_LIMITS_LANES_H
 
 #include "orchestration/limits/selector_state.h"
 
-/* A "turn" is a place in line: the group or lane with the lowest is served first. A group's turn
- * grows each time that it is served (stride.h). */
 #define JOBQ__MAX_TURN (INT64_MAX / 2)
 
 typedef struct jobq__lane {
     struct jobq__lane *next;
-    jobq_slice selectors; /* empty for the base lane, into which the group's jobs are pushed */
+    jobq_slice selectors; /* empty for the base lane */
     bool has_jobs;        /* false if the lane is known to be empty; it is then not stored */
     /* The group's turn when the lane began to wait, or 0 before that. The lane keeps it, because
      * each of Alice's mails would otherwise send her exports to the back of their wait list. */
@@ -53,7 +48,7 @@ void jobq__lanes_encode(jobq__buf *out, const jobq__lane *base);
 /* Finds a lane, or adds one without jobs. After an error, returns the base lane. */
 jobq__lane *jobq__lane_get(jobq__txn *txn, jobq__lane *base, jobq_slice selectors);
 /* Whether the lane waits for a selector's limit or for more urgent jobs, and so belongs in a wait
- * list. Alice's mails do neither. A round finds them in the index of groups (group_state.h). */
+ * list. Alice's mails do neither. A round finds them in the runnable index. */
 bool jobq__lane_is_conditional(const jobq__lane *lane);
 /* Puts a group's lanes into the wait lists for their current conditions. While the group's own
  * limits are full, its lanes are in no list. */

@@ -1,25 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Chooses and loads the groups of jobs that a worker needs in order to apply a queue's limits.
- *
- * Suppose that each customer's jobs are a group, of which two may run at once. The queue's sorted
- * key-value map has a record for each busy group, such as "acme: 2 running, 5 waiting". In one
- * transaction, a "round", a worker updates these records and lets waiting jobs start.
- *
- * There can be millions of groups, so jobq__groups_load takes only those that have a reason:
- *
- *     source           example of a reason
- *     a scan           the limit for "customer-*" has changed, so all groups are visited in pages
- *     round->entries   the queue's event log says that a job of acme has ended
- *     round->arrivals  acme has new waiting jobs
- *     round->timers    acme's rate limit allows another job now
- *     next_groups      acme is next in the index of "runnable" groups, which could start a job
- *     wait lists       Export jobs have their own limit, and acme is next in line for it
- *     overtaken        a ready job of acme must wait again, in favour of a more urgent one
- *
- * Some sources name a "lane", which is a part of a group's waiting jobs, such as acme's exports.
- * The whole group is loaded then.
- */
+/* SPDX-License-Identifier: MIT */
 #include "orchestration/limits/loaded_groups.h"
 
 #include <stdlib.h>
@@ -29,8 +8,7 @@
 
 enum { SCAN_PAGE = 100 }; /* groups per round */
 
-/* When a user changes a limit, an entry in the event log "announces" the group to which it applies.
- * A pattern such as "customer-*" does not tell which groups exist, so it needs a scan. */
+/* A prefix such as "customer-*" does not tell which groups exist. */
 static void start_scan_if_prefix_changed(const jobq__round *round, jobq__queue_state *queue)
 {
     for (size_t i = 0; i < round->entry_count; i++) {
@@ -41,8 +19,7 @@ static void start_scan_if_prefix_changed(const jobq__round *round, jobq__queue_s
     }
 }
 
-/* Returns the scan's next page of groups. queue->scan_from keeps the position between rounds, and
- * is NULL if no scan is in progress. */
+/* Returns the scan's next page of groups. */
 static jobq_kv_range advance_group_scan(jobq__txn *txn, jobq__queue_state *queue)
 {
     jobq_kv_range page;
@@ -57,7 +34,7 @@ static jobq_kv_range advance_group_scan(jobq__txn *txn, jobq__queue_state *queue
     queue->scan_from = jobq__slice(NULL, 0); /* the scan ends, unless more groups follow */
     if (page.more && page.count > 0) {
         queue->scan_from = jobq__key_group(page.items[page.count - 1].key);
-        jobq__txn_wake_by(txn, txn->now_ms); /* requests another round at once */
+        jobq__txn_wake_by(txn, txn->now_ms);
     }
     return page;
 }
@@ -135,8 +112,7 @@ jobq__loaded_groups jobq__groups_load(const jobq__round *round, jobq__queue_stat
         add_group_of(&names, overtaken->jobs[i].lane);
     for (size_t i = 0; i < scanned.count; i++)
         add_group_of(&names, jobq__key_group(scanned.items[i].key));
-    /* Jobs that were pushed without a group are in the default group. The pages of the wait lists
-     * never name it, so every round loads it. */
+    /* The wait lists never name the default group, so every round loads it. */
     if (queue->has_default_group)
         add_group_of(&names, jobq__slice_text(JOBQ__DEFAULT_GROUP));
     if (names.failed)

@@ -1,21 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Loads the stored state of the groups of jobs that one transaction needs.
+ * Chooses and loads the groups that a round needs. A queue can have millions, so it loads only:
  *
- * Jobs under a concurrency or rate limit are "blocked" until a worker "admits" them, which makes
- * them ready. They belong to groups, such as one per customer. Workers admit jobs in "rounds",
- * each of which is one transaction (`txn`) on the queue's key-value map.
- *
- * A queue can have millions of groups, so a round loads only:
- *
- * - those that its timers and its entries of the journal (the queue's event log) mention;
- * - those whose turn is next, from the index keys that next_groups.h has read;
+ * - those that its timers and journal entries mention;
+ * - those whose turn is next in the runnable index or a wait list;
  * - those of the `overtaken` jobs, which must be blocked again in favour of more urgent ones;
  * - the next page of a scan of all groups, for example after the limit for "customer-*" has
  *   changed.
- *
- * A group's jobs wait in one or more lines, its "lanes". A lane's name starts with that of its
- * group.
  */
 #ifndef JOBQ_ORCHESTRATION_LIMITS_LOADED_GROUPS_H
 #define JOBQ_ORCHESTRATION_LIMITS_LOADED_GROUPS_H

@@ -1,20 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Finds the groups of jobs whose turn is next, without reading all groups of the queue.
- *
- * Jobs under a concurrency or rate limit wait in groups, such as one per customer. A worker that
- * wants round->demand jobs runs a "round", a transaction that "admits" jobs (makes them ready). The
- * group with the lowest turn goes first, so the store indexes the groups by turn:
+ * Two kinds of index list the groups by turn:
  *
  *     index                 keys (turn, group)          has the groups that
  *     runnable              10 ann, 20 bob, 40 cy, ...  could start a job
  *     wait list of Export   15 dee, 30 eve, 50 flo      wait for the limit on Export jobs
  *
- * A job name, tag or argument that has a limit, here Export, is a "selector". queue->lanes has the
- * wait lists, and knows each selector's "room": how many more jobs its limit allows.
- *
- * A round reads about one key per job that it can admit, in two round trips. To prefetch is to add
- * keys to the next of these. With a demand of 2, and room for one Export:
+ * A round reads about one key per job that it can admit, in two round trips. With a demand of 2,
+ * and room for one Export:
  *
  * 1. It reads ann and bob, together with the queue's state.
  * 2. That state shows that Export has room, so it reads dee, and eve as an extra key.
@@ -37,7 +30,6 @@ void jobq__next_groups_prefetch(const jobq__round *round, jobq_kv_range *next_gr
         jobq__txn_prefetch_range(round->txn, next_groups);
 }
 
-/* Whether the list's selectors have room, and its jobs have a high enough priority. */
 static bool is_worth_reading(const jobq__round *round, jobq__queue_state *queue,
                              const jobq__wait_list *list)
 {
@@ -73,7 +65,6 @@ static void prefetch_wait_lists(const jobq__round *round, jobq__queue_state *que
 void jobq__next_groups_read(const jobq__round *round, jobq__queue_state *queue,
                             jobq_kv_range *next_groups)
 {
-    /* The worker's demand, reduced to what the queue's own limit and one commit allow. */
     const int64_t demand = jobq__queue_admissible(queue, round->demand);
     const size_t wanted = (size_t)jobq__min(demand + queue->lookahead, MAX_NEXT_GROUPS);
 

@@ -1,24 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Loads and saves the record that holds a queue's totals for concurrency and rate limits.
- *
- * A job with a limit is blocked until a worker "admits" it, that is, makes it ready. Workers do
- * that in "rounds": transactions that load this record, admit jobs, and save the record again.
- *
- * Suppose that the queue may run 10 jobs at once, each customer's group of jobs 2, and the job name
- * Export 1. Alice is running 2 jobs, one of them an export. Bob has just pushed an ordinary job.
- * Each group has its own record (group_state.h), and the queue's record says:
- *
- *     active_groups    2        Alice and Bob have jobs
- *     runnable_groups  1        only Bob could start another
- *     usage            2 of 10  how much of the queue's own limit is in use
- *
- * A limited name, tag or argument, here Export, is a "selector". Its limit applies across groups,
- * so its state belongs to the queue too, as the field `lanes`. That includes the "wait lists",
- * which say whose jobs are next when an export may start (wait_list.h).
- *
- * queue_state.h describes the other fields, which only guide the search for jobs to admit.
- */
+/* SPDX-License-Identifier: MIT */
 #include "orchestration/limits/queue_state.h"
 
 #define MAX_COUNT JOBQ__RECORD_NUMBER_MAX
@@ -34,8 +14,6 @@ void jobq__queue_state_prefetch(jobq__txn *txn)
     jobq__txn_prefetch(txn, jobq__shared_rules_key(txn));
 }
 
-/* The caller must have set out->rules, the configured limits.
- * Returns false if the record is unreadable. */
 bool jobq__queue_state_decode(jobq__txn *txn, jobq_slice value, jobq__queue_state *out)
 {
     jobq__decoder in = jobq__record_open(value);
@@ -55,7 +33,6 @@ bool jobq__queue_state_decode(jobq__txn *txn, jobq_slice value, jobq__queue_stat
 
 void jobq__queue_state_load(jobq__txn *txn, jobq__queue_state *out)
 {
-    /* `unreadable` names the damaged record for error messages. */
     out->unreadable = jobq__shared_rules_load(txn, &out->rules) ? NULL : "the queue's limit";
     if (!jobq__queue_state_decode(txn, jobq__txn_get(txn, jobq__queue_state_key(txn)), out))
         out->unreadable = "the state of the queue's groups";
@@ -76,18 +53,15 @@ void jobq__queue_state_put(jobq__txn *txn, const jobq__queue_state *queue)
     jobq__encode_int(value, queue->lookahead);
     jobq__buf_add(value, lanes.p, lanes.n);
     jobq__usage_encode(value, &queue->usage);
-    jobq__txn_update(txn, jobq__queue_state_key(txn),
-                     jobq__txn_sealed(txn)); /* `value` with a checksum */
+    jobq__txn_update(txn, jobq__queue_state_key(txn), jobq__txn_sealed(txn));
 }
 
-/* Ends a round: writes the queue's record, or deletes it if the queue has become idle. */
 void jobq__queue_state_save(jobq__txn *txn, jobq__queue_state *queue)
 {
     bool uses_selectors;
 
     if (queue->active_groups <= 0) /* without groups, all wait lists are empty */
         queue->lanes.lists = NULL;
-    /* The end_round functions set timers for when a rate limit will allow another job. */
     uses_selectors = jobq__queue_lanes_end_round(&queue->lanes);
     jobq__usage_end_round(txn, &queue->usage, /* no group */ jobq__slice_text(""),
                           jobq__queue_has_runnable(queue, /* min_priority */ 0));
@@ -97,15 +71,11 @@ void jobq__queue_state_save(jobq__txn *txn, jobq__queue_state *queue)
         jobq__queue_state_put(txn, queue);
 }
 
-/* Updates the usage after `count` jobs were admitted or have ended, for example. The flags
- * (JOBQ_ADMISSION_*) say what each job occupied before and occupies now, such as a concurrency
- * slot. */
 void jobq__queue_change_usage(jobq__queue_state *queue, jobq_slice selectors, uint8_t old_flags,
                               uint8_t new_flags, int64_t count)
 {
-    /* In a group whose jobs run in strict order, a failed job keeps the group's slot until its
-     * retry, so that the next job cannot overtake it. It must not keep the queue's slot too, so its
-     * flag ORDERED is ignored here. */
+    /* A failed job of an ordered group keeps the group's slot until its retry, so that the next job
+     * cannot overtake it. It must not keep the queue's slot too. */
     const uint8_t mask = (uint8_t)~JOBQ_ADMISSION_ORDERED;
 
     jobq__usage_change(&queue->usage, old_flags & mask, new_flags & mask, count);
@@ -113,7 +83,6 @@ void jobq__queue_change_usage(jobq__queue_state *queue, jobq_slice selectors, ui
                                  count);
 }
 
-/* Returns how many of the `demand` wanted jobs the queue's own limit and one commit allow. */
 int64_t jobq__queue_admissible(const jobq__queue_state *queue, size_t demand)
 {
     return jobq__min(demand < JOBQ_KV_MAX_ITEMS ? (int64_t)demand : JOBQ_KV_MAX_ITEMS,

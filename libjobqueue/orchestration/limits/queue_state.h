@@ -1,12 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Loads and saves the queue-wide counters behind concurrency and rate limits. A job with a limit
- * starts out "blocked". A "round" is one transaction that loads this state, admits (makes ready)
- * the jobs that the limits allow, and saves the state again.
- *
- * Jobs are divided into groups, for example by customer. Each group with jobs has a GROUP key, and
- * a RUNNABLE key while it could start another one (group_state.h). The queue's record has the
- * totals of all groups.
+ * The stored totals of a queue's groups.
  */
 #ifndef JOBQ_ORCHESTRATION_LIMITS_QUEUE_STATE_H
 #define JOBQ_ORCHESTRATION_LIMITS_QUEUE_STATE_H
@@ -14,16 +8,16 @@
 #include "orchestration/limits/lanes.h"
 
 typedef struct {
-    jobq__shared_rules rules; /* the configured limits and pauses */
+    jobq__shared_rules rules;
     jobq__usage usage;        /* how much of the queue's limit all groups use together */
-    int64_t last_served_turn; /* how far the groups have got in taking turns (stride.h) */
+    int64_t last_served_turn; /* the clock of stride.c */
 
     /* The numbers of GROUP and of RUNNABLE keys. A group is active, and so has a GROUP key, while
      * it has blocked jobs or uses part of a limit. */
     int64_t active_groups, runnable_groups;
-    /* Whether the default group is active. It holds the jobs that were pushed without a group. */
+    /* Whether the default group is active. */
     bool has_default_group;
-    /* The state of the limits on job names, tags and arguments, which apply across groups. */
+    /* The state of the selectors, whose limits apply across groups. */
     jobq__queue_lanes lanes;
 
     /* How many extra groups and jobs the next round reads. A round raises this if the first jobs in
@@ -40,16 +34,13 @@ typedef struct {
     const char *unreadable;
 } jobq__queue_state;
 
-/* Adds the keys that loading needs to the transaction's next read, to save a round trip. */
 void jobq__queue_state_prefetch(jobq__txn *txn);
 /* Reads the state and the configured limits. Check out->unreadable afterwards. */
 void jobq__queue_state_load(jobq__txn *txn, jobq__queue_state *out);
 /* Writes the state, or deletes it if the queue has become idle. Save the groups first. */
 void jobq__queue_state_save(jobq__txn *txn, jobq__queue_state *queue);
 
-/* Updates the usage after `count` jobs were admitted or have ended, for example. The flags
- * (JOBQ_ADMISSION_*) say how they counted against limits before, and how they do now. `selectors`
- * identifies the limits on names, tags and arguments that they count against too. */
+/* Like jobq__usage_change, for the queue and each of the selectors. */
 void jobq__queue_change_usage(jobq__queue_state *queue, jobq_slice selectors, uint8_t old_flags,
                               uint8_t new_flags, int64_t count);
 /* Whether there may be a blocked job of at least that priority that could be admitted if the

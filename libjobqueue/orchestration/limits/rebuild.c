@@ -1,24 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Rebuilds a damaged record of the counters behind concurrency and rate limits. An operator asks
- * for this "reset" by removing a limit. A record that can still be decoded is left alone.
- *
- * A job with a limit is "blocked" until a worker admits it, that is, makes it ready. Each group of
- * jobs, such as a customer's, has a record that counts its admitted jobs, and those of them that
- * have not started. The queue's record has the totals:
- *
- *     record      admitted   unstarted   turn   runnable_turn
- *     "acme"      1          1           70     70
- *     "globex"    2          0           60     0
- *     the queue   3          1           (2 active groups, 1 runnable)
- *
- * `turn` is a group's place in line, and the lowest is served first. Acme could start another job,
- * so it is in an index of "runnable" groups, under runnable_turn. Globex is at its limit, and so is
- * not. The queue's last_served_turn says how far the line has advanced.
- *
- * The queue's record is rebuilt by adding up the groups. A group's record starts again from zero,
- * and so forgets the jobs that are already admitted. In both cases, may_undercount keeps the
- * counters from becoming negative when an uncounted job ends.
+ * An operator asks for this by removing a limit. Afterwards, may_undercount keeps the counters from
+ * becoming negative when an uncounted job ends.
  */
 #include "orchestration/limits/rebuild.h"
 
@@ -54,14 +37,13 @@ static void add_group_to_totals(jobq__txn *txn, const jobq_kv *record, jobq__que
     queue->usage.unstarted += group.usage.unstarted;
 }
 
-/* Replaces the queue's record by one that is computed from the records of its groups. The line
- * resumes at the first runnable group, which is at turn 70 in the example. */
+/* Adds up the records of the groups. The turns resume at the first runnable group. */
 static void rebuild_queue(jobq__txn *txn, jobq_slice key)
 {
     jobq_kv_range page = jobq__txn_prefix_range(
         txn, jobq__txn_key(txn, JOBQ__KEY_GROUP, jobq__slice(NULL, 0)), JOBQ_KV_MAX_ITEMS);
     /* Some of the record's data about indexes cannot be added up here. The first two fields make
-     * the workers restore it, by visiting every group from the first name on (index_repair.c). */
+     * the workers restore it, by visiting every group from the first name on. */
     jobq__queue_state queue = {.scan_from = jobq__slice_text(""),
                                .has_damaged_index = true,
                                .lanes = {.txn = txn},
@@ -75,14 +57,7 @@ static void rebuild_queue(jobq__txn *txn, jobq_slice key)
         jobq__queue_state_put(txn, &queue);
 }
 
-/* Finds out which "lanes" the group has. A lane is a line of blocked jobs that wait for the same
- * limits. If Export jobs have a limit of their own, they wait apart, so that mails can pass them:
- *
- *     job      job->group                          lane
- *     Mail     "acme"                              group->base, the head of the list of lanes
- *     Export   "acme" and a suffix for its limit   the one whose `selectors` are that suffix
- *
- * jobq__lane_get adds a lane to the list if it is missing. */
+/* Finds the group's lanes by listing its blocked jobs. */
 static void rebuild_lanes(jobq__txn *txn, jobq__group_state *group)
 {
     jobq_batch page = {0};
@@ -95,7 +70,7 @@ static void rebuild_lanes(jobq__txn *txn, jobq__group_state *group)
 
     do {
         jobq__batch_reset(&page);
-        jobq__txn_fail(txn, jobq__store_list(txn->store, &list)); /* records an error, if any */
+        jobq__txn_fail(txn, jobq__store_list(txn->store, &list));
         for (const jobq_record *job = page.first; job && !txn->error; job = job->next) {
             const jobq_slice selectors = jobq__txn_copy(txn, jobq__lane_suffix(job->group));
 
@@ -108,8 +83,8 @@ static void rebuild_lanes(jobq__txn *txn, jobq__group_state *group)
 
 /* Replaces a group's record by one that has no usage and is first in line.
  *
- * `arrived` counts the jobs that have entered the base lane. Too low a count would leave jobs
- * blocked, whereas a worker corrects one that is too high when it reaches the end of the lane. */
+ * Too low a value of `arrived` would leave jobs blocked, whereas a worker corrects one that is too
+ * high when it reaches the end of the lane. */
 static void rebuild_group(jobq__txn *txn, jobq_slice key)
 {
     jobq__group_state group = {.name = jobq__key_group(key),
@@ -140,7 +115,6 @@ static void reset_queue_if_unreadable(jobq__txn *txn)
         rebuild_queue(txn, key);
 }
 
-/* Rebuilds the group's record, or the queue's if group.p is NULL, unless it can be decoded. */
 void jobq__state_reset_if_unreadable(jobq__txn *txn, jobq_slice group)
 {
     if (group.p)

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Rebuilds the stored counters behind concurrency and rate limits when their record is damaged.
- * There is one record for each group of jobs, such as a customer's, and one with the queue's
- * totals.
+ * Rebuilds the unreadable state of a group or queue.
  */
 #ifndef JOBQ_ORCHESTRATION_LIMITS_REBUILD_H
 #define JOBQ_ORCHESTRATION_LIMITS_REBUILD_H

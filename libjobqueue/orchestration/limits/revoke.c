@@ -1,30 +1,16 @@
-/* SPDX-License-Identifier: MIT
- *
- * Takes back the permission to run from jobs that no worker has fetched yet.
- *
- * A job under a concurrency or rate limit is "blocked" in a waiting line, its "lane", until it is
- * "admitted". It is then ready, and occupies a slot of its limit. It must be blocked again if the
- * limit is lowered, or if it would waste that slot while workers are busy with jobs of a higher
- * priority. The changes take effect when the transaction `txn` commits.
- *
- * A group is a set of jobs that share limits, such as one customer's. In an "ordered" group,
- * jobs run strictly in sequence.
- */
+/* SPDX-License-Identifier: MIT */
 #include "orchestration/limits/revoke.h"
 
 #include "driver/common.h"
 #include "orchestration/limits/selectors.h"
 
-/* Returns the time by which to sort a job that is blocked again. If a job was due at 10:00 and
- * admitted at 10:05, available_at_ms is now 10:05, which would put it behind a job from 10:01. The
- * original due time is lost, so the time of the push takes its place. */
+/* If a job was due at 10:00 and admitted at 10:05, available_at_ms is now 10:05, which would put it
+ * behind a job from 10:01. */
 int64_t jobq__time_before_admission(const jobq_peeked_job *job)
 {
     return jobq__min(job->enqueued_at_ms, job->available_at_ms);
 }
 
-/* Blocks an admitted job again, at its old position, for example because more urgent jobs have
- * arrived. Returns false if the job must stay ready. */
 bool jobq__admission_revoke(jobq__txn *txn, const jobq_peeked_job *job)
 {
     const bool is_ordered_job = job->admission & JOBQ_ADMISSION_ORDERED;
@@ -33,16 +19,13 @@ bool jobq__admission_revoke(jobq__txn *txn, const jobq_peeked_job *job)
                             .available_at_ms = jobq__time_before_admission(job),
                             .goes_first = is_ordered_job};
 
-    /* No job of an ordered group may run before a retry, so the retry stays ready. */
     if (is_ordered_job && job->was_attempted)
         return false;
     jobq__txn_move(txn, &move);
     return true;
 }
 
-/* Whether the limit applies to the jobs of a lane. The limit is on a "selector" (a job name, tag or
- * argument), on groups, or (if it has no `subject`) on the whole queue. A lane's name is its
- * group's name, with the selectors that its jobs match as a suffix.
+/* A limit without a subject is that of the whole queue.
  *
  * When a job name or tag gets its first limit, no lane has that selector yet, so the result is
  * false. Workers block such jobs when they fetch them. */
@@ -53,8 +36,6 @@ static bool covers_lane(jobq__txn *txn, const jobq__shared_rule *limit, jobq_sli
     return !limit->subject.p || jobq__rule_covers_group(limit, jobq__lane_group(lane));
 }
 
-/* After a limit was set, blocks the jobs again that were admitted under the old limit and have not
- * been fetched. Handles one page of jobs, and returns true if the caller should repeat the call. */
 bool jobq__limits_revoke_admissions(jobq__txn *txn, const jobq__shared_rule *limit)
 {
     /* A range without a lane selects admitted jobs that are still ready, here of any priority. */

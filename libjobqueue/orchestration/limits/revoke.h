@@ -1,14 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Takes back the permission to run from jobs that no worker has fetched yet.
- *
- * A job under a concurrency or rate limit is "blocked" in a waiting line, its "lane", until it
- * is "admitted". It is then ready, and occupies a slot of its limit. It must be blocked again if
- * the limit is lowered, or if more urgent jobs keep it from starting. The changes take effect
- * when the transaction `txn` commits.
- *
- * A group is a set of jobs that share limits, such as one customer's. In an "ordered" group,
- * jobs run strictly in sequence.
+ * Blocks admitted jobs again that no worker has fetched yet, because their limit was lowered or
+ * more urgent jobs keep them from starting.
  */
 #ifndef JOBQ_ORCHESTRATION_LIMITS_REVOKE_H
 #define JOBQ_ORCHESTRATION_LIMITS_REVOKE_H

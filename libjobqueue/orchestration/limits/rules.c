@@ -1,18 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Reads and writes rules. A rule is a limit or a pause, as the user set it. It applies to a whole
- * queue, or to a subject, which is one of:
- *
- * - a group of jobs, such as "customer-7";
- * - a prefix of groups, such as "customer-*";
- * - a selector: a job name, a tag or an argument.
- *
- * Several rules can match a group. Each option then comes from the most specific rule that sets it,
- * so "customer-7" overrides "customer-*", which overrides "*". An option that is not set is 0.
- *
- * Rules are stored in the queue's key-value map. A limit for one group has its own key, because
- * there may be very many. All other rules share one key, and are therefore called shared rules.
- */
+/* SPDX-License-Identifier: MIT */
 #include "orchestration/limits/rules.h"
 
 #include <jobqueue/sys/array.h>
@@ -21,7 +7,7 @@
 #include "config/validate.h"
 
 enum { LAST_RULE_KIND = JOBQ__BY_GROUP };
-enum { MAX_WEIGHT = 1000 }; /* the largest `weight` that a limit accepts */
+enum { MAX_WEIGHT = 1000 };
 
 bool jobq__rule_is_empty(const jobq__rule *rule)
 {
@@ -29,7 +15,6 @@ bool jobq__rule_is_empty(const jobq__rule *rule)
            !rule->paused_until_ms;
 }
 
-/* Whether the rule is a pause that is over. */
 bool jobq__rule_has_ended(const jobq__txn *txn, const jobq__rule *rule)
 {
     return rule->paused_until_ms > 0 && rule->paused_until_ms <= txn->now_ms;
@@ -49,7 +34,7 @@ void jobq__rule_write(jobq__buf *out, const jobq__rule *rule)
     jobq__encode_int(out, rule->per_ms);
     jobq__encode_int(out, rule->weight);
     jobq__buf_addc(out, (char)rule->ordered);
-    jobq__encode_bytes(out, rule->attribution); /* who set the rule */
+    jobq__encode_bytes(out, rule->attribution);
 }
 
 jobq__rule jobq__rule_read(jobq__decoder *in)
@@ -66,7 +51,6 @@ jobq__rule jobq__rule_read(jobq__decoder *in)
     return rule;
 }
 
-/* Returns false if the value is corrupt. A corrupt or absent value gives an empty rule. */
 bool jobq__rule_decode(jobq_slice value, jobq__rule *out)
 {
     jobq__decoder in = jobq__record_open(value);
@@ -92,7 +76,7 @@ void jobq__group_rule_save(jobq__txn *txn, jobq_slice group, const jobq__rule *r
         return;
     }
     jobq__rule_write(jobq__txn_encoder(txn), rule);
-    jobq__txn_update(txn, key, jobq__txn_sealed(txn)); /* the encoded bytes and a checksum */
+    jobq__txn_update(txn, key, jobq__txn_sealed(txn));
 }
 
 jobq_slice jobq__shared_rules_key(jobq__txn *txn)
@@ -100,8 +84,6 @@ jobq_slice jobq__shared_rules_key(jobq__txn *txn)
     return jobq__txn_key(txn, JOBQ__KEY_SHARED_RULES, jobq__slice(NULL, 0));
 }
 
-/* The stored value has the limit of the whole queue, followed by the rules that have a subject.
- * Returns false if it is corrupt. */
 bool jobq__shared_rules_load(jobq__txn *txn, jobq__shared_rules *out)
 {
     jobq__decoder in = jobq__record_open(jobq__txn_get(txn, jobq__shared_rules_key(txn)));
@@ -124,8 +106,6 @@ bool jobq__shared_rules_load(jobq__txn *txn, jobq__shared_rules *out)
     return false;
 }
 
-/* Sets the flags that workers receive with every fetch. LIMITED says that the whole queue has a
- * limit. SELECTIVE says that each fetched job must be compared with the rules. */
 static void update_queue_flags(jobq__txn *txn, const jobq__shared_rules *rules)
 {
     txn->flags &= (uint8_t) ~(JOBQ_QUEUE_LIMITED | JOBQ_QUEUE_SELECTIVE);
@@ -158,8 +138,6 @@ void jobq__shared_rules_save(jobq__txn *txn, const jobq__shared_rules *rules)
     jobq__txn_update(txn, key, jobq__txn_sealed(txn));
 }
 
-/* Returns the group as the user wrote it, such as "customer-7" or "customer-*", or "" for a
- * selector. A prefix is stored without its "*". */
 jobq_slice jobq__rule_group(jobq__txn *txn, const jobq__shared_rule *item)
 {
     const jobq_slice subject = item->subject;
@@ -174,7 +152,6 @@ jobq_slice jobq__rule_group(jobq__txn *txn, const jobq__shared_rule *item)
 
 bool jobq__rule_covers_group(const jobq__shared_rule *item, jobq_slice group)
 {
-    /* Jobs without a group wait in a hidden group, which not even the prefix "*" covers. */
     if (jobq__rule_has_selector(item) || !jobq__group_is_user_defined(group))
         return false;
     if (item->kind == JOBQ__BY_PREFIX && group.n > item->subject.n)
@@ -208,7 +185,6 @@ void jobq__rule_override(jobq__rule *rule, const jobq__rule *specific)
         rule->paused_until_ms = specific->paused_until_ms;
 }
 
-/* Combines all rules that match the group. Returns false if the group's own rule is corrupt. */
 bool jobq__rule_for_group(jobq__txn *txn, const jobq__shared_rules *shared, jobq_slice group,
                           jobq__rule *out)
 {
@@ -223,7 +199,7 @@ bool jobq__rule_for_group(jobq__txn *txn, const jobq__shared_rules *shared, jobq
     if (!jobq__rule_decode(jobq__txn_get(txn, jobq__group_rule_key(txn, group)), &exact))
         return false;
     jobq__rule_override(out, &exact);
-    if (out->ordered == JOBQ__ORDERED_YES) /* its jobs run one after another */
+    if (out->ordered == JOBQ__ORDERED_YES)
         out->concurrency = 1;
     return true;
 }

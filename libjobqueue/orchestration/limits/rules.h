@@ -1,11 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Stores a queue's rules, and finds those that apply to a group of jobs. A rule is one limit or
- * pause as the user set it. A group is a label that jobs get at the push, such as "customer-7".
- *
- * Rules are kept in the queue's key-value map, which is read and written through a transaction,
- * `txn`. A limit for one group has its own key, because there may be very many. All other rules
- * share one key, and are therefore called shared rules.
+ * Stores a queue's rules, and finds those that apply to a group. A limit for one group has its own
+ * key, because there may be very many. All other rules, the "shared rules", share one key.
  */
 #ifndef JOBQ_ORCHESTRATION_LIMITS_RULES_H
 #define JOBQ_ORCHESTRATION_LIMITS_RULES_H
@@ -58,7 +54,6 @@ typedef struct {
 bool jobq__rule_is_empty(const jobq__rule *rule);
 /* Whether the rule is a pause that is over, but has not been removed yet. */
 bool jobq__rule_has_ended(const jobq__txn *txn, const jobq__rule *rule);
-/* Whether the rule is for a "selector": a job name, a tag or an argument. */
 bool jobq__rule_has_selector(const jobq__shared_rule *item);
 /* Returns the group as the user wrote it, such as "customer-7" or "customer-*". Returns "" if the
  * rule is for a job name, a tag or an argument. */
@@ -78,7 +73,6 @@ bool jobq__rule_decode(jobq_slice value, jobq__rule *out);
 /* Stores the rule for one group, or deletes it if it is empty. */
 void jobq__group_rule_save(jobq__txn *txn, jobq_slice group, const jobq__rule *rule);
 
-/* Returns the key under which the shared rules are stored. */
 jobq_slice jobq__shared_rules_key(jobq__txn *txn);
 /* Returns false if the stored value is corrupt. A corrupt or missing value gives no rules. */
 bool jobq__shared_rules_load(jobq__txn *txn, jobq__shared_rules *out);
@@ -88,8 +82,8 @@ void jobq__shared_rules_save(jobq__txn *txn, const jobq__shared_rules *rules);
 
 /* ---- the rules that apply to a group --------------------------------------------------------- */
 
-/* Whether the rule is for this group or a prefix of it. Jobs without a group get an internal group
- * while they wait for a limit. No rule covers that one, not even "*". */
+/* Whether the rule is for this group or a prefix of it. No rule covers the default group, not even
+ * "*". */
 bool jobq__rule_covers_group(const jobq__shared_rule *item, jobq_slice group);
 /* Whether a pause that has not ended covers the group. */
 bool jobq__group_is_paused(const jobq__txn *txn, const jobq__shared_rules *shared,

@@ -1,23 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Tracks how much of a queue's limits is in use, and which of them have jobs waiting. This covers
- * the limits on job names, tags and arguments, which are called "selectors".
- *
- * Suppose that 2 Export jobs may run at once, and that the customers Alice and Bob have more
- * waiting. Each customer's jobs are a group, and a group's waiting exports are a "lane":
- *
- *     queue->usages   Export: 2 of 2 in use, so its "room" is 0
- *     queue->lists    one "wait list", whose condition is "Export has room"
- *
- * The entries of that list, one for Alice's lane and one for Bob's, are separate keys in the store
- * (wait_list.h). This file knows only that the list has keys. That is enough to tell, when an
- * export ends, that the list is worth reading.
- *
- * Workers apply limits in "rounds". A round is one transaction (`txn`) that decodes this state from
- * the queue's record, makes ready the jobs that it allows, and encodes it again.
- *
- * Below, `id` is the hash of one selector, and `selectors` is a concatenation of such ids.
- */
+/* SPDX-License-Identifier: MIT */
 #include "orchestration/limits/selector_state.h"
 
 #include "driver/common.h"
@@ -51,8 +32,6 @@ jobq__usage jobq__selector_usage_get(jobq__queue_lanes *queue, jobq_slice id)
     return usage ? *usage : (jobq__usage){0};
 }
 
-/* Records that `count` jobs have, for example, become ready or ended. The flags (JOBQ_ADMISSION_*)
- * say how those jobs counted against limits before, and how they count now. */
 void jobq__selectors_change_usage(jobq__queue_lanes *queue, jobq_slice selectors, uint8_t old_flags,
                                   uint8_t new_flags, int64_t count)
 {
@@ -64,7 +43,6 @@ void jobq__selectors_change_usage(jobq__queue_lanes *queue, jobq_slice selectors
     }
 }
 
-/* Returns how many more jobs the strictest of the selectors allows. */
 int64_t jobq__selectors_room(jobq__queue_lanes *queue, jobq_slice selectors)
 {
     int64_t room = INT32_MAX;
@@ -85,12 +63,6 @@ bool jobq__selectors_have_rate(jobq__queue_lanes *queue, jobq_slice selectors)
     return false;
 }
 
-/* Whether a lane with this condition may have a job made ready now.
- *
- * Priority matters as well as room. While workers are busy with ready jobs of priority 5, a less
- * urgent job would occupy its limit without starting, so the round has a `min_priority` of 5.
- * condition.priority is the highest priority in the lane. If that is unknown, it is
- * JOBQ__TOP_PRIORITY, which always passes. */
 bool jobq__condition_holds(jobq__queue_lanes *queue, jobq__condition condition,
                            uint8_t min_priority)
 {
@@ -103,11 +75,6 @@ static bool is_same_condition(jobq__condition a, jobq__condition b)
     return a.priority == b.priority && jobq__slice_equal(a.selectors, b.selectors);
 }
 
-/* Notes that a lane waits for the condition, and adds a wait list if there is none yet.
- *
- * A lane's key in the list tells a round which group to load. Jobs without a group are in a hidden
- * "default group", which every round loads anyway. `has_key` is false for the lanes of that
- * group. */
 void jobq__wait_list_register(jobq__queue_lanes *queue, jobq__condition condition, bool has_key)
 {
     jobq__wait_list **link = &queue->lists;
@@ -130,7 +97,6 @@ static bool has_lanes(const jobq__wait_list *list)
     return list->has_keys || list->has_default_group_lane;
 }
 
-/* Whether the condition of any waiting lane holds. */
 bool jobq__wait_lists_are_runnable(jobq__queue_lanes *queue, uint8_t min_priority)
 {
     for (const jobq__wait_list *list = queue->lists; list; list = list->next)
@@ -162,9 +128,6 @@ static bool has_lane_waiting_for(const jobq__queue_lanes *queue, jobq_slice id)
     return false;
 }
 
-/* Records this round's job starts for the rate limits. If lanes wait because a rate such as 10 per
- * minute is used up, this sets a timer, which causes a round when the next job may start. Returns
- * whether any selector's limit is in use. */
 bool jobq__queue_lanes_end_round(jobq__queue_lanes *queue)
 {
     bool is_in_use = false;
@@ -182,7 +145,7 @@ bool jobq__queue_lanes_end_round(jobq__queue_lanes *queue)
     return is_in_use;
 }
 
-/* The reverse of jobq__queue_lanes_decode. Unused selectors and lists without keys are left out. */
+/* Unused selectors and lists without keys are left out. */
 jobq_slice jobq__queue_lanes_encode(const jobq__queue_lanes *queue)
 {
     jobq__buf *out = jobq__txn_encoder(queue->txn);

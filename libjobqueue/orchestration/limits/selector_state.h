@@ -1,16 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Tracks a queue's limits on job names, tags and arguments ("selectors"). If at most 2 Export jobs
- * may run at once, the queue's stored record has two things for the selector Export:
- *
- * - its usage, such as 1 of 2 exports;
- * - whether it has a "wait list", an index of the waiting exports (wait_list.h). An entry of that
- *   list is a "lane", the exports of one group, such as a customer.
- *
- * Workers apply limits in "rounds". A round is one transaction (`txn`) that decodes this state,
- * admits (makes ready) the jobs that it allows, and encodes it again.
- *
- * Below, `id` is the hash of one selector, and `selectors` is a concatenation of such ids.
+ * The selectors' part of a queue's state: their usages, and which wait lists exist.
  */
 #ifndef JOBQ_ORCHESTRATION_LIMITS_SELECTOR_STATE_H
 #define JOBQ_ORCHESTRATION_LIMITS_SELECTOR_STATE_H
@@ -28,7 +18,7 @@ typedef struct jobq__selector_usage {
 /* The usages and wait lists of one queue. Set `txn` and `rules` before calling any function. */
 typedef struct {
     jobq__txn *txn;
-    const jobq__shared_rules *rules; /* the configured limits and pauses */
+    const jobq__shared_rules *rules;
     jobq__selector_usage *usages;
     jobq__wait_list *lists;
 } jobq__queue_lanes;
@@ -41,16 +31,13 @@ bool jobq__queue_lanes_end_round(jobq__queue_lanes *queue);
 /* Returns the bytes that jobq__queue_lanes_decode reads. End the round first. */
 jobq_slice jobq__queue_lanes_encode(const jobq__queue_lanes *queue);
 
-/* Returns one selector's limit and how much of it is in use. */
 jobq__usage jobq__selector_usage_get(jobq__queue_lanes *queue, jobq_slice id);
-/* Updates the usage of each selector, for example after `count` jobs were admitted or have ended.
- * The flags (JOBQ_ADMISSION_*) say how those jobs counted against limits before, and do now. */
+/* Calls jobq__usage_change for each selector. */
 void jobq__selectors_change_usage(jobq__queue_lanes *queue, jobq_slice selectors, uint8_t old_flags,
                                   uint8_t new_flags, int64_t count);
 /* Returns how many more jobs all of the selectors allow, or INT32_MAX if none has a limit or
  * pause. */
 int64_t jobq__selectors_room(jobq__queue_lanes *queue, jobq_slice selectors);
-/* Whether any of the selectors has a rate limit. */
 bool jobq__selectors_have_rate(jobq__queue_lanes *queue, jobq_slice selectors);
 
 /* Notes that a lane waits for the condition, and whether it has a stored key in that wait list. */

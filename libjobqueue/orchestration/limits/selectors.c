@@ -1,27 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
- * Finds the rules (pauses and limits) that apply to a job because of its name, tags or arguments.
- *
- * Each item in a queue's list of rules (jobq__shared_rules) has a `kind` and a `subject`, which say
- * what jobs it selects. That pair is a "selector", and is identified by a hash of 7 characters:
+ * A selector's id is a hash of its kind and subject:
  *
  *     kind            subject    rule            selector id (made up)
  *     JOBQ__BY_NAME   SendMail   10 per second   AAAAAAA
  *     JOBQ__BY_TAG    bulk       paused          BBBBBBB
  *
- * A set of selectors is the concatenation of their sorted ids. Jobs wait for their limits in lists
- * called "lanes". A job's lane is named after the group that it was pushed with, and the set that
- * matches it. In the group "tenant-7", with | for JOBQ_LANE_SEPARATOR:
+ * These rules give the group "tenant-7" the following lanes, with | for JOBQ_LANE_SEPARATOR:
  *
  *     job                     lane
  *     Resize                  tenant-7
  *     SendMail                tenant-7|AAAAAAA
  *     SendMail, tagged bulk   tenant-7|AAAAAAABBBBBBB
- *
- * Paused bulk mail thus does not hold up the tenant's other jobs. When a job ends, the name of its
- * lane tells which limits it was using.
- *
- * The transaction `txn` provides the current time, owns the returned strings and records errors.
  */
 #include "orchestration/limits/selectors.h"
 
@@ -62,8 +52,6 @@ jobq_slice jobq__selector_id(jobq__txn *txn, const jobq__shared_rule *item)
     return jobq__txn_copy(txn, jobq__slice(id, ID_SIZE));
 }
 
-/* A selector can have both a limit and a pause. This merges them into one rule, and leaves out a
- * pause that has ended. */
 jobq__rule jobq__rule_for_selector(const jobq__txn *txn, const jobq__shared_rules *rules,
                                    jobq_slice id)
 {
@@ -88,7 +76,6 @@ bool jobq__rules_have_selectors(const jobq__shared_rules *rules)
     return false;
 }
 
-/* Whether matching needs the jobs' payloads, which contain their arguments. */
 bool jobq__rules_need_bodies(const jobq__shared_rules *rules)
 {
     for (size_t i = 0; i < rules->count; i++)
@@ -111,7 +98,6 @@ jobq__rule_kind jobq__selector_kind(const jobq__shared_rules *rules, jobq_slice 
 
 /* ---- sets of selectors ----------------------------------------------------------------------- */
 
-/* Takes the first id off the set. Returns false if the set is empty. */
 bool jobq__selectors_next(jobq_slice *selectors, jobq_slice *id_out)
 {
     if (selectors->n < ID_SIZE)
@@ -129,7 +115,6 @@ static bool has_id(jobq_slice selectors, jobq_slice wanted)
     return false;
 }
 
-/* Whether `other` is a subset of `selectors`. */
 bool jobq__selectors_include(jobq_slice selectors, jobq_slice other)
 {
     for (jobq_slice id; jobq__selectors_next(&other, &id);)
@@ -166,7 +151,6 @@ static bool selects_job(jobq__txn *txn, const jobq__shared_rule *item, jobq_slic
     case JOBQ__BY_TAG:
         return has_tag(header->tags.p, item->subject);
     case JOBQ__BY_ARGUMENT:
-        /* This fails the transaction only if the comparison returns an error. */
         jobq__txn_fail(txn, jobq__arguments_match(header, body, item->subject, &matches));
         return matches;
     default:
@@ -179,8 +163,7 @@ static int compare_ids(const void *a, const void *b)
     return memcmp(a, b, ID_SIZE);
 }
 
-/* Returns the set of selectors that match a job. `header` has the job's encoded options, including
- * its tags, and `body` is its payload. Matches beyond the maximum size of a set are ignored. */
+/* Matches beyond the maximum size of a set are ignored. */
 jobq_slice jobq__selectors_for_job(jobq__txn *txn, const jobq__shared_rules *rules, jobq_slice name,
                                    jobq_slice header, jobq_slice body)
 {

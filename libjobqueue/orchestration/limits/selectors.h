@@ -1,14 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Finds out which of a queue's rules (its pauses and limits) apply to a job because of the job's
- * name, tags or arguments.
- *
- * Suppose that the name "mail.send" has a rate limit, and that the tag "bulk" is paused. That name
- * and that tag are called "selectors". A mail.send job with the tag "bulk" matches both, so it may
- * start only when both rules allow it.
- *
- * In these functions, `rules` is the queue's list of rules (rules.h). `txn` is the current
- * transaction on the queue's data. It owns the slices that are built here, and records any error.
+ * Finds the selectors that a job matches. The job may start only when the rules of all of them
+ * allow it.
  */
 #ifndef JOBQ_ORCHESTRATION_LIMITS_SELECTORS_H
 #define JOBQ_ORCHESTRATION_LIMITS_SELECTORS_H
@@ -28,18 +21,14 @@ enum {
 
 /* Whether any rule is for a name, tag or argument. If none is, jobs need not be matched at all. */
 bool jobq__rules_have_selectors(const jobq__shared_rules *rules);
-/* Whether any rule is for an argument. If none is, the jobs' payloads (bodies) need not be read. */
+/* Whether any rule is for an argument. If none is, the jobs' bodies need not be read. */
 bool jobq__rules_need_bodies(const jobq__shared_rules *rules);
 /* Returns the set of selectors that a job matches, which may be empty. The stored `header` has its
  * tags, and the `body` its arguments. */
 jobq_slice jobq__selectors_for_job(jobq__txn *txn, const jobq__shared_rules *rules, jobq_slice name,
                                    jobq_slice header, jobq_slice body);
 
-/* Jobs wait for their limits in lists called "lanes". There is one for each combination of a group
- * (such as "customer-7") and a set of selectors, so that paused jobs do not hold up the others.
- * When a job ends, the name of its lane also tells which limits it was using.
- *
- * Returns that name: the group, followed by a separator and the set unless that is empty. */
+/* Returns the group, followed by JOBQ_LANE_SEPARATOR and the set unless that is empty. */
 jobq_slice jobq__lane_name(jobq__txn *txn, jobq_slice group, jobq_slice selectors);
 
 /* ---- sets of selectors ----------------------------------------------------------------------- */

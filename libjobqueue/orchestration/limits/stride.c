@@ -1,22 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides which group of jobs, such as a customer's, is served next, by stride scheduling. To serve
- * a group is to make one of its waiting jobs ready, or "admit" it.
- *
- * Each group has a number, its "turn". The group with the lowest turn is served, and its turn then
- * grows by its stride, which is inversely proportional to its weight. The queue's "clock" is the
- * highest turn served so far. With strides of 10 and 20, Alice gets twice as many jobs as Bob:
+ * The queue's "clock" is the highest turn served so far. With strides of 10 and 20, Alice gets
+ * twice as many jobs as Bob:
  *
  *     Alice's turn   Bob's turn   served                    clock
  *     10             20           Alice                     10
  *     20             20           Alice (names break ties)  20
  *     30             20           Bob                       20
  *     30             40           Alice                     30
- *
- * The turns are stored, with an index of the "runnable" groups, those that may run a job. One
- * transaction, a "round", loads the first page of that index and serves the groups from a min-heap.
- * If the page ends at turn 70, the round must stop there, because a group that it has not loaded
- * may have turn 71.
  */
 #include "orchestration/limits/stride.h"
 
@@ -31,15 +22,12 @@ static int64_t stride(const jobq__group_state *group)
     return BASE_STRIDE / group->usage.rule.weight;
 }
 
-/* Keeps a group from saving up turns while it cannot run. If Bob stopped at turn 40 and the clock
- * is now 500, he would have the queue to himself, so he resumes at 500.
- *
- * A new group starts one stride after the clock, because a stream of short-lived groups could
+/* A new group starts one stride after the clock, because a stream of short-lived groups could
  * otherwise stop the clock and starve the others. */
 void jobq__turn_catch_up(jobq__group_state *group, int64_t clock)
 {
-    const bool is_new = !group->was_active;              /* the store had no state for it */
-    const bool was_runnable = group->runnable_turn != 0; /* it was in the index */
+    const bool is_new = !group->was_active;
+    const bool was_runnable = group->runnable_turn != 0;
 
     if (is_new)
         group->turn = clock + stride(group);
@@ -47,14 +35,13 @@ void jobq__turn_catch_up(jobq__group_state *group, int64_t clock)
         group->turn = clock;
 }
 
-/* Gives a turn back to a group whose admitted job was blocked again before it could run. */
 void jobq__turn_refund(jobq__group_state *group)
 {
     if (group->turn > stride(group))
         group->turn -= stride(group);
 }
 
-/* A "place" in line is a turn and a group's name. The stored indexes must have the same order. */
+/* The stored indexes must have the same order. */
 static bool is_before(jobq__place a, jobq__place b)
 {
     return a.turn != b.turn ? a.turn < b.turn : jobq__slice_compare(a.group, b.group) < 0;
@@ -62,9 +49,8 @@ static bool is_before(jobq__place a, jobq__place b)
 
 /* ---- a group's place in line ----------------------------------------------------------------- */
 
-/* A group's place normally has the group's own turn. The exception comes from limits on a
- * "selector": a job name, tag or argument. If only two exports may run at once, Alice's exports
- * wait in a separate "lane", so that her mails can pass them (lanes.h):
+/* A group's place normally has the group's own turn. The exception is a lane that has waited for a
+ * selector, as in the example of lanes.h:
  *
  * 1. At Alice's turn 10, the export limit is full. Her export lane keeps that turn (lane->turn),
  *    and what it waits for (stored_condition).
@@ -89,9 +75,8 @@ static jobq__place find_place(const jobq__stride_scheduler *self, const jobq__gr
     return place;
 }
 
-/* Whether serving `place` could overtake a lane that this round has not loaded. The export lanes of
- * all groups have an index of their own, a "wait list", of which the round has also read only one
- * page. An unread lane may come first if that page ends before `place` and the limit has room. */
+/* Whether serving `place` could overtake a lane that this round has not loaded. That is possible if
+ * the page of its wait list ends before `place` and the limit has room. */
 static bool may_overtake_wait_list(const jobq__stride_scheduler *self, jobq__place place)
 {
     for (const jobq__wait_list *list = self->queue->lanes.lists; list; list = list->next) {
@@ -139,8 +124,7 @@ static int compare_places(const void *left, const void *right)
     return is_before(b->place, a->place) - is_before(a->place, b->place);
 }
 
-/* Collects the groups that may run a job, and sorts them by place. A sorted array is a valid
- * heap. */
+/* A sorted array is a valid heap. */
 void jobq__stride_start(jobq__stride_scheduler *self, jobq__txn *txn, jobq__group_state *groups,
                         size_t group_count)
 {
@@ -159,7 +143,6 @@ void jobq__stride_start(jobq__stride_scheduler *self, jobq__txn *txn, jobq__grou
         self->heap[self->heap_count++] = group;
 }
 
-/* Moves the root down until the heap is in order again. */
 static void sift_down(jobq__stride_scheduler *self)
 {
     jobq__eligible_group **heap = self->heap;

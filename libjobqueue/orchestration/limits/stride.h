@@ -1,14 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides which group of jobs (such as a customer's) is served next, by stride scheduling.
+ * Decides which group is served next, by stride scheduling.
  *
- * Each group has a "turn", the virtual time at which it is served next. The group with the
- * earliest turn has one waiting job "admitted" (made ready). Its turn then advances by its
- * stride, which is inversely proportional to its weight. Groups with the weights 2 and 1 thus
- * get two jobs and one job out of every three.
- *
- * A scheduler is a min-heap of groups by turn. It lasts for one transaction, called a "round",
- * in which fairness.c admits the jobs.
+ * A turn is a virtual time. The group with the earliest turn has one job admitted. Its turn then
+ * advances by its stride, which is inversely proportional to its weight. The scheduler is a
+ * min-heap of the loaded groups, and lasts for one round.
  */
 #ifndef JOBQ_ORCHESTRATION_LIMITS_STRIDE_H
 #define JOBQ_ORCHESTRATION_LIMITS_STRIDE_H

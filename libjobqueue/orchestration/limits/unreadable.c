@@ -1,20 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Keeps one damaged record of a queue's limits from stopping the whole queue.
+ * One journal entry, such as "a job of the group acme is done", can update three records:
  *
- * Workers keep count of the jobs under each limit. They do so in transactions ("rounds"), whose
- * inputs are due timers and the new entries of the journal, the queue's event log. One entry, such
- * as "a job of the group acme is done", can update three records:
- *
- * 1. the queue's, which counts the jobs of all groups;
- * 2. the group's, which counts those of the customer acme;
- * 3. that of the job's batch or chain.
+ * 1. the queue's;
+ * 2. the group's;
+ * 3. that of the job's flow.
  *
  * Suppose that acme's record cannot be decoded. The round still makes updates 1 and 3, and sets the
- * entry aside: it stores a copy for a later round to retry. The copy is edited so that the retry
- * makes only update 2. If the queue's record is the damaged one, both 1 and 2 wait for the retry.
- *
- * The field `unreadable` of a queue or group is NULL, or names its damaged record.
+ * entry aside. The stored copy is edited so that the retry makes only update 2. If the queue's
+ * record is the damaged one, both 1 and 2 wait for the retry.
  */
 #include "orchestration/limits/unreadable.h"
 
@@ -40,8 +34,6 @@ static jobq_slice group_of_input(const jobq__input *input)
     return jobq__limits_announced_group(&entry);
 }
 
-/* Gives the input a `problem`, which makes the commit set it aside for a retry
- * (coordinator/txn/aside.h). */
 static void set_aside(jobq__txn *txn, jobq__input *input, const char *damaged_record)
 {
     jobq_journal_entry *entry = &input->entry;
@@ -49,7 +41,7 @@ static void set_aside(jobq__txn *txn, jobq__input *input, const char *damaged_re
     jobq__buf_addf(jobq__txn_encoder(txn), "%s " JOBQ__IS_UNREADABLE, damaged_record);
     input->problem = jobq__txn_encoded(txn);
 
-    /* Remove the part for the batch or chain (update 3), or it would count the job twice. */
+    /* Remove the part for the flow (update 3), or it would count the job twice. */
     entry->event = JOBQ_JOB_EVENT_NONE;
     entry->id = entry->header = jobq__slice(NULL, 0);
     if (entry->kind != JOBQ_JOURNAL_MESSAGE)
@@ -80,8 +72,6 @@ void jobq__limits_set_aside_inputs(const jobq__round *round, const jobq__queue_s
     }
 }
 
-/* Makes later rounds return to a group (or the queue, for "") whose record is unreadable. It sets a
- * timer that is due at once, and is then set aside and retried until the record can be read. */
 void jobq__limits_examine_later(jobq__txn *txn, jobq_slice group)
 {
     jobq__timer_set(txn, (jobq__timer){txn->now_ms, JOBQ__OWNER_LIMITS, group});

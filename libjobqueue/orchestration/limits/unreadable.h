@@ -1,14 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Keeps one damaged record of a queue's limits from stopping the whole queue.
- *
- * The usage of limits is stored in one record for the queue, and one for each group of jobs,
- * such as a customer's. Workers update them in "rounds", transactions whose "inputs" are the due
- * timers and the new entries of the journal, the queue's event log.
- *
- * Suppose that the record of the group "acme" cannot be decoded (is "unreadable"), and one of
- * its jobs ends. The round "sets aside" that entry, which stores it for a later retry, and goes
- * on with the other groups.
+ * Keeps one unreadable record from stopping the whole queue.
  */
 #ifndef JOBQ_ORCHESTRATION_LIMITS_UNREADABLE_H
 #define JOBQ_ORCHESTRATION_LIMITS_UNREADABLE_H

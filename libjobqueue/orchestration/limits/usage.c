@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Counts how much of its concurrency limit and rate limit a group, job name, tag or queue is using.
- *
- * The coordinator is the code that applies limits. It "admits" a waiting job, that is, makes it
- * ready, if it can have one of rule.concurrency "slots" and one of rule.rate "permits". The store
- * keeps JOBQ_ADMISSION_* flags with each job, and their changes move it between four counters:
+ * The changes of a job's admission flags move it between four counters:
  *
  *   the job        its flags                its slot is in   its permit is in
  *   waits          none                     -                -
@@ -18,10 +14,6 @@
  * A permit returns one period (rule.per_ms) after the start, whether or not the job has ended.
  * `start_log` is the sliding window log behind `started`: pairs of time and count, oldest first.
  * At 5 jobs a minute, with the log (12:00:00, 3), (12:00:20, 2), no permit is free until 12:01:00.
- * If jobs are waiting, a timer runs the coordinator at that time.
- *
- * In each iteration ("round"), the coordinator decodes a usage, reports the jobs' changes with
- * jobq__usage_change, calls jobq__usage_end_round, and encodes the usage again.
  */
 #include "orchestration/limits/usage.h"
 
@@ -180,8 +172,6 @@ void jobq__usage_change(jobq__usage *usage, uint8_t old_flags, uint8_t new_flags
 
     add_to_counts(usage, old_flags, -count);
     add_to_counts(usage, new_flags, count);
-    /* If the stored usage was corrupt, its counts were reset. A job that was admitted before the
-     * reset would make them negative when it ends. */
     if (usage->may_undercount) {
         usage->admitted = jobq__max(usage->admitted, 0);
         usage->retrying = jobq__max(usage->retrying, 0);
@@ -195,7 +185,6 @@ void jobq__usage_change(jobq__usage *usage, uint8_t old_flags, uint8_t new_flags
 
 /* ---- room under the limits ------------------------------------------------------------------- */
 
-/* In a rule, a concurrency or rate of 0 means unlimited. */
 bool jobq__usage_has_slot(const jobq__usage *usage)
 {
     return !usage->rule.concurrency || usage->admitted + usage->retrying < usage->rule.concurrency;
@@ -206,7 +195,6 @@ bool jobq__usage_has_permit(const jobq__usage *usage)
     return !usage->rule.rate || usage->unstarted + usage->started < usage->rule.rate;
 }
 
-/* Returns how many more jobs may be admitted: 0 during a pause, and INT32_MAX without a limit. */
 int64_t jobq__usage_room(const jobq__usage *usage)
 {
     const jobq__rule *rule = &usage->rule;
@@ -239,7 +227,6 @@ static int64_t permits_returned_at(const jobq__usage *usage, int64_t count)
     return at_ms + usage->rule.per_ms;
 }
 
-/* For a usage without a free permit: returns when it will have one, or 0 if that is unknown. */
 int64_t jobq__usage_next_permit_at(const jobq__usage *usage)
 {
     const int64_t needed = usage->unstarted + usage->started - usage->rule.rate + 1;
@@ -249,9 +236,7 @@ int64_t jobq__usage_next_permit_at(const jobq__usage *usage)
     return needed > usage->started ? 0 : permits_returned_at(usage, needed);
 }
 
-/* Returns when a timer must cause a round, or 0 if none is needed. If jobs wait for a permit, that
- * is when the next one returns. If no jobs are left, it is when the last one returns, so that the
- * stored usage can be deleted. */
+/* Returns 0 if no timer is needed. */
 static int64_t next_round_at(const jobq__usage *usage, bool has_waiting)
 {
     if (has_waiting)
@@ -261,8 +246,6 @@ static int64_t next_round_at(const jobq__usage *usage, bool has_waiting)
     return 0;
 }
 
-/* Moves the stored timer to next_round_at(). A time of 0 means no timer. `subject` identifies the
- * timer: it is the name of the limited group, for example. */
 static void update_timer(jobq__txn *txn, jobq__usage *usage, jobq_slice subject, bool has_waiting)
 {
     const int64_t old_ms = usage->timer_at_ms, new_ms = next_round_at(usage, has_waiting);

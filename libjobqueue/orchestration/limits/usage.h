@@ -1,16 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Counts how much of its concurrency limit and rate limit a queue is using. The same counts are
- * kept for a limited job name, tag or group of jobs, such as those of one customer.
- *
- * A job that is subject to a limit waits until it is "admitted", that is, made ready. It then uses:
+ * Counts how much of its limits a queue, group or selector is using. An admitted job uses:
  *
  * - a "slot" of the concurrency limit, until its attempt ends;
  * - a "permit" of the rate limit. At 5 jobs a minute there are 5 permits. Each returns a minute
  *   after its job starts, or at once if the job is withdrawn before it starts.
- *
- * Workers apply the limits in repeated passes ("rounds"). A round decodes the stored usage, records
- * what has happened to jobs, admits more if there is room, and encodes the usage again.
  */
 #ifndef JOBQ_ORCHESTRATION_LIMITS_USAGE_H
 #define JOBQ_ORCHESTRATION_LIMITS_USAGE_H
