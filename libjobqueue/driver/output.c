@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "driver/output.h"
+#include "driver/sql/sql.h"
 
 #include <string.h>
 

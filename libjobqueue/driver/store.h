@@ -48,10 +48,6 @@ struct jobq__store {
     } attachment;
 };
 
-/* Adds the options in store->dsn to `conf`, whose own values take precedence, and fills
- * store->config. Returns 0, or an error code if an option is invalid for store->driver. */
-int jobq__store_apply_options(jobq__store *store, jobq_conf *conf);
-
 /* Whether the connection comes from the cache and has not been used since. The server may have
  * closed it in the meantime, so it must be tested first. */
 static inline bool jobq__store_needs_validation(const jobq__store *self)

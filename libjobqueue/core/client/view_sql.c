@@ -21,7 +21,7 @@
 #include <stdlib.h>
 
 #include "core/job/statement.h"
-#include "driver/output.h"
+#include "driver/sql/sql.h"
 #include "driver/store.h"
 #include "util/error.h"
 

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * The parameters of `cancel`, `update_jobs`, `change_queue`, `clear` and `capacity`.
+ * The parameters of `cancel`, `update_jobs`, `change_queue`, `clear`, `capacity`, `control`,
+ * `restore` and `diagnose`.
  */
 #ifndef JOBQ_DRIVER_INTERFACE_ADMIN_H
 #define JOBQ_DRIVER_INTERFACE_ADMIN_H
 
+#include "driver/interface/journal.h"
 #include "driver/interface/push.h"
 #include "driver/interface/record.h"
 
@@ -120,5 +122,66 @@ typedef struct {
     /* Output: the capacity now in effect. */
     int64_t capacity;
 } jobq_capacity_params;
+
+enum { JOBQ_CONTROL_READ, JOBQ_CONTROL_PAUSE, JOBQ_CONTROL_RESUME, JOBQ_CONTROL_RESTART };
+
+/* A pause that is in force. */
+typedef struct jobq_pause {
+    struct jobq_pause *next;
+    jobq_slice queue;       /* absent = all */
+    int64_t until_ms;       /* store clock, 0 = until resumed */
+    jobq_slice attribution; /* as in jobq_control; absent or empty if there is none */
+} jobq_pause;
+
+/* Reads or changes pauses and restart requests. The output describes the state after the change. */
+typedef struct {
+    int action;       /* JOBQ_CONTROL_* */
+    jobq_slice queue; /* PAUSE, RESUME: absent = the global pause, separate from per-queue ones */
+    int64_t ttl_ms;   /* PAUSE: 0 = until resumed */
+    jobq_slice attribution; /* PAUSE: who paused and why (opaque), or absent */
+    jobq_batch *out;
+
+    /* Output: */
+    jobq_pause *pauses; /* unexpired pauses, allocated in `out` */
+    int64_t generation; /* grows with each restart request; 0 = there was none */
+    int64_t control_version;
+    int64_t now_ms;
+} jobq_control;
+
+/* Adds jobs and journal entries to a queue exactly as another store has returned them. The driver
+ * checks neither ids, keys nor the capacity, and adds no entries of its own. The caller guarantees:
+ * - No worker uses the store, and no job is reserved.
+ * - A ready job that has a group is admitted.
+ * - A successor comes in a later call than its key's owner.
+ *
+ * A delayed job may already be due. Jobs that otherwise sort equally keep the order in which they
+ * are restored, and so do entries. A failed call may have stored a part. */
+typedef struct {
+    jobq_slice queue;
+    const jobq_record *jobs;
+    const jobq_journal_entry *entries; /* of any kind; their positions are ignored */
+    size_t job_count, entry_count;     /* each at most JOBQ_KV_MAX_ITEMS */
+} jobq_restore;
+
+enum { JOBQ_DIAGNOSE_OK, JOBQ_DIAGNOSE_NOTE, JOBQ_DIAGNOSE_PROBLEM };
+
+typedef struct jobq_finding_record {
+    struct jobq_finding_record *next;
+    int severity;
+    /* A stable name such as "durability", a description, and the remedy or NULL. The strings are
+     * static or allocated in jobq_diagnose_params.out. */
+    const char *check, *text, *advice;
+} jobq_finding_record;
+
+/* Checks a store's durability, eviction, versions and other settings. */
+typedef struct {
+    jobq_batch *out;
+    /* Check only whether the store may delete jobs when its memory is full, as Redis can. This
+     * requires a driver with JOBQ_FEATURE_EVICTION. */
+    bool eviction_only;
+
+    /* Output; append with jobq__add_finding (driver/common.h): */
+    jobq_finding_record *findings, *last;
+} jobq_diagnose_params;
 
 #endif

@@ -10,7 +10,6 @@
 #include "driver/interface/admission.h"
 #include "driver/interface/journal.h"
 #include "driver/interface/push.h"
-#include "driver/interface/queue_status.h"
 
 /* The limits that the store layer enforces for one call. A read without a claim may ask for any
  * number of journal entries and arrivals. */
@@ -94,7 +93,7 @@ typedef struct {
     /* An optional compare-and-swap for a commit with a claim: one of the keys in `writes`, and the
      * value that was read (empty for none).
      *
-     * The claim does not keep out an application's own transaction (tx_dialect.h), which may have
+     * The claim does not keep out an application's own transaction (transaction.h), which may have
      * written the key since the read. A driver that supports such transactions locks the key, and
      * reports JOBQ_COMMIT_CLAIM_LOST if its value differs. */
     jobq_kv expected;

@@ -21,7 +21,7 @@
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/tx_flows.sql.inc"
 #include "driver/mysql/sql/queries/tx_statement.sql.inc"
-#include "driver/output.h"
+#include "driver/sql/sql.h"
 #include "util/str.h"
 
 /* Fails unless the stored procedures exist, and finds out whether pushes can use the function. With

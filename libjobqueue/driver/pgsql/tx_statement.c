@@ -16,11 +16,11 @@
  */
 #include <jobqueue/sys/array.h>
 
-#include "driver/output.h"
 #include "driver/pgsql/pgsql.h"
 #include "driver/pgsql/sql/queries/application.sql.inc"
 #include "driver/pgsql/sql/queries/application_flow.sql.inc"
 #include "driver/pgsql/sql/queries/application_simple.sql.inc"
+#include "driver/sql/sql.h"
 #include "util/alloc.h"
 #include "util/str.h"
 

@@ -1,17 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
  * Code shared by the SQLite, PostgreSQL and MySQL drivers. The drivers have different schemas and
- * therefore different SQL, but their administrative queries return the same columns. The included
- * headers declare the functions that read those results, and this one adds a few small helpers.
- * Pushing, reserving and acknowledging jobs stay in each driver.
+ * therefore different SQL, but their administrative queries return the same columns. rows.h
+ * declares the functions that read those. Pushing, reserving and settling stay in each driver.
  */
 #ifndef JOBQ_DRIVER_SQL_H
 #define JOBQ_DRIVER_SQL_H
 
-#include "driver/sql/jobs.h"
-#include "driver/sql/journal.h"
-#include "driver/sql/stats.h"
-#include "driver/sql/token.h"
+#include "driver/common.h"
+#include "driver/driver.h"
+#include "driver/sql/rows.h"
 #include "util/hash.h"
 
 /* ---- ranks ----------------------------------------------------------------------------------- */
@@ -100,5 +98,53 @@ static inline int64_t jobq__sql_hash_queues(const jobq_slice *queues, size_t n,
     }
     return (int64_t)hash;
 }
+
+/* ---- lease tokens ---------------------------------------------------------------------------- */
+
+/* The indexes of the token's three words. */
+enum {
+    JOBQ__TOKEN_SEQ,
+    /* Whether the job's end may have to be written to the journal. Only the MySQL driver sets this,
+     * to choose a statement before it has read the job. */
+    JOBQ__TOKEN_USES_JOURNAL,
+    JOBQ__TOKEN_NONCE
+};
+
+static inline jobq_lease_token jobq__sql_token(int64_t seq, int64_t nonce, bool uses_journal)
+{
+    return (jobq_lease_token){{(uint64_t)seq, uses_journal, (uint64_t)nonce}};
+}
+
+static inline int64_t jobq__sql_token_seq(jobq_lease_token token)
+{
+    return (int64_t)token.word[JOBQ__TOKEN_SEQ];
+}
+
+static inline int64_t jobq__sql_token_nonce(jobq_lease_token token)
+{
+    return (int64_t)token.word[JOBQ__TOKEN_NONCE];
+}
+
+static inline bool jobq__sql_token_uses_journal(jobq_lease_token token)
+{
+    return token.word[JOBQ__TOKEN_USES_JOURNAL];
+}
+
+/* ---- the output of tx_statement -------------------------------------------------------------- */
+
+/* Returns the id of the store's database as a parameter, with which a push statement checks that
+ * the application runs it in the right database. SQL NULL skips that check. */
+static inline jobq_param jobq__tx_database_id(const jobq_tx_params *request)
+{
+    return request->database ? (jobq_param){.type = JOBQ_PARAM_TEXT,
+                                            .bytes = jobq__slice_text(request->database->id)}
+                             : (jobq_param){.type = JOBQ_PARAM_NULL};
+}
+/* Encodes bytes as "\x00ff", or SQL NULL if absent. Sets *out_of_memory on failure and never clears
+ * it, so a caller can check once after several calls. */
+jobq_param jobq__tx_hex(jobq_batch *out, jobq_slice bytes, bool *out_of_memory);
+/* Copies the SQL and its parameters into request->statement. Returns 0 or JOBQ_ENOMEM. */
+int jobq__tx_set_statement(jobq_tx_params *request, const char *text, const jobq_param *params,
+                           size_t count);
 
 #endif

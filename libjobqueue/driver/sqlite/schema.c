@@ -154,7 +154,7 @@ static size_t statement_length(const char *sql)
 _Static_assert(JOBQ__MIGRATION_COUNT == 1, "jobq_tx_dialect.schema must include every migration");
 
 /* The statements that push jobs in the application's transaction, on its connection
- * (driver/interface/tx_dialect.h describes each). They include the schema: while that transaction
+ * (driver/interface/transaction.h describes each). They include the schema: while that transaction
  * has the write lock, the library's own connection could not create missing tables. */
 const jobq_tx_dialect jobq__sqlite_tx_dialect = {
     JOBQ__SQL_TX_QUERIES,

@@ -4,7 +4,7 @@
  * application executes them on its own connection. sql/queries/application.sql has their text and
  * the order of their parameters.
  */
-#include "driver/output.h"
+#include "driver/sql/sql.h"
 #include "driver/sqlite/sql/queries/application.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
