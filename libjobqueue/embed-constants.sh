@@ -5,7 +5,7 @@
 # Prints the C constants that a driver's SQL or Lua can use, one "NAME VALUE" per line. This lets a
 # value that C also needs be defined only in its C header. embed-sql.sh and embed-lua.sh call it.
 #
-# It reads the public headers and those in driver/ and its subdirectories interface/, sql/, store/
+# It reads the public headers and those in driver/ and its folders interface/, common/, sql/, store/
 # and DRIVER/, whose own subdirectories come last. It prints the error codes, and the enumerators
 # and macros whose names start with JOBQ_, PG_ or RDS_. A value must be a decimal integer, a letter,
 # an earlier constant, or the sum or product of two of those. Other constants are omitted, so using
@@ -84,6 +84,6 @@ in_enum || /^(typedef )?enum [a-z_ ]*[{]/ {
 }
 
 END { print "JOBQ__REASON_CASES" reasons }
-' $(find include -name '*.h' | sort) driver/interface/*.h driver/*.h driver/sql/*.h \
-    $(find driver -path 'driver/store/*.h' | sort) "driver/$1"/*.h \
+' $(find include -name '*.h' | sort) driver/interface/*.h driver/*.h driver/common/*.h \
+    driver/sql/*.h driver/store/*.h "driver/$1"/*.h \
     $(find driver -path "driver/$1/*/*.h" | sort) core/job/reason.h

@@ -16,7 +16,7 @@
 #include "api/admin/unknown_queues.h"
 #include "console/commands.h"
 #include "console/format/print.h"
-#include "driver/store.h"
+#include "driver/store/store.h"
 #include "util/str.h"
 #include "worker/prepare.h"
 

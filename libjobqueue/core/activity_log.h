@@ -19,7 +19,7 @@
 
 #include <jobqueue/inspect.h>
 
-#include "driver/common.h"
+#include "driver/common/common.h"
 
 /* ---- kinds of entries ------------------------------------------------------------------------ */
 

@@ -7,7 +7,7 @@
 
 #include <jobqueue/limits.h>
 
-#include "driver/codec.h"
+#include "driver/common/codec.h"
 
 enum { JOBQ__AUTHOR_SIZE = 256 };
 

@@ -5,7 +5,7 @@
 #ifndef JOBQ_CORE_HISTORY_BUDGET_H
 #define JOBQ_CORE_HISTORY_BUDGET_H
 
-#include "driver/common.h"
+#include "driver/common/common.h"
 
 /* One process's knowledge of the budget. Zero-initialise it, and set `history_mb`. */
 typedef struct {

@@ -6,7 +6,7 @@
 
 #include <stdlib.h>
 
-#include "driver/common.h"
+#include "driver/common/common.h"
 #include "util/error.h"
 
 int jobq__string_set_add(jobq__string_set *set, jobq_slice string)

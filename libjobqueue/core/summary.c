@@ -13,7 +13,7 @@
 #include <string.h>
 
 #include "core/job/info.h"
-#include "driver/codec.h"
+#include "driver/common/codec.h"
 #include "payload/arguments.h"
 
 /* A summary omits a header (the job's encoded options) or arguments above these sizes. */

@@ -18,7 +18,7 @@
 #include <unistd.h>
 
 #include "contract/shared/guarantees.h"
-#include "driver/queue_tag.h"
+#include "driver/common/queue_tag.h"
 #include "util/clock.h"
 
 enum { PRODUCERS = 6, CHUNK_SIZE = 7 };

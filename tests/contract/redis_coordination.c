@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "driver/queue_tag.h"
+#include "driver/common/queue_tag.h"
 #include "orchestration/coordinator/round.h"
 #include "orchestration/coordinator/txn/outbox.h"
 

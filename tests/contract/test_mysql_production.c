@@ -4,7 +4,7 @@
  */
 #include "contract/mysql_fixture.h"
 #include "contract/shared/guarantees.h"
-#include "driver/schema.h"
+#include "driver/common/schema.h"
 
 #include <jobqueue/inspect.h>
 #include <jobqueue/queue.h>

@@ -21,8 +21,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "driver/common/schema.h"
 #include "driver/pgsql/pgsql.h"
-#include "driver/schema.h"
 #include "harness/server.h"
 #include "payload/header.h"
 #include "util/alloc.h"

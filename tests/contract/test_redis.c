@@ -29,8 +29,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "driver/common/schema.h"
 #include "driver/redis/redis.h"
-#include "driver/schema.h"
 #include "harness/proxy.h"
 #include "harness/server.h"
 #include "harness/stores.h"

@@ -16,7 +16,7 @@
 #include <unistd.h>
 
 #include "driver/redis/redis.h"
-#include "driver/store.h"
+#include "driver/store/store.h"
 #include "harness/cluster.h"
 #include "harness/proxy.h"
 #include "harness/stores.h"

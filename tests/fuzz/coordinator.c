@@ -14,9 +14,9 @@
 #include <string.h>
 
 #include "core/queue.h"
-#include "driver/queue_tag.h"
+#include "driver/common/queue_tag.h"
 #include "driver/sqlite/sqlite.h"
-#include "driver/store.h"
+#include "driver/store/store.h"
 #include "fuzz.h"
 #include "orchestration/coordinator/demand.h"
 #include "orchestration/coordinator/round.h"
@@ -281,7 +281,7 @@ static bool has_method(const damage *d, int method)
     return (d->method & ~RESEAL) % METHODS == method;
 }
 
-/* Appends the seal of a later format version. Its checksum is FNV-1a, as in driver/codec.c. */
+/* Appends the seal of a later format version. Its checksum is FNV-1a, as in driver/common/codec.c. */
 static void seal_as_later_version(jobq__buf *bytes)
 {
     uint64_t hash = UINT64_C(14695981039346656037);

@@ -11,7 +11,7 @@
 #include "api/admin/history.h"
 #include "api/admin/list.h"
 #include "api/admin/scan.h"
-#include "driver/common.h"
+#include "driver/common/common.h"
 #include "util/clock.h"
 #include "util/error.h"
 #include "util/hash.h"

@@ -20,7 +20,7 @@
 #include <string.h>
 
 #include "api/admin/copy_journal.h"
-#include "driver/store.h"
+#include "driver/store/store.h"
 #include "util/error.h"
 
 static int count_done_jobs(jobq_batch *page, void *context)

@@ -15,7 +15,7 @@
 
 #include "core/job/failure_hook.h"
 #include "core/job/job_error.h"
-#include "driver/common.h"
+#include "driver/common/common.h"
 #include "util/error.h"
 
 /* Gives the record the state, reason and error with which the job died. */

@@ -13,7 +13,7 @@
 #include <string.h>
 
 #include "api/admin/blocked.h"
-#include "driver/common.h"
+#include "driver/common/common.h"
 #include "orchestration/coordinator/catch_up.h"
 #include "util/alloc.h"
 #include "util/error.h"

@@ -18,7 +18,7 @@
 #include "core/job/info.h"
 #include "core/job/job_error.h"
 #include "core/job/large_body.h"
-#include "driver/queue_tag.h"
+#include "driver/common/queue_tag.h"
 #include "orchestration/coordinator/catch_up.h"
 #include "orchestration/steps/undos.h"
 #include "payload/edit.h"

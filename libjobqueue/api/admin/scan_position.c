@@ -17,7 +17,7 @@
 
 #include <string.h>
 
-#include "driver/common.h"
+#include "driver/common/common.h"
 #include "util/str.h"
 
 /* A stage is an index into one of the two arrays below. */

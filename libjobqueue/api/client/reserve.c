@@ -30,7 +30,7 @@
 #include "api/client/undelivered.h"
 #include "api/limits/declared.h"
 #include "core/pauses.h"
-#include "driver/lane.h"
+#include "driver/common/lane.h"
 #include "orchestration/coordinator/blocking.h"
 #include "orchestration/coordinator/catch_up.h"
 #include "orchestration/coordinator/hold.h"

@@ -5,7 +5,7 @@
 #include "api/limits/subject.h"
 #include "core/job/job.h"
 #include "core/queue.h"
-#include "driver/lane.h"
+#include "driver/common/lane.h"
 #include "orchestration/coordinator/txn/index.h"
 #include "util/error.h"
 #include "util/str.h"

@@ -8,7 +8,7 @@
  */
 #include "api/steps/child_deadlock.h"
 
-#include "driver/lane.h"
+#include "driver/common/lane.h"
 #include "orchestration/limits/rules.h"
 #include "util/error.h"
 
@@ -25,7 +25,7 @@ static jobq_slice read_ordered_group(jobq__txn *txn, const jobq_job *parent)
     if (rc < 0 && rc != JOBQ_ENOTFOUND)
         jobq__txn_fail(txn, rc);
     if (rc >= 0 && found.first && found.first->group.n > 0) {
-        /* The stored name can end in a suffix for the job's pauses and limits (driver/lane.h). */
+        /* The stored name can end in a suffix for the job's pauses and limits (driver/common/lane.h). */
         const jobq_slice group = jobq__txn_copy(txn, jobq__lane_group(found.first->group));
 
         if (jobq__shared_rules_load(txn, &shared) &&

@@ -11,7 +11,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "driver/dsn.h"
+#include "driver/dsn/dsn.h"
 #include "util/str.h"
 
 enum { LINE_SIZE = 2048 };

@@ -14,7 +14,7 @@
 
 #include "core/client/message.h"
 #include "core/job/large_body.h"
-#include "driver/queue_tag.h"
+#include "driver/common/queue_tag.h"
 #include "payload/arguments.h"
 #include "payload/writer.h"
 #include "util/str.h"

@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "core/queue.h"
-#include "driver/store.h"
+#include "driver/store/store.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/platform.h"

@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 
 #include "core/client/view.h"
-#include "driver/store.h"
+#include "driver/store/store.h"
 #include "util/error.h"
 #include "util/str.h"
 

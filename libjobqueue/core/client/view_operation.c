@@ -21,8 +21,8 @@
 #include <string.h>
 
 #include "core/client/view.h"
-#include "driver/schema.h"
-#include "driver/store.h"
+#include "driver/common/schema.h"
+#include "driver/store/store.h"
 #include "util/error.h"
 
 enum { DATABASE_ID, DATABASE_VERSION, DATABASE_NAME }; /* the columns of sql->database_get */

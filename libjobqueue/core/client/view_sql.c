@@ -22,7 +22,7 @@
 
 #include "core/job/statement.h"
 #include "driver/sql/sql.h"
-#include "driver/store.h"
+#include "driver/store/store.h"
 #include "util/error.h"
 
 /* A statement takes further jobs or keys until it reaches either limit. */

@@ -15,8 +15,8 @@
 
 #include "core/job/id.h"
 #include "core/job/retry.h"
+#include "driver/common/queue_tag.h"
 #include "driver/driver.h"
-#include "driver/queue_tag.h"
 
 enum { BODY_MAX = 4096, REASON_MAX = JOBQ_ID_SIZE }; /* in bytes */
 

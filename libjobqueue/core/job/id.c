@@ -5,7 +5,7 @@
  * A job id is a UUIDv7 with a 48-bit timestamp, a 26-bit counter (RFC 9562 section 6.2, method 1)
  * and 48 random bits. The counter is reseeded each millisecond and after a fork. The ids of one
  * thread increase even if the clock steps back. A push replaces 16 of the random bits with its
- * queue's tag, a hash of the queue name (driver/queue_tag.h).
+ * queue's tag, a hash of the queue name (driver/common/queue_tag.h).
  *
  * A worker id is HOST:PID:DIGITS, as in "web-1:4711:a1b2c3000f2e". The first six digits are the
  * instance, a random number that all ids of a process or of a supervisor's pool share. The other

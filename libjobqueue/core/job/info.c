@@ -16,8 +16,8 @@
 #include "config/validate.h"
 #include "core/job/job_error.h"
 #include "core/job/retry.h"
-#include "driver/common.h"
-#include "driver/lane.h"
+#include "driver/common/common.h"
+#include "driver/common/lane.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
@@ -46,7 +46,7 @@ jobq__page *jobq__page_new(void)
 jobq_info *jobq__info_new(jobq__page *page, const jobq_record *record)
 {
     /* A job can belong to a group, such as a customer. To apply limits, the library may have added
-     * a suffix to that name, or assigned a default group. Users see neither (driver/lane.h). */
+     * a suffix to that name, or assigned a default group. Users see neither (driver/common/lane.h). */
     const jobq_slice group = jobq__lane_group(record->group);
     jobq_info *info = jobq__zalloc(sizeof(*info) + group.n + 1); /* followed by the group's name */
 

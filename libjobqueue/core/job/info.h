@@ -29,7 +29,7 @@ struct jobq_info {
     jobq__page *page; /* owns the record */
     const jobq_record *record;
     /* The group, such as a customer, as the application named it, or absent. record->group can have
-     * a suffix that users must not see (driver/lane.h). */
+     * a suffix that users must not see (driver/common/lane.h). */
     jobq_slice group;
 
     /* The job was deleted before its `failed` callback ran. The snapshot has only what was queued

@@ -6,7 +6,7 @@
  */
 #include "core/job/revision.h"
 
-#include "driver/codec.h"
+#include "driver/common/codec.h"
 
 void jobq__revision_write(jobq__buf *out, const jobq_push *item)
 {

@@ -180,7 +180,7 @@ typedef struct {
      * requires a driver with JOBQ_FEATURE_EVICTION. */
     bool eviction_only;
 
-    /* Output; append with jobq__add_finding (driver/common.h): */
+    /* Output; append with jobq__add_finding (driver/common/common.h): */
     jobq_finding_record *findings, *last;
 } jobq_diagnose_params;
 

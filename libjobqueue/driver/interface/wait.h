@@ -17,7 +17,7 @@ enum {
 };
 
 /* Finds out which queues have work, for a worker that has many. The cost must not grow with the
- * number of idle queues. driver/watch.h has the functions that set the output. */
+ * number of idle queues. driver/common/watch.h has the functions that set the output. */
 typedef struct {
     jobq_slice worker;
     const jobq_slice *queues; /* distinct, and sorted by jobq__slice_compare */

@@ -8,8 +8,8 @@
 
 #include <string.h>
 
+#include "driver/common/schema.h"
 #include "driver/mysql/client/client.h"
-#include "driver/schema.h"
 #include "util/buf.h"
 #include "util/error.h"
 

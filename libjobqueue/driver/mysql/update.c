@@ -9,7 +9,7 @@
  *
  * The entry point, jobq__mysql_update_jobs, is at the end.
  */
-#include "driver/lane.h"
+#include "driver/common/lane.h"
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/attachments.sql.inc"
 #include "driver/mysql/sql/queries/common.sql.inc"
@@ -41,7 +41,7 @@ typedef struct {
 /* Journals that the job was retried, and that it wants to run in its group, such as a customer.
  *
  * If a limit applies to only some jobs of a group, they wait apart from the others, under the
- * group's name plus a suffix (driver/lane.h). A retry removes that suffix from the stored job, so
+ * group's name plus a suffix (driver/common/lane.h). A retry removes that suffix from the stored job, so
  * the second entry must name the plain group. */
 static void journal_retry(mysql_store *store, mysql_journal_job *job)
 {

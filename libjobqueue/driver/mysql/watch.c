@@ -18,7 +18,7 @@
  * Rows that need no paging have SQL_SOURCE_UNPAGED. For example, the first page also lists all
  * queues that have a timer due soon.
  */
-#include "driver/watch.h"
+#include "driver/common/watch.h"
 
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/watch.sql.inc"

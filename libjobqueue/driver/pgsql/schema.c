@@ -6,10 +6,10 @@
 #include <jobqueue/sys/array.h>
 #include <string.h>
 
+#include "driver/common/schema.h"
 #include "driver/pgsql/pgsql.h"
 #include "driver/pgsql/sql/queries/connect.sql.inc"
 #include "driver/pgsql/sql/queries/schema.sql.inc"
-#include "driver/schema.h"
 #include "util/hash.h"
 
 /* Each migration upgrades the schema by one version. It stores that version, and the oldest version

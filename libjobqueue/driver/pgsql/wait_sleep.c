@@ -20,9 +20,9 @@
 #include <poll.h>
 #include <string.h>
 
+#include "driver/common/watch.h"
 #include "driver/pgsql/sql/queries/connect.sql.inc"
 #include "driver/pgsql/wait.h"
-#include "driver/watch.h"
 #include "util/clock.h"
 #include "util/platform.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Supports a worker with very many queues, for which sending the list with every query would be
- * slow. The worker passes the list as a "watch" (driver/watch.h). It is registered for
+ * slow. The worker passes the list as a "watch" (driver/common/watch.h). It is registered for
  * notifications once for many waits, and one query finds the queues that have work.
  */
 #include "driver/pgsql/sql/queries/worker.sql.inc"

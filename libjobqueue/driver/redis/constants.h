@@ -10,7 +10,7 @@
 #ifndef JOBQ_DRIVER_REDIS_CONSTANTS_H
 #define JOBQ_DRIVER_REDIS_CONSTANTS_H
 
-#include "driver/common.h"
+#include "driver/common/common.h"
 
 enum { RDS_BATCH = 1000 }; /* maximum number of jobs per script call */
 

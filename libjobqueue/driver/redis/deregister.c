@@ -6,9 +6,9 @@
  * expiry is how a dead worker's jobs are recovered, so deregister.lua deletes it only if the worker
  * has no jobs in that queue.
  */
+#include "driver/common/watch.h"
 #include "driver/redis/lease.h"
 #include "driver/redis/redis.h"
-#include "driver/watch.h"
 #include "util/error.h"
 
 typedef struct {
@@ -85,7 +85,7 @@ static bool is_watched_without_work(const jobq_watch *watch, jobq_slice queue)
 }
 
 /* Ends the worker's lease in the queues that have no work, so that a worker with very many queues
- * has fewer leases to renew. `watch` says which queues have work (driver/watch.h). The script keeps
+ * has fewer leases to renew. `watch` says which queues have work (driver/common/watch.h). The script keeps
  * the lease in a queue where the worker still holds jobs. */
 int jobq__redis_leave_idle_queues(rds_store *store, const jobq_watch *watch)
 {

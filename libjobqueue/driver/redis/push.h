@@ -5,7 +5,7 @@
 #ifndef JOBQ_DRIVER_REDIS_PUSH_H
 #define JOBQ_DRIVER_REDIS_PUSH_H
 
-#include "driver/queue_tag.h"
+#include "driver/common/queue_tag.h"
 #include "driver/redis/job.h"
 #include "driver/redis/keys.h"
 

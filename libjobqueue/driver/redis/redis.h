@@ -13,7 +13,7 @@
 #ifndef JOBQ_DRIVER_REDIS_REDIS_H
 #define JOBQ_DRIVER_REDIS_REDIS_H
 
-#include "driver/queue_tag.h"
+#include "driver/common/queue_tag.h"
 #include "driver/redis/client/call.h"
 #include "driver/redis/client/cluster.h"
 #include "driver/redis/client/sentinel.h"
@@ -38,7 +38,7 @@ int jobq__redis_memory_limit(void *handle, int64_t *bytes_out);
 /* Runs a statement of the application, but only if the worker still holds the job. */
 int jobq__redis_execute_fenced(void *handle, jobq_fenced_params *params);
 
-/* Declares jobq__redis_push and the other operations that every driver has (driver/common.h). */
+/* Declares jobq__redis_push and the other operations that every driver has (driver/common/common.h). */
 JOBQ__OPERATION_LIST(JOBQ__OPERATION_PROTOTYPE, redis)
 
 /* ---- the version of the data's format (schema.c) --------------------------------------------- */

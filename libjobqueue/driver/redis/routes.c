@@ -4,7 +4,7 @@
  * first calls jobq__redis_find_queues, and then jobq__redis_call_routes to run its script on them.
  *
  * An id that the library has generated contains a tag, a short hash of its queue's name
- * (driver/queue_tag.h). The Redis hash {prefix}:tags maps tags to queue names. Every other id has
+ * (driver/common/queue_tag.h). The Redis hash {prefix}:tags maps tags to queue names. Every other id has
  * a route: an entry in {prefix}:routes that names its queue.
  *
  * On a single server the scripts update both hashes atomically with the job. On a Cluster the

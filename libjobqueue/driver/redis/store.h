@@ -13,11 +13,11 @@
 #ifndef JOBQ_DRIVER_REDIS_STORE_H
 #define JOBQ_DRIVER_REDIS_STORE_H
 
-#include "driver/common.h"
+#include "driver/common/common.h"
+#include "driver/common/schema.h"
 #include "driver/redis/client/conn.h"
 #include "driver/redis/constants.h"
 #include "driver/redis/scripts.h"
-#include "driver/schema.h"
 
 typedef struct {
     jobq_slice *names;

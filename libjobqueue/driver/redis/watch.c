@@ -19,7 +19,7 @@
  *
  * If the Redis account may not subscribe (subscriber->denied), all queues are polled instead.
  */
-#include "driver/watch.h"
+#include "driver/common/watch.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "driver/common.h"
+#include "driver/common/common.h"
 #include "driver/sql/rows.h"
 #include "driver/sql/sql.h"
 #include "util/error.h"

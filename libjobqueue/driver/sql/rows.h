@@ -11,7 +11,7 @@
 #ifndef JOBQ_DRIVER_SQL_ROWS_H
 #define JOBQ_DRIVER_SQL_ROWS_H
 
-#include "driver/common.h"
+#include "driver/common/common.h"
 
 /* A query result, positioned before its first row. A driver can make this the first member of a
  * larger struct. Columns are numbered from 0. */

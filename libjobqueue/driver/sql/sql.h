@@ -7,7 +7,7 @@
 #ifndef JOBQ_DRIVER_SQL_H
 #define JOBQ_DRIVER_SQL_H
 
-#include "driver/common.h"
+#include "driver/common/common.h"
 #include "driver/driver.h"
 #include "driver/sql/rows.h"
 #include "util/hash.h"

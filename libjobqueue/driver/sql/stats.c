@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
+#include "driver/common/watch.h"
 #include "driver/sql/sql.h"
-#include "driver/watch.h"
 #include "util/error.h"
 
 int jobq__sql_read_queue_names(jobq__sql_rows *rows, jobq_batch *out)

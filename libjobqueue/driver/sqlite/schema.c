@@ -14,7 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "driver/schema.h"
+#include "driver/common/schema.h"
 #include "driver/sqlite/sql/queries/application_batches.sql.inc"
 #include "driver/sqlite/sql/queries/application_connection.sql.inc"
 #include "driver/sqlite/sql/queries/application_messages.sql.inc"

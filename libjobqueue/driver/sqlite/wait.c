@@ -15,10 +15,10 @@
  *
  * A due time of 0 means never.
  */
+#include "driver/common/watch.h"
 #include "driver/sqlite/sql/queries/wait.sql.inc"
 #include "driver/sqlite/sql/queries/watch.sql.inc"
 #include "driver/sqlite/sqlite.h"
-#include "driver/watch.h"
 #include "util/fd.h"
 
 enum {

@@ -5,7 +5,7 @@
 #ifndef JOBQ_ORCHESTRATION_COORDINATOR_CATCH_UP_H
 #define JOBQ_ORCHESTRATION_COORDINATOR_CATCH_UP_H
 
-#include "driver/store.h"
+#include "driver/store/store.h"
 
 /* For API calls whose effect should be visible when they return. Runs at least one round, and more
  * until no work is left or the timeout expires. Errors are ignored, because workers will do the

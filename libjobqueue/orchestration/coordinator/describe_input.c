@@ -4,7 +4,7 @@
 #include <jobqueue/flow.h>
 
 #include "config/validate.h"
-#include "driver/lane.h"
+#include "driver/common/lane.h"
 #include "util/str.h"
 
 /* The three parts of a text such as `a timer of schedule "report"`. */

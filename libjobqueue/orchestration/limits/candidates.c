@@ -22,7 +22,7 @@
 
 #include <stdlib.h>
 
-#include "driver/common.h"
+#include "driver/common/common.h"
 #include "orchestration/limits/revoke.h"
 
 /* A round reads at most this many jobs, and one more per lane. Bodies may be large. */

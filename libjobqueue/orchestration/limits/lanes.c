@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "orchestration/limits/lanes.h"
 
-#include "driver/common.h"
+#include "driver/common/common.h"
 
 /* In a record, each element of a list is preceded by MORE, and the last is followed by END. */
 enum { END, MORE };

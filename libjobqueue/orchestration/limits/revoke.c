@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "orchestration/limits/revoke.h"
 
-#include "driver/common.h"
+#include "driver/common/common.h"
 #include "orchestration/limits/selectors.h"
 
 /* If a job was due at 10:00 and admitted at 10:05, available_at_ms is now 10:05, which would put it

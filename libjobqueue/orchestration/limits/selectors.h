@@ -6,7 +6,7 @@
 #ifndef JOBQ_ORCHESTRATION_LIMITS_SELECTORS_H
 #define JOBQ_ORCHESTRATION_LIMITS_SELECTORS_H
 
-#include "driver/lane.h"
+#include "driver/common/lane.h"
 #include "orchestration/limits/rules.h"
 
 /* A selector is identified by a short hash, such as "Ab3dEf9". A set of selectors is a string of

@@ -19,7 +19,7 @@
  */
 #include "orchestration/limits/wait_list.h"
 
-#include "driver/common.h"
+#include "driver/common/common.h"
 
 void jobq__condition_encode(jobq__buf *out, jobq__condition condition)
 {

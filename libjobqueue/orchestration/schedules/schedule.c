@@ -15,7 +15,7 @@
 #include <string.h>
 
 #include "core/job/id.h"
-#include "driver/queue_tag.h"
+#include "driver/common/queue_tag.h"
 #include "payload/header.h"
 #include "payload/json_text.h"
 #include "util/error.h"

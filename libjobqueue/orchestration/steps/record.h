@@ -29,7 +29,7 @@
 
 #include <jobqueue/steps.h>
 
-#include "driver/codec.h"
+#include "driver/common/codec.h"
 
 enum {
     JOBQ__STEP_NAME_MAX = 128,

@@ -28,7 +28,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "driver/watch.h"
+#include "driver/common/watch.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"

@@ -20,7 +20,7 @@
  */
 #include "worker/scheduler/coordination.h"
 
-#include "driver/common.h"
+#include "driver/common/common.h"
 #include "orchestration/coordinator/round.h"
 #include "util/alloc.h"
 #include "util/error.h"

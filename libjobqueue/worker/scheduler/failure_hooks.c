@@ -23,7 +23,7 @@
 #include <string.h>
 
 #include "core/job/failure_hook.h"
-#include "driver/common.h"
+#include "driver/common/common.h"
 #include "util/alloc.h"
 #include "util/error.h"
 #include "worker/scheduler/hook_job.h"

@@ -6,7 +6,7 @@
  */
 #include "worker/scheduler/report.h"
 
-#include "driver/lane.h"
+#include "driver/common/lane.h"
 #include "worker/scheduler/event_queue.h"
 
 static bool is_failure(jobq_outcome outcome)

@@ -20,7 +20,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "driver/queue_tag.h"
+#include "driver/common/queue_tag.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/fd.h"

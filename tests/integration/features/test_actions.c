@@ -9,7 +9,7 @@
 
 #include "../unit/core/store.h"
 #include "core/queue.h"
-#include "driver/store.h"
+#include "driver/store/store.h"
 #include "harness/actions.h"
 #include "harness/stores.h"
 #include "util/fd.h"

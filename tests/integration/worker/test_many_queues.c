@@ -9,7 +9,7 @@
 
 #include "core/backlog.h"
 #include "core/queue.h"
-#include "driver/store.h"
+#include "driver/store/store.h"
 #include "harness/stores.h"
 #include "util/alloc.h"
 #include "worker/prepare.h"

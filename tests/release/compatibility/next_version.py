@@ -16,7 +16,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[3]
 SOURCES = ROOT / "libjobqueue"
 FIELD = "field-of-the-next-version"
-MATCH = re.search(r"JOBQ__SCHEMA_VERSION = (\d+)", (SOURCES / "driver/schema.h").read_text())
+MATCH = re.search(r"JOBQ__SCHEMA_VERSION = (\d+)", (SOURCES / "driver/common/schema.h").read_text())
 assert MATCH
 CURRENT = int(MATCH[1])
 NEXT = CURRENT + 1
@@ -54,8 +54,8 @@ def schema_edits(compatible: int) -> list[Edit]:
     if compatible == NEXT:
         postgres.append(f"ALTER INDEX @.compatible_{CURRENT} RENAME TO jobqueue_compatible_{NEXT}")
     return [
-        ("driver/schema.h", r"(JOBQ__SCHEMA_VERSION = )\d+", rf"\g<1>{NEXT}"),
-        ("driver/schema.h", r"(JOBQ__COMPATIBLE_VERSION = )\d+", rf"\g<1>{compatible}"),
+        ("driver/common/schema.h", r"(JOBQ__SCHEMA_VERSION = )\d+", rf"\g<1>{NEXT}"),
+        ("driver/common/schema.h", r"(JOBQ__COMPATIBLE_VERSION = )\d+", rf"\g<1>{compatible}"),
         add_migration("sqlite", sqlite),
         add_migration("pgsql", postgres),
         add_migration("mysql", add_column_to_every_table("mysql")),
@@ -66,7 +66,7 @@ def schema_edits(compatible: int) -> list[Edit]:
 
 RECORD_EDITS = [
     (  # every record of the coordinator and of steps
-        "driver/codec.c",
+        "driver/common/codec.c",
         r"(add_seal\(out, start, JOBQ__RECORD_VERSION\);)",
         rf'\1 jobq__record_extend(out, start, (jobq_slice){{"{FIELD}", {len(FIELD)}}});',
     ),
@@ -98,7 +98,7 @@ def build(directory: Path, compatible: int) -> Path:
         text, count = re.subn(pattern, replacement, (copy / name).read_text(), count=1)
         assert count, f"{name} no longer contains {pattern}"
         (copy / name).write_text(text)
-    files = {"driver/schema.c", "driver/redis/schema.c", *(name for name, _, _ in edits)}
+    files = {"driver/common/schema.c", "driver/redis/schema.c", *(name for name, _, _ in edits)}
     command = [
         *make_variables("$(CC)"),
         f"-I{copy}",

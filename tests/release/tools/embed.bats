@@ -19,7 +19,7 @@ embed() {
 
 @test "the compiler agrees with every constant that is read from the shared headers" {
     cd "$ROOT/libjobqueue"
-    headers=(include/jobqueue/*.h include/jobqueue/sys/*.h driver/*.h driver/sql/*.h driver/redis/constants.h)
+    headers=(include/jobqueue/*.h include/jobqueue/sys/*.h driver/*.h driver/{common,store}/*.h driver/sql/*.h driver/redis/constants.h)
     mkdir "$LIBRARY/driver/example"
     cp driver/redis/constants.h "$LIBRARY/driver/example"
     sh "$LIBRARY/embed-constants.sh" example >"$BATS_TEST_TMPDIR/constants"

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "audit/drivers.h"
-#include "driver/store.h"
+#include "driver/store/store.h"
 #include "util/error.h"
 
 static char report[4000];

@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-#include "driver/store.h"
+#include "driver/store/store.h"
 #include "harness/harness.h"
 #include "util/error.h"
 

@@ -10,7 +10,7 @@
 #include <jobqueue/sys/worker.h>
 
 #include "core/queue.h"
-#include "driver/store.h"
+#include "driver/store/store.h"
 #include "harness/actions.h"
 #include "store.h"
 #include "util/clock.h"

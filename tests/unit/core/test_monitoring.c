@@ -10,7 +10,7 @@
 
 #include "core/queue.h"
 #include "core/worker_status.h"
-#include "driver/store.h"
+#include "driver/store/store.h"
 #include "harness/actions.h"
 #include "store.h"
 #include "util/clock.h"

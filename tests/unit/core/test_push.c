@@ -10,7 +10,7 @@
 #include <jobqueue/sys/bulk.h>
 
 #include "core/queue.h"
-#include "driver/store.h"
+#include "driver/store/store.h"
 #include "store.h"
 #include "util/alloc.h"
 #include "util/error.h"

@@ -15,7 +15,7 @@
 
 #include "core/job/job.h"
 #include "core/queue.h"
-#include "driver/store.h"
+#include "driver/store/store.h"
 #include "harness/actions.h"
 #include "store.h"
 #include "util/clock.h"

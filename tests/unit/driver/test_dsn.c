@@ -11,7 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "driver/store.h"
+#include "driver/store/store.h"
 
 static jobq__arena arena;
 static char options[512];

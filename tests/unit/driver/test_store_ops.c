@@ -11,7 +11,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "driver/store.h"
+#include "driver/store/store.h"
 #include "util/error.h"
 #include "util/fork.h"
 

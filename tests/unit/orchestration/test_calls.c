@@ -16,7 +16,7 @@
 
 #include "core/job/job.h"
 #include "core/queue.h"
-#include "driver/store.h"
+#include "driver/store/store.h"
 #include "orchestration/coordinator/catch_up.h"
 #include "orchestration/flows/parent.h"
 #include "unit/core/limit_options.h"

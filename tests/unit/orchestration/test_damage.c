@@ -4,7 +4,7 @@
  * reported, and can be removed (rules K10 and K11 in doc/reference/behaviour.md).
  */
 #include "core/queue.h"
-#include "driver/store.h"
+#include "driver/store/store.h"
 #include "orchestration/coordinator/round.h"
 #include "orchestration/coordinator/txn/index.h"
 #include "orchestration/coordinator/txn/timers.h"

@@ -14,7 +14,7 @@
 #include <string.h>
 
 #include "core/queue.h"
-#include "driver/store.h"
+#include "driver/store/store.h"
 #include "orchestration/coordinator/catch_up.h"
 #include "orchestration/coordinator/txn/outbox.h"
 #include "orchestration/flows/format.h"

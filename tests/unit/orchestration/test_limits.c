@@ -7,7 +7,7 @@
 #include <jobqueue/sys/health.h>
 
 #include "core/queue.h"
-#include "driver/store.h"
+#include "driver/store/store.h"
 #include "harness/actions.h"
 #include "orchestration/coordinator/round.h"
 #include "unit/core/limit_options.h"

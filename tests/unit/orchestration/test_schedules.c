@@ -7,7 +7,7 @@
 #include <jobqueue/jobqueue.h>
 
 #include "core/queue.h"
-#include "driver/store.h"
+#include "driver/store/store.h"
 #include "orchestration/coordinator/round.h"
 #include "orchestration/coordinator/txn/txn.h"
 #include "payload/json_text.h"

@@ -17,7 +17,7 @@
 
 #include "core/queue.h"
 #include "driver/sqlite/sqlite.h"
-#include "driver/store.h"
+#include "driver/store/store.h"
 #include "orchestration/coordinator/demand.h"
 #include "orchestration/coordinator/round.h"
 #include "orchestration/coordinator/txn/round.h"

@@ -13,7 +13,7 @@
 #include <jobqueue/sys/worker.h>
 #include <poll.h>
 
-#include "driver/store.h"
+#include "driver/store/store.h"
 #include "harness/actions.h"
 #include "harness/scripted.h"
 #include "orchestration/steps/record.h"

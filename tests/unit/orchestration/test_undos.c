@@ -20,7 +20,7 @@
 #include <jobqueue/sys/worker.h>
 
 #include "core/queue.h"
-#include "driver/store.h"
+#include "driver/store/store.h"
 #include "util/error.h"
 
 enum { HOUR_MS = 3600000, LETTERS = 128 };

@@ -9,7 +9,7 @@
 #include "../core/store.h"
 #include "core/job/retry.h"
 #include "core/queue.h"
-#include "driver/store.h"
+#include "driver/store/store.h"
 #include "server/background.h"
 #include "server/router.h"
 #include "server/sampler.h"

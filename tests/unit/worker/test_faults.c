@@ -17,7 +17,7 @@
 #include "audit/audit.h"
 #include "core/queue.h"
 #include "driver/sqlite/sqlite.h"
-#include "driver/store.h"
+#include "driver/store/store.h"
 #include "unit/core/limit_options.h"
 #include "unit/core/store.h"
 #include "util/alloc.h"

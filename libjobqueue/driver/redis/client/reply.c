@@ -6,7 +6,7 @@
 #include <hiredis/hiredis.h>
 
 #include "driver/redis/redis.h"
-#include "driver/reply_check.h"
+#include "driver/store/reply_check.h"
 
 enum { ELEMENTS_MAX = 1 << 22, NUMBER_LENGTH_LIMIT = 32 };
 

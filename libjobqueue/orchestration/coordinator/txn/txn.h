@@ -19,7 +19,7 @@
 #ifndef JOBQ_ORCHESTRATION_COORDINATOR_TXN_TXN_H
 #define JOBQ_ORCHESTRATION_COORDINATOR_TXN_TXN_H
 
-#include "driver/codec.h"
+#include "driver/common/codec.h"
 #include "util/table.h"
 
 /* The first byte of every key, which says what its value is. */
@@ -119,7 +119,7 @@ jobq__arena *jobq__txn_arena(jobq__txn *txn);
  * jobq__txn_encoded for a copy that the transaction owns. There is only one such buffer. */
 jobq__buf *jobq__txn_encoder(jobq__txn *txn);
 jobq_slice jobq__txn_encoded(jobq__txn *txn);
-/* Like jobq__txn_encoded, but appends a seal (driver/codec.h). */
+/* Like jobq__txn_encoded, but appends a seal (driver/common/codec.h). */
 jobq_slice jobq__txn_sealed(jobq__txn *txn);
 /* Returns the key that consists of `kind` and `name`. It does not disturb the encoder. */
 jobq_slice jobq__txn_key(jobq__txn *txn, jobq__key_kind kind, jobq_slice name);
@@ -169,7 +169,7 @@ int jobq__txn_run(jobq__store *store, jobq_slice queue,
  * that outlive it. */
 void jobq__txn_put(jobq__txn *txn, jobq_slice key, jobq_slice value);
 /* Like jobq__txn_put for a value from jobq__txn_sealed, but keeps any fields that a later version
- * of the library has added to the value that was read (driver/codec.h). */
+ * of the library has added to the value that was read (driver/common/codec.h). */
 void jobq__txn_update(jobq__txn *txn, jobq_slice key, jobq_slice record);
 void jobq__txn_delete(jobq__txn *txn, jobq_slice key);
 

@@ -23,7 +23,7 @@
 #include <string.h>
 
 #include "core/job/id.h"
-#include "driver/queue_tag.h"
+#include "driver/common/queue_tag.h"
 #include "util/str.h"
 
 enum { NUMBER_OFFSET = JOBQ__TAG_OFFSET + JOBQ__TAG_LENGTH };

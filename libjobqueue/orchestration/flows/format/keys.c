@@ -21,7 +21,7 @@
 
 #include <string.h>
 
-#include "driver/queue_tag.h"
+#include "driver/common/queue_tag.h"
 
 jobq_slice jobq__flow_summary_key(jobq__txn *txn, jobq_slice flow)
 {

@@ -102,7 +102,7 @@ END
 -- fragment: lane_separator
 -- Jobs wait for limits by group, such as a customer. If a limit or pause applies to only some jobs
 -- of a group, those wait in a separate "lane", so that they do not hold up the others. Their
--- job.group_name is then the group, this byte (as a bytea), and a suffix (driver/lane.h).
+-- job.group_name is then the group, this byte (as a bytea), and a suffix (driver/common/lane.h).
 set_byte(' ', 0, {LANE_SEPARATOR})
 
 -- fragment: group_without_suffix

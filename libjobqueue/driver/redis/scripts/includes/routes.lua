@@ -57,7 +57,7 @@ end
 -- Returns the tag in an id, or false if the id does not have the length of a generated one (a
 -- UUID).
 local function id_tag(id)
-    return #id == 36 and id:sub(25, 28) -- positions as in driver/queue_tag.h
+    return #id == 36 and id:sub(25, 28) -- positions as in driver/common/queue_tag.h
 end
 
 -- Adds a queue name to, or removes it from, a field of :tags or :routes. A field holds one name

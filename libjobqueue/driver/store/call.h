@@ -6,8 +6,8 @@
 #ifndef JOBQ_DRIVER_STORE_CALL_H
 #define JOBQ_DRIVER_STORE_CALL_H
 
-#include "driver/reply_check.h"
-#include "driver/store.h"
+#include "driver/store/reply_check.h"
+#include "driver/store/store.h"
 #include "util/error.h"
 #include "util/str.h"
 

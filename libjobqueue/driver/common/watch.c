@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "driver/watch.h"
+#include "driver/common/watch.h"
 
 #include <stdlib.h>
 #include <string.h>

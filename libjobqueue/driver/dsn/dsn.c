@@ -15,7 +15,7 @@
 #include <jobqueue/worker.h>
 #include <string.h>
 
-#include "driver/dsn.h"
+#include "driver/dsn/dsn.h"
 #include "util/error.h"
 #include "util/platform.h"
 #include "util/process.h"

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT */
-#include "driver/schema.h"
+#include "driver/common/schema.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "driver/common.h"
+#include "driver/common/common.h"
 #include "util/error.h"
 
 enum { CAUSE_MAX = 200 };

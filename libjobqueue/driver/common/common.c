@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "driver/common.h"
+#include "driver/common/common.h"
 
 #include <errno.h>
 #include <stdarg.h>

@@ -12,7 +12,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "driver/store_call.h"
+#include "driver/store/call.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/fork.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "driver/codec.h"
+#include "driver/common/codec.h"
 
 #include <string.h>
 

@@ -15,7 +15,7 @@
 #include <jobqueue/inspect.h>
 #include <string.h>
 
-#include "driver/store_call.h"
+#include "driver/store/call.h"
 
 static void sanitize_due_times(jobq_exchange *exchange)
 {

@@ -2,7 +2,7 @@
  *
  * Validates new jobs, and passes them to the driver in chunks.
  */
-#include "driver/store_call.h"
+#include "driver/store/call.h"
 #include "util/clock.h"
 
 enum { NAME_MAX_BYTES = 255, UNIQUE_MAX_BYTES = 1024, PRIORITY_MAX = 9 };

@@ -5,8 +5,8 @@
  */
 #include <jobqueue/inspect.h>
 
-#include "driver/common.h"
-#include "driver/store_call.h"
+#include "driver/common/common.h"
+#include "driver/store/call.h"
 
 enum { STATEMENT_MAX_BYTES = 65536 };
 

@@ -10,7 +10,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "driver/dsn.h"
+#include "driver/dsn/dsn.h"
 #include "util/error.h"
 #include "util/str.h"
 

@@ -6,7 +6,7 @@
 #ifndef JOBQ_DRIVER_WATCH_H
 #define JOBQ_DRIVER_WATCH_H
 
-#include "driver/common.h"
+#include "driver/common/common.h"
 
 /* Work that is due this soon counts already, so that a busy worker can set a timer for it. */
 enum { JOBQ__WATCH_AHEAD_MS = 1000 };

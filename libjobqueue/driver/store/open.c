@@ -12,7 +12,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "driver/store.h"
+#include "driver/store/store.h"
 #include "util/alloc.h"
 #include "util/error.h"
 #include "util/str.h"

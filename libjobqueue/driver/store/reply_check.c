@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT */
-#include "driver/reply_check.h"
+#include "driver/store/reply_check.h"
 
 #include <jobqueue/inspect.h>
 #include <jobqueue/sys/array.h>
 #include <string.h>
 
-#include "driver/common.h"
+#include "driver/common/common.h"
 #include "util/error.h"
 #include "util/str.h"
 
