@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Lists the schedules (recurring jobs) of one queue or of all queues. The list keeps only their
- * descriptions, not their payloads.
+ * Lists the schedules of one queue or of all queues. The list keeps only their descriptions, not
+ * their payloads.
  */
 #include <jobqueue/schedule.h>
 
@@ -30,7 +30,6 @@ static void add_schedule(jobq_schedules *list, const jobq__schedule *schedule, i
 {
     static const char *const missed_names[] = {
         [JOBQ__MISSED_ONCE] = "once", [JOBQ__MISSED_SKIP] = "skip", [JOBQ__MISSED_ALL] = "all"};
-    /* Why a schedule cannot push its job at present. The entry for "no reason" is NULL. */
     static const char *const held_names[JOBQ__HELD_REASONS] = {
         [JOBQ__HELD_QUEUE_PAUSED] = "queue_paused",
         [JOBQ__HELD_QUEUE_FULL] = "queue_full",
@@ -58,7 +57,6 @@ static void add_schedule(jobq_schedules *list, const jobq__schedule *schedule, i
     jobq__buf_add(&list->items, &info, sizeof(info));
 }
 
-/* Adds a stored schedule. Its key is one type byte followed by the schedule's name. */
 static void add_record(jobq_schedules *list, const jobq__txn *txn, const jobq_kv *record)
 {
     /* These values remain if decoding fails, so that a damaged schedule is still listed. */

@@ -1,11 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The public functions that create, control and preview schedules. They validate their arguments
- * and leave the rest to orchestration/schedules/.
- *
- * A schedule pushes a job repeatedly, by a cron expression or at an interval. Its option `missed`
- * says how many runs are made up for after a downtime, and `overlap` says whether a run is skipped
- * while the previous job is unfinished.
+ * The public functions that create, control and preview schedules.
  */
 #include "api/schedules/manage.h"
 

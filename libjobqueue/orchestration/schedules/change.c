@@ -1,23 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Finds, removes, pauses, creates and updates schedules. A schedule pushes a job at recurring
- * times, its "ticks".
- *
- * A schedule is stored in its job's queue, but callers know only its name. An index therefore has a
- * "location" for each name. If a new definition changes the queue from "mail" to "reports", the
- * schedule moves. That takes several commits (move.c), which other processes can see:
- *
- *             location.queue  location.old_queue  the schedule is in
- *     before  mail            NULL                mail
- *     during  reports         mail                mail, then both, then reports
- *     after   reports         NULL                reports
- *
- * Each operation reads the location into `ref`, and calls its try_* function. If the location has
- * changed meanwhile, that returns JOBQ__LOCATION_CHANGED, and the operation starts again.
- * location.queue is NULL if there is no such schedule.
- *
- * A definition comes from an API call, or from the code of a worker. Such a worker "declares" the
- * schedule: it lists the definition in its own entry in the store.
+ * Each operation reads the schedule's location into `ref`, and calls its try_* function.
  */
 #include "orchestration/schedules/change.h"
 
@@ -131,8 +114,8 @@ typedef struct {
     jobq_schedule_change outcome; /* output */
 } store_request;
 
-/* `held` says why a schedule's ticks have stopped. Storing the definition restarts them, so in two
- * cases it is stored even if it is unchanged:
+/* Storing a definition restarts the ticks of a held schedule, so in two cases it is stored even if
+ * it is unchanged:
  *
  * - NOT_DECLARED: no live worker declared the schedule. The caller does, but may exit before that
  *   is checked again.
@@ -175,7 +158,6 @@ static int try_store(jobq__schedule_ref *ref, void *argument)
     if (jobq__slice_equal(ref->location.queue, queue))
         return store_in_place(ref, request);
 
-    /* The index also lists the queues that have schedules. */
     rc = jobq__index_add_queue(ref->store, JOBQ__KEY_SCHEDULE, queue);
     if (rc < 0)
         return rc;
@@ -218,8 +200,7 @@ static int find_declaration(jobq__schedule_ref *ref, const jobq__schedule *sched
     return rc;
 }
 
-/* Stores the definition, unless a live worker declares the one that is stored now. During a
- * deployment, workers of the old and the new release would otherwise keep overwriting each other.
+/* During a deployment, workers of the old and the new release must not keep overwriting each other.
  *
  * A worker registers before it stores its schedules, so reading the workers after the schedule
  * cannot miss the worker that stored it. */
@@ -245,7 +226,6 @@ static int try_restore(jobq__schedule_ref *ref, void *argument)
     return is_declared ? 0 : try_store(ref, request);
 }
 
-/* A running worker calls this in case its schedules were removed or overwritten. */
 int jobq__schedule_restore(jobq__store *store, const jobq__schedule *wanted)
 {
     store_request request = {wanted, JOBQ_SCHEDULE_UNCHANGED};

@@ -1,12 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Corrects a queue's schedules after the store's clock was set back. Each schedule stores its next
- * due time ("tick"), so if the clock goes back by a day, an hourly one would not run for a day.
- *
- * The queue's `clock` record has the latest time that was seen. Each "round", one transaction of
- * the queue's background work, checks whether that time is in the future. If so, it corrects one
- * page of schedules, and saves a cursor in the record for the next round.
- */
+/* SPDX-License-Identifier: MIT */
 #include "orchestration/schedules/clock_change.h"
 
 #include "orchestration/schedules/schedule.h"

@@ -1,8 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Parses cron expressions into one bit set per field, and searches for the next matching time.
- * Bit i of a set stands for the value i: the hours "1-3,6" set the bits 1, 2, 3 and 6.
- */
+/* SPDX-License-Identifier: MIT */
 #include "orchestration/schedules/cron.h"
 
 #include <jobqueue/sys/array.h>
@@ -66,8 +62,6 @@ static int nth_weekday_bit(int week, int weekday)
 }
 
 /* ---- parsing --------------------------------------------------------------------------------- */
-
-/* jobq__scan_accept(in, "Ll") consumes the next character if it is one of those given. */
 
 /* Reads one or two digits. Returns -1 if there are none. */
 static int read_number(jobq__scanner *in)
@@ -294,9 +288,8 @@ static bool matches_date(const jobq__cron *cron, int64_t days_since_1970)
     return cron->either_day ? day_matches || weekday_matches : day_matches && weekday_matches;
 }
 
-/* Returns the first matching time at or after `local`. Both are local times, in seconds since 1970.
- * The search ends within 40 years, the longest distance between two leap days that fall on the
- * same weekday. */
+/* The search ends within 40 years, the longest distance between two leap days that fall on the same
+ * weekday. */
 int64_t jobq__cron_next(const jobq__cron *cron, int64_t local)
 {
     int64_t minutes = (local + 59) / 60;

@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Pushes a job for each tick (due time) of a schedule.
- *
  * The store has the schedule's next tick, next_ms, and a timer that says when to look at it again.
- * The two differ while the tick is "held" because it cannot be pushed. For an hourly schedule:
+ * The two differ while the tick is held. For an hourly schedule:
  *
  *     time     the timer fires, and                        next_ms   new timer
  *     0:00:00  the job of 0:00 is pushed                   1:00      1:00:00
@@ -13,9 +11,7 @@
  *
  * The option `missed` decides what becomes of ticks that have piled up, here 1:00 to 3:00.
  *
- * A worker passes a queue's due timers to jobq__schedules_tick in a transaction called a "round"
- * (coordinator/round.h). `txn` collects the jobs, next_ms and the new timer for one commit, so no
- * tick is pushed twice. It also keeps the first error, which is why no function here returns one.
+ * One commit stores the jobs, next_ms and the new timer, so no tick is pushed twice.
  */
 #include "orchestration/schedules/fire.h"
 
@@ -76,8 +72,6 @@ static void read_queue_once(tick_state *state)
                            counts.delayed - counts.blocked - counts.reserved - counts.dead;
 }
 
-/* A schedule that was declared in a worker's code runs only while such a worker is alive. Each
- * worker's record lists its declarations, as "NAME@HASH" of the schedule's definition. */
 static bool has_declaring_worker(tick_state *state, const jobq__schedule *schedule)
 {
     jobq__txn *txn = state->txn;
@@ -86,7 +80,7 @@ static bool has_declaring_worker(tick_state *state, const jobq__schedule *schedu
     jobq__schedule_add_declaration(jobq__txn_encoder(txn), schedule);
     declaration = jobq__txn_encoded(txn);
     if (!state->knows_workers && !txn->error) {
-        jobq__txn_fail(txn, jobq__store_workers(txn->store, &txn->batch)); /* if negative */
+        jobq__txn_fail(txn, jobq__store_workers(txn->store, &txn->batch));
         state->workers = txn->batch.first_worker;
         state->knows_workers = true;
     }
@@ -131,8 +125,6 @@ static int64_t first_tick_to_push(const jobq__schedule *schedule, const jobq__ti
     return tick_ms;
 }
 
-/* Pushes due ticks while the queue and the commit have room. Then adds the outcome to
- * state->results and sets the timer for the next tick. */
 static void push_due_ticks(tick_state *state, jobq__schedule *schedule, const jobq__timing *timing)
 {
     jobq__txn *txn = state->txn;
@@ -234,7 +226,6 @@ static void handle_timer(tick_state *state, jobq__timer timer)
     jobq__schedule_put(txn, &schedule);
 }
 
-/* Requests the record by which jobq__schedules_check_clock notices that the clock was set back. */
 void jobq__schedules_prefetch(jobq__txn *txn)
 {
     jobq__txn_prefetch(txn, jobq__schedule_clock_key(txn));
@@ -249,12 +240,11 @@ const jobq__tick_result *jobq__schedules_tick(const jobq__round *round, char *wa
         if (round->timers[i].owner == JOBQ__OWNER_SCHEDULES)
             jobq__txn_prefetch(txn,
                                jobq__txn_key(txn, JOBQ__KEY_SCHEDULE, round->timers[i].subject));
-    /* Count the jobs of earlier rounds that turned out to be duplicates (skips.h). */
     for (size_t i = 0; i < round->entry_count; i++)
         jobq__schedules_apply_conflicts(txn, &round->entries[i]);
     for (size_t i = 0; i < round->timer_count; i++)
         if (round->timers[i].owner == JOBQ__OWNER_SCHEDULES)
             handle_timer(&state, round->timers[i]);
-    jobq__schedules_check_clock(txn); /* corrects the next ticks if the clock was set back */
+    jobq__schedules_check_clock(txn);
     return state.results;
 }

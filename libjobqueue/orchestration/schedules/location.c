@@ -1,11 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Accesses a schedule (a recurring job) by its name.
- *
- * A schedule is stored in the key-value map of its job's queue, but callers know only its name. The
- * map of an internal queue, JOBQ__INDEX_QUEUE, therefore serves as an index. Its entry for a name
- * is that schedule's "location". A move or removal takes several commits (move.c), so the location
- * also has what another process would need to finish it:
+ * Callers know only a schedule's name, so they find its queue through its location. A move or
+ * removal takes several commits, so the location also has what another process would need to finish
+ * it:
  *
  *     "daily-report" is    queue   old_queue   definition         nonce
  *     in the queue mail    mail    -           -                  0
@@ -15,8 +12,6 @@
  * Another process may move the schedule to another queue at any time, so writes use optimistic
  * concurrency. The caller reads the location into a jobq__schedule_ref. If that is out of date by
  * the time of a write, the write returns JOBQ__LOCATION_CHANGED, and the caller starts again.
- *
- * jobq__txn_fail makes a transaction fail if it is given a negative code, and ignores other values.
  */
 #include "orchestration/schedules/location.h"
 
@@ -30,8 +25,8 @@ int jobq__schedule_fail_not_found(jobq_slice name)
                                    (int)name.n, (const char *)name.p);
 }
 
-/* Reads the schedule or its location, depending on `kind`, without locking the queue. The value is
- * NULL if the key does not exist or `queue` is NULL. Returns 0 or an error code. */
+/* Reads the schedule or its location, depending on `kind`, without a claim. The value is NULL if
+ * the key does not exist or `queue` is NULL. */
 static int read_key(const jobq__schedule_ref *ref, jobq_slice queue, jobq__key_kind kind,
                     jobq_slice *value_out)
 {
@@ -57,7 +52,6 @@ int jobq__schedule_read_record(const jobq__schedule_ref *ref, jobq_slice queue,
     return read_key(ref, queue, JOBQ__KEY_SCHEDULE, record_out);
 }
 
-/* Sets whether the queue has the schedule, and decodes it if so. */
 int jobq__schedule_read(const jobq__schedule_ref *ref, jobq_slice queue,
                         jobq__schedule *schedule_out, bool *exists_out)
 {
@@ -91,7 +85,7 @@ static void encode_location(jobq__buf *out, jobq__schedule_location location)
     jobq__encode_bytes(out, location.old_queue);
     jobq__encode_bytes(out, location.definition);
     jobq__encode_int(out, location.nonce);
-    jobq__record_seal(out, /* start */ 0); /* appends a checksum */
+    jobq__record_seal(out, /* start */ 0);
 }
 
 int jobq__location_read(jobq__schedule_ref *ref)
@@ -135,12 +129,9 @@ static void write_if_location_unchanged(jobq__txn *txn, void *user_data)
         call->write(txn, call->ref, call->argument);
 }
 
-/* Runs `write` in a transaction on `queue`, unless the location has changed. Returns 0,
- * JOBQ__LOCATION_CHANGED or an error code.
- *
- * The transaction locks only `queue`, so another process may begin a move after the check. That is
- * safe, because it needs the same lock to touch the schedule. Either it waits and sees this write,
- * or it takes the lock over, in which case this commit fails and the check runs again. */
+/* Another process may begin a move after the check. That is safe, because it needs the same claim
+ * to touch the schedule. Either it waits and sees this write, or it takes the claim over, in which
+ * case this commit fails and the check runs again. */
 int jobq__schedule_commit(const jobq__schedule_ref *ref, jobq_slice queue,
                           jobq__schedule_writer *write, const void *argument)
 {
@@ -157,7 +148,6 @@ static void put_location(jobq__txn *txn, const jobq__schedule_ref *ref, const vo
     jobq__txn_put(txn, jobq__txn_key(txn, JOBQ__KEY_SCHEDULE_LOCATION, ref->name), *entry);
 }
 
-/* Copies what was encoded to ref->memory, and frees the buffer. */
 int jobq__schedule_keep_encoded(jobq__schedule_ref *ref, jobq__buf *encoded, jobq_slice *copy_out)
 {
     *copy_out = encoded->failed ? jobq__slice(NULL, 0)
@@ -166,7 +156,6 @@ int jobq__schedule_keep_encoded(jobq__schedule_ref *ref, jobq__buf *encoded, job
     return copy_out->p ? 0 : jobq__error_nomem();
 }
 
-/* Stores `location` in the index, or deletes the entry if `location` names no queue. */
 int jobq__location_replace(jobq__schedule_ref *ref, jobq__schedule_location location)
 {
     jobq__buf encoded = {0};
@@ -187,7 +176,7 @@ int jobq__location_replace(jobq__schedule_ref *ref, jobq__schedule_location loca
     return rc;
 }
 
-/* Replaces an unreadable location by searching the queues. `txn` has locked the index. */
+/* `txn` has the claim of the index. */
 static void repair_location(jobq__txn *txn, void *name)
 {
     const jobq__schedule_ref ref = {

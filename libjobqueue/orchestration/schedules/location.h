@@ -1,27 +1,19 @@
 /* SPDX-License-Identifier: MIT
  *
- * Accesses a schedule (a recurring job) by its name.
- *
- * A schedule is stored in the key-value map of its job's queue, but callers know only its name. An
- * index therefore has a "location" for each name, such as "daily-report is in the queue mail". Only
- * queues have maps, so the index uses that of an internal queue, JOBQ__INDEX_QUEUE.
- *
- * Another process may move the schedule to another queue at any time, so writes use optimistic
- * concurrency. The caller reads the location into a jobq__schedule_ref. If that is out of date by
- * the time of a write, the write returns JOBQ__LOCATION_CHANGED, and the caller starts again.
+ * Accesses a schedule through its location in the index.
  */
 #ifndef JOBQ_ORCHESTRATION_SCHEDULES_LOCATION_H
 #define JOBQ_ORCHESTRATION_SCHEDULES_LOCATION_H
 
 #include "orchestration/schedules/schedule.h"
 
-/* Apart from this value, the functions return 0 or a negative error code. */
+/* Another process has changed the location, so the operation must start again. */
 enum { JOBQ__LOCATION_CHANGED = 100 };
 
 /* A schedule's entry in the index. */
 typedef struct {
     jobq_slice queue; /* NULL if the schedule does not exist or is being removed */
-    /* These are set until a move or removal is complete (move.c): */
+    /* These are set until a move or removal is complete: */
     jobq_slice old_queue;
     jobq_slice definition; /* the encoded schedule to store in `queue` */
     int64_t nonce;         /* distinguishes this move from a later one between the same queues */
@@ -47,22 +39,21 @@ int jobq__location_replace(jobq__schedule_ref *ref, jobq__schedule_location loca
 /* Replaces an unreadable location by searching the queues for the schedule. */
 int jobq__location_repair(jobq__store *store, jobq_slice name);
 
-/* Reads the schedule from `queue`, which may be NULL, without locking it. */
+/* Reads the schedule from `queue`, which may be NULL, without a claim. */
 int jobq__schedule_read(const jobq__schedule_ref *ref, jobq_slice queue,
                         jobq__schedule *schedule_out, bool *exists_out);
-/* Likewise, without decoding it. The record is a NULL slice if there is none. */
+/* The record is a NULL slice if there is none. */
 int jobq__schedule_read_record(const jobq__schedule_ref *ref, jobq_slice queue,
                                jobq_slice *record_out);
 
 typedef void jobq__schedule_writer(jobq__txn *txn, const jobq__schedule_ref *ref,
                                    const void *argument);
-/* Calls `write` in a transaction that locks `queue`, unless the location has changed. */
+/* Calls `write` with the claim of `queue`, unless the location has changed. */
 int jobq__schedule_commit(const jobq__schedule_ref *ref, jobq_slice queue,
                           jobq__schedule_writer *write, const void *argument);
 
 /* Copies the buffer's contents to ref->memory, and frees the buffer. */
 int jobq__schedule_keep_encoded(jobq__schedule_ref *ref, jobq__buf *encoded, jobq_slice *copy_out);
-/* Sets and returns JOBQ_ENOTFOUND. */
 int jobq__schedule_fail_not_found(jobq_slice name);
 
 #endif

@@ -1,9 +1,5 @@
 /* SPDX-License-Identifier: MIT
  *
- * Moves a schedule to another queue, or removes it. A schedule pushes a job at recurring times, its
- * "ticks". It is stored in its job's queue, and an index entry, its "location", says which one that
- * is (location.h).
- *
  * A schedule moves when a new definition gives its job another queue. No commit spans two queues,
  * so that takes five steps:
  *
@@ -15,17 +11,13 @@
  *
  * A removal omits steps 2 and 3. If the process dies after step 1, the location has all that the
  * next writer needs to complete the move.
- *
- * jobq__schedule_commit runs a callback in a transaction on one queue, unless another process has
- * changed the location.
  */
 #include "orchestration/schedules/move.h"
 
 #include "orchestration/schedules/update.h"
 #include "util/rng.h"
 
-/* Step 2: keeps the schedule from pushing jobs in its old queue, so that no tick runs in both.
- * The field `held` is the reason why a schedule cannot push at present. */
+/* Step 2: keeps the schedule from pushing jobs in its old queue, so that no tick runs in both. */
 static void stop_ticks(jobq__txn *txn, const jobq__schedule_ref *ref, const void *unused)
 {
     jobq__schedule schedule;
@@ -72,8 +64,8 @@ static void delete_schedule(jobq__txn *txn, const jobq__schedule_ref *ref, const
     jobq__txn_delete(txn, jobq__txn_key(txn, JOBQ__KEY_SCHEDULE, ref->name));
 }
 
-/* Runs steps 2 to 5 of the move or removal in the location. Any process may do so, because each
- * step can be repeated. Returns JOBQ__LOCATION_CHANGED if another process was faster. */
+/* Any process may run steps 2 to 5, because each can be repeated. Returns JOBQ__LOCATION_CHANGED if
+ * another process was faster. */
 int jobq__schedule_finish_move(jobq__schedule_ref *ref)
 {
     const jobq__schedule_location move = ref->location;
@@ -90,12 +82,9 @@ int jobq__schedule_finish_move(jobq__schedule_ref *ref)
     return rc ? rc : jobq__location_replace(ref, (jobq__schedule_location){.queue = move.queue});
 }
 
-/* Moves the schedule to the queue of `wanted`, or removes it if that is NULL. Sets whether the
- * old queue had the schedule. Returns 0, JOBQ__LOCATION_CHANGED or an error code. */
 int jobq__schedule_move_or_remove(jobq__schedule_ref *ref, const jobq__schedule *wanted,
                                   bool *existed_out)
 {
-    /* The nonce distinguishes this move from a later one between the same queues. */
     jobq__schedule_location move = {.old_queue = ref->location.queue,
                                     .nonce = (int64_t)jobq__rng_u64()};
     jobq__buf encoded = {0};

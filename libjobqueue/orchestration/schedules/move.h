@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Moves a schedule to another queue, or removes it. That takes several commits, so the intention is
- * first recorded in the schedule's location, its entry in the index of names (location.h).
- *
- * Both functions return 0, an error code, or JOBQ__LOCATION_CHANGED if another process was faster.
+ * Moves a schedule to another queue, or removes it.
  */
 #ifndef JOBQ_ORCHESTRATION_SCHEDULES_MOVE_H
 #define JOBQ_ORCHESTRATION_SCHEDULES_MOVE_H

@@ -1,13 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Reads and writes schedules (recurring jobs), and builds the job for a tick, a time at which a
- * schedule is due. fire.c decides when to push that job.
- *
- * Each schedule is a record in the key-value map of its queue, which is accessed through a
- * transaction (`txn`). Functions do not return its errors: jobq__txn_fail keeps the first negative
- * code in txn->error, and ignores 0. To build a value, write to the buffer from jobq__txn_encoder,
- * and take a copy with jobq__txn_encoded, or with jobq__txn_sealed to add a checksum.
- */
+/* SPDX-License-Identifier: MIT */
 #include "orchestration/schedules/schedule.h"
 
 #include <inttypes.h>
@@ -38,7 +29,7 @@ void jobq__schedule_encode(jobq__buf *out, const jobq__schedule *schedule)
     jobq__encode_int(out, schedule->next_ms);
     jobq__encode_int(out, schedule->last_ms);
     jobq__encode_int(out, schedule->skipped);
-    jobq__record_seal(out, start); /* appends the format version and a checksum */
+    jobq__record_seal(out, start);
 }
 
 static bool is_valid_time(int64_t ms)
@@ -51,7 +42,6 @@ static bool is_valid(const jobq__schedule *schedule)
     const int64_t every_ms = schedule->timing.every_ms;
     const bool has_valid_interval =
         schedule->timing.cron.p ? every_ms == 0 : every_ms > 0 && every_ms <= JOBQ__TEN_YEARS_MS;
-    /* `held` says why a due tick has not been pushed. UNREADABLE is never stored. */
     const bool has_valid_enums = schedule->missed <= JOBQ__MISSED_ALL &&
                                  schedule->overlap <= JOBQ__OVERLAP_SKIP &&
                                  schedule->held < JOBQ__HELD_UNREADABLE;
@@ -96,9 +86,7 @@ static int64_t hash_bytes(const void *p, size_t n)
     return jobq__decode_int(&in);
 }
 
-/* Appends the schedule's "declaration", NAME@HASH. A worker publishes one for each schedule in its
- * code, so that a schedule stops when a deployment removes it. The hash covers only the definition,
- * so it stays the same as the schedule runs. */
+/* The hash covers only the definition, so it stays the same as the schedule runs. */
 void jobq__schedule_add_declaration(jobq__buf *out, const jobq__schedule *schedule)
 {
     const jobq__schedule definition = {.name = schedule->name,
@@ -160,9 +148,6 @@ jobq_slice jobq__schedule_clock_key(jobq__txn *txn)
     return jobq__txn_key(txn, JOBQ__KEY_SCHEDULE_CLOCK, jobq__slice(NULL, 0));
 }
 
-/* Reads the queue's "clock" record, which has the latest time at which a schedule was written. If
- * that time is in the future, the store's clock has been set back. clock_change.c then corrects the
- * queue's schedules, and keeps its position among them in `cursor`. */
 jobq__schedule_clock jobq__schedule_clock_get(jobq__txn *txn)
 {
     jobq__decoder in = jobq__record_open(jobq__txn_get(txn, jobq__schedule_clock_key(txn)));
@@ -196,8 +181,6 @@ void jobq__schedule_put(jobq__txn *txn, const jobq__schedule *schedule)
     jobq__txn_update(txn, key, jobq__txn_encoded(txn));
 }
 
-/* Corrects the next tick after the store's clock was set back. If the clock went back by a day, for
- * example, an hourly schedule would otherwise not run for a day. */
 void jobq__schedule_limit_next(jobq__txn *txn, jobq__schedule *schedule)
 {
     jobq__timing timing;
@@ -220,7 +203,6 @@ jobq_kv_range jobq__schedule_range(jobq__txn *txn, size_t limit)
     return jobq__txn_prefix_range(txn, prefix, limit);
 }
 
-/* Describes the stored timer that makes a worker look at the schedule at `at_ms`. */
 jobq__timer jobq__schedule_timer(jobq_slice name, int64_t at_ms)
 {
     return (jobq__timer){.at_ms = at_ms, .owner = JOBQ__OWNER_SCHEDULES, .subject = name};
@@ -236,8 +218,6 @@ static jobq_slice format_time(jobq__txn *txn, int64_t ms)
     return jobq__txn_encoded(txn);
 }
 
-/* Returns the job's header with two more entries in its context, the map of strings that the
- * handler can read: the schedule's name and the time of the tick. */
 static jobq_slice build_header(jobq__txn *txn, const jobq__schedule *schedule, int64_t tick_ms)
 {
     jobq__header header = {0};

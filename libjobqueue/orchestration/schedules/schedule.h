@@ -1,11 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads and writes schedules (recurring jobs). A schedule holds a job to push and its next "tick",
- * the time at which to push it. fire.c does the pushing.
- *
- * Each queue has a key-value map in the store, in which each of its schedules is one record. A
- * jobq__txn is a transaction on that map. The functions that take one leave any error in
- * txn->error, and the transaction owns the memory of their results.
+ * The stored record of a schedule.
  */
 #ifndef JOBQ_ORCHESTRATION_SCHEDULES_SCHEDULE_H
 #define JOBQ_ORCHESTRATION_SCHEDULES_SCHEDULE_H
@@ -61,7 +56,6 @@ jobq_slice jobq__schedule_record(jobq__txn *txn, jobq_slice name);
 /* Returns the range of keys to read in order to list the queue's first `limit` schedules. */
 jobq_kv_range jobq__schedule_range(jobq__txn *txn, size_t limit);
 
-/* Appends the schedule's record to `out`. */
 void jobq__schedule_encode(jobq__buf *out, const jobq__schedule *schedule);
 /* Returns false if the value is absent, damaged or of another format version. The schedule points
  * into the value. */
@@ -91,14 +85,13 @@ bool jobq__declaration_is_listed(jobq_slice declaration, const jobq_worker_recor
 /* ---- when the store's clock is set back ------------------------------------------------------ */
 
 /* If the clock goes back by a day, an hourly schedule would not run for a day. Each queue with
- * schedules has this record to detect that: `latest_ms` is then in the future, and clock_change.c
- * corrects the next ticks of the queue's schedules. */
+ * schedules has this record to detect that: `latest_ms` is then in the future, and a round corrects
+ * the next ticks of the queue's schedules. */
 typedef struct {
     int64_t latest_ms; /* the latest time at which jobq__schedule_put ran; 0 = never */
     jobq_slice cursor; /* the key at which an unfinished correction continues, or a NULL slice */
 } jobq__schedule_clock;
 
-/* These return the key of that record, read the record, and write it. */
 jobq_slice jobq__schedule_clock_key(jobq__txn *txn);
 jobq__schedule_clock jobq__schedule_clock_get(jobq__txn *txn);
 void jobq__schedule_clock_put(jobq__txn *txn, jobq__schedule_clock clock);

@@ -1,14 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Logs and counts the ticks (due times) for which a schedule has pushed no job. Jobs are pushed in
- * a "round", one transaction of a queue's background work (fire.h). A tick is skipped if it was
- * "missed", because no worker pushed it in time, or if its job is a duplicate.
- *
  * Suppose that a schedule's jobs have a unique key, and the job of 1:00 is still running at 2:00.
  * The new push then "conflicts", and the store drops it. The round learns this only from the result
  * of its commit, which has already stored last_ms = 2:00. jobq__schedules_report therefore leaves a
- * message in the queue's journal (event log). The next round reads the message, sets last_ms back
- * to 1:00 and counts the tick as skipped.
+ * message in the journal. The next round reads the message, sets last_ms back to 1:00 and counts
+ * the tick as skipped.
  */
 #include "orchestration/schedules/skips.h"
 
@@ -19,9 +15,7 @@
 #include "util/error.h"
 #include "util/str.h"
 
-/* Writes the message that `conflicts` jobs of one schedule were dropped. `result` is what the round
- * did for that schedule: it tried to push the ticks from first_ms to last_ms, and previous_ms is
- * the last tick that was pushed before. */
+/* Writes the message that `conflicts` jobs of one schedule were dropped. */
 static void append_conflicts(jobq__txn *txn, const jobq__tick_result *result, int64_t conflicts)
 {
     /* All jobs of a schedule have the same unique key, so at most the first was stored. */
@@ -30,7 +24,7 @@ static void append_conflicts(jobq__txn *txn, const jobq__tick_result *result, in
     const int64_t assumed_last_ms = result->last_ms;
     jobq__buf *out = jobq__txn_encoder(txn);
 
-    jobq__buf_addc(out, JOBQ__OWNER_SCHEDULES); /* other features use the journal too */
+    jobq__buf_addc(out, JOBQ__OWNER_SCHEDULES);
     jobq__encode_bytes(out, result->name);
     jobq__encode_int(out, conflicts);
     jobq__encode_int(out, assumed_last_ms);
@@ -38,7 +32,6 @@ static void append_conflicts(jobq__txn *txn, const jobq__tick_result *result, in
     jobq__txn_append(txn, jobq__txn_sealed(txn));
 }
 
-/* Applies a message from append_conflicts to its schedule. Ignores other entries. */
 void jobq__schedules_apply_conflicts(jobq__txn *txn, const jobq_journal_entry *entry)
 {
     jobq__decoder in = jobq__decoder_of(entry->data);
@@ -58,7 +51,7 @@ void jobq__schedules_apply_conflicts(jobq__txn *txn, const jobq_journal_entry *e
                   actual_last_ms <= JOBQ__NEVER_MS;
 
     if (in.failed || !is_in_range) {
-        jobq__txn_fail_input(txn); /* the message is damaged */
+        jobq__txn_fail_input(txn);
     } else if (!jobq__txn_has_room(txn)) {
         /* The commit is full, so the message goes back into the journal for the next round. */
         jobq__buf_add(jobq__txn_encoder(txn), entry->data.p, entry->data.n);
@@ -87,8 +80,6 @@ static void report_skips(const jobq__tick_result *result, int64_t conflicts,
     listener(user_data, result->name, text);
 }
 
-/* Called after `txn` has committed. Tells the listener about skipped ticks, and stores the messages
- * about conflicts in a second transaction. Returns whether it has stored any. */
 bool jobq__schedules_report(const jobq__txn *txn, const jobq__tick_result *results,
                             jobq__skip_listener listener, void *user_data)
 {

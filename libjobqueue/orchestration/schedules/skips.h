@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Logs and counts the ticks (due times) for which a schedule has pushed no job. Jobs are pushed in
- * a "round", one transaction of a queue's background work (fire.h).
+ * Logs and counts the ticks for which a schedule has pushed no job.
  */
 #ifndef JOBQ_ORCHESTRATION_SCHEDULES_SKIPS_H
 #define JOBQ_ORCHESTRATION_SCHEDULES_SKIPS_H
@@ -24,16 +23,16 @@ typedef struct jobq__tick_result {
 /* Receives a line for the log about runs that the schedule `name` has skipped. */
 typedef void (*jobq__skip_listener)(void *user_data, jobq_slice name, const char *text);
 
-/* Reports skipped runs to `listener`, which may be NULL. A run is skipped if no worker pushed its
- * job in time, or if an unfinished job has the same unique key. Only the commit reveals such a
- * duplicate.
+/* Call this after the commit. Reports skipped runs to `listener`, which may be NULL. A run is
+ * skipped if no worker pushed its job in time, or if an unfinished job has the same unique key.
+ * Only the commit reveals such a duplicate.
  *
  * Returns true if another round must follow, to add duplicates to the schedule's count of skips. */
 bool jobq__schedules_report(const jobq__txn *txn, const jobq__tick_result *results,
                             jobq__skip_listener listener, void *user_data);
 
-/* That next round calls this for each entry of the queue's journal (event log), in which
- * jobq__schedules_report has left the numbers of duplicates. */
+/* Adds the duplicates that an earlier round has reported to their schedule's count. Ignores other
+ * entries. */
 void jobq__schedules_apply_conflicts(jobq__txn *txn, const jobq_journal_entry *entry);
 
 #endif

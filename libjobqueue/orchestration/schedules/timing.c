@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Computes ticks (the times at which a schedule pushes a job), including the behaviour when the
- * clocks change for daylight saving time.
- *
- * Times are in seconds unless their names end in _ms. A "period" is a stretch of time in which the
- * zone's offset from UTC is constant, such as one summer. timing.h documents the public functions.
+ * Times are in seconds unless their names end in _ms.
  */
 #include "orchestration/schedules/timing.h"
 
@@ -87,8 +83,6 @@ int64_t jobq__timing_next(const jobq__timing *timing, int64_t after_ms)
     return tick_ms < JOBQ__NEVER_MS ? tick_ms : JOBQ__NEVER_MS;
 }
 
-/* A stored next tick that is more than two ticks ahead means that the clock was set back. It is
- * then replaced by the first tick after now. */
 int64_t jobq__timing_limit_next(const jobq__timing *timing, int64_t next_ms, int64_t now_ms)
 {
     const int64_t first_ms = jobq__timing_next(timing, now_ms);
@@ -104,7 +98,6 @@ static bool has_due_ticks(const jobq__timing *timing, int64_t after_ms, int64_t 
     return after_ms <= now_ms;
 }
 
-/* Skips all but the last `count` due ticks, and returns the first that remains. */
 int64_t jobq__timing_skip_to_last(const jobq__timing *timing, int64_t first_ms, int64_t now_ms,
                                   int count)
 {
@@ -127,7 +120,6 @@ int64_t jobq__timing_skip_to_last(const jobq__timing *timing, int64_t first_ms, 
     return high_ms;
 }
 
-/* Counts the ticks from `first_ms`, which is a tick, up to but excluding `end_ms`. */
 int64_t jobq__timing_count(const jobq__timing *timing, int64_t first_ms, int64_t end_ms)
 {
     int64_t count = 0;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Computes a schedule's ticks, the times at which it pushes a job. They follow either a fixed
- * interval or a cron expression in a time zone. All times are Unix times in milliseconds.
+ * Computes a schedule's ticks. They follow either a fixed interval or a cron expression in a time
+ * zone. All times are Unix times in milliseconds.
  */
 #ifndef JOBQ_ORCHESTRATION_SCHEDULES_TIMING_H
 #define JOBQ_ORCHESTRATION_SCHEDULES_TIMING_H

@@ -1,12 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Pauses, resumes or redefines a stored schedule within one transaction on its queue. A schedule
- * pushes a job at recurring times, its "ticks". It has a stored timer for its next tick (next_ms),
- * which must be kept in step with these changes.
- *
- * `ref` has the schedule's name and says which queue it is in (location.h). jobq__txn_fail makes a
- * transaction fail if it is given a negative code, and ignores other values.
- */
+/* SPDX-License-Identifier: MIT */
 #include "orchestration/schedules/update.h"
 
 /* Makes the schedule continue with the first tick after now. */
@@ -26,7 +18,7 @@ static void restart_timing(jobq__txn *txn, jobq__schedule *schedule)
  * tick. */
 static void put_with_timer(jobq__txn *txn, jobq__schedule *schedule, int64_t old_next_ms)
 {
-    schedule->held = JOBQ__HELD_NO;           /* forget why a due tick could not be pushed */
+    schedule->held = JOBQ__HELD_NO;
     jobq__schedule_limit_next(txn, schedule); /* in case the clock was set back */
     jobq__schedule_put(txn, schedule);
     if (old_next_ms > 0)
@@ -35,9 +27,6 @@ static void put_with_timer(jobq__txn *txn, jobq__schedule *schedule, int64_t old
         jobq__timer_set(txn, jobq__schedule_timer(schedule->name, schedule->next_ms));
 }
 
-/* Pauses the schedule if *argument is true, and otherwise resumes it. Like
- * jobq__schedule_put_definition, this is a callback of jobq__schedule_commit, hence the void
- * pointer. */
 void jobq__schedule_put_paused(jobq__txn *txn, const jobq__schedule_ref *ref, const void *argument)
 {
     const bool paused = *(const bool *)argument;
@@ -79,8 +68,6 @@ bool jobq__schedule_same_definition(const jobq__schedule *a, const jobq__schedul
            a->job.tracked == b->job.tracked && a->job.dedup_ms == b->job.dedup_ms;
 }
 
-/* Stores a new definition, and keeps the existing schedule's pause, ticks and counters. A changed
- * timing starts afresh from now. */
 void jobq__schedule_put_definition(jobq__txn *txn, const jobq__schedule_ref *ref,
                                    const void *definition)
 {

@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads the system's time zone files (TZif, RFC 8536), for cron schedules. A file lists transitions
- * (the times at which the offset from UTC changes), each with a type that holds the new offset.
- * Since version 2, a block with 32-bit times is followed by one with 64-bit times, and by a rule
- * for all later years.
+ * A TZif file lists transitions, each with a type that holds the new offset. Since version 2, a
+ * block with 32-bit times is followed by one with 64-bit times, and by a rule for all later years.
  */
 #include "orchestration/schedules/zone.h"
 
@@ -202,7 +200,6 @@ jobq__zone_period jobq__zone_period_at(const jobq__zone *zone, int64_t at)
     if (passed < zone->transition_count || !zone->has_rule)
         return period;
 
-    /* After the last transition, the footer's rule applies. */
     by_rule = jobq__zone_rule_period(&zone->rule, at);
     if (by_rule.start < period.start)
         by_rule.start = period.start;

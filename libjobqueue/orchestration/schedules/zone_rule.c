@@ -57,8 +57,7 @@ static void skip_name(jobq__scanner *in)
     in->failed |= in->p == start;
 }
 
-/* Reads ",DATE[/TIME]". The kinds of DATE are named as in POSIX: Mmonth.week.weekday, Jn (a day of
- * the year from 1), and a plain n (a day of the year from 0). */
+/* Reads ",DATE[/TIME]". */
 static jobq__zone_change read_change(jobq__scanner *in)
 {
     jobq__zone_change change = {.kind = 'n'};
@@ -148,8 +147,7 @@ static int64_t local_time_of(const jobq__zone_change *change, int64_t year)
     return day_of_change(change, year) * JOBQ__DAY_SECONDS + change->seconds;
 }
 
-/* Finds the period of constant offset around `at`: starts with all of time, and narrows it by each
- * change of the clocks in the nearby years. */
+/* Starts with all of time, and narrows it by each change of the clocks in the nearby years. */
 jobq__zone_period jobq__zone_rule_period(const jobq__zone_rule *rule, int64_t at)
 {
     jobq__zone_period period = {INT64_MIN, INT64_MAX, rule->standard_offset};
