@@ -1,12 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Creates, resets and merges option sets. An option set (jobq_conf) holds the options of one scope,
- * such as a connection, a worker or a push. Its style is the spelling of its option names:
- * max_time, maxTime or --max-time.
- *
- * The values are the members of the struct conf->s, and start as the defaults from conf_table.c.
- * conf->set_rows lists the table rows of the options that were given explicitly, because only those
- * override another set in a merge.
+ * Creates, resets and merges option sets.
  */
 #include <jobqueue/sys/binding.h>
 #include <pthread.h>
@@ -93,8 +87,6 @@ void jobq_conf_reset(jobq_conf *conf)
     jobq__arena_reset(&conf->strings);
 }
 
-/* Copies the options that are explicitly set in `overrides`. The two sets may differ in scope, and
- * only the options that both scopes share are copied. */
 int jobq__conf_merge_shared(jobq_conf *conf, const jobq_conf *overrides)
 {
     /* The result remembers whether the overrides came from the command line, so that later errors

@@ -2,10 +2,6 @@
  *
  * Words the errors for an option that cannot be set, such as `unknown option "maxTme", did you mean
  * "maxTime"?`.
- *
- * An option set (jobq_conf) holds the options of one scope, such as a connection, a worker or a
- * push. Messages spell names in the set's style: max_time, maxTime or --max-time. The bindings are
- * the PHP and Python extensions.
  */
 #include "config/conf_errors.h"
 
@@ -64,7 +60,6 @@ struct name_iterator {
     char last[JOBQ__OPTION_NAME_SIZE]; /* holds the name that was returned last */
 };
 
-/* A callback for jobq__str_list. Returns the scope's i-th option name, or NULL past the end. */
 static const char *styled_name_at(void *user_data, size_t i)
 {
     struct name_iterator *iterator = user_data;
@@ -99,7 +94,6 @@ static const struct {
                        {JOBQ_SCOPE_PUSH | JOBQ_SCOPE_SCHEDULE, "context"},
                        {JOBQ_SCOPE_PUSH, "guard"}};
 
-/* A callback for jobq__str_nearest. Returns the i-th of them in the set's scope, or NULL. */
 static const char *binding_option_at(void *user_data, size_t i)
 {
     const jobq_conf *conf = user_data;

@@ -10,9 +10,7 @@
 
 /* `name` is the name as it was given, and `snake` is its snake_case form. */
 int jobq__conf_fail_unknown_option(jobq_conf *conf, const char *name, const char *snake);
-/* For example, a worker's option was given to a push. */
 int jobq__conf_fail_wrong_scope(const jobq_conf *conf, const jobq__option *option);
-/* The n bytes at `p` are the rejected value. */
 int jobq__conf_fail_invalid_value(const jobq_conf *conf, const jobq__option *option, const char *p,
                                   size_t n);
 

@@ -2,9 +2,6 @@
  *
  * Finds options by name, and converts between the styles of a name: max_time, maxTime in PHP, and
  * --max-time on the command line. The table in conf_table.c uses the first.
- *
- * An option set (jobq_conf) holds the options of one scope, such as a connection, a worker or a
- * push. It accepts names in one style.
  */
 #include <jobqueue/sys/binding.h>
 #include <stdio.h>
@@ -43,15 +40,12 @@ const char *jobq__conf_format_name(const jobq_conf *conf, const char *snake, cha
     return format_name(conf->style, snake, out, size);
 }
 
-/* For errors that are found after a merge. If command-line options were merged into those of a PHP
- * worker, for example, the message should say --max-time and not maxTime. */
 const char *jobq__conf_format_merged_name(const jobq_conf *conf, const char *snake, char *out,
                                           size_t size)
 {
     return format_name(conf->merged_style, snake, out, size);
 }
 
-/* Converts a name in any style to snake_case, truncating it if necessary. */
 static void to_snake(const char *name, char out[JOBQ__OPTION_NAME_SIZE])
 {
     size_t used = 0;
@@ -85,9 +79,7 @@ bool jobq__conf_is_option(const char *snake)
     return jobq__conf_find_option(snake) != NULL;
 }
 
-/* Returns the name of the i-th public option of the set's scope, or NULL past the end. The internal
- * options come last in the table. jobq__str_nearest and jobq__str_list take callbacks of this form,
- * and `user_data` is the set. */
+/* Leaves out the internal options, which come last in the table. */
 const char *jobq__conf_next_name(void *user_data, size_t i)
 {
     const jobq_conf *conf = user_data;
@@ -131,8 +123,6 @@ static bool is_spelled_in_style(const char *name, const jobq__option *option, in
     return strcmp(name, expected) == 0;
 }
 
-/* Finds an option of the set's scope by name, and clears the thread's error. If there is none, it
- * sets the error and returns NULL. */
 const jobq__option *jobq__conf_require_option(jobq_conf *conf, const char *name)
 {
     char snake[JOBQ__OPTION_NAME_SIZE];

@@ -4,8 +4,7 @@
  * default.
  *
  * Each read_* function parses the n bytes at `p` into the field of its target, and each add_*
- * function parses one element of a list. They return 0, JOBQ_ENOMEM or JOBQ_EINVAL. The message for
- * an invalid value comes from conf_errors.c.
+ * function parses one element of a list. They return 0, JOBQ_ENOMEM or JOBQ_EINVAL.
  */
 #include <jobqueue/filter.h>
 #include <math.h>
@@ -24,7 +23,6 @@ static const int64_t max_timestamp = 253402300799;
 /* Stored for a boolean or integer option that is set to its keyword, as in preload=auto. */
 enum { KEYWORD_VALUE = -1 };
 
-/* The option that is being parsed, its field in jobq__settings, and the memory for its strings. */
 typedef struct {
     const jobq__option *option;
     void *field;
@@ -106,7 +104,6 @@ static int read_number(const target *t, const char *p, size_t n)
     return 0;
 }
 
-/* Parses seconds ("90") or a number with a unit ("5m"), and stores milliseconds. */
 static int read_duration(const target *t, const char *p, size_t n)
 {
     double seconds;
@@ -172,7 +169,6 @@ static int read_string(const target *t, const char *p, size_t n)
     return set_string(t->field, t->strings, text.p, text.n);
 }
 
-/* An ENUM option stores the index of its keyword, whereas a KEYWORD option stores the text. */
 static int read_enum(const target *t, const char *p, size_t n)
 {
     int i = find_keyword(t->option->keywords, p, n);
@@ -252,7 +248,6 @@ static int add_name(jobq__names *list, jobq__arena *strings, const char *p, size
     return 0;
 }
 
-/* Like add_name, but also applies the option's own validator and its limit on the list's length. */
 static int add_valid_name(const jobq__option *option, jobq__names *list, jobq__arena *strings,
                           const char *p, size_t n)
 {

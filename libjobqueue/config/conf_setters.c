@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Sets one option in an option set (jobq_conf), whose values are the members of the struct conf->s.
- *
- * Every setter converts its value to text and has conf_parse.c parse that, so all types share one
- * validation. The bindings (the PHP and Python extensions) call jobq_conf_set_value, which checks
- * the type of a value and chooses the setter.
+ * Every setter converts its value to text and parses that, so all types share one validation.
  */
 #include <jobqueue/sys/binding.h>
 #include <math.h>
@@ -16,14 +12,12 @@
 #include "util/error.h"
 #include "util/str.h"
 
-/* Whether the option takes this kind of PHP or Python value, such as an integer or a list. */
 static bool accepts_kind(const jobq__option *option, jobq_kind kind)
 {
     return jobq__type_info[option->type].kinds & 1 << kind;
 }
 
-/* Takes `rc`, the result of parsing the text at `p`, and returns it. Marks the option as set after
- * a success, and sets the error message for an invalid value. */
+/* `rc` is the result of parsing the text at `p`, and is returned. */
 static int mark_set_or_report(jobq_conf *conf, const jobq__option *option, int rc, const char *p,
                               size_t n)
 {
@@ -85,7 +79,7 @@ int jobq_conf_set_bool(jobq_conf *conf, const char *name, bool value)
     return jobq_conf_set(conf, name, printable, strlen(printable));
 }
 
-/* Appends an element to a list option. After an error, the option keeps its value. */
+/* After an error, the option keeps its value. */
 int jobq_conf_add(jobq_conf *conf, const char *name, const char *value, size_t n)
 {
     const jobq__option *option = jobq__conf_require_option(conf, name);
@@ -106,7 +100,7 @@ int jobq_conf_add(jobq_conf *conf, const char *name, const char *value, size_t n
     return mark_set_or_report(conf, option, rc, value ? value : "", value ? n : 0);
 }
 
-/* Sets an option to a timestamp. A time before 1970 counts as the start of 1970. */
+/* A time before 1970 counts as the start of 1970. */
 static int set_time(jobq_conf *conf, const char *name, const jobq_token *value)
 {
     const int64_t seconds = value->as.time.seconds, end_of_9999 = 253402300799;
@@ -119,8 +113,6 @@ static int set_time(jobq_conf *conf, const char *name, const jobq_token *value)
     return jobq_conf_set(conf, name, text, strlen(text));
 }
 
-/* Sets an option to a PHP or Python value. If the value has the wrong type, *expected_out describes
- * the right one, so that the binding can raise a TypeError. */
 int jobq_conf_set_value(jobq_conf *conf, const char *name, const jobq_token *value,
                         bool numeric_strings, const char **expected_out)
 {
@@ -133,7 +125,6 @@ int jobq_conf_set_value(jobq_conf *conf, const char *name, const jobq_token *val
     if (value->kind == JOBQ_NIL)
         return 0; /* null leaves the option unchanged */
 
-    /* With numeric_strings, an option that takes a number also takes a string such as "5". */
     is_numeric_string =
         numeric_strings && value->kind == JOBQ_STR && accepts_kind(option, JOBQ_INT);
     if (!is_numeric_string)
@@ -180,8 +171,7 @@ int jobq_conf_add_value(jobq_conf *conf, const char *name, const jobq_token *ele
     return jobq_conf_add(conf, name, text, strlen(text));
 }
 
-/* The bindings use this for a duration that is a method's argument, as in release(delay), instead
- * of an option. A positive one is never rounded to 0, which would mean "off" or "forever". */
+/* A positive duration is never rounded to 0, which would mean "off" or "forever". */
 int jobq_seconds_to_ms(double seconds, const char *name, int64_t *ms_out)
 {
     if (isnan(seconds) || seconds < 0 || seconds > 1e12)

@@ -3,9 +3,8 @@
  * The option table. To add an option, add a row here and a field in settings.h. CONTRIBUTING.md
  * has the steps for a push option.
  *
- * A row's scopes say where the option may be given, and its category says how help and
- * documentation list it. The maximum of 315619200 seconds is ten years. It is written out because
- * the macros below turn it into text.
+ * The maximum of 315619200 seconds is ten years. It is written out because the macros below turn it
+ * into text.
  */
 #include "config/conf_table.h"
 
@@ -56,8 +55,7 @@ static const char *const synchronous_keywords[] = {"full", "normal", NULL};
     "seconds after the push (above 0, at most 315619200), an RFC 3339 time, or @SECONDS since " \
     "1970"
 
-/* Each row begins with the name, type, scopes, category, field and valid values. The types KEYWORD
- * and ENUM both accept one of `keywords`, but store its text and its index respectively. */
+/* Each row begins with the name, type, scopes, category, field and valid values. */
 const jobq__option jobq__options[] = {
     /* connection */
     {"queue", JOBQ__TYPE_TEXT, C | P | S, COMMON, FIELD(queue), FORMAT(JOBQ__QUEUE_FORMAT),
@@ -339,7 +337,7 @@ const jobq__option jobq__options[] = {
      .description =
          "run a group's jobs one at a time, and let no job overtake one that waits for a retry"},
 
-    /* flow: a batch or graph of jobs, which are its members */
+    /* flow */
     {"on_failure", JOBQ__TYPE_ENUM, F, COMMON, FIELD(on_failure), FORMAT("continue or cancel"),
      .default_value = "continue", .keywords = failure_keywords,
      .description = "when a member fails: continue with the members that do not depend on it, or "
@@ -414,7 +412,6 @@ const struct jobq__type_info jobq__type_info[JOBQ__TYPES] = {
     [JOBQ__TYPE_TIME] = {"time", "", NUMBER | STRING | TIME, "a number, a string or a time"},
 };
 
-/* Returns true if `text` is the keyword of an integer or boolean option, such as "auto". */
 static bool is_keyword(const jobq__option *o, const char *text)
 {
     return (o->type == JOBQ__TYPE_INT || o->type == JOBQ__TYPE_BOOL) && o->keywords && text &&

@@ -31,7 +31,7 @@ typedef enum {
 typedef struct jobq__option {
     const char *name; /* snake_case */
     jobq__type type;
-    int scopes;                /* where it is accepted, such as in a push: JOBQ_SCOPE_* */
+    int scopes;                /* JOBQ_SCOPE_* */
     int category;              /* JOBQ_OPTION_* */
     size_t offset;             /* into jobq__settings */
     double min, max;           /* in the user's unit; for NAMES, max limits the list's length */
@@ -52,7 +52,6 @@ extern const struct jobq__type_info {
     int kinds;                /* has bit 1 << k if PHP or Python may pass the jobq_kind k */
     const char *expected;     /* describes those kinds */
 } jobq__type_info[JOBQ__TYPES];
-/* Returns the option with this snake_case name, or NULL. */
 const jobq__option *jobq__conf_find_option(const char *snake);
 /* Returns the option that `conf` accepts under this name, or sets the error and returns NULL. */
 const jobq__option *jobq__conf_require_option(jobq_conf *conf, const char *name);
@@ -72,9 +71,7 @@ int jobq__option_copy(const jobq__option *o, jobq__settings *to, jobq__arena *st
 /* Restores the default value. No arena is needed because defaults contain no strings. */
 void jobq__option_restore(const jobq__option *o, jobq__settings *s, const jobq__settings *defaults);
 
-/* Notes that the option was given explicitly, so that merging copies it and a reset restores it.
- * is_set answers that for one option, by the offset of its value in conf->s. set_rows lists all
- * such options, by their rows in the table. */
+/* Notes that the option was given explicitly, so that merging copies it and a reset restores it. */
 static inline void jobq__conf_mark_set(jobq_conf *conf, const jobq__option *option)
 {
     if (!conf->is_set[option->offset])

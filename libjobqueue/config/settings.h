@@ -2,8 +2,8 @@
  *
  * Parsed option values. conf_table.c maps each option to one field of jobq__settings.
  *
- * A jobq_conf is a set of options for one scope, such as a connection, a worker or a push. All
- * scopes share the struct jobq__settings. The rows of conf_table.c describe what each field means.
+ * A jobq_conf is an option set for one scope, such as a connection, a worker or a push. All scopes
+ * share that struct.
  */
 #ifndef JOBQ_CONFIG_SETTINGS_H
 #define JOBQ_CONFIG_SETTINGS_H
@@ -118,7 +118,7 @@ typedef struct {
     int64_t concurrency, rate, per_ms, weight;
     bool ordered;
 
-    /* flow (a batch or graph of jobs) */
+    /* flow */
     int on_failure; /* JOBQ__ON_FAILURE_* */
     int64_t keep_for_ms;
 } jobq__settings;
@@ -155,8 +155,7 @@ int jobq__conf_merge_shared(jobq_conf *conf, const jobq_conf *overrides);
 void jobq__settings_default(jobq__settings *s);
 /* Whether any scope has an option with this snake_case name. */
 bool jobq__conf_is_option(const char *snake);
-/* Returns the name of the i-th option of the conf's scope, or NULL past the end. It is a callback
- * for the spelling suggestions of jobq__str_nearest. */
+/* Returns the name of the i-th option of the conf's scope, or NULL past the end. */
 const char *jobq__conf_next_name(void *conf, size_t i);
 
 enum { JOBQ__OPTION_NAME_SIZE = 48 }; /* enough for a name in any style */

@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Validates names, ids, keys and paths supplied by the user.
- *
- * Each check returns 0 or JOBQ_EINVAL. Those that call fail_validation also set the error message.
- * For the others, the caller does.
+ * The formats of names, ids, keys and paths.
  */
 #include "config/validate.h"
 
@@ -36,7 +33,6 @@ static int fail_validation(const char *what, const char *allowed, const char *p,
                                n >= sizeof(printable) ? "..." : "");
 }
 
-/* A label is 1 to `max` bytes of UTF-8 without control characters. */
 static bool is_label(const char *p, size_t n, size_t max)
 {
     return p && n >= 1 && n <= max && jobq__utf8_valid(p, n) && !jobq__has_control(p, n);
@@ -71,7 +67,6 @@ int jobq__check_queue(const char *p, size_t n)
     return fail_validation("queue", JOBQ__QUEUE_FORMAT, p, n);
 }
 
-/* Like jobq__check_queue, but leaves the thread's error unchanged. */
 bool jobq__is_queue_name(jobq_slice name)
 {
     return is_label(name.p, name.n, 128) && !memchr(name.p, ',', name.n) &&
@@ -94,14 +89,13 @@ int jobq__check_id(const char *p, size_t n)
     return valid ? 0 : fail_validation("id", JOBQ__ID_FORMAT, p, n);
 }
 
-/* The id of a flow (a batch or graph of jobs) has a fixed length and prefix. */
 bool jobq_id_is_flow(const char *id, size_t n)
 {
     return id && n == JOBQ_FLOW_ID_SIZE - 1 &&
            memcmp(id, JOBQ__FLOW_ID_PREFIX, strlen(JOBQ__FLOW_ID_PREFIX)) == 0;
 }
 
-/* Checks a deduplication key. Unlike a label, it may be long and contain control characters. */
+/* Unlike a label, a unique key may be long and contain control characters. */
 int jobq__check_unique(const char *p, size_t n)
 {
     return n >= 1 && jobq__utf8_valid(p, n) && !memchr(p, '\0', n) ? 0 : JOBQ_EINVAL;
@@ -135,7 +129,6 @@ int jobq__check_path(const char *p, size_t n)
     return n >= 1 && n <= 4096 && !memchr(p, '\0', n) ? 0 : JOBQ_EINVAL;
 }
 
-/* Checks the prefix of Redis keys. */
 int jobq__check_prefix(const char *p, size_t n)
 {
     return is_label(p, n, 128) ? 0 : JOBQ_EINVAL;
@@ -153,8 +146,7 @@ int jobq__check_schema(const char *p, size_t n)
     return valid ? 0 : JOBQ_EINVAL;
 }
 
-/* Accepts the name of a worker's log format, or the path of a log file. A path needs a slash, so
- * that a misspelled format is not taken for a file name. */
+/* A path needs a slash, so that a misspelled format is not taken for a file name. */
 int jobq__check_output(const char *p, size_t n)
 {
     if (jobq__str_list_contains("auto jobs summary json quiet", p, n))

@@ -10,15 +10,13 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-/* Begins the id of a flow (a batch or graph of jobs). No job id contains "~". */
+/* No job id contains "~". */
 #define JOBQ__FLOW_ID_PREFIX "flow~"
 
-/* A group is the tenant or resource that a job belongs to (the push option `group`). A job without
- * one is put into this internal group when a pause or limit makes it wait. The name is a control
- * character, so it cannot collide with a user's group. */
+/* A job without a group is put into this one when a pause or limit makes it wait. The name is a
+ * control character, so it cannot collide with a user's group. */
 #define JOBQ__DEFAULT_GROUP "\x01"
 
-/* Whether the group was named by the user, and is neither empty nor the internal one. */
 static inline bool jobq__group_is_user_defined(jobq_slice group)
 {
     return group.n > 0 && *(const char *)group.p != *JOBQ__DEFAULT_GROUP;
@@ -39,7 +37,7 @@ int jobq__check_id(const char *p, size_t n);
 bool jobq__is_queue_name(jobq_slice name);
 
 /* These check option values. They set no error, because the option parser reports it. */
-int jobq__check_unique(const char *p, size_t n); /* a deduplication key */
+int jobq__check_unique(const char *p, size_t n);
 int jobq__check_group(const char *p, size_t n);
 int jobq__check_label(const char *p, size_t n); /* 1 to 255 bytes of printable UTF-8 */
 int jobq__check_cron(const char *p, size_t n);

@@ -1,8 +1,5 @@
 /* SPDX-License-Identifier: MIT
  *
- * Tests a job's arguments against a selector of the form NAME=VALUE. Users give one to list, pause
- * or limit only certain jobs. The functions are declared in arguments.h.
- *
  * The selector is text, and is compared according to the argument's type. "order=42" matches the
  * payloads {"order": 42}, {"order": "42"} and {"order": [41, 42]}.
  */
@@ -134,9 +131,8 @@ int jobq__arguments_match(const jobq__header *header, jobq_slice body, jobq_slic
     return rc;
 }
 
-/* `map` is the shortened copy of a job's arguments that listings use. It cannot rule out a match if
- * the argument is a list that was cut, or if the argument is missing and the map is full. A cut
- * list has JOBQ__ARGUMENTS_MAX elements and then an ellipsis. */
+/* The map cannot rule out a match if the argument is a list that was cut, or if the argument is
+ * missing and the map is full. A cut list has JOBQ__ARGUMENTS_MAX elements and then an ellipsis. */
 bool jobq__arguments_need_payload(jobq_slice map, const char *selector)
 {
     jobq__entry_iterator entries = {0};

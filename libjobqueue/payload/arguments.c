@@ -43,7 +43,6 @@ static bool is_argument(const jobq__value *v)
     return true;
 }
 
-/* Advances to the next entry that is not sensitive, and whose name is short enough. */
 static bool next_visible_entry(jobq__entry_iterator *entries)
 {
     while (jobq__entries_next(entries)) {

@@ -10,9 +10,8 @@
  * serialized job (the "envelope"), which follows. Encrypted values ("secrets") and the entries that
  * the push option `sensitive` lists are never arguments. See doc/reference/payload.md.
  *
- * `body` is the encoded payload, and `header` has the push options that are stored beside it. A
- * damaged body is read up to the first error. Listings do not fetch a large body, so its header has
- * a copy of the arguments, which is read if `body` is empty.
+ * A damaged body is read up to the first error. Listings do not fetch a large body, so its header
+ * has a copy of the arguments, which is read if `body` is empty.
  */
 #ifndef JOBQ_PAYLOAD_ARGUMENTS_H
 #define JOBQ_PAYLOAD_ARGUMENTS_H

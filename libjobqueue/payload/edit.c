@@ -1,19 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Changes the arguments in a payload, for an operator who retries a job with corrected values:
+ * Splits a payload into its top-level entries, replaces some values and joins the entries again. In
+ * the error messages, "it" is the job, which the caller names.
  *
- * 1. jobq__editor_open splits the payload into its top-level entries.
- * 2. jobq__editor_assign or jobq__editor_apply_json gives some of them a new value.
- * 3. jobq__editor_finish joins them again. The others keep their bytes, and thus their exact type.
- *
- * A framework's adapter wraps its serialized job in an "envelope", which begins with a copy of the
- * arguments. Only the adapter can change the serialized job, so an edit such as order=43 is also
- * recorded for it to apply:
+ * Only a framework's adapter can change its envelope, so an edit such as order=43 is also recorded
+ * for it to apply:
  *
  *     {"$arguments": {"order": 43}, "$edits": {"order": 43}, ...the serialized job...}
- *
- * An entry is hidden, and cannot be edited, if it was pushed as `sensitive` or contains an
- * encrypted value. In the error messages, "it" is the job, which the caller names.
  */
 #include "payload/edit.h"
 
@@ -66,7 +59,6 @@ static bool may_be_truncated(jobq_slice value)
     return false;
 }
 
-/* Whether the argument is offered for editing as JSON. */
 static bool is_editable_as_json(const jobq__editor *editor, const jobq__entry *entry)
 {
     if (has_envelope(editor) && may_be_truncated(entry->value))
@@ -74,7 +66,6 @@ static bool is_editable_as_json(const jobq__editor *editor, const jobq__entry *e
     return !entry->is_hidden && entry->value.n <= MAX_JSON_EDIT_BYTES;
 }
 
-/* Copies the buffer into the editor's arena and frees it. Returns 0 or JOBQ_ENOMEM. */
 static int move_to_arena(const jobq__editor *editor, jobq__buf *buf, jobq_slice *out)
 {
     const char *text = jobq__buf_text(buf);
@@ -86,7 +77,6 @@ static int move_to_arena(const jobq__editor *editor, jobq__buf *buf, jobq_slice 
     return out->p ? 0 : jobq__error_nomem();
 }
 
-/* Joins the names of the arguments that satisfy `is_listed`, as in "a, b". */
 static int list_names(const jobq__editor *editor, bool (*is_listed)(const jobq__entry *),
                       jobq_slice *out)
 {
@@ -98,7 +88,7 @@ static int list_names(const jobq__editor *editor, bool (*is_listed)(const jobq__
     return move_to_arena(editor, &names, out);
 }
 
-/* Returns the named argument. If it is missing or hidden, sets the error and returns NULL. */
+/* Sets the error if it returns NULL. */
 static jobq__entry *require_visible_argument(const jobq__editor *editor, const char *name)
 {
     jobq__entry *entry = find_entry(&editor->arguments, name);
@@ -114,7 +104,6 @@ static jobq__entry *require_visible_argument(const jobq__editor *editor, const c
     return NULL;
 }
 
-/* Splits an envelope, and then the copy of the arguments inside it. */
 static int split_envelope(jobq__editor *editor, const jobq__header *header, jobq_slice body)
 {
     const int rc = jobq__payload_split(header, body, editor->arena, &editor->envelope);
@@ -167,7 +156,6 @@ int jobq__editor_assign(jobq__editor *editor, const char *assignment)
                  : jobq__error_code();
 }
 
-/* Applies the object from jobq__editor_to_json, after the operator has edited its values. */
 int jobq__editor_apply_json(jobq__editor *editor, jobq_slice json)
 {
     const jobq__header json_header = {.format = JOBQ_FORMAT_JSON};

@@ -12,7 +12,6 @@
  * Otherwise it must be a value of the entry's current type. */
 int jobq__edit_set_value(jobq__arena *arena, jobq__entry *entry, const char *text, bool is_json);
 
-/* Checks the syntax of JSON. The error message calls it `name`. */
 int jobq__edit_check_json(const char *name, const char *json, size_t n);
 
 #endif

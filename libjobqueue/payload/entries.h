@@ -8,8 +8,7 @@
  *         use(entries.name, entries.value);
  *     jobq__entries_close(&entries);
  *
- * `body` is the encoded payload, and `header` has its format and the job's push options. The
- * functions are inline because a worker uses them for every job that it completes.
+ * The functions are inline because a worker uses them for every job that it completes.
  */
 #ifndef JOBQ_PAYLOAD_ENTRIES_H
 #define JOBQ_PAYLOAD_ENTRIES_H
@@ -52,8 +51,8 @@ static inline jobq_slice jobq__entries_convert_json(jobq__entry_iterator *entrie
     return msgpack;
 }
 
-/* The last step of jobq__entries_open. Points an iterator that has read nothing yet at a
- * MessagePack map or list. A scalar counts as a list with one element, and nil as an empty list. */
+/* Points an iterator that has read nothing yet at a MessagePack map or list. A scalar counts as a
+ * list with one element, and nil as an empty list. */
 static inline void jobq__entries_begin(jobq__entry_iterator *entries, jobq_slice encoded)
 {
     jobq_token root;
@@ -72,10 +71,7 @@ static inline void jobq__entries_begin(jobq__entry_iterator *entries, jobq_slice
 }
 
 /* Initializes the iterator, and returns the MessagePack that it reads, which is valid until
- * jobq__entries_close.
- *
- * A job listing does not fetch large bodies, and passes an empty `body` for them. The header of
- * such a job has a map of its arguments (arguments.h), which the iterator reads instead. */
+ * jobq__entries_close. If `body` is empty, it reads the header's copy of the arguments. */
 static inline jobq_slice jobq__entries_open(jobq__entry_iterator *entries,
                                             const jobq__header *header, jobq_slice body)
 {
@@ -100,7 +96,6 @@ static inline void jobq__entries_close(jobq__entry_iterator *entries)
         jobq_writer_free(entries->converted);
 }
 
-/* Whether the push option `sensitive` lists the name, so that its value must not be shown. */
 static inline bool jobq__entries_is_sensitive(const jobq__entry_iterator *entries, jobq_slice name)
 {
     size_t n;
@@ -123,9 +118,8 @@ static inline bool jobq__take_arguments_key(jobq_slice *input)
            jobq__text_is(name, key.as.text.p, key.as.text.n);
 }
 
-/* A framework's adapter pushes {"$arguments": {"order": 42}, ...}, because the library cannot read
- * the framework's own serialized job. For such a payload, this switches a new iterator to the inner
- * entries and returns true. If "$arguments" itself is sensitive, the iterator becomes empty. */
+/* For {"$arguments": {"order": 42}, ...}, this switches a new iterator to the inner entries and
+ * returns true. If "$arguments" itself is sensitive, the iterator becomes empty. */
 static inline bool jobq__entries_enter_adapter_arguments(jobq__entry_iterator *entries)
 {
     const jobq_slice name = {JOBQ__ARGUMENTS_KEY, strlen(JOBQ__ARGUMENTS_KEY)};
@@ -140,7 +134,6 @@ static inline bool jobq__entries_enter_adapter_arguments(jobq__entry_iterator *e
     return true;
 }
 
-/* Advances to the next entry, or returns false. The name of a list's element is its index. */
 static inline bool jobq__entries_next(jobq__entry_iterator *entries)
 {
     jobq_token key;

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The job header is stored beside the body (the encoded payload). It holds the body's format, the
- * push options and the context, a map of strings that the application passes along with the job
- * (see doc/reference/payload.md):
+ * The job header holds the body's format, the push options and the context (see
+ * doc/reference/payload.md):
  *
  *   byte 0  protocol version (1); jobs with a newer version are postponed, not marked dead
  *   byte 1  body format: 'm' for MessagePack, 'j' for JSON
@@ -29,7 +28,7 @@ typedef struct {
     jobq_slice key, value;
 } jobq__pair;
 
-/* Ties a job to its flow, a batch or graph of jobs. Decoded strings are NUL-terminated. */
+/* Decoded strings are NUL-terminated. */
 typedef struct {
     jobq_slice id;   /* absent if the job is not in a flow */
     jobq_slice home; /* the queue that holds the flow's data */
@@ -38,10 +37,7 @@ typedef struct {
 
 /* The push options that are stored as one integer >= 0, which may be a duration, boolean or
  * enumeration. A row is X(key in the map, option name, field of jobq__settings). The code that
- * fills, encodes, decodes and displays the options is generated from this list.
- *
- * record_starts_from=3 stores the start of the third and later runs, so that they use a try even if
- * the whole worker dies. */
+ * fills, encodes, decodes and displays the options is generated from this list. */
 #define JOBQ__HEADER_INTEGERS(X) \
     X("t", tries, tries)         \
     X("o", timeout, timeout_ms)  \
@@ -57,7 +53,6 @@ typedef struct {
  * decoded. */
 #define JOBQ__HEADER_SLICE(key, option) jobq_slice option;
 
-/* A decoded header. */
 typedef struct {
     int format; /* of the body: JOBQ_FORMAT_* */
 
@@ -75,9 +70,9 @@ typedef struct {
 
     /* The options' values: tries, timeout_ms and so on. */
     JOBQ__HEADER_INTEGERS(JOBQ__HEADER_VALUE)
-    int64_t retry_until_ms, expires_ms; /* the deadlines for retrying and for starting */
+    int64_t retry_until_ms, expires_ms;
     int64_t extra_tries; /* one for each retry that a framework has asked for (jobq_job_revise) */
-    int64_t backoff_ms[JOBQ__HEADER_BACKOFF_MAX]; /* the delays between tries */
+    int64_t backoff_ms[JOBQ__HEADER_BACKOFF_MAX];
 
     const jobq__pair *context;
     size_t context_count;
@@ -87,7 +82,7 @@ typedef struct {
 
     jobq_slice arguments; /* a large body's arguments, copied for job listings, or absent */
     jobq_slice unknown;   /* the entries with unknown keys, still encoded */
-    size_t unknown_count; /* the number of those entries */
+    size_t unknown_count;
 } jobq__header;
 
 /* Appends the encoded header, which is empty for the defaults. Returns 0 or JOBQ_ENOMEM. */
@@ -96,7 +91,6 @@ int jobq__header_write(jobq__buf *out, const jobq__header *h);
  * newer protocol version and JOBQ_EPAYLOAD for malformed input. On failure only the format is set,
  * provided that byte 1 is present. */
 int jobq__header_read(jobq_slice bytes, jobq__arena *arena, jobq__header *h_out);
-/* Gets the i-th entry of the context, or returns false if there is none. */
 bool jobq__header_context(const jobq__header *h, size_t i, const char **key, size_t *key_n,
                           const char **value, size_t *value_n);
 

@@ -1,20 +1,16 @@
 /* SPDX-License-Identifier: MIT
  *
- * The stored form of a job header, which header_write.c and header_read.c share. A header consists
- * of two prefix bytes and an optional MessagePack map of the job's push options. The map's keys are
- * single letters, and its times are in ms.
- *
- * header.h lists the plain integer and string options, in the X macros JOBQ__HEADER_INTEGERS and
- * JOBQ__HEADER_STRINGS. The others are:
+ * Encodes and decodes a job header. For example, 1, 'm', {"t": 3, "o": 5000} means 3 tries and a
+ * timeout of 5 seconds. Times are in ms. header.h lists the keys of the plain integer and string
+ * options. The others are:
  *
  *   b  backoff, as a list of delays
  *   e  exponential backoff, as [base, cap]
  *   r  retry deadline, as Unix time (R: relative to the push or manual retry)
  *   x  expiry, as Unix time (X: likewise relative)
  *   d  true to drop the job when it expires
- *   c  context, a map of strings that the application passes along with the job
- *   f  the job's flow (a batch or graph of jobs), as [id, queue that holds the flow's data]; in a
- *      graph, the job's key in it is a third element
+ *   c  context
+ *   f  flow, as [id, home queue]; in a graph, the member's key is a third element
  *   s  true to release the unique key when the job first starts
  *   a  the number of tries that are added to the job's limit
  *   p  a copy of the arguments of a large body, as the bytes of a MessagePack map
@@ -24,7 +20,7 @@
 
 #include "payload/header.h"
 
-enum { PREFIX_SIZE = 2 /* the version, and the body's format: 'm' (MessagePack) or 'j' (JSON) */ };
+enum { PREFIX_SIZE = 2 /* the version and the body's format */ };
 
 #define ENUMERATOR(key, option, member) FIELD_##option,
 #define STRING_ENUMERATOR(key, option) FIELD_##option,

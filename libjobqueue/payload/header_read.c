@@ -1,12 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decodes and validates a job header, which is stored beside the payload (the "body"). It has a
- * version byte, a byte for the body's format, and an optional MessagePack map of push options. For
- * example, 1, 'm', {"t": 3, "o": 5000} means 3 tries and a timeout of 5 seconds.
- *
- * header_fields.h describes the keys. The plain integer and string options are listed in the X
- * macros JOBQ__HEADER_INTEGERS and JOBQ__HEADER_STRINGS (header.h), which repeat a macro for each
- * option.
+ * Decodes and validates a job header.
  */
 #include <string.h>
 
@@ -71,7 +65,7 @@ static bool read_flag(header_reader *in, const char *message)
     return require(in, t.kind == JOBQ_BOOL, message) && t.as.boolean;
 }
 
-/* Reads a string without copying it. The result points into the encoded header. */
+/* The result points into the encoded header. */
 static jobq_slice read_string(header_reader *in, const char *message)
 {
     const jobq_token t = next_token(in);
@@ -138,8 +132,6 @@ static void read_context(header_reader *in)
     in->header.context_count = n;
 }
 
-/* A flow is a batch or graph of jobs. Its `home` is the queue that holds its data. Only a member of
- * a graph has a `key`. */
 static void read_flow(header_reader *in)
 {
     static const char message[] = "\"f\" (flow) must be a list of two or three short strings";
@@ -189,7 +181,6 @@ static header_field read_key(header_reader *in)
     return letter ? (header_field)(letter - field_keys) : FIELD_COUNT;
 }
 
-/* The case of read_entry for a plain option. */
 #define READ_INTEGER(key, option, member)                                                 \
     case FIELD_##option:                                                                  \
         h->has_##option = true;                                                           \
@@ -263,7 +254,6 @@ static int read_map(header_reader *in)
     return in->code;
 }
 
-/* Checks the version and format bytes. Returns 0 or an error code. */
 static int check_prefix(const unsigned char *p, size_t n)
 {
     if (p[0] > JOBQ__HEADER_VERSION)

@@ -1,12 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Encodes a job header, which is stored beside the payload (the "body"). It has a version byte, a
- * byte for the body's format, and a MessagePack map of the push options that are set. For example,
- * a job with 3 tries and a timeout of 5 seconds has 1, 'm', {"t": 3, "o": 5000}.
- *
- * header_fields.h describes the keys. The plain integer and string options are listed in the X
- * macros JOBQ__HEADER_INTEGERS and JOBQ__HEADER_STRINGS (header.h), which repeat a macro for each
- * option.
+ * Encodes a job header.
  */
 #include <msgpack.h>
 
@@ -21,13 +15,11 @@ static int append(void *data, const char *p, size_t n)
     return 0;
 }
 
-/* Returns the field's bit in a mask, or 0 if it is not set. */
 static inline unsigned bit_if(bool is_set, header_field f)
 {
     return (unsigned)is_set << f;
 }
 
-/* The statement of present_fields for a plain option. */
 #define MARK_INTEGER(key, option, member) present |= bit_if(h->has_##option, FIELD_##option);
 #define MARK_STRING(key, option) present |= bit_if(h->option.n > 0, FIELD_##option);
 
@@ -75,8 +67,6 @@ static void put_context(msgpack_packer *packer, const jobq__header *h)
     }
 }
 
-/* A flow is a batch or graph of jobs. Its `home` is the queue that holds its data. Only a member of
- * a graph has a `key`. */
 static void put_flow(msgpack_packer *packer, const jobq__flow_link *flow)
 {
     msgpack_pack_array(packer, flow->key.p ? 3 : 2);
@@ -92,7 +82,6 @@ static size_t backoff_entries(const jobq__header *h)
                                                        : JOBQ__HEADER_BACKOFF_MAX;
 }
 
-/* The case of put_field for a plain option. */
 #define PUT_INTEGER(key, option, member)       \
     case FIELD_##option:                       \
         msgpack_pack_int64(packer, h->member); \
@@ -141,8 +130,6 @@ static void put_field(msgpack_packer *packer, const jobq__header *h, header_fiel
     }
 }
 
-/* Writes the map of the `present` fields. A header that was read from the store may also have
- * options of a newer version (h->unknown), which are copied in their encoded form. */
 static void put_options(jobq__buf *out, const jobq__header *h, unsigned present)
 {
     size_t known_count = 0;

@@ -4,9 +4,6 @@
  * non-string key or would be mistaken for the notation of a type that JSON lacks, such as
  * {"$bytes": ...}. A first pass finds those maps, and the second writes them as
  * {"$map": [[key, value], ...]}.
- *
- * A payload is read as tokens: a scalar, or the start of a list or map. The children of a map are
- * its keys and values in turn, and a key's token has the flag `key`.
  */
 #include <math.h>
 
@@ -142,8 +139,6 @@ static void add_value(json_printer *printer, const jobq_token *token)
     }
 }
 
-/* Reads the payload from its start, and calls `visit` with its first token. Returns 0 or an error
- * code. */
 static int run_pass(json_printer *printer, int format, const void *p, size_t n,
                     void (*visit)(json_printer *printer, const jobq_token *token))
 {
@@ -218,7 +213,6 @@ static int write_token(jobq_writer *w, const jobq_token *token)
     }
 }
 
-/* Copies the value that begins with `first` to `w`, or skips it if `w` is NULL. */
 int jobq__reader_copy(jobq_reader *r, const jobq_token *first, jobq_writer *w)
 {
     jobq_token token;

@@ -20,7 +20,6 @@ typedef struct {
     char closer;
 } bracket_frame;
 
-/* Returns the offset after the string whose opening quote is at `at`, or 0 if it is not closed. */
 size_t jobq__json_skip_string(const jobq_reader *r, size_t at)
 {
     for (at++; at < r->n; at++) {
@@ -65,8 +64,7 @@ static int close_bracket(jobq_reader *r, const bracket_frame *stack, int *depth,
     return 0;
 }
 
-/* Consumes the character or whole string at *at, and updates the stack of open brackets. Returns 0
- * or an error code. */
+/* Consumes the character or whole string at *at, and updates the stack of open brackets. */
 static int scan_next(jobq_reader *r, bracket_frame *stack, int *depth, size_t *at)
 {
     char c = r->p[*at];

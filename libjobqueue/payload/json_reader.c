@@ -7,12 +7,6 @@
  * The input is reader->p[0 .. n), and reader->at is the current offset. reader->code keeps the
  * first error. After an error, peek() finds no more input, so a sequence of steps needs only one
  * check at its end.
- *
- * Types that JSON lacks are written as tagged values, which are objects with one special key:
- * {"$bytes": BASE64}, {"$time": RFC_3339}, {"$double": "NaN"} and {"$map": [[KEY, VALUE], ...]}.
- *
- * reader->frames is the stack of open containers: lists, maps and "$map" lists (JOBQ__FRAME_PAIRS).
- * A frame has `left` tokens still to read, and `begun` is set once its first token has been read.
  */
 #include <jobqueue/sys/array.h>
 #include <math.h>
@@ -22,7 +16,8 @@
 #include "payload/json_text.h"
 #include "util/str.h"
 
-/* Skips whitespace and returns the next character, or NUL at the end and after an error. */
+/* Skips whitespace and returns the next character. It returns NUL at the end and after an error, so
+ * a sequence of steps needs only one check at its end. */
 static char peek(jobq_reader *reader)
 {
     while (reader->at < reader->n && jobq__json_is_space(reader->p[reader->at]))
@@ -30,7 +25,7 @@ static char peek(jobq_reader *reader)
     return (char)(reader->at < reader->n && !reader->code ? reader->p[reader->at] : '\0');
 }
 
-/* Returns the length that json_count.c found for the container that is being opened. Call this
+/* Returns the length that the first pass found for the container that is being opened. Call this
  * exactly once for each opening bracket, because the lengths are stored in that order. */
 static uint32_t take_container_length(jobq_reader *reader)
 {
@@ -54,7 +49,6 @@ static bool expect(jobq_reader *reader, char c, const char *message)
     return !reader->code;
 }
 
-/* Unescapes reader->p[from .. to) and appends it to `buf`. */
 static int decode_string(jobq_reader *reader, jobq__buf *buf, size_t from, size_t to)
 {
     while (from < to) {
@@ -162,9 +156,6 @@ static bool text_equals(const char *text, size_t n, const char *word)
 {
     return n == strlen(word) && memcmp(text, word, n) == 0;
 }
-
-/* The next three functions convert a tagged value's string to a token. `at` is the offset to report
- * in an error. */
 
 static void decode_time(jobq_reader *reader, const char *text, size_t n, size_t at,
                         jobq_token *token)
@@ -371,8 +362,6 @@ static void parse_next_in_container(jobq_reader *reader, jobq__frame *frame, job
     frame->begun = true;
 }
 
-/* Returns 1 with the next token, 0 at the end, or an error code. The first call also runs the
- * counting pass. */
 int jobq__json_next(jobq_reader *reader, jobq_token *token)
 {
     jobq_token t = {0};

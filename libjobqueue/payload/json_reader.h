@@ -11,13 +11,11 @@
 
 #include "payload/reader.h"
 
-/* Fails the reader because the input ends too early. Returns the error code. */
 static inline int jobq__json_truncated(jobq_reader *r, const char *message)
 {
     return jobq__reader_fail(r, JOBQ_PROBLEM_TRUNCATED, r->n, message);
 }
 
-/* Fails the reader because of a syntax error at the offset `at`. Returns the error code. */
 static inline int jobq__json_malformed(jobq_reader *r, size_t at, const char *message)
 {
     return jobq__reader_fail(r, JOBQ_PROBLEM_MALFORMED, at, message);
@@ -28,9 +26,9 @@ static inline bool jobq__json_is_space(char c)
     return c == ' ' || c == '\n' || c == '\t' || c == '\r';
 }
 
-/* The first pass. Stores the length of each list and object in r->counts, in the order of their
- * opening brackets: [[7, 8, 9], []] gives 2, 3, 0. Returns 0, or an error code if, for example, the
- * brackets do not match. */
+/* Stores the length of each list and object in r->counts, in the order of their opening brackets:
+ * [[7, 8, 9], []] gives 2, 3, 0. Also ensures that all brackets match and all strings are
+ * closed. */
 int jobq__json_count(jobq_reader *r);
 /* Returns the offset after the string literal starting at `at`, or 0 if it is unterminated. */
 size_t jobq__json_skip_string(const jobq_reader *r, size_t at);

@@ -82,7 +82,6 @@ bool jobq__rfc3339_parse(const char *p, size_t n, jobq_timestamp *out)
     int64_t year, month, day, hour, minute, second;
     jobq_timestamp time = {0};
 
-    /* A mismatch sets in.failed, which is checked once at the end. */
     year = scan_year(&in);
     jobq__scan_expect(&in, "-");
     month = jobq__scan_number(&in, 2, 2);
@@ -153,7 +152,6 @@ void jobq__rfc3339_add(jobq__buf *out, const jobq_timestamp *time)
 
 static const char alphabet[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
-/* Counts the '=' characters at the end, up to two. */
 static size_t padding_length(const char *p, size_t n)
 {
     size_t length = 0;

@@ -12,7 +12,6 @@
 
 #include "util/str.h"
 
-/* The keys that mark a type that JSON lacks, as in {"$bytes": "AA=="}. */
 static const char *const tags[] = {[JOBQ__JSON_TAG_BYTES] = "$bytes",
                                    [JOBQ__JSON_TAG_TIME] = "$time",
                                    [JOBQ__JSON_TAG_DOUBLE] = "$double",
@@ -48,7 +47,6 @@ static bool has_char_at(const char *p, size_t n, size_t i, char c)
     return i < n && p[i] == c;
 }
 
-/* Returns the length of the number at `p`, such as -12.5e+3, or 0 if there is no valid one. */
 size_t jobq__json_number_length(const char *p, size_t n, bool *is_integer, bool *truncated)
 {
     size_t i = has_char_at(p, n, 0, '-') ? 1 : 0;
@@ -101,8 +99,7 @@ bool jobq__json_integer(const char *p, size_t n, jobq_token *out)
     return true;
 }
 
-/* Appends the number with just enough digits to read back as the same value. It always gets a
- * fraction, so that it is not read as an integer, and a plain exponent: 1e+20 becomes 1.0e20. */
+/* The fraction keeps the number from being read as an integer: 1e+20 becomes 1.0e20. */
 void jobq__json_add_double(jobq__buf *out, double value)
 {
     int digits = fabs(value) < DBL_MIN ? 1 : DBL_DIG; /* subnormals have fewer significant digits */
@@ -120,9 +117,6 @@ void jobq__json_add_double(jobq__buf *out, double value)
 
 /* ---- strings --------------------------------------------------------------------------------- */
 
-/* Writes the first character at `p` as it appears in a JSON string, and returns the bytes consumed.
- * Beyond what JSON requires, it escapes the control characters that terminals interpret and the
- * line separators of JavaScript. An invalid byte becomes U+FFFD. */
 size_t jobq__json_escape(const char *p, size_t n, char out[JOBQ__JSON_ESCAPE_SIZE])
 {
     static const char special[] = "\"\\\b\f\n\r\t", letters[] = "\"\\bfnrt";
@@ -148,7 +142,6 @@ size_t jobq__json_escape(const char *p, size_t n, char out[JOBQ__JSON_ESCAPE_SIZ
     return length ? length : 1;
 }
 
-/* Appends a quoted string. It is cut, but still closed, once `limit` bytes have been appended. */
 void jobq__json_add_string(jobq__buf *out, const char *p, size_t n, size_t limit)
 {
     const size_t start = out->n;
@@ -179,7 +172,6 @@ static long parse_unicode_escape(const char *p, size_t n)
     return value;
 }
 
-/* Encodes a code point as a lead byte and 0 to 3 following bytes, which hold 6 bits each. */
 static void add_utf8(jobq__buf *out, long c)
 {
     static const unsigned char leads[] = {0, 0xc0, 0xe0, 0xf0};
@@ -200,7 +192,6 @@ static bool is_low_surrogate(long unit)
     return unit >= 0xdc00 && unit <= 0xdfff;
 }
 
-/* Decodes the escape whose backslash is at `p`. Returns its length, or 0 if it is invalid. */
 size_t jobq__json_unescape(jobq__buf *out, const char *p, size_t n)
 {
     static const char letters[] = "\"\\/bfnrt", decoded[] = "\"\\/\b\f\n\r\t";

@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
  * Locale-independent parsing and formatting of JSON numbers, strings, RFC 3339 times and base64.
- * These are the building blocks for converting payloads between JSON and MessagePack.
- *
- * Where a function takes `p` and `n`, its input is the `n` bytes at `p`.
  */
 #ifndef JOBQ_PAYLOAD_JSON_TEXT_H
 #define JOBQ_PAYLOAD_JSON_TEXT_H
@@ -23,7 +20,6 @@ enum {
     JOBQ__JSON_TAG_DOUBLE,
     JOBQ__JSON_TAG_MAP
 };
-/* Returns the JOBQ__JSON_TAG_* that an object's key names, which is NONE for an ordinary key. */
 int jobq__json_tag(const char *key, size_t n);
 
 /* ---- numbers --------------------------------------------------------------------------------- */
@@ -70,7 +66,6 @@ enum { JOBQ__EXT_ZONED_TIME = 1 };
 /* Decodes padded base64 (RFC 4648 section 4), or returns false if it is invalid. The result has
  * *n_out bytes, at most `n`. `out` may be the same buffer as `p`. */
 bool jobq__base64_decode(char *out, const char *p, size_t n, size_t *n_out);
-/* Appends the bytes as padded base64. */
 void jobq__base64_add(jobq__buf *out, const void *p, size_t n);
 
 #endif

@@ -67,7 +67,6 @@ void jobq__json_close(jobq__json *j, char bracket)
         fputc('\n', j->out);
 }
 
-/* Closes the outermost object, unless it was never opened or a nested container is still open. */
 void jobq__json_end(jobq__json *j)
 {
     if (j->depth == 1)
@@ -113,7 +112,6 @@ void jobq__json_null(jobq__json *j, const char *key)
     jobq__json_raw(j, key, "null", strlen("null"));
 }
 
-/* A limit of 0 means unlimited, and is written as null. */
 void jobq__json_limit(jobq__json *j, const char *key, int64_t value)
 {
     if (value)
@@ -122,7 +120,6 @@ void jobq__json_limit(jobq__json *j, const char *key, int64_t value)
         jobq__json_null(j, key);
 }
 
-/* A negative duration means that there is none, and is written as null. */
 void jobq__json_seconds(jobq__json *j, const char *key, int64_t ms)
 {
     if (ms >= 0)
@@ -131,7 +128,6 @@ void jobq__json_seconds(jobq__json *j, const char *key, int64_t ms)
         jobq__json_null(j, key);
 }
 
-/* A time of 0 or less means that there is none, and is written as null. */
 void jobq__json_time(jobq__json *j, const char *key, int64_t at_ms)
 {
     time_t seconds = (time_t)(at_ms / 1000);
@@ -154,9 +150,6 @@ void jobq__json_raw(jobq__json *j, const char *key, const char *p, size_t n)
 }
 
 /* ---- whole structs --------------------------------------------------------------------------- */
-
-/* A job, worker or similar struct is written by passing each of its members, as a jobq_field, to
- * the callback jobq__json_field. The dashboard's server sets `hidden_fields` to withhold some. */
 
 /* Writes a field that holds encoded application data, whose format is in field->integer. Data that
  * cannot be decoded becomes null. The reason goes into a second member, named field->error_name. */

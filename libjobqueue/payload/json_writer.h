@@ -57,8 +57,7 @@ void jobq__json_raw(jobq__json *j, const char *key, const char *p, size_t n);
 
 /* ---- whole structs --------------------------------------------------------------------------- */
 
-/* Jobs, workers and similar structs have a function that passes each of their fields to a visitor
- * (jobqueue/sys/fields.h). This visitor writes them into the open object:
+/* A visitor (jobqueue/sys/fields.h) that writes fields into the open object:
  *
  *     jobq_worker_fields(worker, JOBQ__JSON_FIELDS(&j)); */
 void jobq__json_field(void *j, const jobq_field *field);

@@ -1,12 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Detects duplicate keys in the maps of a payload: linear search for small maps, and an
- * open-addressing hash table with SipHash-2-4 for large ones. Memory grows with the keys actually
- * read, not with a declared count.
- *
- * Maps nest, so the keys and hash tables of all open maps are kept on two stacks, with the
- * innermost map's on top. A string key is not copied, but stored as an offset into one of the
- * reader's buffers (its `base`). As in PHP arrays, 1 and "1" are the same key.
+ * The key stack, and open-addressing hash tables with SipHash-2-4. Memory grows with the keys
+ * actually read, not with a declared count.
  */
 #include "payload/keys.h"
 
@@ -165,7 +160,7 @@ static uint64_t hash_key(const jobq__keys *keys, jobq__key key)
 /* ---- the hash table of a large map ----------------------------------------------------------- */
 
 /* Returns the slot of the map's hash table that holds an equal key, or the free one where the key
- * belongs. A free slot is 0. Any other is the position of its key in the map, counted from 1. */
+ * belongs. */
 static uint32_t *find_slot(jobq__keys *keys, const jobq__map_keys *map, jobq__key key)
 {
     size_t mask = map->table_size - 1;
@@ -197,7 +192,6 @@ static bool grow_hash_table(jobq__keys *keys, jobq__map_keys *map)
     return true;
 }
 
-/* Makes room on the stack for one more key. Returns false if out of memory. */
 static bool reserve_key(jobq__keys *keys)
 {
     jobq__key *grown;
@@ -230,7 +224,6 @@ void jobq__keys_begin(jobq__keys *keys, jobq__map_keys *map)
     map->table_size = 0;
 }
 
-/* Returns 0 if the key was added, 1 if the map already has it, or JOBQ_ENOMEM. */
 int jobq__keys_add(jobq__keys *keys, jobq__map_keys *map, const jobq_token *token, int base,
                    size_t offset)
 {

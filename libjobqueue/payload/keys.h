@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Detects duplicate keys in the maps of a payload while it is read. As in PHP arrays, 1 and "1" are
- * the same key. For each map, the reader calls jobq__keys_begin, then jobq__keys_add for each key,
- * and then jobq__keys_end.
+ * the same key.
  *
  * Maps nest, so the keys are kept on a stack. After reading {"a": 1, "b": {"c": 2, it holds a, b
  * and c. The next key is compared only with c, and the end of the inner map pops c.
@@ -56,7 +55,6 @@ void jobq__keys_init(jobq__keys *keys);
 void jobq__keys_reset(jobq__keys *keys);
 void jobq__keys_free(jobq__keys *keys);
 
-/* Enters a map, and initializes *map for the next two functions. */
 void jobq__keys_begin(jobq__keys *keys, jobq__map_keys *map);
 
 /* Adds a key to `map`, which must be the innermost one. A string key's text must be at
@@ -65,7 +63,6 @@ void jobq__keys_begin(jobq__keys *keys, jobq__map_keys *map);
 int jobq__keys_add(jobq__keys *keys, jobq__map_keys *map, const jobq_token *key, int base,
                    size_t offset);
 
-/* Leaves the innermost map, and pops its keys and its hash table. */
 void jobq__keys_end(jobq__keys *keys, const jobq__map_keys *map);
 
 #endif

@@ -4,9 +4,7 @@
  * checked before use, and open containers cannot declare more values than there are bytes left. The
  * reader does not recurse and never allocates based on a declared size.
  *
- * Each call yields one token: a scalar, or the start of a list or map with its length. A frame is a
- * list or map that is still open. `reader->at` is the offset of the next unread byte. `value_at` is
- * the offset at which the current value began, for error messages.
+ * `value_at` is the offset at which the current value began, for error messages.
  */
 #include "payload/reader.h"
 
@@ -141,15 +139,11 @@ static int malformed(jobq_reader *reader, size_t value_at, const char *message)
 
 /* ---- containers and keys --------------------------------------------------------------------- */
 
-/* Opens a frame for a list of `count` values or a map of `count` pairs. Returns 0 or an error
- * code. */
 int jobq__reader_enter(jobq_reader *reader, int kind, uint64_t count, size_t value_at)
 {
     uint64_t values = kind == JOBQ__FRAME_LIST ? count : 2 * count;
     jobq__frame *frame;
 
-    /* In input such as {"name": ..., "payload": ...}, the object around the payload does not count
-     * towards the limit. The caller then sets outer_levels to 1. */
     if (reader->depth == JOBQ_MAX_DEPTH + reader->outer_levels)
         return jobq__reader_fail(reader, JOBQ_PROBLEM_TOO_DEEP, value_at,
                                  "more than 64 levels of nested lists and maps");
@@ -176,9 +170,6 @@ void jobq__reader_leave(jobq_reader *reader)
     reader->decoded_keys.n = frame->decoded_keys_start;
 }
 
-/* Adds a key to the innermost map, and fails if it is a duplicate or has the wrong type. The text
- * of a string key is at `offset` in the input if `base` is JOBQ__KEY_INPUT, or in
- * reader->decoded_keys if it is JOBQ__KEY_DECODED (a JSON key that had escapes). */
 int jobq__reader_key(jobq_reader *reader, jobq_token *key, int base, size_t offset, size_t value_at)
 {
     jobq__frame *frame = &reader->frames[reader->depth - 1];
@@ -230,7 +221,7 @@ static int parse_value(jobq_reader *reader, jobq_token *token)
 }
 
 /* Validates a parsed token and counts it towards the enclosing container. If the token starts a
- * container, this opens its frame. Returns 0 or an error code. */
+ * container, this opens its frame. */
 static int accept_value(jobq_reader *reader, jobq_token *token, size_t value_at)
 {
     jobq__frame *frame = reader->depth ? &reader->frames[reader->depth - 1] : NULL;
@@ -254,7 +245,6 @@ static int accept_value(jobq_reader *reader, jobq_token *token, size_t value_at)
     return 0;
 }
 
-/* Returns 1 with the next token, 0 at the end of the payload, or an error code. */
 static int next_msgpack(jobq_reader *reader, jobq_token *token)
 {
     jobq_token parsed = {0};

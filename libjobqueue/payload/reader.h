@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * A pull parser for job payloads in MessagePack (reader.c) or JSON (json_reader.c).
+ * A pull parser for job payloads in MessagePack or JSON.
  *
  * Each call yields one token: a scalar, or the start of a container (a list or map) with its
  * length. No token marks a container's end. For example, {"ids": [7, 8]} yields:
@@ -61,7 +61,6 @@ struct jobq_reader {
 
 /* Prepares a reader that the caller has allocated. jobq_reader_open then gives it an input. */
 void jobq__reader_init(jobq_reader *r);
-/* Frees the reader's buffers. */
 void jobq__reader_fini(jobq_reader *r);
 /* Returns 1 with the next token, 0 at the end, or an error code. Unlike jobq_reader_next, it does
  * not clear the thread's last error. */
@@ -85,19 +84,15 @@ bool jobq__msgpack_take(jobq_slice *input, jobq_token *token);
 
 /* ---- for the parsers of the two formats ------------------------------------------------------ */
 
-/* Puts the reader into the error state and returns the code. An earlier error is kept. Here and
- * below, `at` is the input offset to report in the error message. */
+/* Puts the reader into the error state and returns the code. An earlier error is kept. */
 int jobq__reader_fail(jobq_reader *r, jobq_problem problem, size_t at, const char *message);
-/* Fails the reader with JOBQ_ENOMEM, and returns that code. */
 int jobq__reader_nomem(jobq_reader *r);
 
 /* Pushes a frame for a list of `count` values or a map of `count` pairs. Returns 0, or an error
  * code if it is nested too deeply or cannot fit into the rest of the input. */
 int jobq__reader_enter(jobq_reader *r, int kind, uint64_t count, size_t at);
-/* Pops the innermost frame. */
 void jobq__reader_leave(jobq_reader *r);
 
-/* Whether the container's next token is a map key. */
 static inline bool jobq__frame_wants_key(const jobq__frame *f)
 {
     return f->kind != JOBQ__FRAME_LIST && !(f->left & 1);
@@ -110,7 +105,6 @@ static inline bool jobq__frame_wants_key(const jobq__frame *f)
  * if `base` is JOBQ__KEY_INPUT, and to r->decoded_keys if it is JOBQ__KEY_DECODED. */
 int jobq__reader_key(jobq_reader *r, jobq_token *key, int base, size_t offset, size_t at);
 
-/* Implements jobq__reader_step for JSON. */
 int jobq__json_next(jobq_reader *r, jobq_token *token);
 
 #endif

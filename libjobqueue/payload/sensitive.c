@@ -3,9 +3,6 @@
  * Keeps the values that a job was pushed with as `sensitive` out of what operators see. With
  * sensitive=token, {"user": 7, "token": "abc"} is shown as {"user": 7, "token": "(hidden)"}, and
  * "abc" is reported as a string to mask in error messages.
- *
- * `body` is the encoded payload, and `header` has the push options. The functions are declared in
- * arguments.h.
  */
 #include "payload/arguments.h"
 #include "payload/entries.h"
@@ -13,7 +10,6 @@
 
 #define HIDDEN "(hidden)"
 
-/* Appends the whole payload as MessagePack, with "(hidden)" for each sensitive value. */
 void jobq__payload_redact(const jobq__header *header, jobq_slice body, jobq__buf *out)
 {
     jobq__entry_iterator entries;
@@ -33,8 +29,6 @@ void jobq__payload_redact(const jobq__header *header, jobq_slice body, jobq__buf
     out->failed |= entries.is_out_of_memory;
 }
 
-/* Calls `visit` for each string in the value, except map keys. Stops and returns false as soon as
- * `visit` returns false. */
 static bool visit_strings(const jobq__value *v, int depth, jobq__string_visitor visit,
                           void *context)
 {
@@ -52,8 +46,6 @@ static bool visit_strings(const jobq__value *v, int depth, jobq__string_visitor 
     return true;
 }
 
-/* Calls `visit` for each string in the sensitive values. A framework's job is skipped,
- * because only the framework's adapter can find the values in it. */
 void jobq__payload_visit_sensitive(const jobq__header *header, jobq_slice body,
                                    jobq__string_visitor visit, void *context)
 {

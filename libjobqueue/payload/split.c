@@ -17,7 +17,6 @@
 #include "payload/entries.h"
 #include "util/error.h"
 
-/* Whether the value has an encrypted string at any depth. */
 static bool contains_secret(jobq_slice encoded)
 {
     jobq_token token;
@@ -28,8 +27,7 @@ static bool contains_secret(jobq_slice encoded)
     return false;
 }
 
-/* Appends the iterator's remaining entries to `out`. Their keys and values are not copied.
- * entries->rest is the unread input, so `before` starts at the current entry's key. */
+/* Appends the iterator's remaining entries to `out`. Their keys and values are not copied. */
 static int collect_entries(jobq__entry_iterator *entries, jobq__arena *arena, jobq__entries *out)
 {
     for (jobq_slice before = entries->rest; jobq__entries_next(entries); before = entries->rest) {
@@ -49,9 +47,8 @@ static int collect_entries(jobq__entry_iterator *entries, jobq__arena *arena, jo
     return 0;
 }
 
-/* The iterator `original` serves only to get the payload as MessagePack. It converts a JSON body
- * into a buffer, which is freed on close. The entries must outlive that, so a second iterator,
- * `copied`, reads them from a copy in the arena. */
+/* `original` only converts a JSON body, into a buffer that is freed on close. The entries must
+ * outlive that, so they are read from a copy in the arena. */
 int jobq__payload_split(const jobq__header *header, jobq_slice body, jobq__arena *arena,
                         jobq__entries *out)
 {

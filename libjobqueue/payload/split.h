@@ -12,7 +12,7 @@
 typedef struct {
     const char *name;      /* the key as text, or "0", "1" and so on in a list */
     jobq_slice key, value; /* the key is empty unless the payload is a map */
-    jobq_slice new_value;  /* its pointer is NULL until payload/edit.c sets a replacement */
+    jobq_slice new_value;  /* its pointer is NULL unless the entry was edited */
     bool is_hidden;        /* it was pushed as `sensitive`, or contains an encrypted value */
 } jobq__entry;
 

@@ -2,8 +2,8 @@
  *
  * Reads values from a job's MessagePack payload in place, without copying or validating them.
  *
- * A token is a scalar, or the start of a list or map. A value is a token with everything nested in
- * it. The functions are inline because a worker uses them for every job that it completes.
+ * A value is a token with everything nested in it. The functions are inline because a worker uses
+ * them for every job that it completes.
  */
 #ifndef JOBQ_PAYLOAD_VALUE_H
 #define JOBQ_PAYLOAD_VALUE_H
@@ -34,7 +34,6 @@ static inline bool jobq__token_has_prefix(const jobq_token *token, const char *p
            memcmp(token->as.text.p, prefix, strlen(prefix)) == 0;
 }
 
-/* Writes an integer token to `digits` in decimal, and returns that text. */
 static inline jobq_slice jobq__token_format_integer(const jobq_token *token,
                                                     char digits[JOBQ__INTEGER_TEXT_SIZE])
 {

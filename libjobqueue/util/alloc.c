@@ -11,7 +11,6 @@ static _Thread_local int64_t allocation_count;
 static _Thread_local int64_t failure_countdown; /* 1: the next allocation fails; 0: none does */
 static _Thread_local int fail_sticky; /* the countdown stays at 1, so all later ones fail */
 
-/* Counts an allocation, and returns whether a test wants it to fail. */
 static int count_and_check_failure(void)
 {
     const int is_due = failure_countdown == 1;

@@ -1,11 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Growable byte buffers and arenas.
- *
- * A buffer has `n` bytes at `p`, and room for `cap`. If memory runs out, it sets `failed` and
- * ignores further writes, so the caller needs to check only once, at the end.
- *
- * An arena hands out zeroed memory from a list of chunks, and frees all of it at once.
+ * Growable byte buffers, and arenas that consist of a list of chunks.
  */
 #include "util/buf.h"
 
@@ -150,8 +145,8 @@ void *jobq__arena_alloc(jobq__arena *a, size_t n)
     return p;
 }
 
-/* Makes room for one more element. The capacity is not stored: it doubles from 1, so the array is
- * full exactly when `count` is 0 or a power of two. */
+/* The capacity is not stored: it doubles from 1, so the array is full exactly when `count` is 0 or
+ * a power of two. */
 void *jobq__arena_grow(jobq__arena *a, void *array, size_t count, size_t size)
 {
     void *grown;

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Finds the system's files for the libraries that the self-contained wheel and PHP modules bundle
- * (JOBQ_BUNDLED_CLIENTS). Their built-in paths are Debian's, and other distributions differ.
+ * Where distributions keep the files for which the bundled libraries have Debian's paths.
  */
 #include "util/bundled.h"
 
@@ -16,7 +15,6 @@ static const char *const ca_files[] = {
     NULL,
 };
 
-/* Returns the first path of a NULL-terminated list that access(2) allows, or NULL. */
 static const char *first_accessible(const char *const *paths, int mode)
 {
     for (size_t i = 0; paths[i]; i++)
@@ -25,8 +23,6 @@ static const char *first_accessible(const char *const *paths, int mode)
     return NULL;
 }
 
-/* Returns the file of trusted CA certificates, or NULL. OpenSSL's environment variables take
- * precedence, so there is no file if only SSL_CERT_DIR is set. */
 const char *jobq__system_ca_file(void)
 {
     if (getenv("SSL_CERT_FILE") || getenv("SSL_CERT_DIR"))
@@ -36,8 +32,6 @@ const char *jobq__system_ca_file(void)
 
 #ifdef JOBQ_BUNDLED_CLIENTS
 
-/* Returns the file that the bundled OpenSSL must be given, or NULL. It reads SSL_CERT_FILE
- * itself. */
 const char *jobq__bundled_ca_file(void)
 {
     return getenv("SSL_CERT_FILE") ? NULL : jobq__system_ca_file();

@@ -22,7 +22,6 @@ static const char *skip(const char *p, const char *end, const char *characters)
     return p;
 }
 
-/* *out is in units of `unit_s` seconds. A bare number is taken to be in that unit already. */
 bool jobq__duration_parse(const char *p, size_t n, double unit_s, double *out)
 {
     const char *end = p + n;

@@ -1,13 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Keeps the library usable after fork(), with two sets of pthread_atfork handlers:
- *
- *  - SQLite's connections must not be open during a fork, so its driver registers functions that
- *    suspend and resume them.
- *  - The fork generation is a number that changes in each child. An object that records it can
- *    tell, without a system call, that it was inherited from the parent.
- *
- * Children created by a raw clone() are not detected.
+ * The library's pthread_atfork handlers. An object that records the fork generation can tell,
+ * without a system call, that it was inherited. Children of a raw clone() are not detected.
  */
 #include "util/fork.h"
 
@@ -26,8 +20,6 @@ void jobq__fork_register(void (*suspend)(void), void (*resume)(void))
     pthread_atfork(suspend, resume, resume);
 }
 
-/* Calls `inspect` with the driver's connections suspended, so that it sees only the open files that
- * a forked child would inherit. Returns its result. */
 int jobq__fork_inspect(int (*inspect)(const void *user_data), const void *user_data)
 {
     int rc;

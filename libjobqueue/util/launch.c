@@ -3,8 +3,8 @@
  * Records the command line, environment, directory and descriptors with which this process was
  * started, so that a worker can execute the same command again for a restart or a new child.
  *
- * Applications change these, so constructors record them when the library is loaded. On Linux,
- * /proc has the original environment even if the application has changed variables before then.
+ * On Linux, /proc has the original environment even if the application has changed variables before
+ * then.
  */
 #include "util/launch.h"
 
@@ -145,7 +145,6 @@ static char **to_array(string_list *list)
     return array;
 }
 
-/* Returns the arguments as the executable received them, such as "/usr/bin/php ./worker -v". */
 char **jobq__launch_arguments(void)
 {
     char **argv = arguments.size ? to_array(&arguments) : NULL;
@@ -171,7 +170,6 @@ static size_t count_interpreter_arguments(char *const *argv)
     return 0;
 }
 
-/* Returns the command as the parent gave it, such as "./worker -v", and the path for execvp. */
 char **jobq__launch_command(const char **program_out)
 {
     char **argv = jobq__launch_arguments();
@@ -186,7 +184,6 @@ char **jobq__launch_command(const char **program_out)
     return argv;
 }
 
-/* Returns the original environment, with `entry` ("NAME=value") added or replaced. */
 char **jobq__launch_environment(char *entry)
 {
     const size_t prefix_length = strcspn(entry, "=") + 1;

@@ -10,7 +10,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-/* The arguments that the running executable received. */
+/* The arguments that the running executable received, such as "/usr/bin/php ./worker -v". */
 char **jobq__launch_arguments(void);
 /* The program to execute with those arguments. The result may be stored in `path`. */
 const char *jobq__launch_executable(char *path, size_t size);

@@ -1,12 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Opens and locks files that other code in this process may also lock, such as an SQLite database
- * that the application uses too.
- *
- * Closing any descriptor of a file releases all POSIX locks that the process has on it. A released
- * descriptor therefore stays open in a list of idle ones, until it is reused or the file has no
- * locks. The locks set here are open file description (OFD) locks, which belong to one
- * descriptor and conflict with POSIX locks even within a process.
+ * A released descriptor stays open in a list of idle ones, until it is reused or its file has no
+ * locks.
  */
 #include "util/lock_fd.h"
 
@@ -36,7 +31,6 @@ int jobq__lock_fd_set(int fd, int type, off_t start, off_t length)
     return fcntl(fd, F_OFD_SETLK, &lock);
 }
 
-/* Returns the type of another owner's lock on the range, F_UNLCK if there is none, or -1. */
 int jobq__lock_fd_test(int fd, off_t start, off_t length)
 {
     struct flock lock = {
@@ -69,7 +63,6 @@ void jobq__lock_fd_init(void)
     pthread_atfork(NULL, NULL, close_all_in_child);
 }
 
-/* Removes a descriptor with this file and access mode from the idle list and returns it, or -1. */
 static int take_idle_fd(const char *path, int access_mode)
 {
     struct stat st;

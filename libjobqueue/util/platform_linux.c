@@ -186,8 +186,7 @@ static bool watch_fd(int epoll, int fd)
     return fd >= 0 && epoll_ctl(epoll, EPOLL_CTL_ADD, fd, &event) == 0;
 }
 
-/* Returns an epoll descriptor that is readable when `fd` is, or when the process has exited. The
- * pidfd stays open, because closing it would remove it from the epoll set. */
+/* The pidfd stays open, because closing it would remove it from the epoll set. */
 int jobq__os_readable_or_exit_fd(int fd, pid_t pid)
 {
     const int epoll = epoll_create1(EPOLL_CLOEXEC);

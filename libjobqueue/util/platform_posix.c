@@ -202,8 +202,7 @@ ssize_t jobq__os_random(void *p, size_t n)
     return getentropy(p, n) == 0 ? (ssize_t)n : -1;
 }
 
-/* The timer's helper thread, which signals the target thread when the timer is due. The
- * compare-and-swap keeps it from overwriting a time that jobq__os_timer_set has just stored. */
+/* The compare-and-swap keeps it from overwriting a time that jobq__os_timer_set has just stored. */
 static void *run_timer(void *argument)
 {
     jobq__os_timer *timer = argument;
@@ -290,8 +289,6 @@ void jobq__os_word_wake(_Atomic uint32_t *word)
 
 static pid_t watched_parent;
 
-/* A thread that waits for the parent to exit, and then kills this process. If this process leads a
- * process group, it kills the whole group. */
 static void *watch_parent(void *argument)
 {
     (void)argument;
@@ -395,8 +392,6 @@ int jobq__process_thread_count(void)
     return 0;
 }
 
-/* Imitates the state letters of Linux: NUL if the process does not exist, Z (zombie) for a child
- * that has exited, and S (sleeping) for any other. */
 char jobq__process_state(int id)
 {
     siginfo_t info = {0};

@@ -68,8 +68,7 @@ int jobq__process_thread_count(void)
     return count;
 }
 
-/* Returns the letter that `ps` shows for a process or thread, or NUL if it does not exist. The path
- * below is valid for both kinds of id. */
+/* The path is valid for the id of a process and of a thread. */
 char jobq__process_state(int id)
 {
     char path[64], status[256]; /* "ID (NAME) STATE ..." */
@@ -81,8 +80,6 @@ char jobq__process_state(int id)
     return name_end && name_end[1] ? name_end[2] : '\0';
 }
 
-/* Gives a read-only regular file a position of its own, by opening it again under the same
- * descriptor number. After a fork, parent and child would otherwise share one position. */
 static int reopen_if_read_only(void *user_data, int fd)
 {
     struct stat st;
@@ -107,7 +104,6 @@ void jobq__process_unshare_file_positions(void)
     jobq__process_each_fd(reopen_if_read_only, NULL);
 }
 
-/* Returns the memory of the original arguments, which `ps` shows as the title, or NULL. */
 char *jobq__process_title(size_t *size_out)
 {
     enum { FIELD_COMM = 2, FIELD_ARG_START = 48 }; /* see proc(5); arg_end follows arg_start */
@@ -125,8 +121,6 @@ char *jobq__process_title(size_t *size_out)
     return (char *)start; /* NOLINT(performance-no-int-to-ptr) */
 }
 
-/* Returns the path of the executable. If that file was deleted or replaced, returns the link in
- * /proc, which can still be executed. */
 const char *jobq__process_executable(char *path, size_t size)
 {
     static const char link[] = "/proc/self/exe";
@@ -140,7 +134,6 @@ const char *jobq__process_executable(char *path, size_t size)
 
 #endif
 
-/* The new thread blocks all signals, so that they reach the application's threads. */
 int jobq__thread_start(pthread_t *thread_out, void *(*run)(void *), void *argument)
 {
     sigset_t all, previous;

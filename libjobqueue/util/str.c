@@ -146,7 +146,6 @@ static double bytes_per_unit(const char *unit)
     return 0;
 }
 
-/* Parses a size of at least one byte, such as "5000", "100kB" or "1.5 MiB". */
 bool jobq__str_size(const char *text, int64_t *bytes_out)
 {
     const size_t n = strspn(text, "0123456789.");

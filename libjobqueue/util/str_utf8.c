@@ -28,7 +28,7 @@ static void second_byte_range(unsigned char lead, unsigned char *low, unsigned c
         *high = 0x8f; /* excludes code points above U+10FFFF */
 }
 
-/* Returns the length in bytes of the character at `p`, or 0 if it is not valid UTF-8. */
+/* Follows Unicode 15, section 3.9. */
 size_t jobq__utf8_step(const char *p, size_t n)
 {
     const unsigned char *s = (const unsigned char *)p;
@@ -85,8 +85,7 @@ bool jobq__utf8_valid(const char *p, size_t n)
     return true;
 }
 
-/* Returns the length of the longest prefix of at most `max` bytes that does not split a character.
- * If no character starts within four bytes of `max`, the text is invalid and is cut at `max`. */
+/* If no character starts within four bytes of `max`, the text is invalid and is cut at `max`. */
 size_t jobq__utf8_truncate(const char *p, size_t n, size_t max)
 {
     size_t cut = max;
@@ -98,8 +97,6 @@ size_t jobq__utf8_truncate(const char *p, size_t n, size_t max)
     return is_continuation((unsigned char)p[cut]) ? max : cut;
 }
 
-/* Copies as much text as fits, for display. A control character becomes a space, and an invalid
- * byte becomes "?". Returns the length of the copy. */
 size_t jobq__str_one_line(char *out, size_t size, const char *p, size_t n)
 {
     size_t used = 0;
@@ -126,8 +123,6 @@ size_t jobq__str_one_line(char *out, size_t size, const char *p, size_t n)
     return used;
 }
 
-/* Copies as much text as fits, for storage. Invalid bytes, and ASCII control characters other than
- * newline and tab, become "\xNN". Returns the length of the copy. */
 size_t jobq__str_escape(char *out, size_t size, const char *p, size_t n, size_t *consumed_out)
 {
     enum { ESCAPE_LENGTH = 4 };

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Measures the CPU time and peak memory of each attempt of a job, by calling getrusage before and
- * after it. The kernel keeps only one peak resident size per process, so each reading resets it.
+ * Calls getrusage before and after each attempt. The kernel keeps only one peak resident size per
+ * process, so each reading resets it.
  *
  * To keep very short jobs cheap, the kernel is asked at most once per millisecond. The meter holds
  * the last reading. In a result, which is {CPU time, peak memory}, 0 means unknown.
@@ -69,8 +69,6 @@ jobq_usage jobq__usage_end(jobq__usage_meter *meter, int64_t now_us)
     return subtract_start(meter, read_and_reset_peak(meter, now_us));
 }
 
-/* Returns the usage of an attempt whose process died. Its parent calls this with the result of
- * wait4. */
 jobq_usage jobq__usage_at_exit(const jobq__usage_meter *meter, const struct rusage *total)
 {
     /* wait4 reports the greatest peak among the process and all its past subprocesses. That belongs

@@ -39,7 +39,6 @@ static character_class classify(uint32_t code_point)
     return SEPARATOR;
 }
 
-/* Classifies the character that begins at `p`. */
 static character_class classify_at(const searched_text *text, const char *p)
 {
     const size_t n = p < text->end ? jobq__utf8_step(p, (size_t)(text->end - p)) : 0;
@@ -53,7 +52,6 @@ static character_class classify_at(const searched_text *text, const char *p)
     return classify(code_point);
 }
 
-/* Classifies the character that ends just before `p`. */
 static character_class classify_before(const searched_text *text, const char *p)
 {
     for (size_t n = 1; n <= 4 && n <= (size_t)(p - text->start); n++)
@@ -90,7 +88,6 @@ static bool begins_inside_word(const searched_text *text, const char *p)
     return classify_before(text, p) == first;
 }
 
-/* Whether a match that ends just before `p` would end in the middle of a word. */
 static bool ends_inside_word(const searched_text *text, const char *p)
 {
     const character_class last = classify_before(text, p);
