@@ -53,8 +53,6 @@ extern const struct jobq__type_info {
     const char *expected;     /* describes those kinds */
 } jobq__type_info[JOBQ__TYPES];
 const jobq__option *jobq__conf_find_option(const char *snake);
-/* Returns the option that `conf` accepts under this name, or sets the error and returns NULL. */
-const jobq__option *jobq__conf_require_option(jobq_conf *conf, const char *name);
 /* Returns NULL if the option accepts the value's type, or else describes the expected type. */
 const char *jobq__option_expects(const jobq__option *o, const jobq_token *value);
 
@@ -70,13 +68,5 @@ int jobq__option_copy(const jobq__option *o, jobq__settings *to, jobq__arena *st
                       const jobq__settings *from);
 /* Restores the default value. No arena is needed because defaults contain no strings. */
 void jobq__option_restore(const jobq__option *o, jobq__settings *s, const jobq__settings *defaults);
-
-/* Notes that the option was given explicitly, so that merging copies it and a reset restores it. */
-static inline void jobq__conf_mark_set(jobq_conf *conf, const jobq__option *option)
-{
-    if (!conf->is_set[option->offset])
-        conf->set_rows[conf->set_count++] = (uint8_t)(option - jobq__options);
-    conf->is_set[option->offset] = 1;
-}
 
 #endif
