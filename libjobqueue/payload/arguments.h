@@ -38,15 +38,12 @@ typedef bool (*jobq__argument_visitor)(void *context, const jobq__argument *argu
 int jobq__arguments_visit(const jobq__header *header, jobq_slice body, jobq__argument_visitor visit,
                           void *context);
 
-/* Appends the time in UTC, so that an instant has one spelling. */
-void jobq__argument_format_time(jobq__buf *out, const jobq_timestamp *time);
-
 /* Replaces the contents of `out` with a MessagePack body whose "$arguments" are flattened and
  * formatted, and have their strings cut. Lists stay whole, because filters have no other source.
  * Returns false if the body is to be stored as it is. */
 bool jobq__arguments_normalize(jobq_slice body, jobq__buf *out);
 
-/* ---- selecting jobs by an argument (argument_selector.c) ------------------------------------- */
+/* ---- selecting jobs by an argument ----------------------------------------------------------- */
 
 /* Checks that a selector has the form "NAME=VALUE", such as "order=42". Returns 0 or
  * JOBQ_EINVAL. */
@@ -71,7 +68,7 @@ bool jobq__arguments_encode(const jobq__header *header, jobq_slice body, size_t 
  * elements. */
 bool jobq__arguments_need_payload(jobq_slice map, const char *selector);
 
-/* ---- hiding sensitive values (sensitive.c) --------------------------------------------------- */
+/* ---- hiding sensitive values ----------------------------------------------------------------- */
 
 /* Appends the payload as MessagePack, with the string "(hidden)" for each sensitive value. */
 void jobq__payload_redact(const jobq__header *header, jobq_slice body, jobq__buf *out);

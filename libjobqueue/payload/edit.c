@@ -12,10 +12,13 @@
 
 #include <string.h>
 
-#include "payload/edit_value.h"
+#include "payload/entries.h"
+#include "payload/json_text.h"
 #include "payload/packer.h"
 #include "payload/reader.h"
+#include "payload/value.h"
 #include "util/error.h"
+#include "util/str.h"
 
 #define EDITS_KEY "$edits"
 
@@ -23,6 +26,167 @@ enum { MAX_JSON_EDIT_BYTES = 4096 };
 enum { ARGUMENTS_ENTRY = 0 }; /* the index of "$arguments" in an envelope */
 
 static const jobq__header msgpack_header = {.format = JOBQ_FORMAT_MSGPACK};
+
+/* ---- splitting a payload --------------------------------------------------------------------- */
+
+static bool contains_secret(jobq_slice encoded)
+{
+    jobq_token token;
+
+    while (jobq__msgpack_take(&encoded, &token))
+        if (jobq__token_is_secret(&token))
+            return true;
+    return false;
+}
+
+/* Appends the iterator's remaining entries to `out`. Their keys and values are not copied. */
+static int collect_entries(jobq__entry_iterator *entries, jobq__arena *arena, jobq__entries *out)
+{
+    for (jobq_slice before = entries->rest; jobq__entries_next(entries); before = entries->rest) {
+        const jobq__entry entry = {
+            .name = jobq__arena_copy(arena, entries->name.p, entries->name.n),
+            .key = jobq__entries_encoded_key(entries, before),
+            .value = entries->value.encoded,
+            .is_hidden = jobq__entries_is_sensitive(entries, entries->name) ||
+                         contains_secret(entries->value.encoded),
+        };
+
+        out->items = jobq__arena_grow(arena, out->items, out->count, sizeof(entry));
+        if (!entry.name || !out->items)
+            return jobq__error_nomem();
+        out->items[out->count++] = entry;
+    }
+    return 0;
+}
+
+/* Copies all top-level entries into the arena.
+ *
+ * `original` only converts a JSON body, into a buffer that is freed on close. The entries must
+ * outlive that, so they are read from a copy in the arena. */
+static int split_payload(const jobq__header *header, jobq_slice body, jobq__arena *arena,
+                         jobq__entries *out)
+{
+    jobq__entry_iterator original;
+    const jobq_slice msgpack = jobq__entries_open(&original, header, body);
+    const jobq_slice copy = jobq__arena_slice(arena, msgpack.p, msgpack.n);
+    jobq__entry_iterator copied = {.sensitive = original.sensitive};
+
+    jobq__entries_close(&original);
+    if (!copy.p || original.is_out_of_memory)
+        return jobq__error_nomem();
+
+    jobq__entries_begin(&copied, copy); /* consumes the bytes that become `start` */
+    *out = (jobq__entries){.start = {copy.p, copy.n - copied.rest.n}};
+    return collect_entries(&copied, arena, out);
+}
+
+/* ---- parsing a new value --------------------------------------------------------------------- */
+
+/* Parses `text` as a value of this kind and writes it. Returns false if it is not such a value.
+ * JOBQ_NIL has no type to keep, so it accepts any JSON, and other text as a string. */
+static bool write_as_kind(jobq_writer *writer, jobq_kind kind, const char *text)
+{
+    const size_t n = strlen(text);
+    const bool is_json = jobq_payload_check(JOBQ_FORMAT_JSON, text, n) == 0;
+    jobq_timestamp time;
+    double number;
+    bool looks_like_kind = true;
+
+    if (kind == JOBQ_STR || (kind == JOBQ_NIL && !is_json))
+        return jobq_writer_str(writer, text, n) == 0;
+    switch (kind) {
+    case JOBQ_BYTES:
+        return jobq_writer_bytes(writer, text, n) == 0;
+    case JOBQ_TIME:
+        return jobq__rfc3339_parse(text, n, &time) && jobq_writer_time(writer, &time) == 0;
+    case JOBQ_DOUBLE:
+        return jobq__str_double(text, n, &number) && jobq_writer_double(writer, number) == 0;
+    case JOBQ_BOOL:
+        looks_like_kind = text[0] == 't' || text[0] == 'f';
+        break;
+    case JOBQ_LIST:
+    case JOBQ_MAP: /* either is accepted, because PHP's empty array can stand for both */
+        looks_like_kind = text[0] == '[' || text[0] == '{';
+        break;
+    default: /* nil or an integer */
+        looks_like_kind = kind == JOBQ_NIL || strspn(text, "-0123456789") == n;
+    }
+
+    /* The remaining kinds are parsed as JSON, which by itself would accept any type. */
+    return looks_like_kind && jobq_payload_from_json(writer, text, n) == 0;
+}
+
+/* Writes `text` with the type of the entry's current value. A wrapper that notes a Python type,
+ * such as {"$py:uuid": ...}, is kept. */
+static int write_with_same_type(jobq_writer *writer, const jobq__entry *entry, const char *text)
+{
+    static const char *const kinds[] = {
+        [JOBQ_NIL] = "UTF-8",         [JOBQ_BOOL] = "true or false",
+        [JOBQ_INT] = "an integer",    [JOBQ_UINT] = "an integer",
+        [JOBQ_DOUBLE] = "a number",   [JOBQ_STR] = "UTF-8",
+        [JOBQ_BYTES] = "bytes",       [JOBQ_LIST] = "a JSON array",
+        [JOBQ_MAP] = "a JSON object", [JOBQ_TIME] = "a time such as 2026-11-30T10:00:00Z"};
+    jobq_slice rest = entry->value;
+    jobq_token old = {0}, tag;
+
+    jobq__msgpack_take(&rest, &old);
+    if (old.kind == JOBQ_MAP && old.as.count == 1 && jobq__msgpack_take(&rest, &tag) &&
+        jobq__is_python_tag(&tag)) {
+        jobq_writer_map(writer, 1);
+        jobq_writer_str(writer, tag.as.text.p, tag.as.text.n);
+        jobq__msgpack_take(&rest, &old);
+    }
+    if (write_as_kind(writer, old.kind, text))
+        return 0;
+    return jobq__error_set(JOBQ_EINVAL,
+                           "\"%s\" must be %s, got \"%.128s\"; use %s:=JSON to change its type",
+                           entry->name, kinds[old.kind], text, entry->name);
+}
+
+static int check_json(const char *name, const char *json, size_t n)
+{
+    struct jobq_error cause;
+    const int rc = jobq_payload_check(JOBQ_FORMAT_JSON, json, n);
+
+    if (rc != JOBQ_EPAYLOAD)
+        return rc;
+    jobq__error_save(&cause);
+    return jobq__error_set(JOBQ_EINVAL, "\"%s\" must be JSON: %s", name, cause.message);
+}
+
+static int write_json(jobq_writer *writer, const char *name, const char *json)
+{
+    const int rc = check_json(name, json, strlen(json));
+
+    return rc < 0 ? rc : jobq_payload_from_json(writer, json, strlen(json));
+}
+
+/* Sets entry->new_value, which is allocated in the arena. If `is_json`, the text may be any JSON.
+ * Otherwise it must be a value of the entry's current type. */
+static int set_value(jobq__arena *arena, jobq__entry *entry, const char *text, bool is_json)
+{
+    jobq_writer *writer = jobq_writer_new(SIZE_MAX);
+    jobq_slice value = {0};
+    int rc;
+
+    if (!writer)
+        return jobq__error_nomem();
+    if (is_json)
+        rc = write_json(writer, entry->name, text);
+    else
+        rc = write_with_same_type(writer, entry, text);
+    if (rc >= 0)
+        rc = jobq_writer_finish(writer, &value.p, &value.n);
+    if (rc == 0) {
+        entry->new_value = jobq__arena_slice(arena, value.p, value.n);
+        if (!entry->new_value.p)
+            rc = jobq__error_nomem();
+    }
+    jobq_writer_free(writer);
+    return rc;
+}
+
+/* ---- the editor ------------------------------------------------------------------------------ */
 
 static jobq__entry *find_entry(const jobq__entries *entries, const char *name)
 {
@@ -106,7 +270,7 @@ static jobq__entry *require_visible_argument(const jobq__editor *editor, const c
 
 static int split_envelope(jobq__editor *editor, const jobq__header *header, jobq_slice body)
 {
-    const int rc = jobq__payload_split(header, body, editor->arena, &editor->envelope);
+    const int rc = split_payload(header, body, editor->arena, &editor->envelope);
 
     if (rc < 0)
         return rc;
@@ -115,8 +279,8 @@ static int split_envelope(jobq__editor *editor, const jobq__header *header, jobq
         return jobq__error_set(JOBQ_EUNSUPPORTED,
                                "its arguments are not plain data, but serialized by its "
                                "framework; dispatch a new job from the application");
-    return jobq__payload_split(&msgpack_header, editor->envelope.items[ARGUMENTS_ENTRY].value,
-                               editor->arena, &editor->arguments);
+    return split_payload(&msgpack_header, editor->envelope.items[ARGUMENTS_ENTRY].value,
+                         editor->arena, &editor->arguments);
 }
 
 int jobq__editor_open(jobq__editor *editor, jobq__arena *arena, const jobq__header *header,
@@ -128,7 +292,7 @@ int jobq__editor_open(jobq__editor *editor, jobq__arena *arena, const jobq__head
     if (jobq__payload_has_envelope(header, body))
         rc = split_envelope(editor, header, body);
     else
-        rc = jobq__payload_split(header, body, arena, &editor->arguments);
+        rc = split_payload(header, body, arena, &editor->arguments);
     if (rc < 0)
         return rc;
 
@@ -152,7 +316,7 @@ int jobq__editor_assign(jobq__editor *editor, const char *assignment)
     if (!assignment[equals_at])
         return jobq__error_set(JOBQ_EINVAL, "expected NAME=VALUE, got \"%.128s\"", assignment);
     entry = require_visible_argument(editor, name);
-    return entry ? jobq__edit_set_value(editor->arena, entry, assignment + equals_at + 1, is_json)
+    return entry ? set_value(editor->arena, entry, assignment + equals_at + 1, is_json)
                  : jobq__error_code();
 }
 
@@ -160,11 +324,11 @@ int jobq__editor_apply_json(jobq__editor *editor, jobq_slice json)
 {
     const jobq__header json_header = {.format = JOBQ_FORMAT_JSON};
     jobq__entries given;
-    int rc = jobq__edit_check_json("arguments", json.p, json.n);
+    int rc = check_json("arguments", json.p, json.n);
 
     if (rc < 0)
         return rc;
-    rc = jobq__payload_split(&json_header, json, editor->arena, &given);
+    rc = split_payload(&json_header, json, editor->arena, &given);
     if (rc < 0)
         return rc;
     for (size_t i = 0; i < given.count; i++) {
@@ -233,7 +397,7 @@ static int update_edits(jobq__editor *editor)
     jobq__entry *edits = find_entry(&editor->envelope, EDITS_KEY);
     jobq__entries earlier;
     jobq__map_builder map = {0};
-    const int rc = jobq__payload_split(&msgpack_header, edits->value, editor->arena, &earlier);
+    const int rc = split_payload(&msgpack_header, edits->value, editor->arena, &earlier);
 
     if (rc < 0)
         return rc;

@@ -9,7 +9,21 @@
 #define JOBQ_PAYLOAD_EDIT_H
 
 #include "payload/arguments.h"
-#include "payload/split.h"
+#include "payload/header.h"
+
+/* A top-level entry of a payload. The slices are MessagePack. */
+typedef struct {
+    const char *name;      /* the key as text, or "0", "1" and so on in a list */
+    jobq_slice key, value; /* the key is empty unless the payload is a map */
+    jobq_slice new_value;  /* its pointer is NULL unless the entry was edited */
+    bool is_hidden;        /* it was pushed as `sensitive`, or contains an encrypted value */
+} jobq__entry;
+
+typedef struct {
+    jobq_slice start; /* the bytes before the first entry, which open the map or list */
+    jobq__entry *items;
+    size_t count;
+} jobq__entries;
 
 typedef struct {
     jobq__arena *arena; /* owns everything */

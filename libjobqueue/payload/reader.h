@@ -57,8 +57,6 @@ struct jobq_reader {
     jobq__frame frames[JOBQ_MAX_DEPTH + 1];
 };
 
-/* ---- reading a payload ----------------------------------------------------------------------- */
-
 /* Prepares a reader that the caller has allocated. jobq_reader_open then gives it an input. */
 void jobq__reader_init(jobq_reader *r);
 void jobq__reader_fini(jobq_reader *r);
@@ -81,30 +79,5 @@ static inline size_t jobq__token_children(const jobq_token *t)
 /* Takes one MessagePack token off *input, and returns false if there is none. This is safe for any
  * input and faster than a reader, because it checks neither UTF-8 nor the structure. */
 bool jobq__msgpack_take(jobq_slice *input, jobq_token *token);
-
-/* ---- for the parsers of the two formats ------------------------------------------------------ */
-
-/* Puts the reader into the error state and returns the code. An earlier error is kept. */
-int jobq__reader_fail(jobq_reader *r, jobq_problem problem, size_t at, const char *message);
-int jobq__reader_nomem(jobq_reader *r);
-
-/* Pushes a frame for a list of `count` values or a map of `count` pairs. Returns 0, or an error
- * code if it is nested too deeply or cannot fit into the rest of the input. */
-int jobq__reader_enter(jobq_reader *r, int kind, uint64_t count, size_t at);
-void jobq__reader_leave(jobq_reader *r);
-
-static inline bool jobq__frame_wants_key(const jobq__frame *f)
-{
-    return f->kind != JOBQ__FRAME_LIST && !(f->left & 1);
-}
-
-/* Accepts the token as a key of the innermost map. Returns 0, or an error code if it is a
- * duplicate, or is neither a string nor an integer.
- *
- * A string key is remembered by its position instead of being copied. `offset` refers to the input
- * if `base` is JOBQ__KEY_INPUT, and to r->decoded_keys if it is JOBQ__KEY_DECODED. */
-int jobq__reader_key(jobq_reader *r, jobq_token *key, int base, size_t offset, size_t at);
-
-int jobq__json_next(jobq_reader *r, jobq_token *token);
 
 #endif

@@ -71,7 +71,7 @@ RECORD_EDITS = [
         rf'\1 jobq__record_extend(out, start, (jobq_slice){{"{FIELD}", {len(FIELD)}}});',
     ),
     (  # every job header
-        "payload/header_write.c",
+        "payload/header.c",
         r"(int jobq__header_write\(.*\)\n\{)",
         r"\1 jobq__header next = *h; h = &next; next.unknown_count = 1;"
         r' next.unknown = (jobq_slice){"\\xa4next\\xc3", 6};',
