@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * File descriptor helpers: wakeup pipes, polling, identity checks and reading small files.
+ * File descriptor helpers: wakeup pipes, polling and identity checks.
  */
 #include "util/fd.h"
 
@@ -93,14 +93,4 @@ bool jobq__fd_is(int fd, const jobq__fd_identity *identity)
 
     return jobq__fd_identify(fd, &current) && current.device == identity->device &&
            current.inode == identity->inode;
-}
-
-void jobq__read_file(const char *path, char *out, size_t size)
-{
-    const int fd = open(path, O_RDONLY | O_CLOEXEC);
-    const ssize_t n = fd < 0 ? 0 : read(fd, out, size - 1);
-
-    if (fd >= 0)
-        close(fd);
-    out[n > 0 ? n : 0] = '\0';
 }

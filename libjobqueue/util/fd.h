@@ -18,8 +18,6 @@ void jobq__fd_drain(int fd);
 /* Returns 1 if readable, 0 on timeout, or -1 with errno set (including EINTR). A negative timeout
  * waits indefinitely; others are capped at one hour. */
 int jobq__fd_wait(int fd, int64_t timeout_ms);
-/* Reads the start of a file as a string, which is empty on error. */
-void jobq__read_file(const char *path, char *out, size_t size);
 bool jobq__is_directory(const char *path);
 /* Identifies an open file, to detect that a handler closed a descriptor and reused its number. */
 typedef struct {

@@ -157,6 +157,8 @@ enum { JOBQ__EXIT_STATUS_UNKNOWN = INT32_MIN };
 bool jobq__os_on_exit(void (*handler)(int status));
 
 bool jobq__os_stdout_is_unbuffered(void);
+/* Reads the start of a file as a string, which is empty on error. */
+void jobq__read_file(const char *path, char *out, size_t size);
 /* Like memchr(), but finds the last occurrence. */
 void *jobq__memrchr(const void *p, int byte, size_t n);
 

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 #ifdef __linux__
 #include <stdio_ext.h>
 #endif
@@ -51,6 +52,16 @@ bool jobq__os_stdout_is_unbuffered(void)
 #else
     return false;
 #endif
+}
+
+void jobq__read_file(const char *path, char *out, size_t size)
+{
+    const int fd = open(path, O_RDONLY | O_CLOEXEC);
+    const ssize_t n = fd < 0 ? 0 : read(fd, out, size - 1);
+
+    if (fd >= 0)
+        close(fd);
+    out[n > 0 ? n : 0] = '\0';
 }
 
 void *jobq__memrchr(const void *p, int byte, size_t n)

@@ -25,8 +25,6 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
-#include "util/fd.h"
-
 #ifndef sigev_notify_thread_id
 #define sigev_notify_thread_id _sigev_un._tid /* older headers lack the name */
 #endif

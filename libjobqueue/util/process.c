@@ -15,7 +15,6 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "util/fd.h"
 #include "util/platform.h"
 
 #if JOBQ__LINUX

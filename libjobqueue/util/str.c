@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Parses and formats numbers, and searches strings, independently of the application's locale. The
- * rest of str.h is implemented in str_utf8.c and str_suggest.c.
+ * String helpers that do not depend on the application's locale.
  */
 #include "util/str.h"
 
@@ -13,9 +12,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #if defined(__APPLE__) || defined(__FreeBSD__)
 #include <xlocale.h>
 #endif
+
+/* ---- numbers and searching ------------------------------------------------------------------- */
 
 int jobq__hex_digit(char c)
 {
@@ -197,4 +199,261 @@ bool jobq__path_is_within(const char *path, const char *directory)
     const size_t n = strlen(directory);
 
     return strncmp(path, directory, n) == 0 && (path[n] == '/' || path[n] == '\0');
+}
+
+/* ---- UTF-8 ----------------------------------------------------------------------------------- */
+
+static bool is_continuation(unsigned char c)
+{
+    return (c & 0xc0) == 0x80;
+}
+
+static void second_byte_range(unsigned char lead, unsigned char *low, unsigned char *high)
+{
+    *low = 0x80;
+    *high = 0xbf;
+    if (lead == 0xe0)
+        *low = 0xa0; /* excludes overlong forms */
+    else if (lead == 0xf0)
+        *low = 0x90; /* excludes overlong forms */
+    else if (lead == 0xed)
+        *high = 0x9f; /* excludes surrogates */
+    else if (lead == 0xf4)
+        *high = 0x8f; /* excludes code points above U+10FFFF */
+}
+
+/* Follows Unicode 15, section 3.9. */
+size_t jobq__utf8_step(const char *p, size_t n)
+{
+    const unsigned char *s = (const unsigned char *)p;
+    unsigned char low, high;
+    size_t len;
+
+    if (n == 0)
+        return 0;
+    if (s[0] < 0x80)
+        return 1;
+    if (s[0] < 0xc2 || s[0] > 0xf4) /* not the first byte of a character */
+        return 0;
+    if (s[0] < 0xe0)
+        len = 2;
+    else
+        len = s[0] < 0xf0 ? 3 : 4;
+    if (n < len)
+        return 0;
+    second_byte_range(s[0], &low, &high);
+    if (s[1] < low || s[1] > high)
+        return 0;
+    for (size_t i = 2; i < len; i++)
+        if (!is_continuation(s[i]))
+            return 0;
+    return len;
+}
+
+static bool next_8_are_ascii(const char *p, size_t n)
+{
+    uint64_t eight;
+
+    if (n < sizeof(eight))
+        return false;
+    memcpy(&eight, p, sizeof(eight));
+    return !(eight & UINT64_C(0x8080808080808080));
+}
+
+bool jobq__utf8_valid(const char *p, size_t n)
+{
+    size_t i = 0;
+
+    /* Most text is all ASCII, so skip that first: eight bytes at a time, and then one by one. */
+    while (i < n && next_8_are_ascii(p + i, n - i))
+        i += 8;
+    while (i < n && (unsigned char)p[i] < 0x80)
+        i++;
+    while (i < n) {
+        size_t step = next_8_are_ascii(p + i, n - i) ? 8 : jobq__utf8_step(p + i, n - i);
+
+        if (step == 0)
+            return false;
+        i += step;
+    }
+    return true;
+}
+
+/* If no character starts within four bytes of `max`, the text is invalid and is cut at `max`. */
+size_t jobq__utf8_truncate(const char *p, size_t n, size_t max)
+{
+    size_t cut = max;
+
+    if (n <= max)
+        return n;
+    while (cut > 0 && is_continuation((unsigned char)p[cut]) && max - cut < 4)
+        cut--;
+    return is_continuation((unsigned char)p[cut]) ? max : cut;
+}
+
+size_t jobq__str_one_line(char *out, size_t size, const char *p, size_t n)
+{
+    size_t used = 0;
+
+    for (size_t i = 0; i < n;) {
+        size_t step = jobq__utf8_step(p + i, n - i);
+        unsigned char c = (unsigned char)p[i];
+
+        if (used + (step ? step : 1) >= size)
+            break;
+        if (step == 0)
+            out[used++] = '?';
+        else if (step == 1)
+            out[used++] = c < 0x20 || c == 0x7f ? ' ' : (char)c;
+        else if (step == 2 && c == 0xc2 && (unsigned char)p[i + 1] < 0xa0)
+            out[used++] = ' '; /* U+0080 to U+009F are control characters too */
+        else
+            for (size_t k = 0; k < step; k++)
+                out[used++] = p[i + k];
+        i += step ? step : 1;
+    }
+    if (size)
+        out[used] = '\0';
+    return used;
+}
+
+size_t jobq__str_escape(char *out, size_t size, const char *p, size_t n, size_t *consumed_out)
+{
+    enum { ESCAPE_LENGTH = 4 };
+    size_t used = 0, i = 0;
+
+    while (i < n) {
+        size_t step = jobq__utf8_step(p + i, n - i);
+        unsigned char c = (unsigned char)p[i];
+        bool is_safe =
+            step > 1 || (step == 1 && ((c >= 0x20 && c != 0x7f) || c == '\n' || c == '\t'));
+
+        if (used + (is_safe ? step : ESCAPE_LENGTH) >= size)
+            break;
+        if (is_safe) {
+            memcpy(out + used, p + i, step);
+            used += step;
+            i += step;
+        } else {
+            snprintf(out + used, ESCAPE_LENGTH + 1, "\\x%02x", c);
+            used += ESCAPE_LENGTH;
+            i++;
+        }
+    }
+    if (size)
+        out[used] = '\0';
+    *consumed_out = i;
+    return used;
+}
+
+/* ---- spelling suggestions -------------------------------------------------------------------- */
+
+static bool same_letter(char a, char b)
+{
+    return strncasecmp(&a, &b, 1) == 0;
+}
+
+static size_t smaller(size_t a, size_t b)
+{
+    return a < b ? a : b;
+}
+
+/* Computes cell (i, j) of edit_distance's matrix: the cost of turning the first i letters of `a`
+ * into the first j letters of `b`. `row`, `above` and `two_above` are rows i, i - 1 and i - 2. */
+static size_t min_edit_cost(const char *a, size_t i, const char *b, size_t j, const size_t *row,
+                            const size_t *above, const size_t *two_above)
+{
+    const size_t mismatch_cost = i == 1 && j == 1 ? 2 : 1;
+    const size_t change = same_letter(a[i - 1], b[j - 1]) ? 0 : mismatch_cost;
+    size_t best = above[j - 1] + change;
+
+    best = smaller(best, above[j] + 1);   /* deletion */
+    best = smaller(best, row[j - 1] + 1); /* insertion */
+    if (i > 1 && j > 1 && same_letter(a[i - 1], b[j - 2]) && same_letter(a[i - 2], b[j - 1]))
+        best = smaller(best, two_above[j - 2] + 1); /* transposition */
+    return best;
+}
+
+/* Case-insensitive Damerau-Levenshtein distance. The first letter is rarely mistyped ("stop" should
+ * not suggest "top"), so editing it costs 2, except in a transposition. */
+static size_t edit_distance(const char *a, const char *b)
+{
+    enum { MAX = 40 };
+    size_t rows[3][MAX + 1], na = strlen(a), nb = strlen(b);
+
+    if (na > MAX || nb > MAX)
+        return MAX;
+    /* Row 0 and column 0 insert or delete every letter, with 1 extra for the first. */
+    for (size_t j = 0; j <= nb; j++)
+        rows[0][j] = j + (j > 0);
+    for (size_t i = 1; i <= na; i++) {
+        size_t *row = rows[i % 3], *above = rows[(i + 2) % 3], *two_above = rows[(i + 1) % 3];
+
+        row[0] = i + 1;
+        for (size_t j = 1; j <= nb; j++)
+            row[j] = min_edit_cost(a, i, b, j, row, above, two_above);
+    }
+    return rows[na % 3][nb];
+}
+
+/* Matches an abbreviation ("vers" for "version"), or the candidate followed by another word
+ * ("timeoutSeconds" for "timeout"). */
+static bool matches_prefix(const char *name, const char *candidate)
+{
+    const size_t n = strlen(name), m = strlen(candidate);
+
+    if (n <= m)
+        return n >= 3 && strncasecmp(name, candidate, n) == 0;
+    return m >= 4 && strncasecmp(name, candidate, m) == 0 &&
+           (strchr("_-.:", name[m]) || (name[m] >= 'A' && name[m] <= 'Z'));
+}
+
+/* Returns the greatest edit distance at which the candidate is still suggested: one per three
+ * letters. A name of four or five letters gets two if it starts like a longer candidate ("trys" for
+ * "tries"). */
+static size_t max_edits(const char *name, const char *candidate)
+{
+    const size_t n = strlen(name);
+
+    if (n >= 6)
+        return n / 3;
+    return n >= 4 && n < strlen(candidate) && strncasecmp(name, candidate, 2) == 0 ? 2 : 1;
+}
+
+const char *jobq__str_nearest(const char *name, const char *(*next)(void *user_data, size_t i),
+                              void *user_data)
+{
+    const char *best = NULL, *prefix_match = NULL, *candidate;
+    size_t best_distance = SIZE_MAX, matches = 0;
+
+    for (size_t i = 0; (candidate = next(user_data, i)) != NULL; i++) {
+        size_t d = edit_distance(name, candidate);
+
+        if (d < best_distance && d <= max_edits(name, candidate)) {
+            best_distance = d;
+            best = candidate;
+        }
+        if (matches_prefix(name, candidate)) {
+            prefix_match = candidate;
+            matches++;
+        }
+    }
+    return matches == 1 ? prefix_match : best; /* ignore ambiguous prefixes such as "max" */
+}
+
+void jobq__str_list(char *out, size_t size, const char *(*next)(void *user_data, size_t i),
+                    void *user_data)
+{
+    const char *name;
+    size_t used = 0;
+
+    out[0] = '\0';
+    for (size_t i = 0; (name = next(user_data, i)) != NULL; i++) {
+        const size_t n = strlen(name) + (used ? 2 : 0);
+
+        if (used + n >= size)
+            return;
+        snprintf(out + used, size - used, "%s%s", used ? ", " : "", name);
+        used += n;
+    }
 }
