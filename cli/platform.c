@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * The program's Linux system calls and their POSIX fallbacks. The program uses only the library's
- * public interface, so it cannot share libjobqueue/util/platform.h.
+ * public interface, so it cannot share libjobqueue/util/os/platform.h.
  */
 #include <errno.h>
 #include <fcntl.h>

@@ -12,7 +12,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "util/platform.h"
+#include "util/os/platform.h"
 
 /* Disables line buffering and echo. Ctrl-C is read as a key, so that the terminal is always
  * restored on exit. */

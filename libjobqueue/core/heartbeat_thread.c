@@ -19,9 +19,9 @@
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
-#include "util/fork.h"
-#include "util/platform.h"
-#include "util/process.h"
+#include "util/os/fork.h"
+#include "util/os/platform.h"
+#include "util/os/process.h"
 
 enum { RENEWALS_PER_LEASE = 3, RETRY_MS = 1000, NS_PER_MS = 1000000, NS_PER_S = 1000000000 };
 

@@ -13,7 +13,7 @@
 
 #include "util/alloc.h"
 #include "util/clock.h"
-#include "util/fork.h"
+#include "util/os/fork.h"
 
 enum {
     MINUTE_MS = 60000,

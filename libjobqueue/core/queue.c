@@ -12,7 +12,7 @@
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
-#include "util/fork.h"
+#include "util/os/fork.h"
 
 /* ---- creating -------------------------------------------------------------------------------- */
 

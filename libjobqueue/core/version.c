@@ -4,7 +4,7 @@
  */
 #include <jobqueue/sys/binding.h>
 
-#include "util/fork.h"
+#include "util/os/fork.h"
 #include "util/str.h"
 
 const char *jobq_version(void)

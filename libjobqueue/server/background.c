@@ -26,7 +26,7 @@
 
 #include "server/api.h"
 #include "server/sampler.h"
-#include "util/process.h"
+#include "util/os/process.h"
 
 enum {
     POLL_NS = 2000000,

@@ -21,7 +21,7 @@
 
 #include "server/refresh.h"
 #include "util/clock.h"
-#include "util/process.h"
+#include "util/os/process.h"
 
 enum {
     REFRESH_INTERVAL_MS = 2000,

@@ -7,7 +7,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "util/platform.h"
+#include "util/os/platform.h"
 
 static int64_t shift_wall_ms, shift_mono_ms;
 enum { WALL, MONOTONIC, BOOT, CLOCKS };

@@ -6,8 +6,8 @@
 
 #include <string.h>
 
-#include "util/fork.h"
-#include "util/platform.h"
+#include "util/os/fork.h"
+#include "util/os/platform.h"
 
 static _Thread_local struct {
     unsigned char bytes[256];

@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #include "util/error.h"
-#include "util/platform.h"
+#include "util/os/platform.h"
 #include "worker/common/signals.h"
 #include "worker/inline/inline.h"
 #include "worker/prepare.h"

@@ -9,7 +9,7 @@
 
 #include "util/alloc.h"
 #include "util/error.h"
-#include "util/fork.h"
+#include "util/os/fork.h"
 #include "worker/common/handlers.h"
 #include "worker/common/hook_run.h"
 #include "worker/log/sink.h"

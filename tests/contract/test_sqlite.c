@@ -34,7 +34,7 @@
 
 #include "driver/sql/sql.h"
 #include "util/clock.h"
-#include "util/fd.h"
+#include "util/os/fd.h"
 
 static char dsn[400], path[256];
 static int file_count;

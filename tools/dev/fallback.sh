@@ -9,14 +9,14 @@ FALLBACK_TESTS=(tests/release/fallback
     tests/applications/interop/test_pools.py::test_{pools_run_under_their_names_and_options,rolling_restart_applies_new_code_and_new_pools}
     tests/applications/interop/test_pools.py::test_killed_supervisor_leaves_no_processes)
 
-# Only the files that include util/platform.h are compiled again. The other objects come from the ordinary build.
+# Only the files that include util/os/platform.h are compiled again. The other objects come from the ordinary build.
 # shellcheck disable=SC2046 # lists of options
 build_fallback() (
     local file name objects=() sources=()
     cd "$BUILD" && rm -rf fallback && mkdir fallback || return
     for file in $(source_list LIBRARY_C) $(driver_lists C); do
         name=la-$(basename "$file" .c)   # Automake adds a prefix that depends on the directory
-        if grep -q util/platform.h "${file%/*}/.deps/"*"$name.Plo"; then
+        if grep -q util/os/platform.h "${file%/*}/.deps/"*"$name.Plo"; then
             sources+=("$ROOT/$file" -o "fallback/${file//\//-}.o")
         else
             objects+=("${file%/*}/.libs/"*"$name.o")

@@ -14,7 +14,7 @@
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
-#include "util/fd.h"
+#include "util/os/fd.h"
 
 static const struct {
     int (*apply)(jobq__action_run *run);

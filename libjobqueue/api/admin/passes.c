@@ -21,7 +21,7 @@
 #include "orchestration/coordinator/catch_up.h"
 #include "orchestration/flows/withdraw.h"
 #include "util/clock.h"
-#include "util/fd.h"
+#include "util/os/fd.h"
 #include "util/str.h"
 
 enum {

@@ -8,7 +8,7 @@
 #include "api/client/spare_worker.h"
 #include "core/job/settlement.h"
 #include "util/clock.h"
-#include "util/fd.h"
+#include "util/os/fd.h"
 
 enum {
     MAINTAIN_LIMIT = 1000, /* the batch size of one maintenance call */

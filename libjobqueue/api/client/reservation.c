@@ -17,7 +17,7 @@
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
-#include "util/fork.h"
+#include "util/os/fork.h"
 
 static jobq__reservation *reservation_of(const jobq_job *job)
 {

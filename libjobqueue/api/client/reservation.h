@@ -39,7 +39,7 @@ typedef struct {
     bool may_be_done; /* the caller may have completed the job in its own transaction */
 
     jobq__buf error, result, scratch; /* for encoding what is stored with the outcome */
-    int64_t fork_generation;          /* tells the reserving process from its forks (util/fork.h) */
+    int64_t fork_generation; /* tells the reserving process from its forks (util/os/fork.h) */
 } jobq__reservation;
 
 /* Returns NULL if out of memory. Free the reservation by passing its job to jobq_job_free. */

@@ -29,7 +29,7 @@
 #include "orchestration/steps/request_undo.h"
 #include "orchestration/steps/undo_review.h"
 #include "util/error.h"
-#include "util/fork.h"
+#include "util/os/fork.h"
 #include "util/rng.h"
 
 static bool is_held_by_application(const jobq__reservation *res)

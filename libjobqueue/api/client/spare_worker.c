@@ -20,7 +20,7 @@
 #include "core/job/settlement.h"
 #include "util/clock.h"
 #include "util/error.h"
-#include "util/fork.h"
+#include "util/os/fork.h"
 
 int jobq__spare_worker_add_queues(jobq_queue *queue, const jobq_slice *names, size_t count)
 {

@@ -6,7 +6,7 @@
 #include "orchestration/coordinator/catch_up.h"
 #include "util/clock.h"
 #include "util/error.h"
-#include "util/fd.h"
+#include "util/os/fd.h"
 
 enum { MIN_POLL_MS = 5, MAX_POLL_MS = 250 };
 

@@ -15,7 +15,7 @@
 #include "console/cmd/ndjson.h"
 #include "console/commands.h"
 #include "console/format/print.h"
-#include "util/fd.h"
+#include "util/os/fd.h"
 
 enum { READ_SIZE = 65536 };
 #define LINE_MAX_BYTES ((size_t)512 << 20) /* fits a fully escaped 64 MiB body */

@@ -14,7 +14,7 @@
 #include "console/format/status.h"
 #include "console/format/table.h"
 #include "core/job/id.h"
-#include "util/fd.h"
+#include "util/os/fd.h"
 #include "util/str.h"
 
 typedef struct {

@@ -15,7 +15,7 @@
 #include "driver/store/store.h"
 #include "util/alloc.h"
 #include "util/clock.h"
-#include "util/platform.h"
+#include "util/os/platform.h"
 
 enum {
     MAX_CONNECTIONS = 8,

@@ -22,8 +22,8 @@
 
 #include "config/validate.h"
 #include "util/clock.h"
-#include "util/fork.h"
 #include "util/hash.h"
+#include "util/os/fork.h"
 #include "util/rng.h"
 #include "util/str.h"
 

@@ -17,8 +17,8 @@
 
 #include "driver/dsn/dsn.h"
 #include "util/error.h"
-#include "util/platform.h"
-#include "util/process.h"
+#include "util/os/platform.h"
+#include "util/os/process.h"
 #include "util/str.h"
 
 enum { SCHEME_MAX = 48, PORT_MAX = 65535 };

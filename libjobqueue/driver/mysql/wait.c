@@ -21,7 +21,7 @@
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/status.sql.inc"
 #include "util/clock.h"
-#include "util/platform.h"
+#include "util/os/platform.h"
 
 enum {
     MAX_WAIT_MS = 1000000000,

@@ -24,7 +24,7 @@
 #include "driver/pgsql/sql/queries/connect.sql.inc"
 #include "driver/pgsql/wait.h"
 #include "util/clock.h"
-#include "util/platform.h"
+#include "util/os/platform.h"
 
 int jobq__pgsql_update_listening(pgsql_store *store, const pgsql_wait *wait)
 {

@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #include "driver/sqlite/sqlite.h"
-#include "util/platform.h"
+#include "util/os/platform.h"
 
 /* WAL mode needs working locks and shared memory, which rules out network file systems. */
 static const char network_advice[] =

@@ -8,8 +8,8 @@
  */
 #include "driver/sqlite/fork.h"
 #include "driver/sqlite/connect.h"
-#include "util/fork.h"
-#include "util/lock_fd.h"
+#include "util/os/fork.h"
+#include "util/os/lock_fd.h"
 #include <pthread.h>
 
 static pthread_mutex_t stores_lock = PTHREAD_MUTEX_INITIALIZER;

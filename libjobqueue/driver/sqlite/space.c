@@ -14,7 +14,7 @@
 
 #include "driver/sqlite/sql/queries/connect.sql.inc"
 #include "driver/sqlite/sqlite.h"
-#include "util/platform.h"
+#include "util/os/platform.h"
 
 /* Sizes in bytes. */
 enum {

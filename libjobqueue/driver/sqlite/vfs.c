@@ -5,7 +5,7 @@
  *
  * The default VFS uses POSIX locks, so two copies ignore and release each other's locks and corrupt
  * the database (https://sqlite.org/howtocorrupt.html, section 2.2). This VFS locks the same bytes
- * with open file description locks (util/lock_fd.h), so every other connection sees this one as if
+ * with open file description locks (util/os/lock_fd.h), so every other connection sees this one as if
  * it were in another process. It handles the two files that are locked: the database and its -shm
  * file, the shared index of the write-ahead log (WAL). The default VFS handles the others. The
  * protocol is in https://sqlite.org/lockingv3.html and walformat.html.
@@ -21,9 +21,9 @@
 #include <unistd.h>
 
 #include "driver/sqlite/sqlite.h"
-#include "util/fd.h"
-#include "util/lock_fd.h"
-#include "util/platform.h"
+#include "util/os/fd.h"
+#include "util/os/lock_fd.h"
+#include "util/os/platform.h"
 
 enum {
     /* Lock offsets in the database file, as SQLite's file format defines them. */

@@ -19,7 +19,7 @@
 #include "driver/sqlite/sql/queries/wait.sql.inc"
 #include "driver/sqlite/sql/queries/watch.sql.inc"
 #include "driver/sqlite/sqlite.h"
-#include "util/fd.h"
+#include "util/os/fd.h"
 
 enum {
     MAX_INTERVAL_MS = 20,

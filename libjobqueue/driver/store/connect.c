@@ -15,7 +15,7 @@
 #include "driver/store/call.h"
 #include "util/alloc.h"
 #include "util/clock.h"
-#include "util/fork.h"
+#include "util/os/fork.h"
 
 void jobq__store_disconnect(jobq__store *store)
 {

@@ -7,7 +7,7 @@
 #include "orchestration/coordinator/round.h"
 #include "util/clock.h"
 #include "util/error.h"
-#include "util/fd.h"
+#include "util/os/fd.h"
 
 enum { CATCH_UP_PAUSE_MS = 5, DROP_GROUPS_TIMEOUT_MS = 5 * JOBQ__CATCH_UP_MS };
 

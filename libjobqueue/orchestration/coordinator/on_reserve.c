@@ -5,7 +5,7 @@
 #include "orchestration/coordinator/round.h"
 #include "util/clock.h"
 #include "util/error.h"
-#include "util/fd.h"
+#include "util/os/fd.h"
 
 enum { CLAIM_WAIT_MS = 5, MAX_SEARCH_MS = 1000 };
 

@@ -10,7 +10,7 @@
 #include <stdarg.h>
 #include <string.h>
 
-#include "util/platform.h"
+#include "util/os/platform.h"
 #include "util/str.h"
 #include "worker/child/child.h"
 

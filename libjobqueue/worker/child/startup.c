@@ -15,9 +15,9 @@
 
 #include "util/alloc.h"
 #include "util/clock.h"
-#include "util/fork.h"
-#include "util/platform.h"
-#include "util/process.h"
+#include "util/os/fork.h"
+#include "util/os/platform.h"
+#include "util/os/process.h"
 #include "util/str.h"
 #include "worker/child/child.h"
 #include "worker/common/signals.h"

@@ -19,8 +19,8 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "util/platform.h"
-#include "util/process.h"
+#include "util/os/platform.h"
+#include "util/os/process.h"
 #include "util/str.h"
 
 typedef struct {

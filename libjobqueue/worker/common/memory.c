@@ -16,7 +16,7 @@
 #include <unistd.h>
 
 #include "util/clock.h"
-#include "util/platform.h"
+#include "util/os/platform.h"
 
 enum {
     MIN_CHECK_INTERVAL_US = 100,         /* a check this soon after another repeats its result */

@@ -12,7 +12,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "util/platform.h"
+#include "util/os/platform.h"
 #include "util/str.h"
 
 static void send_state(const jobq__notifier *notifier, const char *state)

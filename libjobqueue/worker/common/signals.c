@@ -23,7 +23,7 @@
 #include <unistd.h>
 
 #include "util/error.h"
-#include "util/fd.h"
+#include "util/os/fd.h"
 
 /* How this process uses the self-pipe. It has NO_PIPE while no worker runs, and if it is a child or
  * the dispatcher. */

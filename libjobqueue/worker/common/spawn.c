@@ -33,8 +33,8 @@
 
 #include "util/alloc.h"
 #include "util/error.h"
-#include "util/launch.h"
-#include "util/platform.h"
+#include "util/os/launch.h"
+#include "util/os/platform.h"
 
 /* The value of this environment variable is the following numbers, separated by spaces. The pid
  * distinguishes the child from programs that the application starts while it loads, which inherit

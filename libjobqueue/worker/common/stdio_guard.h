@@ -5,7 +5,7 @@
 #ifndef JOBQ_WORKER_COMMON_STDIO_GUARD_H
 #define JOBQ_WORKER_COMMON_STDIO_GUARD_H
 
-#include "util/fd.h"
+#include "util/os/fd.h"
 
 /* Index 0 is standard output, index 1 standard error. */
 typedef struct {

@@ -13,8 +13,8 @@
 #include <sys/types.h>
 
 #include "core/job/job.h"
-#include "util/fork.h"
-#include "util/platform.h"
+#include "util/os/fork.h"
+#include "util/os/platform.h"
 #include "worker/common/loop_events.h"
 #include "worker/common/stdio_guard.h"
 #include "worker/ipc/shm.h"

@@ -20,7 +20,7 @@
 #include <unistd.h>
 
 #include "util/clock.h"
-#include "util/platform.h"
+#include "util/os/platform.h"
 #include "worker/common/readiness.h"
 #include "worker/dispatcher/autoscale.h"
 #include "worker/dispatcher/master_monitor.h"

@@ -11,7 +11,7 @@
 #include <signal.h>
 #include <unistd.h>
 
-#include "util/process.h"
+#include "util/os/process.h"
 #include "worker/scheduler/children.h"
 
 enum {

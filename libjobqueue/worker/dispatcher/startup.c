@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "util/alloc.h"
-#include "util/platform.h"
+#include "util/os/platform.h"
 #include "worker/dispatcher/results.h"
 #include "worker/scheduler/control.h"
 #include "worker/scheduler/scheduler.h"

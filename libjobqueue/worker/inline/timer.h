@@ -11,7 +11,7 @@
 
 #include "driver/driver.h"
 #include "util/clock.h"
-#include "util/platform.h"
+#include "util/os/platform.h"
 
 enum { JOBQ__INTERRUPT_REPEAT_MS = 500 };
 

@@ -25,7 +25,7 @@
 
 #include "util/alloc.h"
 #include "util/error.h"
-#include "util/platform.h"
+#include "util/os/platform.h"
 
 /* A job occupies an entry of `deliveries` from its prefetch until its outcome is stored. */
 enum { DELIVERIES_PER_PROCESS = 1024, DELIVERIES_PER_CONCURRENT_JOB = 2 };

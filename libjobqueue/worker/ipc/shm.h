@@ -20,7 +20,7 @@
 #ifndef JOBQ_WORKER_IPC_SHM_H
 #define JOBQ_WORKER_IPC_SHM_H
 
-#include "util/fd.h"
+#include "util/os/fd.h"
 #include "worker/ipc/control_block.h"
 #include "worker/ipc/delivery.h"
 #include "worker/ipc/job_progress.h"

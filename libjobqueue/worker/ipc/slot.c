@@ -24,8 +24,8 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "util/fd.h"
-#include "util/platform.h"
+#include "util/os/fd.h"
+#include "util/os/platform.h"
 #include "worker/ipc/job_progress.h"
 
 static void reset_ring(jobq__ring *ring, uint32_t size, uint32_t offset)

@@ -14,7 +14,7 @@
 #include <jobqueue/sys/worker.h>
 
 #include "core/job/log.h"
-#include "util/usage.h"
+#include "util/os/usage.h"
 #include "worker/ipc/ring.h"
 #include "worker/ipc/run_entry.h"
 

@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-#include "util/platform.h"
+#include "util/os/platform.h"
 
 /* When memory runs out, the line is split rather than lost. */
 static void emit_without_buffering(jobq__lines *lines, const char *p, size_t n,

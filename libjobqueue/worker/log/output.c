@@ -20,7 +20,7 @@
 
 #include "util/clock.h"
 #include "util/error.h"
-#include "util/platform.h"
+#include "util/os/platform.h"
 #include "util/str.h"
 
 enum {

@@ -13,7 +13,7 @@
 #include <jobqueue/sys/worker.h>
 
 #include "util/buf.h"
-#include "util/fd.h"
+#include "util/os/fd.h"
 
 typedef struct jobq__output {
     /* The buffer. */

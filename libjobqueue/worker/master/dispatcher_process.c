@@ -15,7 +15,7 @@
 #include <sys/wait.h>
 
 #include "util/error.h"
-#include "util/fork.h"
+#include "util/os/fork.h"
 #include "worker/common/readiness.h"
 #include "worker/common/signals.h"
 #include "worker/dispatcher/dispatcher.h"

@@ -17,10 +17,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "util/fork.h"
-#include "util/lock_fd.h"
-#include "util/platform.h"
-#include "util/process.h"
+#include "util/os/fork.h"
+#include "util/os/lock_fd.h"
+#include "util/os/platform.h"
+#include "util/os/process.h"
 #include "worker/common/connections.h"
 
 /* Whether `fd` is the file that user_data (a struct stat) describes. An "idle" descriptor never

@@ -11,8 +11,8 @@
 
 #include "core/client/message.h"
 #include "util/error.h"
-#include "util/platform.h"
-#include "util/process.h"
+#include "util/os/platform.h"
+#include "util/os/process.h"
 #include "util/str.h"
 #include "worker/common/connections.h"
 #include "worker/master/open_connections.h"

@@ -10,7 +10,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "util/process.h"
+#include "util/os/process.h"
 #include "util/str.h"
 #include "worker/master/master.h"
 #include "worker/master/wait_status.h"

@@ -9,7 +9,7 @@
  */
 #include <unistd.h>
 
-#include "util/launch.h"
+#include "util/os/launch.h"
 #include "worker/common/handlers.h"
 #include "worker/master/master.h"
 #include "worker/pools/channel.h"

@@ -14,8 +14,8 @@
 #include <unistd.h>
 
 #include "util/clock.h"
-#include "util/platform.h"
-#include "util/process.h"
+#include "util/os/platform.h"
+#include "util/os/process.h"
 
 enum { THREAD_WAIT_MS = 250 };
 

@@ -21,7 +21,7 @@
 
 #include <signal.h>
 
-#include "util/platform.h"
+#include "util/os/platform.h"
 #include "worker/common/signals.h"
 #include "worker/master/master.h"
 

@@ -18,7 +18,7 @@
 #include <unistd.h>
 
 #include "util/error.h"
-#include "util/platform.h"
+#include "util/os/platform.h"
 #include "util/str.h"
 
 /* The variable has these numbers and then the name, as in "5 4711 81234 mail". */

@@ -25,7 +25,7 @@
 #include "config/validate.h"
 #include "util/alloc.h"
 #include "util/error.h"
-#include "util/launch.h"
+#include "util/os/launch.h"
 #include "util/str.h"
 #include "worker/common/options.h"
 #include "worker/pools/supervisor.h"

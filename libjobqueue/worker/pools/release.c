@@ -15,7 +15,7 @@
 #include <unistd.h>
 
 #include "util/alloc.h"
-#include "util/launch.h"
+#include "util/os/launch.h"
 #include "util/str.h"
 
 static void watch_link(jobq__release *release, const char *link, const char *target)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Starts a new worker for the supervisor of several pools, by forking and executing this process's
- * own command line again (util/launch.h). The new worker thus loads the application afresh.
+ * own command line again (util/os/launch.h). The new worker thus loads the application afresh.
  */
 #include "worker/pools/spawn_worker.h"
 
@@ -13,8 +13,8 @@
 
 #include "util/alloc.h"
 #include "util/error.h"
-#include "util/launch.h"
-#include "util/platform.h"
+#include "util/os/launch.h"
+#include "util/os/platform.h"
 #include "worker/common/signals.h"
 #include "worker/common/spawn.h"
 

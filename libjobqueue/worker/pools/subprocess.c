@@ -21,7 +21,7 @@
 
 #include "util/clock.h"
 #include "util/error.h"
-#include "util/platform.h"
+#include "util/os/platform.h"
 #include "util/str.h"
 #include "worker/pools/spawn_worker.h"
 

@@ -30,7 +30,7 @@
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
-#include "util/process.h"
+#include "util/os/process.h"
 #include "worker/common/sd_notify.h"
 #include "worker/common/signals.h"
 #include "worker/log/logger.h"

@@ -11,7 +11,7 @@
 #include <sys/stat.h>
 
 #include "util/alloc.h"
-#include "util/platform.h"
+#include "util/os/platform.h"
 #include "util/str.h"
 
 typedef struct {

@@ -20,7 +20,7 @@
 #include <unistd.h>
 
 #include "core/worker_status.h"
-#include "util/platform.h"
+#include "util/os/platform.h"
 #include "worker/common/handlers.h"
 #include "worker/common/schedules.h"
 #include "worker/scheduler/children.h"

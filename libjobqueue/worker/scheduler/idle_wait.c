@@ -5,7 +5,7 @@
  * The store also wakes the worker when a "round" is due: a run of the code that fires schedules,
  * advances batches and makes jobs ready when their limits allow it.
  */
-#include "util/fd.h"
+#include "util/os/fd.h"
 #include "worker/scheduler/active.h"
 #include "worker/scheduler/control.h"
 #include "worker/scheduler/coordination.h"

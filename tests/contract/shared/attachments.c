@@ -11,7 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "util/fd.h"
+#include "util/os/fd.h"
 
 enum { MINUTE_MS = 60000, HOUR_MS = 3600000, RACES = 40 };
 

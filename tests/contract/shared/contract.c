@@ -23,7 +23,7 @@
 #include "driver/common/queue_tag.h"
 #include "util/alloc.h"
 #include "util/clock.h"
-#include "util/fd.h"
+#include "util/os/fd.h"
 
 static const contract_driver *driver;
 

@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "util/clock.h"
-#include "util/fd.h"
+#include "util/os/fd.h"
 
 static void sleep_ms(int64_t ms)
 {

@@ -7,7 +7,7 @@
 #include "integration/pool.h"
 
 #include "util/clock.h"
-#include "util/platform.h"
+#include "util/os/platform.h"
 
 /* Rule C5: the running job counts as crashed. Prefetched jobs run elsewhere without penalty. */
 static void test_child_crash_counts_only_for_running_job(void **state)

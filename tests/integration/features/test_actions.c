@@ -12,7 +12,7 @@
 #include "driver/store/store.h"
 #include "harness/actions.h"
 #include "harness/stores.h"
-#include "util/fd.h"
+#include "util/os/fd.h"
 
 enum { MANY = 1000, LEASE_MS = 600000 };
 

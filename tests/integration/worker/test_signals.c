@@ -9,7 +9,7 @@
 #include <sys/wait.h>
 
 #include "util/clock.h"
-#include "util/fd.h"
+#include "util/os/fd.h"
 #include "worker/common/signals.h"
 
 static void start_idle(pool *p, const char *options)

@@ -9,7 +9,7 @@
 #include "integration/pool.h"
 
 #include "util/clock.h"
-#include "util/process.h"
+#include "util/os/process.h"
 
 /* Returns how often the handler of that name began the job. */
 static int count_starts(const pool *p, const char *name, const char *id)

@@ -13,7 +13,7 @@
 
 #include "driver/store/store.h"
 #include "util/error.h"
-#include "util/fork.h"
+#include "util/os/fork.h"
 
 enum { BATCH = 4 };
 

@@ -14,7 +14,7 @@
 #include "server/router.h"
 #include "server/sampler.h"
 #include "util/clock.h"
-#include "util/fd.h"
+#include "util/os/fd.h"
 
 enum { MANY_QUEUES = 120, DEAD_JOBS = 200, TIMEOUT_MS = 120000 };
 

@@ -17,8 +17,8 @@
 #include "util/buf.h"
 #include "util/clock.h"
 #include "util/error.h"
-#include "util/fd.h"
-#include "util/fork.h"
+#include "util/os/fd.h"
+#include "util/os/fork.h"
 #include "util/rng.h"
 #include "util/table.h"
 

@@ -10,8 +10,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "util/fd.h"
-#include "util/platform.h"
+#include "util/os/fd.h"
+#include "util/os/platform.h"
 #include "worker/common/handlers.h"
 #include "worker/common/memory.h"
 #include "worker/common/signals.h"

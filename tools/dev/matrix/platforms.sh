@@ -14,7 +14,7 @@
 CROSS_TARGETS=(x86_64-freebsd x86_64-linux-musl)
 ARM64_LIBRARIES=(libc6-dev libcmocka-dev libevent-dev libhiredis-dev libmariadb-dev libmsgpack-dev libpq-dev libsqlite3-dev
     libssl-dev zlib1g-dev)
-# The integration programs that need nothing that the fallback lacks (libjobqueue/util/platform.h).
+# The integration programs that need nothing that the fallback lacks (libjobqueue/util/os/platform.h).
 WORKER_TESTS=(job_lifecycle async child_exit control events failure_hooks final_attempts inline kill output pool rescue
     results_and_fencing sd_notify signals sqlite_locks timeouts)
 

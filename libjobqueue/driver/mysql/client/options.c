@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "driver/mysql/mysql.h"
-#include "util/bundled.h"
-#include "util/fd.h"
+#include "util/os/bundled.h"
+#include "util/os/fd.h"
 
 const char *const jobq__mysql_option_names[] = {"socket", "tls", NULL};
 

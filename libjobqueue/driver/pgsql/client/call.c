@@ -19,7 +19,7 @@
 #include "driver/pgsql/pgsql.h"
 #include "util/alloc.h"
 #include "util/clock.h"
-#include "util/platform.h"
+#include "util/os/platform.h"
 #include "util/rng.h"
 
 enum { MAX_ATTEMPTS = 10, BACKOFF_STEP_NS = 2000000 };

@@ -13,7 +13,7 @@
 #include "driver/pgsql/pgsql.h"
 #include "util/alloc.h"
 #include "util/clock.h"
-#include "util/platform.h"
+#include "util/os/platform.h"
 
 enum { MIN_SERVER_VERSION = 120000, TURN_MS = 1000 };
 

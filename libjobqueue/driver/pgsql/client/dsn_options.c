@@ -12,8 +12,8 @@
 
 #include "driver/pgsql/client/dsn.h"
 #include "driver/pgsql/pgsql.h"
-#include "util/bundled.h"
-#include "util/platform.h"
+#include "util/os/bundled.h"
+#include "util/os/platform.h"
 #include "util/str.h"
 
 enum { MAX_OPTIONS = 128 };

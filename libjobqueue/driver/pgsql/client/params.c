@@ -9,7 +9,7 @@
  * of the array that was added last.
  */
 #include "driver/pgsql/client/params.h"
-#include "util/platform.h"
+#include "util/os/platform.h"
 
 static void begin_param(pgsql_params *args, Oid type)
 {

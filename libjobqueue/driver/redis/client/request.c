@@ -20,7 +20,7 @@
 #include "driver/redis/redis.h"
 #include "util/clock.h"
 #include "util/error.h"
-#include "util/platform.h"
+#include "util/os/platform.h"
 
 enum { KEEPALIVE_IDLE_S = 30, KEEPALIVE_INTERVAL_S = 10, KEEPALIVE_PROBES = 3 };
 

@@ -13,9 +13,9 @@
 
 #include "driver/redis/redis.h"
 #include "util/alloc.h"
-#include "util/bundled.h"
 #include "util/error.h"
-#include "util/fd.h"
+#include "util/os/bundled.h"
+#include "util/os/fd.h"
 
 enum { MAX_WRITE_SIZE = 1 << 30 }; /* SSL_write() takes an int */
 

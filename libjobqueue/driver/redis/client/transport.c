@@ -14,7 +14,7 @@
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
-#include "util/platform.h"
+#include "util/os/platform.h"
 
 enum { READ_CHUNK = 65536, MAX_POLL_MS = 3600000 };
 

@@ -6,7 +6,7 @@
 
 #include "util/clock.h"
 #include "util/error.h"
-#include "util/fd.h"
+#include "util/os/fd.h"
 #include "util/rng.h"
 
 enum {

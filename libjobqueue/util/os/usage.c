@@ -6,7 +6,7 @@
  * To keep very short jobs cheap, the kernel is asked at most once per millisecond. The meter holds
  * the last reading. In a result, which is {CPU time, peak memory}, 0 means unknown.
  */
-#include "util/usage.h"
+#include "util/os/usage.h"
 
 #include <fcntl.h>
 #include <unistd.h>

@@ -4,7 +4,7 @@
  */
 #include <jobqueue/sys/array.h>
 
-#include "util/platform.h"
+#include "util/os/platform.h"
 
 #if JOBQ__LINUX
 

@@ -6,7 +6,7 @@
  * On Linux, /proc has the original environment even if the application has changed variables before
  * then.
  */
-#include "util/launch.h"
+#include "util/os/launch.h"
 
 #include <fcntl.h>
 #include <jobqueue/sys/worker.h>
@@ -18,9 +18,9 @@
 #include <unistd.h>
 
 #include "util/alloc.h"
-#include "util/fd.h"
-#include "util/platform.h"
-#include "util/process.h"
+#include "util/os/fd.h"
+#include "util/os/platform.h"
+#include "util/os/process.h"
 
 #if JOBQ__LINUX
 #include <sys/auxv.h>

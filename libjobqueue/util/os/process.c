@@ -3,7 +3,7 @@
  * Reads the process's descriptors, threads and title from /proc/self. For other systems,
  * platform_posix.c has the functions that need /proc.
  */
-#include "util/process.h"
+#include "util/os/process.h"
 
 #include <dirent.h>
 #include <fcntl.h>
@@ -15,7 +15,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "util/platform.h"
+#include "util/os/platform.h"
 
 #if JOBQ__LINUX
 

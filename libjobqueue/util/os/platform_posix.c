@@ -3,7 +3,7 @@
  * Implements platform.h and process.h on systems other than Linux. Where POSIX lacks a feature, the
  * function polls, fails with ENOTSUP or does nothing. The headers say which.
  */
-#include "util/platform.h"
+#include "util/os/platform.h"
 
 #if !JOBQ__LINUX
 
@@ -30,7 +30,7 @@
 #include <mach-o/dyld.h>
 #endif
 
-#include "util/process.h"
+#include "util/os/process.h"
 
 enum { MAX_SCANNED_FDS = 65536 };
 enum { FIRST_POLL_US = 50, MAX_POLL_US = 10000, PARENT_POLL_US = 50000 };

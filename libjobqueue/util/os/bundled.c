@@ -2,7 +2,7 @@
  *
  * Where distributions keep the files for which the bundled libraries have Debian's paths.
  */
-#include "util/bundled.h"
+#include "util/os/bundled.h"
 
 #include <stdlib.h>
 #include <unistd.h>

@@ -12,7 +12,7 @@
 #include <stdio_ext.h>
 #endif
 
-#include "util/platform.h"
+#include "util/os/platform.h"
 
 static void (*exit_handler)(int status);
 

@@ -3,7 +3,7 @@
  * The library's pthread_atfork handlers. An object that records the fork generation can tell,
  * without a system call, that it was inherited. Children of a raw clone() are not detected.
  */
-#include "util/fork.h"
+#include "util/os/fork.h"
 
 #include <pthread.h>
 #include <stdatomic.h>

@@ -2,7 +2,7 @@
  *
  * File descriptor helpers: wakeup pipes, polling and identity checks.
  */
-#include "util/fd.h"
+#include "util/os/fd.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "util/platform.h"
+#include "util/os/platform.h"
 
 /* If stdin, stdout or stderr was closed at startup, a pipe must not take its number. */
 static int move_above_stdio(int *fd)

@@ -3,7 +3,7 @@
  * A released descriptor stays open in a list of idle ones, until it is reused or its file has no
  * locks.
  */
-#include "util/lock_fd.h"
+#include "util/os/lock_fd.h"
 
 #include <fcntl.h>
 #include <pthread.h>
@@ -11,8 +11,8 @@
 #include <unistd.h>
 
 #include "util/alloc.h"
-#include "util/fd.h"
-#include "util/platform.h"
+#include "util/os/fd.h"
+#include "util/os/platform.h"
 
 typedef struct idle_fd {
     struct idle_fd *next;
