@@ -137,7 +137,6 @@ nav:
       - Job states: reference/job-states.md
       - Payload and message format: reference/payload.md
       - JSON output of commands: reference/json.md
-      - Behaviour: reference/behaviour.md
       - Glossary: reference/glossary.md
       - Commands: reference/commands.md
       - PHP API: reference/php.md
@@ -157,3 +156,27 @@ nav:
       - Performance: internals/performance.md
       - Test evidence: internals/evidence.md
       - Releasing: internals/releasing.md
+      - Rules:
+          - internals/rules/README.md
+          - internals/rules/a-messages.md
+          - internals/rules/b-push.md
+          - internals/rules/c-leases.md
+          - internals/rules/d-outcomes.md
+          - internals/rules/e-retry.md
+          - internals/rules/f-dead-jobs.md
+          - internals/rules/g-worker.md
+          - internals/rules/h-unix-signals.md
+          - internals/rules/i-timeouts.md
+          - internals/rules/j-exit-codes.md
+          - internals/rules/k-connections.md
+          - internals/rules/l-control.md
+          - internals/rules/m-events.md
+          - internals/rules/n-monitoring.md
+          - internals/rules/o-fencing.md
+          - internals/rules/p-security.md
+          - internals/rules/s-steps.md
+          - internals/rules/t-schedules.md
+          - internals/rules/u-limits.md
+          - internals/rules/v-flows.md
+          - internals/rules/w-scaling.md
+          - internals/rules/x-dashboard.md

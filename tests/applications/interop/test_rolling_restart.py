@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""The rolling restart of C, PHP and Python workers (rule L4 in doc/reference/behaviour.md).
+"""The rolling restart of C, PHP and Python workers (rule L4 in doc/internals/rules/).
 
 Each test deploys releases into releases/N and switches the symbolic link `current`. A job appends
 "RELEASE NAME" to a ledger. The job "long" then waits for the file "gate", and adds "RELEASE end".

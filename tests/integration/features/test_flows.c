@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Flows with real workers on every store (rules V1, V6 and V7 in doc/reference/behaviour.md).
+ * Flows with real workers on every store (rules V1, V6 and V7).
  *
  * A pool is a worker with its child processes. The ledger is a text file in which the handlers of
  * pool.h record when they begin and end.

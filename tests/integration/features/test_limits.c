@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Limits with real workers on every store (rules U2-U6 in doc/reference/behaviour.md).
+ * Limits with real workers on every store (rules U2-U6).
  *
  * A pool is a worker with its child processes. The ledger is a text file in which the handlers of
  * pool.h record when they begin and end. Both workers of a test write to the same ledger.

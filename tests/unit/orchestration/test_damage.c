@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Tests that a damaged record or a failing round of the coordinator affects nothing else, is
- * reported, and can be removed (rules K10 and K11 in doc/reference/behaviour.md).
+ * reported, and can be removed (rules K10 and K11).
  */
 #include "core/queue.h"
 #include "driver/store/store.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Tests limits and fairness through the public API, on the memory store with a frozen clock (rules
- * U1 to U10 in doc/reference/behaviour.md). Each job is named after its group, and a group named
+ * U1 to U10). Each job is named after its group, and a group named
  * "-" stands for none.
  */
 #include <jobqueue/sys/health.h>

@@ -9,7 +9,7 @@
  * and tags that are paused and limited.
  *
  * A ledger that shares no code with the coordinator checks every start against the limits (rules U2
- * to U8 in doc/reference/behaviour.md). It also counts the jobs that a schedule and flows push
+ * to U8). It also counts the jobs that a schedule and flows push
  * (rules T1, T9, V1, V4). At the end every job must have finished, and the store must have no state
  * left. JOBQUEUE_TEST_SEEDS=N runs N consecutive seeds instead of the default number.
  */
