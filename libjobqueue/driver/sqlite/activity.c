@@ -1,18 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Stores the activity log, from which the dashboard and the commands read metrics, recently
- * completed jobs and past queue lengths. Workers add the entries and trim the log.
- *
- * An entry is identified by its kind, queue, time and label. In the metrics of one job name, for
- * example, the label is that name, `sums` has counts and the total run time, and `peak` is the
- * longest run time. An entry's `weight` is its size: usually 1, and more if it has much data.
- *
- * Losing the latest entries in a power failure is harmless, so these commits skip the fsync.
+ * The activity log. Losing its latest entries in a power failure is harmless, so these commits skip
+ * the fsync.
  */
 #include "driver/sqlite/sql/queries/activity.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
-/* Inserts an entry, or adds its numbers to the existing one. */
 static int add_entry(sqlite_store *store, const jobq_activity *entry)
 {
     int64_t unused_id;
@@ -59,8 +52,6 @@ int jobq__sqlite_read_activity(void *store, jobq_activity_range *range)
     return jobq__sqlite_leave(store, rc);
 }
 
-/* Deletes entries of the kind that are older than range->from_ms, in all queues. If a queue is
- * given, also deletes its oldest entries that exceed a total weight of range->weight. */
 int jobq__sqlite_trim_activity(void *store, const jobq_activity_range *range)
 {
     int rc = jobq__sqlite_enter(store);
@@ -80,8 +71,6 @@ int jobq__sqlite_trim_activity(void *store, const jobq_activity_range *range)
     return jobq__sqlite_leave_transaction(store, rc);
 }
 
-/* Reads the queue's oldest entries into range->entries, and deletes them. The library makes room
- * for newly completed jobs this way, and needs to know what was removed. */
 static int pop_entries(sqlite_store *store, jobq_activity_range *range)
 {
     sqlite_rows rows = jobq__sqlite_query(

@@ -1,25 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Changes and reads a job's attachments: the key-value pairs that hold the saved results of its
- * steps (parts of a handler that a retry does not repeat) and the signals (messages) that were sent
- * to it. One call (jobq_attachments in driver/interface/) does the following in one transaction,
- * as far as it is asked to:
- *
- * 1. It finds the job. If the caller is a worker, that must still hold the job's reservation.
- * 2. It writes or deletes keys. Writing the key that the job awaits ends the job's delay, which is
- *    how a signal wakes a suspended job.
- * 3. It records which key the job awaits from now on.
- * 4. It reads all attachments.
- *
- * A call that only reads takes no lock. Return values report database errors. A refusal, such as
- * for an unknown job, is reported in params->result instead.
+ * Changes and reads a job's attachments in one transaction. A call that only reads takes no lock.
  */
 #include "driver/sqlite/sql/queries/attachments.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
-/* The job whose attachments a call uses. */
 typedef struct {
-    int64_t queue, seq; /* the primary keys of its queue and of the job */
+    int64_t queue, seq;
     bool has_attachments;
     bool awaits_key; /* it awaited a key when this call began */
 } job_row;
@@ -36,8 +23,6 @@ int jobq__sqlite_delete_attachments(sqlite_store *store, int64_t seq)
     return rc ? rc : set_has_attachments(store, seq, false);
 }
 
-/* Deletes the job's attachments and runs `sql`, which must change the job only if it has none. Most
- * jobs have none, so `sql` is tried first, and repeated only if it changed nothing. */
 int jobq__sqlite_delete_attachments_and_execute(sqlite_store *store, const char *sql, int64_t seq)
 {
     int rc = jobq__sqlite_execute(store, sql, ARGS(INTEGER(seq)));
@@ -73,7 +58,6 @@ static int find_job(sqlite_store *store, jobq_attachments *params, job_row *job)
     return 0;
 }
 
-/* Sets params->result if one of the keys to write exists already. */
 static int check_keys_are_new(sqlite_store *store, jobq_attachments *params, const job_row *job)
 {
     for (size_t i = 0; i < params->write_count && params->result == 0; i++) {
@@ -89,7 +73,6 @@ static int check_keys_are_new(sqlite_store *store, jobq_attachments *params, con
     return 0;
 }
 
-/* Ends the wait if the job awaits `key`, and makes the job due if it is delayed. */
 static int wake_if_awaited(sqlite_store *store, job_row *job, jobq_slice key, int64_t now_ms)
 {
     int rc = jobq__sqlite_execute(store, SQL_END_WAIT, ARGS(INTEGER(job->seq), BLOB(key)));
@@ -122,8 +105,7 @@ static int write_attachments(sqlite_store *store, const jobq_attachments *params
     return rc;
 }
 
-/* Records the key that the job awaits. If that key exists already, the job need not wait, and the
- * caller gets its value instead. */
+/* If the awaited key exists already, the job need not wait, and the caller gets its value. */
 static int set_awaited(sqlite_store *store, jobq_attachments *params, const job_row *job)
 {
     jobq_slice key = params->awaited; /* NO_DATA: the job awaits nothing from now on */

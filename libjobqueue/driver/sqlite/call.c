@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The start and end of a call to the SQLite driver. Every operation starts with jobq__sqlite_enter,
- * which connects if necessary, and ends with jobq__sqlite_leave, which looks after the disk space
- * and drops a broken connection.
- *
- * The operations at the end of the file need little more than these two steps.
+ * The start and end of a call to the driver.
  */
 #include "driver/sqlite/connect.h"
 #include "driver/sqlite/fork.h"
@@ -12,8 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* A checkpoint lets SQLite reuse the space of its write-ahead log (WAL). It normally follows a
- * commit, but on a full disk no commit succeeds. */
+/* A checkpoint makes the WAL's space reusable. It normally follows a commit, but on a full disk no
+ * commit succeeds. */
 static void checkpoint_if_disk_full(sqlite_store *store)
 {
     if (store->disk_full && store->db)
@@ -21,11 +17,10 @@ static void checkpoint_if_disk_full(sqlite_store *store)
     store->disk_full = false;
 }
 
-enum { RESERVE_CHECK_FRAMES = 64 }; /* a frame is one page in the WAL */
+enum { RESERVE_CHECK_FRAMES = 64 };
 
-/* The reserve file occupies disk space that is released when the disk is nearly full (space.c). It
- * must grow with the database. To save system calls, its size is checked only when the WAL has
- * grown or shrunk by RESERVE_CHECK_FRAMES since the last check. */
+/* The reserve file must grow with the database. To save system calls, its size is checked only when
+ * the WAL has grown or shrunk by RESERVE_CHECK_FRAMES since the last check. */
 static void grow_reserve_file_if_due(sqlite_store *store)
 {
     if (abs(store->wal_frames - store->reserve_checked_frames) < RESERVE_CHECK_FRAMES)
@@ -78,8 +73,6 @@ static void disconnect_keeping_error(sqlite_store *store)
     jobq__error_restore(&saved);
 }
 
-/* Ends a call: unlocks the store and returns `rc`. It first acts on the flags disk_full and broken,
- * which an error during the call may have set (error.c). */
 int jobq__sqlite_leave(sqlite_store *store, int rc)
 {
     checkpoint_if_disk_full(store);
@@ -91,7 +84,6 @@ int jobq__sqlite_leave(sqlite_store *store, int rc)
     return rc;
 }
 
-/* Creates or upgrades the tables. */
 int jobq__sqlite_schema(void *store)
 {
     const int rc = enter(store, /* force_migration */ true);

@@ -1,10 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads, sets and enforces the limit on the number of jobs in a queue.
- *
- * Counting the jobs for every push would be slow. The column jobqueue_queue.remaining therefore
- * holds a lower bound of the free capacity: each push decrements it, and finished jobs leave it
- * alone. The jobs are counted only when it reaches 0.
+ * Reads, sets and enforces a queue's capacity. The jobs are counted only when
+ * jobqueue_queue.remaining, a lower bound of the free capacity, reaches 0.
  */
 #include "driver/sqlite/sql/queries/capacity.sql.inc"
 #include "driver/sqlite/sqlite.h"
@@ -35,9 +32,6 @@ int jobq__sqlite_capacity(void *store, jobq_capacity_params *params)
     return params->read ? jobq__sqlite_leave(store, rc) : jobq__sqlite_leave_transaction(store, rc);
 }
 
-/* Uses up one unit of the queue's capacity for a new job. Returns JOBQ_EFULL if there is none,
- * unless `force` is set. Call it before the job is added to a table of waiting jobs, or the job
- * would be counted twice. */
 int jobq__sqlite_take_capacity(sqlite_store *store, int64_t queue, bool force)
 {
     enum { CAPACITY, REMAINING, COLUMNS };

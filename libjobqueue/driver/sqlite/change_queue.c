@@ -1,11 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Moves waiting or dead jobs to another queue for `jobqueue move`, in one transaction
- * (jobq_queue_change in driver/interface/).
- *
- * A job keeps its row, whose primary key is `seq`. A waiting job also has an index entry, a row in
- * the table of ready, delayed or blocked (waiting for a limit) jobs. That row is deleted, and
- * inserted again for the target.
+ * Moves waiting or dead jobs to another queue, in one transaction.
  */
 #include <jobqueue/inspect.h>
 
@@ -17,13 +12,6 @@ typedef struct {
     int64_t source, target;
 } queue_ids;
 
-/* Takes a waiting job out of the source queue. If the job has passed a concurrency limit there (it
- * was "admitted"), this frees its place in that limit.
- *
- * Jobs run in the order of their due times, and an admission sets that to the current time. If A
- * was pushed at 10:00 and admitted at 10:05, B from 10:01 would overtake it in the target. The due
- * time of an admitted or blocked job is therefore set back to `available_at_ms`, which the caller
- * has chosen to keep A first. */
 static int remove_from_source(sqlite_store *store, int64_t seq, int64_t state,
                               int64_t available_at_ms)
 {
@@ -35,8 +23,6 @@ static int remove_from_source(sqlite_store *store, int64_t seq, int64_t state,
     return rc ? rc : jobq__sqlite_revoke_admission(store, seq);
 }
 
-/* Assigns the job and its stored key-value pairs (attachments) to the target queue, even if that
- * exceeds its capacity. A job that is subject to limits becomes blocked instead of ready. */
 static int add_to_target(sqlite_store *store, int64_t seq, int64_t state, queue_ids queues)
 {
     const sqlite_args args = ARGS(INTEGER(seq), INTEGER(queues.target), INTEGER(queues.source));
@@ -52,16 +38,14 @@ static int add_to_target(sqlite_store *store, int64_t seq, int64_t state, queue_
 
 /* Moves the job change->ids[i], and sets change->results[i] to 0 or to why it cannot be moved:
  * - JOBQ_ENOTFOUND: it is gone or in another state. Or its attachments may have changed since the
- *   caller examined it, because its delivery count has grown beyond change->fences[i].
+ *   caller examined it, because its fence has grown beyond change->fences[i].
  * - JOBQ_EPENDING: it waits for another job's unique key, or another job waits for its key.
- * - JOBQ_EEXISTS: its unique key is in use in the target.
- *
- * Returns an error only if the database fails. */
+ * - JOBQ_EEXISTS: its unique key is in use in the target. */
 static int move_job(sqlite_store *store, const jobq_queue_change *change, queue_ids queues,
                     size_t i)
 {
     enum { SEQ, STATE, REFUSAL_CODE, COLUMNS };
-    const int required_state = change->dead ? JOBQ_DEAD : SQL_LIVE; /* LIVE: unfinished */
+    const int required_state = change->dead ? JOBQ_DEAD : SQL_LIVE;
     int64_t job[COLUMNS];
     const int found = jobq__sqlite_select(
         store, SQL_FIND_JOB_TO_CHANGE,

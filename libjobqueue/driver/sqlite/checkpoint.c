@@ -1,11 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides when to run a checkpoint. SQLite appends each commit to its write-ahead log (WAL). A
- * checkpoint copies those pages into the database, after which the WAL's space can be reused.
+ * Decides when to run a WAL checkpoint.
  */
 #include "driver/sqlite/connect.h"
 
-/* A frame is one page in the WAL. */
 enum { CHECKPOINT_FRAMES = 2000, FRAME_BYTES = 4096 /* with the default page size */ };
 
 /* Whether the WAL has half the size of the free space. A checkpoint at this point stops the WAL's
@@ -23,7 +21,7 @@ static int checkpoint_if_needed(void *user_data, sqlite3 *db, const char *name, 
     sqlite_store *store = user_data;
     const int max_frames = store->defer_checkpoint ? 2 * CHECKPOINT_FRAMES : CHECKPOINT_FRAMES;
 
-    store->wal_frames = frames; /* tells call.c that the database may have grown */
+    store->wal_frames = frames; /* for grow_reserve_file_if_due */
     if (frames >= max_frames || is_wal_filling_disk(store, frames))
         sqlite3_wal_checkpoint_v2(db, name, SQLITE_CHECKPOINT_PASSIVE, NULL, NULL);
     return SQLITE_OK; /* the commit succeeded; a failed checkpoint is retried later */

@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Opens and closes a store's SQLite connection. Connecting to a file takes these steps:
- *
- * 1. Validate the file, or create it (file.c).
- * 2. Configure the connection, and switch the file to write-ahead logging (WAL).
- * 3. Create or upgrade the tables, or only check their version if automatic migration is off.
+ * Opens and closes a store's SQLite connection.
  */
 #include "driver/sqlite/connect.h"
 #include "driver/sqlite/sql/queries/connect.sql.inc"
@@ -158,7 +154,6 @@ void jobq__sqlite_disconnect(sqlite_store *store)
         remove_wal_of_replaced_file(store);
 
     sqlite3_close(store->db);
-    /* Forget everything that was cached about the database. */
     store->schema_cookie = 0;
     store->polled_data_version = -1;
     store->db = NULL;

@@ -1,11 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The operations with which an operator pauses queues, restarts workers, cancels jobs and clears a
- * queue. driver/interface/ describes their parameters.
- *
- * Changes that concern workers increment a counter, the control version, which each worker compares
- * with the last value it saw. A restart also increments a second counter, the generation, which
- * makes the running workers restart.
+ * Pauses queues and restarts workers.
  */
 #include "driver/sqlite/sql/queries/cancel.sql.inc"
 #include "driver/sqlite/sql/queries/control.sql.inc"
@@ -16,8 +11,6 @@ int jobq__sqlite_control_version(sqlite_store *store, int64_t *version_out)
     return jobq__sqlite_select_integer(store, SQL_GET_CONTROL_VERSION, NO_ARGS, version_out);
 }
 
-/* Applies a pause, resume or restart. Each statement uses only the arguments that it needs. The
- * attribution says who paused the queue and why. */
 static int apply_control(sqlite_store *store, const jobq_control *control)
 {
     static const char *const statements[] = {[JOBQ_CONTROL_PAUSE] = SQL_PAUSE,
@@ -31,7 +24,6 @@ static int apply_control(sqlite_store *store, const jobq_control *control)
     return rc ? rc : jobq__sqlite_execute(store, SQL_INCREMENT_CONTROL_VERSION, NO_ARGS);
 }
 
-/* Reads the active pauses and the two counters into `control`. */
 static int read_control(sqlite_store *store, jobq_control *control)
 {
     sqlite_rows rows = jobq__sqlite_query(store, SQL_GET_CONTROL, ARGS(INTEGER(control->now_ms)));
@@ -53,8 +45,6 @@ int jobq__sqlite_control(void *store, jobq_control *control)
     return jobq__sqlite_leave_transaction(store, rc ? rc : read_control(store, control));
 }
 
-/* Takes a waiting job out of its queue, and makes it dead or deletes it. Its end is reported in the
- * journal, the event log from which limits and batches are updated. `seq` is its primary key. */
 static int cancel_waiting(sqlite_store *store, const jobq_cancel_params *params, int64_t seq)
 {
     const int64_t now_ms = jobq__sqlite_clock_ms(store);
@@ -72,12 +62,9 @@ static int cancel_waiting(sqlite_store *store, const jobq_cancel_params *params,
     if (rc == 0)
         rc = jobq__sqlite_journal_change(store, seq, (sqlite_change){.event = JOBQ_JOB_EVENT_DEAD});
     rc = rc ? rc : jobq__sqlite_add_history(store, seq, params->history);
-    /* The failure hook is the job that runs the application's `failed` callback. */
     return rc ? rc : jobq__sqlite_add_failure_hook(store, params->failure_hook, now_ms);
 }
 
-/* Stores or withdraws a request to cancel a reserved job, which only its worker can stop. A soft
- * request asks the handler to stop, and a hard one interrupts it. */
 static int update_cancel_request(sqlite_store *store, const jobq_cancel_params *params, int64_t seq)
 {
     const int request = params->hard ? JOBQ_CANCEL_HARD : JOBQ_CANCEL_SOFT;
@@ -89,14 +76,6 @@ static int update_cancel_request(sqlite_store *store, const jobq_cancel_params *
     return rc ? rc : jobq__sqlite_execute(store, SQL_INCREMENT_CONTROL_VERSION, NO_ARGS);
 }
 
-/* Cancels one job. Returns an error only if the database fails. The outcome is in params->result:
- * - 0: the job was waiting, and has ended.
- * - JOBQ_EEXISTS: the job is reserved, so it has not ended yet.
- * - JOBQ_ENOTFOUND: there is no such unfinished job, or the options exclude it.
- *
- * Attachments are data that a job has stored, such as the steps that it has completed. Such steps
- * may have to be undone first. A caller that has seen none therefore sets skip_with_attachments, in
- * case the job has stored one since. */
 static int cancel_job(sqlite_store *store, jobq_cancel_params *params)
 {
     enum { SEQ, IS_RESERVED, HAS_ATTACHMENTS, COLUMNS };
@@ -131,8 +110,7 @@ int jobq__sqlite_cancel(void *store, jobq_cancel_params *jobs, size_t count)
     return jobq__sqlite_leave_transaction(store, rc);
 }
 
-/* Deletes up to `limit` waiting jobs, and sets `more` if it reached that limit. With
- * keeps_attached, it stops at the first job that has attachments. The caller then examines and
+/* With keeps_attached, stops at the first job that has attachments. The caller then examines and
  * removes the remaining jobs itself. */
 static int clear_queue(sqlite_store *store, jobq_clear_params *params)
 {

@@ -57,7 +57,6 @@ static int check_free_space(const sqlite_store *store, jobq_diagnose_params *rep
 
 /* ---- permissions ----------------------------------------------------------------------------- */
 
-/* Checks the permissions and the owner of the -wal or -shm file, if it exists. */
 static int check_companion_file(const char *path, const struct stat *database,
                                 jobq_diagnose_params *report)
 {

@@ -2,7 +2,7 @@
  *
  * The operation tables of `sqlite:` (a file) and `memory:` (a private database in memory, whose
  * clock tests can advance), and the creation of a store handle. The handle connects on first use
- * (connect.c).
+ * .
  */
 #include <stdio.h>
 #include <string.h>
@@ -37,7 +37,7 @@ static bool set_paths(sqlite_store *store, jobq_slice path)
     store->path = copy_with_suffix(p, path.n, "");
     store->wal_path = copy_with_suffix(p, path.n, "-wal");
     store->shm_path = copy_with_suffix(p, path.n, "-shm");
-    store->reserve_path = copy_with_suffix(p, path.n, "-reserve"); /* spare disk space */
+    store->reserve_path = copy_with_suffix(p, path.n, "-reserve");
     store->directory =
         directory_length ? copy_with_suffix(p, directory_length, "") : copy_with_suffix(".", 1, "");
     return store->path && store->wal_path && store->shm_path && store->reserve_path &&
@@ -143,10 +143,8 @@ static int advance_time(void *handle, int64_t ms)
 
 /* ---- the operation tables -------------------------------------------------------------------- */
 
-/* The members that both tables share. JOBQ__OPERATION_LIST expands to `.push = jobq__sqlite_push,`
- * and so on for each standard operation. after_fork can simply close the child's copy of a store:
- * the fork handler has closed a file's connection, and a memory store shares nothing with the
- * parent. */
+/* after_fork can simply close the child's copy of a store: the fork handler has closed a file's
+ * connection, and a memory store shares nothing with the parent. */
 /* clang-format off */
 #define COMMON_MEMBERS \
     .max_batch = MAX_BATCH, \

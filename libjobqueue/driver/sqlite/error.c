@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
  * Translates SQLite's result codes to the library's errors.
- *
- * The public functions set the thread's last error and return its code. `native` is SQLite's
- * extended result code or an errno value.
  */
 #include <errno.h>
 #include <unistd.h>
@@ -66,9 +63,7 @@ static int refine_code(const sqlite_store *store, int native)
     return native;
 }
 
-/* Translates the connection's last error. `activity` is a phrase such as "pushing a job". Also sets
- * store->broken and store->disk_full, which make jobq__sqlite_leave disconnect or free space when
- * the call ends. */
+/* Also sets store->broken and store->disk_full, on which jobq__sqlite_leave acts. */
 int jobq__sqlite_error(sqlite_store *store, const char *activity)
 {
     /* store->db is NULL if opening ran out of memory. SQLite then returns SQLITE_NOMEM. */

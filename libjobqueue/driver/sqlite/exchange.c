@@ -1,11 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The exchange: one transaction that settles a worker's finished jobs, that is, records their
- * outcomes (settle.c), stores the list of its running jobs, and reserves its next jobs (reserve.c).
- *
- * It also tells the worker when maintenance is next due, and whether a pause, restart or cancel
- * request has arrived (the control version). SQLite has a single write lock, so a worker that has
- * nothing to record takes it only if a job is ready.
+ * The exchange, as one transaction. A worker that has nothing to record takes the write lock only
+ * if a job is ready.
  */
 #include "driver/sqlite/sqlite.h"
 
@@ -35,8 +31,7 @@ static int poll_for_wanted_job(sqlite_store *store, jobq_exchange *exchange)
                              &unused_due_ms, &exchange->control_version);
 }
 
-/* Fills in the remaining output when that poll has found nothing: the times at which the queues'
- * background tasks (such as schedules) and maintenance are due. Takes no lock. */
+/* Fills in the remaining output when that poll has found nothing. Takes no lock. */
 static int read_status_only(sqlite_store *store, jobq_exchange *exchange)
 {
     sqlite_worker worker;
@@ -49,9 +44,6 @@ static int read_status_only(sqlite_store *store, jobq_exchange *exchange)
                                  &exchange->next_due_ms);
 }
 
-/* Runs the exchange once, in the cheapest way that is safe:
- * - With outcomes or running jobs to store, it uses a durable transaction.
- * - Otherwise it first looks for a ready job without a lock, and writes only if there is one. */
 static int try_exchange(sqlite_store *store, jobq_exchange *exchange)
 {
     const jobq__sql_batch_end output_end = jobq__sql_end_of_batch(exchange->out);
@@ -78,8 +70,8 @@ static int try_exchange(sqlite_store *store, jobq_exchange *exchange)
 }
 
 /* Whether the exchange failed because the store is inconsistent, for example after a manual edit.
- * If a job has more than one row in the tables of ready jobs, reserving it twice violates the
- * primary key of jobqueue_reserved. The caller then deletes the extra rows and retries. */
+ * If a job has several index entries, reserving it twice violates the primary key of
+ * jobqueue_reserved. */
 static bool failed_on_duplicate_row(const jobq_exchange *exchange, int rc)
 {
     struct jobq_error error;
@@ -90,8 +82,6 @@ static bool failed_on_duplicate_row(const jobq_exchange *exchange, int rc)
     return (error.native & PRIMARY_CODE_MASK) == SQLITE_CONSTRAINT;
 }
 
-/* Sets exchange->settled if the outcomes were committed. There is only one transaction, so that is
- * the case exactly if the call succeeds. */
 int jobq__sqlite_exchange(void *store, jobq_exchange *exchange)
 {
     int rc = jobq__sqlite_enter(store);

@@ -21,7 +21,6 @@ static const char network_advice[] =
     "move the file to a local disk, or use a database server: network file systems lack reliable "
     "locks and shared memory";
 static const char memory_advice[] = "move the file to a disk if jobs must survive a reboot";
-/* The numbers are the file system types that statfs(2) reports. */
 static const sqlite_file_system file_systems[] = {
     {"NFS", network_advice, 0x6969, JOBQ_DIAGNOSE_PROBLEM},
     {"SMB", network_advice, 0x517b, JOBQ_DIAGNOSE_PROBLEM},
@@ -45,8 +44,6 @@ static const sqlite_file_system file_systems[] = {
     {"Btrfs", NULL, 0x9123683e, JOBQ_DIAGNOSE_OK},
     {"ZFS", NULL, 0x2fc12fc1, JOBQ_DIAGNOSE_OK}};
 
-/* Returns the file system of the database's directory, or NULL with errno set. An unknown type is
- * accepted, and has no name. */
 const sqlite_file_system *jobq__sqlite_file_system(const sqlite_store *store)
 {
     static const sqlite_file_system other = {NULL, NULL, 0, JOBQ_DIAGNOSE_OK};
@@ -60,7 +57,6 @@ const sqlite_file_system *jobq__sqlite_file_system(const sqlite_store *store)
     return &other;
 }
 
-/* Returns the free disk space, or UINT64_MAX if it is unknown or the store is in memory. */
 uint64_t jobq__sqlite_free_bytes(const sqlite_store *store)
 {
     struct statvfs fs;
@@ -91,12 +87,8 @@ static int check_file_system(const sqlite_store *store)
     return 0;
 }
 
-/* Returns the permissions to give to the group and to others: read and write if they can write to
- * the database's directory, because they could then replace the file anyway. For example, a
- * directory with mode 0775 yields 0060. A sticky directory such as /tmp yields 0, because nobody
- * can replace another user's files there.
- *
- * If the result is not 0, the optional *group_out is the directory's group. */
+/* Whoever can write to the directory could replace the file anyway, unless the directory is sticky,
+ * as /tmp is. */
 mode_t jobq__sqlite_mode_for_directory_writers(const sqlite_store *store, gid_t *group_out)
 {
     struct stat directory;
@@ -123,8 +115,7 @@ static int create_file(const sqlite_store *store)
                                : jobq__sqlite_file_error(JOBQ_ECONNECT, JOBQ__RETRYABLE, errno,
                                                          store, strerror(errno));
     /* Share the file with those who can write to the directory. Setting the group's bits also
-     * enables ACL entries that the file has inherited. A failure is harmless, and `(void)!`
-     * silences the warning about the unused result. */
+     * enables ACL entries that the file has inherited. A failure is harmless. */
     shared = jobq__sqlite_mode_for_directory_writers(store, &group);
     if (shared != 0) {
         (void)!fchown(fd, (uid_t)-1, group);
@@ -172,8 +163,8 @@ static bool has_orphaned_wal(const sqlite_store *store)
     return st.st_size == 0 || jobq__sqlite_is_shm_of_other_file(store, st.st_ino);
 }
 
-/* Deletes leftover -wal and -shm files. SQLite finds them by name, so it would apply those of the
- * old database to the new one and corrupt it.
+/* SQLite finds the -wal and -shm files by name, so it would apply those of the old database to the
+ * new one and corrupt it.
  *
  * The check is repeated under a lock on the directory, because another process may have just
  * cleaned up and created the new database's files, which must not be deleted. */
@@ -193,8 +184,6 @@ void jobq__sqlite_remove_orphaned_wal(const sqlite_store *store)
     close(fd);
 }
 
-/* Runs before SQLite opens the database. Checks the platform, the file system and the file, removes
- * leftovers of an earlier database, and creates a missing file if `create` is set. */
 int jobq__sqlite_prepare_file(sqlite_store *store, bool create)
 {
     struct stat st;
@@ -229,7 +218,6 @@ int jobq__sqlite_prepare_file(sqlite_store *store, bool create)
     return reject_read_only_user(store);
 }
 
-/* Returns whether the path still leads to the file that jobq__sqlite_remember_inode saw. */
 bool jobq__sqlite_is_same_file(const sqlite_store *store)
 {
     struct stat st;

@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The SQLite driver's dealings with the file system: permissions, replaced files and disk space.
- * Beside the database, SQLite keeps a write-ahead log (the -wal file) and its index (the -shm
- * file).
- *
- * Unless stated otherwise, a function returns 0, or sets the last error and returns its code.
+ * The driver's use of the file system: permissions, replaced files and disk space.
  */
 #ifndef JOBQ_DRIVER_SQLITE_FILE_H
 #define JOBQ_DRIVER_SQLITE_FILE_H
@@ -13,13 +9,13 @@
 
 /* ---- file.c, vfs.c --------------------------------------------------------------------------- */
 
-/* A file system type and its suitability for the database. */
 typedef struct {
     const char *name, *advice; /* either may be NULL */
     uint32_t magic;            /* the type as statfs() reports it */
     int severity; /* as `jobqueue doctor` reports it; at "problem", the store does not open */
 } sqlite_file_system;
-/* Returns the file system of the database's directory, or NULL with errno set. */
+/* Returns the file system of the database's directory, or NULL with errno set. An unknown type is
+ * accepted, and has no name. */
 const sqlite_file_system *jobq__sqlite_file_system(const sqlite_store *store);
 
 /* Returns the permission bits that let everyone who can write to the store's directory use its
@@ -37,16 +33,12 @@ bool jobq__sqlite_is_same_file(const sqlite_store *store);
 void jobq__sqlite_remove_orphaned_wal(const sqlite_store *store);
 
 uint64_t jobq__sqlite_free_bytes(const sqlite_store *store); /* UINT64_MAX if unknown */
-/* Returns the name of the driver's VFS (SQLite's file access layer), and registers it on first use.
- * Unlike the default VFS, it is safe beside another copy of SQLite in the same process. */
+/* Returns the name of the driver's VFS, and registers it on first use. */
 const char *jobq__sqlite_vfs(void);
 /* Whether an open connection uses the -shm file for a database that is no longer at the path. */
 bool jobq__sqlite_is_shm_of_other_file(const sqlite_store *store, ino_t database_inode);
 
 /* ---- space.c --------------------------------------------------------------------------------- */
-
-/* SQLite needs free space even to delete jobs. The "reserve file" occupies some space in advance,
- * and is deleted when the disk is nearly full. It has nothing to do with reserving jobs. */
 
 /* Sets store->free_bytes, after deleting the reserve file if less than its size is free. */
 void jobq__sqlite_free_reserved_space_if_low(sqlite_store *store);

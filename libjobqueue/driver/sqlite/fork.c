@@ -47,8 +47,6 @@ static void install_fork_handlers(void)
     jobq__fork_register(before_fork, after_fork);
 }
 
-/* Adds the store to the list that the fork handlers use. `link` is the address of the pointer to
- * the store, which allows removing it without a search. */
 void jobq__sqlite_register(sqlite_store *store)
 {
     pthread_once(&fork_once, install_fork_handlers);

@@ -1,10 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Helpers that several operations share: looking up a queue's id, adding and removing a job's index
- * entry, appending to its history, and deleting it. A job's index entry is its row in the table of
- * its state: jobqueue_ready, jobqueue_delayed, jobqueue_rescued (recovered from a dead worker) or
- * jobqueue_blocked (waiting for a concurrency or rate limit). `seq` is the job's primary key.
- */
+/* SPDX-License-Identifier: MIT */
 #include <string.h>
 
 #include "driver/sqlite/sql/queries/delete_job.sql.inc"
@@ -13,7 +7,6 @@
 #include "driver/sqlite/sql/queries/queue_id.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
-/* Adds an id to the cache. That is a ring buffer, in which a new entry replaces the oldest. */
 static void cache_queue_id(sqlite_store *store, jobq_slice name, int64_t id)
 {
     sqlite_queue *queue = &store->queue_cache[store->queue_cache_insertions % CACHED_QUEUES];
@@ -36,7 +29,6 @@ static int64_t cached_queue_id(const sqlite_store *store, jobq_slice name)
     return 0;
 }
 
-/* Looks up a queue's id. A missing queue is inserted if `create` is set, and otherwise yields 0. */
 int jobq__sqlite_queue_id(sqlite_store *store, jobq_slice name, bool create, int64_t *id_out)
 {
     int rc;
@@ -63,8 +55,7 @@ int jobq__sqlite_add_index_entry(sqlite_store *store, int64_t seq, sqlite_entry 
                                              [ENTRY_DELAYED] = SQL_ADD_TO_DELAYED};
     const int rc = jobq__sqlite_execute(store, statements[entry], ARGS(INTEGER(seq)));
 
-    /* SQL_ADD_TO_READY inserts nothing for a job that must first pass a limit. Such a job is
-     * blocked instead. */
+    /* SQL_ADD_TO_READY inserts nothing for a job that needs an admission. */
     if (rc == 0 && entry == ENTRY_READY && sqlite3_changes(store->db) == 0)
         return jobq__sqlite_block(store, seq);
     return rc;
@@ -86,7 +77,6 @@ int jobq__sqlite_remove_index_entry(sqlite_store *store, int64_t seq)
     return 0;
 }
 
-/* Makes a delayed job due now. Does nothing if the job is not delayed. */
 int jobq__sqlite_end_delay(sqlite_store *store, int64_t seq, int64_t now_ms)
 {
     int rc = jobq__sqlite_execute(store, SQL_REMOVE_FROM_DELAYED, ARGS(INTEGER(seq)));
@@ -120,10 +110,7 @@ static int try_delete_simple_job(sqlite_store *store, int64_t seq, bool is_repor
                                 ARGS(INTEGER(seq), INTEGER(is_reported)));
 }
 
-/* Deletes a job whose index entry is already gone. If a limit or a batch depends on the job, its
- * end (`event`, with the result `data`) is reported in the journal, the queue's event log.
- *
- * The cases are tried from the cheapest to the most expensive. A DELETE trigger would be simpler,
+/* The cases are tried from the cheapest to the most expensive. A DELETE trigger would be simpler,
  * but would reduce the throughput of all jobs by a fifth. */
 int jobq__sqlite_delete_job(sqlite_store *store, int64_t seq, jobq_job_event event, jobq_slice data)
 {
@@ -141,7 +128,6 @@ int jobq__sqlite_delete_job(sqlite_store *store, int64_t seq, jobq_job_event eve
     if (rc < 0 || sqlite3_changes(store->db) > 0)
         return rc;
 
-    /* The rest need a full cleanup. */
     rc = jobq__sqlite_release_unique_key(store, seq);
     rc = rc ? rc : jobq__sqlite_execute(store, SQL_DELETE_ERROR, ARGS(INTEGER(seq)));
     rc = rc ? rc : jobq__sqlite_execute(store, SQL_DELETE_HISTORY, ARGS(INTEGER(seq)));

@@ -1,18 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The changes to a job that several operations of the SQLite driver share. They run in the caller's
- * transaction.
- *
- * Each job has a row in jobqueue_job. A waiting job also has an "index entry": a small row that
- * gives its position in one of these tables:
- *
- * - jobqueue_ready: it can run now.
- * - jobqueue_rescued: it is ready again, because its worker's lease has expired.
- * - jobqueue_delayed: it is due later.
- * - jobqueue_blocked: it waits for a concurrency or rate limit.
- *
- * An integer parameter `seq` or `queue` is the primary key of a job or queue. Unless stated
- * otherwise, a function returns 0, or sets the last error and returns its code.
+ * The changes to a job that several operations share. They run in the caller's transaction.
  */
 #ifndef JOBQ_DRIVER_SQLITE_JOB_H
 #define JOBQ_DRIVER_SQLITE_JOB_H
@@ -33,39 +21,33 @@ int jobq__sqlite_delete_waiting_job(sqlite_store *store, int64_t seq); /* with i
 
 /* Appends an entry to the job's history, and trims that. Does nothing if entry.p is NULL. */
 int jobq__sqlite_add_history(sqlite_store *store, int64_t seq, jobq_slice entry);
-/* Gives up the job's unique key, so that another job can have it. */
 int jobq__sqlite_release_unique_key(sqlite_store *store, int64_t seq);
-/* Deletes a job that has no index entry. If it belongs to a batch or chain, `event` and `data` (its
- * result, or NO_DATA) are reported in the queue's event log (journal.h). */
+/* Deletes a job that has no index entry. A journaled job reports `event` and `data`, which is its
+ * result or NO_DATA. */
 int jobq__sqlite_delete_job(sqlite_store *store, int64_t seq, jobq_job_event event,
                             jobq_slice data);
 #define NO_DATA jobq__slice(NULL, 0)
 
-/* push.c. Inserts the job's row without an index entry. Returns 1, or 0 on a unique violation.
- * `key_state` says whether the job has its unique key (SQL_KEY_OWNED) or waits for another job to
- * release it (SQL_KEY_AWAITED). */
+/* Inserts the job's row without an index entry. Returns 1, or 0 on a unique violation. `key_state`
+ * is SQL_KEY_OWNED, or SQL_KEY_AWAITED for a successor. */
 int jobq__sqlite_insert_job(sqlite_store *store, const jobq_push *item, int64_t queue,
                             int64_t due_ms, int64_t now_ms, int key_state);
-/* push.c. Inserts the job that runs a dead job's `failed` callback, in the current transaction.
- * Does nothing for NULL. */
+/* Pushes the job that runs a failure hook. Does nothing for NULL. */
 int jobq__sqlite_add_failure_hook(sqlite_store *store, const jobq_push *hook, int64_t now_ms);
-/* push.c. Pushes jobs in the current transaction. */
 int jobq__sqlite_push_all(sqlite_store *store, jobq_push *items, size_t count, int64_t now_ms);
 
-/* unique.c. Pushes an item that is to replace the job with the same unique key. That job is
- * overwritten, or if it has started, the item waits for it. Sets the item's output fields. */
 int jobq__sqlite_replace(sqlite_store *store, jobq_push *item, int64_t queue, int64_t due_ms,
                          int64_t now_ms);
 
-/* attachments.c. Attachments are a job's key-value pairs, such as its intermediate results. The
- * job's row must still exist. */
+/* The job's row must still exist. */
 int jobq__sqlite_delete_attachments(sqlite_store *store, int64_t seq);
-/* attachments.c. Deletes any attachments of the job `seq`, and runs `sql` on the job. `sql` must
- * match only a job without attachments. It is tried first, so most jobs need just one statement. */
+/* Deletes any attachments of the job `seq`, and runs `sql` on the job. `sql` must match only a job
+ * without attachments. It is tried first, so most jobs need just one statement. */
 int jobq__sqlite_delete_attachments_and_execute(sqlite_store *store, const char *sql, int64_t seq);
 
-/* capacity.c. Takes one unit of the queue's capacity. If the queue is full and `force` is not set,
- * returns JOBQ_EFULL without setting the last error. */
+/* Takes one unit of the queue's capacity. If the queue is full and `force` is not set, returns
+ * JOBQ_EFULL without setting the last error. Call it before the job gets its index entry, or the
+ * job would be counted twice. */
 int jobq__sqlite_take_capacity(sqlite_store *store, int64_t queue, bool force);
 
 #endif

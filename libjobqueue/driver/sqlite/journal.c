@@ -1,21 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Holds back jobs for concurrency and rate limits, and keeps each queue's journal, a log of job
- * events. The driver does not know the limits. The library's coordinator reads the journal and
- * decides which jobs may run (doc/internals/coordination.md):
- *
- * 1. A job that has a group, such as a customer's name, is blocked instead of ready. The journal
- *    counts it as an "arrival" of that group.
- * 2. When the limits allow it, the coordinator "admits" some jobs of the group. They become ready
- *    and get admission flags (JOBQ_ADMISSION_*), which mark a job as counting against the limits.
- * 3. When an admitted job ends, its flags are cleared. A "change" entry in the journal reports the
- *    old and the new flags, so that the coordinator can admit the next job.
- *
- * The coordinator also advances batches and chains. For their jobs, a change entry reports an event
- * as well, such as "done" or "dead".
- *
- * `seq` is a job's primary key.
- */
+/* SPDX-License-Identifier: MIT */
 #include "driver/sqlite/sql/queries/admission.sql.inc"
 #include "driver/sqlite/sql/queries/journal.sql.inc"
 #include "driver/sqlite/sql/queries/report_change.sql.inc"
@@ -23,9 +6,6 @@
 
 /* ---- changing jobs --------------------------------------------------------------------------- */
 
-/* Writes a "change" entry and updates the job's admission flags: it keeps change.kept_flags and
- * gains change.added_flags. Does nothing if the flags stay the same and there is no event to
- * report. */
 int jobq__sqlite_journal_change(sqlite_store *store, int64_t seq, sqlite_change change)
 {
     const sqlite_args args =
@@ -35,22 +15,18 @@ int jobq__sqlite_journal_change(sqlite_store *store, int64_t seq, sqlite_change 
 
     if (rc < 0)
         return rc;
-    if (change.is_deletion) /* the caller deletes the job next, so its flags do not matter */
+    if (change.is_deletion)
         return rc;
     if (sqlite3_changes(store->db) == 0) /* no entry was needed, so the flags stay the same */
         return rc;
     return jobq__sqlite_execute(store, SQL_SET_ADMISSION, args);
 }
 
-/* Clears the job's admission flags, so that it no longer counts against its limits. */
 int jobq__sqlite_revoke_admission(sqlite_store *store, int64_t seq)
 {
     return jobq__sqlite_journal_change(store, seq, (sqlite_change){.kept_flags = 0});
 }
 
-/* Keeps jobs that are about to be blocked from overtaking their group, which is sorted by due time.
- * If a job was blocked at 10:05 and the system clock is then set back to 10:00, the new jobs also
- * get the due time 10:05. */
 int jobq__sqlite_keep_group_order(sqlite_store *store, int64_t first_seq, int64_t last_seq)
 {
     return jobq__sqlite_execute(
@@ -58,10 +34,8 @@ int jobq__sqlite_keep_group_order(sqlite_store *store, int64_t first_seq, int64_
         ARGS(INTEGER(first_seq), INTEGER(last_seq), INTEGER(jobq__sqlite_clock_ms(store))));
 }
 
-/* Makes a job wait until the coordinator admits it. An SQL trigger counts the arrival.
- *
- * A job that was admitted before has already waited its turn, so SQL_BLOCK_JOB puts it at the front
- * of its group. The query recognizes such a job by its flags, which are therefore cleared last. */
+/* A trigger counts the arrival. The admission flags are cleared last, because SQL_BLOCK_JOB puts a
+ * job that has any at the front of its group. */
 int jobq__sqlite_block(sqlite_store *store, int64_t seq)
 {
     int rc = jobq__sqlite_keep_group_order(store, seq, seq);
@@ -76,7 +50,7 @@ int jobq__sqlite_block(sqlite_store *store, int64_t seq)
 static int admit_first(sqlite_store *store, int64_t queue, const jobq_admission *admission,
                        int64_t now_ms, int64_t *admitted)
 {
-    enum { RANK, AVAILABLE_AT, SEQ, COLUMNS }; /* the sort key; RANK encodes the priority */
+    enum { RANK, AVAILABLE_AT, SEQ, COLUMNS };
     int64_t blocked[COLUMNS];
     sqlite_args args;
     int rc = jobq__sqlite_select(store, SQL_FIRST_BLOCKED,
@@ -97,9 +71,6 @@ static int admit_first(sqlite_store *store, int64_t queue, const jobq_admission 
     return rc < 0 ? rc : 1;
 }
 
-/* Admits up to admission->count jobs of a group. If the coordinator asks for 5 and only 3 are
- * blocked, a "shortfall" entry reports the missing 2, so that they do not count against the limits.
- * The entry repeats the request's `flags` and `mark`, which only the coordinator interprets. */
 int jobq__sqlite_admit(sqlite_store *store, int64_t queue, const jobq_admission *admission,
                        int64_t now_ms)
 {
@@ -145,7 +116,6 @@ static int read_entries(sqlite_rows rows, const jobq_kv_read *params,
     return jobq__sqlite_end_query(&rows, rc < 0 ? rc : 0);
 }
 
-/* Reads the oldest entries, and the arrivals, which a separate table counts per group. */
 int jobq__sqlite_read_journal(sqlite_store *store, int64_t queue, jobq_kv_read *params)
 {
     int rc = 0;
@@ -164,8 +134,8 @@ int jobq__sqlite_read_journal(sqlite_store *store, int64_t queue, jobq_kv_read *
     return rc;
 }
 
-/* Removes the arrivals that the coordinator has processed. A group has one row that counts them. If
- * the coordinator read 3 and the row now says 5, the row is reduced to 2 and not deleted. */
+/* A group's arrivals share one row. If the coordinator read 3 and the row now says 5, the row is
+ * reduced to 2 and not deleted. */
 static int delete_arrival(sqlite_store *store, int64_t queue, const jobq_journal_entry *arrival)
 {
     const sqlite_args args = ARGS(INTEGER(queue), STRING(arrival->group), INTEGER(arrival->count));
@@ -176,8 +146,7 @@ static int delete_arrival(sqlite_store *store, int64_t queue, const jobq_journal
     return jobq__sqlite_execute(store, SQL_REDUCE_ARRIVAL, args);
 }
 
-/* Deletes the entries and arrivals that the coordinator has processed, and appends messages: data
- * that the coordinator will read in its next run. position[0] is an entry's primary key. */
+/* position[0] is an entry's primary key. */
 int jobq__sqlite_update_journal(sqlite_store *store, int64_t queue, const jobq_kv_commit *commit)
 {
     int rc = 0;

@@ -1,33 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Stores the decisions of the coordinator, the part of the library that applies limits, fires
- * schedules and advances batches (doc/internals/coordination.md).
- *
- * Each queue has key-value pairs for the coordinator's state, a journal of events for it to
- * process, and a "claim", an expiring lock with a token. Suppose that a limit allows one job at a
- * time, so job B is blocked behind job A. The coordinator takes the claim and reads "A has ended"
- * from the journal (kv_read.c). One transaction then stores its decision, a jobq_kv_commit:
- *
- *   field              effect
- *   claim              check that the claim still has this token
- *   pushes             push new jobs, such as the next one of A's chain
- *   writes             set or delete keys, such as the limit's counters
- *   entries, arrivals  delete the processed events, such as "A has ended", from the journal
- *   messages           append events for a later run to the journal
- *   moves              move jobs between lanes, the lines in which blocked jobs wait (lanes.c)
- *   admissions         "admit" blocked jobs: B becomes ready
- *   wake_at_ms, flags  store when the coordinator must run again, and release the claim
- *
- * Other code can make a "plain write", with claim = 0. That skips the first and the last step.
+ * Applies a jobq_kv_commit in one transaction.
  */
 #include "driver/sqlite/queue_state.h"
 #include "driver/sqlite/sql/queries/kv.sql.inc"
 
-/* Ends the delay of the jobs that are due, so that jobs are admitted in order.
- *
- * Suppose that job A has waited for another job to release a unique key. A is then stored as
- * delayed, although it is due, until the next periodic maintenance. Only blocked jobs can be
- * admitted, so a job B that was pushed later would overtake A. */
+/* A successor that has acquired its unique key stays delayed until the next maintenance, although
+ * it is due. Only blocked jobs can be admitted, so a later job would overtake it. */
 static int end_elapsed_delays(sqlite_store *store, int64_t now_ms)
 {
     jobq_maintenance params = {.now_ms = now_ms, .limit = JOBQ_KV_MAX_ITEMS};
@@ -40,8 +19,7 @@ static int end_elapsed_delays(sqlite_store *store, int64_t now_ms)
     return jobq__sqlite_promote_due_jobs(store, &params);
 }
 
-/* Pushes the commit's jobs. With must_fit, either all of them fit into the queue's capacity, or
- * this returns JOBQ_EFULL so that the transaction is rolled back. */
+/* Returns JOBQ_EFULL if must_fit is violated, so that the transaction is rolled back. */
 static int push_jobs(sqlite_store *store, jobq_kv_commit *commit)
 {
     int rc = jobq__sqlite_push_all(store, commit->pushes, commit->push_count, commit->now_ms);
@@ -73,7 +51,6 @@ static int apply_changes(sqlite_store *store, int64_t queue_id, jobq_kv_commit *
     return rc;
 }
 
-/* Releases the claim, stores when the coordinator must run again, and sets commit->status. */
 static int release_claim(sqlite_store *store, int64_t queue_id, jobq_kv_commit *commit)
 {
     sqlite_queue_state after = {0};
@@ -88,13 +65,9 @@ static int release_claim(sqlite_store *store, int64_t queue_id, jobq_kv_commit *
     return rc;
 }
 
-/* Applies the commit, unless the data on which it is based may have changed. Two cases set
- * commit->result to JOBQ_COMMIT_CLAIM_LOST instead:
- *
- * - Another process has taken the claim.
- * - An optional compare-and-swap fails: commit->expected has a key and the value that the caller
- *   read, and the stored value now differs. For example, the caller saw that a batch's id was free,
- *   but an application has since used it in its own transaction, which needs no claim. */
+/* The claim also counts as lost if commit->expected has changed. For example, the caller saw that a
+ * batch's id was free, but an application has since used it in its own transaction, which needs no
+ * claim. */
 static int apply_unless_claim_lost(sqlite_store *store, jobq_kv_commit *commit)
 {
     sqlite_queue_state queue;
@@ -102,7 +75,8 @@ static int apply_unless_claim_lost(sqlite_store *store, jobq_kv_commit *commit)
     int rc;
 
     commit->now_ms = jobq__sqlite_clock_ms(store);
-    /* Taking a claim has created the queue's row. A plain write may be the queue's first use. */
+    /* Taking a claim has created the queue's row. A commit without one may be the queue's first
+     * use. */
     rc = jobq__sqlite_read_queue_state(store, commit->queue, /* create */ !commit->claim,
                                        commit->now_ms, &queue);
     if (rc == 0 && commit->expected.key.p)
@@ -140,11 +114,11 @@ static bool has_changes(const jobq_kv_commit *commit)
  * such as admitting a blocked job, or the queue could never drain. */
 static bool adds_new_work(const jobq_kv_commit *commit)
 {
-    if (commit->helps_to_drain) /* the caller says that it only advances stored work */
+    if (commit->helps_to_drain)
         return false;
     if (commit->must_fit) /* only new jobs have to fit into the queue */
         return true;
-    return commit->claim == 0; /* a plain write, as opposed to a run of the coordinator */
+    return commit->claim == 0; /* not a round */
 }
 
 int jobq__sqlite_kv_commit(void *store, jobq_kv_commit *commit)

@@ -1,13 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads a queue's key-value pairs and its journal, a log of job events. They are the state of the
- * coordinator, the part of the library that applies limits, fires schedules and advances batches
- * (doc/internals/coordination.md).
- *
- * Only one worker at a time may run the coordinator for a queue. The read therefore also takes the
- * queue's claim, a lock that has a token and expires. kv_commit.c later stores the changes and
- * releases the claim. The caller chooses the token, params->claim. If it is 0, this is a plain read
- * that takes no claim.
+ * Takes a queue's claim, and reads its keys and its journal.
  */
 #include "driver/sqlite/queue_state.h"
 #include "driver/sqlite/sql/queries/kv.sql.inc"
@@ -26,8 +19,7 @@ static int read_next_pair(sqlite_rows *rows, jobq_batch *out, jobq_kv *item)
     return 1;
 }
 
-/* Reads the key-value pairs of a range, until they reach range->limit or params->max_bytes. The
- * first pair is read whatever its size. */
+/* The first pair is read whatever its size. */
 static int read_range(sqlite_store *store, int64_t queue_id, const jobq_kv_read *params,
                       jobq_kv_range *range)
 {
@@ -56,8 +48,6 @@ static int read_range(sqlite_store *store, int64_t queue_id, const jobq_kv_read 
     return jobq__sqlite_end_query(&rows, rc);
 }
 
-/* Whether the caller wants the claim, but must wait because another process holds it. With `force`,
- * the caller takes the claim away instead. */
 static bool must_wait_for_claim(const jobq_kv_read *params, const sqlite_queue_state *queue)
 {
     const bool is_claimed = queue->status.claimed_until_ms != 0; /* 0 once a claim has expired */
@@ -90,7 +80,6 @@ static int claim_and_read(sqlite_store *store, jobq_kv_read *params)
                                   ARGS(INTEGER(queue.id), INTEGER(params->claim),
                                        INTEGER(params->claim_ms), INTEGER(params->now_ms)));
 
-    /* The coordinator's previous run has stored when it must run again, and JOBQ_QUEUE_* flags. */
     params->wake_at_ms = queue.wake_at_ms;
     params->flags = queue.status.flags;
 

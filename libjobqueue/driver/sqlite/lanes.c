@@ -1,26 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Lets the code that applies limits (doc/internals/coordination.md) rearrange waiting jobs. It
- * first "peeks" at some jobs without a lock, and then moves those that have not changed since.
- *
- * A job that waits for a limit is "blocked", and has a row in jobqueue_blocked. These rows form
- * lists called "lanes", normally one per group, such as a customer. When the limit has room, the
- * first job of a lane is "admitted": it counts against the limit, and moves to jobqueue_ready.
- *
- * Jobs in both states may have to move:
- *
- * - Blocked: a customer's lane has [SendMail, Export], and the name SendMail is paused. SendMail
- *   moves to a separate lane, so that Export can be admitted.
- * - Admitted: Export has priority 0, and the workers are busy with priority 5. It would use up its
- *   limit without running, so it moves back into its lane.
+ * Peeks at blocked and admitted jobs without a lock, and moves them between lanes.
  */
 #include "driver/sqlite/sql/queries/entries.sql.inc"
 #include "driver/sqlite/sql/queries/lanes.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
-/* A peek is a list of requests, its "ranges". One with a lane asks for that lane's first jobs. One
- * without asks for the admitted jobs below a priority. Each row repeats `i`, so that
- * jobq__sql_read_peeked_jobs can add it to the right range. */
+/* Each row repeats `i`, so that jobq__sql_read_peeked_jobs can add it to the right range. */
 static int peek_ranges(sqlite_store *store, jobq_peek *peek)
 {
     int64_t queue;
@@ -48,8 +34,6 @@ int jobq__sqlite_peek(void *store, jobq_peek *peek)
     return jobq__sqlite_leave_transaction(store, rc ? rc : peek_ranges(store, peek));
 }
 
-/* Moves a peeked job, blocked or admitted, into move->lane. With goes_first, it is placed ahead of
- * the others there. A job that has changed since the peek is skipped, which is not an error. */
 int jobq__sqlite_move_to_lane(sqlite_store *store, int64_t queue, const jobq_move *move)
 {
     const jobq_peeked_job *job = move->job;
@@ -69,7 +53,6 @@ int jobq__sqlite_move_to_lane(sqlite_store *store, int64_t queue, const jobq_mov
                               ARGS(seq));
     if (rc < 0 || sqlite3_changes(store->db) == 0)
         return rc;
-    /* The job waits again, so it must stop counting against its limits. */
     if (was_ready)
         rc = jobq__sqlite_revoke_admission(store, job->sequence);
     if (rc == 0)

@@ -1,12 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Worker records and their leases. A worker renews its lease with a heartbeat. If the lease
- * expires, maintenance rescues the worker's jobs, that is, makes them ready again. Leases use the
- * boot clock, which never jumps and includes time spent suspended. A record from an earlier boot
- * counts as expired.
- *
- * A worker's `id` is its public name, and `key` is the primary key of its record, or 0 if it has
- * none. `rescued` means that it has lost jobs since its last heartbeat.
+ * Worker records and their leases. Leases use the boot clock, which never jumps and includes time
+ * spent suspended. A record from an earlier boot counts as expired.
  */
 #include "driver/sqlite/sql/queries/lease.sql.inc"
 #include "driver/sqlite/sqlite.h"
@@ -33,8 +28,6 @@ static int insert_worker(sqlite_store *store, jobq_slice id, int64_t lease_ms,
     return rc;
 }
 
-/* Gives the worker a valid lease before it reserves jobs, by creating its record or restarting its
- * expired lease. `rescued` stays set, so that the next heartbeat reports the loss. */
 int jobq__sqlite_ensure_worker(sqlite_store *store, jobq_slice id, int64_t lease_ms,
                                sqlite_worker *worker)
 {
@@ -48,9 +41,8 @@ int jobq__sqlite_ensure_worker(sqlite_store *store, jobq_slice id, int64_t lease
         ARGS(BOOT_AND_UPTIME(store), INTEGER(worker->key), INTEGER(lease_ms)));
 }
 
-/* Stores the list of running jobs that a worker sends with a fetch (`exchange`). They count as
- * crashed if its lease expires. A worker whose jobs were rescued may no longer own them, so its
- * list is refused. running_stored is then false, which tells it not to start them. */
+/* A worker whose jobs were rescued may no longer own them, so its list is refused. running_stored
+ * is then false, which tells it not to start them. */
 int jobq__sqlite_store_running(sqlite_store *store, const sqlite_worker *worker,
                                jobq_exchange *exchange)
 {
@@ -61,9 +53,7 @@ int jobq__sqlite_store_running(sqlite_store *store, const sqlite_worker *worker,
                                 ARGS(INTEGER(worker->key), BLOB(jobq__running_bytes(exchange))));
 }
 
-/* Renews the lease, and stores the worker's description if the heartbeat has one (`host` is set).
- * *worker receives the state before the renewal. The reply includes the control version, a counter
- * by which the worker notices pauses, restarts and cancel requests. */
+/* *worker receives the state before the renewal. */
 static int store_heartbeat(sqlite_store *store, jobq_renewal *renewal, sqlite_worker *worker)
 {
     const jobq_slice running = {renewal->running_count ? renewal->running : NULL,
@@ -88,8 +78,6 @@ static int store_heartbeat(sqlite_store *store, jobq_renewal *renewal, sqlite_wo
     return rc ? rc : jobq__sqlite_control_version(store, &renewal->control_version);
 }
 
-/* Handles a heartbeat. Returns JOBQ_ELEASE if jobs were rescued since the previous one. The lease
- * is renewed even then. */
 int jobq__sqlite_renew(void *store, jobq_renewal *renewal)
 {
     sqlite_worker worker;
@@ -131,8 +119,6 @@ int jobq__sqlite_workers(void *store, jobq_batch *out)
 
     if (rc < 0)
         return rc;
-    /* A worker's running jobs are stored as one blob of tokens. The query divides its length by the
-     * size of a token to count them. */
     rows = jobq__sqlite_query(store, SQL_LIST_WORKERS,
                               ARGS(BOOT_AND_UPTIME(store), INTEGER(jobq__sqlite_clock_ms(store)),
                                    INTEGER(sizeof(jobq_lease_token))));

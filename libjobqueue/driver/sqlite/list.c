@@ -1,12 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Finds jobs by id, and lists jobs by state.
- *
- * Listings use keyset pagination: the cursor holds the sort key of the previous page's last job.
- * All listing queries take the same parameters (sql/queries/list.sql) and use those that they need.
- * The functions jobq__sql_*, which the SQL drivers share, convert the rows to job records.
- * BOOT_AND_UPTIME gives a query the clock by which it decides whether a reserved job's lease has
- * expired.
+ * Finds jobs by id, and lists jobs by state. All listing queries take the same parameters.
  */
 #include "driver/sqlite/sql/queries/find.sql.inc"
 #include "driver/sqlite/sql/queries/list.sql.inc"
@@ -17,7 +11,7 @@
 
 int jobq__sqlite_find(void *store, jobq_find_params *params)
 {
-    const bool keys_only = false; /* true would omit the payload, error and history */
+    const bool keys_only = false;
     int rc = jobq__sqlite_enter(store);
 
     if (rc < 0)
@@ -48,11 +42,8 @@ static const char *list_query(const jobq_list_params *params)
     return params->queue.p ? SQL_LIST_DEAD : SQL_LIST_DEAD_IN_ALL_QUEUES;
 }
 
-/* Adds one page of jobs to params->out. A queue that does not exist (id 0) has an empty page. */
 static int list_jobs(sqlite_store *store, jobq_list_params *params)
 {
-    /* The decoded cursor: a job's priority (rank), time and primary key (seq). Jobs that wait for a
-     * limit are sorted by their stored group name (lane) first. */
     jobq__sql_sort_key after;
     sqlite_rows rows;
     int64_t queue = 0;

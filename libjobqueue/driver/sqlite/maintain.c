@@ -1,12 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Maintenance in bounded batches: makes due jobs ready (promotion), makes the jobs of workers whose
- * lease has expired ready again (rescue.c), and deletes jobs whose retention has ended. It takes
- * the write lock only if there is work to do.
- *
- * Every worker calls it when it is due. One call handles at most params->limit jobs. Just after an
- * outage, params->allow_rescue is false, because healthy workers could not renew their leases
- * during it. `seq` is a job's primary key.
+ * Maintenance in bounded batches: promotes due jobs, rescues jobs, and deletes expired jobs and
+ * unused queues. It takes the write lock only if there is work to do.
  */
 #include "driver/sqlite/rescue.h"
 #include "driver/sqlite/sql/queries/maintain.sql.inc"
@@ -19,8 +14,6 @@ enum {
     QUEUES_PER_CLEANUP = 500
 };
 
-/* Makes the due jobs that have a group (such as a customer) blocked instead of ready, because they
- * must first pass the concurrency and rate limits of that group. */
 static int block_due_jobs_with_group(sqlite_store *store, sqlite_args args)
 {
     sqlite_rows rows = jobq__sqlite_query(store, SQL_DUE_JOBS_WITH_GROUP, args);
@@ -36,8 +29,8 @@ static int block_due_jobs_with_group(sqlite_store *store, sqlite_args args)
     return jobq__sqlite_end_query(&rows, rc);
 }
 
-/* Ends the delay of up to params->limit due jobs, and sets params->handled to their number. All
- * three statements select the same rows of jobqueue_delayed, which only the last one deletes. */
+/* All three statements select the same rows of jobqueue_delayed, which only the last one
+ * deletes. */
 int jobq__sqlite_promote_due_jobs(sqlite_store *store, jobq_maintenance *params)
 {
     const sqlite_args args = ARGS(INTEGER(params->now_ms), INTEGER((int64_t)params->limit));
@@ -81,8 +74,6 @@ static int poll_for_cleanup(sqlite_store *store, int64_t now_ms)
     return found ? found : jobq__sqlite_find_ownerless_job(store, &seq);
 }
 
-/* Deletes unused queues: one statement checks the queues whose turn has come and marks the unused
- * ones, and another deletes those. Then rescues ownerless jobs, whose worker has no record. */
 static int clean_up(sqlite_store *store, jobq_maintenance *params)
 {
     const int64_t now_ms = params->now_ms;
@@ -101,8 +92,6 @@ static int clean_up(sqlite_store *store, jobq_maintenance *params)
     return rc;
 }
 
-/* Sets *due_out to the earliest time at which a delay, a retention or optionally a lease ends, or
- * to 0 if there is none. The lease of the worker with the key `except_worker` is ignored. */
 int jobq__sqlite_next_due(sqlite_store *store, bool include_leases, int64_t except_worker,
                           int64_t now_ms, int64_t *due_out)
 {
@@ -120,9 +109,7 @@ int jobq__sqlite_next_due(sqlite_store *store, bool include_leases, int64_t exce
     return 0;
 }
 
-/* Sets when maintenance has work next. After a long wait for the write lock, rescues are briefly
- * suspended so that healthy workers can renew their leases (slow_lock.c). The end of that
- * suspension then counts instead of the leases. */
+/* While rescues are suspended, the end of the suspension counts instead of the leases. */
 static int set_next_due(sqlite_store *store, jobq_maintenance *params)
 {
     const int64_t suspended_ms = params->allow_rescue ? jobq__sqlite_rescue_suspended_ms(store) : 0;

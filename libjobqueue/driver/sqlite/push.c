@@ -1,17 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
  * Pushes jobs in one transaction per call. Unique indexes detect conflicts. The lookups that
- * distinguish a duplicate id from a key conflict run only after an insert fails (push_conflict.c).
+ * distinguish a duplicate id from a key conflict run only after an insert fails.
  *
- * A waiting job has a row in jobqueue_job, and an "index entry": a small row with its position
- * in the table jobqueue_ready, jobqueue_delayed or jobqueue_blocked. A job is blocked if it has a
- * group (such as a customer), until the limits of that group let it run.
- *
- * Consecutive jobs of a bulk push get consecutive primary keys (`seq`). Their index entries are
- * collected as a range and inserted by one statement.
- *
- * Functions return an error only if the database fails. The outcome for each job, such as a
- * duplicate or a full queue, is stored in its `result`.
+ * Consecutive jobs of a bulk push get consecutive primary keys. Their index entries are collected
+ * as a range and inserted by one statement.
  */
 #include "driver/sqlite/push_conflict.h"
 #include "driver/sqlite/sql/queries/push.sql.inc"
@@ -22,7 +15,7 @@
 /* Consecutively inserted jobs whose pending index entries can be written by one statement. */
 typedef struct {
     int64_t queue, due_ms, first_seq, last_seq; /* first_seq = 0: none */
-    int rank;                                   /* the priority as a sort key */
+    int rank;
     bool delayed, has_group;
 } entry_range;
 
@@ -42,7 +35,6 @@ static const char *insert_statement_for(const entry_range *range)
     return is_single ? SQL_INSERT_READY_ENTRY : SQL_INSERT_READY_RANGE;
 }
 
-/* Inserts the pending index entries, and empties the range. */
 static int flush_entries(sqlite_store *store, entry_range *pending)
 {
     const entry_range range = *pending;
@@ -50,8 +42,6 @@ static int flush_entries(sqlite_store *store, entry_range *pending)
     if (range.first_seq == 0)
         return 0;
     pending->first_seq = 0;
-    /* A group's jobs run in the order of their due times. If the system clock was set back, the
-     * new jobs' times must be raised, or they would overtake the older jobs. */
     if (is_blocked(&range)) {
         const int rc = jobq__sqlite_keep_group_order(store, range.first_seq, range.last_seq);
 
@@ -84,9 +74,7 @@ static int append_entry(sqlite_store *store, entry_range *pending, const entry_r
     return rc;
 }
 
-/* Counts a new job against its queue's capacity, or returns JOBQ_EFULL. The check counts index
- * entries, so the pending ones must be written first. That is unnecessary if an earlier check in
- * this transaction has found that the queue has no maximum size. */
+/* The capacity check counts index entries, so the pending ones must be written first. */
 static int take_capacity(sqlite_store *store, const jobq_push *item, int64_t queue,
                          entry_range *pending)
 {
@@ -120,9 +108,6 @@ static int index_or_reject_job(sqlite_store *store, jobq_push *item, int64_t que
 
 /* ---- jobs ------------------------------------------------------------------------------------ */
 
-/* Inserts the job's row, without an index entry. Returns 1 on success, 0 if its id or unique key is
- * in use, or an error code. `key_state` is SQL_KEY_OWNED, except for a job that is to replace a
- * running one, and so must wait for that job's unique key. */
 int jobq__sqlite_insert_job(sqlite_store *store, const jobq_push *item, int64_t queue,
                             int64_t due_ms, int64_t now_ms, int key_state)
 {
@@ -195,8 +180,6 @@ int jobq__sqlite_push_all(sqlite_store *store, jobq_push *items, size_t count, i
     return rc ? rc : flush_entries(store, &pending);
 }
 
-/* Pushes the internal job that runs the application's `failed` callback for a dead job. Does
- * nothing if `hook` is NULL. */
 int jobq__sqlite_add_failure_hook(sqlite_store *store, const jobq_push *hook, int64_t now_ms)
 {
     jobq_push item;

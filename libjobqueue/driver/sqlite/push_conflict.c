@@ -1,13 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Handles a push whose INSERT has violated a unique index. There are two possible causes:
- *
- * - Another job has the same id. The push is a duplicate, unless that job has expired.
- * - Another job has the same unique key. The push replaces that job, or reports the conflict.
- *
- * The outcome is stored in the item's `result`. Functions return an error only if the database
- * fails.
- */
+/* SPDX-License-Identifier: MIT */
 #include "driver/sqlite/push_conflict.h"
 #include "driver/sqlite/sql/queries/push.sql.inc"
 
@@ -32,8 +23,7 @@ static int free_id_if_expired(sqlite_store *store, jobq_slice id, int64_t now_ms
     return jobq__sqlite_delete_job(store, job[SEQ], JOBQ_JOB_EVENT_DEAD_DELETED, NO_DATA);
 }
 
-/* Reports a conflict in `item`, with the id of the job that holds its unique key. If there is no
- * such job, the insert has violated some other index, which is an error. */
+/* If the key has no owner, the insert has violated some other index, which is an error. */
 static int report_key_owner(sqlite_store *store, jobq_push *item, int64_t queue)
 {
     sqlite_rows rows =
@@ -48,8 +38,6 @@ static int report_key_owner(sqlite_store *store, jobq_push *item, int64_t queue)
     return jobq__sqlite_end_query(&rows, 0);
 }
 
-/* Handles an insert that has failed because the job's id or unique key is in use. Sets
- * *can_retry_out if the conflict is gone. */
 int jobq__sqlite_resolve_push_conflict(sqlite_store *store, jobq_push *item, int64_t queue,
                                        int64_t due_ms, int64_t now_ms, bool *can_retry_out)
 {

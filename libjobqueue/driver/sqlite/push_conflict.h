@@ -7,8 +7,8 @@
 
 #include "driver/sqlite/sqlite.h"
 
-/* Stores the outcome in item->result. Sets *can_retry_out if the conflict is gone, so that the
- * INSERT should be repeated. `queue` is the queue's primary key. */
+/* Handles an INSERT that has failed because the job's id or unique key is in use, and sets
+ * item->result. Sets *can_retry_out if the conflict is gone. */
 int jobq__sqlite_resolve_push_conflict(sqlite_store *store, jobq_push *item, int64_t queue,
                                        int64_t due_ms, int64_t now_ms, bool *can_retry_out);
 

@@ -1,9 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Reads when a queue next needs the coordinator, the part of the library that applies limits, fires
- * schedules and advances batches. Any worker can run it, after taking the queue's claim: a lock
- * that has a token and expires.
- */
+/* SPDX-License-Identifier: MIT */
 #include "driver/sqlite/queue_state.h"
 #include "driver/sqlite/sql/queries/kv.sql.inc"
 
@@ -23,15 +18,11 @@ int jobq__sqlite_read_queue_state(sqlite_store *store, jobq_slice name, bool cre
                                         .flags = (uint8_t)row[FLAGS],
                                         .due_at_ms = row[WAKE_AT],
                                         .claimed_until_ms = row[CLAIMED_UNTIL]};
-    /* Unprocessed job events (the journal) make the coordinator due at once. */
     if (row[HAS_JOURNAL] && (row[WAKE_AT] == 0 || row[WAKE_AT] > now_ms))
         queue->status.due_at_ms = now_ms;
     return rc < 0 ? rc : 0;
 }
 
-/* Adds the status of each queue to the reply to a worker's fetch (`exchange`), which has reserved
- * `reserved` jobs. The queues are in priority order. If a worker of "high,default,low" got all the
- * jobs that it wanted from the first two, it does not need the status of "low". */
 int jobq__sqlite_read_queue_statuses(sqlite_store *store, jobq_exchange *exchange, size_t reserved)
 {
     const bool has_enough = reserved > 0 && reserved == exchange->want;

@@ -1,11 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Rescues the jobs of dead workers, that is, makes them ready again. A worker counts as dead when
- * its lease has expired. Periodic maintenance (maintain.c) calls this within its transaction, for
- * at most params->limit jobs at a time.
- *
- * `seq` is a job's primary key, and a nonce is the random number that identifies one reservation of
- * a job.
+ * Rescues the jobs of dead workers. A rescue runs in the transaction of maintenance, counts its
+ * jobs in params->handled, and stops when that reaches params->limit.
  */
 #include "driver/sqlite/rescue.h"
 #include "driver/sqlite/sql/queries/rescue.sql.inc"
@@ -16,14 +12,14 @@
 enum { RESCUED_WORKER_RETENTION_MS = 3600000 };
 
 typedef struct {
-    int64_t key;               /* the primary key of its record */
+    int64_t key;
     jobq_lease_token *running; /* the jobs that it had started */
     size_t running_count;
     jobq__buf crash_entry; /* history entry for a rescue that counts as a crash; empty = none */
 } expired_worker;
 
-/* Builds the entry for a job's history that says which worker crashed. The driver does not know the
- * format of such entries, so the caller supplies the bytes before and after the worker's id:
+/* The driver does not know the format of history entries, so the caller supplies the bytes before
+ * and after the worker's id:
  *
  *     crash_entry_head | the id's length (1 byte) | the id | crash_entry_tail */
 static void build_crash_entry(jobq__buf *entry, const jobq_maintenance *params, sqlite3_stmt *row,
@@ -76,9 +72,6 @@ static bool was_running(const expired_worker *worker, int64_t seq, int64_t nonce
     return false;
 }
 
-/* Ends a job's reservation and makes it ready again. If the job was running, that counts as a
- * crash. If it was only prefetched, it counts as a stall, which uses up no attempt. However,
- * stalls_per_crash consecutive stalls count as one crash. */
 static int rescue_job(sqlite_store *store, jobq_maintenance *params, int64_t seq, bool running,
                       jobq_slice crash_entry)
 {
@@ -97,8 +90,8 @@ static int rescue_job(sqlite_store *store, jobq_maintenance *params, int64_t seq
     return rc ? rc : jobq__sqlite_add_index_entry(store, seq, ENTRY_RESCUED);
 }
 
-/* Rescues a worker's jobs. The record of a worker without jobs is deleted. Any other record is
- * marked as rescued, so that the worker learns of the loss if it returns. */
+/* The record of a worker without jobs is deleted. Any other record is marked as rescued, so that
+ * the worker learns of the loss if it returns. */
 static int rescue_worker_jobs(sqlite_store *store, jobq_maintenance *params,
                               const expired_worker *worker)
 {
@@ -147,7 +140,6 @@ int jobq__sqlite_rescue_expired_workers(sqlite_store *store, jobq_maintenance *p
                                 ARGS(BOOT_AND_UPTIME(store), INTEGER(RESCUED_WORKER_RETENTION_MS)));
 }
 
-/* Returns 1 if a job is ownerless, that is, reserved by a worker that has no record. */
 int jobq__sqlite_find_ownerless_job(sqlite_store *store, int64_t *seq_out)
 {
     return jobq__sqlite_select(store, SQL_FIRST_OWNERLESS_RESERVATION, NO_ARGS, seq_out, 1);

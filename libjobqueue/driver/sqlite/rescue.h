@@ -1,14 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Rescues the jobs of dead workers, that is, makes them ready again. A rescue runs in the caller's
- * transaction, counts its jobs in params->handled, and stops when that reaches params->limit.
+ * Rescues the jobs of dead workers. A rescue runs in the caller's transaction, counts its jobs in
+ * params->handled, and stops when that reaches params->limit.
  */
 #ifndef JOBQ_DRIVER_SQLITE_RESCUE_H
 #define JOBQ_DRIVER_SQLITE_RESCUE_H
 
 #include "driver/sqlite/sqlite.h"
 
-/* Rescues the jobs of the workers whose lease has expired. */
 int jobq__sqlite_rescue_expired_workers(sqlite_store *store, jobq_maintenance *params);
 
 /* A reserved job is "ownerless" if its worker's record is missing, so that no lease can expire.

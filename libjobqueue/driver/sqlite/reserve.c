@@ -1,12 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reserves jobs for a worker. This is the second half of an "exchange", the transaction that
- * acknowledges finished jobs and fetches new ones (exchange.c).
- *
- * A job's row stays in jobqueue_job. Reserving it only moves a small "entry" to jobqueue_reserved,
- * from one of two sorted tables: jobqueue_ready, or jobqueue_rescued if the lease of its last
- * worker expired. A rescued job may have crashed that worker, so a fetch takes at most
- * `want_rescued` of them. With want = 4, want_rescued = 1, and jobs that sort from A to F:
+ * Reserves jobs for a worker. That moves their index entries from jobqueue_ready or
+ * jobqueue_rescued to jobqueue_reserved. A rescued job may have crashed its worker, so a fetch
+ * takes at most `want_rescued` of them. With want = 4, want_rescued = 1, and jobs that sort from A
+ * to F:
  *
  *                        entries   taken
  *     jobqueue_ready     A D E F   A D E
@@ -20,8 +17,7 @@
 #include "driver/sqlite/sqlite.h"
 #include "util/rng.h"
 
-/* The columns of select_ready and select_rescued. The first three are the sort key. `rank` encodes
- * the priority, and `seq` is the job's primary key. */
+/* The columns of select_ready and select_rescued. The first three are the sort key. */
 enum {
     COLUMN_RANK,
     COLUMN_AVAILABLE_AT,
@@ -32,9 +28,9 @@ enum {
     COLUMN_UNIQUE_KEY,
     COLUMN_CANCEL,
     COLUMN_COUNTERS,
-    COLUMN_ADMISSION = COLUMN_COUNTERS + JOBQ__SQL_COUNTER_COLUMNS, /* it has passed a limit */
-    COLUMN_JOURNALED, /* the job's end must be reported to its batch or chain */
-    COLUMN_TRACKED,   /* its result is kept */
+    COLUMN_ADMISSION = COLUMN_COUNTERS + JOBQ__SQL_COUNTER_COLUMNS,
+    COLUMN_JOURNALED,
+    COLUMN_TRACKED,
     COLUMN_DEDUP_MS,
     COLUMN_HAS_ATTACHMENTS,
     COLUMN_GROUP,
@@ -56,11 +52,10 @@ typedef struct {
     sqlite_store *store;
     const jobq_exchange *exchange;
     sqlite_worker *worker; /* its record is created or renewed only if a job is reserved */
-    int64_t nonce;         /* random; the worker must present it to acknowledge these jobs */
+    int64_t nonce;
     size_t count, bytes, rescued_count; /* reserved so far */
 } fetch_state;
 
-/* `want_bytes` limits the total payload, unless it is 0. The first job is always taken. */
 static bool wants_more(const fetch_state *state)
 {
     const jobq_exchange *exchange = state->exchange;
@@ -86,7 +81,6 @@ static int open_scan(sqlite_store *store, index_scan *scan, int64_t queue_id, si
     return advance_scan(scan);
 }
 
-/* Compares the current rows by priority, due time and push order. */
 static bool sorts_before(const index_scan *a, const index_scan *b)
 {
     for (int column = COLUMN_RANK; column <= COLUMN_SEQ; column++) {
@@ -109,7 +103,6 @@ static int64_t read_clamped_counter(const jobq__sql_rows *rows, int column)
 
 static void read_counters(sqlite3_stmt *stmt, jobq_record *job)
 {
-    /* All SQL drivers share jobq__sql_read_counters(), which gets each value from a callback. */
     const sqlite_rows row = {.base.integer = read_clamped_counter, .stmt = stmt};
 
     jobq__sql_read_counters(&row.base, COLUMN_COUNTERS, job);
@@ -134,13 +127,11 @@ static bool read_job(sqlite3_stmt *stmt, jobq_batch *out, jobq_record *job)
     job->tracked = sqlite3_column_int(stmt, COLUMN_TRACKED);
     job->dedup_ms = sqlite3_column_int64(stmt, COLUMN_DEDUP_MS);
     read_counters(stmt, job);
-    /* has_attachments tells the worker that an earlier run may have saved intermediate results.
-     * `fence` counts all earlier deliveries, so at 0 there has been no such run. */
+    /* Only an earlier delivery can have stored steps, and `fence` counts those. */
     job->has_attachments = job->fence > 0 && sqlite3_column_int(stmt, COLUMN_HAS_ATTACHMENTS);
     return true;
 }
 
-/* Adds the scan's current job to the worker's output, and advances the scan. */
 static int take_job(fetch_state *state, index_scan *scan, jobq_slice queue_name)
 {
     sqlite3_stmt *stmt = scan->rows.stmt;
@@ -237,12 +228,9 @@ int jobq__sqlite_reserve(sqlite_store *store, jobq_exchange *exchange, sqlite_wo
 
     for (size_t i = 0; i < exchange->queue_count && rc == 0 && wants_more(&state); i++)
         rc = reserve_from_queue(&state, exchange->queues[i]);
-    /* The reply also tells the worker which queues have background work due, such as a schedule. */
     return rc ? rc : jobq__sqlite_read_queue_statuses(store, exchange, state.count);
 }
 
-/* Repairs the two tables in a transaction of its own, by deleting the entries that are duplicates
- * or match no waiting job. Called after such an entry has made a reservation fail. */
 int jobq__sqlite_delete_stale_entries(sqlite_store *store, const jobq_slice *queues, size_t count)
 {
     int rc = jobq__sqlite_begin(store);

@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Inserts jobs that were read from another store, with their state, counters and history unchanged
- * (jobq_restore in driver/interface/). It also inserts that store's journal entries: the job
- * events that limits and batches have not processed yet (journal.c). `seq` is a job's new primary
- * key.
+ * Inserts jobs and journal entries that were read from another store.
  */
 #include "driver/sqlite/sql/queries/attachments.sql.inc"
 #include "driver/sqlite/sql/queries/entries.sql.inc"
@@ -11,9 +8,8 @@
 #include "driver/sqlite/sql/queries/restore.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
-/* Adds a job to the table of jobs that wait for a limit. A trigger counts each insert into that
- * table in the journal, as an "arrival". The other store has counted this job already, so the new
- * arrival is deleted again, in the same way as one that has been processed. */
+/* A trigger counts each insert into jobqueue_blocked as an arrival. The other store has counted
+ * this job already, so the new arrival is deleted again. */
 static int add_to_blocked(sqlite_store *store, int64_t queue, int64_t seq, const jobq_record *job)
 {
     const jobq_journal_entry arrival = {.group = job->group, .count = 1};
@@ -24,9 +20,7 @@ static int add_to_blocked(sqlite_store *store, int64_t queue, int64_t seq, const
     return rc ? rc : jobq__sqlite_update_journal(store, queue, &processed);
 }
 
-/* Adds the job to the table of its state. Done and dead jobs have no such table, and neither has a
- * successor, which waits for another job's unique key. Ready jobs that were rescued from a dead
- * worker have their own table. */
+/* Done jobs, dead jobs and successors have no index entry. */
 static int add_to_state_table(sqlite_store *store, int64_t queue, int64_t seq,
                               const jobq_record *job)
 {
@@ -40,8 +34,6 @@ static int add_to_state_table(sqlite_store *store, int64_t queue, int64_t seq,
     return 0;
 }
 
-/* Inserts a job's row, its details (error, result and history) and its attachments (stored
- * key-value pairs), and adds it to the table of its state. */
 static int restore_job(sqlite_store *store, int64_t queue, const jobq_record *job)
 {
     /* The parameters that all SQL drivers share are followed by two of this driver. */

@@ -1,14 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Looks after the queue's tables in an SQLite file, which the application may share. This file:
- *
- * 1. creates and migrates the tables on the library's own connection;
- * 2. provides the SQL to create and use them on the application's connection;
- * 3. deletes their planner statistics, which would make queries slow.
- *
- * The view jobqueue_schema_version stores two numbers. For example, version = 9 and
- * compatible_version = 8 mean that a library written for schema 10 must migrate the file, one for
- * 8 or 9 can use it, and one for 7 must refuse it. PRAGMA user_version is left to the application.
+ * Creates and migrates the queue's tables, and discards their planner statistics. The application
+ * may share the file, so the versions are in the view jobqueue_schema_version and not in PRAGMA
+ * user_version.
  */
 #include <jobqueue/sys/array.h>
 #include <stdlib.h>
@@ -52,8 +46,7 @@ static int query_integer(sqlite_store *store, const char *sql)
     return (int)strtol(value, NULL, 10);
 }
 
-/* Reads the schema's version, and the oldest version whose libraries can use it. Both are 0 if
- * there are no tables. Returns 0 or an error. */
+/* Both versions are 0 if there are no tables. */
 static int read_versions(sqlite_store *store, jobq__schema *schema)
 {
     const int has_tables = query_integer(store, SQL_HAS_TABLES);
@@ -121,7 +114,6 @@ int jobq__sqlite_check_schema(sqlite_store *store)
     return rc < 0 ? rc : 0;
 }
 
-/* Returns 1 if the schema is current, 0 after adding a finding to the report, or an error. */
 int jobq__sqlite_diagnose_version(sqlite_store *store, jobq_diagnose_params *report)
 {
     jobq__schema schema;
@@ -153,9 +145,8 @@ static size_t statement_length(const char *sql)
 
 _Static_assert(JOBQ__MIGRATION_COUNT == 1, "jobq_tx_dialect.schema must include every migration");
 
-/* The statements that push jobs in the application's transaction, on its connection
- * (driver/interface/transaction.h describes each). They include the schema: while that transaction
- * has the write lock, the library's own connection could not create missing tables. */
+/* The statements include the schema: while the application's transaction has the write lock, the
+ * library's own connection could not create missing tables. */
 const jobq_tx_dialect jobq__sqlite_tx_dialect = {
     JOBQ__SQL_TX_QUERIES,
     .key_get_latest = SQL_TX_KEY_GET,
@@ -196,11 +187,11 @@ static int delete_and_unload_statistics(sqlite_store *store, int64_t now_us)
     return code;
 }
 
-/* Deletes the planner statistics of the queue's tables. The tables grow from empty to millions of
- * rows within seconds. With statistics from an application's ANALYZE, SQLite then scans tables that
- * it believes to be tiny, even for a lookup by primary key. Without statistics it always uses the
- * indexes. A connection loads statistics only when it loads the schema, so this function looks for
- * them only after connecting and after a schema change. */
+/* The queue's tables grow from empty to millions of rows within seconds. With statistics from an
+ * application's ANALYZE, SQLite then scans tables that it believes to be tiny, even for a lookup by
+ * primary key. Without statistics it always uses the indexes. A connection loads statistics only
+ * when it loads the schema, so this function looks for them only after connecting and after a
+ * schema change. */
 void jobq__sqlite_discard_statistics(sqlite_store *store)
 {
     const int64_t now_us = jobq__clock_mono_us();

@@ -1,22 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Records a "settlement": what a worker reports about a job that it has reserved. exchange.c calls
- * jobq__sqlite_settle, at the end of this file, within its transaction.
- *
- * A job is a row of jobqueue_job, with the primary key `seq`. An unfinished job also has an "index
- * entry", a row in the table of its state. A settlement first deletes the one in jobqueue_reserved.
+ * Applies a settlement in the transaction of the exchange. It first deletes the job's reservation.
  * If the worker has lost its lease, no row matches its token and nothing changes. Otherwise:
  *
- *     settlement   the job                       new index entry             its slot
- *     DONE         is deleted, or kept as done   none                        is released
- *     RETRY        gets a new due time           delayed, ready or blocked   is released
+ *     settlement   the job                       new index entry             its admission
+ *     DONE         is deleted, or kept as done   none                        ends
+ *     RETRY        gets a new due time           delayed, ready or blocked   ends
  *     REQUEUE      returns to its old position   ready or rescued            is kept
- *     BLOCK        waits for a limit             blocked                     is released
- *     DEAD         has failed permanently        none                        is released
- *
- * Only jobs under a limit have slots. If the group "acme" may run two jobs at a time, it has two,
- * and a job's "admission" flags say that it occupies one. A change of these flags is written to the
- * journal, the queue's event log, from which workers learn that acme's next job can run.
+ *     BLOCK        waits for a limit             blocked                     ends
+ *     DEAD         has failed permanently        none                        ends
  */
 #include "driver/sqlite/sql/queries/job_details.sql.inc"
 #include "driver/sqlite/sql/queries/settle.sql.inc"
@@ -30,22 +22,19 @@ enum { ALL_ADMISSION_FLAGS = UINT8_MAX };
         INTEGER((counters).snoozed_since_ms), INTEGER((counters).snoozed_for_ms),            \
         INTEGER((counters).suspensions)
 
-/* Releases the slot of a job that is done or dead, and tells its batch or chain, if it has one. */
 static int journal_job_end(sqlite_store *store, int64_t seq, jobq_job_event event,
                            jobq_slice result)
 {
     return jobq__sqlite_journal_change(store, seq, (sqlite_change){.event = event, .data = result});
 }
 
-/* Releases the slot of a job that will be retried. If its group runs in strict order, the job keeps
- * the flag ORDERED, so that no later job overtakes it during the backoff. */
+/* The job keeps ORDERED, so that no later job of its group overtakes it during the backoff. */
 static int journal_retry(sqlite_store *store, int64_t seq)
 {
     return jobq__sqlite_journal_change(store, seq,
                                        (sqlite_change){.kept_flags = JOBQ_ADMISSION_ORDERED});
 }
 
-/* Tells the job's rate limit that the job has started. The job keeps its slot. */
 static int journal_start(sqlite_store *store, int64_t seq)
 {
     return jobq__sqlite_journal_change(
@@ -53,7 +42,6 @@ static int journal_start(sqlite_store *store, int64_t seq)
         (sqlite_change){.kept_flags = ALL_ADMISSION_FLAGS, .added_flags = JOBQ_ADMISSION_STARTED});
 }
 
-/* If the settlement gives the job a new group, releases its slot in the old one. */
 static int leave_old_group(sqlite_store *store, const jobq_settlement *settlement, int64_t seq)
 {
     return settlement->group.p ? jobq__sqlite_revoke_admission(store, seq) : 0;
@@ -64,8 +52,7 @@ static int store_if_present(sqlite_store *store, const char *sql, int64_t seq, j
     return value.p ? jobq__sqlite_execute(store, sql, ARGS(INTEGER(seq), BLOB(value))) : 0;
 }
 
-/* These three values are the job's "details", which have tables of their own. The updates below
- * note in the job's row that it has some (jobq__sql_has_details). */
+/* The job's UPDATE sets has_detail afterwards. */
 static int store_error_result_and_history(sqlite_store *store, const jobq_settlement *settlement,
                                           int64_t seq)
 {
@@ -75,8 +62,6 @@ static int store_error_result_and_history(sqlite_store *store, const jobq_settle
     return rc ? rc : jobq__sqlite_add_history(store, seq, settlement->history);
 }
 
-/* Deletes the job, or keeps it as done for keep_ms. A "tombstone" is kept only to detect a repeated
- * push of its id, so it needs neither its body nor its saved steps (attachments). */
 static int complete(sqlite_store *store, const jobq_settlement *settlement, int64_t seq,
                     int64_t now_ms)
 {
@@ -96,7 +81,6 @@ static int complete(sqlite_store *store, const jobq_settlement *settlement, int6
     return rc;
 }
 
-/* Stores the new payload, priority and optional group that a framework has given a retry. */
 static int replace_payload(sqlite_store *store, const jobq_settlement *settlement, int64_t seq)
 {
     const int rc = leave_old_group(store, settlement, seq);
@@ -109,8 +93,8 @@ static int replace_payload(sqlite_store *store, const jobq_settlement *settlemen
                                      STRING(settlement->group)));
 }
 
-/* Schedules the job's next attempt. The UPDATE returns whether the job is delayed, because it may
- * skip the delay: for example, if the job `awaits` a signal that has arrived in the meantime. */
+/* The UPDATE returns whether the job is delayed, because it may skip the delay: for example, if the
+ * job `awaits` a signal that has arrived in the meantime. */
 static int retry(sqlite_store *store, const jobq_settlement *settlement, int64_t seq,
                  int64_t now_ms)
 {
@@ -134,8 +118,6 @@ static int retry(sqlite_store *store, const jobq_settlement *settlement, int64_t
     return jobq__sqlite_add_index_entry(store, seq, is_delayed ? ENTRY_DELAYED : ENTRY_READY);
 }
 
-/* Returns the job to its old position. If it had been rescued from a dead worker, that position is
- * in the separate table of such jobs. */
 static int requeue(sqlite_store *store, const jobq_settlement *settlement, int64_t seq)
 {
     int64_t rescued = false;
@@ -148,8 +130,7 @@ static int requeue(sqlite_store *store, const jobq_settlement *settlement, int64
     return jobq__sqlite_add_index_entry(store, seq, rescued ? ENTRY_RESCUED : ENTRY_READY);
 }
 
-/* Makes the job wait for the limits of its group, or of settlement->group if that is set. A job
- * without any group has nothing to wait for and becomes ready. */
+/* A job without any group has nothing to wait for, and becomes ready. */
 static int block(sqlite_store *store, const jobq_settlement *settlement, int64_t seq)
 {
     int64_t has_group = false;
@@ -186,8 +167,6 @@ static bool keeps_reservation(uint8_t op)
     return op == JOBQ_OP_FREE_KEY || op == JOBQ_OP_PROGRESS || op == JOBQ_OP_STARTED;
 }
 
-/* Applies a report about a job that is still running: it releases its unique key, has started, or
- * has made progress. */
 static int update_reserved(sqlite_store *store, jobq_settlement *settlement, int64_t seq,
                            sqlite_args reservation)
 {
@@ -206,8 +185,6 @@ static int update_reserved(sqlite_store *store, jobq_settlement *settlement, int
     return rc ? rc : jobq__sqlite_execute(store, SQL_SET_HAS_DETAIL, ARGS(INTEGER(seq)));
 }
 
-/* Applies one settlement. Sets settlement->result to 0, or to JOBQ_ELEASE if the worker no longer
- * holds the job. Returns an error only if the database fails. */
 int jobq__sqlite_settle(sqlite_store *store, int64_t worker, jobq_settlement *settlement,
                         int64_t now_ms)
 {
@@ -229,7 +206,6 @@ int jobq__sqlite_settle(sqlite_store *store, int64_t worker, jobq_settlement *se
     /* A done job that is not kept is about to be deleted, so nothing is stored for it. */
     if (settlement->op != JOBQ_OP_DONE || settlement->keep_ms > 0)
         rc = store_error_result_and_history(store, settlement, seq);
-    /* The optional failure hook is the job that runs the application's `failed` callback. */
     rc = rc ? rc : jobq__sqlite_add_failure_hook(store, settlement->failure_hook, now_ms);
     if (rc < 0)
         return rc;

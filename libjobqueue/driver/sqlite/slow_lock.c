@@ -2,12 +2,9 @@
  *
  * Protects leases when the write lock is held for a long time, for example by a stopped process or
  * because of a slow disk. No worker can renew its lease during that time. The first worker to get
- * the lock afterwards would treat healthy workers as dead and make their jobs ready again (a
- * rescue). A connection that detects such a delay therefore extends the leases that were valid when
- * the delay began, long enough for their workers to renew them.
- *
- * transaction.c calls these functions. Times are monotonic, and a stored time of 0 means none.
- * `requested_us` is when the caller began to wait for the lock.
+ * the lock afterwards would rescue the jobs of healthy workers. A connection that detects such a
+ * delay therefore extends the leases that were valid when the delay began, long enough for their
+ * workers to renew them.
  */
 #include "driver/sqlite/sql/queries/lease.sql.inc"
 #include "driver/sqlite/sqlite.h"
@@ -39,8 +36,7 @@ void jobq__sqlite_on_lock_failed(sqlite_store *store, int64_t requested_us)
         store->lock_requested_us = requested_us;
 }
 
-/* Handles a delay that another connection caused: if the wait for the lock was long, extends the
- * leases and suspends rescues. */
+/* Handles a delay that another connection caused. */
 int jobq__sqlite_on_lock_acquired(sqlite_store *store, int64_t requested_us)
 {
     const int64_t now_us = jobq__clock_mono_us();
@@ -57,8 +53,7 @@ int jobq__sqlite_on_lock_acquired(sqlite_store *store, int64_t requested_us)
     return extend_leases(store, waited_us);
 }
 
-/* Handles a delay that this connection caused: if it has held the lock for long, extends the leases
- * before it commits. */
+/* Handles a delay that this connection caused. */
 int jobq__sqlite_before_lock_release(sqlite_store *store)
 {
     const int64_t locked_us = jobq__clock_mono_us() - store->lock_acquired_us;
@@ -66,7 +61,6 @@ int jobq__sqlite_before_lock_release(sqlite_store *store)
     return locked_us < SLOW_LOCK_US ? 0 : extend_leases(store, locked_us);
 }
 
-/* Returns how much longer rescues are suspended, rounded up, or 0 if they are not. */
 int64_t jobq__sqlite_rescue_suspended_ms(const sqlite_store *store)
 {
     const int64_t remaining_us =

@@ -19,7 +19,7 @@
 /* Sizes in bytes. */
 enum {
     MIN_RESERVE = 512 << 10,
-    MAX_RESERVE = 32 << 20, /* twice the size of a full write-ahead log (WAL) */
+    MAX_RESERVE = 32 << 20, /* twice the size of a full WAL */
     MAX_MARGIN = 8 << 20    /* the most room that a call which adds work must leave */
 };
 
@@ -45,9 +45,6 @@ static int64_t database_size(sqlite_store *store)
     return select_number(store, SQL_GET_PAGE_COUNT) * select_number(store, SQL_GET_PAGE_SIZE);
 }
 
-/* Deletes the reserve if the disk has less free space than the reserve occupies. Runs before each
- * write transaction, and leaves the free space in store->free_bytes for
- * jobq__sqlite_require_disk_space. */
 void jobq__sqlite_free_reserved_space_if_low(sqlite_store *store)
 {
     store->free_bytes = jobq__sqlite_free_bytes(store);
@@ -58,9 +55,9 @@ void jobq__sqlite_free_reserved_space_if_low(sqlite_store *store)
     store->free_bytes = jobq__sqlite_free_bytes(store);
 }
 
-/* Creates or enlarges the reserve, ignoring errors. It should be twice as large as the database,
- * but take at most a third of the free space. The file is replaced rather than extended, because it
- * may belong to another user. Its size is a power of two, so that this happens rarely. */
+/* The reserve should be twice as large as the database, but take at most a third of the free space.
+ * The file is replaced rather than extended, because it may belong to another user. Its size is a
+ * power of two, so that this happens rarely. */
 void jobq__sqlite_grow_reserve_file(sqlite_store *store)
 {
     const int64_t current = file_size(store->reserve_path);
@@ -84,9 +81,8 @@ void jobq__sqlite_grow_reserve_file(sqlite_store *store)
     close(fd);
 }
 
-/* Fails if the current transaction, which adds work, would leave too little room. The room must be
- * at least the size of the database or MAX_MARGIN, whichever is less. Unused pages count as room,
- * because deleting jobs does not shrink the file. */
+/* The room must be at least the size of the database or MAX_MARGIN, whichever is less. Unused pages
+ * count as room, because deleting jobs does not shrink the file. */
 int jobq__sqlite_require_disk_space(sqlite_store *store)
 {
     int64_t size, pending_growth, unused, room;

@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * The header that each file of the SQLite driver includes. The driver implements the operations of
- * driver/interface.h. sql/schema/ describes its tables, and the SQL_* macros are the named queries
- * and constants in sql/queries/.
+ * The header that each file of the SQLite driver includes.
  *
- * Unless stated otherwise, a function returns 0, or sets the last error and returns its code.
+ * Unless stated otherwise, a function of the driver returns 0, or sets the last error and returns
+ * its code.
  */
 #ifndef JOBQ_DRIVER_SQLITE_H
 #define JOBQ_DRIVER_SQLITE_H
@@ -22,12 +21,11 @@ extern const jobq_driver jobq__sqlite_driver, jobq__sqlite_memory_driver;
 
 /* ---- schema.c -------------------------------------------------------------------------------- */
 
-/* Creates or upgrades the tables, if necessary. */
 int jobq__sqlite_migrate(sqlite_store *store);
 /* Fails if this library cannot use the schema's version. */
 int jobq__sqlite_check_schema(sqlite_store *store);
-/* Deletes what an application's ANALYZE has recorded about the queue's tables. Their sizes vary so
- * fast that statistics mislead the query planner. After a failure, a later call tries again. */
+/* Deletes what an application's ANALYZE has recorded about the queue's tables. After a failure, a
+ * later call tries again. */
 void jobq__sqlite_discard_statistics(sqlite_store *store);
 /* For `jobqueue doctor`: returns 1 if the schema is current. Otherwise it adds a finding to the
  * report and returns 0, or returns an error. */

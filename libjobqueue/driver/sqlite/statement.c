@@ -1,12 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Runs the driver's queries, and caches their prepared statements.
- *
- * A query is started by jobq__sqlite_query, read with jobq__sqlite_next and ended by
- * jobq__sqlite_end_query. The other functions combine the three. A query's result also implements
- * jobq__sql_rows, the interface through which the code that all SQL drivers share (driver/sql/)
- * reads rows.
- */
+/* SPDX-License-Identifier: MIT */
 #include <stdio.h>
 
 #include "driver/sqlite/sql/queries/history.sql.inc"
@@ -59,8 +51,6 @@ static void bind_value(sqlite3_stmt *stmt, int position, const jobq_param *value
         sqlite3_bind_null(stmt, position);
 }
 
-/* Copies a column into memory that `out` owns. SQL NULL leaves *to unchanged. Returns false if out
- * of memory. */
 bool jobq__sqlite_copy(sqlite3_stmt *stmt, int column, jobq_batch *out, jobq_slice *to)
 {
     const void *bytes;
@@ -73,7 +63,6 @@ bool jobq__sqlite_copy(sqlite3_stmt *stmt, int column, jobq_batch *out, jobq_sli
     return to->p != NULL;
 }
 
-/* Returns 1 for a row, 0 after the last one, or an error, including that of a failed prepare. */
 int jobq__sqlite_next(sqlite_rows *rows)
 {
     int code;
@@ -133,8 +122,6 @@ static int rows_history(const jobq__sql_rows *rows, int column, jobq_batch *out,
 
 /* ---- running queries ------------------------------------------------------------------------- */
 
-/* Prepares a query and binds its arguments. Surplus arguments are ignored, so that related queries
- * can share one list. */
 sqlite_rows jobq__sqlite_query(sqlite_store *store, const char *sql, sqlite_args args)
 {
     sqlite3_stmt *stmt = prepare(store, sql);
@@ -145,7 +132,6 @@ sqlite_rows jobq__sqlite_query(sqlite_store *store, const char *sql, sqlite_args
     return (sqlite_rows){{rows_next, rows_integer, rows_copy, rows_history}, store, stmt};
 }
 
-/* Reads `count` integers from the first row. Returns 1, 0 if there is no row, or an error. */
 int jobq__sqlite_select(sqlite_store *store, const char *sql, sqlite_args args, int64_t *values,
                         int count)
 {
@@ -157,7 +143,6 @@ int jobq__sqlite_select(sqlite_store *store, const char *sql, sqlite_args args, 
     return jobq__sqlite_end_query(&rows, rc);
 }
 
-/* Returns 0 or an error. *value stays unchanged if there is no row. */
 int jobq__sqlite_select_integer(sqlite_store *store, const char *sql, sqlite_args args,
                                 int64_t *value)
 {
@@ -185,8 +170,6 @@ int jobq__sqlite_execute(sqlite_store *store, const char *sql, sqlite_args args)
     return rc < 0 ? rc : 0;
 }
 
-/* Runs a statement without caching it, and copies its first value as text. Unlike the functions
- * above, it returns an SQLite result code and does not set the last error. */
 int jobq__sqlite_select_once(sqlite_store *store, const char *sql, char *out, size_t size)
 {
     sqlite3_stmt *stmt = NULL;

@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Runs the SQLite driver's queries as cached prepared statements. The `sql` argument is usually one
- * of the SQL_* macros, which the build generates from the named queries in sql/queries/.
- *
- * Unless stated otherwise, a function returns 0, or sets the last error and returns its code.
+ * Runs queries as cached prepared statements.
  */
 #ifndef JOBQ_DRIVER_SQLITE_STATEMENT_H
 #define JOBQ_DRIVER_SQLITE_STATEMENT_H
@@ -11,7 +8,7 @@
 #include "driver/sqlite/store.h"
 
 /* The values of a query's parameters, in the order of its `params` line. Surplus values are
- * ignored. Strings and blobs are not copied. */
+ * ignored, so that related queries can share one list. Strings and blobs are not copied. */
 typedef struct {
     const jobq_param *values;
     int count;
@@ -23,8 +20,7 @@ typedef struct {
 #define INTEGER(value) jobq__sql_integer(value)
 #define STRING(slice) jobq__sql_string(slice)
 #define BLOB(slice) jobq__sql_blob(slice)
-/* Leases are timed by the uptime, which never jumps. A query therefore needs these two parameters
- * to decide whether a lease has expired (lease.c). */
+/* The two parameters by which a query decides whether a lease has expired. */
 #define BOOT_AND_UPTIME(store) jobq__sqlite_boot_id(store), INTEGER(jobq__clock_boot_ms())
 
 static inline jobq_param jobq__sqlite_boot_id(const sqlite_store *store)
@@ -55,14 +51,12 @@ int jobq__sqlite_select_integer(sqlite_store *store, const char *sql, sqlite_arg
 /* Copies the first value into the batch. *value is absent if there is no row. */
 int jobq__sqlite_select_bytes(sqlite_store *store, const char *sql, sqlite_args args,
                               jobq_batch *out, jobq_slice *value);
-/* Runs a statement whose rows, if any, are not needed. */
 int jobq__sqlite_execute(sqlite_store *store, const char *sql, sqlite_args args);
 /* Runs a statement without caching it, and copies its first value to `out`, which stays unchanged
  * if there is none. Returns an SQLite result code and does not set the last error. */
 int jobq__sqlite_select_once(sqlite_store *store, const char *sql, char *out, size_t size);
-/* Copies a column into the batch. Returns false if out of memory. */
+/* Copies a column into the batch. NULL leaves *to unchanged. Returns false if out of memory. */
 bool jobq__sqlite_copy(sqlite3_stmt *stmt, int column, jobq_batch *out, jobq_slice *to);
-/* Frees the cached prepared statements. */
 void jobq__sqlite_finalize_statements(sqlite_store *store);
 
 #endif

@@ -1,13 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Counts jobs and lists queue names, for statistics and monitoring. Each operation runs a query of
- * stats.sql or backlog.sql, and converts its rows with a function that the SQL drivers share.
+ * Counts jobs and lists queue names.
  */
 #include "driver/sqlite/sql/queries/backlog.sql.inc"
 #include "driver/sqlite/sql/queries/stats.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
-/* Counts a queue's jobs by state. An unknown queue gets the id 0, which matches no job. */
+/* An unknown queue gets the id 0, which matches no job. */
 int jobq__sqlite_counts(void *store, jobq_slice queue, jobq_counts *counts_out)
 {
     int64_t queue_id;
@@ -26,9 +25,6 @@ int jobq__sqlite_counts(void *store, jobq_slice queue, jobq_counts *counts_out)
     return jobq__sqlite_leave(store, rc);
 }
 
-/* Counts one page of the unfinished jobs, so that a caller can count a long queue in short calls.
- * page->part selects the state. The fields time, seq, rank and lane are the sort key of the last
- * job counted, which this call advances. */
 int jobq__sqlite_count_backlog(void *store, jobq_backlog_page *page)
 {
     static const char *const queries[JOBQ_BACKLOG_PARTS] = {
@@ -70,8 +66,6 @@ int jobq__sqlite_queues(void *store, jobq_batch *out)
     return list_queues(store, SQL_LIST_QUEUES, out);
 }
 
-/* Lists the queues with signals (messages to a job) that were sent in an application's transaction,
- * and that no worker has delivered yet. */
 int jobq__sqlite_deferred_queues(void *store, jobq_batch *out)
 {
     return list_queues(store, SQL_DEFERRED_QUEUES, out);

@@ -37,27 +37,27 @@ typedef struct sqlite_store {
     int64_t polled_data_version; /* PRAGMA data_version when a wait last checked the queues */
 
     /* Set once, when the handle is created (driver.c). */
-    char *path, *directory;    /* of the database */
-    char *wal_path, *shm_path; /* its write-ahead log (WAL), and the index of that log */
-    char *reserve_path;        /* see "Disk space" below */
-    bool migrate;              /* create or upgrade the schema automatically */
-    bool full_sync;            /* fsync the commits that must not be lost */
-    int64_t timeout_ms;        /* how long one call may wait for locks */
-    char boot_id[37]; /* the UUID of the current boot; leases from earlier boots have expired */
+    char *path, *directory;
+    char *wal_path, *shm_path;
+    char *reserve_path;
+    bool migrate;       /* create or upgrade the schema automatically */
+    bool full_sync;     /* fsync the commits that must not be lost */
+    int64_t timeout_ms; /* how long one call may wait for locks */
+    char boot_id[37];   /* the UUID of the current boot; leases from earlier boots have expired */
 
     /* A `memory:` store has no files. Its data lasts as long as its connection. */
     bool in_memory;
     int64_t clock_offset_ms; /* how far a test has advanced the store's clock */
 
-    /* Disk space. The reserve is a file that is deleted to make room on a full disk (space.c). */
+    /* Disk space. */
     uint64_t free_bytes;        /* free disk space at the start of the write transaction */
     int wal_frames;             /* the length of the WAL after this connection's last commit */
     int reserve_checked_frames; /* wal_frames when the size of the reserve was last checked */
 
-    /* The current call, from jobq__sqlite_enter to jobq__sqlite_leave (call.c). */
+    /* The current call, from jobq__sqlite_enter to jobq__sqlite_leave. */
     int in_use;          /* atomic: a call is in progress */
     bool broken;         /* drop the connection when the call ends */
-    bool disk_full;      /* make the WAL reusable (a checkpoint) when the call ends */
+    bool disk_full;      /* run a checkpoint when the call ends */
     int64_t deadline_us; /* when to stop waiting for locks; monotonic */
 
     /* The current transaction. Queue ids are not cached longer, because unused queues are
@@ -67,9 +67,7 @@ typedef struct sqlite_store {
     sqlite_queue queue_cache[CACHED_QUEUES]; /* a ring buffer */
     size_t queue_cache_insertions;
 
-    /* While the write lock is held, workers cannot renew their leases and may appear dead. After a
-     * long wait for it, slow_lock.c therefore briefly suspends rescues, which take back the jobs of
-     * dead workers. These times are monotonic; 0 = none. */
+    /* For protecting leases from a slow write lock (transaction.c). Monotonic; 0 = none. */
     int64_t lock_requested_us;       /* since when all attempts to get the lock have failed */
     int64_t lock_acquired_us;        /* when the current transaction got the lock */
     int64_t rescues_suspended_at_us; /* when the latest suspension began */
@@ -90,12 +88,11 @@ static inline int64_t jobq__sqlite_clock_ms(const sqlite_store *store)
     return jobq__clock_wall_ms() + store->clock_offset_ms;
 }
 
-/* ---- error.c: each function sets the last error and returns its code ------------------------- */
+/* ---- errors: each function sets the last error and returns its code -------------------------- */
 
 /* Translates the connection's last error. `activity` is a phrase such as "pushing a job". */
 int jobq__sqlite_error(sqlite_store *store, const char *activity);
-/* Reports "sqlite: PATH: problem". `code` is a JOBQ_E* value, `flags` may include JOBQ__RETRYABLE,
- * and `native` is the underlying error number. */
+/* Reports "sqlite: PATH: problem". `native` is an SQLite result code or an errno value. */
 int jobq__sqlite_file_error(int code, int flags, int native, const sqlite_store *store,
                             const char *problem);
 /* Reports that the file was deleted or replaced, and marks the connection as broken. */

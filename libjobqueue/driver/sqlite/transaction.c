@@ -1,19 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Begins and ends the driver's transactions. Each one that may write takes the database's single
- * write lock when it begins, and chooses two things:
- *
- * - full_sync: whether the commit waits for an fsync.
- * - defer_checkpoint: whether it leaves the slow copying of the write-ahead log (WAL) into the
- *   database to a later transaction (checkpoint.c).
- *
- * Workers need the same lock to renew their leases on running jobs. If a transaction holds it for
- * 40 s and leases last 30 s, healthy workers look dead, and their jobs would run twice. A write
- * transaction therefore calls slow_lock.c, which extends the leases after a long delay:
- *
- * - on_lock_acquired does so if this connection has waited long for the lock.
- * - on_lock_failed makes a failed wait count towards the next one.
- * - before_lock_release extends them if this connection has itself held the lock for long.
+ * Begins and ends transactions. Each one that may write takes the write lock when it begins.
  */
 #include "driver/sqlite/sql/queries/connect.sql.inc"
 #include "driver/sqlite/sqlite.h"
@@ -39,7 +26,6 @@ static void roll_back(sqlite_store *store)
     jobq__error_restore(&saved);
 }
 
-/* Forgets the previous transaction's lock time, and what it had cached about queues. */
 static void reset_transaction_state(sqlite_store *store)
 {
     store->lock_acquired_us = 0;
@@ -59,7 +45,6 @@ static int begin_write(sqlite_store *store, bool full_sync, bool defer_checkpoin
         full_sync == store->current_full_sync ? 0 : jobq__sqlite_set_sync(store, full_sync);
 
     store->defer_checkpoint = defer_checkpoint;
-    /* On a nearly full disk, make room by deleting the file that is kept for that purpose. */
     jobq__sqlite_free_reserved_space_if_low(store);
     reset_transaction_state(store);
     return rc ? rc : jobq__sqlite_execute(store, SQL_BEGIN, NO_ARGS);
@@ -81,7 +66,7 @@ static int begin_write_and_protect_leases(sqlite_store *store, bool full_sync,
     return rc;
 }
 
-/* Begins a migration. It cannot extend leases, because their table may not exist yet. */
+/* A migration cannot extend leases, because their table may not exist yet. */
 int jobq__sqlite_begin_schema(sqlite_store *store)
 {
     return begin_write(store, store->full_sync, /* defer_checkpoint */ false);
@@ -92,17 +77,13 @@ int jobq__sqlite_begin(sqlite_store *store)
     return begin_write_and_protect_leases(store, store->full_sync, /* defer_checkpoint */ false);
 }
 
-/* Begins a write transaction that defers the checkpoint and, without `sync`, skips the fsync. Such
- * a commit can be lost in a power failure. The WAL is sequential, so the next synced commit makes
- * it durable too. */
 int jobq__sqlite_begin_low_latency(sqlite_store *store, bool sync)
 {
     return begin_write_and_protect_leases(store, sync && store->full_sync,
                                           /* defer_checkpoint */ true);
 }
 
-/* Commits, or rolls back if `rc` is an error. Returns 0 or the first error. lock_acquired_us is 0
- * in reads and migrations, which extend no leases. */
+/* lock_acquired_us is 0 in reads and migrations, which extend no leases. */
 int jobq__sqlite_end_transaction(sqlite_store *store, int rc)
 {
     if (rc >= 0 && store->lock_acquired_us)
@@ -115,8 +96,6 @@ int jobq__sqlite_end_transaction(sqlite_store *store, int rc)
     return rc;
 }
 
-/* Starts a driver call that is a single write transaction: connects if necessary, and begins. After
- * a success, the caller must end with jobq__sqlite_leave_transaction. */
 int jobq__sqlite_enter_transaction(sqlite_store *store)
 {
     int rc = jobq__sqlite_enter(store);

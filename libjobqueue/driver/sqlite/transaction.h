@@ -8,8 +8,6 @@
  *         return rc;
  *     rc = jobq__sqlite_execute(store, ...);
  *     return jobq__sqlite_leave_transaction(store, rc);
- *
- * Unless stated otherwise, a function returns 0, or sets the last error and returns its code.
  */
 #ifndef JOBQ_DRIVER_SQLITE_TRANSACTION_H
 #define JOBQ_DRIVER_SQLITE_TRANSACTION_H
@@ -30,8 +28,9 @@ int jobq__sqlite_leave(sqlite_store *store, int rc);
 int jobq__sqlite_begin(sqlite_store *store);        /* takes the write lock */
 int jobq__sqlite_begin_read(sqlite_store *store);   /* takes no lock */
 int jobq__sqlite_begin_schema(sqlite_store *store); /* when there may be no tables yet */
-/* Like jobq__sqlite_begin, but leaves the slow copying of the write-ahead log into the database (a
- * checkpoint) to a later transaction. Without `sync`, the commit also skips the fsync. */
+/* Like jobq__sqlite_begin, but leaves the WAL checkpoint to a later transaction. Without `sync`,
+ * the commit also skips the fsync, and can be lost in a power failure. The WAL is sequential, so
+ * the next synced commit makes it durable too. */
 int jobq__sqlite_begin_low_latency(sqlite_store *store, bool sync);
 /* Commits, or rolls back if `rc` is an error. Returns the final result. */
 int jobq__sqlite_end_transaction(sqlite_store *store, int rc);
@@ -43,14 +42,11 @@ int jobq__sqlite_set_sync(sqlite_store *store, bool full);
 
 /* ---- slow_lock.c ----------------------------------------------------------------------------- */
 
-/* While one process holds the write lock, no worker can renew its lease, so healthy workers could
- * appear dead. These three functions measure how long the lock was held, and extend the leases
- * after a long delay. `requested_us` is when the caller began to wait for the lock. */
 void jobq__sqlite_on_lock_failed(sqlite_store *store, int64_t requested_us);
 int jobq__sqlite_on_lock_acquired(sqlite_store *store, int64_t requested_us); /* after BEGIN */
 int jobq__sqlite_before_lock_release(sqlite_store *store);                    /* before COMMIT */
-/* After such a delay, no jobs are taken back (rescued) from expired workers for a moment, so that
- * those can renew. Returns how much longer that lasts, or 0. */
+/* After a long wait for the write lock, rescues are suspended for a moment so that workers can
+ * renew their leases. Returns how much longer that lasts, or 0. */
 int64_t jobq__sqlite_rescue_suspended_ms(const sqlite_store *store);
 
 #endif

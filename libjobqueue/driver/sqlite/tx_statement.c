@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Builds the statements that push or complete a job in the application's own transaction. The
- * application executes them on its own connection. sql/queries/application.sql has their text and
- * the order of their parameters.
+ * Builds the statements that push or complete a job in the application's own transaction.
  */
 #include "driver/sql/sql.h"
 #include "driver/sqlite/sql/queries/application.sql.inc"
@@ -21,9 +19,6 @@ static int build_push(jobq_tx_params *params, const jobq_push *item)
     return jobq__tx_set_statement(params, SQL_TX_PUSH, args.values, (size_t)args.count);
 }
 
-/* Builds the statement that completes a reserved job. The token identifies the reservation by the
- * job's primary key (seq) and a random number (nonce). With keep_tombstone, the done job is kept
- * without its body, to detect a repeated push of its id. */
 static int build_done(jobq_tx_params *params, const jobq_settlement *done)
 {
     const sqlite_args args =
@@ -34,8 +29,7 @@ static int build_done(jobq_tx_params *params, const jobq_settlement *done)
     return jobq__tx_set_statement(params, SQL_TX_DONE, args.values, (size_t)args.count);
 }
 
-/* Sets params->statement from the one of `push`, `done` and `sql` that is given. `sql` is a
- * finished statement, in which other drivers qualify the table names. SQLite uses it as it is. */
+/* Other drivers qualify the table names in params->sql. SQLite uses it as it is. */
 int jobq__sqlite_tx_statement(void *store, jobq_tx_params *params)
 {
     (void)store;

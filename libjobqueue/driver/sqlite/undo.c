@@ -5,7 +5,7 @@
  * see a rollback.
  *
  * While a label is set, triggers record the inverse SQL statement of each change in an undo log
- * (sql/queries/undo.sql). Undoing a label runs its statements, newest first.
+ * . Undoing a label runs its statements, newest first.
  */
 #include "driver/sqlite/sql/queries/undo.sql.inc"
 #include "driver/sqlite/sql/queries/undo_triggers.sql.inc"
@@ -50,7 +50,6 @@ static int ensure_log_and_clear_label(sqlite_store *store)
     return rc < 0 ? rc : run_script_from_query(store, SQL_UNDO_TRIGGERS, NO_ARGS, &found);
 }
 
-/* Records the following writes under `label`. A label of 0 stops the recording. */
 int jobq__sqlite_label_writes(void *store, int64_t label)
 {
     int rc = jobq__sqlite_enter_transaction(store);
@@ -63,8 +62,6 @@ int jobq__sqlite_label_writes(void *store, int64_t label)
     return jobq__sqlite_leave_transaction(store, rc);
 }
 
-/* Stops the recording and reverts the writes that have `label`. Then deletes the rows that later
- * writes added for jobs that no longer exist. */
 int jobq__sqlite_undo_writes(void *store, int64_t label)
 {
     bool found = true;
@@ -73,7 +70,6 @@ int jobq__sqlite_undo_writes(void *store, int64_t label)
     if (rc < 0)
         return rc;
     rc = ensure_log_and_clear_label(store);
-    /* The query deletes the label's newest statement from the log, and returns it. */
     while (rc == 0 && found)
         rc = run_script_from_query(store, SQL_UNDO_TAKE_LAST, ARGS(INTEGER(label)), &found);
     if (rc == 0)

@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Pushes that replace a job with the same unique key. The job that holds the key is its owner.
+ * Pushes that replace a job with the same unique key.
  *
  * An owner that is merely waiting is overwritten. That is not possible if it is reserved or has
- * attachments (stored data such as intermediate results). The push then creates or overwrites the
- * successor: the one job that waits for the key. A trigger passes the key on when the owner
- * releases it.
+ * attachments. The push then creates or overwrites the successor. A trigger passes the key on when
+ * the owner releases it.
  *
  * In both cases item->result becomes JOBQ_PUSH_REPLACED, and item->key_owner is the id of the job
  * that now has the pushed payload, even if that is the successor.
@@ -17,7 +16,7 @@
 #include "driver/sqlite/sqlite.h"
 
 typedef struct {
-    int64_t seq; /* its primary key */
+    int64_t seq;
     int64_t enqueued_at_ms;
     bool is_successor, is_reserved, has_attachments;
     char id[JOBQ_ID_SIZE];
@@ -56,16 +55,14 @@ static int64_t limit_postponement(const jobq_push *item, const existing_job *job
     return latest_ms > now_ms ? latest_ms : now_ms;
 }
 
-/* Overwrites a job with the pushed one. Its position changes, so its index entry (its row in the
- * table of ready, delayed or blocked jobs) is replaced. A successor has no such entry. */
+/* The job's position changes, so its index entry is replaced. A successor has none. */
 static int replace_waiting(sqlite_store *store, jobq_push *item, const existing_job *job,
                            int64_t due_ms, int64_t now_ms)
 {
     int rc = job->is_successor ? 0 : jobq__sqlite_remove_index_entry(store, job->seq);
 
     due_ms = limit_postponement(item, job, due_ms, now_ms);
-    /* The job's admission (its share of a concurrency limit) must be returned first, because the
-     * new job may count against another limit. */
+    /* The admission must end first, because the new job may have another group. */
     rc = rc ? rc : jobq__sqlite_revoke_admission(store, job->seq);
     if (rc == 0)
         rc = jobq__sqlite_execute(
@@ -73,8 +70,7 @@ static int replace_waiting(sqlite_store *store, jobq_push *item, const existing_
             ARGS(INTEGER(job->seq), STRING(item->name), INTEGER(item->version),
                  INTEGER(jobq__sql_rank(item->priority)), BLOB(item->header), BLOB(item->body),
                  INTEGER(due_ms), INTEGER(now_ms), STRING(item->group), INTEGER(item->tracked)));
-    /* Delete the old job's data: its progress, which is stored as its result, and its attachments.
-     * Only a successor can have any attachments here. */
+    /* The old job's progress is stored as its result. Only a successor has attachments here. */
     rc = rc ? rc : jobq__sqlite_execute(store, SQL_DELETE_RESULT, ARGS(INTEGER(job->seq)));
     if (rc == 0 && job->has_attachments)
         rc = jobq__sqlite_delete_attachments(store, job->seq);
@@ -86,8 +82,6 @@ static int replace_waiting(sqlite_store *store, jobq_push *item, const existing_
     return rc;
 }
 
-/* Inserts the pushed job as the successor, or sets item->result to JOBQ_EFULL if the queue is
- * full. */
 static int add_successor(sqlite_store *store, jobq_push *item, int64_t queue, int64_t due_ms,
                          int64_t now_ms)
 {

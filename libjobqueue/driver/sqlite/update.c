@@ -1,22 +1,18 @@
 /* SPDX-License-Identifier: MIT
  *
- * An operator's actions on jobs that are given by id: retry a dead job, run a delayed job now, or
- * delete a job (jobq_update_params in driver/interface/). One query decides for each job whether
- * the action is allowed. A dry run stops there. `seq` is a job's primary key.
+ * Retries dead jobs, runs delayed jobs now, or deletes jobs. One query decides for each job whether
+ * the action is allowed. A dry run stops there.
  */
 #include <jobqueue/inspect.h>
 
 #include "driver/sqlite/sql/queries/update.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
-/* Makes a dead job ready again, and reports that to its batch or chain through the queue's event
- * log (the journal). With `fresh`, the job loses its saved intermediate results (attachments). */
 static int retry_job(sqlite_store *store, int64_t seq, bool fresh, int64_t now_ms)
 {
     const sqlite_change change = {.event = JOBQ_JOB_EVENT_RETRIED};
     int rc = fresh ? jobq__sqlite_delete_attachments(store, seq) : 0;
 
-    /* A cancelled job has stopped counting against the queue's capacity, and now counts again. */
     rc = rc ? rc : jobq__sqlite_execute(store, SQL_USE_CAPACITY, ARGS(INTEGER(seq)));
     if (rc == 0)
         rc = jobq__sqlite_execute(store, SQL_RETRY_DEAD_JOB, ARGS(INTEGER(seq), INTEGER(now_ms)));
@@ -24,7 +20,6 @@ static int retry_job(sqlite_store *store, int64_t seq, bool fresh, int64_t now_m
     return rc ? rc : jobq__sqlite_add_index_entry(store, seq, ENTRY_READY);
 }
 
-/* Stores the payload that the operator has edited, and notes the edit in the job's history. */
 static int edit_job(sqlite_store *store, int64_t seq, const jobq_payload_edit *edit)
 {
     const int rc = jobq__sqlite_execute(store, SQL_EDIT_JOB,
@@ -33,13 +28,6 @@ static int edit_job(sqlite_store *store, int64_t seq, const jobq_payload_edit *e
     return rc ? rc : jobq__sqlite_add_history(store, seq, edit->history);
 }
 
-/* Applies the action to the job params->ids[i], or stores in params->results[i] why it cannot.
- * Returns an error only if the database fails. These parameters restrict the action:
- *
- *     states      a bit mask of the states that the job may have
- *     only_plain  refuse a job that belongs to a batch or chain, or has attachments
- *     fences      optional: each job's delivery count as the caller read it. A job that has run
- *                 since then counts as not found. */
 static int update_job(sqlite_store *store, const jobq_update_params *params, size_t i)
 {
     enum { SEQ, STATE, REFUSAL_CODE, COLUMNS };

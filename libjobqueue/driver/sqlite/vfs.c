@@ -7,8 +7,8 @@
  * the database (https://sqlite.org/howtocorrupt.html, section 2.2). This VFS locks the same bytes
  * with open file description locks (util/os/lock_fd.h), so every other connection sees this one as if
  * it were in another process. It handles the two files that are locked: the database and its -shm
- * file, the shared index of the write-ahead log (WAL). The default VFS handles the others. The
- * protocol is in https://sqlite.org/lockingv3.html and walformat.html.
+ * file. The default VFS handles the others. The protocol is in https://sqlite.org/lockingv3.html
+ * and walformat.html.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -293,9 +293,9 @@ static int test_lock(const char *path, off_t start, off_t length)
     return type;
 }
 
-/* Returns whether the -shm file is in use for a database that has since been replaced. That is so
- * if a connection has locked the byte of another inode, and none has locked the current database.
- * The second condition is needed on file systems whose inode numbers differ between processes. */
+/* True if a connection has locked the byte of another inode, and none has locked the current
+ * database. The second condition is needed on file systems whose inode numbers differ between
+ * processes. */
 bool jobq__sqlite_is_shm_of_other_file(const sqlite_store *store, ino_t database_inode)
 {
     const off_t own = inode_lock_offset(database_inode);

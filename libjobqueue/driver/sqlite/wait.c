@@ -1,19 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Waits until a job may be ready. SQLite cannot notify other processes, so this polls: after 1 ms,
- * and then at intervals that double up to 20 ms. An idle worker also wakes when:
- *
- * - A delayed job is due.
- * - The control version, a counter of pauses, restarts and cancel requests, has changed.
- * - The coordinator, which applies limits and fires schedules, must run for one of its queues.
- *
- * The entry point is jobq__sqlite_wait, at the end. Its parameters say what to wait for:
- *
- *   queues  work in one of these queues, which are checked with one query each
- *   watch   the same for a worker with very many queues, which one query checks together
- *   job     the end of one job, for a producer that wants its result
- *
- * A due time of 0 means never.
+ * and then at intervals that double up to 20 ms.
  */
 #include "driver/common/watch.h"
 #include "driver/sqlite/sql/queries/wait.sql.inc"
@@ -23,16 +11,16 @@
 
 enum {
     MAX_INTERVAL_MS = 20,
-    /* Even an unchanged database is checked this often, because the lock that another worker holds
-     * while it runs the coordinator can expire without a write. */
+    /* Even an unchanged database is checked this often, because a claim can expire without a
+     * write. */
     RECHECK_MS = 1000
 };
 
 /* ---- checking for jobs ----------------------------------------------------------------------- */
 
-/* Returns 1 if the queue has work now, 0 if not, or an error. With `include_coordinator`, a due run
- * of the coordinator counts as work. Lowers *due_out to the time of the next work. If `queue` is a
- * NULL slice, this only reads the next due time and the control version. */
+/* Returns 1 if the queue has work now, 0 if not, or an error. With `include_coordinator`, a due
+ * round counts as work. Lowers *due_out to the time of the next work. If `queue` is a NULL slice,
+ * this only reads the next due time and the control version. */
 static int check_queue(sqlite_store *store, jobq_slice queue, bool include_coordinator,
                        int64_t *due_out, int64_t *control_version_out)
 {
@@ -53,7 +41,6 @@ static int check_queue(sqlite_store *store, jobq_slice queue, bool include_coord
     return row[HAS_WORK] != 0;
 }
 
-/* Like check_queue for several queues. Stops at the first one that has work. */
 int jobq__sqlite_poll(sqlite_store *store, const jobq_slice *queues, size_t count,
                       bool include_coordinator, int64_t *due_out, int64_t *control_version_out)
 {
@@ -80,8 +67,6 @@ static int has_job_finished(sqlite_store *store, jobq_slice id)
     return is_unfinished < 0 ? is_unfinished : !is_unfinished;
 }
 
-/* Records in `watch` which of its queues have work, whether any can be done now (is_due), and when
- * more is due (timer_ms). Returns 0 or an error. */
 static int fill_watch(sqlite_store *store, jobq_watch *watch)
 {
     sqlite_rows rows = jobq__sqlite_query(
@@ -118,8 +103,8 @@ typedef struct {
     int64_t due_ms;        /* when the next delayed job or timer is due, 0 = never */
 } wait_state;
 
-/* Returns JOBQ_WAIT_JOBS, JOBQ_WAIT_CONTROL (after a pause, restart or cancel request), 0 if
- * nothing was found, or an error. Also sets state->due_ms, at which the wait will end. */
+/* Returns JOBQ_WAIT_JOBS, JOBQ_WAIT_CONTROL, 0 if nothing was found, or an error. Also sets
+ * state->due_ms, at which the wait will end. */
 static int find_wake_reason(sqlite_store *store, wait_state *state)
 {
     const jobq_wait *params = state->params;
@@ -165,8 +150,8 @@ static int64_t time_until_due_ms(const sqlite_store *store, const wait_state *st
     return state->due_ms ? state->due_ms - jobq__sqlite_clock_ms(store) : INT64_MAX;
 }
 
-/* Returns the JOBQ_WAIT_* reason why the wait ended, or an error. The store's handle is unlocked
- * during each sleep, because a fork in another thread has to wait for it. */
+/* The store's handle is unlocked during each sleep, because a fork in another thread has to wait
+ * for it. */
 int jobq__sqlite_wait(void *store, const jobq_wait *params)
 {
     const int64_t start_ms = jobq__clock_mono_ms();

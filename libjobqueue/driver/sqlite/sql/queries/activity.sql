@@ -1,11 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- The activity log, in which workers record metrics, recently completed jobs and past queue lengths
--- for the dashboard. An entry is identified by its kind, queue, time (`at`) and label.
---
--- The kind determines what the other columns mean (core/activity.h). For example, in the metrics of
--- one job name, the label is that name, the sums are counts and the total run time, and the peak is
--- the longest run time. `weight` is the entry's relative size, usually 1.
+-- The activity log. An entry is identified by its kind, queue, time (`at`) and label.
 
 -- name: add_activity
 -- Several workers can report on the same period, so an existing entry accumulates their values.

@@ -1,15 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Holding jobs back for concurrency and rate limits. The limits themselves are applied in C, by the
--- "coordinator" (doc/internals/coordination.md).
---
--- 1. Blocking: a job that has a group, such as a customer, is put into jobqueue_blocked instead of
---    jobqueue_ready.
--- 2. Admitting: when the limits allow it, the coordinator asks for the group's first jobs to be
---    made ready. They get flags in `admission`, which say how they count against the limits.
---
--- A group is sorted by `rank` (the priority), available_at (the due time) and `seq` (the job's
--- primary key). Names in braces are constants or fragments, mostly from common.sql.
+-- Blocking and admitting jobs.
 
 -- ---- 1. blocking -------------------------------------------------------------------------------
 
@@ -48,7 +39,7 @@ WHERE seq BETWEEN :first_seq AND :last_seq
 
 -- ---- 2. admitting ------------------------------------------------------------------------------
 
--- For each job, journal.c runs the next three statements and then adds the job to jobqueue_ready.
+-- The next three statements run for each job, which is then added to jobqueue_ready.
 
 -- name: first_blocked
 -- params: queue, group_name
@@ -71,7 +62,7 @@ WHERE queue = :queue
 -- params: queue, group_name, rank, available_at, seq, flags, now
 UPDATE jobqueue_job
 SET admission = :flags,
-    rank = {admitted_rank}, -- ahead of the ready jobs of its priority that did not have to wait
+    rank = {admitted_rank},
     available_at = :now
 WHERE seq = :seq
     -- The blocked job may have been deleted by hand, and its seq given to another job.
@@ -79,13 +70,10 @@ WHERE seq = :seq
     AND group_name = :group_name
     AND available_at = :available_at
     AND state = {LIVE}
-    -- It is not admitted yet. WATCHED only asks for a report if the blocked job is removed.
+    -- It is not admitted yet.
     AND admission IN (0, {ADMISSION_WATCHED});
 
 -- name: insert_shortfall
--- If the coordinator asks for 5 jobs but only 3 are left, this entry in its event log tells it that
--- 2 were missing. It repeats two values of the request, from which the coordinator corrects its
--- counts: the :flags that the jobs would have got, and how many jobs had joined the group (:mark).
 -- params: queue, group_name, flags, missing_count, mark
 INSERT INTO jobqueue_journal (queue, kind, group_name, old_admission, job_count, mark)
 VALUES (:queue, {JOURNAL_SHORTFALL}, :group_name, :flags, :missing_count, :mark);

@@ -1,17 +1,14 @@
 -- SPDX-License-Identifier: MIT
 --
--- Pushing and completing a job on the application's own connection, so that this commits or rolls
--- back together with the application's data.
+-- The statements that run in the application's transaction, on its connection. Each parameter may
+-- appear only once. The casts are for clients that bind every value as a string.
 --
--- SQLite has no stored procedures, so both statements insert into a view whose trigger does the
--- work (see ../schema/). The casts are for clients that bind every value as a string.
+-- SQLite has no stored procedures, so tx_push and tx_done insert into a view whose trigger does the
+-- work.
 
 -- name: tx_push
 -- Returns the job's id and a result such as 'stored' or 'duplicate'. A trigger cannot return
 -- values, so it leaves them in the one-row table jobqueue_push_result.
---
--- :deferred marks a push that PostgreSQL and MySQL would apply only after the commit. To behave
--- like them, SQLite then ignores the queue's capacity and always reports 'stored'.
 -- params: id, queue, name, version, priority, delay_ms, at_ms, unique_key, header, body, replaces
 -- params: max_wait_ms, group_name, journaled, deferred, tracked, dedup_ms
 INSERT INTO jobqueue_push (
@@ -21,20 +18,20 @@ INSERT INTO jobqueue_push (
     CAST(:id AS TEXT),
     CAST(:queue AS TEXT),
     CAST(:name AS TEXT),
-    CAST(:version AS INTEGER),     -- the version of the payload
+    CAST(:version AS INTEGER),
     CAST(:priority AS INTEGER),
     CAST(:delay_ms AS INTEGER),
-    CAST(:at_ms AS INTEGER),       -- an absolute due time
+    CAST(:at_ms AS INTEGER),
     CAST(:unique_key AS TEXT),
-    CAST(:header AS BLOB),         -- the job's options
-    CAST(:body AS BLOB),           -- its payload
-    CAST(:replaces AS INTEGER),    -- on_duplicate: 1 overwrites a job with the same unique key
-    CAST(:max_wait_ms AS INTEGER), -- how far beyond its first push that job may be postponed
-    CAST(:group_name AS TEXT),     -- what limits count the job under, such as a customer
-    CAST(:journaled AS INTEGER),   -- whether to report its end to its batch or chain
+    CAST(:header AS BLOB),
+    CAST(:body AS BLOB),
+    CAST(:replaces AS INTEGER),
+    CAST(:max_wait_ms AS INTEGER),
+    CAST(:group_name AS TEXT),
+    CAST(:journaled AS INTEGER),
     CAST(:deferred AS INTEGER),
-    CAST(:tracked AS INTEGER),     -- whether to keep its result
-    CAST(:dedup_ms AS INTEGER)     -- how long its id stays in use after it ends
+    CAST(:tracked AS INTEGER),
+    CAST(:dedup_ms AS INTEGER)
 )
 RETURNING
     (SELECT job_id FROM jobqueue_push_result) AS id,
@@ -44,10 +41,10 @@ RETURNING
 -- Completes a reserved job, or fails if the worker has lost the reservation.
 -- params: seq, nonce, keep_ms, result, history, tombstone
 INSERT INTO jobqueue_done (seq, nonce, keep_ms, result, history, tombstone) VALUES (
-    CAST(:seq AS INTEGER),      -- the job's primary key
-    CAST(:nonce AS INTEGER),    -- the random number that identifies the reservation
-    CAST(:keep_ms AS INTEGER),  -- how long to keep the done job; 0 deletes it
+    CAST(:seq AS INTEGER),
+    CAST(:nonce AS INTEGER),
+    CAST(:keep_ms AS INTEGER),
     CAST(:result AS BLOB),
-    CAST(:history AS BLOB),     -- the history entry of this attempt
-    CAST(:tombstone AS INTEGER) -- keep it without its payload, only to detect a repeated push
+    CAST(:history AS BLOB),
+    CAST(:tombstone AS INTEGER)
 );

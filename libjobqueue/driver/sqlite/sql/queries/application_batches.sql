@@ -1,11 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Creating a batch or chain in the application's own transaction. The library makes sure that the
--- queue exists and has room for the jobs, and stores the batch's state as key-value pairs in
--- jobqueue_kv. application.sql pushes the jobs themselves.
---
--- :queue is the queue's name. The application's database client runs these statements, so each
--- parameter may appear only once. The casts are for clients that bind every value as a string.
+-- Creating a flow in the application's transaction.
 
 -- fragment: queue_id
 (SELECT id FROM jobqueue_queue WHERE name = :queue)
@@ -22,7 +17,6 @@ WHERE NOT EXISTS (SELECT 1 FROM jobqueue_queue q WHERE q.name = wanted.name);
 SELECT capacity FROM jobqueue_queue WHERE name = :queue;
 
 -- name: tx_size_get
--- Returns how many jobs count against the queue's capacity.
 -- params: queue
 SELECT size FROM jobqueue_size WHERE queue = {queue_id};
 

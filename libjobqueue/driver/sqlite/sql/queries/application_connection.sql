@@ -1,7 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- An application can lend its own connection to the library, to push jobs in its own transaction.
--- With these statements, the library checks that connection and makes its own writes atomic.
+-- Checking the application's connection, and making the library's writes on it atomic.
 
 -- name: tx_database_get
 -- Lets the library check that the application is connected to the queue's file. The first row is
@@ -13,7 +12,6 @@ PRAGMA database_list;
 BEGIN;
 
 -- name: tx_empty_commit
--- Ends the transaction that tx_empty_begin has opened if it succeeded.
 COMMIT;
 
 -- name: tx_lock

@@ -1,11 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Sending a message in the application's own transaction, for example the signal "approved" to a
--- job that waits for it. The message is appended to the queue's event log, jobqueue_journal, and a
--- worker processes it after the commit.
---
--- The application's database client runs these statements, so each parameter may appear only once.
--- The casts are for clients that bind every value as a string.
+-- Appending a message to the journal in the application's transaction.
 
 -- name: tx_job_queue_get
 -- Finds the queue to which a signal for a job must go: that of the job, unless it is done, or that

@@ -1,15 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- Reading and writing a job's attachments: the key-value pairs that hold its saved intermediate
--- results and the signals (messages) that were sent to it. `seq` is the job's primary key.
---
--- A job that waits for the signal "approved" is delayed, and its column `awaited` holds the key
--- under which that signal will be stored. Writing that key ends the delay.
+-- Reading and writing a job's attachments and its awaited key.
 
 -- name: find_attachment_owner
--- Finds the job whose attachments the caller wants to access. A worker also passes its id and its
--- reservation (:seq and the random number :nonce), and finds nothing if it has lost the job.
--- CROSS JOIN only fixes the join order.
+-- A worker also passes its id and its reservation, and finds nothing if it has lost the job.
 -- params: id, queue_name, worker_id, seq, nonce
 SELECT job.queue,
     job.seq,

@@ -3,11 +3,10 @@
 -- Counts a queue's unfinished jobs in pages, so that no call takes long even with millions of jobs.
 --
 -- Every query returns the number of jobs on its page and the sort key of the last one: group_name,
--- rank (the priority), time and seq (the job's primary key). Parts of the key that a table lacks
--- are '' or 0. The caller passes the key back as :after_... to count the next page.
+-- rank, time and seq. Parts of the key that a table lacks are '' or 0. The caller passes the key
+-- back as :after_... to count the next page.
 --
--- With the jobs A, B and C and a :limit of 2, the first call returns 2 and B's key, and the second
--- returns 1 and C's key. An empty page returns no row.
+-- An empty page returns no row.
 
 -- name: count_ready_page
 -- params: queue, limit, after_time, after_seq, after_rank
@@ -40,7 +39,6 @@ ORDER BY group_name DESC, rank DESC, time DESC, seq DESC
 LIMIT 1;
 
 -- name: count_blocked_page
--- Blocked jobs wait for the concurrency or rate limit of their group, such as a customer.
 -- params: queue, limit, after_time, after_seq, after_rank, after_group
 WITH page AS (
     SELECT group_name, rank, available_at AS time, seq
@@ -60,12 +58,10 @@ LIMIT 1;
 -- The remaining jobs are few, so they form a single page.
 -- params: queue
 SELECT
-    -- Jobs that were recovered from a dead worker.
     (SELECT count(*) FROM jobqueue_rescued WHERE queue = :queue)
-    -- Reserved jobs, which are indexed by worker.
+    -- Reservations are indexed by worker.
     + (SELECT count(*) FROM jobqueue_worker w
        CROSS JOIN jobqueue_reserved r ON r.worker = w.key AND r.queue = :queue)
-    -- Jobs that wait for another job to release their unique key.
     + (SELECT count(*) FROM jobqueue_job j WHERE queue = :queue AND {is_successor(j)}) AS job_count,
     '' AS group_name,
     0 AS rank,

@@ -1,10 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- A queue's capacity is the largest number of jobs that it accepts (see capacity.c).
---
--- Counting the jobs for every push would be slow, so `remaining` says how many more are certain to
--- fit. With a capacity of 100 and 70 jobs, it is 30. Each push decrements it, and finished jobs
--- leave it alone. The jobs are counted again only when it has reached 0.
+-- A queue's capacity, and the part of it that is certain to be free (`remaining`).
 
 -- name: set_capacity
 -- params: queue, capacity
@@ -18,7 +14,6 @@ WHERE id = :queue;
 SELECT capacity, remaining FROM jobqueue_queue WHERE id = :queue AND capacity IS NOT NULL;
 
 -- name: get_queue_size
--- The view jobqueue_size counts the jobs.
 -- params: queue
 SELECT size FROM jobqueue_size WHERE queue = :queue;
 

@@ -1,11 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Moving a waiting or dead job from the queue :source to the queue :target, for `jobqueue move`.
--- change_queue.c runs these statements in this order. `seq` is a job's primary key. Names in braces
--- are C constants, or fragments from common.sql.
---
--- Concurrency and rate limits count jobs by group, such as a customer. A job is "blocked" while it
--- waits for them, and "admitted" once it has passed them.
+-- Moving a waiting or dead job to another queue. The statements run in this order.
 
 -- name: find_job_to_change
 -- Checks whether a job can be moved, in which case error_code is 0.
@@ -23,7 +18,6 @@ SELECT seq,
                 AND waiter.unique_key = job.unique_key
                 AND {is_successor(waiter)}
         ) THEN {EPENDING}
-        -- The key is already in use in the target.
         WHEN EXISTS ({key_owner(:target, job.unique_key)}) THEN {EEXISTS}
         ELSE 0
     END AS error_code
@@ -31,8 +25,7 @@ FROM jobqueue_job job
 WHERE id = :id
     AND +queue = :source -- the plus makes SQLite search by id instead of by queue
     AND state = :state
-    -- `fence` counts deliveries. If it has grown since the caller examined the job, the job has run
-    -- again, and may have changed its saved intermediate results (attachments).
+    -- A job that has run since the caller examined it may have changed its attachments.
     AND NOT (has_attachments AND CAST(fence AS INTEGER) > :seen_fence)
     AND NOT EXISTS (SELECT 1 FROM jobqueue_reserved WHERE seq = job.seq);
 
@@ -53,7 +46,7 @@ WHERE seq = :seq
     AND (:is_blocked OR {is_admitted});
 
 -- fragment: placeholder_group
--- A job can wait for a limit only in a group, so one that was pushed without a group gets this one.
+-- The coordinator's default group.
 char(1)
 
 -- name: set_job_queue
@@ -61,11 +54,9 @@ char(1)
 -- params: seq, target
 UPDATE jobqueue_job
 SET queue = :target,
-    -- Back to the group of the push. A limit on only some of a group's jobs, such as its exports,
-    -- adds a suffix to their group_name so that they wait separately.
     group_name = nullif({group_without_suffix}, {placeholder_group}),
-    rank = {unadmitted_rank}, -- it no longer goes ahead of other jobs of its priority
-    rescued = 0               -- it no longer counts as recovered from a dead worker
+    rank = {unadmitted_rank},
+    rescued = 0
 WHERE seq = :seq;
 
 -- name: set_attachments_queue

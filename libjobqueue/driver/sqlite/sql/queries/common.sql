@@ -1,22 +1,18 @@
 -- SPDX-License-Identifier: MIT
 --
--- Constants and fragments (macros) for the other SQL files, which refer to them as {NAME} and
--- {name(...)}. libjobqueue/embed-sql.sh replaces them at build time. Constants that are not defined
--- here, such as DELAYED, come from the C headers (JOBQ_DELAYED).
+-- Constants and fragments (macros) for the other SQL files (see libjobqueue/embed-sql.sh).
 --
 -- An argument such as `job` or `worker` is the alias of that table in the calling query. Columns
--- without an alias belong to jobqueue_job, whose primary key is `seq`. ../schema/ describes the
--- tables.
+-- without an alias belong to jobqueue_job.
 
 -- ---- unique jobs -------------------------------------------------------------------------------
 
--- Only one unfinished job of a queue can own a unique key. One more job, its "successor", can wait
--- for the owner to release the key. jobqueue_job.key_state is one of:
+-- The values of jobqueue_job.key_state. A successor has KEY_AWAITED.
 -- constant: KEY_OWNED = 0
 -- constant: KEY_RELEASED = 1
 -- constant: KEY_AWAITED = 2
 
--- The `state` of an unfinished job. The other stored states are DONE and DEAD (failed for good).
+-- The `state` of an unfinished job. The other stored states are DONE and DEAD.
 -- constant: LIVE = 0
 
 -- fragment: owns_or_awaits_key(job)
@@ -30,7 +26,6 @@
 {owns_or_awaits_key({job})} AND {job}.key_state = {KEY_AWAITED}
 
 -- fragment: key_owner(queue, unique_key)
--- Selects the id of the job that owns a unique key.
 SELECT owner.id
 FROM jobqueue_job owner
 WHERE owner.queue = {queue}
@@ -39,9 +34,6 @@ WHERE owner.queue = {queue}
     AND owner.key_state = {KEY_OWNED}
 
 -- ---- concurrency and rate limits ---------------------------------------------------------------
-
--- Limits count jobs by group, such as a customer. A job is "blocked" while it waits for them, and
--- "admitted" once it has passed them.
 
 -- fragment: is_admitted
 (admission & {ADMISSION_ADMITTED})
@@ -72,8 +64,7 @@ WHERE owner.queue = {queue}
     AND {entry}.seq = {job}.seq
 
 -- fragment: group_without_suffix
--- The group with which the job was pushed. If the exports of "acme" have a limit of their own, they
--- wait separately under "acme" + LANE_SEPARATOR + a suffix (lanes.sql). This returns "acme".
+-- The group with which the job was pushed, without the suffix of its lane.
 substr(group_name, 1, instr(group_name || char({LANE_SEPARATOR}), char({LANE_SEPARATOR})) - 1)
 
 -- ---- a job's state and counters ----------------------------------------------------------------
@@ -94,8 +85,7 @@ CASE
 END
 
 -- fragment: may_be_retrying
--- The condition of the partial index jobqueue_job_retrying (see retrying.sql): the job has failed,
--- crashed or suspended itself, and does not wait for a message or a child job (`awaited`).
+-- The condition of the partial index jobqueue_job_retrying.
 failures + crashes + suspensions > 0
     AND state = {LIVE}
     AND awaited IS NULL
@@ -129,18 +119,15 @@ awaited = NULL
 EXISTS (SELECT 1 FROM jobqueue_reserved WHERE worker = {worker}.key)
 
 -- fragment: control_version
--- A counter of pauses, restarts and cancel requests, which workers watch for changes.
 (SELECT value FROM jobqueue_control WHERE name = 'version')
 
--- ---- the coordinator, which applies a queue's limits and fires its schedules --------------------
+-- ---- the coordinator ---------------------------------------------------------------------------
 
 -- fragment: has_journal(queue)
--- Whether the queue has job events that the coordinator has not processed yet.
 (EXISTS (SELECT 1 FROM jobqueue_journal WHERE queue = {queue}.id)
     OR EXISTS (SELECT 1 FROM jobqueue_arrival WHERE queue = {queue}.id))
 
 -- fragment: is_claimed(queue)
--- Whether a process holds the coordinator's lock on the queue, which expires after claim_ms. If the
--- clock is set back by an hour, a dead process would keep its lock for that hour. A lock with more
--- than twice claim_ms left therefore counts as expired.
+-- If the clock is set back by an hour, a dead process would keep its claim for that hour. A claim
+-- with more than twice claim_ms left therefore counts as expired.
 ({queue}.claimed_until - :now BETWEEN 1 AND 2 * {queue}.claim_ms)

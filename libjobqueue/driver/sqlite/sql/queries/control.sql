@@ -1,15 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- Pausing queues and restarting workers. Workers learn of both from two counters in
--- jobqueue_control:
---
--- - 'version' grows with each pause, restart or cancel request. Workers poll only this number, and
---   run get_control when it has changed. {control_version} (common.sql) reads it.
--- - 'generation' grows with each restart.
+-- Pausing queues and restarting workers.
 
 -- name: pause
--- A NULL :queue_name pauses all queues, and is stored as ''. :until = 0 means until resumed. The
--- attribution says who paused the queue, and why.
+-- A NULL :queue_name pauses all queues, and is stored as ''. :until = 0 means until resumed.
 -- params: queue_name, until, attribution
 INSERT OR REPLACE INTO jobqueue_pause (queue, until, attribution)
 VALUES (ifnull(:queue_name, ''), :until, :attribution);

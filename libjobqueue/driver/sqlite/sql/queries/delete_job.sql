@@ -1,23 +1,20 @@
 -- SPDX-License-Identifier: MIT
 --
--- Deleting a job, for job.c. Most jobs need only the first statement. A job with a unique key or
--- with rows in other tables needs the others, in this order. `seq` is the job's primary key.
+-- Deleting a job. Most jobs need only the first statement. A job with a unique key or with rows in
+-- other tables needs the others, in this order.
 
 -- name: delete_simple_job
--- A job's end must be reported if it counts against a limit (`admission` is not 0), or belongs to a
--- batch or chain (`journaled`). If this deletes nothing, the caller therefore writes that report
--- (report_change.sql), and tries again with :is_reported = 1.
+-- If this deletes nothing, the caller writes the journal entry and tries again with :is_reported.
 -- params: seq, is_reported
 DELETE FROM jobqueue_job
 WHERE seq = :seq
-    AND NOT has_detail      -- it has no error, history or result
-    AND NOT has_attachments -- it has no saved intermediate results or signals
+    AND NOT has_detail
+    AND NOT has_attachments
     AND unique_key IS NULL
     AND (:is_reported OR NOT (admission OR journaled));
 
 -- name: release_key
--- Gives up the job's unique key, which keeps duplicates of the job out of the queue. If another job
--- waits for the key, the trigger jobqueue_key_released makes that job the owner.
+-- The trigger jobqueue_key_released passes the key on to a successor.
 -- params: seq
 UPDATE jobqueue_job AS job
 SET key_state = {KEY_RELEASED}

@@ -1,20 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- A job is a row of jobqueue_job. While it waits, it also has a small row, its entry, in one of
--- these tables:
---
---   jobqueue_ready    it can run now
---   jobqueue_rescued  it can run now, and was recovered from a dead worker
---   jobqueue_delayed  it is not due yet
---   jobqueue_blocked  it waits for the concurrency or rate limits of its group, such as a customer
---
--- These statements add and remove the entry of the job whose primary key is :seq. The tables are
--- keyed by the order of delivery, such as `rank` (the priority) and due time, so each statement
--- reads that key from the job. Names in braces are fragments from common.sql.
+-- Adding and removing a job's index entry. The tables are keyed by the order of delivery, so each
+-- statement reads that key from the job.
 
 -- name: add_to_ready
--- A job that has a group may become ready only after the group's limits have admitted it. Until
--- then, this inserts nothing, and the caller blocks the job instead.
+-- Inserts nothing for a job that needs an admission. The caller blocks it instead.
 -- params: seq
 INSERT INTO jobqueue_ready (queue, rank, available_at, seq)
 SELECT queue, rank, available_at, seq
@@ -33,7 +23,6 @@ INSERT INTO jobqueue_delayed (queue, rank, due, seq)
 SELECT queue, rank, available_at AS due, seq FROM jobqueue_job WHERE seq = :seq;
 
 -- name: add_to_blocked
--- With :goes_first, the entry gets a rank that sorts ahead of every priority.
 -- params: seq, goes_first
 INSERT INTO jobqueue_blocked (queue, group_name, rank, available_at, seq)
 SELECT queue,

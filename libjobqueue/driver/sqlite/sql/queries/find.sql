@@ -1,32 +1,20 @@
 -- SPDX-License-Identifier: MIT
 --
--- Reads everything about a job, for the dashboard and the command line. find_job, at the end, looks
--- up one job, and the listings (list.sql) return the same columns.
---
--- Most columns come straight from jobqueue_job (../schema/job.sql), whose primary key is `seq`. Its
--- `state` only says whether the job is unfinished (LIVE). A worker takes a job by adding a row to
--- jobqueue_reserved, which is valid as long as the worker renews its lease:
+-- The columns that lookups and listings return for a job. Its state is derived as follows:
 --
 --   job.state    reservation   worker's lease   reported state
 --   LIVE         yes           valid            RESERVED
 --   LIVE         yes           expired          READY
---   LIVE         no                             READY, DELAYED or BLOCKED (by a limit)
+--   LIVE         no                             READY, DELAYED or BLOCKED
 --   DONE, DEAD                                  DONE, DEAD
---
--- The caller can ask for less. :keys_only leaves out the options, payload, error, history and
--- result. :omits_large leaves out a large payload or result.
---
--- Names in braces are constants, or fragments (macros) from this file and common.sql.
 
 -- fragment: join_queue_reservation_and_worker
--- `worker` is NULL if its lease has expired. Leases are measured in the machine's :uptime, so they
--- are valid only during the same :boot.
+-- `worker` is NULL if its lease has expired.
 CROSS JOIN jobqueue_queue queue ON queue.id = job.queue
 LEFT JOIN jobqueue_reserved reservation ON reservation.seq = job.seq AND job.state = {LIVE}
 LEFT JOIN jobqueue_worker worker ON worker.key = reservation.worker AND {is_alive(worker)}
 
 -- fragment: clamped(number)
--- Limits a corrupt number, so that arithmetic on it cannot overflow.
 max(0, min(CAST({number} AS INTEGER), {MAX_COUNTER}))
 
 -- fragment: current_delivery
@@ -34,7 +22,6 @@ max(0, min(CAST({number} AS INTEGER), {MAX_COUNTER}))
 CASE WHEN reservation.seq IS NULL THEN 0 ELSE 1 END
 
 -- fragment: is_detail_needed
--- has_detail is false for a job without an error, history or result, which saves three lookups.
 (job.has_detail AND NOT :keys_only)
 
 -- fragment: is_omitted(blob)
@@ -49,7 +36,7 @@ CASE
     WHEN reservation.seq IS NOT NULL THEN {READY} -- its worker's lease has expired
     ELSE {unreserved_state(job)}
 END AS state,
-job.rank, -- the priority as a sort key
+job.rank,
 job.available_at,
 job.id,
 job.name,
@@ -64,7 +51,7 @@ job.unique_key,
 {clamped(job.snoozes)} AS snoozes,
 {clamped(job.snoozed_since)} AS snoozed_since,
 {clamped(job.snoozed_for)} AS snoozed_for,
-{clamped(job.fence)} + {current_delivery} AS fence, -- like deliveries, but never reset
+{clamped(job.fence)} + {current_delivery} AS fence,
 {clamped(job.enqueued_at)} AS enqueued_at,
 {clamped(job.deadline_base)} AS deadline_base,
 {clamped(job.suspensions)} AS suspensions,
@@ -96,10 +83,9 @@ job.journaled,
 job.tracked,
 job.dedup_ms,
 CASE
-    WHEN {is_successor(job)} THEN {UNIQUE_SUCCESSOR} -- it waits for another job's unique key
+    WHEN {is_successor(job)} THEN {UNIQUE_SUCCESSOR}
     WHEN {owns_or_awaits_key(job)} THEN {UNIQUE_OWNER}
 END AS unique_role,
--- Among the jobs that wait for a limit, a negative rank marks those that were put at the front.
 (SELECT entry.rank < 0 FROM jobqueue_blocked entry WHERE {is_blocked_entry(entry, job)})
     AS goes_first,
 job.has_attachments,

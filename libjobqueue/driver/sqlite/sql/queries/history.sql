@@ -1,7 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- A job's history: one entry for each earlier attempt, numbered by `position`. `seq` is the job's
--- primary key.
+-- A job's history.
 
 -- name: append_history
 -- params: seq, entry
@@ -12,7 +11,6 @@ INSERT INTO jobqueue_history (seq, position, entry) VALUES (
 );
 
 -- name: trim_history
--- Keeps the newest HISTORY_MAX entries.
 -- params: seq
 DELETE FROM jobqueue_history
 WHERE seq = :seq

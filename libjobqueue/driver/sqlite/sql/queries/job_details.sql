@@ -1,7 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Stores a job's last error and its result. Most jobs have neither, so they are kept in tables of
--- their own. `seq` is the job's primary key.
+-- A job's last error and its result.
 
 -- name: set_error
 -- params: seq, error
@@ -12,6 +11,5 @@ INSERT OR REPLACE INTO jobqueue_error (seq, error) VALUES (:seq, :error);
 INSERT OR REPLACE INTO jobqueue_result (seq, result) VALUES (:seq, :result);
 
 -- name: set_has_detail
--- Notes that the job has an error, result or history, which must be deleted along with it.
 -- params: seq
 UPDATE jobqueue_job SET has_detail = 1 WHERE seq = :seq AND NOT has_detail;

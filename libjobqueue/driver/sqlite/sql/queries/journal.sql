@@ -1,13 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- A queue's journal is the inbox of its "coordinator", the background work that applies limits and
--- advances batches (doc/internals/coordination.md). The coordinator reads the journal, acts on it,
--- and deletes what it has processed. The journal has two tables:
---
--- - jobqueue_journal has a row for each event, such as the end of a job, in the order of `seq`.
---   ../schema/coordinator.sql describes the kinds of rows and their columns.
--- - jobqueue_arrival has a row for each group, such as a customer. It counts the group's
---   "arrivals": the jobs that have begun to wait for a limit.
+-- The journal: a row of jobqueue_journal for each entry, and a row of jobqueue_arrival that counts
+-- the arrivals of each group.
 
 -- name: get_journal
 -- params: queue, limit
@@ -43,8 +37,6 @@ LIMIT :limit;
 DELETE FROM jobqueue_journal WHERE seq = :seq AND queue = :queue;
 
 -- name: delete_arrival
--- If the coordinator has processed 3 arrivals but the row now counts 5, this deletes nothing. The
--- caller then runs reduce_arrival, which leaves 2.
 -- params: queue, group_name, processed_count
 DELETE FROM jobqueue_arrival
 WHERE queue = :queue
@@ -58,6 +50,5 @@ SET job_count = job_count - :processed_count
 WHERE queue = :queue AND group_name = :group_name;
 
 -- name: insert_message
--- Appends opaque data for the coordinator's next run.
 -- params: queue, data
 INSERT INTO jobqueue_journal (queue, kind, data) VALUES (:queue, {JOURNAL_MESSAGE}, :data);

@@ -1,18 +1,13 @@
 -- SPDX-License-Identifier: MIT
 --
--- The storage of a queue's "coordinator", the background work that applies limits, fires schedules
--- and advances batches (kv_read.c, kv_commit.c). Its state is a set of key-value pairs.
---
--- Any worker can run the coordinator, but only one at a time. The worker takes the "claim", an
--- expiring lock in the queue's row, then reads and writes keys, and releases the claim. Names in
--- braces are fragments from common.sql.
+-- A queue's claim, status and keys.
 
 -- name: get_status
 -- params: queue, now
-SELECT claim,  -- the token of the lock's holder, or 0
+SELECT claim,
     CASE WHEN {is_claimed(q)} THEN claimed_until ELSE 0 END AS claimed_until,
-    wake_at,   -- when the coordinator must run again
-    flags,     -- JOBQ_QUEUE_*: what workers must know, such as that the queue has a limit
+    wake_at,
+    flags,
     {has_journal(q)} AS has_unprocessed_events
 FROM jobqueue_queue q
 WHERE id = :queue;

@@ -1,18 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- Reading waiting jobs without reserving them (peeking), and moving them between lanes (lanes.c).
---
--- A lane is a list of jobs that wait for a concurrency or rate limit: the rows of jobqueue_blocked
--- with the same group_name. Normally each group, such as a customer, has one lane. But suppose that
--- exports are at their limit, and a customer has an export ahead of a mail. The caller peeks at
--- both jobs and moves the export to a lane of its own, so that the mail can pass it.
---
--- A job that has passed its limits is "admitted": it is in jobqueue_ready, and has flags in
--- `admission`. Both tables are sorted by `rank` (the priority), due time and `seq` (the job's
--- primary key). CROSS JOIN only fixes the join order.
+-- Peeking at jobs, and moving them between lanes. A lane is the rows of jobqueue_blocked with the
+-- same group_name.
 
 -- fragment: peeked_columns(job, entry, lane)
--- The fields of the C struct jobq_peeked_job. `entry` is the job's row in one of the two tables.
+-- The fields of jobq_peeked_job. `entry` is the job's index entry.
 :request_index AS request_index, -- which of the caller's peeks this row answers
 {job}.id,
 {job}.name,
@@ -21,14 +13,13 @@
 {job}.admission,
 ({job}.failures OR {job}.crashes OR {job}.releases OR {job}.suspensions) AS has_run_before,
 {job}.enqueued_at,
-{entry}.rank < 0 AS goes_first, -- a negative rank puts an entry at the front of its lane
+{entry}.rank < 0 AS goes_first,
 {job}.rank,
 {entry}.available_at,
 {entry}.seq,
 CASE WHEN :with_bodies THEN {job}.body END AS body
 
 -- name: peek_blocked
--- Returns the first jobs of a lane.
 -- params: queue, request_index, limit, with_bodies, lane
 SELECT {peeked_columns(job, blocked, blocked.group_name)}
 FROM jobqueue_blocked blocked
@@ -42,9 +33,7 @@ LIMIT :limit;
 2 * ({TOP_PRIORITY} - {priority})
 
 -- name: peek_admitted
--- Returns admitted jobs, which the caller may want to move back into a lane, for example because
--- their limit has changed. It looks up each priority in turn, lowest first, and so never reads the
--- other ready jobs.
+-- Looks up each priority in turn, lowest first, and so never reads the other ready jobs.
 -- params: queue, request_index, limit, with_bodies, unused_lane, below_priority
 WITH RECURSIVE priorities (priority) AS (
     SELECT 0

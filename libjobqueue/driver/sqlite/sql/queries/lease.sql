@@ -1,14 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Worker records and their leases. A worker renews its lease with each heartbeat. If the lease
--- expires, its jobs are made ready again and its record is marked as `rescued` (rescue.sql).
---
--- - `key` is the record's primary key, and `id` is the worker's public name.
--- - Leases are measured in :uptime, the time since the machine booted, so that changes of the wall
---   clock (:now) do not affect them. :boot is the id of that boot.
--- - `running` holds one fixed-size token for each job that the worker is running.
---
--- Names in braces are fragments, mostly from common.sql.
+-- Worker records and their leases.
 
 -- name: find_worker
 -- params: boot, uptime, id
@@ -20,7 +12,6 @@ INSERT INTO jobqueue_worker (id, boot, lease_expires_at, lease, started_at)
 VALUES (:id, :boot, :uptime + :lease_ms, :lease_ms, :now);
 
 -- name: describe_worker
--- Stores what list_workers reports about the worker.
 -- params: key, host, pid, queues, handlers, processes, label, status, schedules
 UPDATE jobqueue_worker
 SET host = :host,
@@ -63,14 +54,13 @@ UPDATE jobqueue_worker SET running = :running WHERE key = :key;
 SELECT count(*) FROM jobqueue_reserved WHERE worker = :key;
 
 -- name: list_reservations
--- Lists the jobs that a worker holds. CROSS JOIN only fixes the join order.
 -- params: worker_id
 SELECT job.id,
     queue.name,
-    reservation.seq,   -- the job's primary key
-    reservation.nonce, -- the random number that identifies this reservation
+    reservation.seq,
+    reservation.nonce,
     0 AS uses_journal, -- only for MySQL, whose rows the same C function reads
-    job.cancel         -- a pending request to cancel the job
+    job.cancel
 FROM jobqueue_reserved reservation
 CROSS JOIN jobqueue_job job ON job.seq = reservation.seq
 CROSS JOIN jobqueue_queue queue ON queue.id = reservation.queue

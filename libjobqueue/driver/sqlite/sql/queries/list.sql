@@ -1,7 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Lists a queue's done, reserved, delayed or blocked jobs page by page, for list.c. Ready, dead and
--- retrying jobs have files of their own.
+-- Lists jobs by state, page by page.
 --
 -- Listings use keyset pagination. A job's sort key has three parts, of which a listing sets those
 -- that it does not need to 0:
@@ -13,8 +12,7 @@
 -- The cursor (:after_rank, :after_time, :after_seq) is the sort key of the previous page's last
 -- job. For the first page, it is lower than any real key.
 --
--- All listings share one parameter list, whose first five are for reading a job (find.sql). Names
--- in braces are constants or fragments (macros). CROSS JOIN only fixes the join order.
+-- All listings share one parameter list, whose first five are for reading a job (find.sql).
 -- include: find.sql
 
 -- fragment: select_jobs_of(page)
@@ -66,7 +64,7 @@ WITH page AS (
 
     UNION ALL
 
-    -- A successor, which waits for another job to release its unique key, also counts as delayed.
+    -- A successor also counts as delayed.
     SELECT 0 AS sort_rank, available_at AS sort_time, seq AS sort_seq, seq
     FROM jobqueue_job job
     WHERE queue = :queue
@@ -79,15 +77,13 @@ WITH page AS (
 {select_jobs_of(page)};
 
 -- fragment: end_of_group(name)
--- An upper bound for the stored names of a group. The jobs of "acme" are stored under "acme", or,
--- if they have a limit of their own, under "acme" + the character LANE_SEPARATOR + a suffix. Both
--- sort before "acme" + the next character. NULL gives a blob, which sorts after every string.
+-- An upper bound for the lanes of a group. Both "acme" and "acme" + LANE_SEPARATOR + a suffix sort
+-- before "acme" + the next character. NULL gives a blob, which sorts after every string.
 ifnull({name} || char({LANE_SEPARATOR} + 1), x'')
 
 -- name: list_blocked
--- Lists the jobs that wait for a concurrency or rate limit. They are sorted by group, such as a
--- customer, so the cursor also has :after_group. To list only one group, the caller starts the
--- cursor at that group and sets :group_name.
+-- Blocked jobs are sorted by lane, so the cursor also has :after_group. To list only one group, the
+-- caller starts the cursor at that group and sets :group_name.
 -- params: boot, uptime, now, keys_only, omits_large, queue, limit
 -- params: after_rank, after_time, after_seq
 -- params: reason, min_age, group_name, after_group

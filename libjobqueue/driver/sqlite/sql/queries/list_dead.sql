@@ -1,8 +1,5 @@
 -- SPDX-License-Identifier: MIT
 --
--- Lists one page of dead (permanently failed) jobs, newest first. `reason` is the code for why a
--- job died, and `seq` is its primary key.
---
 -- The index of dead jobs is sorted by reason first, and only then by time. To avoid sorting all of
 -- them, the query takes the newest :limit jobs of each reason, and merges those. With a limit of 2:
 --
@@ -10,8 +7,8 @@
 --   failed     10:05, 10:02, 10:01  10:05, 10:02  10:05
 --   cancelled  10:04, 10:03, 10:00  10:04, 10:03  10:04
 --
--- All listings share their parameters and an ascending sort key (list.sql). To get the newest job
--- first, this one negates the time and seq in its sort key, and so in the cursor (:after_*).
+-- Sort keys ascend. To get the newest job first, this listing negates the time and seq in its sort
+-- key, and so in the cursor (:after_*).
 -- include: find.sql
 -- include: list.sql
 

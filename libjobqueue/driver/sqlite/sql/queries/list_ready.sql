@@ -1,12 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Lists one page of a queue's ready jobs, in the order in which they will run: by `rank` (the
--- priority, from 0 to RANKS - 1), due time and `seq` (the job's primary key). The page starts after
--- the cursor (:after_rank, :after_time, :after_seq).
---
 -- A job counts as ready as soon as its delay or its worker's lease has ended, even before
 -- maintenance has moved it. The query therefore takes the next :limit jobs from each place where a
--- ready job can be, and merges them. select_jobs_of (list.sql) then loads their columns.
+-- ready job can be, and merges them.
 -- include: find.sql
 -- include: list.sql
 
@@ -21,7 +17,6 @@ WITH ready AS (
     ORDER BY rank, available_at, seq
     LIMIT :limit
 ),
--- Jobs that maintenance has recovered from dead workers.
 rescued AS (
     SELECT rank AS sort_rank, available_at AS sort_time, seq AS sort_seq, seq
     FROM jobqueue_rescued

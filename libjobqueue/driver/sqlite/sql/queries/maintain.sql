@@ -1,13 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- The queries of periodic maintenance (maintain.c). It makes due jobs ready (promotion), and
--- deletes expired jobs and unused queues. Its handling of dead workers is in rescue.sql.
---
--- `seq` is a job's primary key, and `rank` is its priority as a sort key. Names in braces are
--- constants or fragments, from this file or common.sql.
+-- Promoting due jobs, and deleting expired jobs and unused queues.
 
 -- name: next_due_times
--- Tells the caller when maintenance next has work to do.
 SELECT (SELECT due FROM jobqueue_delayed ORDER BY due LIMIT 1) AS next_end_of_delay,
     (SELECT keep_until FROM jobqueue_job WHERE keep_until IS NOT NULL ORDER BY keep_until LIMIT 1)
         AS next_end_of_retention;
@@ -20,8 +15,7 @@ SELECT (SELECT due FROM jobqueue_delayed ORDER BY due LIMIT 1) AS next_end_of_de
 EXISTS (SELECT 1 FROM jobqueue_job WHERE seq = {entry}.seq AND group_name IS NOT NULL)
 
 -- name: due_jobs_with_group
--- A job that has a group, such as a customer, must pass the limits of that group before it is
--- ready. The caller handles these jobs one by one, and promote_due skips them.
+-- The caller blocks these jobs one by one, and promote_due skips them.
 -- params: now, limit
 SELECT seq
 FROM (
@@ -53,7 +47,6 @@ WHERE (due, seq) IN (
 SELECT seq FROM jobqueue_job WHERE keep_until <= :now ORDER BY keep_until LIMIT 1;
 
 -- name: is_cleanup_due
--- Returns a row if any queue is due for check_queues.
 -- params: now
 SELECT 1 WHERE (SELECT min(check_at) FROM jobqueue_queue) <= :now;
 
@@ -70,12 +63,11 @@ SELECT 1 WHERE (SELECT min(check_at) FROM jobqueue_queue) <= :now;
             AND queue = {queue}.name
             AND at > :now - {ACTIVITY_RETENTION_MS}
     )
-    -- The background work for its limits, schedules and batches has:
-    OR EXISTS (SELECT 1 FROM jobqueue_kv WHERE queue = {queue}.id) -- stored data
-    OR {has_journal({queue})}                                      -- events to process
-    OR {is_claimed({queue})}                                       -- a run in progress
-    OR {queue}.wake_at <> 0                                        -- a run planned
-    OR {queue}.flags <> 0)                                         -- flags for the workers
+    OR EXISTS (SELECT 1 FROM jobqueue_kv WHERE queue = {queue}.id)
+    OR {has_journal({queue})}
+    OR {is_claimed({queue})}
+    OR {queue}.wake_at <> 0
+    OR {queue}.flags <> 0)
 
 -- name: check_queues
 -- Marks unused queues for deletion, and schedules the next check of the others.

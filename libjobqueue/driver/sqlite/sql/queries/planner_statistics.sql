@@ -1,8 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Discards the statistics that an application's ANALYZE has collected about the queue's tables. A
--- table that was nearly empty then can have a million rows seconds later, and SQLite would still
--- scan it. Without statistics, it always uses the indexes. schema.c runs these queries in order.
+-- Discarding the statistics that an application's ANALYZE has collected about the queue's tables.
 
 -- name: get_schema_cookie
 -- SQLite increments this number whenever the schema changes. An open connection loads statistics

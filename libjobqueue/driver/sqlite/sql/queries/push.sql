@@ -1,8 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Pushing jobs. A push inserts the job into jobqueue_job, whose primary key is `seq`. It then
--- inserts a small entry into the table in which the job waits: jobqueue_ready, jobqueue_delayed, or
--- jobqueue_blocked if it must first pass a concurrency or rate limit.
+-- Inserting a job and its index entry.
 
 -- name: insert_job
 -- params: queue, rank, version, due, now, id, name, unique_key, header, body, key_state
@@ -12,21 +10,21 @@ INSERT INTO jobqueue_job (
     body, key_state, group_name, journaled, tracked, dedup_ms
 ) VALUES (
     :queue,
-    :rank,       -- the priority as a sort key
-    :version,    -- the version of the payload
+    :rank,
+    :version,
     :due,        -- available_at
     :now,        -- enqueued_at
-    :now,        -- deadline_base, from which relative deadlines such as the expiry count
+    :now,        -- deadline_base
     :id,
     :name,
     :unique_key,
-    :header,     -- the job's options
-    :body,       -- its payload
-    :key_state,  -- whether it owns its unique key, or waits for another job to release it
-    :group_name, -- what limits count the job under, such as a customer
-    :journaled,  -- whether to report its end to its batch or chain
-    :tracked,    -- whether to keep its result
-    :dedup_ms    -- how long its id stays in use after it ends
+    :header,
+    :body,
+    :key_state,
+    :group_name,
+    :journaled,
+    :tracked,
+    :dedup_ms
 );
 
 -- name: insert_ready_entry
@@ -51,7 +49,7 @@ INSERT INTO jobqueue_delayed (queue, rank, due, seq)
 SELECT :queue, :rank, :due, seq FROM jobqueue_job WHERE seq BETWEEN :first_seq AND :last_seq;
 
 -- name: insert_blocked_range
--- Reads the due time from each job, because keep_group_order (admission.sql) may have changed it.
+-- Reads the due time from each job, because keep_group_order may have changed it.
 -- params: queue, rank, unused_due, first_seq, last_seq
 INSERT INTO jobqueue_blocked (queue, group_name, rank, available_at, seq)
 SELECT :queue, group_name, :rank, available_at, seq
@@ -59,12 +57,9 @@ FROM jobqueue_job
 WHERE seq BETWEEN :first_seq AND :last_seq;
 
 -- name: find_id
--- Finds the job that already has a pushed id. An expired one has finished, and only awaits its
--- deletion.
 -- params: id, now
 SELECT seq, keep_until <= :now AS is_expired FROM jobqueue_job WHERE id = :id;
 
 -- name: find_key_owner
--- Returns the id of the job that holds the unique key. The fragment is in common.sql.
 -- params: queue, unique_key
 {key_owner(:queue, :unique_key)};

@@ -1,7 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Converts a queue's name to the id by which other tables refer to it. A queue is inserted when it
--- is first used.
+-- Converting a queue's name to its id.
 
 -- name: find_queue
 -- params: name

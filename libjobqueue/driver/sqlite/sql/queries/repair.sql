@@ -1,16 +1,14 @@
 -- SPDX-License-Identifier: MIT
 --
--- Repairs a queue that reserve.c has found inconsistent, for example because a job was deleted by
--- hand. A ready job must have exactly one entry: in jobqueue_rescued if it was recovered from a
--- dead worker, and otherwise in jobqueue_ready. An entry repeats the job's primary key (seq),
--- queue, priority (rank) and due time.
+-- A ready job must have exactly one index entry, which matches its row. These statements restore
+-- that, for example after a job was deleted by hand.
 
 -- fragment: has_waiting_job(entry)
 EXISTS (
     SELECT 1
     FROM jobqueue_job job
     WHERE job.seq = {entry}.seq
-        AND job.state = {LIVE} -- neither done nor dead
+        AND job.state = {LIVE}
         AND job.queue = {entry}.queue
         AND job.rank = {entry}.rank
         AND job.available_at = {entry}.available_at

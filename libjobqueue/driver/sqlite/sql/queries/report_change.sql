@@ -1,12 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Reports a change of one job in jobqueue_journal, the event log from which the library updates
--- limits, batches and chains. `seq` is the job's primary key. There are two reasons for a report:
---
--- - The job's `admission` flags change. They say how it counts against the concurrency and rate
---   limits of its group, such as a customer.
--- - The job belongs to a batch or chain (`journaled`), which must learn of an :event such as its
---   success or death.
+-- Writing the CHANGE entry of a job.
 
 -- fragment: new_admission
 -- The job's flags after the change:
@@ -21,7 +15,7 @@ CASE WHEN admission = 0 THEN 0 ELSE (admission & :kept_flags) | :added_flags END
 (journaled AND :event <> {JOB_EVENT_NONE})
 
 -- name: insert_change
--- Inserts nothing if neither reason applies.
+-- Inserts nothing unless the job's admission flags change or a journaled job has an event.
 -- params: seq, kept_flags, added_flags, event, result
 INSERT INTO jobqueue_journal (
     queue, kind, group_name, old_admission, new_admission, event, reason, job_id, header, data
@@ -32,11 +26,11 @@ SELECT queue,
     group_name,
     admission AS old_admission,
     {new_admission} AS new_admission,
-    -- For the batch or chain:
+    -- For the flow:
     CASE WHEN journaled THEN :event ELSE {JOB_EVENT_NONE} END AS event,
     CASE WHEN journaled AND :event = {JOB_EVENT_DEAD} THEN reason ELSE 0 END AS reason,
     CASE WHEN {has_event} THEN id END AS job_id,
-    CASE WHEN {has_event} THEN header END AS header, -- the job's options, which name its batch
+    CASE WHEN {has_event} THEN header END AS header, -- names the flow
     CASE WHEN {has_event} THEN :result END AS data
 FROM jobqueue_job
 WHERE seq = :seq

@@ -1,12 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Rescuing the jobs of workers whose lease has expired, that is, making them ready again. rescue.c
--- goes through those workers, ends each of their reservations, and then marks the worker's record
--- as `rescued`. `seq` is a job's primary key and `key` is a worker's.
---
--- Leases must not depend on changes of the wall clock (:now), so they are measured from the
--- machine's boot. :boot identifies the current boot, and :uptime is the time since then. Names in
--- braces are fragments, from this file or common.sql.
+-- Rescuing the jobs of workers whose lease has expired.
 
 -- fragment: needs_rescue_on_expiry(worker)
 -- False if the expiry has already been handled and the worker has no jobs left.
@@ -21,7 +15,6 @@ FROM jobqueue_worker worker
 WHERE key <> :except_worker AND {needs_rescue_on_expiry(worker)};
 
 -- name: next_expired_worker
--- `running` lists the jobs that the worker had started, as opposed to only prefetched.
 -- params: boot, uptime, after_key
 SELECT key, running, id
 FROM jobqueue_worker worker
@@ -32,7 +25,6 @@ ORDER BY key
 LIMIT 1;
 
 -- name: first_reservation
--- The nonce identifies this delivery of the job. The caller looks for it in `running`.
 -- params: worker
 SELECT seq, nonce FROM jobqueue_reserved WHERE worker = :worker ORDER BY queue, seq LIMIT 1;
 
@@ -42,13 +34,12 @@ SELECT seq, nonce FROM jobqueue_reserved WHERE worker = :worker ORDER BY queue, 
 (:was_running OR (:stalls_per_crash > 0 AND stalls + 1 >= :stalls_per_crash))
 
 -- name: rescue_job
--- With :logs_crashes, the caller will add a crash to the job's history. has_detail must then be
--- set, because it says that the job has rows in other tables.
+-- With :logs_crashes, the caller will add a crash to the job's history, so has_detail must be set.
 -- params: seq, was_running, stalls_per_crash, logs_crashes
 UPDATE jobqueue_job
 SET rescued = 1,
     deliveries = deliveries + 1, -- a delivery is counted when its reservation ends
-    fence = fence + 1,           -- the same count, but never reset
+    fence = fence + 1,
     crashes = CASE WHEN {is_crash} THEN crashes + 1 ELSE crashes END,
     stalls = CASE WHEN {is_crash} THEN 0 ELSE stalls + 1 END,
     has_detail = has_detail OR (:logs_crashes AND {is_crash})

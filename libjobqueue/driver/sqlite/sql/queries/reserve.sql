@@ -1,26 +1,17 @@
 -- SPDX-License-Identifier: MIT
 --
--- Reserving jobs. Ready jobs have an entry in jobqueue_ready, or in jobqueue_rescued if they were
--- recovered from a worker whose lease expired. Both tables are sorted by `rank` (the encoded
--- priority), due time and `seq` (the job's primary key). reserve.c runs the three steps below in
--- one transaction.
---
--- A name in braces is a fragment (macro), which is inserted at build time.
+-- Reserving jobs. The three steps run in one transaction.
 
 -- Step 1: read the first jobs of both tables. reserve.c merges them until it has enough.
 
 -- fragment: select_first_jobs(table)
--- The columns must match COLUMN_* in reserve.c, and ../schema/job.sql describes them. CROSS JOIN
--- only fixes the join order.
+-- The columns must match COLUMN_* in reserve.c.
 SELECT entry.rank, entry.available_at, entry.seq,
     job.id, job.name, job.version, job.unique_key, job.cancel,
-    -- The counters and times from which the worker decides on retries and deadlines.
     job.deliveries, job.failures, job.crashes, job.releases, job.stalls, job.snoozes,
     job.snoozed_since, job.snoozed_for, job.fence, job.enqueued_at, job.deadline_base,
     job.suspensions,
-    -- Which optional features the job uses, such as limits, batches and stored results.
     job.admission, job.journaled, job.tracked, job.dedup_ms, job.has_attachments, job.group_name,
-    -- Its options and payload.
     job.header, job.body
 FROM {table} entry
 CROSS JOIN jobqueue_job job ON job.seq = entry.seq
@@ -36,8 +27,7 @@ LIMIT :limit
 -- params: queue, limit
 {select_first_jobs(jobqueue_rescued)};
 
--- Step 2: insert a reservation for each job that was taken. :nonce is a random number that the
--- worker must present to acknowledge the jobs.
+-- Step 2: insert a reservation for each job that was taken.
 
 -- fragment: is_taken
 -- The jobs were taken from the front of the table, so the sort key of the last identifies them all.

@@ -1,19 +1,15 @@
 -- SPDX-License-Identifier: MIT
 --
--- Inserting jobs that were read from another store, and that store's unprocessed job events (see
--- restore.c). ../schema/ describes the columns. All SQL drivers share the parameter lists, so some
--- parameters are not used here.
+-- Inserting jobs and journal entries that were read from another store. All SQL drivers share the
+-- parameter lists, so some parameters are not used here.
 
 -- fragment: stored_state
--- Every unfinished job is stored as LIVE. The caller then adds it to the table of its actual state,
--- such as jobqueue_ready.
 CASE WHEN :state IN ({DONE}, {DEAD}) THEN :state ELSE {LIVE} END
 
 -- fragment: stored_died_at
 CASE WHEN :state = {DEAD} THEN :died_at END
 
 -- fragment: stored_key_state
--- Whether the job waits for its unique key, owns it or has released it.
 CASE
     WHEN :unique_role = {UNIQUE_SUCCESSOR} THEN {KEY_AWAITED}
     WHEN :unique_role = {UNIQUE_OWNER} THEN {KEY_OWNED}
@@ -47,7 +43,6 @@ INSERT INTO jobqueue_job (
 );
 
 -- name: restore_entry
--- Copies one event unchanged into the journal, the log from which limits and batches are updated.
 -- params: group_name, job_id, header, data, kind, old_admission, new_admission, event, reason
 -- params: job_count, mark, queue
 INSERT INTO jobqueue_journal (
@@ -59,8 +54,6 @@ INSERT INTO jobqueue_journal (
 );
 
 -- name: restore_arrival
--- Copies an event of the form "3 jobs of the group acme have begun to wait for a limit". SQLite
--- adds these up in one row for each group.
 -- params: group_name, job_id, header, data, kind, old_admission, new_admission, event, reason
 -- params: job_count, mark, queue
 INSERT INTO jobqueue_arrival (queue, group_name, job_count) VALUES (:queue, :group_name, :job_count)

@@ -1,20 +1,17 @@
 -- SPDX-License-Identifier: MIT
 --
--- The jobs that wait for another try after a failure. "Retrying" is not a stored state, so it is
--- derived from a job's counters. Names in braces are constants or fragments (macros).
+-- "Retrying" is not a stored state, so it is derived from a job's counters.
 -- include: find.sql
 -- include: list.sql
 
 -- fragment: is_retrying_a_step(job)
--- A handler can be divided into steps with their own retries. When a step fails, the job gets an
--- error and is delayed for the backoff, but `failures` stays 0. A job that its handler has ever
--- released is left out, because the release may be what delays it.
+-- When a step fails, the job gets an error and is delayed for the backoff, but `failures` stays 0.
+-- A job that its handler has ever released is left out, because the release may be what delays it.
 ({job}.releases = 0
     AND {unreserved_state({job})} = {DELAYED}
     AND EXISTS (SELECT 1 FROM jobqueue_error WHERE seq = {job}.seq))
 
 -- fragment: select_retrying_jobs
--- Selects the primary keys (seq) of the retrying jobs of :queue, to list or count them.
 SELECT job.seq
 FROM jobqueue_job job INDEXED BY jobqueue_job_retrying
 WHERE job.queue = :queue
@@ -30,8 +27,6 @@ WHERE job.queue = :queue
     )
 
 -- name: list_retrying
--- Returns the :limit jobs that follow :after_seq. All listings share their parameters and the
--- columns of `page` (list.sql). This one sorts by seq alone.
 -- params: boot, uptime, now, keys_only, omits_large, queue, limit
 -- params: after_rank, after_time, after_seq
 WITH page AS (

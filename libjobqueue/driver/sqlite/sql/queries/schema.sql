@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Checks whether the database has the queue's tables, and in which version (see schema.c).
+-- Checks whether the database has the queue's tables, and in which version.
 
 -- name: has_tables
 SELECT EXISTS (
@@ -8,8 +8,7 @@ SELECT EXISTS (
 );
 
 -- name: get_schema_version
--- compatible_version is the oldest schema version whose libraries can use this store. max() keeps
--- the caller from mistaking a damaged, negative version for an error code.
+-- max() keeps the caller from mistaking a damaged, negative version for an error code.
 SELECT max(version, 0), compatible_version FROM jobqueue_schema_version;
 
 -- name: get_compatible_version

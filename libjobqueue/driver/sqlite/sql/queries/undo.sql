@@ -1,11 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- The undo log of the memory store, with which test helpers take back the pushes of a transaction
--- that the application has rolled back (see undo.c).
---
--- A label is a number that identifies the writes to undo together. While jobqueue_undo_label holds
--- one, triggers (undo_triggers.sql) write the inverse of each change to jobqueue_undo, such as a
--- DELETE for an INSERT.
+-- The undo log of the memory store. While jobqueue_undo_label holds a label, triggers write the
+-- inverse of each change to jobqueue_undo.
 
 -- name: undo_has_log
 SELECT count(*) FROM sqlite_temp_master WHERE name = 'jobqueue_undo';

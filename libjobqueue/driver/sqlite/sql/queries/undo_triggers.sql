@@ -1,7 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Generates the triggers that fill the memory store's undo log (undo.sql), with which test helpers
--- take back pushes. For a table t(a, b), they log these statements:
+-- For a table t(a, b), the triggers log these statements:
 --
 --     after inserting (1, 2)       DELETE FROM t WHERE (a,b) IS (1,2)
 --     after changing it to (1, 3)  UPDATE OR IGNORE t SET (a,b) = (1,2) WHERE (a,b) IS (1,3)

@@ -1,14 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- Pushes that replace a job with the same unique key (see unique.c).
---
--- Suppose that job A owns the key (its key_state is KEY_OWNED). While A is waiting, a push
--- overwrites it. Once A has started, a push adds the "successor" B, which waits for the key
--- (KEY_AWAITED). Further pushes then overwrite B.
+-- Pushes that replace a job with the same unique key.
 
 -- name: find_job_to_replace
--- Selects the key's successor if there is one, and otherwise its owner. An owner counts as started
--- if it is reserved or has attachments (saved intermediate results).
+-- Selects the key's successor if there is one, and otherwise its owner.
 -- params: queue, unique_key
 SELECT job.seq,
     job.id,
@@ -27,18 +22,18 @@ ORDER BY job.key_state DESC -- KEY_AWAITED (2) before KEY_OWNED (0)
 LIMIT 1;
 
 -- name: replace_job
--- Overwrites the job whose primary key is :seq. It keeps its id and enqueue time.
+-- The job keeps its id and enqueue time.
 -- params: seq, name, version, rank, header, body, due, now, group_name, tracked
 UPDATE jobqueue_job
 SET name = :name,
     version = :version,
-    rank = :rank, -- the priority as a sort key
+    rank = :rank,
     header = :header,
     body = :body,
     group_name = :group_name,
     available_at = :due,
-    deadline_base = :now, -- relative deadlines, such as the expiry, start again
+    deadline_base = :now,
     cancel = 0, -- a cancel request was meant for the old job
-    tracked = tracked OR :tracked, -- the result is kept if either push asked for that
+    tracked = tracked OR :tracked,
     {set_never_run}
 WHERE seq = :seq;

@@ -1,18 +1,15 @@
 -- SPDX-License-Identifier: MIT
 --
--- The queries with which an idle worker polls for work, and a client for the end of a job. SQLite
--- cannot notify other processes (see wait.c). Names in braces are defined in common.sql or in C.
+-- The queries with which an idle worker polls for work, and a client for the end of a job.
 
 -- name: get_data_version
 -- Changes when another connection commits. While it stays the same, most polls stop here.
 PRAGMA data_version;
 
 -- fragment: is_coordinator_due(queue)
--- The coordinator is the background task that applies a queue's limits and fires its schedules. Any
--- worker can run it, unless another one has claimed the queue in order to do so.
 {queue}.wake_at BETWEEN 1 AND :now -- its timer has expired (0 means no timer)
-OR {queue}.flags & {QUEUE_HAS_RUNNABLE} -- the limits would let a waiting job start
-OR {has_journal({queue})} -- it has job events to process
+OR {queue}.flags & {QUEUE_HAS_RUNNABLE}
+OR {has_journal({queue})}
 
 -- name: poll_queue
 -- Reads everything that can wake a worker. As one statement, it needs only one read transaction.
@@ -20,7 +17,6 @@ OR {has_journal({queue})} -- it has job events to process
 SELECT
     (
         SELECT EXISTS (SELECT 1 FROM jobqueue_ready WHERE queue = q.id)
-            -- Jobs that were recovered from a dead worker are ready too.
             OR EXISTS (SELECT 1 FROM jobqueue_rescued WHERE queue = q.id)
             OR CASE
                 WHEN :include_coordinator AND NOT {is_claimed(q)} THEN {is_coordinator_due(q)}
@@ -33,7 +29,6 @@ SELECT
     -- When the next delayed job of any queue is due.
     (SELECT due FROM jobqueue_delayed ORDER BY due LIMIT 1) AS next_due,
 
-    -- Grows with each pause, restart and cancel request.
     (SELECT value FROM jobqueue_control WHERE name = 'version') AS control_version,
 
     (
@@ -45,6 +40,5 @@ SELECT
     ) AS next_coordinator_run;
 
 -- name: is_job_live
--- Returns a row if the job is neither done nor dead.
 -- params: id
 SELECT 1 FROM jobqueue_job WHERE id = :id AND state = {LIVE};

@@ -1,10 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Finds the queues that have work without visiting the idle ones, for a worker that serves too many
--- queues to poll each (see wait.c).
---
--- Work is a ready job, or a run of the queue's coordinator: the background task that applies its
--- limits and fires its schedules. A worker "claims" (locks) the queue while it runs that task.
+-- Finds the queues that have a ready job or need a round, without visiting the idle ones.
 
 -- fragment: distinct_queues(table, cte)
 -- SELECT DISTINCT queue FROM table, as the body of the recursive CTE `cte`. It reads only one index
@@ -19,37 +15,30 @@ WHERE previous.id IS NOT NULL
 CASE WHEN {is_claimed({queue})} THEN {queue}.claimed_until - :now ELSE 0 END
 
 -- fragment: coordinator_due_at(queue)
--- Normally the coordinator's timer, wake_at, which is 0 for never. If the limits would let a
--- waiting job start, it is the timestamp 1, which is long past. This must match the expression of
--- the index jobqueue_queue_round.
+-- 0 is never, and 1 is long past. This must match the expression of the index jobqueue_queue_round.
 CASE WHEN {queue}.flags & {QUEUE_HAS_RUNNABLE} THEN 1 ELSE {queue}.wake_at END
 
 -- name: find_work
--- Returns a row for each reason why a queue has work within :ahead_ms. CROSS JOIN fixes the join
--- order.
+-- Returns a row for each reason why a queue has work within :ahead_ms.
 -- params: now, ahead_ms
 WITH RECURSIVE
     with_ready AS ({distinct_queues(jobqueue_ready, with_ready)}),
     with_rescued AS ({distinct_queues(jobqueue_rescued, with_rescued)}),
     with_events AS ({distinct_queues(jobqueue_journal, with_events)}),
     with_arrivals AS ({distinct_queues(jobqueue_arrival, with_arrivals)})
--- Jobs are ready. A claim does not hold them up.
+-- A claim does not hold up ready jobs.
 SELECT q.name, 0 AS due_in_ms, 0 AS claimed_for_ms
 FROM with_ready CROSS JOIN jobqueue_queue q USING (id)
 UNION ALL
--- Jobs were recovered from a dead worker.
 SELECT q.name, 0 AS due_in_ms, 0 AS claimed_for_ms
 FROM with_rescued CROSS JOIN jobqueue_queue q USING (id)
 UNION ALL
--- The coordinator has events to process, such as the end of a job.
 SELECT q.name, 0 AS due_in_ms, {claim_time_left(q)} AS claimed_for_ms
 FROM with_events CROSS JOIN jobqueue_queue q USING (id)
 UNION ALL
--- New jobs wait for the coordinator to check their limits.
 SELECT q.name, 0 AS due_in_ms, {claim_time_left(q)} AS claimed_for_ms
 FROM with_arrivals CROSS JOIN jobqueue_queue q USING (id)
 UNION ALL
--- The coordinator is due now or soon.
 SELECT q.name, {coordinator_due_at(q)} - :now AS due_in_ms, {claim_time_left(q)} AS claimed_for_ms
 FROM jobqueue_queue q
 WHERE {coordinator_due_at(q)} BETWEEN 1 AND :now + :ahead_ms;

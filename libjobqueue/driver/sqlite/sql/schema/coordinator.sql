@@ -1,17 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- The tables of the "coordinator", the background work that applies a queue's concurrency and rate
--- limits, fires its schedules and advances its flows (chains and batches).
---
--- Limits count jobs by group, such as a customer. A job with a group is "blocked" until the
--- coordinator "admits" it, that is, lets it run. The job's `admission` flags then say how it counts
--- against the limits.
---
--- Names in braces are replaced at build time (../queries/common.sql). LANE_MAX is the length of the
--- longest group_name.
+-- The coordinator's keys and journal (doc/internals/coordination.md).
 
--- The coordinator's data: schedules, limits and flows. Values can be large, so they are not stored
--- in the index.
+-- Values can be large, so they are not stored in the index.
 CREATE TABLE jobqueue_kv(
     queue INTEGER NOT NULL,
     key BLOB NOT NULL,
@@ -19,15 +10,13 @@ CREATE TABLE jobqueue_kv(
 );
 CREATE UNIQUE INDEX jobqueue_kv_queue ON jobqueue_kv(queue, key);
 
--- What has happened since the coordinator last ran. `kind` is CHANGE, SHORTFALL or MESSAGE, and
--- determines which columns are used.
+-- `kind` is CHANGE, SHORTFALL or MESSAGE, and determines which columns are used.
 CREATE TABLE jobqueue_journal(
     seq INTEGER PRIMARY KEY,
     queue INTEGER NOT NULL,
     kind INTEGER NOT NULL,
 
     -- CHANGE: a job's `admission` changed, or the job had an `event`, such as dying for a `reason`.
-    -- For example, the admission of a finished job becomes 0, which lets the next one run.
     old_admission INTEGER NOT NULL DEFAULT 0,
     new_admission INTEGER NOT NULL DEFAULT 0,
     event INTEGER NOT NULL DEFAULT 0,

@@ -4,8 +4,6 @@
 -- procedures, so the handler inserts a row into the view jobqueue_done, whose trigger does the
 -- work.
 --
--- A running job has a row in jobqueue_job, and one in jobqueue_reserved that assigns it to a
--- worker. Its error, result, history and attachments have their own tables. All use the key `seq`.
 -- The trigger deletes the reservation, and two arguments decide what remains of the job:
 --
 --   keep_ms  tombstone
@@ -14,18 +12,13 @@
 --   60000    1          the same, without its payload and attachments
 --
 -- Reserving a job does not update its delivery counters, so step 4a counts the final delivery.
---
--- Names in braces are replaced at build time (../queries/common.sql). LIVE is the state of an
--- unfinished job.
 
 -- The view has no rows, and only declares the arguments.
 DROP VIEW IF EXISTS jobqueue_done;
 CREATE VIEW jobqueue_done AS
 SELECT
-    -- The job's primary key, and the random number that identifies its reservation.
     seq,
     nonce,
-    -- How long the done job is kept. 0 deletes it at once.
     0 AS keep_ms,
     -- The handler's result and the history entry of this attempt. Both are optional.
     NULL AS result,
@@ -42,15 +35,14 @@ BEGIN
     WHERE NOT EXISTS(SELECT 1 FROM jobqueue_reserved WHERE seq = new.seq AND nonce = new.nonce);
     DELETE FROM jobqueue_reserved WHERE seq = new.seq;
 
-    -- Step 2. Write to the queue's event log if other jobs may be waiting for this one: it counts
-    -- against a limit (admission <> 0), or belongs to a batch or chain (journaled = 1).
+    -- Step 2. Write the journal entry of an admitted or journaled job.
     INSERT INTO jobqueue_journal(queue, kind, group_name, old_admission,
         event,
         job_id,
         header,
         data)
     SELECT queue, {JOURNAL_CHANGE}, group_name, admission,
-        -- Only a batch or chain needs these four. For other jobs, the event is 0 (none).
+        -- Only a flow needs these four. For other jobs, the event is 0 (none).
         journaled * {JOB_EVENT_DONE},
         CASE WHEN journaled THEN id END,
         CASE WHEN journaled THEN header END,
@@ -59,7 +51,7 @@ BEGIN
     WHERE seq = new.seq
         AND (admission <> 0 OR journaled);
 
-    -- Step 3. Delete the job's saved intermediate results, unless the whole job is kept.
+    -- Step 3. Delete the job's attachments, unless the whole job is kept.
     DELETE FROM jobqueue_attachment WHERE (queue, seq) = (
         SELECT queue, seq FROM jobqueue_job
         WHERE seq = new.seq
@@ -84,15 +76,13 @@ BEGIN
 
     UPDATE jobqueue_job SET
         state = {DONE},
-        -- A cancel request, or an earlier recovery from a dead worker, no longer matters.
         cancel = 0,
         rescued = 0,
-        -- Both count deliveries, but a manual retry does not reset `fence`.
         fence = fence + 1,
         deliveries = deliveries + 1,
         admission = 0,
         keep_until = (SELECT now FROM jobqueue_clock) + new.keep_ms,
-        -- Whether the job has an error, result or history. max() serves as OR.
+        -- max() serves as OR.
         has_detail = max(has_detail, new.result IS NOT NULL OR new.history IS NOT NULL),
         body = CASE WHEN new.tombstone THEN x'' ELSE body END
     WHERE seq = new.seq

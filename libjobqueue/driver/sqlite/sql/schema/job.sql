@@ -1,33 +1,27 @@
 -- SPDX-License-Identifier: MIT
 --
--- The table of jobs. Other tables refer to a job by its primary key, `seq`. In the simplest case, a
--- push adds a row here and one to jobqueue_ready (job_states.sql). A worker replaces the latter by
--- a row in jobqueue_reserved, runs the job, and deletes the reservation and the job.
+-- The table of jobs.
 --
 -- SQLite accepts any value in any column. The CHECK constraints protect the values by which the
 -- driver finds a row again after reading it. The library corrects other invalid values when it
 -- reads them.
---
--- Times are milliseconds since 1970. Names in braces are replaced at build time
--- (../queries/common.sql).
 
 -- An ordinary job leaves most columns at their defaults.
 CREATE TABLE jobqueue_job(
     seq INTEGER PRIMARY KEY,
     queue INTEGER NOT NULL,
-    -- LIVE (unfinished), DONE or DEAD (failed permanently).
+    -- LIVE (unfinished), DONE or DEAD.
     state INTEGER NOT NULL DEFAULT {LIVE},
-    -- Only one live job of a queue owns a unique_key (KEY_OWNED), until it ends or gives the key up
-    -- (KEY_RELEASED). One more job, its "successor", can wait for the key (KEY_AWAITED).
+    -- KEY_OWNED, KEY_RELEASED, or KEY_AWAITED for a successor.
     key_state INTEGER NOT NULL DEFAULT {KEY_OWNED},
     -- The priority as a sort key, lowest first: 2 * (9 - priority) + 1. A job that has waited for a
     -- limit loses the + 1 when it may run, and so goes ahead of other jobs of its priority.
     rank INTEGER NOT NULL CHECK(typeof(rank) = 'integer'),
-    -- The job was recovered from a worker whose lease expired.
+    -- The job was rescued, and has not run since.
     rescued INTEGER NOT NULL DEFAULT 0,
     -- The job may have rows in jobqueue_error, jobqueue_history or jobqueue_result.
     has_detail INTEGER NOT NULL DEFAULT 0,
-    -- The job may have saved intermediate results or messages in jobqueue_attachment.
+    -- The job may have rows in jobqueue_attachment.
     has_attachments INTEGER NOT NULL DEFAULT 0,
     -- A pending cancel request. 1: cooperative. 2: hard, which interrupts the handler.
     cancel INTEGER NOT NULL DEFAULT 0,
@@ -35,7 +29,7 @@ CREATE TABLE jobqueue_job(
     version INTEGER NOT NULL,
 
     -- Both count how often workers have reserved the job, without the current reservation. A manual
-    -- retry resets `deliveries`. `fence` only grows, so it can serve as a fencing token.
+    -- retry resets `deliveries`. `fence` only grows.
     deliveries INTEGER NOT NULL DEFAULT 0,
     fence INTEGER NOT NULL DEFAULT 0,
     -- Runs that ended with an error.
@@ -73,16 +67,14 @@ CREATE TABLE jobqueue_job(
     tracked INTEGER NOT NULL DEFAULT 0,
     -- How long the finished job's id still prevents a duplicate push.
     dedup_ms INTEGER NOT NULL DEFAULT 0,
-    -- If the job waits for a message, such as "approved", the key that the message will have in
-    -- jobqueue_attachment. Writing that key ends the job's delay.
+    -- The attachment key whose write ends the job's delay.
     awaited BLOB,
-    -- The group, such as a customer, whose concurrency and rate limits apply to the job.
+    -- The job's lane.
     group_name TEXT,
 
     id TEXT NOT NULL,
     name TEXT NOT NULL,
     unique_key TEXT,
-    -- The job's options and its payload.
     header BLOB,
     body BLOB
 );
@@ -99,7 +91,6 @@ CREATE INDEX jobqueue_job_queue_done ON jobqueue_job(queue) WHERE state = {DONE}
 CREATE INDEX jobqueue_job_queue_dead ON jobqueue_job(queue, reason, died_at, seq, state)
     WHERE state = {DEAD};
 CREATE INDEX jobqueue_job_dead ON jobqueue_job(reason, died_at, seq, state) WHERE state = {DEAD};
--- Covers the live jobs that have failed, crashed or been suspended, unless `awaited` is set.
 CREATE INDEX jobqueue_job_retrying ON jobqueue_job(queue) WHERE {may_be_retrying};
 CREATE INDEX jobqueue_job_expiry ON jobqueue_job(keep_until) WHERE keep_until IS NOT NULL;
 

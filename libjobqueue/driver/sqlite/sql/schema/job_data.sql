@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Optional data that belongs to a job. `seq` is the job's primary key in jobqueue_job.
+-- Optional data that belongs to a job.
 
 -- The job's last error.
 CREATE TABLE jobqueue_error(
@@ -22,8 +22,7 @@ CREATE TABLE jobqueue_result(
     result BLOB NOT NULL
 );
 
--- A job's attachments: its saved intermediate results and the signals (messages) sent to it. Values
--- can be large, so they are not stored in the index.
+-- Values can be large, so they are not stored in the index.
 CREATE TABLE jobqueue_attachment(
     queue INTEGER NOT NULL,
     seq INTEGER NOT NULL CHECK(typeof(seq) = 'integer'),

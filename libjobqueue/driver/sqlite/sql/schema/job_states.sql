@@ -1,15 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- One table for each state of an unfinished job. Such a job has a small row in exactly one of them,
--- unless it waits for another job's unique key. Reserving a job therefore never rewrites its row in
--- jobqueue_job, which contains the payload.
---
--- `seq`, `queue` and `worker` are the primary keys of the job, its queue and its worker. `rank` is
--- the job's priority as a sort key, with the most urgent first. SQLite accepts any value in any
--- column, so CHECK constraints protect the sort keys.
---
--- Times are milliseconds since 1970. Names in braces are replaced at build time
--- (../queries/common.sql).
+-- One table for each state of an unfinished job. Such a job has an index entry in exactly one of
+-- them, unless it is a successor. Reserving a job therefore never rewrites its row in jobqueue_job,
+-- which contains the payload.
 
 CREATE TABLE jobqueue_ready(
     queue INTEGER NOT NULL,
@@ -37,11 +30,9 @@ CREATE TABLE jobqueue_delayed(
 ) WITHOUT ROWID;
 CREATE INDEX jobqueue_delayed_queue ON jobqueue_delayed(queue, due, seq, rank);
 
--- Jobs that wait for a concurrency limit, a rate limit or their group's turn.
 CREATE TABLE jobqueue_blocked(
     queue INTEGER NOT NULL,
-    -- The group, such as a customer. If its exports have a limit of their own, their group_name has
-    -- a suffix, so that they do not hold up its other jobs. LANE_MAX includes the suffix.
+    -- The lane. LANE_MAX includes its suffix.
     group_name TEXT NOT NULL CHECK(length(CAST(group_name AS BLOB)) BETWEEN 1 AND {LANE_MAX}),
     -- To put a job ahead of every priority in its group, the number of possible ranks (RANKS) is
     -- subtracted from its rank.
@@ -55,7 +46,6 @@ CREATE TABLE jobqueue_reserved(
     seq INTEGER PRIMARY KEY,
     worker INTEGER NOT NULL,
     queue INTEGER NOT NULL,
-    -- Random for each reservation. The worker must present it to acknowledge the job.
     nonce INTEGER NOT NULL
 );
 CREATE INDEX jobqueue_reserved_worker ON jobqueue_reserved(worker, queue);

@@ -3,11 +3,8 @@
 -- Lets an application push a job in its own transaction. SQLite has no stored procedures, so the
 -- application inserts a row into the view jobqueue_push, whose trigger does the work.
 --
--- An ordinary push adds a row to jobqueue_job, whose primary key is `seq`, and one to
--- jobqueue_ready (steps 4 and 5). The rest handles reused ids, unique keys, delays and limits.
---
--- Names in braces are constants. LIVE is the state of an unfinished job. jobqueue_journal is the
--- event log from which workers later update concurrency limits, batches and chains.
+-- An ordinary push adds a row to jobqueue_job and one to jobqueue_ready (steps 4 and 5). The rest
+-- handles reused ids, unique keys, delays and limits.
 
 -- A trigger has no variables, so the one row of this table holds them. Afterwards, the application
 -- reads the outcome from job_id and result.
@@ -39,9 +36,7 @@ SELECT id,
     0 AS on_duplicate,
     -- For how long repeated replacements may postpone a job. 0: without limit.
     0 AS max_wait_ms,
-    -- The group, such as a customer, whose concurrency and rate limits apply.
     group_name,
-    -- The job belongs to a batch or chain, which must learn how it ends.
     journaled,
     -- Ignore the queue's capacity, and always report 'stored'. This imitates PostgreSQL and MySQL,
     -- which apply some pushes only after the commit, and so cannot know their outcome.
@@ -143,13 +138,12 @@ BEGIN
             AND state = {LIVE}
             AND key_state <> {KEY_RELEASED}
             AND key_state = {KEY_AWAITED})
-    -- The owner again, if it has saved intermediate results (attachments) or a worker has it.
+    -- The owner again, if it has attachments or is reserved.
     LEFT JOIN jobqueue_job started ON started.seq = owner.seq
         AND (owner.has_attachments OR EXISTS(SELECT 1 FROM jobqueue_reserved WHERE seq = owner.seq))
     WHERE q.name = new.queue;
 
-    -- Step 3, for 'replaced'. Remove the old job from whichever table of waiting jobs it is in
-    -- (job_states.sql).
+    -- Step 3, for 'replaced'. Remove the old job's index entry.
     DELETE FROM jobqueue_ready WHERE (queue, rank, available_at, seq) = (
         SELECT queue, rank, available_at, seq FROM jobqueue_job
         WHERE seq = (SELECT seq FROM jobqueue_push_result WHERE result = 'replaced'));
@@ -170,7 +164,7 @@ BEGIN
             AND b.available_at = j.available_at
             AND b.seq = j.seq);
 
-    -- If the old job counts against a limit (it has an `admission`), report that this has ended.
+    -- Report the end of its admission.
     INSERT INTO jobqueue_journal(queue, kind, group_name, old_admission)
     SELECT queue, {JOURNAL_CHANGE}, group_name, admission FROM jobqueue_job
     WHERE seq = (SELECT seq FROM jobqueue_push_result WHERE result = 'replaced')
@@ -184,7 +178,6 @@ BEGIN
     UPDATE jobqueue_job SET
         name = new.name,
         version = new.version,
-        -- The priority as a sort key, lowest first (see job.sql).
         rank = 2 * ({TOP_PRIORITY} - new.priority) + 1,
         body = new.body,
         group_name = new.group_name,

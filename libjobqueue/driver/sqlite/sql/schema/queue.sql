@@ -1,7 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- The table of queues. A row is created when a queue is first used. Times are milliseconds since
--- 1970.
+-- The table of queues. A row is created when a queue is first used.
 
 CREATE TABLE jobqueue_queue(
     -- Never reused: readers resolve a name and use its id in separate statements.
@@ -15,9 +14,7 @@ CREATE TABLE jobqueue_queue(
     -- When maintenance next checks whether the queue is unused.
     check_at INTEGER NOT NULL DEFAULT 0,
 
-    -- The rest belongs to the coordinator, the background task that applies the queue's limits,
-    -- fires its schedules and advances its batches and chains. Any worker can run it, after taking
-    -- this expiring lock: the holder's token (0: none), the lock's duration, and its end.
+    -- The coordinator's claim: the holder's token (0: none), its duration, and its end.
     claim INTEGER NOT NULL DEFAULT 0,
     claim_ms INTEGER NOT NULL DEFAULT 0,
     claimed_until INTEGER NOT NULL DEFAULT 0,
@@ -26,7 +23,6 @@ CREATE TABLE jobqueue_queue(
     flags INTEGER NOT NULL DEFAULT 0
 );
 CREATE INDEX jobqueue_queue_check ON jobqueue_queue(check_at);
--- Finds the queues whose coordinator is due for a run (a "round"). If the limits would let a
--- waiting job start (`flags & 1`, JOBQ_QUEUE_HAS_RUNNABLE), the time is 1, which is always in the
--- past.
+-- Finds the queues that need a round. With JOBQ_QUEUE_HAS_RUNNABLE (`flags & 1`), the time is 1,
+-- which is always in the past.
 CREATE INDEX jobqueue_queue_round ON jobqueue_queue(CASE WHEN flags & 1 THEN 1 ELSE wake_at END);

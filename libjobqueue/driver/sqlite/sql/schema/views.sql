@@ -3,13 +3,8 @@
 -- Views for reading. Each is dropped first, because tools that drop all tables, such as Laravel's
 -- migrate:fresh, can leave views behind.
 --
--- Every job is a row of jobqueue_job, whose primary key is `seq`. An unfinished (LIVE) job also has
--- a row in the table of its state: jobqueue_ready, _delayed, _reserved, _blocked (waiting for a
--- concurrency or rate limit) or _rescued (ready again after its worker disappeared). The exception
--- is a job that waits for another job's unique key, which has the key_state KEY_AWAITED.
---
--- Names in braces are constants and SQL fragments that the build inserts. The seemingly redundant
--- `key_state <> {KEY_RELEASED}` lets SQLite use the partial index on the unique key.
+-- The seemingly redundant `key_state <> {KEY_RELEASED}` lets SQLite use the partial index on the
+-- unique key.
 
 -- The version of the schema. It is a view rather than a row, so that it survives truncation and
 -- schema-only dumps.
@@ -24,8 +19,7 @@ CREATE VIEW jobqueue_clock AS
 SELECT CAST(strftime('%s', 'now') AS INTEGER) * 1000
     + CAST(substr(strftime('%f', 'now'), 4) AS INTEGER) AS now;
 
--- Jobs in readable form, for ad hoc queries. The internal jobs that run `failed` callbacks are left
--- out.
+-- Jobs in readable form, for ad hoc queries. The internal jobs that run failure hooks are left out.
 DROP VIEW IF EXISTS jobqueue_jobs;
 CREATE VIEW jobqueue_jobs AS
 SELECT j.id,
@@ -39,7 +33,6 @@ SELECT j.id,
         WHEN j.available_at > (SELECT now FROM jobqueue_clock) AND EXISTS(
             SELECT 1 FROM jobqueue_delayed d WHERE d.due = j.available_at AND d.seq = j.seq
         ) THEN 'delayed'
-        -- A job with a group, such as a customer, waits until the group's limits "admit" it.
         WHEN j.group_name IS NOT NULL AND NOT j.admission & {ADMISSION_ADMITTED} THEN 'blocked'
         ELSE 'ready'
     END AS state,
@@ -55,7 +48,6 @@ SELECT j.id,
     j.releases,
     j.suspensions,
     j.stalls,
-    -- Like `deliveries`, but a manual retry does not reset it.
     j.fence + (r.seq IS NOT NULL) AS fence,
     strftime('%Y-%m-%d %H:%M:%f', j.enqueued_at / 1000.0, 'unixepoch') AS enqueued_at,
     strftime('%Y-%m-%d %H:%M:%f', j.available_at / 1000.0, 'unixepoch') AS available_at,
@@ -67,8 +59,7 @@ SELECT j.id,
         ELSE CAST(j.reason AS TEXT)
     END AS reason,
     j.unique_key,
-    -- The group as it was pushed. Limits can add a suffix to it, and put jobs without a group into
-    -- the internal group char(1).
+    -- The group as it was pushed. char(1) is the coordinator's default group.
     nullif({group_without_suffix}, char(1)) AS group_name,
     -- JSON is shown as text, and MessagePack in hexadecimal. A longer body that starts with an
     -- ASCII byte must be JSON, because in MessagePack such a byte is a complete value.
@@ -81,8 +72,7 @@ LEFT JOIN jobqueue_worker w ON w.key = r.worker
 -- The names of internal queues start with char(1).
 WHERE substr(q.name, 1, 1) <> char(1);
 
--- The number of jobs that count against each queue's capacity: the unfinished jobs, and the dead
--- (permanently failed) jobs that were not cancelled.
+-- The number of jobs that count against each queue's capacity.
 DROP VIEW IF EXISTS jobqueue_size;
 CREATE VIEW jobqueue_size AS
 SELECT q.id AS queue,

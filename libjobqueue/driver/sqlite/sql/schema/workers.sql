@@ -1,10 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- The tables for monitoring and controlling workers. Times are milliseconds since 1970 unless
--- stated otherwise.
+-- The tables for monitoring and controlling workers.
 
--- A worker renews its lease with each heartbeat. If the lease expires, its reserved jobs are
--- rescued (made ready again).
 CREATE TABLE jobqueue_worker(
     key INTEGER PRIMARY KEY,
     id TEXT NOT NULL UNIQUE,
@@ -40,7 +37,6 @@ CREATE TABLE jobqueue_control(
     value INTEGER NOT NULL CHECK(value BETWEEN 0 AND 1 << 47)
 ) WITHOUT ROWID;
 
--- The paused queues.
 CREATE TABLE jobqueue_pause(
     -- The empty string means all queues.
     queue TEXT PRIMARY KEY,
@@ -50,10 +46,7 @@ CREATE TABLE jobqueue_pause(
     attribution BLOB
 ) WITHOUT ROWID;
 
--- The activity log: metrics, recent jobs and past backlogs. `kind` determines what the other
--- columns mean. For example, a row of metrics per job name has the name as its label, counts and
--- total run time as its sums, and the longest run time as its peak. `weight` is the row's relative
--- size, usually 1, by which reads are limited.
+-- The activity log. A row is a jobq_activity.
 CREATE TABLE jobqueue_activity(
     kind INTEGER NOT NULL,
     queue TEXT NOT NULL,
