@@ -1,22 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Prevents a flow (a chain, batch or graph of jobs) from being created twice.
+ * A flow with an alias is stored only if it can take that alias, in one of two ways:
  *
- * With the option id="import-42", a flow gets an "alias": a stored key "import-42" whose value is
- * the flow's generated id. The caller has prepared the flow's records and jobs in `flow_writes`.
- * jobq__flow_alias_commit stores them only if it can take the alias, in one of two ways:
+ * - store_under_lock, the usual way, takes the claim, checks the alias and writes it.
+ * - store_in_view would hold the claim until the application commits, so it writes the alias with a
+ *   compare-and-swap instead.
  *
- * - store_under_lock, the usual way, locks the queue, checks the alias and writes it.
- * - store_in_view is for a "view", a queue handle that writes within the application's database
- *   transaction. It would hold that lock until the application commits, so it writes the alias
- *   with a compare-and-swap instead.
- *
- * The lock thus does not keep views out. If A finds "import-42" free under the lock, the view B can
- * still take it before A commits. A's commit therefore checks that the alias is unchanged. It
+ * The claim thus does not keep views out. If A finds "import-42" free under the claim, the view B
+ * can still take it before A commits. A's commit therefore checks that the alias is unchanged. It
  * fails, and A starts again and finds B's flow.
- *
- * A jobq__txn is a transaction on one queue. It keeps its first error in `error`, and later reads
- * and writes do nothing, so not every call is checked.
  */
 #include "api/flows/alias.h"
 
@@ -25,14 +17,11 @@
 #include "core/client/view.h"
 #include "util/error.h"
 
-/* Handles an alias that already belongs to the flow `owner`. With the option `idempotent`, the
- * caller gets that flow's id and nothing is stored. Otherwise the transaction fails. */
 static void handle_taken_alias(jobq__flow_alias *alias, jobq__txn *txn, jobq_slice owner,
                                bool is_abandoned)
 {
-    /* A flow is abandoned if its producer stopped after storing only some of its jobs. That is an
-     * error even with `idempotent`: success would hide that the other jobs never run, and a new
-     * flow would repeat those that did. */
+    /* An abandoned owner is an error even with `idempotent`: success would hide that the other jobs
+     * never run, and a new flow would repeat those that did. */
     if (!alias->is_idempotent || is_abandoned) {
         jobq__txn_fail(
             txn, jobq__error_set_subject(
@@ -48,8 +37,6 @@ static void handle_taken_alias(jobq__flow_alias *alias, jobq__txn *txn, jobq_sli
     alias->is_duplicate = true;
 }
 
-/* Does nothing if the alias is free, which it also is once its flow was deleted or has expired.
- * Otherwise sets alias->is_duplicate or fails the transaction. */
 void jobq__flow_alias_check(jobq__flow_alias *alias, jobq__txn *txn)
 {
     jobq__flow_summary summary = {0};
@@ -76,8 +63,6 @@ typedef struct {
     const jobq__txn *writes;
 } new_flow;
 
-/* Adds the alias and the flow's writes to `txn`. jobq__txn_run calls this with the queue's lock
- * held, and calls it again if the commit meets a conflict. */
 static void store_under_lock(jobq__txn *txn, void *user_data)
 {
     const new_flow *flow = user_data;
@@ -94,8 +79,8 @@ static void store_under_lock(jobq__txn *txn, void *user_data)
     txn->commit.expected = (jobq_kv){key, previous.p ? previous : jobq__slice_text("")};
     jobq__flow_alias_put(txn, jobq__slice_text(alias->name), jobq__slice_text(alias->flow_id));
     jobq__txn_merge(txn, flow->writes);
-    txn->commit.must_fit = true; /* store nothing if the queue's capacity is exceeded */
-    txn->commit.no_wait = true;  /* start again instead of waiting for a view's transaction */
+    txn->commit.must_fit = true;
+    txn->commit.no_wait = true; /* start again instead of waiting for a view's transaction */
 }
 
 /* Handles an alias that another producer has written since it was found free. `stored` is

@@ -1,11 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Cancels a flow. A flow is a chain, batch or graph of jobs, its "members". Its state and counters
- * are in a "summary" record, which is stored with its "home" queue.
- *
- * Flows change asynchronously: events are appended to a queue's event log, and workers apply them
- * later. The functions here also apply them (jobq__coordinator_catch_up), so that their effect is
- * visible when they return, even if no worker is running.
+ * Cancels a flow. This also runs rounds, so that the effect is visible on return even if no worker
+ * is running.
  */
 #include "orchestration/cancel.h"
 #include "api/flows/flows.h"
@@ -29,8 +25,8 @@ static jobq__flow_summary discarded_summary(jobq_slice id)
                                 .kind = JOBQ_FLOW_UNKNOWN,
                                 .state = JOBQ_FLOW_CANCELLED,
                                 .keep_for_ms = JOBQ__KEEP_DISCARDED_MS,
-                                .is_discarded = true, /* it ignores all events */
-                                .is_sealed = true,    /* it expects no more members */
+                                .is_discarded = true,
+                                .is_sealed = true,
                                 .created_at_ms = jobq__flow_id_time_ms(id)};
 }
 
@@ -43,9 +39,9 @@ static void append_event(jobq__txn *txn, const jobq__flow_event *event)
     jobq__buf_free(&list.events);
 }
 
-/* Marks the flow as cancelled, and logs the event (`user_data`) that will cancel its members. That
- * event may wait behind a long backlog. The state is written at once, so that workers, which check
- * it before each member, start no more of them meanwhile. */
+/* Marks the flow as cancelled, and appends the event (`user_data`) that will cancel its members.
+ * That event may wait behind a long backlog. The state is written at once, so that workers, which
+ * check it before each member, start no more of them meanwhile. */
 static void store_cancellation(jobq__txn *txn, void *user_data)
 {
     const jobq__flow_event *event = user_data;
@@ -96,7 +92,6 @@ int jobq__flow_cancel(jobq_queue *queue, const jobq_flow_status *flow, bool hard
 {
     const jobq_slice id = jobq__slice_text(flow->id), home = jobq__slice_text(flow->queue);
     jobq_flow_status status = {0};
-    /* In this type of event, `count` is 1 if running members must be interrupted. */
     jobq__flow_event event = {
         .type = JOBQ__FLOW_EVENT_CANCEL, .flow = id, .to = home, .count = hard};
     /* A failed flow whose member was just retried is running again, and so can be cancelled. */

@@ -1,12 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Stores a new flow: a chain, batch or graph of jobs, its "members". A flow may be too large for
- * one commit, so the producer fills a chunk, calls jobq__chunk_write, and begins the next.
- *
- * All chunks are committed in one queue, the flow's "home". The first creates the flow's "summary",
- * the record of its state and counters. From then on only the coordinator, which workers take turns
- * to run, may change the summary. Later chunks send it events instead, so that a web request need
- * not wait for a worker's lock. For a batch of 1200 jobs:
+ * The first chunk creates the summary. Later ones send events instead of changing it, so that a web
+ * request need not wait for the claim. For a batch of 1200 jobs:
  *
  *     chunk  pushes    also stores
  *     1      500 jobs  the summary, which counts these 500, and a CHUNK event
@@ -14,7 +9,7 @@
  *     3      200 jobs  a SEAL event: "200 more are enqueued, 1200 members, and that is all"
  *
  * Workers start on chunk 1 at once, but the batch cannot complete until it is sealed. If the
- * producer dies before chunk 3, the coordinator stops the flow as "abandoned" after an hour.
+ * producer dies before chunk 3, the coordinator abandons the flow after an hour.
  */
 #include "api/flows/chunk_writer.h"
 
@@ -33,8 +28,6 @@ enum {
     CHUNK_AGE_MS = 60000
 };
 
-/* A "view" is a queue handle that writes within the application's database transaction. What it
- * stores is invisible to the coordinator until the application commits. */
 static bool is_view(const jobq_queue *queue)
 {
     return queue->parent != NULL;
@@ -44,7 +37,7 @@ void jobq__chunk_begin(jobq__chunk_writer *writer)
 {
     jobq__txn_free(&writer->txn);
     jobq__txn_init(&writer->txn, writer->queue->store, jobq__slice_text(writer->home));
-    writer->txn.commit.must_fit = true; /* store nothing if the queue's capacity is exceeded */
+    writer->txn.commit.must_fit = true;
     jobq__buf_reset(&writer->events.events);
     writer->events.count = writer->job_count = writer->bytes = 0;
     writer->began_ms = jobq__clock_mono_ms();
@@ -80,7 +73,6 @@ static void add_event(jobq__chunk_writer *writer, const jobq__flow_event *event)
     writer->events.count++;
 }
 
-/* Adds a member that can run at once. The caller stores those that must wait for other members. */
 void jobq__chunk_enqueue(jobq__chunk_writer *writer, jobq_slice encoded)
 {
     jobq__decoder in = jobq__decoder_of(encoded);
@@ -121,11 +113,10 @@ static jobq_slice encode_queues(jobq__chunk_writer *writer)
     return jobq__txn_encoded(&writer->txn);
 }
 
-/* Adds the summary to the first chunk, and lists the flow as unfinished. */
 static void add_summary(jobq__chunk_writer *writer, jobq__flow_summary summary, bool is_last)
 {
     summary.queues = encode_queues(writer);
-    summary.started = (int64_t)writer->job_count; /* the members that are enqueued */
+    summary.started = (int64_t)writer->job_count;
     summary.is_sealed = is_last;
     summary.created_at_ms = jobq__clock_wall_ms();
     jobq__flow_summary_put(&writer->txn, &summary);
@@ -197,8 +188,6 @@ static int check_capacities(jobq__chunk_writer *writer)
     return rc;
 }
 
-/* Registers the home queue as having flows, and commits the first chunk. `alias` is the
- * application's unique name for the flow, if any. If it is taken, nothing is stored. */
 static int commit_first_chunk(jobq__chunk_writer *writer, jobq__flow_alias *alias)
 {
     jobq__store *store = writer->queue->store;
@@ -229,7 +218,6 @@ static int describe_commit_error(jobq__chunk_writer *writer, int rc)
     return jobq__error_restore(&error);
 }
 
-/* Commits the current chunk with its events. Returns 0 or an error code. */
 static int commit_chunk(jobq__chunk_writer *writer, jobq__flow_alias *alias)
 {
     int rc;
@@ -248,8 +236,8 @@ static int commit_chunk(jobq__chunk_writer *writer, jobq__flow_alias *alias)
     return 0;
 }
 
-/* Applies the home queue's pending events now. With a timeout of 0, it makes a single pass. A view
- * leaves this to the workers, because its writes are invisible until the application commits. */
+/* With a timeout of 0, this runs a single round. A view leaves it to the workers, because its
+ * writes are invisible until the application commits. */
 static void run_coordinator(const jobq__chunk_writer *writer, int64_t timeout_ms)
 {
     if (!is_view(writer->queue))

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Stores a new flow (a chain, batch or graph of jobs) in chunks, because it may be too large for
- * one commit. For each chunk, the caller does this:
+ * Stores a new flow in chunks, because it may be too large for one commit. For each chunk, the
+ * caller does this:
  *
  * 1. It calls jobq__chunk_begin.
  * 2. It adds jobs with jobq__chunk_enqueue, or other records to `txn`, until jobq__chunk_is_full.
@@ -24,9 +24,9 @@ typedef struct {
     /* The caller sets these three, which are borrowed, and zeroes the rest. */
     jobq_queue *queue;
     const char *flow_id;
-    const char *home; /* the name of the queue that stores the flow's state */
+    const char *home;
 
-    jobq__txn txn;         /* collects the writes of the current chunk, and keeps the first error */
+    jobq__txn txn;         /* collects the writes of the current chunk */
     size_t bytes;          /* the chunk's size; the caller adds that of its own records */
     bool has_stored_chunk; /* also set if the reply to a commit was lost */
 
@@ -49,7 +49,7 @@ void jobq__chunk_enqueue(jobq__chunk_writer *writer, jobq_slice encoded);
 bool jobq__chunk_is_full(const jobq__chunk_writer *writer);
 
 /* Commits the chunk. `summary` has the flow's settings and its number of jobs so far. The first
- * chunk also takes the flow's unique name, `alias`, if it has one. Returns 0 or an error code. */
+ * chunk also takes the flow's alias, if it has one. */
 int jobq__chunk_write(jobq__chunk_writer *writer, const jobq__flow_summary *summary,
                       jobq__flow_alias *alias, bool is_last);
 

@@ -1,13 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Creates flows: chains, batches and graphs of jobs, which are their "members". The caller uses
- * jobq_flow_new, jobq_flow_add for each member, and jobq_flow_commit. The file follows that order.
- *
- * A flow is stored in its "home", the queue of its first member. It has a "summary", the record of
- * its settings and counters. Members that can run at once are enqueued. A job that must wait, such
- * as the second of a chain or a `then` callback, is kept in a record called a "node".
- *
- * A flow can be large, so it is written in chunks of one transaction each (chunk_writer.h):
+ * Creates flows. The caller uses jobq_flow_new, jobq_flow_add for each member, and
+ * jobq_flow_commit. These write the flow in chunks (chunk_writer.h):
  *
  *     flow                 call                      writes
  *     batch of 1200 jobs   jobq_flow_add, job 501    the summary, callbacks and jobs 1 to 500
@@ -36,7 +30,7 @@ struct jobq_flow {
     /* `name` is the job name of the first member. */
     char id[JOBQ_FLOW_ID_SIZE], home[JOBQ__QUEUE_SIZE], name[256];
     char given_id[JOBQ_FLOW_ID_SIZE]; /* replaces the generated id (jobq_flow_set_id), or "" */
-    jobq__flow_alias alias; /* the application's unique name for the flow, such as "import-42" */
+    jobq__flow_alias alias;
 
     jobq_message *callbacks[JOBQ_FLOW_CALLBACKS]; /* then, catch and finally; NULL if not set */
     jobq__graph graph;                     /* the members of a chain or graph, until the commit */
@@ -44,8 +38,7 @@ struct jobq_flow {
     size_t shared_tags_n;
 
     jobq__chunk_writer writer;
-    /* If tracks_members is set, this remembers the members, so that jobq_flow_next_stored can
-     * report each one to the caller once it is stored. */
+    /* Used only if tracks_members is set. */
     jobq__push_tracker tracker;
     bool tracks_members;
     bool is_dry_run;
@@ -169,8 +162,6 @@ static int add_callbacks(jobq_flow *flow, bool is_last)
 
         if (!flow->callbacks[which])
             continue;
-        /* A callback inherits the tags that all members share. With own_kind_wins, a callback
-         * tagged "customer:43" does not also get "customer:42". */
         if (knows_all_members)
             flow->callbacks[which]->inherited = (jobq__inherited_tags){
                 jobq__slice(flow->shared_tags, flow->shared_tags_n), .own_kind_wins = true};
@@ -225,8 +216,7 @@ static int check_member(const jobq_flow *flow, const char *key, const char *cons
     return kind == JOBQ_FLOW_GRAPH ? jobq__graph_check_key(key) : 0;
 }
 
-/* Sets the flow's home queue, name and id, and begins its first chunk. `queue` and `name` are those
- * of the first member. */
+/* `queue` and `name` are those of the first member. */
 static int begin_flow(jobq_flow *flow, const char *queue, const char *name)
 {
     jobq__format(flow->home, sizeof(flow->home), "%s", queue);

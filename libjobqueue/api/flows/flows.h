@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The functions for flows that several files of api/ share. A flow is a chain, batch or graph of
- * jobs, its "members". Its state and counters are in a "summary" record, which is stored with its
- * "home" queue, the queue of its first member.
+ * The functions for flows that several files of api/ share.
  */
 #ifndef JOBQ_API_FLOWS_FLOWS_H
 #define JOBQ_API_FLOWS_FLOWS_H
@@ -41,7 +39,7 @@ int jobq__flow_read_result(jobq__txn *txn, jobq_slice id, const char *key, int64
 /* `hard` also interrupts the running members. Returns JOBQ__CANCELLED, JOBQ__CANCEL_PENDING if the
  * flow has yet to finish, JOBQ_ENOTFOUND if it had finished before, or another error code. */
 int jobq__flow_cancel(jobq_queue *queue, const jobq_flow_status *flow, bool hard);
-/* Applies the pending events of the flow's queues. Returns 0 or an error code. */
+/* Applies the pending events of the flow's queues. */
 int jobq__flow_catch_up(jobq__store *store, const jobq_flow_status *flow);
 
 /* ---- retry_and_delete.c ---------------------------------------------------------------------- */
@@ -49,13 +47,12 @@ int jobq__flow_catch_up(jobq__store *store, const jobq_flow_status *flow);
 /* Receives sorted, NUL-terminated ids. Returns 0, or an error code that ends the iteration. */
 typedef int jobq__id_page_visitor(void *context, const jobq_slice *ids, size_t count);
 
-/* Calls `visit` for each page of a flow's dead jobs. Returns 0 or an error code. */
+/* Calls `visit` for each page of a flow's dead jobs. */
 int jobq__flow_each_dead(jobq__store *store, jobq_slice home, jobq_slice id,
                          bool includes_cancelled, jobq__id_page_visitor *visit, void *context);
-/* Deletes a finished flow as soon as none of its jobs needs it. Returns 0 or an error code. */
+/* Deletes a finished flow as soon as none of its jobs needs it. */
 int jobq__flow_delete(jobq__store *store, const jobq_flow_status *flow);
-/* Retries a flow's dead jobs, except for the cancelled ones. A retried job uses this for the batch
- * of child jobs that it had started. Returns 0 or an error code. */
+/* Retries a flow's dead jobs, except for the cancelled ones, for a parent that reopens it. */
 int jobq__flow_retry_dead(jobq__store *store, jobq_slice home, jobq_slice id);
 
 #endif

@@ -1,14 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reports the flows (chains, batches and graphs) that need attention, for "jobqueue doctor". A
- * flow's state is in a "summary" record, which is stored with its "home" queue.
- * jobq_queue_check_flows runs three checks on each such queue:
- *
- * - check_unfinished finds flows that have not changed for IDLE_MS and that nothing will advance.
- * - check_damaged finds flows with a record that a worker could not decode.
- * - check_expired finds a flow that is overdue for deletion.
- *
- * Records are read through a jobq__txn, which keeps the first error. It is reported at the end.
+ * Reports the flows that need attention, for `jobqueue doctor`: stalled ones, those with a damaged
+ * record, and those that are overdue for deletion.
  */
 #include <stdarg.h>
 
@@ -137,8 +130,6 @@ static void check_unfinished(health_check *check, const jobq_workers *workers)
         report_unchanged(check, suspects, count);
 }
 
-/* A worker that cannot decode one of a flow's records writes a DAMAGED_FLOW key, whose value says
- * which record it was. This reports each such key. */
 static void check_damaged(health_check *check)
 {
     const jobq_kv_range page = read_ids(&check->txn, JOBQ__KEY_DAMAGED_FLOW);

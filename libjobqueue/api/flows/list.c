@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Lists flows (chains, batches and graphs of jobs), newest first, one page at a time.
- *
- * Each flow has a "summary" record in the key-value map of one queue. A listing of all queues
- * therefore reads a page from each queue that has flows, and keeps the newest entries.
+ * A listing of all queues reads a page of summaries from each, and keeps the newest.
  */
 #include <string.h>
 
@@ -34,8 +31,7 @@ static void insert_sorted(flow_list *list, const jobq_flow_status *status)
     list->items[i] = *status;
 }
 
-/* Merges one page of the queue's flows into the list. The keys of all summaries have the prefix
- * JOBQ__KEY_FLOW, and sort newest first. */
+/* Merges one page of the queue's flows into the list. Their keys sort newest first. */
 static int list_queue(jobq__store *store, jobq_slice name, flow_list *list)
 {
     char id[JOBQ_FLOW_ID_SIZE];

@@ -1,11 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Turns a message (a job to be pushed) into a member of a flow, that is, of a chain, batch or
- * graph.
- *
- * A member differs from an ordinary job in three ways: it names its flow, its id is derived from
- * the flow's id, and the store logs its end. The flow waits for that end, so a member cannot have
- * options that might drop it unnoticed, such as `unique`.
+ * A flow waits for the end of each member, so a member cannot have options that might drop it
+ * unnoticed, such as `unique`.
  */
 #include "api/flows/member_job.h"
 
@@ -36,8 +32,8 @@ static int check_options(const jobq_message *message)
     return jobq__error_invalid(name, "option \"%s\" must be \"dead\" for a job in a flow", name);
 }
 
-/* Validates a message and encodes it into *push, as member number `index` of the flow `link`. The
- * link and the inherited tags are cleared afterwards, because the caller may reuse the message. */
+/* The link and the inherited tags are cleared afterwards, because the caller may reuse the
+ * message. */
 int jobq__member_prepare(const jobq__store *store, jobq_message *message, const char *default_queue,
                          int64_t max_payload, jobq__flow_link link, int64_t index, jobq_push *push)
 {
@@ -57,7 +53,7 @@ int jobq__member_prepare(const jobq__store *store, jobq_message *message, const 
     if (rc < 0)
         return rc;
     jobq__member_id(link.id, index, push->queue, message->id);
-    push->journaled = true; /* the store logs the job's end, which advances the flow */
+    push->journaled = true;
     return 0;
 }
 
@@ -66,7 +62,6 @@ static bool is_named(const jobq__pair *pair, const char *key)
     return jobq__slice_equal(pair->key, jobq__slice_text(key));
 }
 
-/* Copies the job's W3C trace context to a new member, unless the member has a trace already. */
 void jobq__member_inherit_trace(const jobq_job *job, jobq_message *message)
 {
     for (size_t i = 0; i < message->context_count; i++)

@@ -1,17 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Implements jobq_queue_flow_members, which lists the jobs ("members") of a chain, batch or graph
- * (a "flow") with the state of each, one page at a time.
+ * Lists the members of a flow with their states, one page at a time.
  *
  * A member has no job in a queue before it is enqueued, and may have none after it has ended. Its
  * state is therefore derived from whichever of these records exists:
  *
- *   before it is enqueued   its "node", which stores the job that will be pushed
+ *   before it is enqueued   its node
  *   while it is in a queue  the job itself
  *   after it has ended      its result, or a marker that says that it failed or was skipped
- *
- * The key, job name and dependencies of a member come from the "outline", the table of contents of
- * a chain or graph. orchestration/flows/format.h defines these records.
  *
  * A member that has a job is in that job's state. The states of the others are "waiting" (not
  * enqueued yet), "done", "skipped" (will never run), "deleted" (failed, and its dead job is gone)
@@ -37,9 +33,9 @@ struct jobq_flow_members {
 };
 
 typedef struct {
-    jobq__txn txn;                     /* caches the records that were read, and records errors */
-    const jobq__flow_summary *summary; /* the state and counters of the flow */
-    const char *wanted_state;          /* the state to list, or NULL for all */
+    jobq__txn txn;
+    const jobq__flow_summary *summary;
+    const char *wanted_state; /* the state to list, or NULL for all */
     jobq_flow_members *out;
 } listing;
 
@@ -84,7 +80,6 @@ static void set_queue_and_job_id(listing *list, jobq_flow_member *member, int64_
     member->job_id = copy_temporary(list, jobq__slice_text(id));
 }
 
-/* Fills in the member's key, name and queue, and the keys of the members that it runs `after`. */
 static void fill_from_outline(listing *list, jobq_flow_member *member, int64_t index,
                               jobq__outline_entry entry)
 {
@@ -107,8 +102,7 @@ static void fill_from_outline(listing *list, jobq_flow_member *member, int64_t i
         set_queue_and_job_id(list, member, index, entry.queue);
 }
 
-/* Looks for the member's job in `queue`. If it is there, this copies its state, name, error, queue
- * and id into the member, and returns true. */
+/* Returns false if the member's job is not in `queue`. */
 static bool fill_from_job_in(listing *list, jobq_flow_member *member, int64_t index,
                              jobq_slice queue)
 {
@@ -153,8 +147,8 @@ static bool fill_from_job(listing *list, jobq_flow_member *member, int64_t index
  * - A batch stores no result for a job that returned nothing. It enqueues its members in order,
  *   however, and `started` counts them.
  * - In a chain or graph, the result is stored a moment after the job has ended. While the flow is
- *   unfinished, the member is taken to be in that gap. The exception is a flow that is still being
- *   created (not yet "sealed"), where the member's node may not have been written. */
+ *   unfinished, the member is taken to be in that gap. The exception is a flow that is not sealed
+ *   yet, where the member's node may not have been written. */
 static bool was_enqueued(const jobq__flow_summary *summary, int64_t position)
 {
     if (summary->kind == JOBQ_FLOW_BATCH)

@@ -1,8 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * A first-in, first-out list of the jobs that have been added to a chain, batch or graph. A job can
- * be taken out only once it is stored, so that the event job.pushed does not fire too early.
- */
+/* SPDX-License-Identifier: MIT */
 #include "api/flows/push_tracker.h"
 
 #include "util/alloc.h"

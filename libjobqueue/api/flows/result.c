@@ -1,10 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads the return value of one job ("member") of a chain, batch or graph (a "flow"). The caller
- * names the member by its key: a label such as "resize" in a graph, or else a position such as "3".
- *
- * The results and the flow's "summary" (its kind and counters) are in the key-value map of one
- * queue. They are read through a jobq__txn, which leaves the code of a failed read in txn->error.
+ * Reads the result of a member. The caller names it by its key: a label such as "resize" in a
+ * graph, or else a position such as "3".
  */
 #include <string.h>
 
@@ -65,7 +62,6 @@ static int decode_result(jobq_slice id, const char *key, jobq_slice value, jobq_
     return 0;
 }
 
-/* Returns the map key under which the result of the member named `key` is stored. */
 static jobq_slice result_location(jobq__txn *txn, jobq_slice id, const char *key)
 {
     return jobq__member_result_key(txn, id, jobq__slice_text(key), /* index, unused */ 0);
@@ -112,7 +108,6 @@ static int read_previous_result(jobq__txn *txn, jobq_slice id, int64_t reader, j
     return read_member_result(txn, id, &summary, key, memory, result_out);
 }
 
-/* `reader` is the index of the member that asks, or -1 for a caller outside the flow. */
 int jobq__flow_read_result(jobq__txn *txn, jobq_slice id, const char *key, int64_t reader,
                            jobq_batch *out, jobq_flow_result *result_out)
 {

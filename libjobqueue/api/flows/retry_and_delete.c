@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Lists and retries the dead jobs of a flow, and deletes a finished flow. The flow has a key for
- * each dead job, whose value is "c" if the job was cancelled, and otherwise empty.
+ * Lists and retries the dead jobs of a flow, and deletes a finished flow.
  */
 #include "api/flows/flows.h"
 #include "orchestration/coordinator/catch_up.h"

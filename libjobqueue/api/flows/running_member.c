@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * What a running job can do with its flow: read the results of other jobs, and add jobs. A flow is
- * a chain, batch or graph of jobs, which are its "members". The members can be in different
- * queues, but the flow's own state is stored with one queue, its "home".
+ * What a running job can do with its flow: read the results of other jobs, and add jobs.
  *
  * These calls borrow the store connection of the worker or handle that has reserved the job.
  */
@@ -14,7 +12,7 @@
 #include "core/job/job.h"
 #include "orchestration/coordinator/txn/outbox.h"
 
-/* Returns the job's number in its flow, or -1 if it is in none. */
+/* Returns -1 if the job is in no flow. */
 static int64_t index_of(const jobq_job *job)
 {
     return job ? jobq__member_index(job->header.flow.id, jobq__slice_text(job->id)) : -1;
@@ -25,13 +23,11 @@ static bool is_in_flow(const jobq_job *job)
     return index_of(job) >= 0;
 }
 
-/* Whether the job is its flow's then, catch or finally callback rather than a member. */
 static bool is_callback(const jobq_job *job)
 {
     return index_of(job) >= JOBQ__FIRST_CALLBACK_INDEX;
 }
 
-/* Gives the borrowed connection back, and returns `rc`. No call in this file marks the job done. */
 static int release_store(jobq_job *job, jobq__job_store_access *access, int rc)
 {
     return jobq__job_release_store(job, access, /* for_done */ false, rc);
@@ -65,7 +61,6 @@ int jobq_job_result_of(jobq_job *job, const char *key, jobq_flow_result *result_
     return release_store(job, &access, rc);
 }
 
-/* Validates a new member and converts it to *push. It inherits the trace and tags of `job`. */
 static int prepare_member(const jobq_job *job, const jobq__store *store, jobq_message *message,
                           jobq_push *push)
 {
@@ -77,7 +72,6 @@ static int prepare_member(const jobq_job *job, const jobq__store *store, jobq_me
         return jobq__error_set(JOBQ_EINVAL, "a message is NULL");
     jobq__member_inherit_trace(job, message);
 
-    /* With own_kind_wins, a member tagged "customer:43" does not also get "customer:42". */
     message->inherited = (jobq__inherited_tags){job->header.tags, .own_kind_wins = true};
 
     /* The flow assigns the real index and id later, when it receives the member. */
@@ -86,7 +80,6 @@ static int prepare_member(const jobq_job *job, const jobq__store *store, jobq_me
     return rc;
 }
 
-/* Adds an event to `list` that asks the job's flow to add the member `push`. */
 static void encode_add_event(const jobq_job *job, jobq_push *push, jobq__txn *txn,
                              jobq__event_list *list)
 {
@@ -95,7 +88,7 @@ static void encode_add_event(const jobq_job *job, jobq_push *push, jobq__txn *tx
     jobq__buf *buffer = jobq__txn_encoder(txn);
 
     jobq__encode_push(buffer, push);
-    event.data = jobq__txn_encoded(txn); /* a copy of the buffer */
+    event.data = jobq__txn_encoded(txn);
     jobq__flow_event_encode(&list->events, &event);
     list->count++;
 }
@@ -103,9 +96,9 @@ static void encode_add_event(const jobq_job *job, jobq_push *push, jobq__txn *tx
 /* Sends the flow as many members as fit into one write, starting at messages[*position], and
  * advances *position.
  *
- * The members are written to the event log of the job's own queue, where the job's end will be
- * logged after them. Even if this job is the last unfinished member, the flow therefore learns of
- * the new members before it could finish. */
+ * The members are written to the journal of the job's own queue, where the job's end will be logged
+ * after them. Even if this job is the last unfinished member, the flow therefore learns of the new
+ * members before it could finish. */
 static int send_members(const jobq_job *job, jobq__store *store, jobq_message *const *messages,
                         size_t n, size_t *position)
 {
@@ -118,7 +111,7 @@ static int send_members(const jobq_job *job, jobq__store *store, jobq_message *c
         jobq_push push = {0};
         const int prepare_rc = prepare_member(job, store, messages[*position], &push);
 
-        jobq__txn_fail(&txn, prepare_rc); /* an error sets txn.error, so that the commit fails */
+        jobq__txn_fail(&txn, prepare_rc);
         encode_add_event(job, &push, &txn, &list);
     }
     jobq__event_list_flush(&list, &txn);
@@ -168,7 +161,6 @@ int jobq_job_add_members(jobq_job *job, jobq_message *const *messages, size_t n)
     return release_store(job, &access, rc);
 }
 
-/* Adds the members through `view`, a handle that writes within the application's transaction. */
 int jobq_view_add_members(jobq_queue *view, jobq_job *job, jobq_message *const *messages, size_t n)
 {
     const int rc = check_can_add(job, messages, n);

@@ -1,17 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides for "jobqueue doctor" whether an unfinished flow (a chain, batch or graph) is stalled.
- *
- * A flow advances when workers process the events (such as "job done") and timers of the queues
- * that it uses. It is stalled in these cases:
+ * An unfinished flow is stalled if nothing will advance it unless an operator acts:
  *
  * 1. One of its queues has unprocessed events and no worker.
  * 2. Its queues have no jobs, and one of them has a due timer and no worker.
  * 3. Its queues have no jobs, events or due timers, so nothing could advance it.
  *
  * Only the queues are examined, so the cost does not depend on the number of jobs.
- *
- * jobq__txn_fail keeps the first negative result in txn->error, which the caller reports.
  */
 #include "api/flows/stalled.h"
 
@@ -36,8 +31,8 @@ static bool has_job(jobq__txn *txn, jobq_slice queue, jobq_state state)
     return list.last.p != NULL;
 }
 
-/* Finds out whether the queue has jobs. Asking for one job of each state is cheap, but misses a job
- * that goes from ready to reserved in between. A queue that seems empty is therefore counted. */
+/* Asking for one job of each state is cheap, but misses a job that goes from ready to reserved in
+ * between. A queue that seems empty is therefore counted. */
 static bool has_backlog(jobq__txn *txn, jobq_slice queue)
 {
     jobq_counts counts = {0};
@@ -76,7 +71,6 @@ static queue_activity *read_queue_activity(jobq__txn *txn, const jobq_workers *w
     return state;
 }
 
-/* Like read_queue_activity, but reads each queue only once. */
 static const queue_activity *cached_queue_activity(jobq__stall_check *check, jobq_slice name)
 {
     queue_activity *state;
@@ -95,7 +89,6 @@ static const queue_activity *cached_queue_activity(jobq__stall_check *check, job
     return state;
 }
 
-/* Examines the queue that stores the flow, and then the queues of its jobs. */
 bool jobq__flow_is_stalled(jobq__stall_check *check, const jobq__flow_summary *summary,
                            jobq_slice *waits_for_out)
 {

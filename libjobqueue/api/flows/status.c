@@ -1,12 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Finds a flow by its id, and reports its progress. A flow is a chain, batch or graph of jobs,
- * which are its "members".
- *
- * A flow's state and counters are in its "summary". That record is in the key-value map of its
- * "home" queue, the queue of its first member. The flow's id contains a hash of that queue's name.
- *
- * The map is read through a jobq__txn. A failed read leaves its error code in txn.error.
+ * Finds a flow by its id, and reports its progress.
  */
 #include "api/flows/flows.h"
 #include "orchestration/coordinator/txn/index.h"
@@ -33,10 +27,7 @@ static void copy_string(char *out, size_t size, jobq_slice from)
     jobq__format(out, size, "%.*s", (int)from.n, from.p ? (const char *)from.p : "");
 }
 
-/* The summary counts the members that the flow was `created` with, those `added` while it ran, and
- * those `started` (enqueued) so far.
- *
- * A member counts as `failed` even after its job was deleted, whereas `dead` counts the dead jobs
+/* A member counts as `failed` even after its job was deleted, whereas `dead` counts the dead jobs
  * that exist now. The store also keeps cancelled jobs as dead, but the status leaves them out. */
 static jobq_flow_status status_from_summary(const jobq__flow_summary *summary, jobq_slice home)
 {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Blocks the caller until a flow (a chain, batch or graph of jobs) has finished.
+ * Waits until a flow has finished.
  */
 #include "api/flows/flows.h"
 #include "orchestration/coordinator/catch_up.h"

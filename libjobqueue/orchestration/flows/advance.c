@@ -1,11 +1,5 @@
 /* SPDX-License-Identifier: MIT
  *
- * Advances flows (chains, batches and graphs) when their jobs, the "members", end.
- *
- * The end of a member only adds an event to its queue's log, the journal. A worker later passes
- * these events to jobq__flows_run, in one transaction called a "round". That updates the flow's
- * "summary", which has its state and counters, like a row of Laravel's job_batches table.
- *
  * The chain Resize -> Upload takes two rounds:
  *
  *                        round 1: "Resize is done"   round 2: "Upload is done"
@@ -15,12 +9,6 @@
  *     update_state       RUNNING                     DONE
  *     jobq__tasks_run                                pushes the callbacks `then` and `finally`
  *     store_flow         saves the summary           saves the summary
- *
- * A "task" is follow-up work, such as these pushes. One that is too large for this round, or not
- * due yet, is deferred: it is stored in a timer, from which a later round resumes it.
- *
- * The `updater` holds the flows and tasks of the round. Functions return no errors, because the
- * transaction (`txn`) keeps the first one.
  */
 #include "orchestration/flows/advance.h"
 
@@ -48,8 +36,6 @@ static void load_flow(jobq__flow_updater *updater, jobq__loaded_flow *flow)
 static void apply_event(jobq__flow_updater *updater, jobq__loaded_flow *flow,
                         const jobq__flow_event *event)
 {
-    /* An event is either news about a member, such as "done", or a request, such as "cancel the
-     * flow". The types of requests start at CHUNK (format/event.h). */
     const bool is_request = event->type >= JOBQ__FLOW_EVENT_CHUNK;
 
     if (flow->summary.is_discarded) /* the flow was damaged */
@@ -75,8 +61,8 @@ static void dispatch_event(jobq__flow_updater *updater, const jobq__pending_flow
         apply_event(updater, flow, &pending->event);
 }
 
-/* Derives the state from the counters, once all events of the round have been applied. A "stopped"
- * flow, one that was cancelled or whose producer has abandoned it, keeps its state. */
+/* Derives the state from the counters, once all events of the round have been applied. A stopped
+ * flow keeps its state. */
 static void update_state(jobq__flow_updater *updater, jobq__loaded_flow *flow)
 {
     jobq__flow_summary *summary = &flow->summary;
@@ -102,8 +88,7 @@ static void update_state(jobq__flow_updater *updater, jobq__loaded_flow *flow)
     }
 
     if (summary->finished_at_ms == 0) { /* it has finished in this round */
-        /* A parent is a job that has started this flow and waits for its results. Reporting them
-         * cannot be undone, so that waits for the commit of this round. */
+        /* Reporting to the parent cannot be undone, so it waits for the commit of this round. */
         if (summary->parent.p)
             jobq__task_defer(updater, &(jobq__task){.type = JOBQ__TASK_REPORT, .flow = flow},
                              updater->txn->now_ms);
@@ -133,7 +118,7 @@ static void store_flow(jobq__flow_updater *updater, jobq__loaded_flow *flow)
     const bool is_unfinished =
         flow->is_unreadable || (flow->exists && flow->summary.finished_at_ms == 0);
 
-    /* `jobqueue doctor` finds the unfinished flows by this empty key. NULL deletes the key. */
+    /* NULL deletes the key. */
     jobq__txn_put(txn, jobq__flow_unfinished_key(txn, flow->id),
                   jobq__slice_text(is_unfinished ? "" : NULL));
     if (!flow->exists)
@@ -148,14 +133,12 @@ static bool is_flow_timer(const jobq__timer *timer)
     return timer->owner == JOBQ__OWNER_FLOWS && timer->subject.n > 0;
 }
 
-/* Whether the timer continues to cancel the jobs of a stopped flow, which can take many rounds. A
- * timer's `subject` is its payload. For flows, its first byte is the type of the task. */
+/* The first byte of a flow timer's subject is the type of its task. */
 static bool is_cancellation_timer(const jobq__timer *timer)
 {
     return is_flow_timer(timer) && *(const char *)timer->subject.p == JOBQ__TASK_CANCEL_MEMBERS;
 }
 
-/* Takes up the tasks that earlier rounds have deferred, and whose timers are now due. */
 static void resume_tasks(jobq__flow_updater *updater, const jobq__round *round)
 {
     for (size_t i = 0; i < round->timer_count; i++)
@@ -163,8 +146,6 @@ static void resume_tasks(jobq__flow_updater *updater, const jobq__round *round)
             jobq__task_resume(updater, round->timers[i].subject);
 }
 
-/* Returns how many parents were woken because their child jobs have ended. Events for other queues
- * go into `outbox`, and a log line about a problem goes into `warning`. */
 size_t jobq__flows_run(const jobq__round *round, jobq__outbox *outbox, char *warning, size_t size)
 {
     jobq__txn *txn = round->txn;

@@ -1,14 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Advances flows (chains, batches and graphs of jobs). For example, in the chain A, B:
- *
- * 1. A is done. The store writes an entry about that to the queue's journal, which is its event
- *    log.
- * 2. A worker begins a "round", one transaction that handles the queue's new journal entries and
- *    due timers (coordinator/round.h).
- * 3. The round calls jobq__flows_run, which counts A as done and pushes B.
- *
- * See doc/internals/flows.md.
+ * The part of a round that advances flows.
  */
 #ifndef JOBQ_ORCHESTRATION_FLOWS_ADVANCE_H
 #define JOBQ_ORCHESTRATION_FLOWS_ADVANCE_H
@@ -18,12 +10,8 @@
 /* Handles the round's entries and timers that concern flows: counts the jobs that have ended, and
  * pushes the jobs and callbacks that waited for them.
  *
- * - A transaction can change only one queue. Work for another one, such as pushing B there, goes
- *   into `outbox`, which is delivered after the commit.
- * - If there is a problem to log, its text goes into `warning`, a buffer of `size` bytes.
- *
- * A job can start a flow of child jobs and sleep until they have ended. The result is the number of
- * such parent jobs that this call has woken.
+ * Events for other queues go into `outbox`, and a problem to log into `warning`. Returns the number
+ * of parents that were woken.
  *
  * Call it before firing the round's schedules. A transaction can push only a limited number of
  * jobs, and the flows may need half of that number. */

@@ -1,17 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Cancels the jobs ("members") of a flow (a chain, batch or graph) that has been stopped: removes
- * the waiting ones, and asks the running ones to stop. None can start meanwhile (start_check.h).
- *
- * One queue, the flow's "home", stores its state, but the members may be in several queues. There
- * is no list of them. Instead, a member's id is computed from the flow's id, the member's index and
- * its queue. A flow can also be too large to cancel at once. Therefore:
+ * A flow's members may be in several queues, and there is no list of them. Instead, a member's id
+ * is computed from the flow's id, the member's index and its queue. A flow can also be too large to
+ * cancel at once. Therefore:
  *
  * 1. jobq__cancel_members_start sends a `cancellation` to each queue that the flow uses.
- * 2. That queue saves it in a timer, a stored task that any of its workers runs when it is due.
- * 3. The worker (advance.c) calls jobq__cancel_members_continue, which computes one id after
- *    another and cancels the job if the queue has it. When its time is up, it saves its position in
- *    a new timer.
+ * 2. That queue saves it in a timer.
+ * 3. A round calls jobq__cancel_members_continue, which computes one id after another and cancels
+ *    the job if the queue has it. When its time is up, it saves its position in a new timer.
  *
  * Members run roughly in order, so the search begins with those that are about to run, and wraps
  * around. Suppose that a batch was created with 4 members, 2 were added while it ran, and 3 have
@@ -19,12 +15,6 @@
  *
  *     position   3   4   5     6   7   8   (end = 9)
  *     index      3   A   A+1   0   1   2
- *
- * The "child jobs" that a parent job starts and waits for are a flow too, whose home is the
- * parent's queue. Retrying the parent resumes that flow, even during its cancellation.
- *
- * An `updater` has the transaction (`txn`) and the time budget with which a worker updates the
- * flows of one queue.
  */
 #include "orchestration/flows/cancel_members.h"
 
@@ -63,7 +53,6 @@ static jobq_slice encode_cancellation(jobq__txn *txn, const cancellation *progre
     return jobq__txn_encoded(txn);
 }
 
-/* Decodes a timer's payload. Returns false if it is invalid. */
 static bool decode_cancellation(jobq_slice timer_payload, cancellation *progress)
 {
     int64_t *const numbers[] = {&progress->created, &progress->added,   &progress->position,
@@ -80,7 +69,7 @@ static bool decode_cancellation(jobq_slice timer_payload, cancellation *progress
            progress->end - progress->position <= progress->created + progress->added;
 }
 
-/* Step 1, in the home queue. `summary` is the flow's state. */
+/* Step 1, in the home queue. */
 void jobq__cancel_members_start(jobq__flow_updater *updater, const jobq__flow_summary *summary)
 {
     const int64_t finished = jobq__max(summary->done + summary->failed + summary->skipped, 0);
@@ -103,7 +92,6 @@ void jobq__cancel_members_start(jobq__flow_updater *updater, const jobq__flow_su
         jobq__updater_route_event(updater, &event);
 }
 
-/* Saves the progress in a timer that is due at `at_ms`. */
 static void continue_at(jobq__txn *txn, const cancellation *progress, int64_t at_ms)
 {
     jobq__timer_set(txn,
@@ -146,7 +134,7 @@ static void cancel_member(jobq__txn *txn, const cancellation *progress)
     if (rc == JOBQ_ENOTFOUND || rc == JOBQ_EBUSY)
         jobq__error_clear();
     else
-        jobq__txn_fail(txn, rc); /* does nothing unless rc is an error */
+        jobq__txn_fail(txn, rc);
 }
 
 /* Only the flow's home knows the answer. In any other queue, this returns false. */

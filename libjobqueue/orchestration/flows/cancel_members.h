@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Cancels the jobs ("members") of a flow (a chain, batch or graph) that was cancelled or abandoned.
- * A flow can be large, so the work is spread over several transactions. In between, its progress is
- * saved in the payload of a stored timer.
+ * Cancels the members of a stopped flow: removes the waiting ones, and asks the running ones to
+ * stop. None can start meanwhile (start_check.h).
  */
 #ifndef JOBQ_ORCHESTRATION_FLOWS_CANCEL_MEMBERS_H
 #define JOBQ_ORCHESTRATION_FLOWS_CANCEL_MEMBERS_H

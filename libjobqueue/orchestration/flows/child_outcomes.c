@@ -1,20 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Collects the outcomes of child jobs into the "report" that their parent job waits for.
- *
- * The children that a parent starts in one call form a batch, which the code calls a `flow`. When a
- * child ends, up to two keys are stored under its index. The report is later built from those keys:
+ * When a child ends, up to two keys are stored under its index. The report is later built from
+ * those keys:
  *
  *     child         result key              failure key            outcome in the report
  *     0 returns 42  42                                             DONE, 42
  *     1 dies        JOBQ__RESULT_OF_FAILED  "disk full"            FAILED, "disk full"
  *     2 still runs                                                 RUNNING
  *
- * The report is a single value, so its results and errors may total only 4 MiB. The batch's record
- * (`summary`) counts those bytes as the children end.
- *
- * `txn` is a transaction on the parent's queue. It keeps its first error, so most calls on it need
- * no check.
+ * The report is a single value, so its results and errors may total only 4 MiB. The summary counts
+ * those bytes as the children end.
  */
 #include "orchestration/flows/child_outcomes.h"
 
@@ -25,8 +20,6 @@
 #include "util/error.h"
 #include "util/str.h"
 
-/* Appends one child's entry in the report. Its outcome, a result or an error, is a jobq_step,
- * because a child counts as a step of the parent's handler (jobqueue/steps.h). */
 void jobq__child_outcome_encode(jobq__buf *out, const jobq_step *outcome)
 {
     jobq__buf_addc(out, (char)outcome->state);
@@ -77,8 +70,6 @@ static bool read_result(jobq__txn *txn, jobq_slice stored, jobq__stored_result *
     return rc == 0;
 }
 
-/* Counts a child's encoded result towards the size limit of the report. Returns `stored` if it
- * fits, and otherwise a replacement that has an error instead of the value. */
 jobq_slice jobq__child_result_limit(jobq__txn *txn, jobq__flow_summary *summary, jobq_slice stored)
 {
     jobq__stored_result result;
@@ -116,8 +107,6 @@ static jobq_step failure_of_dead_job(jobq__txn *txn, jobq__flow_summary *summary
     return failure(reason, jobq__txn_encoded(txn).p);
 }
 
-/* Handles the event that a child has died or was deleted. The cause is saved now, because the dead
- * job may be gone by the time the last child ends and the report is written. */
 void jobq__child_failure_store(jobq__txn *txn, jobq__flow_summary *summary,
                                const jobq__flow_event *event)
 {
@@ -140,7 +129,7 @@ void jobq__child_failure_store(jobq__txn *txn, jobq__flow_summary *summary,
     if (!txn->error)
         jobq__error_clear();
     jobq__child_outcome_encode(jobq__txn_encoder(txn), &outcome);
-    jobq__txn_put(txn, key, jobq__txn_sealed(txn)); /* the encoded outcome, with a checksum */
+    jobq__txn_put(txn, key, jobq__txn_sealed(txn));
     jobq__batch_free(&found);
 }
 
@@ -165,7 +154,6 @@ static bool is_marker(jobq_slice stored, const char *marker)
     return jobq__slice_equal(stored, jobq__slice_text(marker));
 }
 
-/* Reads what jobq__child_failure_store has saved. */
 static jobq_step read_failure(jobq__txn *txn, jobq_slice flow, int64_t index)
 {
     jobq__decoder in =
@@ -177,9 +165,8 @@ static jobq_step read_failure(jobq__txn *txn, jobq_slice flow, int64_t index)
                : failure("unknown", "the record of the failure " JOBQ__IS_UNREADABLE);
 }
 
-/* Returns what the parent is told about one child. A batch is "withdrawn" if it was cancelled
- * because its parent stopped waiting. A child that has not succeeded then counts as RUNNING instead
- * of as failed, because a retried parent resumes it. */
+/* Returns what the parent is told about one child. In a withdrawn flow, a child that has not
+ * succeeded counts as RUNNING instead of as failed, because a retried parent resumes it. */
 static jobq_step read_outcome(jobq__txn *txn, const jobq__flow_summary *summary, int64_t index)
 {
     const jobq_slice stored = result_of(txn, summary->id, index);
@@ -203,8 +190,7 @@ static jobq_step read_outcome(jobq__txn *txn, const jobq__flow_summary *summary,
                        .value = {result.body.p, result.body.n, result.format}};
 }
 
-/* Writes the report: the outcome of each child, and a checksum. summary->created is the number of
- * children. Their records are prefetched to avoid a round trip per child. */
+/* The records are prefetched to avoid a round trip per child. */
 void jobq__call_report_encode(jobq__txn *txn, const jobq__flow_summary *summary, jobq__buf *out)
 {
     for (int64_t i = 0; i < summary->created; i++)

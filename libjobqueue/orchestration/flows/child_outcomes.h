@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The results and errors ("outcomes") of child jobs, and the "report" that lists them all.
- *
- * A job, the "parent", can start a batch of child jobs and wait for them. In identifiers, both
- * `call` and `flow` mean that batch. Its state and counters (`summary`) are stored in the parent's
- * queue, and `txn` is a transaction on that queue.
+ * The outcomes of child jobs, and the report that lists them.
  */
 #ifndef JOBQ_ORCHESTRATION_FLOWS_CHILD_OUTCOMES_H
 #define JOBQ_ORCHESTRATION_FLOWS_CHILD_OUTCOMES_H
@@ -23,9 +19,8 @@ jobq_slice jobq__child_result_limit(jobq__txn *txn, jobq__flow_summary *summary,
 void jobq__child_failure_store(jobq__txn *txn, jobq__flow_summary *summary,
                                const jobq__flow_event *event);
 
-/* Appends one child's result or error to a report. The type is jobq_step because a child counts as
- * a step of the parent's handler. Its state is RUNNING if the child has not ended, or was cancelled
- * because the parent stopped waiting. */
+/* Appends one child's result or error to a report. Its state is RUNNING if the child has not ended,
+ * or was cancelled because the parent stopped waiting. */
 void jobq__child_outcome_encode(jobq__buf *out, const jobq_step *outcome);
 /* Reads the next child's outcome from a report. The result points into the input. */
 jobq_step jobq__child_outcome_decode(jobq__decoder *in);

@@ -1,12 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Records why a flow (a chain, batch or graph) has failed. At the first failure, job_events.c has
- * the job's id, name and error copied into the flow, because the dead job may be deleted. tasks.c
- * later adds them to the context of the `catch` callback, as failed_job_id, failed_error and so on.
- *
- * Values are built in the transaction's one scratch buffer. jobq__txn_encoder empties and returns
- * the buffer, jobq__txn_encoded copies its contents, and jobq__txn_sealed also adds a checksum.
- */
+/* SPDX-License-Identifier: MIT */
 #include "orchestration/flows/failure.h"
 
 #include <string.h>
@@ -19,8 +11,6 @@
 /* The error must fit into the field in which the API returns it. */
 enum { ERROR_SIZE = sizeof(((jobq_flow_status *)NULL)->failed_error) };
 
-/* Returns the job's last error as "Class: message", cut to ERROR_SIZE. Without an error, it returns
- * the reason why the job is dead, such as "cancelled", or a NULL slice if the job is not dead. */
 jobq_slice jobq__failure_text(jobq__txn *txn, const jobq_record *job)
 {
     jobq__buf *full_text = jobq__txn_encoder(txn);
@@ -41,11 +31,8 @@ jobq_slice jobq__failure_text(jobq__txn *txn, const jobq_record *job)
     return jobq__txn_copy(txn, jobq__slice(text, n));
 }
 
-/* Returns the failure for an event which says that a job of the flow has died or was deleted. For a
- * dead job, this reads the name and error from the store. */
 jobq__flow_failure jobq__failure_capture(jobq__txn *txn, const jobq__flow_event *event)
 {
-    /* The key is the job's label within its flow, such as "resize", or by default its index. */
     const jobq_slice key =
         event->key.p ? event->key : jobq__member_default_label(txn, event->index);
     jobq__flow_failure failure = {
@@ -81,8 +68,7 @@ static void add_pair(jobq__pair *pairs, size_t *count, const char *key, jobq_sli
         pairs[(*count)++] = (jobq__pair){jobq__slice_text(key), value};
 }
 
-/* Returns a copy of a job's header with the failure added to its context, the key-value pairs that
- * the handler can read. A header that cannot be decoded is returned unchanged. */
+/* A header that cannot be decoded is returned unchanged. */
 static jobq_slice header_with_failure(jobq__txn *txn, jobq_slice encoded_header,
                                       const jobq__flow_failure *failure)
 {
@@ -112,7 +98,6 @@ static jobq_slice header_with_failure(jobq__txn *txn, jobq_slice encoded_header,
     return jobq__txn_encoded(txn);
 }
 
-/* Encodes `push`, the job that runs the flow's `catch` callback, with the failure attached. */
 jobq_slice jobq__failure_attach(jobq__txn *txn, const jobq__flow_failure *failure, jobq_push push)
 {
     push.header = header_with_failure(txn, push.header, failure);

@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Records why a flow (a chain, batch or graph of jobs) has failed, and passes that to its `catch`
- * callback. The flow keeps a copy of the first error, because the dead job may be deleted.
- *
- * `txn` is a transaction on the flow's stored data. Returned strings are valid until it is freed.
+ * Records why a flow has failed, and passes that to its `catch` callback. The flow keeps a copy of
+ * the first error, because the dead job may be deleted.
  */
 #ifndef JOBQ_ORCHESTRATION_FLOWS_FAILURE_H
 #define JOBQ_ORCHESTRATION_FLOWS_FAILURE_H
@@ -22,7 +20,7 @@ jobq__flow_failure jobq__failure_capture(jobq__txn *txn, const jobq__flow_event 
 
 /* Prepares the job that runs the flow's `catch` callback. `push` describes that job. Returns it
  * encoded, with failed_job_id, failed_key, failed_name and failed_error added to its context
- * (key-value pairs that the handler can read). Keys that it already has keep their values. */
+ * . Keys that it already has keep their values. */
 jobq_slice jobq__failure_attach(jobq__txn *txn, const jobq__flow_failure *failure, jobq_push push);
 
 #endif

@@ -1,14 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Builds a chain or dependency graph of jobs ("members") in memory while a producer creates it.
- *
- * 1. jobq__graph_add collects the members. Each names those that it runs `after` by their keys.
- * 2. jobq__graph_link resolves the keys to indexes, and visits the members in topological order
- *    (Kahn's algorithm) to reject cycles. On the way, each member inherits the tags (search
- *    labels such as "user:42") that all of its dependencies have.
- * 3. jobq__graph_store_member writes a member's "node": its job and its dependents. It also writes
- *    the "outline", the list of members for display (format.h).
- */
+/* SPDX-License-Identifier: MIT */
 #include "orchestration/flows/graph.h"
 
 #include <stdlib.h>
@@ -170,7 +160,6 @@ static int fill_dependencies(jobq__graph *graph)
     return graph->count > 0 && graph->members[0].key ? resolve_keys(graph) : 0;
 }
 
-/* Sets each member's `dependents`, the reverse edges: counts them, allocates, and fills them in. */
 static int fill_dependents(jobq__graph *graph)
 {
     jobq__graph_member *members = graph->members;
@@ -265,11 +254,9 @@ static jobq_slice common_tags(const jobq__graph *graph, const jobq__graph_member
     return jobq__slice(buffer, length);
 }
 
-/* Adds the common tags of the member's dependencies to its own. */
 static int inherit_tags(jobq__graph *graph, jobq__graph_member *member)
 {
     char common_buffer[JOBQ__TAG_LIST_SIZE], combined_buffer[JOBQ__TAG_LIST_SIZE];
-    /* A member that has the tag "user:1" does not inherit "user:2", which is of the same kind. */
     jobq__inherited_tags inherited = {.own_kind_wins = true};
     jobq_slice combined;
 
@@ -281,8 +268,8 @@ static int inherit_tags(jobq__graph *graph, jobq__graph_member *member)
     return combined.n > member->tags.n ? replace_tags(graph, member, combined) : 0;
 }
 
-/* Visits each member after its dependencies, and passes their tags on. If a member is never
- * reached, the graph has a cycle. */
+/* Visits each member after its dependencies (Kahn's algorithm), and passes their tags on. If a
+ * member is never reached, the graph has a cycle. */
 static int inherit_tags_and_reject_cycles(jobq__graph *graph)
 {
     size_t *unmet = allocate_array(graph, graph->count, sizeof(*unmet));
@@ -347,11 +334,10 @@ static void store_outline_page(jobq__graph *graph, size_t first, jobq__txn *txn,
         entry.dependencies = jobq__slice(dependencies->p, dependencies->n);
         jobq__outline_encode(page, &entry);
     }
-    jobq__txn_put(txn, key, jobq__txn_sealed(txn)); /* `page` with a checksum */
+    jobq__txn_put(txn, key, jobq__txn_sealed(txn));
 }
 
-/* Encodes the member's dependents into graph->scratch. Each comes with the size of its own node, so
- * that the transaction that later starts them can limit how much it reads. */
+/* Encodes the member's dependents into graph->scratch. */
 static jobq_slice encode_dependents(jobq__graph *graph, const jobq__graph_member *member,
                                     jobq__txn *txn)
 {
@@ -370,7 +356,6 @@ static jobq_slice encode_dependents(jobq__graph *graph, const jobq__graph_member
     return jobq__slice(graph->scratch.p, graph->scratch.n);
 }
 
-/* Returns the size of the member's node. Errors are recorded in `txn`. */
 size_t jobq__graph_store_member(jobq__graph *graph, size_t i, jobq__txn *txn, jobq_slice flow)
 {
     const jobq__graph_member *member = &graph->members[i];
@@ -385,7 +370,7 @@ size_t jobq__graph_store_member(jobq__graph *graph, size_t i, jobq__txn *txn, jo
     if (node.dependents.n + node.push.n > 0)
         jobq__node_put(txn, flow, (int64_t)i, node);
 
-    /* Store how many dependencies the member waits for. Readers assume 1 if this is missing. */
+    /* Readers assume 1 if the count is missing. */
     if (member->dependency_count > 1)
         jobq__member_unmet_put(txn, flow, (int64_t)i, (int64_t)member->dependency_count);
     return node.dependents.n + node.push.n;

@@ -1,14 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Holds the jobs ("members") of a chain or dependency graph in memory while it is being created, so
- * that their dependencies can be validated before anything is stored.
- *
- * For a graph in which "publish" runs after "resize" and "scan", api/flows/create.c does this:
- *
- * 1. It calls jobq__graph_add for each of the three jobs.
- * 2. It calls jobq__graph_link, which makes "publish" a dependent of the other two.
- * 3. It calls jobq__graph_store_member for each job.
- * 4. It pushes "resize" and "scan", which wait for nothing.
+ * Holds the members of a chain or graph in memory while it is being created, so that their
+ * dependencies can be validated before anything is stored. The caller adds all members, links them,
+ * stores each, and then pushes those that wait for nothing.
  */
 #ifndef JOBQ_ORCHESTRATION_FLOWS_GRAPH_H
 #define JOBQ_ORCHESTRATION_FLOWS_GRAPH_H
@@ -20,7 +14,7 @@ typedef struct {
     const char **after; /* the keys of its dependencies */
     size_t after_count;
     jobq_slice push; /* the encoded job */
-    jobq_slice tags; /* a copy of the job's tags, its search labels such as "user:42" */
+    jobq_slice tags;
 
     /* Set by jobq__graph_link: the members that this one waits for, and those that wait for it.
      * Both are indexes into jobq__graph.members, without duplicates. */
@@ -53,12 +47,10 @@ int jobq__graph_add(jobq__graph *graph, const jobq_push *push, jobq_slice tags, 
  * JOBQ_ENOMEM, or JOBQ_EINVAL for a duplicate key, an unknown key or a cycle. */
 int jobq__graph_link(jobq__graph *graph);
 
-/* Writes the i-th member to the transaction, under the chain's or graph's id `flow`. The record
- * lists the member's dependents. If the member has dependencies, it also holds the job until that
- * can be pushed. Together, the calls also write the list of members that operators see.
+/* Writes the node of the i-th member. Together, the calls also write the outline.
  *
- * Returns the record's size in bytes, by which the caller splits a large graph into several
- * commits. Errors are recorded in `txn`. */
+ * Returns the node's size in bytes, by which the caller splits a large graph into several
+ * commits. */
 size_t jobq__graph_store_member(jobq__graph *graph, size_t i, jobq__txn *txn, jobq_slice flow);
 
 #endif

@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Updates a flow (a chain, batch or graph of jobs, its "members") when something has happened to
- * one of its jobs. The entry point, jobq__flow_apply_job_event, is at the end.
- *
- * The flow has counters (flow->summary) and stores a result for each member that has ended:
+ * The events of a member change the summary's counters and the member's result:
  *
  *     event          the job                      counters               result
  *     DONE           has succeeded                done + 1               its return value
@@ -13,17 +10,7 @@
  *     DEAD_DELETED   was dead, and is deleted     dead - 1               unchanged
  *
  * `dead` thus counts the failed jobs that can still be retried. A member counts as `skipped`
- * instead if it did not run because the flow is "stopped" (cancelled or abandoned).
- *
- * A flow can have a `parent`. Suppose that the job Order starts the child jobs Pack and Bill as a
- * batch, and waits for them:
- *
- * - When both have ended, Order gets their results and errors (is_reported).
- * - If Order stops waiting before that, they are cancelled (is_withdrawn).
- * - If Order is retried, so are its dead children, except those that were cancelled on purpose.
- *
- * `updater` holds the transaction and its follow-up tasks. Functions return no errors, because the
- * transaction keeps the first one.
+ * instead if it did not run because the flow is stopped.
  */
 #include "orchestration/flows/job_events.h"
 
@@ -62,7 +49,6 @@ static void store_result(jobq__txn *txn, jobq__flow_summary *summary, const jobq
     if (result.n == 0) {
         result = jobq__slice_text(JOBQ__RESULT_UNKNOWN);
     } else if (summary->parent.p) {
-        /* The results for a parent have a total size limit. Beyond it, an error is stored. */
         result = jobq__child_result_limit(txn, summary, result);
     } else if (can_omit_result(txn, summary, event->index, result)) {
         return;
@@ -70,8 +56,7 @@ static void store_result(jobq__txn *txn, jobq__flow_summary *summary, const jobq
     jobq__member_result_put(txn, result_key(txn, event), result);
 }
 
-/* Counts a member as done, stores its result, and adds a task to start the members that waited for
- * it. Nothing waits for the members of a batch, or for those that were added to a running flow. */
+/* Nothing waits for the members of a batch, or for those that were added to a running flow. */
 static void complete_member(jobq__flow_updater *updater, jobq__loaded_flow *flow,
                             const jobq__flow_event *event)
 {
@@ -88,7 +73,6 @@ static void complete_member(jobq__flow_updater *updater, jobq__loaded_flow *flow
 
 /* ---- members that fail ----------------------------------------------------------------------- */
 
-/* Callbacks run as jobs too, and have the highest indexes. */
 static bool is_callback(const jobq__flow_event *event)
 {
     return event->index >= JOBQ__FIRST_CALLBACK_INDEX;
@@ -131,11 +115,11 @@ static void fail_member(jobq__flow_updater *updater, jobq__loaded_flow *flow,
         report_failure(updater, flow, event);
 }
 
-/* If Pack is retried on its own, Order may no longer wait for it. This sets a timer that checks the
- * parent, and cancels an unwanted child.
+/* If a child job is retried on its own, its parent may no longer wait for it. This sets a timer
+ * that checks the parent, and cancels an unwanted child.
  *
- * If Order was told of Pack's failure, it has probably failed too. The check is then delayed, to
- * give the operator time to retry Order as well. */
+ * A parent that was told of the failure has probably failed too. The check is then delayed, to give
+ * the operator time to retry it as well. */
 static void schedule_parent_check(jobq__txn *txn, const jobq__loaded_flow *flow)
 {
     if (flow->summary.is_reported)
@@ -156,8 +140,8 @@ static void revert_member_failure(jobq__flow_updater *updater, jobq__loaded_flow
     jobq__txn_delete(updater->txn, result_key(updater->txn, event));
 }
 
-/* Counts a dead job, and stores a key for it. The value "c" marks a job that was cancelled on
- * purpose, and not merely because its parent stopped waiting. */
+/* The value "c" marks a job that was cancelled on purpose, and not merely because its parent
+ * stopped waiting. */
 static void add_dead_job(jobq__txn *txn, jobq__loaded_flow *flow, const jobq__flow_event *event)
 {
     const bool is_cancelled = is_cancellation(event) && !flow->summary.is_withdrawn;

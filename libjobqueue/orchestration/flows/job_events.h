@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Updates a flow (a chain, batch or graph) when one of its jobs is done or dead, or was retried
- * or deleted. advance.c calls this in the queue that stores the flow.
+ * Updates a flow when one of its jobs is done or dead, or was retried or deleted.
  */
 #ifndef JOBQ_ORCHESTRATION_FLOWS_JOB_EVENTS_H
 #define JOBQ_ORCHESTRATION_FLOWS_JOB_EVENTS_H

@@ -1,19 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Turns the entries of a queue's journal, its event log, into a list of events for advance.c, which
- * applies them to flows. A flow is a chain, batch or graph of jobs, its "members".
- *
- * A flow's state is stored in the queue of its first member. A transaction changes only one queue,
- * so queues forward events to each other in messages. Take the chain Prepare, Export, Send, whose
+ * Queues forward events to each other in messages. Take the chain Prepare, Export, Send, whose
  * first job runs in "default" and the others in "mail":
  *
- *     journal of   entry                    event       event->to   advance.c then
+ *     journal of   entry                    event       event->to   the round then
  *     mail         the job Export is done   DONE        default     forwards the event
  *     default      a message from mail      DONE        default     updates the chain, sends PUSH
  *     mail         a message from default   PUSH Send   mail        pushes Send
  *
  * An entry about a job is one event, whereas a message can have many. Clients send messages too,
- * for example to cancel a flow. One transaction, called a "round", handles many entries.
+ * for example to cancel a flow.
  */
 #include "orchestration/flows/journal.h"
 
@@ -23,15 +19,12 @@
 /* The most that one round takes from the journal. */
 enum { MAX_EVENTS = 500, MAX_ENTRY_BYTES = 2 << 20 };
 
-/* Returns how many of the entries fit into one round, and sets *is_full_out if they exceed its
- * limits. */
 size_t jobq__flows_limit_entries(const jobq_journal_entry *entries, size_t count, bool *is_full_out)
 {
     size_t events = 0, bytes = 0;
 
     for (size_t i = 0; i < count; i++) {
-        /* An id without an event marks a message about one job, from an application's
-         * transaction. */
+        /* An id without an event marks a deferred operation. */
         const bool is_about_one_job = entries[i].event != JOBQ_JOB_EVENT_NONE || entries[i].id.p;
 
         events += is_about_one_job ? 1 : jobq__message_event_count(&entries[i]);
@@ -45,8 +38,7 @@ size_t jobq__flows_limit_entries(const jobq_journal_entry *entries, size_t count
     return count;
 }
 
-/* Whether the event changes a flow that is stored in this queue. The types from PUSH on change no
- * flow: they act on the queue of a member, for example by pushing that member. */
+/* The types from PUSH on change no flow: they act on the queue of a member. */
 static bool changes_local_flow(const jobq__txn *txn, const jobq__flow_event *event)
 {
     return event->type < JOBQ__FLOW_EVENT_PUSH && jobq__slice_equal(event->to, txn->queue);
@@ -64,8 +56,8 @@ static jobq__loaded_flow *prefetch_flow(jobq__flow_updater *updater, const jobq_
 
     if (!flow)
         return NULL;
-    /* When Export is done, its "node" record says that Send comes next. One node is enough for a
-     * chain, and a batch has none. The kind of flow is not known yet, so prefetch just one. */
+    /* One node is enough for a chain, and a batch has none. The kind of flow is not known yet, so
+     * prefetch just one. */
     if (is_first_event_of_flow && event->type == JOBQ_JOB_EVENT_DONE)
         jobq__txn_prefetch(txn, jobq__member_node_key(txn, event->flow, event->index));
     jobq__flow_prefetch_job_event(txn, event);
@@ -88,11 +80,7 @@ static jobq__pending_flow_event **append_event(jobq__flow_updater *updater,
     return &pending->next;
 }
 
-/* Turns a journal entry into an event. Returns false if it is not about a member or callback.
- *
- * The job's header names its flow. The event's general-purpose fields carry the outcome: a done job
- * has its result in `data`. A dead job has the reason in `count`, and in `data` the queue where its
- * error can be looked up. */
+/* Returns false if the entry is not about a member or callback. */
 static bool read_job_event(jobq__txn *txn, const jobq_journal_entry *entry, jobq__flow_event *out)
 {
     jobq__header header = {0};
@@ -130,7 +118,6 @@ static jobq__pending_flow_event **append_message(jobq__flow_updater *updater,
     return end;
 }
 
-/* Returns the events in the order of the journal. */
 jobq__pending_flow_event *jobq__flows_collect_events(jobq__flow_updater *updater,
                                                      const jobq__round *round)
 {

@@ -1,14 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads the events of flows (chains, batches and graphs of jobs, their "members") from a queue's
- * journal, which is its event log. Two kinds of entries matter:
- *
- * - The store writes one when something happens to a member, such as "this job is done".
- * - A message from a client or another queue has any number of events, such as "cancel the
- *   flow".
- *
- * One transaction (`txn`), called a "round", handles many entries. It applies the events of the
- * flows that are stored in this queue, their "home", and forwards the others (advance.c).
+ * Reads the events of flows from a round's journal entries.
  */
 #ifndef JOBQ_ORCHESTRATION_FLOWS_JOURNAL_H
 #define JOBQ_ORCHESTRATION_FLOWS_JOURNAL_H

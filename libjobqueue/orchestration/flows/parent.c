@@ -1,21 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Wakes a job when the child jobs that it waits for have ended. See also doc/internals/steps.md.
- *
- * A job, the "parent", can start child jobs and wait for them. That is one "call", and the
- * children form a batch, which identifiers call a `flow`. The batch's state and counters
- * (`summary`) are stored in the parent's queue (`home`), and `txn` is a transaction on that
- * queue.
- *
- * Parent and batch communicate through the parent's attachments, the key-value pairs that are
- * stored with a job:
- *
- * 1. The parent writes a "marker", which says that it waits for this batch, and is suspended.
- * 2. When all children have ended, jobq__parent_report replaces the marker by the "report",
- *    which lists their results and errors (child_outcomes.h). That write wakes the parent.
- *
- * If the parent ends or deletes the marker first, the children are cancelled (withdraw.h).
- */
+/* SPDX-License-Identifier: MIT */
 #include "orchestration/flows/parent.h"
 
 #include "util/error.h"
@@ -23,8 +6,6 @@
 
 enum { REPORT_RETRY_MS = 1000 };
 
-/* Returns the attachment key of a batch's marker or report, depending on `key_type`. Retrying
- * the parent increments `generation`, so that a late report from before the retry is ignored. */
 jobq_slice jobq__call_key_make(jobq__step_key *out, char key_type, jobq_slice flow,
                                int64_t generation)
 {
@@ -76,7 +57,6 @@ static int has_marker(jobq__store *store, jobq_slice home, const jobq__flow_summ
     return rc < 0 ? rc : probe.result == JOBQ_EEXISTS;
 }
 
-/* Returns 1 if the parent is alive and still has the marker, 0 if not, or an error code. */
 int jobq__parent_is_waiting(jobq__store *store, jobq_slice home, const jobq__flow_summary *summary)
 {
     jobq_batch found = {0};
@@ -138,8 +118,6 @@ static void retry_report_later(jobq__flow_updater *updater, const jobq__task *ta
     jobq__task_defer(updater, task, updater->txn->now_ms + delay_ms);
 }
 
-/* Reports a finished batch to its parent, or sets a timer to retry after an error. Returns false if
- * the transaction has used up its time, so that the caller must try again. */
 bool jobq__parent_report(jobq__flow_updater *updater, const jobq__task *task)
 {
     jobq__flow_summary *summary = &task->flow->summary;

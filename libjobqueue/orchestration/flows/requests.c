@@ -1,25 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Applies clients' requests to a flow: a chain, batch or graph of jobs, its "members". A request
- * arrives as a jobq__flow_event in the queue that stores the flow's state.
- *
- * The producer stores a large flow in chunks, and members run while it does so. The flow cannot
- * finish until the last chunk has "sealed" it. For example, a batch's counters change like this:
+ * Members run while their producer is still storing chunks. A batch's counters change like this:
  *
  *     request                                      created   added   started
  *     CHUNK   the producer has stored 100 members      100       0       100
  *     ADD     a running member adds a job              100       1       101
  *     SEAL    the producer has stored the last 50      150       1       151
- *
- * The other requests "stop" the flow, so that it starts no more members:
- *
- *     ABANDON    the producer has given up before the last chunk
- *     CANCEL     the application or an operator cancels the flow
- *     WITHDRAW   a job (the "parent") started the flow to wait for it, and no longer waits
- *
- * `flow->summary` has the flow's state and counters. `updater` is the state of the current
- * transaction, and collects follow-up tasks (updater.h). Functions return no errors, because the
- * transaction (`txn`) keeps the first one.
  */
 #include "orchestration/flows/requests.h"
 
@@ -34,7 +20,7 @@ static void apply_chunk(jobq__flow_updater *updater, jobq__loaded_flow *flow,
     jobq_slice queues = event->data, queue;
 
     summary->created = members_so_far;
-    summary->started += newly_enqueued; /* a member counts as started once it is in a queue */
+    summary->started += newly_enqueued;
     summary->is_sealed |= event->type == JOBQ__FLOW_EVENT_SEAL;
     while (jobq__flow_next_queue(&queues, &queue))
         jobq__flow_note_queue(updater->txn, summary, queue);
@@ -48,9 +34,7 @@ static void apply_chunk(jobq__flow_updater *updater, jobq__loaded_flow *flow,
         jobq__flow_stop(updater, flow, JOBQ_FLOW_CANCELLED);
 }
 
-/* Gives an added job its id, and sends it to its queue as a PUSH event, because this transaction
- * can change only one queue. Added members have their own range of indexes, as the producer may
- * still be numbering its members. */
+/* Gives an added job its id, and sends it to its queue. */
 static void add_member(jobq__flow_updater *updater, jobq__loaded_flow *flow,
                        const jobq__flow_event *event)
 {
@@ -81,7 +65,6 @@ static void add_member(jobq__flow_updater *updater, jobq__loaded_flow *flow,
                                                   .data = jobq__txn_encoded(updater->txn)});
 }
 
-/* A "hard" cancellation also interrupts the members that are running. */
 static void cancel_flow(jobq__flow_updater *updater, jobq__loaded_flow *flow, int64_t is_hard)
 {
     flow->summary.cancels_hard |= is_hard;
@@ -100,7 +83,6 @@ static void withdraw_flow(jobq__flow_updater *updater, jobq__loaded_flow *flow, 
     jobq__flow_withdraw(updater, flow);
 }
 
-/* An event's `index`, `count` and `data` are arguments whose meaning depends on its type. */
 void jobq__flow_apply_request(jobq__flow_updater *updater, jobq__loaded_flow *flow,
                               const jobq__flow_event *event)
 {

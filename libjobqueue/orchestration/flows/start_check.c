@@ -1,17 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Keeps the jobs ("members") of a cancelled chain, batch or graph from starting. Removing them from
- * their queues takes time (cancel_members.c), so a worker may still fetch some.
- *
- * After each fetch, jobq__members_check_flows reads each member's flow (its chain, batch or graph)
- * and notes a verdict in record->flow_check. jobq__member_may_start later acts on the verdict:
- *
- *   PASSED      the flow is running or no longer exists        the job runs
- *   STOPPED     the flow is cancelled or abandoned             the job ends without running
- *   UNWANTED    a child job whose parent has stopped waiting   the job is postponed
- *   FAILED      the check met an error                         the job is postponed
- *   UNREADABLE  the flow's record ("summary") is damaged       the job is postponed for longer
- */
+/* SPDX-License-Identifier: MIT */
 #include "orchestration/flows/start_check.h"
 
 #include "orchestration/flows/parent.h"
@@ -26,7 +13,7 @@ typedef struct fetched_member {
     struct fetched_member *next;
     jobq_record *record;
     jobq_slice flow; /* its id */
-    jobq_slice home; /* the queue with which the flow is stored */
+    jobq_slice home;
 } fetched_member;
 
 static bool prevents_start(uint8_t flow_check)
@@ -34,8 +21,7 @@ static bool prevents_start(uint8_t flow_check)
     return flow_check != NO_VERDICT && flow_check != JOBQ__FLOW_CHECK_PASSED;
 }
 
-/* A job's id encodes its index in the flow. Callbacks such as `finally` are numbered after the
- * members, and are not checked because they also run for a cancelled flow. */
+/* Callbacks are not checked, because they also run for a stopped flow. */
 static bool is_member(jobq_slice flow, jobq_slice job_id)
 {
     const int64_t index = jobq__member_index(flow, job_id);
@@ -43,8 +29,8 @@ static bool is_member(jobq_slice flow, jobq_slice job_id)
     return index >= 0 && index < JOBQ__FIRST_CALLBACK_INDEX;
 }
 
-/* Every member has the flag `journaled` (the store logs its end), so other jobs' headers need no
- * decoding. A verdict of STOPPED from an earlier check is final. */
+/* Every member is journaled, so other jobs' headers need no decoding. A verdict of STOPPED from an
+ * earlier check is final. */
 static bool needs_check(const jobq_record *record)
 {
     return record->journaled && record->flow_check != JOBQ__FLOW_CHECK_STOPPED;
@@ -76,14 +62,12 @@ static int collect_member(jobq_batch *fetched, jobq_record *record, fetched_memb
     return 0;
 }
 
-/* Returns the verdict for a flow of child jobs, which run only while the job that started them
- * waits for them. If that parent has failed, for example, this cancels ("withdraws") the flow. The
- * verdict is then UNWANTED rather than STOPPED, because retrying the parent reopens the flow. */
+/* Withdraws a flow whose parent no longer waits. The verdict is then UNWANTED rather than STOPPED,
+ * because retrying the parent reopens the flow. */
 static uint8_t check_parent_or_cancel_flow(jobq__txn *txn, const jobq__flow_summary *summary)
 {
     int is_waiting, rc;
 
-    /* `is_reported` means that the parent already has the outcomes of its children. */
     if (summary->is_reported || jobq__flow_is_stopped(summary))
         return JOBQ__FLOW_CHECK_UNWANTED;
     is_waiting = jobq__parent_is_waiting(txn->store, txn->queue, summary);
@@ -138,8 +122,7 @@ static fetched_member *take_members_of_home(fetched_member **list, jobq_slice ho
     return taken;
 }
 
-/* Sets the verdicts of members that share a home queue, whose flows one store call can read.
- * Returns 0 or an error code. */
+/* Sets the verdicts of members that share a home queue, whose flows one store call can read. */
 static int check_members(jobq__store *store, jobq_slice home, const fetched_member *members)
 {
     const fetched_member *previous = NULL;
@@ -165,8 +148,7 @@ static int check_members(jobq__store *store, jobq_slice home, const fetched_memb
     return rc;
 }
 
-/* Changes the verdict to PASSED for two kinds of job that must not be held back. Returns 0 or an
- * error code. */
+/* Changes the verdict to PASSED for two kinds of job that must not be held back. */
 static int apply_exemptions(jobq__store *store, jobq_record *record)
 {
     int is_being_undone;
@@ -174,7 +156,7 @@ static int apply_exemptions(jobq__store *store, jobq_record *record)
     if (!prevents_start(record->flow_check))
         return 0;
 
-    /* A job that is reversing its earlier work, such as refunding a charge, must get to finish. */
+    /* A job that is being undone must get to finish. */
     is_being_undone = jobq__job_is_being_undone(store, record);
     if (is_being_undone < 0) {
         record->flow_check = JOBQ__FLOW_CHECK_FAILED;
@@ -213,8 +195,7 @@ int jobq__members_check_flows(jobq__store *store, jobq_batch *fetched)
     return result;
 }
 
-/* If the job may not start, `out` gets the `outcome` to report and the `disposition`, which is what
- * the store does with the job. `decided` keeps the retry policy from choosing another one. */
+/* `decided` keeps the retry policy from choosing another disposition. */
 bool jobq__member_may_start(uint8_t flow_check, const jobq__policy *policy,
                             const jobq_counters *counters, jobq__start_rejection *out)
 {

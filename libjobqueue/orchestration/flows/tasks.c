@@ -1,25 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Runs the follow-up work of flows, which are chains, batches and graphs of jobs, their "members".
- * A "task" is one piece of that work: pushing the members that waited for a finished one, pushing a
- * callback such as `catch`, or deleting an expired flow. updater.h lists all types.
- *
- * A member that waits is in no queue yet. Its job is in a stored record, its "node". Take a graph
- * in which B waits for A, and C waits for both:
- *
- *     index  job in the node       dependents  unmet dependencies
- *     0      none; A is running    1, 2
- *     1      B                     2           1
- *     2      C                                 2
- *
- * When A is done, advance.c adds a NOTIFY task for index 0. The task lowers B's count to 0 and C's
- * to 1, pushes B, and deletes A's node. Callbacks wait in nodes too. The state and counters of the
- * whole flow are in another record, its "summary" (format.h).
- *
- * Tasks run in a "round", one transaction of a queue's background work, whose state is `updater`. A
- * round has a limited size, but A could have thousands of dependents. An unfinished task is
- * therefore saved as the `subject` of a stored timer, from which the next round resumes it.
- */
+/* SPDX-License-Identifier: MIT */
 #include "orchestration/flows/tasks.h"
 
 #include "orchestration/flows/cancel_members.h"
@@ -42,7 +21,6 @@ static bool is_callback_index(int64_t index)
            index < JOBQ__FIRST_CALLBACK_INDEX + JOBQ_FLOW_CALLBACKS;
 }
 
-/* Adds the task that an earlier round has saved in a timer. A malformed task is ignored. */
 void jobq__task_resume(jobq__flow_updater *updater, jobq_slice subject)
 {
     jobq__decoder in = jobq__decoder_of(subject);
@@ -57,7 +35,6 @@ void jobq__task_resume(jobq__flow_updater *updater, jobq_slice subject)
         jobq__task_add(updater, task);
 }
 
-/* Returns the id of the flow that the timer would delete, or an absent slice. */
 jobq_slice jobq__flow_deleted_by(const jobq__timer *timer)
 {
     jobq__decoder in = jobq__decoder_of(timer->subject);
@@ -100,7 +77,6 @@ static bool enqueue_node(jobq__flow_updater *updater, jobq__loaded_flow *flow, i
         return false;
     if (index == JOBQ__FIRST_CALLBACK_INDEX + JOBQ_FLOW_CATCH) /* `catch` is told what failed */
         node.push = jobq__failure_attach(updater->txn, &flow->summary.failure, push);
-    /* A round can change only its own queue, so the push is an event that can be forwarded. */
     jobq__updater_route_event(
         updater,
         &(jobq__flow_event){.type = JOBQ__FLOW_EVENT_PUSH, .to = push.queue, .data = node.push});
@@ -183,7 +159,7 @@ static bool notify_dependents(jobq__flow_updater *updater, jobq__task *task)
         jobq__flow_report_damaged_node(updater, flow, task->index);
     else
         jobq__node_put(updater->txn, flow->id, task->index, (jobq__node){0}); /* deletes it */
-    flow->summary.notifying--; /* the number of unfinished NOTIFY tasks */
+    flow->summary.notifying--;
     return true;
 }
 
@@ -200,7 +176,7 @@ static bool enqueue_callback(jobq__flow_updater *updater, const jobq__task *task
 /* ---- abandoning and deleting ----------------------------------------------------------------- */
 
 /* Stops a partly stored flow if its producer has stored nothing for too long, and otherwise checks
- * again later. A large flow is stored in chunks, and the last one "seals" it. */
+ * again later. */
 static void abandon_if_stalled(jobq__flow_updater *updater, const jobq__task *task)
 {
     const int64_t deadline_ms = task->flow->summary.last_chunk_at_ms + JOBQ__ABANDON_AFTER_MS;
@@ -229,11 +205,11 @@ static bool delete_flow(jobq__flow_updater *updater, jobq__loaded_flow *flow)
         return true;
     }
 
-    if (flow->exists) /* frees the id that the application chose for the flow, if any */
+    if (flow->exists)
         jobq__flow_alias_release(txn, &flow->summary);
     flow->exists = false;
     jobq__txn_delete(txn, jobq__flow_summary_key(txn, flow->id));
-    jobq__txn_delete(txn, jobq__flow_damage_key(txn, flow->id)); /* a note for `jobqueue doctor` */
+    jobq__txn_delete(txn, jobq__flow_damage_key(txn, flow->id));
     if (updater->read_bytes >= MAX_READ_BYTES || !jobq__updater_has_time(updater))
         return false;
 
@@ -271,15 +247,15 @@ static bool run_task(jobq__flow_updater *updater, jobq__task *task)
         return notify_dependents(updater, task);
     case JOBQ__TASK_CALLBACK:
         return enqueue_callback(updater, task);
-    case JOBQ__TASK_STOP: /* the flow was cancelled or abandoned */
+    case JOBQ__TASK_STOP:
         jobq__cancel_members_start(updater, &task->flow->summary);
         return true;
     case JOBQ__TASK_ABANDON:
         abandon_if_stalled(updater, task);
         return true;
-    case JOBQ__TASK_REPORT: /* gives the outcomes of child jobs to the job that waits for them */
+    case JOBQ__TASK_REPORT:
         return jobq__parent_report(updater, task);
-    case JOBQ__TASK_WATCH: /* cancels child jobs whose parent no longer waits */
+    case JOBQ__TASK_WATCH:
         return jobq__parent_watch(updater, task->flow);
     case JOBQ__TASK_EXPIRE:
         return delete_flow(updater, task->flow);
@@ -298,8 +274,8 @@ void jobq__tasks_run(jobq__flow_updater *updater)
 
         updater->tasks = NULL;
         updater->tasks_end = &updater->tasks;
-        /* A prefetch only notes a key, and the next read gets all noted keys together. These loops
-         * thus read the nodes in two round trips: the finished members, then their dependents. */
+        /* These loops read the nodes in two round trips: the finished members, then their
+         * dependents. */
         for (const jobq__task *task = first; task; task = task->next)
             if (task->type == JOBQ__TASK_NOTIFY)
                 jobq__txn_prefetch(txn, jobq__member_node_key(txn, task->flow->id, task->index));

@@ -1,33 +1,14 @@
-/* SPDX-License-Identifier: MIT
- *
- * Helpers with which advance.c and tasks.c update flows. A flow is a chain, batch or graph, and its
- * jobs are its members.
- *
- * Workers update the flows of a queue in transactions called "rounds". The `updater` holds one
- * round's flows and tasks. When Resize ends in the chain Resize -> Upload, a round does this:
- *
- * 1. It loads the chain's "summary", the record with its state and counters.
- * 2. It counts the event "Resize is done" in the summary, and adds a "task", a piece of follow-up
- *    work: start the members that waited for Resize.
- * 3. It runs the task, which routes the event "push Upload" to Upload's queue. A task that does not
- *    fit into this round is saved in a stored timer, from which a later round continues it.
- * 4. It stores the summary and commits.
- *
- * The functions return no error codes, because the transaction (`txn`) keeps the first error.
- */
+/* SPDX-License-Identifier: MIT */
 #include "orchestration/flows/updater.h"
 
 #include "util/clock.h"
 #include "util/str.h"
 
-/* Some tasks need store calls outside the transaction, such as one to cancel each member. A round
- * may spend only this long on them, because the worker fetches no jobs meanwhile. */
+/* The budget of jobq__updater_has_time. */
 enum { SLOW_WORK_MS = 50 };
 
 /* ---- the round's flows, events and time limit ------------------------------------------------ */
 
-/* Returns the round's entry for a flow, or NULL for an invalid id or after an error. The first call
- * adds an empty entry and requests the flow's records, so that all flows are read together. */
 jobq__loaded_flow *jobq__updater_get_flow(jobq__flow_updater *updater, jobq_slice id)
 {
     jobq__loaded_flow *flow = updater->flows;
@@ -43,7 +24,6 @@ jobq__loaded_flow *jobq__updater_get_flow(jobq__flow_updater *updater, jobq_slic
     *flow = (jobq__loaded_flow){.next = updater->flows, .id = id};
     updater->flows = flow;
     jobq__txn_prefetch(updater->txn, jobq__flow_summary_key(updater->txn, id));
-    /* This key lists the flow for `jobqueue doctor` until it has finished. */
     jobq__txn_prefetch(updater->txn, jobq__flow_unfinished_key(updater->txn, id));
     return flow;
 }
@@ -67,12 +47,6 @@ static void push_encoded_job(jobq__txn *txn, jobq_slice encoded)
         jobq__txn_push(txn, &push);
 }
 
-/* Delivers an event to the queue event->to. For example, a chain's job has ended in the queue
- * "video", and the next one must be pushed to "mail". A transaction covers only one queue, so that
- * event goes into the outbox, whose contents are sent after the commit.
- *
- * An event for this queue is executed here if it pushes or cancels jobs. advance.c applies the
- * other events, which change a summary. */
 void jobq__updater_route_event(jobq__flow_updater *updater, const jobq__flow_event *event)
 {
     jobq__txn *txn = updater->txn;
@@ -88,8 +62,6 @@ void jobq__updater_route_event(jobq__flow_updater *updater, const jobq__flow_eve
     }
 }
 
-/* Whether time remains for another store call outside the transaction. The round's first call of
- * this function starts the SLOW_WORK_MS. */
 bool jobq__updater_has_time(jobq__flow_updater *updater)
 {
     const int64_t now_ms = jobq__clock_mono_ms();
@@ -101,7 +73,6 @@ bool jobq__updater_has_time(jobq__flow_updater *updater)
 
 /* ---- adding tasks ---------------------------------------------------------------------------- */
 
-/* Appends a task to the list that this round runs after its events. */
 void jobq__task_add(jobq__flow_updater *updater, jobq__task task)
 {
     jobq__task *copy = jobq__txn_alloc(updater->txn, sizeof(*copy));
@@ -113,7 +84,6 @@ void jobq__task_add(jobq__flow_updater *updater, jobq__task task)
     updater->tasks_end = &copy->next;
 }
 
-/* Saves a task in a stored timer, so that a later round runs it at `at_ms`. */
 void jobq__task_defer(jobq__flow_updater *updater, const jobq__task *task, int64_t at_ms)
 {
     jobq__buf *payload = jobq__txn_encoder(updater->txn);
@@ -126,7 +96,6 @@ void jobq__task_defer(jobq__flow_updater *updater, const jobq__task *task, int64
                     (jobq__timer){at_ms, JOBQ__OWNER_FLOWS, jobq__txn_encoded(updater->txn)});
 }
 
-/* Adds the task that pushes a callback such as `then` or `catch`, at most once per flow. */
 void jobq__flow_trigger_callback(jobq__flow_updater *updater, jobq__loaded_flow *flow,
                                  jobq_flow_callback_kind which)
 {
@@ -138,7 +107,6 @@ void jobq__flow_trigger_callback(jobq__flow_updater *updater, jobq__loaded_flow 
         return;
     summary->triggered_callbacks |= 1 << which;
     summary->open_callbacks++;
-    /* Callbacks are stored like members, under indexes above those of all members. */
     jobq__task_add(updater, (jobq__task){.type = JOBQ__TASK_CALLBACK,
                                          .flow = flow,
                                          .index = JOBQ__FIRST_CALLBACK_INDEX + which});
@@ -146,14 +114,6 @@ void jobq__flow_trigger_callback(jobq__flow_updater *updater, jobq__loaded_flow 
 
 /* ---- ending a flow early --------------------------------------------------------------------- */
 
-/* A large flow is stored in chunks, and can finish only once it is "sealed": no more members will
- * be added. Besides being cancelled on request, it can end early in two ways:
- *
- * - Withdrawn: the job Order, the flow's "parent", has started Bill and Pack as its child jobs.
- *   Order then stops waiting for them, for example after a timeout.
- * - Abandoned: the producer has died or given up after storing 1000 of 5000 members. */
-
-/* Marks the flow as cancelled or abandoned, and adds the task that cancels its members. */
 void jobq__flow_stop(jobq__flow_updater *updater, jobq__loaded_flow *flow, jobq_flow_state state)
 {
     if (!jobq__flow_is_stopped(&flow->summary))
@@ -189,7 +149,6 @@ void jobq__flow_abandon(jobq__flow_updater *updater, jobq__loaded_flow *flow)
 
 /* ---- damaged records ------------------------------------------------------------------------- */
 
-/* Logs that a record cannot be decoded, and saves its description for `jobqueue doctor`. */
 void jobq__flow_report_damage(jobq__flow_updater *updater, const jobq__loaded_flow *flow,
                               const char *record)
 {
@@ -205,8 +164,6 @@ void jobq__flow_report_damage(jobq__flow_updater *updater, const jobq__loaded_fl
                  (const char *)flow->id.p, (int)txn->queue.n, (const char *)txn->queue.p, record);
 }
 
-/* Reports a damaged node, the record that holds a member's or callback's job until that job is
- * pushed. Such a member cannot run, so the flow's `catch` callback is triggered. */
 void jobq__flow_report_damaged_node(jobq__flow_updater *updater, jobq__loaded_flow *flow,
                                     int64_t index)
 {

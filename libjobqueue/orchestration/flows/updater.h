@@ -1,20 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * The working state for updating flows. A flow is a chain, batch or graph of jobs, its "members".
+ * The working state with which one round updates flows, and its tasks.
  *
- * Take a graph in which 5000 members depend on member A, and a `catch` callback runs on failure. At
- * first only A is in a queue. The rest is stored as records (format.h):
- *
- *     the "summary"  the flow's state and counters
- *     the "nodes"    each holds the job of a waiting member or a callback until it is pushed
- *
- * An updater changes these records during one "round", a transaction of a queue's background work
- * (coordinator/round.h). When A is done:
- *
- * 1. advance.c reads the event "A is done", loads the summary and updates its counters.
- * 2. Pushing 5000 jobs is too much for one transaction, so it adds a "task": NOTIFY, for A.
- * 3. tasks.c runs the task until the transaction is full. It then saves the task and its `position`
- *    in a stored timer, from which a later round continues.
+ * A task is follow-up work whose size has no bound. If 5000 members depend on A, the event "A is
+ * done" only updates the summary and adds a NOTIFY task. That runs until the transaction is full.
+ * It is then saved with its `position` in a timer, from which a later round continues.
  */
 #ifndef JOBQ_ORCHESTRATION_FLOWS_UPDATER_H
 #define JOBQ_ORCHESTRATION_FLOWS_UPDATER_H
@@ -41,7 +31,7 @@ typedef enum {
     JOBQ__TASK_ABANDON = 'a',  /* stop a partly stored flow if no more members arrive */
     JOBQ__TASK_EXPIRE = 'e',   /* delete the flow */
 
-    /* For a flow of child jobs, which a "parent" job has started and waits for: */
+    /* For a flow of child jobs: */
     JOBQ__TASK_REPORT = 'p', /* give the outcomes of the members to the parent */
     JOBQ__TASK_WATCH = 'P',  /* cancel the flow if its parent no longer waits */
 
@@ -67,7 +57,7 @@ typedef struct {
     size_t warning_size;
     bool has_backlog; /* the queue may have events that this round has not read */
 
-    jobq__loaded_flow *flows;       /* a linked list */
+    jobq__loaded_flow *flows;
     jobq__task *tasks, **tasks_end; /* a linked list, and the link at which to append */
 
     /* These bound the work of one round: */

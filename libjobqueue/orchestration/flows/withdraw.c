@@ -1,19 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Cancels child jobs for which no one waits any more. This is called "withdrawing" their batch.
- *
- * Suppose that the job Album, the "parent", starts a batch of three Resize jobs and waits for them.
- * In identifiers, both `call` and `flow` mean that batch. Two records connect them:
- *
- *     the summary   the batch's state, stored in Album's queue, the batch's `home`
- *     the marker    "waits for batch B, generation 0", stored with Album as an "attachment"
- *
- * The batch is withdrawn in one of two ways:
- *
- * 1. Code that cancels or deletes Album reads its markers, and sends a WITHDRAW event for each.
- *    If a retry of Album reopens B before the event arrives, B has generation 1, and ignores it.
- * 2. Album can also end in other ways, so a timer checks periodically whether it is alive and still
- *    has the marker. The check runs in an `updater`, a transaction on the home queue's flows.
+ * Code that cancels or deletes a parent reads its markers, and sends a WITHDRAW event for each. A
+ * parent can also end in other ways, so a timer checks periodically whether it is alive and still
+ * has the marker.
  */
 #include "orchestration/flows/withdraw.h"
 
@@ -22,8 +11,6 @@
 
 enum { MAX_WATCH_MS = 3600 * 1000 };
 
-/* `hard` also interrupts running children. All types of event share one struct, so the two
- * arguments travel in its general fields `index` and `count`. */
 int jobq__call_withdraw(jobq__store *store, jobq_slice home, jobq_slice flow, int64_t generation,
                         bool hard)
 {
@@ -36,8 +23,6 @@ int jobq__call_withdraw(jobq__store *store, jobq_slice home, jobq_slice flow, in
     return jobq__flow_send(store, &event);
 }
 
-/* Withdraws every batch for which a cancelled job waits, and returns whether there was one. Errors
- * are ignored, because the periodic check withdraws the batches later anyway. */
 bool jobq__withdraw_all_calls(jobq__store *store, const jobq__cancelled_job *job, jobq_slice id,
                               bool hard)
 {
@@ -62,7 +47,6 @@ bool jobq__withdraw_all_calls(jobq__store *store, const jobq__cancelled_job *job
     return has_withdrawn;
 }
 
-/* Sets a timer that runs jobq__parent_watch for the batch `id` in `ms` milliseconds. */
 void jobq__parent_watch_after(jobq__txn *txn, jobq_slice id, int64_t ms)
 {
     /* The timer is a deferred task. Storing one uses only these fields, so nothing is loaded. */
@@ -83,8 +67,6 @@ static void poll_child_queues(jobq__flow_updater *updater, jobq_slice queues)
         jobq__updater_route_event(updater, &poll);
 }
 
-/* Withdraws the batch if its parent no longer waits, and schedules the next check. Returns false if
- * the transaction has used up its time, so that the caller must try again. */
 bool jobq__parent_watch(jobq__flow_updater *updater, jobq__loaded_flow *flow)
 {
     jobq__txn *txn = updater->txn;

@@ -1,12 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * An alias is an id that the application has chosen for a flow (a chain, batch or graph), such
- * as "import-42". These functions store its mapping to the generated id.
- *
- * `flow` is a flow's id, and `txn` is a transaction on the key-value map that holds its records.
- * jobq__txn_sealed returns what was written to jobq__txn_encoder, with a checksum that
- * jobq__record_open verifies.
- */
+/* SPDX-License-Identifier: MIT */
 #include "orchestration/flows/format/alias.h"
 
 jobq__record_state jobq__flow_alias_get(jobq__txn *txn, jobq_slice alias, jobq_slice *flow_out)
@@ -25,7 +17,6 @@ void jobq__flow_alias_put(jobq__txn *txn, jobq_slice alias, jobq_slice flow)
     jobq__txn_put(txn, jobq__txn_key(txn, JOBQ__KEY_FLOW_ALIAS, alias), jobq__txn_sealed(txn));
 }
 
-/* Deletes the flow's alias, unless a later flow has taken it over. */
 void jobq__flow_alias_release(jobq__txn *txn, const jobq__flow_summary *summary)
 {
     jobq_slice owner;

@@ -1,9 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Encodes, decodes and sends the events that change a flow (a chain, batch or graph of jobs),
- * such as "job 3 is done". An event's `to` is the queue that must handle it. The meaning of the
- * other fields depends on its type (event.h).
- */
+/* SPDX-License-Identifier: MIT */
 #include "orchestration/flows/format/event.h"
 
 #include <jobqueue/sys/array.h>
@@ -21,7 +16,6 @@ void jobq__flow_event_encode(jobq__buf *out, const jobq__flow_event *event)
         jobq__encode_bytes(out, strings[i]);
 }
 
-/* The types form two ranges: what has happened to a job, and requests such as "cancel the flow". */
 static bool is_valid_event(const jobq__flow_event *event)
 {
     const bool is_job_event =
@@ -45,7 +39,6 @@ void jobq__flow_event_decode(jobq__decoder *in, jobq__flow_event *out)
     in->failed |= !is_valid_event(out);
 }
 
-/* Appends an event to the event log of the queue event->to, in a transaction of its own. */
 int jobq__flow_send(jobq__store *store, const jobq__flow_event *event)
 {
     jobq__event_list list = {.count = 1};

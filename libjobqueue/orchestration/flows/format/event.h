@@ -1,11 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * The events that change a flow (a chain, batch or graph of jobs, its "members").
- *
- * A flow's state is stored in one queue, its "home", but its members may run in several. A
- * transaction can change only one queue, so queues send each other events. When a member in
- * "mail" is done, an event tells the home queue, which may send a PUSH event with the next
- * member to "reports".
+ * The events that change a flow, and that its queues send each other. When a member in "mail" is
+ * done, an event tells the home queue, which may send a PUSH event with the next member to
+ * "reports".
  */
 #ifndef JOBQ_ORCHESTRATION_FLOWS_FORMAT_EVENT_H
 #define JOBQ_ORCHESTRATION_FLOWS_FORMAT_EVENT_H
@@ -33,8 +30,8 @@ typedef struct {
 enum {
     /* For the home queue. These must come before PUSH, because the code compares types. */
 
-    /* The producer has stored one part ("chunk") of a large flow. `index` is the number of members
-     * so far, `count` is how many the chunk has enqueued, and `data` lists the members' queues. */
+    /* The producer has stored a chunk. `index` is the number of members so far, `count` is how many
+     * the chunk has enqueued, and `data` lists the members' queues. */
     JOBQ__FLOW_EVENT_CHUNK = 16,
     /* Like CHUNK, for the last chunk. */
     JOBQ__FLOW_EVENT_SEAL,
@@ -60,7 +57,7 @@ enum {
 
 void jobq__flow_event_encode(jobq__buf *out, const jobq__flow_event *event);
 void jobq__flow_event_decode(jobq__decoder *in, jobq__flow_event *out);
-/* Appends one event to the event log of the queue `event->to`. Returns 0 or an error code. */
+/* Appends one event to the journal of the queue `event->to`, in a commit of its own. */
 int jobq__flow_send(jobq__store *store, const jobq__flow_event *event);
 
 #endif

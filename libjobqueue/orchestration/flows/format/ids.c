@@ -1,9 +1,5 @@
 /* SPDX-License-Identifier: MIT
  *
- * Generates the id of a flow (a chain, batch or graph of jobs, its "members"), and the job ids
- * of its members. The parameter `flow` is a flow's id, and `home` is the queue that stores the
- * flow.
- *
  * Ids are derived from each other, so that no lookup table is needed. A flow's id is a prefix
  * and a UUID, and a member's job id is a variation of that UUID:
  *
@@ -62,7 +58,6 @@ int64_t jobq__flow_id_time_ms(jobq_slice flow)
     return ms;
 }
 
-/* Whether `queue` may be the flow's home. Two queues can have the same tag. */
 bool jobq__flow_may_be_in(jobq_slice flow, jobq_slice queue)
 {
     return jobq__id_has_queue_tag(jobq__slice(jobq__flow_uuid(flow), JOBQ__TAGGED_ID_LENGTH),
@@ -78,7 +73,6 @@ void jobq__member_id(jobq_slice flow, int64_t index, jobq_slice queue,
              number_of(jobq__flow_uuid(flow)) + 1 + (uint32_t)index);
 }
 
-/* Recovers a member's index from its job id. Returns -1 if the ids do not belong together. */
 int64_t jobq__member_index(jobq_slice flow, jobq_slice job_id)
 {
     if (!jobq_id_is_flow(flow.p, flow.n) || job_id.n != JOBQ__TAGGED_ID_LENGTH ||
@@ -87,8 +81,6 @@ int64_t jobq__member_index(jobq_slice flow, jobq_slice job_id)
     return (uint32_t)(number_of(job_id.p) - number_of(jobq__flow_uuid(flow)) - 1);
 }
 
-/* Returns the label of a member that the application has not named: "7" for the original member 7,
- * or "#0" for the first added member. */
 jobq_slice jobq__member_default_label(jobq__txn *txn, int64_t index)
 {
     if (index < JOBQ__FIRST_ADDED_INDEX)

@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The ids of a flow (a chain, batch or graph of jobs, its "members") and of its members. Each
- * member has an index, from which its job id is derived. The flow's records are stored in its
- * "home" queue, the queue of its first member.
- *
- * `flow` is a flow's id, and `txn` is a transaction on the key-value map that holds its records.
+ * The ids of a flow and of its members. A member's job id is derived from its index.
  */
 #ifndef JOBQ_ORCHESTRATION_FLOWS_FORMAT_IDS_H
 #define JOBQ_ORCHESTRATION_FLOWS_FORMAT_IDS_H
@@ -43,7 +39,7 @@ enum { JOBQ__MEMBER_ID_SIZE = 37 };
 /* Derives the job id of the member `index`, which runs in `queue`. */
 void jobq__member_id(jobq_slice flow, int64_t index, jobq_slice queue,
                      char out[JOBQ__MEMBER_ID_SIZE]);
-/* The inverse. Returns -1 if either id is malformed. */
+/* The inverse. Returns -1 if the ids are malformed or do not belong together. */
 int64_t jobq__member_index(jobq_slice flow, jobq_slice job_id);
 
 /* The application may give a member a label, such as "resize". This returns the default label:

@@ -1,11 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Builds the keys of a flow's records in its queue's sorted key-value map. A flow is a chain, batch
- * or graph of jobs, its "members". The parameter `flow` is its id: "flow~" and a UUID.
- *
  * A flow with the UUID U can have these keys. FLOW, NODE and so on are one byte each.
  *
- *     FLOW, U inverted                      the "summary": the flow's state and counters
+ *     FLOW, U inverted                      the summary
  *     DAMAGED_FLOW, flow~U                  which of its records is damaged
  *     UNFINISHED_FLOW, flow~U               exists until it has finished
  *     FLOW_DATA, U, NODE, 2                 the job of member 2, which waits for other members
@@ -14,8 +11,6 @@
  *     FLOW_DATA, U, CHILD_FAILURE, 2        member 2's error, for a job that awaits the flow
  *     FLOW_DATA, U, RESULT, "resize"        the result of the member with the label "resize"
  *     FLOW_DATA, U, OUTLINE, 0              page 0 of the list of members, for display
- *
- * The transaction `txn` owns the returned keys.
  */
 #include "orchestration/flows/format/keys.h"
 
@@ -44,7 +39,6 @@ bool jobq__flow_id_of_summary_key(jobq_slice key, char out[JOBQ_FLOW_ID_SIZE])
     return strspn(out + JOBQ__FLOW_PREFIX_LENGTH, "0123456789abcdef-") == JOBQ__TAGGED_ID_LENGTH;
 }
 
-/* The next two keys let `jobqueue doctor` find problems without reading every flow. */
 jobq_slice jobq__flow_damage_key(jobq__txn *txn, jobq_slice flow)
 {
     return jobq__txn_key(txn, JOBQ__KEY_DAMAGED_FLOW, flow);
@@ -55,14 +49,12 @@ jobq_slice jobq__flow_unfinished_key(jobq__txn *txn, jobq_slice flow)
     return jobq__txn_key(txn, JOBQ__KEY_UNFINISHED_FLOW, flow);
 }
 
-/* The remaining keys, the "data keys", all start with this prefix, so that they form one range. */
 jobq_slice jobq__flow_data_prefix(jobq__txn *txn, jobq_slice flow)
 {
     return jobq__txn_key(txn, JOBQ__KEY_FLOW_DATA,
                          jobq__slice(jobq__flow_uuid(flow), JOBQ__TAGGED_ID_LENGTH));
 }
 
-/* Starts a key in the transaction's scratch buffer. jobq__txn_encoded then returns a copy. */
 static jobq__buf *begin_data_key(jobq__txn *txn, jobq_slice flow, char kind)
 {
     jobq__buf *key = jobq__txn_encoder(txn);
@@ -85,7 +77,6 @@ jobq_slice jobq__member_unmet_key(jobq__txn *txn, jobq_slice flow, int64_t index
     return jobq__txn_encoded(txn);
 }
 
-/* With a NULL `job_id`, returns the prefix for listing all of the flow's dead jobs. */
 jobq_slice jobq__member_dead_key(jobq__txn *txn, jobq_slice flow, jobq_slice job_id)
 {
     jobq__buf *key = begin_data_key(txn, flow, JOBQ__DATA_DEAD_JOB);
@@ -101,7 +92,6 @@ jobq_slice jobq__member_failure_key(jobq__txn *txn, jobq_slice flow, int64_t ind
     return jobq__txn_encoded(txn);
 }
 
-/* If the application gave the member no label, one is derived from its index, such as "2". */
 jobq_slice jobq__member_result_key(jobq__txn *txn, jobq_slice flow, jobq_slice custom_label,
                                    int64_t index)
 {

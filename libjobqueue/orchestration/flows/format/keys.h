@@ -1,11 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The keys under which a flow (a chain, batch or graph of jobs, its "members") is stored. Its
- * main record, with its state and counters, is the "summary".
- *
- * `flow` is a flow's id, and `txn` is a transaction on the key-value map that holds its records.
- * These functions only build keys, in the transaction's memory. A slice is "absent" if its
- * pointer is NULL.
+ * Builds the keys of a flow's records, in the transaction's memory.
  */
 #ifndef JOBQ_ORCHESTRATION_FLOWS_FORMAT_KEYS_H
 #define JOBQ_ORCHESTRATION_FLOWS_FORMAT_KEYS_H
@@ -38,16 +33,14 @@ enum {
     JOBQ__DATA_OUTLINE = 'o'
 };
 
-/* A "node" has a job that is not enqueued yet, because it waits for other members (node.h). */
 jobq_slice jobq__member_node_key(jobq__txn *txn, jobq_slice flow, int64_t index);
 /* The number of members for which the member `index` still waits. */
 jobq_slice jobq__member_unmet_key(jobq__txn *txn, jobq_slice flow, int64_t index);
 
-/* A marker that exists while a job is dead (has failed for good or was cancelled). Its value is "c"
- * if the summary counts the job in `cancelled`, and otherwise empty. An absent `job_id` gives the
- * common prefix of these keys. */
+/* A marker that exists while a job is dead. Its value is "c" if the summary counts the job in
+ * `cancelled`, and otherwise empty. An absent `job_id` gives the common prefix of these keys. */
 jobq_slice jobq__member_dead_key(jobq__txn *txn, jobq_slice flow, jobq_slice job_id);
-/* A failed member's error. It is kept if the flow has a "parent", a job that waits for it. */
+/* A failed member's error. It is kept only if the flow has a parent. */
 jobq_slice jobq__member_failure_key(jobq__txn *txn, jobq_slice flow, int64_t index);
 
 /* A member's result. It is stored under the application's label for the member, such as "resize".
@@ -55,7 +48,7 @@ jobq_slice jobq__member_failure_key(jobq__txn *txn, jobq_slice flow, int64_t ind
 jobq_slice jobq__member_result_key(jobq__txn *txn, jobq_slice flow, jobq_slice custom_label,
                                    int64_t index);
 
-/* The "outline" lists the members for display. This is its page with the member `index`. */
+/* The page of the outline that has the member `index`. */
 jobq_slice jobq__outline_key(jobq__txn *txn, jobq_slice flow, int64_t index);
 enum { JOBQ__OUTLINE_PAGE = 64 }; /* members per page */
 

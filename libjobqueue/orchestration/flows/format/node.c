@@ -1,7 +1,5 @@
 /* SPDX-License-Identifier: MIT
  *
- * Stores the dependencies between the jobs ("members") of a flow, such as a chain or graph.
- *
  * A member has up to two records, keyed by the flow's id and its own index. Its "node" lists the
  * members that wait for it, and holds its job until that can be pushed. Its "unmet" count says how
  * many members it still waits for. If C needs A and B, and D needs C, the flow starts with:
@@ -14,9 +12,6 @@
  *
  * When A is done, C's count drops to 1. When B is done too, C's job is pushed. Callbacks such as
  * `catch` also wait in nodes.
- *
- * `txn` is a transaction on the key-value map that holds the records. A value is written to
- * jobq__txn_encoder. jobq__txn_sealed returns it with a checksum, which jobq__record_open verifies.
  */
 #include "orchestration/flows/format/node.h"
 
@@ -48,7 +43,6 @@ void jobq__node_put(jobq__txn *txn, jobq_slice flow, int64_t index, jobq__node n
     jobq__txn_put(txn, key, jobq__txn_sealed(txn));
 }
 
-/* `bytes` is the size of the dependent's own node, so that a reader can limit how much it loads. */
 void jobq__dependent_encode(jobq__buf *out, jobq__dependent dependent)
 {
     jobq__encode_int(out, dependent.index);
@@ -66,7 +60,7 @@ jobq__dependent jobq__dependent_at(jobq_slice dependents, int64_t i)
     return dependent;
 }
 
-/* For a member that still waits. Returns 0, which is never stored, if the record is unreadable. */
+/* 0 is never stored, so it can stand for an unreadable record. */
 int64_t jobq__member_unmet_get(jobq__txn *txn, jobq_slice flow, int64_t index)
 {
     jobq__decoder in =

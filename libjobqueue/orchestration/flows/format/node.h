@@ -1,13 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Stores the dependencies between the jobs ("members") of a flow, such as a chain or graph.
- *
- * A member's "node" holds its job (`push`) until that can be enqueued, and lists the members
- * that wait for it (`dependents`). In the chain A, B, C, the node of B has B's job and the
- * dependent C. When B is done, C has one "unmet" dependency fewer. Callbacks such as `catch`
- * wait in nodes too.
- *
- * `flow` is a flow's id, and `txn` is a transaction on the key-value map that holds its records.
+ * Stores the dependencies between the members of a flow.
  */
 #ifndef JOBQ_ORCHESTRATION_FLOWS_FORMAT_NODE_H
 #define JOBQ_ORCHESTRATION_FLOWS_FORMAT_NODE_H

@@ -1,11 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * The "outline" of a chain or graph lists its jobs ("members") for display, with each one's
- * label (`key`), job name, queue and dependencies. It never changes, whereas the jobs disappear
- * as they run. One record, a page, holds the entries of JOBQ__OUTLINE_PAGE consecutive members.
- *
- * `flow` is a flow's id, and `txn` is a transaction on the key-value map that holds its records.
- */
+/* SPDX-License-Identifier: MIT */
 #include "orchestration/flows/format/outline.h"
 
 void jobq__outline_encode(jobq__buf *out, const jobq__outline_entry *entry)

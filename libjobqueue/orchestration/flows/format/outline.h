@@ -1,11 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * The "outline" of a chain or graph lists its jobs ("members") for display, with each one's
- * label (`key`), job name, queue and dependencies. It never changes, whereas the jobs disappear
- * as they run. One record, a page, holds the entries of JOBQ__OUTLINE_PAGE consecutive members.
- *
- * `flow` is a flow's id, and `txn` is a transaction on the key-value map that holds its records.
- * A slice is "absent" if its pointer is NULL.
+ * The outline of a chain or graph lists its members for display. It never changes, whereas the jobs
+ * disappear as they run. One record, a page, holds the entries of JOBQ__OUTLINE_PAGE consecutive
+ * members.
  */
 #ifndef JOBQ_ORCHESTRATION_FLOWS_FORMAT_OUTLINE_H
 #define JOBQ_ORCHESTRATION_FLOWS_FORMAT_OUTLINE_H

@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The return values of the jobs ("members") of a chain, batch or graph, which are kept for later
- * members and callbacks to read.
- *
- * A stored value is an encoded jobq__stored_result. For a member that has ended without a
+ * A member's result is an encoded jobq__stored_result. For a member that has ended without a
  * result, it is a marker that says why: JOBQ__RESULT_OF_SKIPPED or one of the strings below.
  */
 #ifndef JOBQ_ORCHESTRATION_FLOWS_FORMAT_RESULT_H

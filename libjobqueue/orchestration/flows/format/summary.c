@@ -1,13 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Reads and writes the "summary", the record with the state and counters of a flow (a chain,
- * batch or graph of jobs, its "members").
- *
- * `flow` is a flow's id, and `txn` is a transaction on the key-value map that holds its records.
- * jobq__txn_sealed returns what was written to jobq__txn_encoder, with a checksum that
- * jobq__record_open verifies. A decoder remembers any failure, so one check at the end is
- * enough.
- */
+/* SPDX-License-Identifier: MIT */
 #include "orchestration/flows/format/summary.h"
 
 #include <stddef.h>
@@ -76,7 +67,6 @@ bool jobq__flow_exists(jobq__txn *txn, jobq_slice flow)
     return jobq__txn_get(txn, jobq__flow_summary_key(txn, flow)).p != NULL;
 }
 
-/* Sets and returns the error for a summary that cannot be decoded. */
 int jobq__flow_unreadable(jobq_slice flow)
 {
     return jobq__error_set_subject(JOBQ_EPAYLOAD, flow.p, flow.n,
@@ -107,7 +97,6 @@ void jobq__flow_summary_put(jobq__txn *txn, const jobq__flow_summary *summary)
     jobq__txn_update(txn, jobq__flow_summary_key(txn, summary->id), jobq__txn_sealed(txn));
 }
 
-/* Adds a queue to summary->queues, which lists the members' queues, one per line. */
 void jobq__flow_note_queue(jobq__txn *txn, jobq__flow_summary *summary, jobq_slice queue)
 {
     jobq__buf *queues = jobq__txn_encoder(txn);
@@ -120,7 +109,6 @@ void jobq__flow_note_queue(jobq__txn *txn, jobq__flow_summary *summary, jobq_sli
     summary->queues = jobq__txn_encoded(txn);
 }
 
-/* Removes the first name from such a list. Returns false if the list is empty. */
 bool jobq__flow_next_queue(jobq_slice *list, jobq_slice *queue_out)
 {
     const char *end = list->n > 0 ? memchr(list->p, '\n', list->n) : NULL;

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The "summary" is the main record of a flow (a chain, batch or graph of jobs, its "members").
- * It has the flow's state and counters, like a row of Laravel's job_batches table. Callbacks
- * such as `catch` run as jobs too. For the chain A, B, C:
+ * The summary, with the state and counters of a flow. For the chain A, B, C:
  *
  *     event                  created  started  done  failed  dead
  *     the chain is stored    3        1        0     0       0     "started" means enqueued
@@ -10,12 +8,6 @@
  *     B fails permanently    3        2        1     1       1     the flow is finished
  *     then B is retried      3        2        1     0       0     it is unfinished again
  *     or B is deleted        3        2        1     1       0
- *
- * The producer stores a large flow in several transactions, or "chunks", and the last one "seals"
- * it. If that never comes, the flow is "abandoned". An abandoned or cancelled flow is "stopped".
- *
- * `flow` is a flow's id, and `txn` is a transaction on the key-value map that holds its records.
- * A slice is "absent" if its pointer is NULL.
  */
 #ifndef JOBQ_ORCHESTRATION_FLOWS_FORMAT_SUMMARY_H
 #define JOBQ_ORCHESTRATION_FLOWS_FORMAT_SUMMARY_H
@@ -73,9 +65,7 @@ typedef struct {
     int64_t expires_at_ms;    /* when it is to be deleted; 0 = not scheduled */
     int64_t changed_at_ms;    /* when advance.c last stored the summary; 0 = never */
 
-    /* The remaining fields are for a "parent", a job that has started the members as its children
-     * and waits for them. If it stops waiting, it "withdraws" the flow, which cancels the members.
-     * If it is retried, it "reopens" the flow, which retries the dead members. */
+    /* For a flow that has a parent: */
     int64_t is_withdrawn;  /* the parent no longer waits for the members */
     int64_t is_reported;   /* the parent has been given the members' results and errors */
     int64_t result_bytes;  /* the size of those results and errors so far */
@@ -89,7 +79,7 @@ typedef struct {
 /* Returns false if the flow does not exist or its summary is unreadable. The slices live as long as
  * the transaction. */
 bool jobq__flow_summary_get(jobq__txn *txn, jobq_slice flow, jobq__flow_summary *out);
-/* The same, for a `value` that the caller has already read from the map. */
+/* The same, for a `value` that the caller has already read. */
 bool jobq__flow_summary_decode(jobq_slice flow, jobq_slice value, jobq__flow_summary *out);
 /* Whether the flow has a summary, be it readable or not. */
 bool jobq__flow_exists(jobq__txn *txn, jobq_slice flow);
