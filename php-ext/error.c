@@ -35,7 +35,6 @@ static const struct {
     {JOBQ_ESTEPVALUE, &php_jobq_ce_invalid_step_value, NULL},
 };
 
-/* Returns the exception class for the error, and its `subject_property` or NULL. */
 static zend_class_entry *class_of(const jobq_error *err, const char **property_out)
 {
     int code = jobq_error_code(err);
@@ -71,7 +70,6 @@ void php_jobq_set_error_code(zend_object *exception, const char *error_code)
     }
 }
 
-/* Creates the exception for `err`, or for the library's last error if `err` is NULL. */
 void php_jobq_error_make(zval *out, const jobq_error *err)
 {
     const char *subject_property;
@@ -100,7 +98,6 @@ void php_jobq_error_make(zval *out, const jobq_error *err)
     }
 }
 
-/* Throws the library's last error, unless an exception is already pending. */
 zend_result php_jobq_throw_last(void)
 {
     zval exception;
@@ -147,7 +144,6 @@ zend_result php_jobq_throw_coded(zend_class_entry *ce, const char *error_code, c
     return FAILURE;
 }
 
-/* Throws JobTimeout or JobStop into a running handler. Does nothing for JOBQ_INTERRUPT_NONE. */
 void php_jobq_throw_interrupt(int kind, jobq_job *job)
 {
     if (kind == JOBQ_INTERRUPT_TIMEOUT) {
@@ -168,7 +164,6 @@ void php_jobq_throw_lease_lost(void)
                          "the job's lease was lost, so its outcome cannot be stored");
 }
 
-/* Adds context to the message of the pending exception, as in `pool "mail": MESSAGE`. */
 zend_result php_jobq_error_prefix(const char *prefix, const zend_string *subject)
 {
     zval message;

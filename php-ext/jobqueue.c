@@ -1,16 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * The entry points that PHP calls in the extension:
+ * The entry points that PHP calls in the extension.
  *
- *     MINIT, MSHUTDOWN  once per process: register the classes and install hooks
- *     GINIT, GSHUTDOWN  once per thread: own the connections that outlive a request
- *     RINIT, RSHUTDOWN  around each request or command-line script
- *     MINFO             for phpinfo()
- *
- * This file also delivers timeouts and stop requests. A signal handler sets the interrupt flag of
- * PHP's virtual machine (VM), which then calls interrupt_vm() where it is safe to throw.
- *
- * JQG() accesses the extension's globals. JQG(attempt) is the running job's state, or NULL.
+ * This file also delivers timeouts and stop requests. A signal handler sets the VM's interrupt
+ * flag, and the VM then calls interrupt_vm() where it is safe to throw.
  */
 #ifdef HAVE_CONFIG_H
 #include "config.h"
@@ -37,8 +30,7 @@ ZEND_DECLARE_MODULE_GLOBALS(jobqueue)
 
 static void (*previous_interrupt)(zend_execute_data *execute_data);
 
-/* Returns whether this is one of PHP's uncatchable exceptions. An "unwind exit" implements exit().
- * A "graceful exit" ends a fiber, or the handler of a job that is suspended until later. */
+/* An "unwind exit" implements exit(). A "graceful exit" ends a fiber or a suspended job's run. */
 static bool is_exit(zend_object *exception)
 {
     return exception && (zend_is_unwind_exit(exception) || zend_is_graceful_exit(exception));
@@ -70,7 +62,6 @@ static void call_despite_exception(void (*function)(zend_execute_data *), zend_e
     }
 }
 
-/* Throws a pending timeout or stop request into the running job. */
 static void interrupt_job(zend_execute_data *frame)
 {
     (void)frame;
@@ -94,8 +85,8 @@ static void interrupt_vm(zend_execute_data *frame)
     }
 }
 
-/* Warns and returns true if the loaded libjobqueue has an incompatible version. The dynamic loader
- * may find a different one than the build used, for example in /usr/local/lib. */
+/* The dynamic loader may find another libjobqueue than the build used, for example in
+ * /usr/local/lib. */
 static bool library_is_incompatible(void)
 {
     Dl_info library = {0};
@@ -188,7 +179,7 @@ static PHP_RINIT_FUNCTION(jobqueue)
 #endif
     JQG(attempt) = NULL;
     JQG(queues) = NULL;
-    ZVAL_UNDEF(&JQG(as_jobs)); /* the cache of #[AsJob] attributes */
+    ZVAL_UNDEF(&JQG(as_jobs));
     JQG(worker_running) = false;
     return SUCCESS;
 }
@@ -203,7 +194,7 @@ static PHP_RSHUTDOWN_FUNCTION(jobqueue)
         php_jobq_reserved_jobs_report_crash();
     }
     JQG(attempt) = NULL;
-    php_jobq_queues_replace(NULL, NULL, NULL); /* ends a test's redirection of all Queues */
+    php_jobq_queues_replace(NULL, NULL, NULL);
     php_jobq_secret_keys_replace(NULL);
     jobq_reader_free(JQG(reader));
     JQG(reader) = NULL;

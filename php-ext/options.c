@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Converts the options and durations that PHP methods receive for the library. Options arrive as
- * named arguments or arrays. The library's option table defines their types, ranges and defaults,
- * and their scopes (such as push or worker).
+ * Converts the options and durations that PHP methods receive. The library validates them.
  */
 #include "php_jobqueue.h"
 
@@ -30,8 +28,6 @@ static bool read_interval(zval *value, double *seconds_out)
     return ok;
 }
 
-/* Lets a method take a DateInterval where it expects seconds, by replacing the argument at
- * `position` (from 1) before the arguments are parsed. */
 void php_jobq_accept_interval(zend_execute_data *execute_data, uint32_t position)
 {
     double seconds;
@@ -43,8 +39,7 @@ void php_jobq_accept_interval(zend_execute_data *execute_data, uint32_t position
     }
 }
 
-/* Converts a PHP value to a token, the library's tagged union of values. A string is borrowed. A
- * list has only its size, and the caller passes its elements separately. */
+/* A string is borrowed. A list has only its size, and the caller passes its elements separately. */
 static jobq_token token_of(zval *value)
 {
     int64_t seconds;
@@ -76,8 +71,7 @@ static jobq_token token_of(zval *value)
     return (jobq_token){.kind = JOBQ_MAP}; /* no option is a map, so this gives a type error */
 }
 
-/* Throws if the library has rejected `value`. The library sets `expected`, as in "a number", only
- * if the value has the wrong type. */
+/* The library sets `expected`, as in "a number", only if the value has the wrong type. */
 static zend_result check_accepted(int rc, const char *name, const char *expected, zval *value)
 {
     if (expected) {
@@ -103,7 +97,6 @@ static zend_result add_list_elements(jobq_conf *conf, const char *name, HashTabl
     return SUCCESS;
 }
 
-/* Sets one option. Throws if its name or value is invalid. */
 zend_result php_jobq_conf_set(jobq_conf *conf, const char *name, zval *value)
 {
     const char *expected;
@@ -123,7 +116,6 @@ zend_result php_jobq_conf_set(jobq_conf *conf, const char *name, zval *value)
     return check_accepted(rc, name, expected, value);
 }
 
-/* Returns an array key as a C string, or NULL after throwing. `name` is NULL for an integer key. */
 const char *php_jobq_option_name(const zend_string *name)
 {
     if (name && strlen(ZSTR_VAL(name)) == ZSTR_LEN(name)) {
@@ -152,8 +144,6 @@ static zend_result set_all(jobq_conf *conf, HashTable *options, const char *exce
     return SUCCESS;
 }
 
-/* Builds an option set from `options` (may be NULL), without the option named `except` (may be
- * NULL). Returns NULL after throwing. */
 jobq_conf *php_jobq_conf_new(int scope, HashTable *options, const char *except)
 {
     jobq_conf *conf = jobq_conf_new(scope, JOBQ_STYLE_CAMEL);
@@ -166,8 +156,6 @@ jobq_conf *php_jobq_conf_new(int scope, HashTable *options, const char *except)
     return conf;
 }
 
-/* Builds an option set from a method's parameters. `names` ends with NULL, and values[i] is NULL if
- * that argument was omitted. */
 jobq_conf *php_jobq_conf_of_arguments(int scope, const char *const *names, zval *const *values)
 {
     jobq_conf *conf = php_jobq_conf_new(scope, NULL, NULL);

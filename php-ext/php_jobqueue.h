@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Includes all internal declarations of the PHP extension, which wraps libjobqueue ("the library").
- * internal/base.h introduces the parts of PHP's C interface that it uses.
- *
- * A function that returns FAILURE has thrown an exception. One named *_make creates a PHP value in
- * `out`.
+ * Includes all internal declarations of the extension. README.md has their conventions.
  */
 #ifndef PHP_JOBQUEUE_H
 #define PHP_JOBQUEUE_H

@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Converts a call of an administrative PHP method, such as $queue->pause('mail'), for the library.
- *
- * The library has a table of these operations and their parameter types (jobqueue/sys/admin.h).
- * This file finds the operation by the method's name, and converts each argument by that table.
- * queue_admin.c then runs the operation.
+ * Finds the library's operation by the method's name, and converts the arguments for it.
  */
 #include "php_jobqueue.h"
 
@@ -14,9 +10,8 @@
 #include "classes/admin_call.h"
 
 /* In these functions, `position` counts from 1. PHP's own parser provides coercion and errors.
- * Its formats are "s" (string), "p" (string without NUL), "l" (int) and "d" (float); "!" allows
- * null. read_arguments() skips an allowed null, so "!" only makes a type error say "?int" instead
- * of "int", and `is_null` is never needed. */
+ * read_arguments() skips an allowed null, so the format "!" only makes a type error say "?int"
+ * instead of "int", and `is_null` is never needed. */
 
 static zend_result read_string(const jobq_parameter *parameter, uint32_t position, zval *value,
                                jobq_argument *out)
@@ -45,7 +40,6 @@ static zend_result read_duration(const jobq_parameter *parameter, uint32_t posit
     char name[32];
     double seconds;
     bool is_null;
-    /* If `value` is a DateInterval, this replaces it with its number of seconds. */
     php_jobq_accept_interval(EG(current_execute_data), position);
     if (zend_parse_parameter(0, position, value, parameter->is_nullable ? "d!" : "d", &seconds,
                              &is_null) == FAILURE) {
@@ -94,7 +88,7 @@ static zend_result read_argument(php_jobq_admin_call *call, const jobq_parameter
             value = zend_enum_fetch_case_value(Z_OBJ_P(value));
         }
         return read_string(parameter, position, value, out);
-    case JOBQ_ARGUMENT_KEY: /* the name or position of a job in a chain, batch or graph */
+    case JOBQ_ARGUMENT_KEY: /* of a flow's member */
         if (Z_TYPE_P(value) == IS_LONG) {
             convert_to_string(value);
         }
@@ -130,7 +124,6 @@ static zend_result read_argument(php_jobq_admin_call *call, const jobq_parameter
     }
 }
 
-/* Reads an argument for each parameter of the operation. Stops at the first exception. */
 static void read_arguments(php_jobq_admin_call *call, zend_execute_data *execute_data,
                            uint32_t first_position)
 {

@@ -14,14 +14,13 @@ typedef struct {
     jobq_argument arguments[JOBQ_MAX_ARGUMENTS];
 
     /* The call owns these, and `arguments` may point to them: */
-    php_jobq_names ids; /* a list of job ids */
+    php_jobq_names ids;
     jobq_conf *options; /* a limit's options */
 } php_jobq_admin_call;
 
-/* Fills `call` from the running method's name and arguments, or throws. */
 zend_result php_jobq_admin_call_read(php_jobq_admin_call *call, zend_execute_data *execute_data);
 
-/* Frees what `call` owns. This is also necessary if reading it has failed. */
+/* This is also necessary if reading the call has failed. */
 void php_jobq_admin_call_free(php_jobq_admin_call *call);
 
 #endif

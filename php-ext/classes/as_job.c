@@ -4,10 +4,6 @@
  *
  *     #[AsJob('mail.send', queue: 'mail', tries: 5)]
  *     final class SendMail { ... }
- *
- * Queue::push() uses it to convert a job object to a message (a job to be pushed), and the Worker
- * to register the class. as_job_flatten.c creates the payload from the object, and as_job_build.c
- * rebuilds the object from the payload.
  */
 #include "php_jobqueue.h"
 
@@ -19,7 +15,7 @@
 static zend_class_entry *as_job_ce;
 
 /* The attribute's parameters, in order. The constants PHP_JOBQ_AS_* index both this array and the
- * properties of an AsJob object. PHP_JOBQ_AS(attribute, NAME) reads one such property. */
+ * properties of an AsJob object. */
 static const char *const field_names[PHP_JOBQ_AS_FIELD_COUNT] = {
     "name",    "queue",  "tries", "timeout", "backoff", "priority", "delay",  "expires",
     "version", "unique", "group", "cron",    "every",   "timezone", "missed", "overlap"};
@@ -61,7 +57,6 @@ static zend_result instantiate(zend_class_entry *ce, zend_attribute *attribute, 
         if (zend_get_attribute_value(&value, attribute, i, ce) == FAILURE) {
             break;
         }
-        /* A named argument is stored under its name, and a positional one under its index. */
         zval *argument = php_jobq_add_null(&arguments, attribute->args[i].name, i);
         ZVAL_COPY_VALUE(argument, &value);
     }
@@ -82,7 +77,6 @@ bool php_jobq_is_job_class(const zend_class_entry *ce)
     return ce && find_attribute(ce);
 }
 
-/* Returns the class's AsJob object, which is cached for the request, or NULL after throwing. */
 php_jobq_as_job *php_jobq_as_job_of(zend_class_entry *ce)
 {
     zval object;
@@ -108,7 +102,6 @@ php_jobq_as_job *php_jobq_as_job_of(zend_class_entry *ce)
     return Z_OBJ_P(zend_hash_update(Z_ARRVAL(JQG(as_jobs)), ce->name, &object));
 }
 
-/* Copies the attribute's arguments listed in `fields`, if they are set, to `conf`. */
 static zend_result set_options(jobq_conf *conf, php_jobq_as_job *attribute, const int *fields,
                                size_t count)
 {
@@ -123,7 +116,6 @@ static zend_result set_options(jobq_conf *conf, php_jobq_as_job *attribute, cons
     return SUCCESS;
 }
 
-/* Returns the options with which a worker registers the class, or NULL after throwing. */
 jobq_conf *php_jobq_as_job_options(php_jobq_as_job *attribute)
 {
     static const int fields[] = {PHP_JOBQ_AS_TRIES, PHP_JOBQ_AS_TIMEOUT, PHP_JOBQ_AS_BACKOFF};
@@ -243,8 +235,7 @@ static bool has_schedule(php_jobq_as_job *attribute)
     return false;
 }
 
-/* Describes the job that the class's schedule pushes. The payload is empty, so that the
- * constructor's defaults are evaluated for each job. */
+/* The payload is empty, so that the constructor's defaults are evaluated for each job. */
 static zend_result fill_scheduled_message(jobq_message *message, const zend_class_entry *ce,
                                           php_jobq_as_job *attribute)
 {

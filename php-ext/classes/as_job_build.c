@@ -1,13 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Builds a job object from its payload in a worker, which reverses as_job_flatten.c. Each value is
- * passed to the constructor parameter of the same name, after conversion to the class that the
- * parameter declares (as_job_types.c). For `__construct(Money $price)`:
+ * Builds a job object from its payload, or a stored result from its return type. Each value is
+ * converted to the declared class of the constructor parameter with the same name:
  *
  *     {"price": {"cents": 500}}  ->  new Charge(price: new Money(cents: 500))
  *
- * Stored results are built in the same way from a return type. `location` is the path of the
- * current value, for errors. On failure, `out` may hold a partial result, which the caller frees.
+ * On failure, `out` may hold a partial result, which the caller frees.
  */
 #include "php_jobqueue.h"
 
@@ -42,7 +40,6 @@ static zend_result to_enum(zend_class_entry *ce, const php_jobq_declared *declar
     return FAILURE;
 }
 
-/* Converts a decoded value to a stdClass, BigInt, Bytes, Secret or date of the class `ce`. */
 static void to_built_in(zend_class_entry *ce, zval *value, zval *out)
 {
     if (php_jobq_is_instance(value, ce)) {
@@ -57,9 +54,8 @@ static void to_built_in(zend_class_entry *ce, zval *value, zval *out)
     }
 }
 
-/* Converts one decoded value to the declared type, or throws if it does not fit. As under
- * strict_types, an int may widen to a float. Other scalar conversions are rejected, because they
- * would change the value (1.5 to 1, 5 to true). */
+/* As under strict_types, an int may widen to a float. Other scalar conversions are rejected,
+ * because they would change the value (1.5 to 1, 5 to true). */
 static zend_result build_value(const php_jobq_declared *declared, zval *value,
                                const php_jobq_path *location, zval *out, build_state *state)
 {
@@ -67,7 +63,7 @@ static zend_result build_value(const php_jobq_declared *declared, zval *value,
     if (EG(exception)) { /* from an autoloader */
         return FAILURE;
     }
-    if (!ce) { /* no object is to be built */
+    if (!ce) {
         ZVAL_COPY(out, value);
         if (Z_TYPE_P(value) == IS_LONG && !php_jobq_accepts_unchanged(declared, value)) {
             convert_to_double(out); /* the check below fails unless the type accepts a float */
@@ -83,7 +79,7 @@ static zend_result build_value(const php_jobq_declared *declared, zval *value,
     case PHP_JOBQ_CLASS_ENUM:
         state->payload_mismatch = to_enum(ce, declared, value, location, out) == FAILURE;
         break;
-    case PHP_JOBQ_CLASS_CUSTOM: /* it implements PayloadValue */
+    case PHP_JOBQ_CLASS_CUSTOM:
         zend_call_method_with_1_params(NULL, ce, NULL, "frompayload", out, value);
         break;
     default:
@@ -101,7 +97,7 @@ static zend_result build_elements(const php_jobq_declared *declared, HashTable *
     array_init_size(out, zend_hash_num_elements(array));
     ZEND_HASH_FOREACH_KEY_VAL (array, index, key, element) {
         php_jobq_path inner = php_jobq_subpath(location, key, index);
-        zval *built = php_jobq_add_null(out, key, index); /* a new element, to be filled in */
+        zval *built = php_jobq_add_null(out, key, index);
         if (build_value(declared, element, &inner, built, state) == FAILURE) {
             return FAILURE;
         }
@@ -110,8 +106,6 @@ static zend_result build_elements(const php_jobq_declared *declared, HashTable *
     return SUCCESS;
 }
 
-/* Like build_value(), but converts each element of an array that has
- * #[ArrayOf(SomeClass::class)]. */
 static zend_result build_value_or_array(const php_jobq_declared *declared, zval *value,
                                         const php_jobq_path *location, zval *out,
                                         build_state *state)
@@ -125,7 +119,6 @@ static zend_result build_value_or_array(const php_jobq_declared *declared, zval 
                : build_value(declared, value, location, out, state);
 }
 
-/* The entry point for a single value with a declared type, such as a stored result. */
 zend_result php_jobq_build(const php_jobq_declared *declared, zval *value,
                            const php_jobq_path *location, zval *out)
 {
@@ -178,7 +171,6 @@ static zend_result check_keys(const zend_class_entry *ce, HashTable *map,
     return SUCCESS;
 }
 
-/* Does what `$out = new Class(...$arguments)` does. */
 zend_result php_jobq_construct(zend_class_entry *ce, HashTable *arguments, zval *out)
 {
     if (object_init_ex(out, ce) == FAILURE) {
@@ -220,7 +212,6 @@ static zend_result build_object(zend_class_entry *ce, HashTable *map, const php_
     return result;
 }
 
-/* The entry point for a job. *mismatch_out receives build_state.payload_mismatch. */
 zend_result php_jobq_as_job_build(zend_class_entry *ce, zval *payload, zval *out,
                                   bool *mismatch_out)
 {
@@ -232,7 +223,6 @@ zend_result php_jobq_as_job_build(zend_class_entry *ce, zval *payload, zval *out
                                      ZSTR_VAL(ce->name));
     }
 
-    /* A null payload means no arguments. */
     HashTable *map =
         Z_TYPE_P(payload) == IS_ARRAY ? Z_ARRVAL_P(payload) : (HashTable *)&zend_empty_array;
     build_state state = {0};

@@ -1,12 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Rejects objects that would silently come back different after being stored with a job. An object
- * is stored as the values of its constructor parameters, without its class name, so it can lose:
- *
- *  - a property that is not a constructor parameter, such as the id that an ORM has assigned;
- *  - its class, if no declared type names it, as with an enum inside a plain `array`.
- *
- * `location` is the path of the value in the payload, for the error message.
+ * Rejects objects that would silently come back different after being stored with a job.
  */
 #include "php_jobqueue.h"
 
@@ -22,7 +16,6 @@ static bool differs_from_default(const zend_object *object, int property)
     return !Z_ISUNDEF_P(initial) && !zend_is_identical(value, initial);
 }
 
-/* Returns the name of the last property that the object has but its class lacks, or NULL. */
 static const char *find_dynamic_property(const zend_object *object)
 {
     const char *found = NULL;

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Checks that a job's argument or result can be stored without loss. Each function throws a
- * PayloadException that names `location`, the value's path, and returns FAILURE if it cannot.
+ * Checks that a job's argument or result can be stored without loss.
  */
 #ifndef PHP_JOBQ_CLASSES_AS_JOB_CHECKS_H
 #define PHP_JOBQ_CLASSES_AS_JOB_CHECKS_H
@@ -17,11 +16,8 @@ static inline zend_result php_jobq_check_depth(const php_jobq_path *location)
         location, "cannot serialize a recursive structure or more than 64 levels of nesting");
 }
 
-/* Rejects an object with state that its constructor would not restore. */
 zend_result php_jobq_check_properties(const zend_object *object, const php_jobq_path *location);
 
-/* Rejects a value with objects that would be decoded as something else. `is_declared` exempts the
- * value itself, but not its elements. `maps_as_objects` means that maps are decoded as stdClass. */
 zend_result php_jobq_check_classes_survive(zval *value, bool is_declared,
                                            const php_jobq_path *location, bool maps_as_objects);
 

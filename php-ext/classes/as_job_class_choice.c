@@ -7,10 +7,6 @@
  *
  *     {"number": "4242"}  ->  Card, whose constructor takes $number
  *     {"iban": "NO93"}    ->  Transfer, whose constructor takes $iban
- *
- * These are value objects, which are stored as a map of their constructor parameters. The other
- * kinds of class are enums, BUILT_IN classes such as dates, and CUSTOM classes, which convert
- * themselves.
  */
 #include "php_jobqueue.h"
 
@@ -48,8 +44,7 @@ static zend_class_entry *class_at(const php_jobq_declared *declared, uint32_t i)
                : zend_lookup_class(name);
 }
 
-/* For the producer: returns the class in the declared type as which the object can be rebuilt, or
- * NULL. An enum or value object must have exactly that class. */
+/* An enum or value object must have exactly the declared class. */
 zend_class_entry *php_jobq_class_for_object(const php_jobq_declared *declared,
                                             const zend_object *object)
 {
@@ -135,9 +130,8 @@ bool php_jobq_accepts_unchanged(const php_jobq_declared *declared, const zval *v
            ZEND_TYPE_CONTAINS_CODE(declared->type, Z_TYPE_P(value));
 }
 
-/* For the worker: returns the class to build from a decoded value, or NULL if no object is to be
- * built. In a union type, the class that ignores the fewest keys wins. If none fits, the first that
- * is stored as the value's PHP type is returned, so that building it gives a precise error. */
+/* In a union type, the class that ignores the fewest keys wins. If none fits, the first that is
+ * stored as the value's PHP type is returned, so that building it gives a precise error. */
 zend_class_entry *php_jobq_class_for_value(const php_jobq_declared *declared, const zval *value)
 {
     zend_class_entry *closest = NULL;
@@ -162,8 +156,8 @@ zend_class_entry *php_jobq_class_for_value(const php_jobq_declared *declared, co
     return closest;
 }
 
-/* Returns whether objects of the class may be storable. A value object needs a constructor
- * parameter for each property. Only the counts are compared here; flattening compares the names. */
+/* A value object needs a constructor parameter for each property. Only the counts are compared
+ * here; flattening compares the names. */
 static bool can_rebuild(const zend_class_entry *ce)
 {
     const php_jobq_class_kind kind = php_jobq_class_kind_of(ce);
@@ -177,8 +171,7 @@ static bool can_rebuild(const zend_class_entry *ce)
     return properties == php_jobq_parameter_count(ce);
 }
 
-/* Throws if the function given to Job::step() returns a class that cannot be stored. This finds the
- * mistake before the function has had any effect. `step` is the name for the message. */
+/* This finds the mistake before the step's function has had any effect. */
 zend_result php_jobq_check_return_type(const php_jobq_declared *declared, const char *step)
 {
     php_jobq_declared element;

@@ -1,12 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides how an object in a job's arguments or result is stored, by the kind of its class:
- *
- *     CUSTOM        implements PayloadValue; stored as the result of its toPayload()
- *     ENUM          stored as the case's value, or as its name if it has none
- *     BUILT_IN      a date, stdClass, BigInt, Bytes or Secret, which the encoder knows
- *     VALUE_OBJECT  an ordinary class; stored as a map of its constructor parameters
- *     UNSUPPORTED   any other class, such as PDO or Closure
+ * Decides how the objects of a class are stored.
  */
 #include "php_jobqueue.h"
 
@@ -33,16 +27,15 @@ static bool is_concrete(const zend_class_entry *ce)
                              ZEND_ACC_IMPLICIT_ABSTRACT_CLASS | ZEND_ACC_EXPLICIT_ABSTRACT_CLASS));
 }
 
-/* Returns whether a stored date can be converted to this class. DateTimeInterface qualifies
- * although it is abstract, because dates are decoded as DateTimeImmutable. */
+/* DateTimeInterface qualifies although it is abstract, because dates are decoded as
+ * DateTimeImmutable. */
 static bool is_date_class(const zend_class_entry *ce)
 {
     return ce == php_date_get_interface_ce() ||
            (is_concrete(ce) && instanceof_function(ce, php_date_get_interface_ce()));
 }
 
-/* Accepts concrete classes that are written entirely in PHP. A class that extends an internal one
- * has state that its properties do not show. */
+/* A class that extends an internal one has state that its properties do not show. */
 static bool is_value_object_class(const zend_class_entry *ce)
 {
     const zend_class_entry *root = ce;

@@ -1,25 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Flattens a job object when it is pushed: replaces it by the plain values that a payload can hold.
+ * Flattens a job object or a result to the plain values that a payload can hold:
  *
  *     new Charge(new Money(500, Currency::Eur))  ->  {"price": {"cents": 500, "currency": "EUR"}}
  *
- *  - The job, and each ordinary object in it (a "value object"), becomes a map of its constructor's
- *    parameters. The values come from the properties of the same names.
- *  - An enum becomes its value or name, and a PayloadValue becomes the result of toPayload().
- *  - Scalars, arrays, dates and the other built-in types are left to codec/value_write.c.
- *
- * No class name is stored, so as_job_build.c has only the declared types to rebuild the objects
- * from. Whatever it could not rebuild is rejected here, before the job is stored. The results of
- * handlers and of steps (the functions given to Job::step()) are flattened in the same way,
- * according to their return types.
- *
- * In all functions, `location` is the path of the value, for errors. `policy` says which objects
- * are allowed where no class is declared (as with `mixed` or `array`):
- *
- *     ANY_ENCODABLE         all that the encoder takes, although an enum comes back as a scalar
- *     LOSSLESS              only those that come back as the same class; used for steps
- *     LOSSLESS_OR_STDCLASS  also stdClass, for a handler that has maps decoded as objects
+ * No class name is stored, so the worker has only the declared types to rebuild the objects from.
+ * Whatever it could not rebuild is rejected here, before the job is stored.
  */
 #include "php_jobqueue.h"
 
@@ -28,8 +14,6 @@
 static zend_result flatten_parameters(zend_object *object, const php_jobq_path *location, zval *out,
                                       php_jobq_object_policy policy);
 
-/* Throws if the value has an object that the policy forbids. `is_declared` means that the value's
- * own class is declared, so that only its elements are checked. */
 static inline zend_result check_policy(zval *value, bool is_declared, const php_jobq_path *location,
                                        php_jobq_object_policy policy)
 {
@@ -49,7 +33,6 @@ static void keep_as_map(zval *map)
     }
 }
 
-/* Returns whether the value goes to the encoder unchanged, instead of being flattened here. */
 static bool is_left_to_encoder(const php_jobq_declared *declared, const zval *value,
                                php_jobq_object_policy policy)
 {
@@ -70,7 +53,6 @@ static bool is_left_to_encoder(const php_jobq_declared *declared, const zval *va
     return kind == PHP_JOBQ_CLASS_BUILT_IN || (kind == PHP_JOBQ_CLASS_ENUM && is_backed);
 }
 
-/* Sets `out` to the plain form of one value, or throws if the worker could not rebuild it. */
 static zend_result flatten_value(const php_jobq_declared *declared, zval *value,
                                  const php_jobq_path *location, zval *out,
                                  php_jobq_object_policy policy)
@@ -94,7 +76,7 @@ static zend_result flatten_value(const php_jobq_declared *declared, zval *value,
     case PHP_JOBQ_CLASS_BUILT_IN:
         ZVAL_COPY(out, value);
         return check_policy(value, /* is_declared */ true, location, policy);
-    case PHP_JOBQ_CLASS_CUSTOM: /* it implements PayloadValue */
+    case PHP_JOBQ_CLASS_CUSTOM:
         zend_call_method_with_0_params(object, object->ce, NULL, "topayload", out);
         break;
     case PHP_JOBQ_CLASS_ENUM:
@@ -135,7 +117,7 @@ static zend_result flatten_elements(const php_jobq_declared *declared, HashTable
         ZVAL_COPY_DEREF(&element, entry);
         zend_result result;
         if (Z_TYPE(element) == IS_OBJECT) {
-            zval *flattened = php_jobq_add_null(out, key, index); /* a new element to fill in */
+            zval *flattened = php_jobq_add_null(out, key, index);
             result = flatten_value(declared, &element, &inner, flattened, policy);
         } else {
             result = php_jobq_reject_type(declared, &element, &inner, "");
@@ -192,7 +174,6 @@ static zval *property_of(zend_object *object, const php_jobq_declared *declared,
     return value;
 }
 
-/* Sets `out` to a map from each constructor parameter to the flattened value of its property. */
 static zend_result flatten_parameters(zend_object *object, const php_jobq_path *location, zval *out,
                                       php_jobq_object_policy policy)
 {

@@ -1,21 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads the declared types of constructor parameters and return values. A payload contains no class
- * names, so the worker rebuilds a job's objects from these types.
- *
- * PHP has no syntax for the class of an array's elements, so this file also defines #[ArrayOf]:
- *
- *     __construct(Money $total, #[ArrayOf(Line::class)] array $lines)
- *
- * Each declaration is described by a php_jobq_declared:
- *
- *     for                    type    parameter   array_of
- *     $total                 Money   "total"     NULL
- *     $lines                 array   "lines"     the attribute
- *     an element of $lines   Line    "lines"     NULL
- *     a result `: void`      unset   NULL        NULL
- *
- * Its `scope` and `called_scope` are the classes that `self` and `static` stand for.
+ * Reads declared types, and defines #[ArrayOf] for the class of an array's elements.
  */
 #include "php_jobqueue.h"
 
@@ -86,7 +71,6 @@ php_jobq_declared php_jobq_return_type(const zend_function *function,
     return out;
 }
 
-/* Sets out->type to the class that #[ArrayOf] names, or leaves it unset without that attribute. */
 zend_result php_jobq_element_type(const php_jobq_declared *array, php_jobq_declared *out)
 {
     zval name;
@@ -116,7 +100,6 @@ zend_result php_jobq_element_type(const php_jobq_declared *array, php_jobq_decla
     return SUCCESS;
 }
 
-/* Throws a PayloadException for a value that does not have the declared type. */
 zend_result php_jobq_reject_type(const php_jobq_declared *declared, const zval *value,
                                  const php_jobq_path *location, const char *explanation)
 {

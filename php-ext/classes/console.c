@@ -15,7 +15,6 @@
 
 enum { EXIT_USAGE = 2 };
 
-/* Prints a usage error to stderr and returns its exit code. */
 static int usage_error(const char *fmt, const char *argument)
 {
     dprintf(STDERR_FILENO, fmt, argument);
@@ -72,7 +71,7 @@ static int load(void *user_data, const char *bootstrap_file, const char *dsn,
 
     set_default_dsn(dsn);
     const zend_result included = include_file(path, object);
-    php_jobq_reload_report(); /* tells --reload which files to watch */
+    php_jobq_reload_report();
     if (included == FAILURE) {
         php_jobq_reload_report_exception();
         return JOBQ_ECALLBACK;
@@ -99,7 +98,7 @@ static int work(void *user_data, const char *bootstrap_file, const char *dsn,
     if (!bootstrap_file) {
         set_default_dsn(dsn); /* for queues that handlers create */
     }
-    php_jobq_reload_report(); /* tells --reload which files to watch */
+    php_jobq_reload_report();
     int code = php_jobq_run(php_jobq_worker_get(user_data), queues, count, overrides, &output);
     /* Options that contradict each other are found only when the worker starts. */
     if (EG(exception) && EG(exception)->ce == zend_ce_value_error) {
@@ -168,7 +167,6 @@ ZEND_METHOD(JobQueue_Console, run)
         .size = sizeof(console),
         .program = program_name(argv.names[0]),
         .user_data = given_worker ? given_worker : &loaded_worker,
-        /* The option that says where the Worker comes from: --bootstrap=FILE. */
         .source_option = given_worker ? NULL : "bootstrap",
         .source_placeholder = "FILE",
         .source_help = "a PHP file that returns a JobQueue\\Worker",
@@ -179,8 +177,8 @@ ZEND_METHOD(JobQueue_Console, run)
     };
     /* These calls change the whole process, which must not happen inside a web server. */
     if (strcmp(sapi_module.name, "cli") == 0) {
-        jobq_mask_process_title();     /* overwrites DSN passwords in argv, to hide them from ps */
-        php_jobq_signals_keep_nohup(); /* under nohup, undoes PHP's handler for SIGHUP */
+        jobq_mask_process_title();
+        php_jobq_signals_keep_nohup();
     }
 
     RETVAL_LONG(output ? run_captured(&console, &argv, output)

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The class Dashboard, through which a framework's controller serves the web dashboard. handle()
- * passes a request to the library and returns [status, headers, body]. whyNotLocal() checks by its
- * address and headers whether a request comes from this machine.
+ * The class Dashboard, through which a framework's controller serves the web dashboard.
  */
 #include "php_jobqueue.h"
 
@@ -83,8 +81,7 @@ ZEND_METHOD(JobQueue_Dashboard, handle)
         RETURN_THROWS();
     }
 
-    /* Copying a large reply can exceed memory_limit. That fatal error is caught only to free the
-     * reply, and zend_bailout() then continues it. */
+    /* Copying a large reply can exceed memory_limit, and the reply must still be freed. */
     zend_try
     {
         convert_reply(&reply, return_value);
@@ -105,7 +102,7 @@ static bool is_local_value(const char *header, zval *value)
            jobq_dashboard_check_local(header, Z_STRVAL_P(value)) == 0;
 }
 
-/* Returns false if the header shows that the request is remote. `values` is a string or a list. */
+/* `values` is a string or a list. */
 static bool is_local_header(const char *header, zval *values)
 {
     zval *value;
@@ -122,7 +119,6 @@ static bool is_local_header(const char *header, zval *values)
     return true;
 }
 
-/* Returns null for a local request, and otherwise the library's explanation. */
 ZEND_METHOD(JobQueue_Dashboard, whyNotLocal)
 {
     zend_string *address, *name;

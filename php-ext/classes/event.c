@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Creates the Event objects that worker/events.c passes to listeners. The class is declared in
- * stubs/event.stub.php. EG(uninitialized_zval) is PHP's shared null value.
+ * The class Event.
  */
 #include "php_jobqueue.h"
 
@@ -12,8 +11,6 @@ static zend_class_entry *event_ce;
 /* Property indexes, in the order of the stub. */
 enum { P_NAME, P_JOB, P_QUEUE, P_CONNECTION, P_DATA };
 
-/* `queue` is a queue's name, and `connection` is the Queue object. `job`, `queue` and `data` may be
- * NULL. */
 void php_jobq_event_make(zval *out, const char *name, zval *job, const char *queue, size_t queue_n,
                          const php_jobq_queue *connection, zval *data)
 {

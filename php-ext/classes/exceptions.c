@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Registers the exception classes and implements their few methods. stubs/exceptions.stub.php
- * declares and documents them, and error.c maps the library's errors to them.
+ * Registers the exception classes and implements their few methods.
  *
  * RecordedException and StepFailed stand for an exception that was thrown earlier, often in another
  * process. They are rebuilt from its stored class name, message and trace.
@@ -36,8 +35,8 @@ ZEND_METHOD(JobQueue_RetryAfter, __construct)
 {
     zval *seconds, *previous = NULL;
     zend_string *message = NULL;
-    int64_t ms;                                /* unused: the conversion only validates the delay */
-    php_jobq_accept_interval(execute_data, 1); /* converts a DateInterval to seconds */
+    int64_t ms; /* unused: the conversion only validates the delay */
+    php_jobq_accept_interval(execute_data, 1);
     ZEND_PARSE_PARAMETERS_START(1, 3)
         Z_PARAM_NUMBER(seconds)
         Z_PARAM_OPTIONAL
@@ -84,7 +83,6 @@ ZEND_METHOD(JobQueue_UncommittedTransaction, __construct)
     php_jobq_uncommitted_init(Z_OBJ_P(ZEND_THIS), connection);
 }
 
-/* Sets the property to null if `string` is NULL. */
 static void set_string(zend_object *self, const char *name, size_t n, const char *string)
 {
     if (string) {
@@ -94,7 +92,6 @@ static void set_string(zend_object *self, const char *name, size_t n, const char
     }
 }
 
-/* Creates a RecordedException from a job's stored error. Sets `out` to null if there is none. */
 void php_jobq_recorded_exception_make(zval *out, const jobq_info *info)
 {
     const char *class_name = NULL, *message = NULL, *location = NULL, *trace = NULL;
@@ -123,7 +120,6 @@ static const char *find_string(const HashTable *array, const char *key)
     return value && Z_TYPE_P(value) == IS_STRING ? Z_STRVAL_P(value) : NULL;
 }
 
-/* Gives any exception the file, line and trace of a stored error, and returns that exception. */
 ZEND_METHOD(JobQueue_RecordedException, applyTrace)
 {
     zend_object *exception;
@@ -136,8 +132,6 @@ ZEND_METHOD(JobQueue_RecordedException, applyTrace)
     RETURN_OBJ_COPY(exception);
 }
 
-/* Fills a StepFailed with the exception that a function given to Job::step() has thrown. `code` is
- * that exception's getCode(). */
 void php_jobq_step_failed_init(zend_object *self, const char *name, const jobq_step *step,
                                zval *code)
 {
@@ -171,7 +165,6 @@ ZEND_METHOD(JobQueue_StepFailed, __construct)
     php_jobq_error_text_free(&text);
 }
 
-/* Each generated register_class function takes the parent class and the interfaces. */
 void php_jobq_register_exceptions(void)
 {
     php_jobq_ce_exception_interface = register_class_JobQueue_ExceptionInterface(zend_ce_throwable);
@@ -196,7 +189,6 @@ void php_jobq_register_exceptions(void)
     php_jobq_ce_recorded_error = register_class_JobQueue_RecordedException(base);
     php_jobq_ce_retry_after = register_class_JobQueue_RetryAfter(base);
 
-    /* These also implement NotRetryable. */
     php_jobq_ce_uncommitted =
         register_class_JobQueue_UncommittedTransaction(base, php_jobq_ce_not_retryable);
     php_jobq_ce_step_exception =
@@ -208,7 +200,6 @@ void php_jobq_register_exceptions(void)
     php_jobq_ce_job_undone = register_class_JobQueue_JobUndone(base, php_jobq_ce_not_retryable);
     php_jobq_ce_undo_failed = register_class_JobQueue_UndoFailed(base, php_jobq_ce_not_retryable);
 
-    /* These extend StepException. */
     php_jobq_ce_signal_timed_out =
         register_class_JobQueue_SignalTimedOut(php_jobq_ce_step_exception);
     php_jobq_ce_step_failed = register_class_JobQueue_StepFailed(php_jobq_ce_step_exception);

@@ -1,13 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Validates the key that identifies a job within a flow (a chain, batch or graph). The class
- * FlowInfo, a flow's status, needs no code, because codec/fields.c fills its properties.
+ * The class FlowInfo, and the keys of a flow's members.
  */
 #include "php_jobqueue.h"
 
 zend_class_entry *php_jobq_ce_flow_info;
 
-/* Converts the key to a string, which the caller releases. Error messages start with `argument`. */
 zend_result php_jobq_member_key(zval *value, const char *argument, zend_string **key_out)
 {
     ZVAL_DEREF(value);

@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Recognizes identifier objects, such as an OrderId or a Uuid, among a job's properties, so that
- * operators can see them as text (named_arguments.c).
- *
- * It is not safe to call every __toString() for that. Other objects may render a template, read a
- * stream or load an entity there.
+ * Recognizes identifier objects among a job's properties.
  */
 #include "php_jobqueue.h"
 
@@ -22,7 +18,9 @@ static bool is_ramsey_uuid(const zend_class_entry *ce)
     return false;
 }
 
-/* An identifier holds only scalars and other identifiers, and none is marked as sensitive. */
+/* An identifier, such as an OrderId or a Uuid, holds only scalars and other identifiers, and none
+ * is marked as sensitive. The __toString() of other objects is not safe to call: it may render a
+ * template, read a stream or load an entity. */
 static bool is_id_object(zend_object *object, int depth)
 {
     const zend_class_entry *ce = object->ce;
@@ -50,8 +48,9 @@ bool php_jobq_is_id_object(zend_object *object)
     return is_id_object(object, /* depth */ 1);
 }
 
-/* An exception from __toString() is discarded, so that the job is still pushed. Only exit(),
- * JobTimeout and JobStop propagate, because they are meant for the calling code. */
+/* Returns a new string, or NULL if __toString() throws. The exception is discarded, so that the job
+ * is still pushed. Only exit(), JobTimeout and JobStop propagate, because they are meant for the
+ * calling code. */
 zend_string *php_jobq_id_object_text(zval *id)
 {
     zend_string *text = zval_try_get_string(id);

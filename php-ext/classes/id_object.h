@@ -7,10 +7,8 @@
 
 #include "php_jobqueue.h"
 
-/* Returns whether the object is a simple identifier, whose __toString() is safe to call. */
 bool php_jobq_is_id_object(zend_object *object);
 
-/* Returns the result of __toString(), which the caller releases, or NULL if that has thrown. */
 zend_string *php_jobq_id_object_text(zval *id);
 
 #endif

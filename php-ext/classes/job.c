@@ -1,17 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
  * The class Job, and the static methods of JobInternals, which only framework adapters call.
- * stubs/job.stub.php and stubs/internal.stub.php document them. A Job has one of three kinds:
  *
- *     HANDLER   passed to a handler. release(), fail() and delete() only choose the outcome. The
- *               worker settles the job (writes that outcome to the store) after the handler ends.
- *     RESERVED  returned by Queue::reserve(). The same methods settle the job immediately.
- *     EVENT     passed to a listener outside an attempt, and read-only.
- *
- * The application may keep the object after the attempt has ended. Its pointer to the library's
- * job, job->job, is then NULL. Each require_ function returns the object's C struct if the method
- * may be called now, and otherwise throws and returns NULL. log() and the methods that mask
- * text need none, because their library functions accept a NULL job.
+ * The application may keep the object after the attempt has ended, and job->job is then NULL. Each
+ * require_ function returns the object's struct if the method may be called now, and otherwise
+ * throws. log() and the methods that mask text need none, because the library accepts a NULL job
+ * there.
  */
 #include "php_jobqueue.h"
 
@@ -22,8 +16,8 @@
 zend_class_entry *php_jobq_ce_job;
 static zend_object_handlers object_handlers;
 
-/* Property indexes, in the order of the stub, which documents them. The integer properties must be
- * adjacent, start at P_VERSION and have the order of integer_fields. */
+/* Property indexes, in the order of the stub. The integer properties must be adjacent, start at
+ * P_VERSION and have the order of integer_fields. */
 enum {
     P_ID,
     P_NAME,
@@ -72,7 +66,6 @@ static void free_job(zend_object *object)
     zend_object_std_dtor(object);
 }
 
-/* Shows PHP's garbage collector the values that the object holds. */
 static HashTable *get_gc(zend_object *object, zval **table, int *n)
 {
     php_jobq_job *job = php_jobq_job_from(object);
@@ -242,7 +235,7 @@ ZEND_METHOD(JobQueue_Job, release)
     double delay = 0;
     zend_object *error = NULL;
     int64_t ms;
-    php_jobq_accept_interval(execute_data, 1); /* converts a DateInterval $delay to seconds */
+    php_jobq_accept_interval(execute_data, 1);
     ZEND_PARSE_PARAMETERS_START(0, 2)
         Z_PARAM_OPTIONAL
         Z_PARAM_DOUBLE(delay)
@@ -259,13 +252,12 @@ ZEND_METHOD(JobQueue_Job, release)
     set_outcome(job, error ? JOBQ_OUTCOME_FAILED : JOBQ_OUTCOME_RELEASED, ms, error);
 }
 
-/* Pauses all jobs of this job's group or name, and releases this one. The library then records that
- * release as THROTTLED, which does not count towards Job::$releases. */
+/* The library records this release as THROTTLED, which does not count towards Job::$releases. */
 ZEND_METHOD(JobQueue_Job, throttle)
 {
     double delay;
     int64_t ms;
-    php_jobq_accept_interval(execute_data, 1); /* converts a DateInterval $delay to seconds */
+    php_jobq_accept_interval(execute_data, 1);
     ZEND_PARSE_PARAMETERS_START(1, 1)
         Z_PARAM_DOUBLE(delay)
     ZEND_PARSE_PARAMETERS_END();
@@ -276,7 +268,6 @@ ZEND_METHOD(JobQueue_Job, throttle)
     }
 }
 
-/* Like throttle(), but pauses no other job. */
 ZEND_METHOD(JobQueue_Internal_JobInternals, postpone)
 {
     zval *object;
@@ -297,8 +288,6 @@ ZEND_METHOD(JobQueue_Internal_JobInternals, postpone)
     set_outcome(job, JOBQ_OUTCOME_THROTTLED, ms, NULL);
 }
 
-/* Makes the following release() replace the job's payload and options, for a framework that retries
- * with a changed message. */
 ZEND_METHOD(JobQueue_Internal_JobInternals, revise)
 {
     zval *object;
@@ -359,7 +348,6 @@ ZEND_METHOD(JobQueue_Job, delete)
     set_outcome(job, JOBQ_OUTCOME_DONE, PHP_JOBQ_NO_DELAY, error);
 }
 
-/* Makes the history and the metrics show a timeout, although the framework chooses the outcome. */
 ZEND_METHOD(JobQueue_Internal_JobInternals, markTimedOut)
 {
     zval *object;
@@ -372,8 +360,6 @@ ZEND_METHOD(JobQueue_Internal_JobInternals, markTimedOut)
     }
 }
 
-/* Keeps this delivery from counting as a try, because the framework ends the job without running
- * it. For example, its last try has crashed. */
 ZEND_METHOD(JobQueue_Internal_JobInternals, markNotAttempted)
 {
     zval *object;
@@ -406,8 +392,8 @@ ZEND_METHOD(JobQueue_Job, retry)
     double delay = 0;
     bool delay_is_null = true;
     zend_object *error = NULL;
-    int64_t ms = PHP_JOBQ_NO_DELAY;            /* without $delay, the usual backoff applies */
-    php_jobq_accept_interval(execute_data, 1); /* converts a DateInterval $delay to seconds */
+    int64_t ms = PHP_JOBQ_NO_DELAY;
+    php_jobq_accept_interval(execute_data, 1);
     ZEND_PARSE_PARAMETERS_START(0, 2)
         Z_PARAM_OPTIONAL
         Z_PARAM_DOUBLE_OR_NULL(delay, delay_is_null)
@@ -424,8 +410,6 @@ ZEND_METHOD(JobQueue_Job, retry)
     set_outcome(job, JOBQ_OUTCOME_FAILED, ms, error);
 }
 
-/* After a fatal error, finds the unsettled RESERVED jobs among all of PHP's objects, and settles
- * them as crashed with that error's message. */
 void php_jobq_reserved_jobs_report_crash(void)
 {
     char message[2048];
@@ -480,7 +464,6 @@ ZEND_METHOD(JobQueue_Job, log)
     }
 }
 
-/* Replaces the secrets that this attempt has revealed by "***" in a text. */
 ZEND_METHOD(JobQueue_Internal_JobInternals, mask)
 {
     zval *object;
@@ -504,7 +487,6 @@ ZEND_METHOD(JobQueue_Internal_JobInternals, hideExceptionMessages)
 
 /* ---- lease, timeout and cancellation --------------------------------------------------------- */
 
-/* Renews the lease once. The lease is the time for which no other worker may take the job. */
 ZEND_METHOD(JobQueue_Job, extend)
 {
     ZEND_PARSE_PARAMETERS_NONE();
@@ -514,7 +496,6 @@ ZEND_METHOD(JobQueue_Job, extend)
     }
 }
 
-/* Makes a background thread keep renewing the lease of a RESERVED job until it is settled. */
 ZEND_METHOD(JobQueue_Job, keepAlive)
 {
     ZEND_PARSE_PARAMETERS_NONE();
@@ -524,7 +505,6 @@ ZEND_METHOD(JobQueue_Job, keepAlive)
     }
 }
 
-/* Restarts the timeout, which limits the handler's running time and is separate from the lease. */
 ZEND_METHOD(JobQueue_Internal_JobInternals, resetTimeout)
 {
     zval *object;
@@ -559,7 +539,7 @@ ZEND_METHOD(JobQueue_Job, throwIfInterrupted)
         RETURN_THROWS();
     }
 
-    /* The worker's state for this job. A RESERVED job has none. */
+    /* A RESERVED job has no attempt. */
     php_jobq_attempt *attempt = JQG(attempt) && JQG(attempt)->job == job->job ? JQG(attempt) : NULL;
     const bool cancelled = jobq_job_is_cancelled(job->job);
     if (jobq_job_is_lost(job->job)) {
@@ -623,7 +603,6 @@ ZEND_METHOD(JobQueue_Job, progress)
 
 /* ---- the application's own writes ------------------------------------------------------------ */
 
-/* Runs a Redis script, atomically with a check that this attempt still owns the job. */
 ZEND_METHOD(JobQueue_Job, executeFenced)
 {
     zval *array;
@@ -641,7 +620,6 @@ ZEND_METHOD(JobQueue_Job, executeFenced)
     zend_tmp_string_release(statement);
 }
 
-/* Returns SQL with which the application completes the job inside its own transaction. */
 ZEND_METHOD(JobQueue_Job, doneStatement)
 {
     zend_string *style = NULL;
@@ -667,7 +645,7 @@ ZEND_METHOD(JobQueue_Job, doneStatement)
     php_jobq_statement_make(return_value, statement);
 }
 
-/* ---- flows (chains, batches and graphs) ------------------------------------------------------ */
+/* ---- flows ----------------------------------------------------------------------------------- */
 
 ZEND_METHOD(JobQueue_Job, resultOf)
 {

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Creates a JobInfo, the read-only snapshot of a stored job that failure hooks and listeners get.
- * The library lists the job's fields in a document, which codec/fields.c converts to the object.
+ * The class JobInfo.
  */
 #include "php_jobqueue.h"
 

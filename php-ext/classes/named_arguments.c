@@ -49,7 +49,6 @@ static bool copy_date(zval *date, zval *out)
     return true;
 }
 
-/* Copies the text of an identifier object, such as an OrderId. */
 static bool copy_id_object(zval *id, zval *out)
 {
     zend_string *text = php_jobq_id_object_text(id);
@@ -166,7 +165,6 @@ static zend_string *name_of(zend_string *key, zend_ulong index)
     return zend_string_init(name, strlen(name), false);
 }
 
-/* Which properties of an object are copied. */
 typedef struct {
     HashTable *ignored;                      /* by name; may be NULL */
     zval sleep_names;                        /* the result of __sleep(), or undefined */

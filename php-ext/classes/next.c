@@ -38,7 +38,6 @@ static void free_next(zend_object *object)
     zend_object_std_dtor(object);
 }
 
-/* Shows PHP's garbage collector the values that the object holds. */
 static HashTable *get_gc(zend_object *object, zval **table, int *n)
 {
     next_object *next = PHP_JOBQ_FROM(next_object, object);

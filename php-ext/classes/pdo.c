@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Calls the application's PDO for Queue::using($pdo), which pushes jobs through that connection.
- * Only PDO's public PHP methods are used. `queue` tells which kind of database the jobs are in.
+ * Calls the PDO of a view, only through its public PHP methods.
  */
 #include "php_jobqueue.h"
 
@@ -33,8 +32,8 @@ static bool call_pdo(zval *object, const char *method, zval *first, zval *second
     return !EG(exception);
 }
 
-/* The statement is freed at once, which also discards the extra result that MySQL sends for a
- * stored procedure. */
+/* Fetches each row as a list. The caller releases `rows`. The statement is freed at once, which
+ * also discards the extra result that MySQL sends for a stored procedure. */
 void php_jobq_pdo_query(zval *pdo, const jobq_queue *queue, zval *sql, zval *params, zval *rows)
 {
     zval statement, executed, mode, options;
@@ -55,7 +54,6 @@ void php_jobq_pdo_query(zval *pdo, const jobq_queue *queue, zval *sql, zval *par
     zval_ptr_dtor(&statement);
 }
 
-/* Throws if the PDO is for another kind of database, where the library's statements would fail. */
 void php_jobq_pdo_check_driver(zval *pdo, const jobq_queue *queue)
 {
     const char *driver = jobq_queue_driver(queue);

@@ -73,7 +73,6 @@ static zend_result read_queues(php_jobq_names *names, zval *queues)
                                zend_zval_type_name(queues));
 }
 
-/* Validates one pool, and appends [name, queues, options] to the list `checked`. */
 static zend_result append_checked_pool(zval *checked, zend_string *name, zval *given)
 {
     php_jobq_names names = {0};
@@ -125,8 +124,6 @@ zend_result php_jobq_pools_read(HashTable *pools, zval *checked)
 
 /* ---- running --------------------------------------------------------------------------------- */
 
-/* Closes the connections that a supervisor does not need, hides DSN passwords from ps, and lets the
- * new processes inherit the effect of nohup. */
 static void prepare_to_supervise(void)
 {
     gc_collect_cycles();
@@ -178,7 +175,6 @@ int php_jobq_pools_run(php_jobq_worker *worker, const jobq_conf *overrides, zval
     return code;
 }
 
-/* Calls the application's $run callback, which starts a worker and must return its exit code. */
 static void call_run(zval *run, HashTable *arguments, zval *result)
 {
     call_user_function_named(NULL, NULL, run, result, 0, NULL, arguments);
@@ -188,7 +184,6 @@ static void call_run(zval *run, HashTable *arguments, zval *result)
     }
 }
 
-/* In each pool's process, calls $run($name, $queues, $options). Returns the exit code. */
 ZEND_METHOD(JobQueue_Pools, run)
 {
     HashTable *pools;
@@ -245,7 +240,7 @@ ZEND_METHOD(JobQueue_Internal_WorkerInternals, watch)
     if (rc != JOBQ_POOLS_SELECTED) {
         RETURN_LONG(code);
     }
-    php_jobq_reload_report(); /* has the supervisor also watch the files included so far */
+    php_jobq_reload_report();
     call_run(&fci.function_name, NULL, return_value);
 }
 

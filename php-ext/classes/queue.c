@@ -1,15 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The Queue object, which wraps the library's connection to a store, and its methods for reserving
- * jobs. The other methods are in queue_*.c.
- *
- * A method does not always act on the object on which it was called:
- *
- *  - $queue->using($pdo) returns a "view", a Queue that pushes through the application's database
- *    connection. Its other methods act on the original $queue, which is its parent.
- *  - In an application's tests, queue_testing.c redirects every Queue to the test's own Queue.
- *
- * The Queues of a store share a connection through JQG(connections), which outlives the request.
+ * The Queue object, and its methods for reserving jobs. The Queues of a store share a connection
+ * through JQG(connections), which outlives the request.
  */
 #include "php_jobqueue.h"
 
@@ -28,8 +20,6 @@ static inline bool is_view(const php_jobq_queue *queue)
     return !Z_ISUNDEF(queue->parent);
 }
 
-/* Creates the object and adds it to the list of all Queues, which are disconnected before a fork.
- * `link` is the address of the pointer that refers to it in that list. */
 static zend_object *create_queue(zend_class_entry *ce)
 {
     php_jobq_queue *queue = php_jobq_queue_from(php_jobq_object_new(ce, &handlers));
@@ -83,7 +73,7 @@ static HashTable *get_gc(zend_object *object, zval **table, int *n)
     return NULL;
 }
 
-/* Closes all store connections before a fork. A memory store is skipped: it would lose its jobs. */
+/* A memory store is skipped: it would lose its jobs. */
 void php_jobq_queues_disconnect(void)
 {
     jobq_connection_cache_clear(JQG(connections));
@@ -106,7 +96,6 @@ static inline bool sync_test_transactions(void)
     return !EG(exception);
 }
 
-/* Returns the Queue that stands in for `queue` because of a test, or else `queue` itself. */
 static inline php_jobq_queue *redirect_for_test(php_jobq_queue *queue)
 {
     if (UNEXPECTED(php_jobq_queue_is_replaced(queue))) {
@@ -118,7 +107,6 @@ static inline php_jobq_queue *redirect_for_test(php_jobq_queue *queue)
     return UNEXPECTED(is_memory_view) ? php_jobq_queue_root(queue) : queue;
 }
 
-/* Tells a view whether its connection is in a transaction. Returns false after throwing. */
 static bool prepare_view(php_jobq_queue *view)
 {
     if (UNEXPECTED(view->is_executing)) {
@@ -129,8 +117,6 @@ static bool prepare_view(php_jobq_queue *view)
     return php_jobq_view_sync_transaction(view);
 }
 
-/* Returns the Queue on which a push acts: the object itself, which may be a view, or the test's
- * Queue. Returns NULL after throwing if that cannot be used now. */
 php_jobq_queue *php_jobq_queue_get_for_push(zval *object)
 {
     php_jobq_queue *queue = php_jobq_queue_from(Z_OBJ_P(object));
@@ -150,7 +136,6 @@ php_jobq_queue *php_jobq_queue_get_for_push(zval *object)
     return queue;
 }
 
-/* The same for all other methods, for which a view stands for its parent. */
 php_jobq_queue *php_jobq_queue_get(zval *object)
 {
     php_jobq_queue *parent_or_self = php_jobq_queue_root(php_jobq_queue_from(Z_OBJ_P(object)));

@@ -2,8 +2,7 @@
  *
  * Implements the administrative methods of Queue and QueueInternals, such as stats() and pause(),
  * with one function. The stubs declare each method as an alias of jobqueue_administer, which runs
- * the library's operation of the same name. The result is a tree of values that is called a
- * document.
+ * the library's operation of the same name.
  *
  * Only wait() has its own function, because PHP's signal handlers must run while it blocks.
  */
@@ -107,7 +106,6 @@ static void wait_in_intervals(php_jobq_admin_call *call, int64_t timeout_ms,
     }
 }
 
-/* Waits for a job or a flow (a chain, batch or graph) to finish. */
 ZEND_METHOD(JobQueue_Queue, wait)
 {
     php_jobq_admin_call call;

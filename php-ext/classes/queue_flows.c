@@ -1,14 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Queue::chain(), batch() and graph(). Each creates a flow: jobs (its members) that run in
- * sequence, independently, or after the members that they name. create_flow() begins the flow, sets
- * its then/catch/finally jobs, adds the members one at a time and commits it.
- *
- * A member is given like an item of pushMany(). In a graph it also has a key and dependencies:
+ * Queue::chain(), batch() and graph(). Each member is an item, which in a graph also has a key and
+ * dependencies:
  *
  *     ['fetch' => ['page.fetch', $url], 'index' => ['page.index', $url, 'after' => 'fetch']]
- *
- * A void function reports an error by leaving an exception pending in EG(exception).
  */
 #include "php_jobqueue.h"
 
@@ -23,7 +18,6 @@ typedef struct {
 
 /* ---- members --------------------------------------------------------------------------------- */
 
-/* Appends the key `value` to the array `keys` as a string, or throws if it is invalid. */
 static void collect_dependency(void *keys, zval *position, zval *value)
 {
     zend_string *key = NULL;
@@ -33,7 +27,6 @@ static void collect_dependency(void *keys, zval *position, zval *value)
     }
 }
 
-/* `after` is one key or an array of keys. */
 static void collect_dependencies(zval *keys, zval *after)
 {
     if (Z_TYPE_P(after) == IS_ARRAY) {
@@ -92,8 +85,8 @@ static void add_member(void *state, zval *key, zval *item)
         php_jobq_check(
             jobq_flow_add(builder->flow, builder->message, /* key */ NULL, /* after */ NULL, 0));
     }
-    /* A large batch is stored in chunks before the commit. If this member has completed a chunk,
-     * fire the event job.pushed for the chunk's jobs. */
+    /* This member may have completed a chunk of a large batch, which is stored before the
+     * commit. */
     php_jobq_fire_stored_members(builder->queue, builder->flow);
 }
 
@@ -122,7 +115,6 @@ static zend_result begin_flow(flow_builder *builder, zval *const *options)
     return builder->flow ? SUCCESS : FAILURE;
 }
 
-/* Sets the then, catch and finally jobs. An element of `callbacks` is NULL if it was not given. */
 static zend_result set_callbacks(flow_builder *builder, zval *const *callbacks)
 {
     for (int which = 0; which < JOBQ_FLOW_CALLBACKS; which++) {
@@ -143,7 +135,6 @@ static zend_result set_callbacks(flow_builder *builder, zval *const *callbacks)
 static void create_flow(INTERNAL_FUNCTION_PARAMETERS, jobq_flow_kind kind)
 {
     zval *jobs, *callbacks[JOBQ_FLOW_CALLBACKS] = {NULL}, *options[OPTION_COUNT] = {NULL};
-    /* In the format, "z" is any value, "|" starts the optional ones and "!" turns null to NULL. */
     if (zend_parse_parameters(ZEND_NUM_ARGS(), "z|z!z!z!z!z!z!z!", &jobs,
                               &callbacks[JOBQ_FLOW_THEN], &callbacks[JOBQ_FLOW_CATCH],
                               &callbacks[JOBQ_FLOW_FINALLY], &options[ON_FAILURE],
@@ -155,9 +146,6 @@ static void create_flow(INTERNAL_FUNCTION_PARAMETERS, jobq_flow_kind kind)
                                  zend_zval_type_name(jobs));
         RETURN_THROWS();
     }
-    /* A "view" is the result of $queue->using($pdo), which pushes inside that connection's
-     * transaction. An application's tests use a memory store, which cannot join the transaction, so
-     * the call goes to Testing\MemoryTransactions instead. */
     if (UNEXPECTED(php_jobq_is_view_in_test(ZEND_THIS))) {
         php_jobq_view_push_in_test(INTERNAL_FUNCTION_PARAM_PASSTHRU);
         return;
@@ -193,8 +181,6 @@ ZEND_METHOD(JobQueue_Queue, graph)
 
 /* ---- for Job::addMembers() and callAll() ----------------------------------------------------- */
 
-/* Returns a NULL-terminated array with a message (a job to be pushed) for each item, or NULL after
- * throwing. */
 jobq_message **php_jobq_messages_new(HashTable *items)
 {
     jobq_message **messages = ecalloc(zend_hash_num_elements(items) + 1, sizeof(jobq_message *));

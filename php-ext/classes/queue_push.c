@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Queue::push(), and the conversion of a job to a message, the library's description of a job to
- * push. Each Queue reuses one message for all calls of push().
- *
- * pushMany(), chains and batches take each job as an "item", which is also converted here. An item
- * is a job's name, an object with #[AsJob], or [name or object, payload, option => value, ...].
+ * Queue::push(), and the conversion of jobs and items to messages.
  */
 #include "php_jobqueue.h"
 
@@ -33,7 +29,6 @@ zend_result php_jobq_message_fill(jobq_message *message, zval *job, zval *payloa
     return payload ? php_jobq_encode(jobq_message_payload(message), payload) : SUCCESS;
 }
 
-/* The context is a map of strings, such as trace ids, that is stored beside the payload. */
 static zend_result add_context(jobq_message *message, HashTable *context)
 {
     zend_string *key;
@@ -59,7 +54,6 @@ static zend_result add_context(jobq_message *message, HashTable *context)
     return SUCCESS;
 }
 
-/* Fires the event job.pushed. `job` is the name or object that was pushed. */
 void php_jobq_fire_pushed(php_jobq_queue *queue, const jobq_message *message, zval *job)
 {
     zval data;
@@ -76,7 +70,6 @@ void php_jobq_fire_pushed(php_jobq_queue *queue, const jobq_message *message, zv
     php_jobq_fire_producer(queue, jobq_message_queue(message, queue->queue), &data);
 }
 
-/* Fires job.pushed for the jobs of a chain, batch or graph that were stored since the last call. */
 void php_jobq_fire_stored_members(php_jobq_queue *queue, jobq_flow *flow)
 {
     jobq_info *member;
@@ -92,7 +85,6 @@ void php_jobq_fire_stored_members(php_jobq_queue *queue, jobq_flow *flow)
     }
 }
 
-/* A guard is a Redis script that must be true for the job to be stored. */
 static zend_result set_guard(jobq_message *message, zval *value)
 {
     zend_string *guard = php_jobq_encode_string(value, "guard");
@@ -209,8 +201,6 @@ ZEND_METHOD(JobQueue_Queue, push)
         zend_wrong_parameters_count_error(1, max);
         RETURN_THROWS();
     }
-    /* A view, from $queue->using($pdo), pushes inside the transaction of $pdo. An application's
-     * tests use a memory store, so a helper imitates that transaction. */
     if (UNEXPECTED(php_jobq_is_view_in_test(ZEND_THIS))) {
         php_jobq_view_push_in_test(INTERNAL_FUNCTION_PARAM_PASSTHRU);
         return;

@@ -33,7 +33,8 @@ static void reset_chunk(bulk_push *push)
 }
 
 /* After a chunk was sent, fires job.pushed for its stored jobs and appends each item's result to
- * `results`, in the items' order. If there is a callback, it gets that list, which starts anew. */
+ * `results`, in the items' order. If there is a callback, it gets that list, which then starts
+ * empty again. */
 static void report_results(bulk_push *push)
 {
     const jobq_message *message;
@@ -78,8 +79,7 @@ static void send_chunk(bulk_push *push)
 
 /* ---- one item -------------------------------------------------------------------------------- */
 
-/* Adds an item to the chunk, and sends the chunk when it is full. If the item has an invalid
- * payload or option, the exception becomes its result. */
+/* If the item has an invalid payload or option, the exception becomes its result. */
 static void add_item(void *state, zval *key, zval *item)
 {
     bulk_push *push = state;
@@ -96,7 +96,7 @@ static void add_item(void *state, zval *key, zval *item)
     }
     const uint32_t position = push->item_count; /* jobq_bulk_result() reports it back */
     if (php_jobq_message_fill_item(message, item) == FAILURE) {
-        if (zend_is_unwind_exit(EG(exception))) { /* user code has called exit() */
+        if (zend_is_unwind_exit(EG(exception))) {
             return;
         }
         php_jobq_catch(&push->item_results[position]);
@@ -150,8 +150,6 @@ ZEND_METHOD(JobQueue_Queue, pushMany)
         Z_PARAM_FUNC_OR_NULL(fci, fcc)
     ZEND_PARSE_PARAMETERS_END();
 
-    /* A view, from $queue->using($pdo), pushes inside the transaction of $pdo. An application's
-     * tests use a memory store, so a helper imitates that transaction. */
     if (UNEXPECTED(php_jobq_is_view_in_test(ZEND_THIS))) {
         php_jobq_view_push_in_test(INTERNAL_FUNCTION_PARAM_PASSTHRU);
         return;

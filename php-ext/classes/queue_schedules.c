@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The methods of Queue that create and preview schedules (periodic jobs).
+ * The methods of Queue that create and preview schedules.
  */
 #include "php_jobqueue.h"
 
@@ -24,8 +24,7 @@ ZEND_METHOD(JobQueue_Queue, schedule)
     if (!queue) {
         RETURN_THROWS();
     }
-    /* The message describes the job that the schedule pushes. It takes the named argument
-     * `context`, and all others are options of the schedule. */
+    /* `context` belongs to the job, and all other named arguments to the schedule. */
     zval *context = options ? zend_hash_str_find(options, ZEND_STRL("context")) : NULL;
     jobq_message_reset(queue->message);
     if (php_jobq_message_fill(queue->message, job, payload) == FAILURE ||
@@ -40,7 +39,7 @@ ZEND_METHOD(JobQueue_Queue, schedule)
     int rc =
         jobq_queue_schedule(queue->queue, ZSTR_VAL(name), ZSTR_LEN(name), queue->message, conf);
     jobq_conf_free(conf);
-    php_jobq_check(rc); /* throws if it is negative */
+    php_jobq_check(rc);
     RETURN_BOOL(rc != JOBQ_SCHEDULE_UNCHANGED);
 }
 

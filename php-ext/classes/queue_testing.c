@@ -1,16 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Keeps the jobs of an application's tests out of its real store. The test helpers call
- * replaceAll(), after which every Queue acts on the test's own Queue (see redirect_for_test() in
- * queue.c).
+ * Redirects every Queue to that of an application's test.
  */
 #include "php_jobqueue.h"
 
 #include <zend_closures.h>
 
-/* Redirects every Queue to a test's `queue`, or ends the redirection if that is NULL. A test has no
- * worker, so a method that waits for a job calls the closure `run_jobs` to run the queued jobs.
- * `transactions` is the test's Testing\MemoryTransactions. Both are optional. */
 void php_jobq_queues_replace(zval *queue, zval *run_jobs, zval *transactions)
 {
     php_jobq_assign(&JQG(test_transactions), transactions ? transactions : &EG(uninitialized_zval));
@@ -30,9 +25,7 @@ ZEND_METHOD(JobQueue_Internal_QueueInternals, replaceAll)
     php_jobq_queues_replace(queue, run_jobs, transactions);
 }
 
-/* Replaces the push methods of a view, the result of $queue->using($pdo). The memory store runs no
- * SQL, so Testing\MemoryTransactions imitates transactions. This forwards the running method's call
- * to that helper's push($method, $arguments, $connection[, $inTransaction]). */
+/* Calls Testing\MemoryTransactions::push($method, $arguments, $connection[, $inTransaction]). */
 void php_jobq_view_push_in_test(INTERNAL_FUNCTION_PARAMETERS)
 {
     php_jobq_queue *view = php_jobq_queue_from(Z_OBJ_P(ZEND_THIS));

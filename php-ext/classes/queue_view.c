@@ -1,11 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Queue::using($connection), which returns a view: a Queue whose pushes run on the application's
- * own database connection, and so commit or roll back with the application's transaction.
- *
- * The library builds the SQL and passes each statement to execute(). That function runs it on the
- * connection, which is a PDO or a callable fn($sql, $params), and passes the rows back. The view's
- * parent is the Queue on which using() was called.
+ * Queue::using($connection), which returns a view. The library builds the SQL and passes each
+ * statement to execute(), which runs it on the connection: a PDO or a callable fn($sql, $params).
  */
 #include "php_jobqueue.h"
 
@@ -48,8 +44,8 @@ static void add_rows(jobq_rows *out, zval *rows)
     ZEND_HASH_FOREACH_END();
 }
 
-/* Runs the statement and adds its rows to `out`. The connection may throw. `is_executing` makes the
- * view reject a push from inside the connection's code, because it is not reentrant. */
+/* `is_executing` makes the view reject a push from inside the connection's code, because it is not
+ * reentrant. */
 static void query(php_jobq_queue *view, const jobq_statement *statement, jobq_rows *out)
 {
     enum { SQL, PARAMS, ARGUMENT_COUNT };
@@ -80,7 +76,7 @@ static void query(php_jobq_queue *view, const jobq_statement *statement, jobq_ro
 static bool execute(void *user_data, const jobq_statement *statement, jobq_rows *out)
 {
     zend_object *pending = EG(exception);
-    if (pending && zend_is_unwind_exit(pending)) { /* exit() was called */
+    if (pending && zend_is_unwind_exit(pending)) {
         return false;
     }
     if (!statement) {
@@ -125,11 +121,8 @@ static uint64_t assign_connection_id(php_jobq_queue *parent, zval *connection)
     return parent->last_connection_id;
 }
 
-/* Before a push, tells the library whether the connection is in a transaction. If so, a unique job
- * is checked for duplicates only after the commit. Returns false after an exception.
- *
- * The answer comes from the callable `in_transaction`, the second argument of using(), or else from
- * the PDO. Without either, a transaction is assumed. */
+/* Inside a transaction, a unique job is checked for duplicates only after the commit. If neither
+ * the second argument of using() nor a PDO can tell, a transaction is assumed. */
 bool php_jobq_view_sync_transaction(php_jobq_queue *view)
 {
     zval is_open;
@@ -169,7 +162,7 @@ ZEND_METHOD(JobQueue_Queue, using)
         RETURN_THROWS();
     }
     /* The memory store cannot join a transaction, so it needs a view only in tests that imitate
-     * transactions. Such a view just holds the arguments for queue_testing.c. */
+     * transactions. Such a view just holds the arguments for php_jobq_view_push_in_test(). */
     const bool in_memory = strcmp(jobq_queue_driver(parent->queue), "memory") == 0;
     if (in_memory && Z_TYPE(JQG(test_transactions)) != IS_OBJECT) {
         RETURN_OBJ_COPY(&parent->std);

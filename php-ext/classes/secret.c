@@ -71,7 +71,6 @@ static bool parse_key(const char *text, size_t n, secret_key *out)
  * all keys, so that a mistake in a new one shows before anything is encrypted with it. */
 static bool find_key(const char *ciphertext, secret_key *out)
 {
-    /* Keys from Secret::useKeys() replace those of the environment. */
     const char *text =
         JQG(secret_keys) ? ZSTR_VAL(JQG(secret_keys)) : php_jobq_environment_get("JOBQUEUE_KEYS");
     bool is_found = false;

@@ -2,8 +2,7 @@
  *
  * Finds the values that an application has marked with #[\SensitiveParameter] in a constructor,
  * such as a password. A push hides them from operators, and a worker masks them in the job's errors
- * and log. A class is "sensitive" if it has such a parameter. Built-in classes do not count: a
- * Secret, for example, holds only its ciphertext.
+ * and log. Built-in classes do not count: a Secret, for example, holds only its ciphertext.
  */
 #include "php_jobqueue.h"
 
@@ -45,7 +44,6 @@ bool php_jobq_is_sensitive_parameter(const zend_class_entry *ce, const zend_stri
     return has_parameter(ce, name, /* marked */ true);
 }
 
-/* Returns whether some constructor has this parameter, and none marks it as sensitive. */
 bool php_jobq_is_ordinary_parameter(const zend_class_entry *ce, const zend_string *name)
 {
     return has_parameter(ce, name, /* marked */ false) &&
@@ -88,8 +86,7 @@ static void add_contents(HashTable *found, zval container)
     }
 }
 
-/* Returns whether the value is or refers to an object of a sensitive class. The search is not
- * recursive, because objects can form cycles and long chains. */
+/* The search is not recursive, because objects can form cycles and long chains. */
 bool php_jobq_contains_sensitive(zval *value)
 {
     HashTable found;
@@ -108,8 +105,8 @@ bool php_jobq_contains_sensitive(zval *value)
     return is_sensitive;
 }
 
-/* Tells the library to mask each string in a value. `containers_left` limits the arrays and objects
- * that are visited, because they may form cycles. */
+/* `containers_left` limits the arrays and objects that are visited, because they may form
+ * cycles. */
 static void mask_strings(jobq_job *job, zval *value, int *containers_left)
 {
     zval *element;
@@ -144,8 +141,6 @@ static void mask_sensitive_properties(jobq_job *job, zend_object *object)
     ZEND_HASH_FOREACH_END();
 }
 
-/* Finds all sensitive objects in the value, and masks their marked strings in the job's errors and
- * log. */
 ZEND_METHOD(JobQueue_Internal_Arguments, maskSensitive)
 {
     zend_object *job;

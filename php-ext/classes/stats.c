@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Stats::jsonSerialize(). A Stats object has the job counts and metrics of one queue, and
- * codec/fields.c fills its properties.
+ * Stats::jsonSerialize().
  */
 #include "php_jobqueue.h"
 

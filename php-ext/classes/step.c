@@ -1,17 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * A step is a named part of a handler whose result is stored, so that a later run of the job skips
- * it. Its `undo` reverses it if the job fails for good. Both functions can take a Step object:
- *
- *     $job->step('import', function (Step $step) {
- *         for ($page = $step->cursor ?? 1; importPage($page); $page++) {
- *             $step->checkpoint($page + 1);    // the cursor of the next try
- *         }
- *     }, undo: fn () => deleteImport());
- *
- * steps/replay.c decides whether the function or its `undo` has to run. This file creates the Step,
- * makes the call, and stores the checkpoints and the result. Storing either may suspend the job,
- * for example because the worker is stopping. That "ends the run": an exception leaves the handler.
+ * The class Step. Calls a step's function or undo, and stores its checkpoints and result.
  */
 #include "php_jobqueue.h"
 
@@ -22,7 +11,7 @@
 enum { P_NAME, P_CURSOR, P_FAILURES, P_KEY, P_RESULT };
 
 typedef struct {
-    jobq_step step;     /* the library's state of the step */
+    jobq_step step;
     php_jobq_job *job;  /* NULL once the step's function has ended */
     jobq_conf *options; /* borrowed while `job` is set */
     bool is_standalone; /* created with `new`, as in a unit test; it stores nothing */
@@ -116,8 +105,6 @@ static void leave_function(step_object *self, zval *result_to_free)
     job->running_step = NULL;
 }
 
-/* Sets Step::$cursor and, if the function takes the Step, Step::$key, the idempotency key for
- * external services. May throw. */
 static void set_key_and_cursor(step_object *self, const php_jobq_step_function *function)
 {
     char key[JOBQ_STEP_KEY_SIZE];
@@ -150,7 +137,6 @@ static zend_result call_or_store_failure(zval *object, php_jobq_step_function *f
     return SUCCESS;
 }
 
-/* Calls a step's function, stores its outcome, and updates *step. */
 void php_jobq_step_run_function(php_jobq_job *job, const char *name, jobq_step *step,
                                 php_jobq_step_function *function, const php_jobq_declared *type,
                                 jobq_conf *options, zval *return_value)
@@ -169,9 +155,8 @@ void php_jobq_step_run_function(php_jobq_job *job, const char *name, jobq_step *
     leave_function(self, &result);
 }
 
-/* Calls a step's undo and stores its outcome. A run performs only one undo, so this always ends the
- * run or throws. If the caller could not decode `step_result`, that pending exception counts as the
- * undo's failure. */
+/* If the caller could not decode `step_result`, that pending exception counts as the undo's
+ * failure. */
 void php_jobq_step_run_undo(php_jobq_job *job, const char *name, const jobq_step *step,
                             php_jobq_step_function *undo, jobq_conf *options, zval *step_result)
 {
@@ -208,7 +193,6 @@ ZEND_METHOD(JobQueue_Step, checkpoint)
     }
 }
 
-/* Lets a framework adapter change the step's `tries` while its function runs. */
 ZEND_METHOD(JobQueue_Internal_StepInternals, setTries)
 {
     zval *object;

@@ -10,7 +10,6 @@
 
 zend_class_entry *php_jobq_ce_bigint, *php_jobq_ce_bytes;
 
-/* Returns whether the NUL-terminated string of `n` bytes matches -?(0|[1-9][0-9]*). */
 bool php_jobq_is_decimal(const char *p, size_t n)
 {
     const size_t start = n > 0 && p[0] == '-' ? 1 : 0;

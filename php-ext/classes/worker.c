@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The class Worker, whose methods stubs/worker.stub.php documents. Most of them check their
- * arguments and pass them to the library's worker. handle() and register() are in
- * worker_handlers.c, and the job loop is in worker/loop.c.
+ * The class Worker.
  */
 #include "php_jobqueue.h"
 
@@ -58,7 +56,6 @@ static HashTable *get_gc(zend_object *object, zval **table, int *n)
     return NULL;
 }
 
-/* Returns the Worker, or NULL after throwing if it cannot be used. */
 php_jobq_worker *php_jobq_worker_get(zval *object)
 {
     php_jobq_worker *worker = php_jobq_worker_from(Z_OBJ_P(object));
@@ -66,7 +63,6 @@ php_jobq_worker *php_jobq_worker_get(zval *object)
         zend_throw_error(NULL, "the Worker's constructor was not called");
         return NULL;
     }
-    /* In an application's tests, every Queue is redirected to the current test's own Queue. */
     if (UNEXPECTED(php_jobq_queue_is_replaced(php_jobq_queue_from(Z_OBJ(worker->queue))))) {
         php_jobq_throw_logic(
             "this Worker is older than the test's queue, so it would use another store; "
@@ -132,7 +128,6 @@ ZEND_METHOD(JobQueue_Worker, storeSchedules)
     }
 }
 
-/* Sets the callable or PSR-11 container that supplies handlers by name. */
 ZEND_METHOD(JobQueue_Worker, resolver)
 {
     zval *resolver;
@@ -305,8 +300,6 @@ ZEND_METHOD(JobQueue_Worker, restart)
     }
 }
 
-/* Makes this process take no jobs for a while, because something that all jobs need has failed.
- * Returns true for the first failure of an outage. */
 ZEND_METHOD(JobQueue_Internal_WorkerInternals, backOff)
 {
     zval *object;

@@ -5,24 +5,19 @@
  *     register(SendMail::class)      a job class, which has #[AsJob] and its own handle() method
  *     handle('mail.send', $handler)  a callable, or the name of a class or container service
  *
- * A handler is checked here, so that a mistake shows before any job runs. The resolver is the
- * application's callable or PSR-11 container that supplies handlers by name.
+ * A handler is checked here, so that a mistake shows before any job runs.
  *
  * handle() can also be for the jobs of a job class, as in handle(SendMail::class, $handler). The
  * name and options then come from that class's #[AsJob], but $handler runs instead of its method.
  */
 #include "php_jobqueue.h"
 
-/* Returns the method that handles jobs, or NULL. */
 static const zend_function *handler_method(const zend_class_entry *ce)
 {
     const zend_function *handle = zend_hash_str_find_ptr(&ce->function_table, ZEND_STRL("handle"));
     return handle ? handle : zend_hash_str_find_ptr(&ce->function_table, ZEND_STRL("__invoke"));
 }
 
-/* Returns the return type of a job class's handler method if a stored result must be converted to
- * it, as for "handle(): Invoice" or an array of such objects. Returns a zeroed struct for a plain
- * type such as int, or if `ce` is NULL. */
 php_jobq_declared php_jobq_result_type(zend_class_entry *ce)
 {
     const php_jobq_declared out = php_jobq_return_type(ce ? handler_method(ce) : NULL, ce);
@@ -68,8 +63,8 @@ static bool check_handler(php_jobq_worker *worker, zval *handler)
     return !ce || check_methods(ce);
 }
 
-/* Registers a handler with the library, and appends it to worker->handlers. The library identifies
- * a job's handler by that position. `registered_class` is the argument of register(), or NULL. */
+/* The library identifies a job's handler by its position in worker->handlers. `registered_class` is
+ * the argument of register(), or NULL. */
 static zend_result add_handler(php_jobq_worker *worker, zend_string *name, zend_long version,
                                zval *callable, zend_class_entry *registered_class, jobq_conf *conf)
 {
@@ -87,7 +82,6 @@ static zend_result add_handler(php_jobq_worker *worker, zend_string *name, zend_
     return SUCCESS;
 }
 
-/* Reads the callable of the `failed` option. Leaves *failed undefined if there is none. */
 static zend_result read_failure_hook(HashTable *options, zval *failed)
 {
     zval *given = options ? zend_hash_str_find(options, ZEND_STRL("failed")) : NULL;
@@ -104,7 +98,6 @@ static zend_result read_failure_hook(HashTable *options, zval *failed)
     return php_jobq_reject_generator(php_jobq_function_of(given));
 }
 
-/* These return the job name and the version in a class's #[AsJob]. */
 static zend_string *declared_name(php_jobq_as_job *attribute)
 {
     return Z_STR_P(PHP_JOBQ_AS(attribute, NAME));

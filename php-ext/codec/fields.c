@@ -51,7 +51,6 @@ static void add_value_and_error(HashTable *array, const jobq_field *field)
     add_camel_case(array, field->error_name, &value);
 }
 
-/* Replaces an array with an object that has its elements as properties. */
 static void replace_with_object(zval *array, zend_class_entry *ce)
 {
     zend_string *name;
@@ -153,7 +152,6 @@ void php_jobq_document_read(zval *out, jobq_document *document)
     jobq_document_free(document);
 }
 
-/* Builds the result of counters() by calling `get` for each index, until it gives no name. */
 void php_jobq_counters(zval *out, php_jobq_counter get, const void *source)
 {
     array_init(out);

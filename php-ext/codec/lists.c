@@ -7,8 +7,6 @@
 #include <ext/spl/spl_iterators.h>
 #include <ext/standard/php_string.h>
 
-/* Converts a PHP list to the C strings names->names. names->list keeps the PHP strings alive until
- * php_jobq_names_free. `argument` names the list in errors. */
 zend_result php_jobq_strings_read(php_jobq_names *names, HashTable *list, const char *argument)
 {
     zval *item;
@@ -30,7 +28,6 @@ zend_result php_jobq_strings_read(php_jobq_names *names, HashTable *list, const 
     return SUCCESS;
 }
 
-/* Reads queue names, given either as an array or as a string such as "high, low". */
 zend_result php_jobq_queue_names_read(php_jobq_names *names, HashTable *list,
                                       zend_string *comma_list)
 {
@@ -82,7 +79,6 @@ static int visit_current(zend_object_iterator *iterator, void *argument)
     return EG(exception) ? ZEND_HASH_APPLY_STOP : ZEND_HASH_APPLY_KEEP;
 }
 
-/* Calls `visit` for each element of an array or Traversable, until an exception is thrown. */
 void php_jobq_each(zval *iterable, php_jobq_visitor visit, void *state)
 {
     zend_string *name;

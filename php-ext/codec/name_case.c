@@ -6,7 +6,6 @@
 
 #include <zend_smart_str.h>
 
-/* Writes the camelCase name to `out`, truncated to fit, and returns its length. */
 size_t php_jobq_camel(const char *snake, char *out, size_t size)
 {
     size_t n = 0;
@@ -22,7 +21,6 @@ size_t php_jobq_camel(const char *snake, char *out, size_t size)
     return n;
 }
 
-/* Returns the snake_case name, which the caller releases. */
 zend_string *php_jobq_snake(zend_string *camel)
 {
     smart_str out = {0};

@@ -18,15 +18,12 @@ zend_result php_jobq_result_set(jobq_job *job, zval *result)
     return php_jobq_check(rc);
 }
 
-/* Sets the job's result. If the handle() method of `job_class` (may be NULL) declares that it
- * returns a class, the object is first converted to plain values (classes/as_job_flatten.c). */
 static zend_result set_converted(jobq_job *job, zend_class_entry *job_class, zval *result)
 {
     const php_jobq_declared type = php_jobq_result_type(job_class);
     if (!ZEND_TYPE_IS_SET(type.type)) {
         return php_jobq_result_set(job, result);
     }
-    /* An error in the conversion names a path that starts with "value". */
     const php_jobq_path top = {.key = ZSTR_KNOWN(ZEND_STR_VALUE)};
     zval plain;
     ZVAL_NULL(&plain);
@@ -37,8 +34,8 @@ static zend_result set_converted(jobq_job *job, zend_class_entry *job_class, zva
     return EG(exception) ? FAILURE : SUCCESS;
 }
 
-/* Sets the job's result, or else logs and stores why it cannot be encoded. The job is done in both
- * cases. Queue::wait() and JobInfo::$resultError report the error. */
+/* The job is done even if its result cannot be encoded. Queue::wait() and JobInfo::$resultError
+ * report the error. */
 void php_jobq_result_set_or_report(jobq_job *job, zend_class_entry *job_class, zval *result)
 {
     if (EG(exception) || !jobq_job_is_kept(job)) {

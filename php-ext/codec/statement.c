@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Converts an SQL statement that the library has built to [SQL, [parameters]], so that it can run
- * on the application's own connection (Queue::using() and Job::doneStatement()). The result of a
- * Redis script is converted like a parameter.
+ * Converts the library's SQL statements, and the results of Redis scripts, to PHP values.
  */
 #include "php_jobqueue.h"
 

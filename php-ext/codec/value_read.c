@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decodes a payload to PHP values. The library's reader yields one token at a time: a scalar, or
- * the size of a list or map whose elements follow. Decoding never throws or runs user code; an
- * invalid payload returns an error code.
+ * Decodes a payload to PHP values. Decoding never throws or runs user code; an invalid payload
+ * returns an error code.
  *
  * As everywhere in PHP, the array key "123" becomes the integer 123.
  */
@@ -12,8 +11,8 @@
 
 typedef struct {
     jobq_reader *reader;
-    size_t bytes;         /* payload size; bounds the initial size of arrays */
-    bool maps_as_objects; /* maps become stdClass */
+    size_t bytes; /* payload size; bounds the initial size of arrays */
+    bool maps_as_objects;
 } value_decoder;
 
 static int read_value(value_decoder *decoder, zval *out);

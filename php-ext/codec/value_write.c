@@ -57,7 +57,6 @@ zend_result php_jobq_reject_value(const php_jobq_path *location, const char *fmt
     return FAILURE;
 }
 
-/* Throws the writer's error, with the value's path, if `rc` is negative. */
 static inline zend_result check_written(int rc, const php_jobq_path *location)
 {
     static const char prefix[] = "payload: "; /* already part of the path */
@@ -119,7 +118,7 @@ static zend_result write_items(jobq_writer *writer, HashTable *table, bool is_li
     return SUCCESS;
 }
 
-/* Writes a list or a map. The properties of a stdClass (`is_object`) are a map even if empty. */
+/* The properties of a stdClass (`is_object`) are a map even if empty. */
 static zend_result write_array(jobq_writer *writer, HashTable *table, bool is_object,
                                const php_jobq_path *location)
 {
@@ -149,8 +148,7 @@ bool php_jobq_time_read(zval *object, int64_t *seconds_out, uint32_t *microsecon
     return true;
 }
 
-/* Returns the date's UTC offset in seconds. That is its local time, read as if it were UTC, minus
- * its Unix time (`sse`, the seconds since the epoch). */
+/* The offset is the local time, read as if it were UTC, minus the Unix time (`sse`). */
 int32_t php_jobq_time_offset(zval *object)
 {
     const timelib_time *date = Z_PHPDATE_P(object)->time;
@@ -289,7 +287,6 @@ zend_result php_jobq_encode(jobq_writer *writer, zval *value)
     return write_value(writer, value, &top);
 }
 
-/* Returns the encoded bytes, or NULL after throwing. `root` is the start of the path in errors. */
 zend_string *php_jobq_encode_string(zval *value, const char *root)
 {
     const php_jobq_path top = {.key = zend_string_init(root, strlen(root), false)};

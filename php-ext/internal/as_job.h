@@ -1,11 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Job classes, which have the attribute #[AsJob]. A push "flattens" such an object to a payload of
- * constructor arguments, from which the worker "builds" the object again:
- *
- *     new SendMail(to: 'a@example.com')  <->  ['to' => 'a@example.com']
- *
- * A function that returns FAILURE has thrown a PHP exception.
+ * Job classes, and the sensitive parameters of constructors.
  */
 #ifndef PHP_JOBQ_INTERNAL_AS_JOB_H
 #define PHP_JOBQ_INTERNAL_AS_JOB_H
@@ -39,9 +34,8 @@ typedef zend_object php_jobq_as_job;
 
 /* Returns the class's #[AsJob], cached per request. Throws if the attribute is missing. */
 php_jobq_as_job *php_jobq_as_job_of(zend_class_entry *ce);
-/* Fills a message from a job object and the #[AsJob] of its class. */
 zend_result php_jobq_as_job_fill(jobq_message *message, zend_object *object);
-/* Returns whether the class (may be NULL) has the attribute #[AsJob]. */
+/* `ce` may be NULL. */
 bool php_jobq_is_job_class(const zend_class_entry *ce);
 /* Returns the attribute's handler options, which the caller frees, or NULL after throwing. */
 jobq_conf *php_jobq_as_job_options(php_jobq_as_job *attribute);

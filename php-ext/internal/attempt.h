@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * An attempt is one execution of a job, from finding its handler to settling it, that is, storing
- * its outcome. The failure hook (such as failed()) of a dead job runs as an attempt too.
- *
- * User code runs in protected calls, which catch exit() and fatal errors (callback.h).
+ * The state and the stages of an attempt. The failure hook of a dead job runs as an attempt too.
  */
 #ifndef PHP_JOBQ_INTERNAL_ATTEMPT_H
 #define PHP_JOBQ_INTERNAL_ATTEMPT_H
@@ -21,9 +18,9 @@ struct php_jobq_attempt {
     zval given_handler; /* as registered or from the resolver: callable, object, or class name */
     zval handler;       /* the callable built from `given_handler` */
     zend_class_entry *job_class; /* the #[AsJob] class to build from the payload, or NULL */
-    int decode_rc;               /* return code of php_jobq_decode() */
-    bool has_handler;            /* a handler was found and may run now */
-    bool payload_mismatch;       /* the payload does not fit the job class's constructor */
+    int decode_rc;
+    bool has_handler;      /* a handler was found and may run now */
+    bool payload_mismatch; /* the payload does not fit the job class's constructor */
 
     /* How the attempt has ended. */
     bool settled;  /* the outcome is final, and interrupts are ignored */
@@ -43,17 +40,16 @@ php_jobq_call_status php_jobq_attempt_run(php_jobq_worker *worker, jobq_job *job
 
 /* Fires job.failed and runs the failure hook of a dead job. */
 php_jobq_call_status php_jobq_failure_hook_run(php_jobq_worker *worker, jobq_job *job);
-/* Calls and removes the callbacks of Job::defer() in the list `cleanups`. */
 void php_jobq_cleanups_run(php_jobq_attempt *attempt, zval *cleanups);
 /* Throws JobTimeout or JobStop if a timeout or stop request has arrived since the last call. */
 void php_jobq_throw_if_interrupted(php_jobq_attempt *attempt);
 
 /* The stages that a job and a failure hook have in common. */
 
-/* Initializes an attempt. */
+/* Makes `attempt` the current one, and saves the state that php_jobq_attempt_finish() restores. */
 void php_jobq_attempt_begin(php_jobq_attempt *attempt, php_jobq_worker *worker, jobq_job *job);
-/* Calls php_jobq_handler_find() as a protected call, and pings the connections of
- * Worker::addConnection(). Returns whether a handler may run. */
+/* Finds the handler, and pings the connections of Worker::addConnection(). Sets the outcome and
+ * returns false if the handler cannot run. */
 bool php_jobq_attempt_prepare(php_jobq_attempt *attempt);
 /* Sets the attempt's outcome if a protected call failed. Returns whether the attempt continues. */
 bool php_jobq_attempt_apply_status(php_jobq_attempt *attempt, php_jobq_call_status call_status);
@@ -61,7 +57,8 @@ bool php_jobq_attempt_apply_status(php_jobq_attempt *attempt, php_jobq_call_stat
 bool php_jobq_attempt_call(php_jobq_attempt *attempt, void (*body)(void *argument), void *argument);
 /* Lets the library decide the outcome. `exception` is NULL if the handler has returned. */
 void php_jobq_attempt_decide(php_jobq_attempt *attempt, const jobq_exception *exception);
-/* Frees the attempt's values and settles the job. */
+/* Frees the attempt's values, restores the state of the process and settles the job. Returns EXITED
+ * if user code has called exit() at any stage. */
 php_jobq_call_status php_jobq_attempt_finish(php_jobq_attempt *attempt);
 
 #endif

@@ -1,14 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The headers of PHP and of libjobqueue ("the library"), and small helpers for PHP values and
- * objects. The whole extension uses these parts of PHP's C interface:
- *
- *     zval              a PHP value. ZVAL_COPY adds a reference and zval_ptr_dtor releases one.
- *                       An undefined zval holds no value, not even null.
- *     HashTable         a PHP array. An element has a string `key`, or else an integer `index`.
- *     zend_class_entry  a class, by convention called `ce`. Methods are looked up in lower case.
- *     EG(exception)     the pending exception. Throwing only sets it, and the C code continues.
- *     bailout           the longjmp with which PHP ends a script after a fatal error.
+ * The headers of PHP and of the library, and small helpers for PHP values and objects.
  */
 #ifndef PHP_JOBQ_INTERNAL_BASE_H
 #define PHP_JOBQ_INTERNAL_BASE_H
@@ -53,7 +45,6 @@ static inline zend_object *php_jobq_object_new(zend_class_entry *ce,
     return object;
 }
 
-/* PHP's `$value instanceof Class`. */
 static inline bool php_jobq_is_instance(const zval *value, const zend_class_entry *ce)
 {
     return Z_TYPE_P(value) == IS_OBJECT && instanceof_function(Z_OBJCE_P(value), ce);

@@ -1,16 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Calls the application's code for the worker, and logs its errors (worker/callback.c). The worker
- * must store a job's outcome even if that code ends the script.
+ * Calls the application's code, and logs its errors.
  */
 #ifndef PHP_JOBQ_INTERNAL_CALLBACK_H
 #define PHP_JOBQ_INTERNAL_CALLBACK_H
 
 #include "internal/worker.h"
 
-/* A protected call runs user code and catches exit() and fatal errors. This is how it ended. After
- * THREW, EG(exception) is pending. After EXITED, EG(exit_status) is the argument of exit(). After
- * FATAL, the process must end. */
+/* How a protected call ended. After THREW, EG(exception) is pending. After EXITED, EG(exit_status)
+ * is the argument of exit(). After FATAL, the process must end. */
 typedef enum {
     PHP_JOBQ_RETURNED,
     PHP_JOBQ_THREW,
@@ -28,7 +26,8 @@ php_jobq_call_status php_jobq_worker_call(php_jobq_worker *worker, void (*body)(
 
 /* Creates the callable [$object, 'method']. */
 void php_jobq_method_callable(zval *out, zval *object, const char *method);
-/* Calls a callable. Surplus arguments are dropped for internal functions, which reject them. */
+/* Calls a callable without protection. `result` may be NULL. Surplus arguments are dropped for
+ * internal functions, which reject them. */
 zend_result php_jobq_call(zval *callable, uint32_t n, zval *arguments, zval *result);
 /* Returns the function behind a callable, or NULL for __call() and for other values. */
 const zend_function *php_jobq_function_of(zval *callable);
@@ -46,7 +45,7 @@ void php_jobq_log(const char *fmt, ...) ZEND_ATTRIBUTE_FORMAT(printf, 1, 2);
 
 /* Flushes the output and exits without running PHP's shutdown sequence. */
 ZEND_COLD void php_jobq_exit_process(int status);
-/* Flushes and closes all output buffers. */
+/* Flushes and closes all output buffers, and survives errors in their callbacks. */
 void php_jobq_end_output(void);
 
 #endif

@@ -1,14 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * The extension's PHP classes, and the functions that create objects of the simpler ones. A
- * function named *_make creates a PHP value in `out`.
+ * The extension's PHP classes, and the functions that create objects of the simpler ones.
  */
 #ifndef PHP_JOBQ_INTERNAL_CLASSES_H
 #define PHP_JOBQ_INTERNAL_CLASSES_H
 
 #include "internal/queue.h"
 
-/* The classes that several files use. For example, php_jobq_ce_job_info is JobQueue\JobInfo. */
 extern zend_class_entry *php_jobq_ce_queue, *php_jobq_ce_worker, *php_jobq_ce_job,
     *php_jobq_ce_job_info, *php_jobq_ce_stats, *php_jobq_ce_bigint, *php_jobq_ce_bytes,
     *php_jobq_ce_state, *php_jobq_ce_flow_info, *php_jobq_ce_secret;
@@ -24,7 +22,6 @@ extern zend_class_entry *php_jobq_ce_exception_interface, *php_jobq_ce_not_retry
     *php_jobq_ce_child_failed, *php_jobq_ce_invalid_step_value, *php_jobq_ce_invalid_secret,
     *php_jobq_ce_step_exception, *php_jobq_ce_job_undone, *php_jobq_ce_undo_failed;
 
-/* Each of these declares one or more classes to PHP when the extension is loaded. */
 void php_jobq_register_exceptions(void);
 void php_jobq_register_queue(void);
 void php_jobq_register_worker(void);
@@ -32,29 +29,26 @@ void php_jobq_register_next(void); /* a middleware's $next */
 void php_jobq_register_job(void);
 void php_jobq_register_step(void);
 void php_jobq_register_event(void);
-void php_jobq_register_value_types(void); /* BigInt, Bytes and the like */
+void php_jobq_register_value_types(void);
 void php_jobq_register_secret(void);
-void php_jobq_register_as_job(void);   /* the attribute #[AsJob] */
-void php_jobq_register_array_of(void); /* the attribute #[ArrayOf] */
+void php_jobq_register_as_job(void);
+void php_jobq_register_array_of(void);
 void php_jobq_register_payload_value(void);
 
-/* Creates a JobInfo, the read-only description of a stored job. `with_payload` is false if decoding
- * the payload may have crashed an earlier attempt. */
+/* `with_payload` is false if decoding the payload may have crashed an earlier attempt. */
 void php_jobq_job_info_make(zval *out, const jobq_info *info, bool with_payload);
 /* Creates a RecordedException from a dead job's last error, or null if there is none. */
 void php_jobq_recorded_exception_make(zval *out, const jobq_info *info);
-/* Creates the Event that listeners receive. `queue` is a name of queue_n bytes, and `connection`
- * supplies the name of the store. `job` and `data` are borrowed and may be NULL. */
+/* `queue` is a name of queue_n bytes, and `connection` supplies the name of the store. `job` and
+ * `data` are borrowed and may be NULL. */
 void php_jobq_event_make(zval *out, const char *name, zval *job, const char *queue, size_t queue_n,
                          const php_jobq_queue *connection, zval *data);
-/* Sets `out` to the case of the PHP enum for a job's state. */
 void php_jobq_state_make(zval *out, jobq_state state);
 
 /* Initializes a StepFailed from a FAILED step and its decoded error code. */
 void php_jobq_step_failed_init(zend_object *self, const char *name, const jobq_step *step,
                                zval *code);
-/* Initializes an UncommittedTransaction, the exception for a transaction left open on
- * `connection`. */
+/* Initializes an UncommittedTransaction. */
 void php_jobq_uncommitted_init(zend_object *exception, const zend_string *connection);
 /* Returns the message of that exception, which the caller releases. */
 zend_string *php_jobq_uncommitted_message(const zend_string *connection);

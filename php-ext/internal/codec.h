@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Converts between PHP values and what the C library stores or returns: payloads, results, dates
- * and reports. The code is in codec/.
- *
- * A function that returns FAILURE has thrown a PHP exception.
+ * Converts between PHP values and what the library stores or returns.
  */
 #ifndef PHP_JOBQ_INTERNAL_CODEC_H
 #define PHP_JOBQ_INTERNAL_CODEC_H
@@ -19,7 +16,6 @@ typedef struct php_jobq_path {
     unsigned depth;
 } php_jobq_path;
 
-/* Returns the path of an element of the value at `parent`. */
 static inline php_jobq_path php_jobq_subpath(const php_jobq_path *parent, zend_string *key,
                                              zend_ulong index)
 {
@@ -40,7 +36,7 @@ zend_result php_jobq_result_set(jobq_job *job, zval *result);
  * a job class, if `job_class` is one, is converted by its return type. */
 void php_jobq_result_set_or_report(jobq_job *job, zend_class_entry *job_class, zval *result);
 
-/* Returns whether the string is an integer in decimal digits, without leading zeros. */
+/* Returns whether the NUL-terminated string of `n` bytes matches -?(0|[1-9][0-9]*). */
 bool php_jobq_is_decimal(const char *p, size_t n);
 /* Reads a date object as Unix time. Returns false if the object is not initialized. */
 bool php_jobq_time_read(zval *object, int64_t *seconds_out, uint32_t *microseconds_out);
@@ -53,7 +49,6 @@ void php_jobq_time_new(zval *out, int64_t seconds, uint32_t microseconds);
  * negative library error code, and never throw. */
 int php_jobq_decode(int format, const void *p, size_t n, bool maps_as_objects, zval *out);
 int php_jobq_decode_payload(const jobq_job *job, bool maps_as_objects, zval *out);
-/* Creates a date object from Unix time in milliseconds. */
 void php_jobq_time_from_ms(zval *out, int64_t ms);
 
 /* Returns the only property of a BigInt, Bytes or Secret: a string, unless it is uninitialized. */
@@ -62,8 +57,8 @@ void php_jobq_time_from_ms(zval *out, int64_t ms);
 void php_jobq_value_type_make(zval *out, zend_class_entry *ce, zend_string *string);
 bool php_jobq_is_ciphertext(const zval *value); /* whether it is the stored form of a Secret */
 
-/* Converts a document (the library's structured result of a method such as stats()) to a PHP value,
- * and frees it. If a value in it cannot be decoded, this throws but still sets `out`. */
+/* Converts a document to a PHP value, and frees it. If a value in it cannot be decoded, this throws
+ * but still sets `out`. */
 void php_jobq_document_read(zval *out, jobq_document *document);
 
 /* Returns the i-th counter and sets *name. Leaves *name unchanged if i is out of range. */

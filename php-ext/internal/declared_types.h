@@ -3,8 +3,6 @@
  * Converts objects in a job's arguments and result by their declared PHP types. A payload contains
  * no class names. For a parameter `Money $price`, it has only ['amount' => 5, 'currency' => 'EUR'],
  * and the declaration tells the worker to build a Money from that.
- *
- * A function that returns FAILURE has thrown a PHP exception.
  */
 #ifndef PHP_JOBQ_INTERNAL_DECLARED_TYPES_H
 #define PHP_JOBQ_INTERNAL_DECLARED_TYPES_H
@@ -14,18 +12,25 @@
 /* How the objects of a class are stored as constructor arguments of a job. */
 typedef enum {
     PHP_JOBQ_CLASS_UNSUPPORTED,
-    PHP_JOBQ_CLASS_BUILT_IN,     /* dates, stdClass, BigInt and Bytes: as in any payload */
+    PHP_JOBQ_CLASS_BUILT_IN,     /* a date, stdClass, BigInt, Bytes or Secret: unchanged */
     PHP_JOBQ_CLASS_ENUM,         /* the case's value, or its name if the enum is not backed */
     PHP_JOBQ_CLASS_VALUE_OBJECT, /* a map of the constructor parameters */
     PHP_JOBQ_CLASS_CUSTOM        /* the result of PayloadValue::toPayload() */
 } php_jobq_class_kind;
 
-/* The declared type of a constructor parameter, of a result, or of the elements of either. */
+/* The declared type of a constructor parameter, of a result, or of the elements of either. For
+ * `__construct(Money $total, #[ArrayOf(Line::class)] array $lines)`:
+ *
+ *     for                    type    parameter   array_of
+ *     $total                 Money   "total"     NULL
+ *     $lines                 array   "lines"     the attribute
+ *     an element of $lines   Line    "lines"     NULL
+ *     a result `: void`      unset   NULL        NULL */
 typedef struct {
     zend_type type;
-    zend_string *parameter;                 /* NULL for a result */
+    zend_string *parameter;
     zend_class_entry *scope, *called_scope; /* `self` and `static` */
-    zend_attribute *array_of;               /* #[ArrayOf], the type of the elements, or NULL */
+    zend_attribute *array_of;
 } php_jobq_declared;
 
 /* Which objects may be stored where no class is declared. */

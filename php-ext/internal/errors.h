@@ -1,19 +1,16 @@
 /* SPDX-License-Identifier: MIT
  *
- * Throws and inspects PHP exceptions, and converts the C library's errors to them (error.c).
- * Throwing only makes an exception pending, and the C code continues.
+ * Throws and inspects PHP exceptions, and converts the library's errors to them.
  */
 #ifndef PHP_JOBQ_INTERNAL_ERRORS_H
 #define PHP_JOBQ_INTERNAL_ERRORS_H
 
 #include "internal/base.h"
 
-/* Creates the exception for `err`, or for the last error if `err` is NULL. Usage errors become
- * \ValueError. */
+/* Creates the exception for `err`, or for the last error if `err` is NULL. */
 void php_jobq_error_make(zval *out, const jobq_error *err);
 /* Throws the library's last error, unless an exception is already pending. Returns FAILURE. */
 zend_result php_jobq_throw_last(void);
-/* Throws the last error and returns FAILURE if the library's return code `rc` is negative. */
 static inline zend_result php_jobq_check(int64_t rc)
 {
     return UNEXPECTED(rc < 0) ? php_jobq_throw_last() : SUCCESS;
@@ -27,12 +24,11 @@ static inline zend_result php_jobq_check(int64_t rc)
 /* `error_code`, unless NULL, becomes the errorCode of a QueueException. */
 zend_result php_jobq_throw_coded(zend_class_entry *ce, const char *error_code, const char *fmt, ...)
     ZEND_ATTRIBUTE_FORMAT(printf, 3, 4);
-/* Throws JobTimeout or JobStop for the JOBQ_INTERRUPT_* value `kind`. */
+/* Throws JobTimeout or JobStop. Does nothing if `kind` is JOBQ_INTERRUPT_NONE. */
 void php_jobq_throw_interrupt(int kind, jobq_job *job);
-/* Throws the exception for a job that is no longer reserved for this process. */
 void php_jobq_throw_lease_lost(void);
 
-/* Puts `prefix` and `subject` before the message of the pending exception. Returns FAILURE. */
+/* Adds context to the pending exception, as in `pool "mail": MESSAGE`. Returns FAILURE. */
 zend_result php_jobq_error_prefix(const char *prefix, const zend_string *subject);
 /* Moves the pending exception into `out` and clears it. */
 void php_jobq_catch(zval *out);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Registers and calls the listeners of Worker::on() and Queue::on() (worker/events.c).
+ * Registers and calls the listeners of Worker::on() and Queue::on().
  */
 #ifndef PHP_JOBQ_INTERNAL_EVENTS_H
 #define PHP_JOBQ_INTERNAL_EVENTS_H
@@ -18,9 +18,8 @@ static inline zval *php_jobq_listeners(zval *listeners, const char *name)
                : NULL;
 }
 /* Calls an event's listeners in order, and rolls back the transactions that each has left open.
- * `job`, `queue` and `data` may be NULL. Releases `data`. Returns how the calls have ended
- * (callback.h), and does not return after a fatal error. If a listener throws, the effect depends
- * on the event:
+ * `job`, `queue` and `data` may be NULL. Releases `data`. Does not return after a fatal error. If a
+ * listener throws, the effect depends on the event:
  *
  *     job.processing          returns THREW with the exception pending
  *     looping, child.started  calls php_jobq_back_off(), clears the exception and returns THREW

@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Finds a job's handler and calls it through the middleware. These functions keep their results in
- * the attempt, the state of one execution of the job. The resolver is the application's container
- * or callable that supplies handlers and services by name.
- *
- * A function that returns FAILURE has thrown a PHP exception.
+ * Finds a job's handler and calls it through the middleware.
  */
 #ifndef PHP_JOBQ_INTERNAL_HANDLER_H
 #define PHP_JOBQ_INTERNAL_HANDLER_H
@@ -17,15 +13,13 @@
 zend_result php_jobq_resolve_service(php_jobq_worker *worker, zend_string *id, bool required,
                                      zval *out);
 /* Sets the attempt's `given_handler` to the callable, object or name that handles the job. If none
- * may run now, `has_handler` is false and `outcome` gives the reason. May throw. */
+ * may run now, `has_handler` is false and `decision.outcome` gives the reason. May throw. */
 void php_jobq_handler_find(void *attempt);
-/* The part of that search that asks the resolver, if no handler is registered. */
 void php_jobq_resolve_handler(php_jobq_attempt *attempt);
 /* Builds the callable `handler` from `given_handler`, and instantiates a class if necessary. */
 zend_result php_jobq_handler_build(php_jobq_attempt *attempt);
 /* Calls the handler through the middleware chain and records its result. */
 void php_jobq_handler_run(php_jobq_attempt *attempt);
-/* Calls the middleware at `position`, or the handler after the last middleware. */
 zend_result php_jobq_middleware_run(php_jobq_attempt *attempt, uint32_t position, zval *payload,
                                     zval *result);
 /* The closure given to a middleware as its $next. */

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The C struct behind the PHP class JobQueue\Job, a job that has been reserved to run. It wraps the
- * C library's jobq_job. `std` is the PHP object itself.
+ * The struct behind the class JobQueue\Job.
  */
 #ifndef PHP_JOBQ_INTERNAL_JOB_H
 #define PHP_JOBQ_INTERNAL_JOB_H
@@ -10,14 +9,13 @@
 
 enum { PHP_JOBQ_NO_DELAY = -1 }; /* a delay_ms that the application did not specify */
 
-/* Where a Job object comes from. That decides who "settles" the job, that is, stores its outcome:
+/* Where a Job object comes from. That decides who settles the job:
  *
  *     HANDLER   passed to a handler; the worker settles it after the handler ends
  *     RESERVED  returned by Queue::reserve(); its own methods settle it immediately
  *     EVENT     part of an event; read-only */
 enum { PHP_JOBQ_HANDLER, PHP_JOBQ_RESERVED, PHP_JOBQ_EVENT };
 
-/* A JobQueue\Job. */
 typedef struct {
     jobq_job *job;       /* NULL once it has ended */
     int kind;            /* one of the constants above */
@@ -28,8 +26,6 @@ typedef struct {
     zval defers;       /* the cleanups from Job::defer(), or undefined */
     zval queue;        /* RESERVED: the Queue object it came from */
 
-    /* A "step" is a part of a handler whose result is stored (Job::step()). It can suspend the job
-     * until later, and can have an "undo", which reverses it if the job fails. */
     zval step_guard;          /* a framework's callback that may refuse a step, or undefined */
     const char *running_step; /* the name of the step whose function is running, or NULL */
     /* A step that suspends the job unwinds the PHP stack up to the nearest "boundary": the worker's

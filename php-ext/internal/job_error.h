@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Converts PHP exceptions and stack traces to the text that is stored with a failed job, and back
- * (worker/job_error.c and trace.c).
+ * Converts PHP exceptions and stack traces to the text that is stored with a failed job, and back.
  */
 #ifndef PHP_JOBQ_INTERNAL_JOB_ERROR_H
 #define PHP_JOBQ_INTERNAL_JOB_ERROR_H
@@ -27,7 +26,8 @@ void php_jobq_set_job_payload_error(jobq_job *job); /* from the library's last e
 void php_jobq_trace_write(jobq_trace *out);
 /* An error observer. It records the trace of a job's fatal error, before PHP unwinds the stack. */
 void php_jobq_trace_on_error(int type, zend_string *file, uint32_t line, zend_string *message);
-/* Sets the exception's file, line and trace from stored text. Both strings may be NULL. */
+/* Sets the exception's file, line and trace from stored text. `location` may be NULL. Does nothing
+ * if `trace` is NULL or not in PHP's format. */
 void php_jobq_trace_apply(zend_object *exception, const char *location, const char *trace);
 
 #endif

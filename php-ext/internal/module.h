@@ -14,9 +14,9 @@ extern zend_module_entry jobqueue_module_entry;
 ZEND_TSRMLS_CACHE_EXTERN()
 #endif
 
-typedef struct php_jobq_attempt php_jobq_attempt; /* one execution of a job (attempt.h) */
+typedef struct php_jobq_attempt php_jobq_attempt;
 
-/* The extension's global variables, one set per thread. JQG(name) accesses them. */
+/* There is one set per thread. */
 ZEND_BEGIN_MODULE_GLOBALS(jobqueue)
 php_jobq_attempt *attempt;          /* the running attempt, or NULL */
 jobq_reader *reader;                /* shared, because decoding is never re-entered */

@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Converts the arguments of PHP methods for the C library: options, durations and lists. An option
- * set (jobq_conf) holds the options of one scope, such as push or worker.
- *
- * A function that returns FAILURE has thrown a PHP exception.
+ * Converts the arguments of PHP methods for the library: options, durations and lists.
  */
 #ifndef PHP_JOBQ_INTERNAL_OPTIONS_H
 #define PHP_JOBQ_INTERNAL_OPTIONS_H
@@ -12,15 +9,15 @@
 
 /* Sets an option, and fails on an invalid name or value. A null value keeps the default. */
 zend_result php_jobq_conf_set(jobq_conf *conf, const char *name, zval *value);
-/* Returns the name of an option as a C string, or NULL after throwing. `name` may be NULL. */
+/* Returns an array key as a C string, or NULL after throwing. `name` is NULL for an integer key. */
 const char *php_jobq_option_name(const zend_string *name);
-/* Builds an option set from camelCase options, omitting `except` (may be NULL), which the caller
- * handles itself. Returns NULL after throwing. */
+/* Builds an option set from camelCase `options` (may be NULL), omitting `except` (may be NULL),
+ * which the caller handles itself. Returns NULL after throwing. */
 jobq_conf *php_jobq_conf_new(int scope, HashTable *options, const char *except);
 /* Builds an option set from a method's arguments. values[i] is the value of the option names[i], or
  * NULL if it was omitted. `names` ends with NULL. */
 jobq_conf *php_jobq_conf_of_arguments(int scope, const char *const *names, zval *const *values);
-/* Converts seconds to milliseconds. Rejects negative values and NaN. */
+/* Rejects negative values and NaN. */
 zend_result php_jobq_seconds_to_ms(double seconds, const char *name, int64_t *ms_out);
 /* Replaces the argument at `position` (from 1) by its seconds if it is a DateInterval. Call it
  * before the arguments are parsed. */
@@ -36,9 +33,9 @@ void php_jobq_accept_interval(zend_execute_data *execute_data, uint32_t position
     }                                                              \
     (dest) = Z_TYPE_P(_arg) == IS_TRUE;
 
-/* Converts "retry_until" to "retryUntil" and returns the length. */
+/* Converts "retry_until" to "retryUntil", truncated to fit, and returns the length. */
 size_t php_jobq_camel(const char *snake, char *out, size_t size);
-zend_string *php_jobq_snake(zend_string *camel); /* the inverse conversion */
+zend_string *php_jobq_snake(zend_string *camel); /* the inverse; the caller releases the result */
 
 /* A PHP list of strings, as the array of C strings that the library takes. */
 typedef struct {

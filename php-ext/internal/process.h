@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Adapts the state of the PHP process to a worker. PHP expects to run one script and exit, whereas
- * a worker's master process forks children that each run many jobs.
+ * a child runs many jobs.
  */
 #ifndef PHP_JOBQ_INTERNAL_PROCESS_H
 #define PHP_JOBQ_INTERNAL_PROCESS_H

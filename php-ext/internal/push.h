@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Converts the arguments of push() and similar methods to messages, and fires job.pushed. A message
- * is a job that is about to be pushed. A flow is a chain, batch or graph of jobs, which are its
- * members.
- *
- * A function that returns FAILURE has thrown a PHP exception.
+ * Converts the arguments of push() and similar methods to messages, and fires job.pushed.
  */
 #ifndef PHP_JOBQ_INTERNAL_PUSH_H
 #define PHP_JOBQ_INTERNAL_PUSH_H
@@ -20,10 +16,9 @@ zend_result php_jobq_message_fill(jobq_message *message, zval *job, zval *payloa
 bool php_jobq_check_item(zval *item);
 /* Fills a message from such an item. */
 zend_result php_jobq_message_fill_item(jobq_message *message, zval *item);
-/* Sets any push option, including `context` (strings that are stored with the job) and `guard` (a
- * condition that Redis checks atomically with the push). */
+/* Sets any push option, including `context` and `guard`. */
 zend_result php_jobq_message_set_option(jobq_message *message, const char *name, zval *value);
-/* Fires the event job.pushed. `job` is the name or the job object that was pushed. */
+/* `job` is the name or the job object that was pushed. */
 void php_jobq_fire_pushed(php_jobq_queue *queue, const jobq_message *message, zval *job);
 /* A large flow is stored in parts. This fires job.pushed for the members that were stored since the
  * last call. */

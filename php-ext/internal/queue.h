@@ -1,15 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * The C struct behind the PHP class JobQueue\Queue, and how a method finds the one to act on. It
- * wraps a jobq_queue, the C library's connection to the store. `std` is the PHP object itself.
+ * The struct behind the class JobQueue\Queue, and how a method finds the one to act on.
  */
 #ifndef PHP_JOBQ_INTERNAL_QUEUE_H
 #define PHP_JOBQ_INTERNAL_QUEUE_H
 
 #include "internal/module.h"
 
-/* A JobQueue\Queue. $queue->using($pdo) returns a second Queue, a "view", which pushes through the
- * application's database connection and thus inside its transaction. */
 typedef struct php_jobq_queue {
     jobq_queue *queue;
     struct php_jobq_queue *next;  /* in the list JQG(queues) */

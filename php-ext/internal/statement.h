@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Converts the C library's SQL statements to PHP values, so that the application can execute them
- * in its own transaction (codec/statement.c).
+ * in its own transaction.
  */
 #ifndef PHP_JOBQ_INTERNAL_STATEMENT_H
 #define PHP_JOBQ_INTERNAL_STATEMENT_H

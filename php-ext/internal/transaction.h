@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Keeps one job's database transaction from leaking into the next job, on the connections that the
- * application has passed to Worker::addConnection() (worker/transaction.c).
+ * application has passed to Worker::addConnection().
  */
 #ifndef PHP_JOBQ_INTERNAL_TRANSACTION_H
 #define PHP_JOBQ_INTERNAL_TRANSACTION_H

@@ -1,23 +1,18 @@
 /* SPDX-License-Identifier: MIT
  *
- * The C struct behind the PHP class JobQueue\Worker, and the functions that run a worker. It wraps
- * the C library's jobq_worker. `std` is the PHP object itself.
+ * The struct behind the class JobQueue\Worker, and the functions that run a worker.
  */
 #ifndef PHP_JOBQ_INTERNAL_WORKER_H
 #define PHP_JOBQ_INTERNAL_WORKER_H
 
 #include "internal/base.h"
 
-/* A handler that is registered with a Worker. Its "failure hook", such as failed(), runs once a job
- * is "dead", that is, has failed permanently. */
 typedef struct {
     zval callable;               /* a callable, or the name of a class or container service */
     zval failed;                 /* the failure hook, or undefined */
     zend_class_entry *job_class; /* the #[AsJob] class that handles its own jobs, or NULL */
 } php_jobq_handler;
 
-/* A JobQueue\Worker. Its "master" process starts "children" to run the jobs. An "inline" worker has
- * no children and runs the jobs itself. */
 typedef struct {
     jobq_worker *worker;
     zval queue; /* the Queue object: outlives the worker */
@@ -25,7 +20,7 @@ typedef struct {
     /* What the application has registered. */
     php_jobq_handler *handlers; /* same indexes as in the library */
     uint32_t handler_count;
-    zval resolver; /* finds handlers and services by name, as a container does */
+    zval resolver;
     zval middleware, listeners;
     zval pools; /* the options of each pool of processes, or undefined */
 
@@ -36,11 +31,11 @@ typedef struct {
     bool output_fatal;    /* output_callable had a fatal error, so the process must end */
 
     /* The state of this process. */
-    int exit_status;            /* status that user code passed to exit() in inline mode */
-    bool child;                 /* this process is a child of the master */
+    int exit_status; /* status that user code passed to exit() in inline mode */
+    bool child;
     uint32_t started_listeners; /* how many listeners of child.started have succeeded */
     bool runs_jobs;             /* this process is a child, or is in an inline run */
-    struct php_jobq_connection *connections; /* from addConnection(); see worker/transaction.c */
+    struct php_jobq_connection *connections; /* from addConnection() */
     zend_object std;
 } php_jobq_worker;
 
@@ -52,8 +47,9 @@ php_jobq_worker *php_jobq_worker_get(zval *object);
 
 /* ---- running --------------------------------------------------------------------------------- */
 
-/* Runs the worker. Returns the exit code, or -1 with an exception pending; never returns in a
- * child. If `output` is undefined, the constructor's output is used. */
+/* Runs the worker, or its pools if it has any and no queues are given. Returns the exit code, or -1
+ * with an exception pending; never returns in a child. If `output` is undefined, the constructor's
+ * output is used. */
 int php_jobq_run(php_jobq_worker *worker, const char *const *queues, size_t count,
                  const jobq_conf *overrides, zval *output);
 /* Like php_jobq_run(), but ignores worker->pools. */
@@ -61,9 +57,8 @@ int php_jobq_run_worker(php_jobq_worker *worker, const char *const *queues, size
                         const jobq_conf *overrides, zval *output);
 /* Throws and returns false if no worker may start here. */
 bool php_jobq_check_can_run(void);
-/* classes/pools.c: validates the pools. The caller destroys *checked, even after a failure. */
+/* Validates the pools. The caller destroys *checked, even after a failure. */
 zend_result php_jobq_pools_read(HashTable *pools, zval *checked);
-/* classes/pools.c: supervises the worker's pools or runs one. Returns like php_jobq_run. */
 int php_jobq_pools_run(php_jobq_worker *worker, const jobq_conf *overrides, zval *output);
 /* Returns 1 if a job ran, 0 if there was none, or -1 with an exception pending. */
 int php_jobq_run_next(php_jobq_worker *worker, const char *const *queues, size_t count);

@@ -1,11 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Converts the outcomes of the child jobs of Job::call() and callAll() to PHP values, or to the
- * exception ChildFailed. A result is rebuilt according to the return type of the child's handle()
- * method.
- *
- * `job` is the parent, and `name` is the name that it gave to the call. Each of the `items`
- * describes a child, as a job object or as [name or job object, payload, ...options].
+ * Converts the outcomes of child jobs to PHP values, or to the exception ChildFailed.
  */
 #include "php_jobqueue.h"
 

@@ -3,10 +3,6 @@
  * Job::call() and callAll(), with which a handler runs other jobs and gets their results:
  *
  *     $urls = $job->callAll('resize', ['small' => new Resize(64), 'large' => new Resize(512)]);
- *
- * The first call pushes the child jobs and suspends the parent, which ends this run of its handler.
- * When the children have ended, the handler runs again from the top, and the same call returns
- * their results. If the parent fails later, a further run calls the optional `undo` function.
  */
 #include "php_jobqueue.h"
 
@@ -52,8 +48,7 @@ static zend_string *join_keys(HashTable *items)
  *  - After they have ended, it fills the empty array `results`, or throws ChildFailed.
  *  - When the failed parent is being undone, it passes those results to the undo.
  *
- * The library stores this progress as a "step" of the parent, under `name`. `items` are as in
- * Queue::batch(), and `within` is the timeout or NULL. */
+ * `within` is the timeout or NULL. */
 static void call_children(zval *self, const char *name, HashTable *items, zval *within,
                           children_undo *undo, zval *results)
 {
@@ -135,8 +130,7 @@ ZEND_METHOD(JobQueue_Job, call)
     zval_ptr_dtor(&items);
 }
 
-/* Copies an element of the iterable to the array `items`. It rejects a repeated key, as `yield
- * from` produces, which would silently drop a child job. */
+/* Rejects a repeated key, as `yield from` produces, which would silently drop a child job. */
 static void collect_item(void *items, zval *key, zval *item)
 {
     const uint32_t count_before = zend_hash_num_elements(items);

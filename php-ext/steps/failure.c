@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Handles an exception from the function given to Job::step(). The exception does not reach the
- * handler. It is stored as a failed try of the step, and this run of the handler ends. The next run
- * calls the function again or, if the step has no tries left, throws StepFailed.
- *
- * `options` are the step's own options, such as `tries` and `backoff`.
+ * Stores an exception from a step's function.
  */
 #include "php_jobqueue.h"
 

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Tells the library from where a step is used: inside another step, or in a transaction. In all
- * functions, `name` is the step's name.
+ * Tells the library from where a step is used: inside another step, or in a transaction.
  */
 #include "php_jobqueue.h"
 
@@ -19,7 +18,6 @@ static void call_step_guard(php_jobq_job *job, const char *name)
     }
 }
 
-/* Throws if a database connection that the worker knows has a transaction open. */
 static zend_result ensure_no_transaction(const php_jobq_job *job, const char *name)
 {
     const php_jobq_attempt *attempt = php_jobq_attempt_of(job);
@@ -27,7 +25,6 @@ static zend_result ensure_no_transaction(const php_jobq_job *job, const char *na
     return EG(exception) ? FAILURE : php_jobq_check(jobq_step_check_caller(name, NULL, connection));
 }
 
-/* Returns SUCCESS if the run may store progress now. Otherwise throws or ends the run. */
 zend_result php_jobq_step_ensure_can_store(php_jobq_job *job, const char *name)
 {
     /* The run has already ended, and this step is in a finally block, for example. */
@@ -45,7 +42,6 @@ zend_result php_jobq_step_ensure_can_store(php_jobq_job *job, const char *name)
     return ensure_no_transaction(job, name);
 }
 
-/* Returns the job if the step may begin. Otherwise throws and returns NULL. */
 php_jobq_job *php_jobq_step_require_can_begin(zval *self, const char *name)
 {
     php_jobq_job *job = php_jobq_job_from(Z_OBJ_P(self));

@@ -1,12 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Job::step(), which runs a named part of a handler and stores its outcome, so that a retry of the
- * job does not repeat it (doc/guides/steps.md):
+ * Job::step():
  *
  *     $id = $job->step('charge', fn () => charge($order), undo: fn () => refund($order));
  *
- * Every run of the job starts the handler from the top, and step() asks the library for the step's
- * state:
+ * In every run, it asks the library for the step's state:
  *
  *     state     step()                                                  using
  *     RUNNING   calls the function, and stores its result or exception
@@ -37,8 +35,6 @@ static void throw_step_failed(const char *name, const jobq_step *step)
     }
 }
 
-/* Gets the step's state. Returns FAILURE, with an exception, after an error or if this run must end
- * here. For example, the job returns to its queue if the step's next try is not due (suspend.c). */
 static zend_result begin_step(php_jobq_job *job, const char *name,
                               const php_jobq_step_function *undo, const jobq_conf *options,
                               jobq_step *step_out)

@@ -6,17 +6,14 @@
  *     sendReminder();                 // tomorrow's run gets here
  *
  * The handler's own `catch (Throwable)` must not prevent that, so the stack is unwound with an
- * internal exception that PHP code cannot catch. The unwinding stops at a "boundary", the C
- * function that called the handler. That is the worker or, in a framework adapter,
- * JobInternals::untilSuspended().
+ * internal exception that PHP code cannot catch.
  */
 #include "php_jobqueue.h"
 
 #include "steps/steps.h"
 
 /* Ends the run as PHP ends a destroyed fiber: finally blocks run, but no catch block does. Without
- * a boundary, that would silently end the script, so a LogicException is thrown instead. Always
- * returns FAILURE. */
+ * a boundary, that would silently end the script, so a LogicException is thrown instead. */
 zend_result php_jobq_end_run(php_jobq_job *job, const char *name)
 {
     const php_jobq_attempt *attempt = php_jobq_attempt_of(job);
@@ -71,7 +68,6 @@ ZEND_METHOD(JobQueue_Internal_JobInternals, untilSuspended)
     php_jobq_job_leave_boundary(job);
 }
 
-/* Throws JobTimeout or JobStop if the worker has interrupted this run. */
 static void throw_if_interrupted(const php_jobq_job *job)
 {
     php_jobq_attempt *attempt = php_jobq_attempt_of(job);
@@ -85,9 +81,6 @@ static void throw_if_interrupted(const php_jobq_job *job)
     }
 }
 
-/* Handles the result of a library call for a step. Returns SUCCESS if the handler may continue, and
- * refreshes the Job's counters, which a stored step resets. Throws if `rc` is an error, and ends
- * the run if the step is SUSPENDED, or SKIPPED because the job is undoing its earlier steps. */
 zend_result php_jobq_continue_or_end_run(php_jobq_job *job, const char *name, int rc,
                                          const jobq_step *step)
 {

@@ -1,18 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Starts and ends the undoing of a job. A step can have an "undo", a function that reverses it:
- *
- *     $job->step('charge', fn () => charge($order), undo: fn () => refund($order));
- *
- * When such a job is about to fail permanently, it is suspended instead. Its handler then runs
- * again for each undo, newest first, and Job::step() calls that undo. After the last one, the job
- * fails with JobUndone. JobInternals lets framework adapters do the same.
+ * Starts and ends the undoing of a job, also for framework adapters. Job::step() calls the undos
+ * themselves.
  */
 #include "php_jobqueue.h"
 
 #include "steps/steps.h"
 
-/* Marks a point of no return: the steps so far are never undone. */
 ZEND_METHOD(JobQueue_Job, commit)
 {
     jobq_step step;
@@ -46,8 +40,6 @@ ZEND_METHOD(JobQueue_Internal_JobInternals, suspendToUndo)
     RETURN_BOOL(php_jobq_check(rc) == SUCCESS && rc > 0);
 }
 
-/* After the handler, throws JobUndone if the job's last undo has run, or UndoFailed if its undos
- * cannot be completed. Does not throw for any other job, except after a store error. */
 void php_jobq_throw_if_undos_ended(jobq_job *job)
 {
     zend_class_entry *ce = php_jobq_ce_job_undone;

@@ -10,7 +10,6 @@
 
 #include "steps/steps.h"
 
-/* Wraps MessagePack bytes for the library, without copying them. NULL stands for "no value". */
 jobq_step_value php_jobq_step_value(const zend_string *encoded)
 {
     return (jobq_step_value){encoded ? ZSTR_VAL(encoded) : NULL, encoded ? ZSTR_LEN(encoded) : 0,
@@ -30,7 +29,6 @@ static bool maps_as_objects(const php_jobq_job *job, const php_jobq_declared *ty
     return attempt && jobq_worker_maps_as_objects(attempt->worker->worker, attempt->job);
 }
 
-/* Returns the MessagePack bytes, or NULL after throwing. */
 zend_string *php_jobq_step_encode(const php_jobq_job *job, const php_jobq_declared *type,
                                   zval *value)
 {
@@ -45,7 +43,6 @@ zend_string *php_jobq_step_encode(const php_jobq_job *job, const php_jobq_declar
     return encoded;
 }
 
-/* Decodes a stored value, or sets `out` to null if there is none. */
 zend_result php_jobq_step_decode(jobq_step_value value, bool as_objects, zval *out)
 {
     ZVAL_NULL(out);
@@ -59,8 +56,6 @@ zend_result php_jobq_step_decode_untyped(const php_jobq_job *job, jobq_step_valu
     return php_jobq_step_decode(value, maps_as_objects(job, &no_type), out);
 }
 
-/* Decodes a stored result and builds the objects that `type` declares. Throws if the value no
- * longer fits the type, as can happen after a deployment. */
 zend_result php_jobq_step_decode_result(const php_jobq_job *job, const char *name,
                                         const php_jobq_declared *type, jobq_step_value value,
                                         zval *out)

@@ -1,14 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Lets a job wait, without occupying a worker, for some time or for a signal, which is a named
- * message to that job:
- *
- *     $answer = $job->waitFor('approval');      // in the handler
- *     $queue->signal($id, 'approval', true);    // elsewhere
- *
- * The first call suspends the job, which ends this run of the handler. When the wait is over, the
- * handler runs again from the top, and the same call returns immediately. For that, the library
- * stores each wait as a named "step" of the job.
+ * Job::sleep(), waitFor() and waitForAny(), and Queue::signal().
  */
 #include "php_jobqueue.h"
 
@@ -21,7 +13,6 @@ static zend_result read_duration(double seconds, const char *name, int64_t *ms_o
     return php_jobq_seconds_to_ms(seconds < 0 ? 0 : seconds, name, ms_out);
 }
 
-/* Converts an optional timeout. If `seconds` is NULL, the result is -1, which means no timeout. */
 zend_result php_jobq_step_read_timeout(zval *seconds, const char *name, int64_t *ms_out)
 {
     *ms_out = -1;
@@ -124,8 +115,6 @@ ZEND_METHOD(JobQueue_Queue, signal)
         Z_PARAM_PATH_OR_NULL(idempotency_key, key_n)
     ZEND_PARSE_PARAMETERS_END();
 
-    /* $queue->using($pdo)->signal() belongs to the transaction of $pdo. In an application's tests,
-     * the queue is not in that database, so a helper imitates the transaction. */
     if (UNEXPECTED(php_jobq_is_view_in_test(ZEND_THIS))) {
         php_jobq_view_push_in_test(INTERNAL_FUNCTION_PARAM_PASSTHRU);
         return;

@@ -6,17 +6,12 @@
  *            -> roll back open transactions -> outcome event -> Job::defer() callbacks
  *            -> destructors -> roll back again -> settle
  *
- * Each stage that can run user code is a protected call, which catches exit() and fatal errors.
- *
- * attempt->job is the C library's job, and attempt->object is the PHP Job object that the handler
- * receives. An explicit outcome is one from that object's release(), fail() or delete().
+ * Each stage that can run user code is a protected call.
  */
 #include "outcome.h"
 
 #include <main/php_output.h>
 
-/* Sets the outcome if user code has thrown or called exit(). Returns true if it has returned
- * normally. */
 bool php_jobq_attempt_apply_status(php_jobq_attempt *attempt, php_jobq_call_status call_status)
 {
     if (call_status == PHP_JOBQ_THREW) {
@@ -27,14 +22,12 @@ bool php_jobq_attempt_apply_status(php_jobq_attempt *attempt, php_jobq_call_stat
     return call_status == PHP_JOBQ_RETURNED;
 }
 
-/* Makes a protected call of `body`. Returns false, with the outcome set, if it throws or exits. */
 bool php_jobq_attempt_call(php_jobq_attempt *attempt, void (*body)(void *argument), void *argument)
 {
     return php_jobq_attempt_apply_status(attempt,
                                          php_jobq_worker_call(attempt->worker, body, argument));
 }
 
-/* Makes `attempt` the current one, and saves the state that php_jobq_attempt_finish() restores. */
 void php_jobq_attempt_begin(php_jobq_attempt *attempt, php_jobq_worker *worker, jobq_job *job)
 {
     *attempt = (php_jobq_attempt){.worker = worker, .job = job, .outer = JQG(attempt)};
@@ -69,8 +62,6 @@ static bool decode(php_jobq_attempt *attempt)
     return false;
 }
 
-/* Finds the handler and pings the application's database connections. Sets the outcome and returns
- * false if the handler cannot run. An UNSTARTED job is delivered again without using a try. */
 bool php_jobq_attempt_prepare(php_jobq_attempt *attempt)
 {
     if (!php_jobq_attempt_call(attempt, php_jobq_handler_find, attempt) || !attempt->has_handler) {
@@ -90,21 +81,16 @@ static php_jobq_call_status fire_event(php_jobq_attempt *attempt, const char *na
     return php_jobq_fire(attempt->worker, name, &attempt->object, queue, n, data);
 }
 
-/* Builds the handler and runs it through the middleware. This is the body of a protected call. */
 static void call_handler(void *argument)
 {
     php_jobq_attempt *attempt = argument;
     if (php_jobq_handler_build(attempt) == SUCCESS) {
-        /* Job::sleep() and other steps that wait end the handler by unwinding PHP's stack. The
-         * unwinding stops at a "boundary" such as this one (steps/suspend.c). */
         php_jobq_job_object(attempt)->boundaries++;
         php_jobq_handler_run(attempt);
         php_jobq_job_leave_boundary(php_jobq_job_object(attempt));
     }
 }
 
-/* Creates the Job object and fires job.processing. Then calls the handler, unless a listener has
- * ended the attempt or a timeout or stop request has already arrived. */
 static void announce_and_call_handler(php_jobq_attempt *attempt)
 {
     php_jobq_job_make(&attempt->object, attempt->job, PHP_JOBQ_HANDLER, &attempt->payload);
@@ -209,8 +195,6 @@ static void restore_time_limit(zend_long seconds)
     zend_string_release(name);
 }
 
-/* Frees the attempt's values, restores the state of the process and settles the job. Returns
- * PHP_JOBQ_EXITED if user code has called exit() at any stage. */
 php_jobq_call_status php_jobq_attempt_finish(php_jobq_attempt *attempt)
 {
     free_values_protected(attempt);
@@ -232,8 +216,6 @@ php_jobq_call_status php_jobq_attempt_finish(php_jobq_attempt *attempt)
     return attempt->exited ? PHP_JOBQ_EXITED : PHP_JOBQ_RETURNED;
 }
 
-/* Runs all stages for an ordinary job. failure_hook.c has the counterpart for `failed`
- * callbacks. */
 php_jobq_call_status php_jobq_attempt_run(php_jobq_worker *worker, jobq_job *job)
 {
     php_jobq_attempt attempt;

@@ -1,11 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Calls the application's code for the worker, and logs its errors.
- *
- * Such a call ends in one of four ways: it returns, throws, calls exit() or has a fatal error. The
- * last two would end the process before the job's outcome is stored. A "protected call" catches
- * them and reports how the code ended. PHP unwinds a fatal error with longjmp, which zend_try
- * stops.
+ * Protected and plain calls of the application's code.
  */
 #include "php_jobqueue.h"
 
@@ -77,8 +72,6 @@ php_jobq_call_status php_jobq_protected_call(void (*body)(void *), void *argumen
                : PHP_JOBQ_THREW;
 }
 
-/* A protected call that does not return after a fatal error, but reports it and ends the
- * process. */
 php_jobq_call_status php_jobq_worker_call(php_jobq_worker *worker, void (*body)(void *),
                                           void *argument)
 {
@@ -136,7 +129,6 @@ void php_jobq_method_callable(zval *out, zval *object, const char *method)
     add_next_index_string(out, method);
 }
 
-/* Calls a callable without protection. `result` may be NULL. */
 zend_result php_jobq_call(zval *callable, uint32_t n, zval *arguments, zval *result)
 {
     zend_fcall_info fci;
@@ -151,7 +143,6 @@ zend_result php_jobq_call(zval *callable, uint32_t n, zval *arguments, zval *res
         return FAILURE;
     }
 
-    /* Unlike user functions, built-in ones reject surplus arguments. */
     const zend_function *function = fcc.function_handler;
     if (function->type == ZEND_INTERNAL_FUNCTION &&
         !(function->common.fn_flags & ZEND_ACC_VARIADIC) && n > function->common.num_args) {
@@ -212,7 +203,6 @@ void php_jobq_catch_and_log(const char *source)
     zend_clear_exception();
 }
 
-/* Flushes and closes all output buffers, and survives errors in their callbacks. */
 void php_jobq_end_output(void)
 {
     zend_execute_data *frame = EG(current_execute_data);

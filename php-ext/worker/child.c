@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The life of a child process, which the worker's master process starts to run jobs. A child never
- * returns to the script that has called Worker::run(). It exits here, either when its loop ends or
- * after a fatal error. To retire a child is to have the master replace it.
+ * The life of a child process.
  */
 #include "run.h"
 
@@ -11,11 +9,10 @@
 static void run_child(php_jobq_worker *worker)
 {
     /* A forked child has inherited the master's objects, whose destructors must not run here. A
-     * spawned child (preload=false) has run the script anew, and inherits nothing. */
+     * spawned child (preload=false) has run the script again, and inherits nothing. */
     if (!jobq_worker_is_spawned()) {
         php_jobq_process_disown_inherited();
     }
-    /* Note the database transactions that are already open, to tell them from those of a job. */
     php_jobq_transactions_begin_run(worker);
     if (php_jobq_fire_child_started(worker)) {
         jobq_worker_retire(worker->worker, ZEND_STRL("a listener of child.started called exit()"));
@@ -41,9 +38,9 @@ static void handle_native_exit(void)
     }
 }
 
-/* Runs a child until its process exits. A child must not run PHP's normal shutdown, which would
- * release the master's resources. So this also catches fatal errors outside user code, such as
- * running out of memory while building an event. */
+/* Never returns to the script. A child must not run PHP's normal shutdown, which would release the
+ * master's resources. So this also catches fatal errors outside user code, such as running out of
+ * memory while building an event. */
 ZEND_COLD void php_jobq_child_main(php_jobq_worker *worker)
 {
     zend_execute_data *frame = EG(current_execute_data);
@@ -66,8 +63,6 @@ ZEND_COLD void php_jobq_child_main(php_jobq_worker *worker)
     php_jobq_exit_process(0); /* not reached: finish does not return in a child */
 }
 
-/* Reports PHP's fatal error as a crash of the running job, and does not return. A child exits, and
- * any other process continues with PHP's own handling of the error. */
 ZEND_COLD void php_jobq_exit_after_fatal(php_jobq_worker *worker)
 {
     char message[4096];

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Runs a job's cleanups, the callbacks that its handler has passed to Job::defer(). They run after
- * the handler, and before the outcome of the attempt is stored, so one that fails can still fail
- * the job.
+ * Runs the callbacks of Job::defer().
  */
 #include "outcome.h"
 
@@ -11,7 +9,6 @@ static void call_cleanup(void *argument)
     php_jobq_call(argument, 0, NULL, NULL);
 }
 
-/* Handles an exception or exit() in a cleanup. The process is replaced. */
 static void handle_cleanup_failure(php_jobq_attempt *attempt, php_jobq_call_status call_status)
 {
     const int exit_status = EG(exit_status);
@@ -42,7 +39,8 @@ static bool pop(zval *list, zval *out)
     return true;
 }
 
-/* Cleanups run in reverse order, and a cleanup may defer another one. */
+/* The cleanups of Job::defer() run in reverse order, and one may defer another. The job is not yet
+ * settled, so a cleanup that fails can still fail it. */
 void php_jobq_cleanups_run(php_jobq_attempt *attempt, zval *cleanups)
 {
     zval cleanup;

@@ -69,8 +69,8 @@ void php_jobq_db_client_name(zend_object *db, char *out, size_t size)
     }
 }
 
-/* Returns whether a transaction is open. PDO and pgsql also report one if they know that a
- * PostgreSQL connection is lost, and the rollback then fails. */
+/* PDO and pgsql also report a transaction if they know that a PostgreSQL connection is lost, and
+ * the rollback then fails. */
 bool php_jobq_db_in_transaction(zend_object *db)
 {
     if (is_instance(db, "pdo")) {
@@ -150,8 +150,8 @@ bool php_jobq_db_is_lost(zend_object *db, const char *client)
     return failed && !(is_mysql && catch_unread_result_error(db));
 }
 
-/* Returns whether autocommit is on. Only MySQL is asked, because the drivers for PostgreSQL and
- * SQLite always have it, and would raise an error for the attribute. */
+/* Only MySQL is asked, because the drivers for PostgreSQL and SQLite always autocommit, and would
+ * raise an error for the attribute. */
 bool php_jobq_db_has_autocommit(zend_object *db, const char *client)
 {
     zval attribute;

@@ -8,17 +8,12 @@
 
 #include "php_jobqueue.h"
 
-/* Returns whether the object has one of those two classes. */
 bool php_jobq_db_is_supported(const zend_object *db);
-/* Writes the name of the client and driver, such as "pgsql" or "PDO mysql". The functions below
- * take it as `client`. */
 void php_jobq_db_client_name(zend_object *db, char *out, size_t size);
 
 bool php_jobq_db_in_transaction(zend_object *db);
 bool php_jobq_db_has_autocommit(zend_object *db, const char *client);
-/* Rolls back all nested transactions. Returns whether none is open afterwards. */
 bool php_jobq_db_roll_back(zend_object *db);
-/* Pings the server, and returns true if that fails. */
 bool php_jobq_db_is_lost(zend_object *db, const char *client);
 
 #endif

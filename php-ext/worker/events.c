@@ -1,22 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Registers and calls the listeners of Worker::on() and Queue::on().
+ * Registers and calls listeners. In the static functions, `worker` is NULL for a Queue's only
+ * event, job.pushed.
  *
- * A listener's exception is normally logged, and the next listener runs. Three events differ:
- *
- *     job.processing  an exception fails the attempt
- *     looping         after an exception, the process waits before it takes jobs (it backs off);
- *                     if a listener returns false, it takes none until the next such event
- *     child.started   after an exception, the process backs off and fires the event again, for
- *                     the listeners that have not yet succeeded
- *
- * `looping` fires periodically between jobs, and child.started once in each process that runs jobs.
- * In the static functions, `worker` is NULL for a Queue's only event, job.pushed.
+ * If a listener of `looping` returns false, the process takes no jobs until the next such event. If
+ * one of child.started throws, the event is fired again for those that have not yet succeeded.
  */
 #include "php_jobqueue.h"
 
-/* `listeners` maps an event's name to a list of callables. `producer` means that it belongs to a
- * Queue, which pushes jobs, and not to a Worker. */
 zend_result php_jobq_listen(zval *listeners, zend_string *name, zval *callable, bool producer)
 {
     if (php_jobq_check(jobq_event_check(ZSTR_VAL(name), producer)) == FAILURE ||
@@ -57,9 +48,7 @@ bool php_jobq_back_off(php_jobq_worker *worker, zend_object *exception)
     return jobq_worker_back_off(worker->worker, cause);
 }
 
-/* Handles a listener's exception as the table above says. Returns RETURNED if the remaining
- * listeners are to be called, and otherwise THREW. The exception stays pending only for
- * job.processing. */
+/* Returns RETURNED if the remaining listeners are to be called, and otherwise THREW. */
 static php_jobq_call_status handle_exception(php_jobq_worker *worker, const char *name)
 {
     char source[64];
@@ -76,8 +65,6 @@ static php_jobq_call_status handle_exception(php_jobq_worker *worker, const char
     return PHP_JOBQ_RETURNED;
 }
 
-/* Calls one listener and returns how it ended. In a worker, it then rolls back the database
- * transactions that the listener has left open. */
 static php_jobq_call_status call_one(php_jobq_worker *worker, zval *callable, zval *event,
                                      const char *name)
 {
@@ -133,8 +120,6 @@ static php_jobq_call_status call_all(php_jobq_worker *worker, zval *listeners, z
     return call_status;
 }
 
-/* Creates the Event and calls its listeners, if there are any. Releases `data`. `job`, `queue` (a
- * name) and `data` may be NULL. */
 static php_jobq_call_status fire(php_jobq_worker *worker, php_jobq_queue *queue_object,
                                  const char *name, zval *job, const char *queue, size_t queue_n,
                                  zval *data)

@@ -1,18 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Runs the failure hook of a dead (permanently failed) job: logs one line, fires job.failed, and
- * calls the handler's `failed` option or failed() method. The hook is a separate attempt with the
- * dead job's timeout. If it throws, it is retried without repeating the log line and the event.
+ * Runs the failure hook of a dead job: logs one line, fires job.failed, and calls the handler's
+ * `failed` option or failed() method. The hook is a separate attempt with the dead job's timeout.
+ * If it throws, it is retried without repeating the log line and the event.
  *
  * Two jobs are involved. `dead` is the job that has failed. `attempt.job` is an internal job that
  * stands for the call of the hook, and has its own counts of failures and crashes.
- *
- * `attempt.given_handler` is the dead job's handler as the application has supplied it: a callable,
- * an object, or the name of a class or service. `attempt.handler` is the callable built from that.
  */
 #include "php_jobqueue.h"
 
-enum { MAX_CRASHES_WITH_PAYLOAD = 2 }; /* after this many crashes, the hook gets no payload */
+enum { MAX_CRASHES_WITH_PAYLOAD = 2 };
 
 typedef struct {
     php_jobq_attempt attempt;
@@ -52,7 +49,7 @@ static void log_dead_job(const jobq_info *dead)
                  jobq_info_text(dead, JOBQ_INFO_ID, NULL), message && *message ? message : reason);
 }
 
-/* Calls the listeners of job.failed. Returns false if one has called exit(). */
+/* Returns false if a listener has called exit(). */
 static bool fire_job_failed(failure_hook *hook)
 {
     php_jobq_worker *worker = hook->attempt.worker;
@@ -123,7 +120,6 @@ static bool decode_job_object_payload(failure_hook *hook)
     return true;
 }
 
-/* Instantiates the handler, and selects its failed() method if it has one. */
 static void instantiate_handler(failure_hook *hook)
 {
     php_jobq_attempt *attempt = &hook->attempt;

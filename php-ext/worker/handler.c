@@ -1,25 +1,21 @@
 /* SPDX-License-Identifier: MIT
  *
- * Calls a job's handler. attempt.c takes each attempt to run a job through three stages:
+ * Calls a job's handler, in three stages:
  *
- * 1. Find sets `given_handler` to what the application has registered for the job. Failing that, it
- *    asks the resolver, the application's callable or PSR-11 container.
+ * 1. Find sets `given_handler` to what the application has registered, or else asks the resolver.
  * 2. Build turns that value into the callable `handler`:
  *
  *        given_handler                     handler
  *        a callable                        the same
- *        another object                    its handle()
+ *        another object                    its handle(), or else __invoke()
  *        SendMail::class, a `job_class`    handle() of a SendMail that is built from the payload
  *        another class or service name     handle() of the resolver's instance, or of a new one
  *
- *    A job class has the attribute #[AsJob]. An object without handle() may have __invoke().
  * 3. Run calls the first middleware with ($job, $payload, $next). Each $next() calls the following
  *    middleware, and the last one calls `handler`. The return value becomes the job's result.
  */
 #include "php_jobqueue.h"
 
-/* Sets `has_handler` if the job may run now. Otherwise it throws, or sets the attempt's `outcome`.
- * It is a callback of php_jobq_attempt_call, which catches the resolver's exceptions. */
 void php_jobq_handler_find(void *argument)
 {
     php_jobq_attempt *attempt = argument;
@@ -34,7 +30,6 @@ void php_jobq_handler_find(void *argument)
     php_jobq_resolve_handler(attempt);
 }
 
-/* Sets `out` to [object, 'handle'], or to the object itself if it is callable. */
 static zend_result callable_of(zval *object, zval *out)
 {
     if (zend_hash_str_exists(&Z_OBJCE_P(object)->function_table, ZEND_STRL("handle"))) {
@@ -49,7 +44,6 @@ static zend_result callable_of(zval *object, zval *out)
                                ZSTR_VAL(Z_OBJCE_P(object)->name));
 }
 
-/* Gets the instance for a class name from the resolver, or else constructs one. */
 static zend_result instantiate_by_name(php_jobq_attempt *attempt, zval *out)
 {
     zend_class_entry *ce = zend_lookup_class(Z_STR(attempt->given_handler));

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The callbacks through which the C library's worker, which knows nothing of PHP, reaches the PHP
- * runtime: after a fork, to interrupt a job, and to list the application's source files.
+ * The callbacks through which the library's worker reaches the PHP runtime.
  */
 #include "php_jobqueue.h"
 
@@ -61,7 +60,6 @@ zend_result php_jobq_install_hooks(jobq_worker *worker)
         return php_jobq_throw_last();
     }
 
-    /* Also ask for "failure hooks", the calls of failed() for jobs that have failed for good. */
     jobq_worker_set_failure_hooks(worker, true);
     return SUCCESS;
 }

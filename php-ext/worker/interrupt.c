@@ -2,7 +2,6 @@
  *
  * Interrupts a running handler when its job has timed out or the worker must stop, by throwing
  * JobTimeout or JobStop into it. A framework's adapter can register a callback that runs first.
- * Nothing happens once the attempt is settled, that is, its outcome is final.
  */
 #include "outcome.h"
 
@@ -33,7 +32,6 @@ static void call_on_interrupt(php_jobq_attempt *attempt, bool timed_out)
     zval_ptr_dtor(&callback);
 }
 
-/* Throws JobTimeout or JobStop into the running handler, if the job has been interrupted. */
 void php_jobq_throw_if_interrupted(php_jobq_attempt *attempt)
 {
     int kind = attempt->settled ? JOBQ_INTERRUPT_NONE : jobq_job_interrupted(attempt->job);

@@ -127,8 +127,6 @@ static zend_string *read_string(zend_object *exception, const char *name)
     return Z_TYPE_P(value) == IS_STRING ? zend_string_copy(Z_STR_P(value)) : ZSTR_EMPTY_ALLOC();
 }
 
-/* Describes an exception, with the secrets of `job` (may be NULL) masked in its messages. A
- * StepFailed carries the stored exception of a failed Job::step(), so that one is described. */
 php_jobq_error_text php_jobq_error_text_of(zend_object *exception, jobq_job *job)
 {
     smart_str location = {0}, trace = {0};

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Fires the events at the start and end of a worker. worker.starting and worker.stopping are fired
- * once, in the process that the user has started. child.started and child.stopping are fired in
- * each process that runs jobs.
+ * Fires the events at the start and end of a worker, and of each process that runs jobs.
  */
 #include "run.h"
 
@@ -15,7 +13,7 @@ static bool fire_and_catch_exit(php_jobq_worker *worker, const char *name, zval 
 /* Returns true if a listener called exit(). */
 bool php_jobq_fire_worker_starting(php_jobq_worker *worker)
 {
-    /* A spawned child (preload=false) runs the script anew and also gets here, but its parent has
+    /* A spawned child (preload=false) runs the script again and also gets here, but its parent has
      * fired the event. */
     return !jobq_worker_is_spawned() && fire_and_catch_exit(worker, "worker.starting", NULL);
 }
@@ -30,14 +28,13 @@ bool php_jobq_fire_child_started(php_jobq_worker *worker)
     jobq_event *event;
     do {
         call_status = php_jobq_fire(worker, "child.started", NULL, NULL, 0, NULL);
-        php_jobq_reload_report(); /* tells --reload which files have been included */
+        php_jobq_reload_report();
     } while (call_status == PHP_JOBQ_THREW &&
              jobq_worker_next(worker->worker, &job, &event) == JOBQ_STEP_EVENT);
     return call_status == PHP_JOBQ_EXITED;
 }
 
-/* Fires child.stopping, unless a timeout or stop request has interrupted a job in this process.
- * That job may have left objects half updated. */
+/* An interrupted job may have left objects half updated. */
 void php_jobq_fire_child_stopping(php_jobq_worker *worker)
 {
     if (!jobq_worker_is_interrupted(worker->worker)) {

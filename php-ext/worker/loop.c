@@ -1,15 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * The worker's main loop. It asks the C library what to do next, and runs a job, the failure hook
- * (failed() callback) of a dead job, or the listeners of an event.
- *
- * If a handler calls exit(), that is caught so that the job's outcome can be stored. A child
- * process is then "retired": it takes no more jobs, and its parent replaces it. In a worker without
- * child processes, the loop ends.
+ * The worker's main loop.
  */
 #include "run.h"
 
-/* Converts the event's fields to a PHP array with camelCase keys. */
 static void convert_event_data(const jobq_event *event, zval *out)
 {
     const jobq_event_field *field;
@@ -36,7 +30,6 @@ static void retire_if_exited(php_jobq_worker *worker, php_jobq_call_status call_
     }
 }
 
-/* Calls the listeners of an event, with a temporary Job object if the event concerns a job. */
 static void fire_library_event(php_jobq_worker *worker, jobq_event *event)
 {
     zval data, object, payload;
@@ -57,8 +50,7 @@ static void fire_library_event(php_jobq_worker *worker, jobq_event *event)
     zval_ptr_dtor(&object);
 }
 
-/* Calls php_jobq_signals_save() or _restore(), which keep a job's pcntl_signal() from affecting
- * later jobs. A signal handler may run meanwhile, so its exception or exit() is caught. */
+/* A signal handler may run meanwhile, so its exception or exit() is caught. */
 static void save_or_restore_signals(php_jobq_worker *worker, void (*body)(void *),
                                     php_jobq_signals *saved)
 {
@@ -66,9 +58,8 @@ static void save_or_restore_signals(php_jobq_worker *worker, void (*body)(void *
     php_jobq_catch_and_log("a signal handler");
 }
 
-/* Runs what jobq_worker_next() has returned. `kind` is JOBQ_STEP_JOB for a job's handler,
- * JOBQ_STEP_HOOK for its failed() callback, or JOBQ_STEP_EVENT for an event's listeners. Returns
- * true if the handler or failed() called exit(). */
+/* Runs what jobq_worker_next() has returned. Returns true if a handler or failure hook called
+ * exit(). */
 static bool run_work(php_jobq_worker *worker, int kind, jobq_job *job, jobq_event *event)
 {
     if (kind == JOBQ_STEP_EVENT) {

@@ -1,11 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Turns on OPcache, PHP's cache of compiled scripts, in worker processes. It is off by default on
- * the command line, so a worker would compile a template again for every job that includes it.
+ * Turns on OPcache in worker processes. It is off by default on the command line, so a worker would
+ * compile a template again for every job that includes it.
  *
  * OPcache reads its settings once, before any script runs, so a worker option would come too late.
- * jobqueue.c therefore calls php_jobq_opcache_enable() while PHP loads this extension. Nothing is
- * changed if the user has set opcache.enable_cli, whether to on or off.
  */
 #include "php_jobqueue.h"
 

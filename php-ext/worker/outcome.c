@@ -48,8 +48,7 @@ void php_jobq_handle_exception(php_jobq_attempt *attempt)
     zval_ptr_dtor(&thrown);
 }
 
-/* The process must not run another job after user code has called exit(). Retiring it asks the
- * worker to replace the process. */
+/* The process must not run another job after exit(). This does not change the outcome. */
 void php_jobq_retire_after_exit(php_jobq_attempt *attempt, const char *reason)
 {
     attempt->exited = true;
@@ -66,7 +65,7 @@ void php_jobq_handle_exit(php_jobq_attempt *attempt)
         attempt, &(jobq_exception){.message = {message, (size_t)n}, .traits = JOBQ_EXCEPTION_EXIT});
 }
 
-/* `connection` names the database connection for the message, and is freed here. */
+/* Frees `connection`. */
 static void set_uncommitted_error(php_jobq_attempt *attempt, zend_string *connection)
 {
     zval exception;

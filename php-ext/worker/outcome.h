@@ -7,22 +7,18 @@
 
 #include "php_jobqueue.h"
 
-/* Returns the handler's Job object, or NULL before it is created. A failure hook, the attempt that
- * runs a dead job's `failed` callback, has no such object. */
+/* Returns the Job object. It is NULL before its creation, and for a failure hook. */
 static inline php_jobq_job *php_jobq_job_object(php_jobq_attempt *attempt)
 {
     return Z_TYPE(attempt->object) == IS_OBJECT ? php_jobq_job_from(Z_OBJ(attempt->object)) : NULL;
 }
 
-/* These set the outcome after user code has thrown, or has called exit(). */
 void php_jobq_handle_exception(php_jobq_attempt *attempt);
 void php_jobq_handle_exit(php_jobq_attempt *attempt);
-/* Has this process replaced because of an exit(), without changing the outcome. */
 void php_jobq_retire_after_exit(php_jobq_attempt *attempt, const char *reason);
 /* Reports a rollback on the named connection, which fails a job that was DONE. Frees the name. */
 void php_jobq_handle_rollback(php_jobq_attempt *attempt, zend_string *connection);
 
-/* Rolls back the transactions that user code has left open. */
 static inline void php_jobq_attempt_roll_back(php_jobq_attempt *attempt)
 {
     zend_string *connection =

@@ -35,8 +35,6 @@ static bool check_stream(zval *value)
     return !EG(exception);
 }
 
-/* Copies the `output` option to `out` if it is a stream or callable. Leaves `out` undefined if the
- * option is missing, null or a string, and throws for any other value. */
 zend_result php_jobq_output_read(HashTable *options, zval *out)
 {
     zval *value = options ? zend_hash_str_find(options, ZEND_STRL("output")) : NULL;
@@ -128,7 +126,6 @@ static void deliver_line(void *user_data, const char *data, size_t n)
     EG(exception) = pending;
 }
 
-/* Directs the log to a value from php_jobq_output_read(), until php_jobq_output_release(). */
 zend_result php_jobq_output_apply(php_jobq_worker *worker, zval *output)
 {
     worker->output_muted = worker->output_fatal = false;
@@ -147,7 +144,6 @@ zend_result php_jobq_output_apply(php_jobq_worker *worker, zval *output)
     return SUCCESS;
 }
 
-/* PHP disables output after a broken pipe or a full disk. Enable it again for the next job. */
 void php_jobq_output_reopen(void)
 {
     int status = php_output_get_status();

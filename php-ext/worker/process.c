@@ -1,14 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Manages the application's state in the child processes that a worker forks to run jobs
- * (doc/guides/forking.md):
+ * Manages the application's state in child processes (doc/guides/forking.md):
  *
  *  - before the fork, it looks for database connections, which children must not share;
  *  - after each job, it restores the working directory, STDOUT and STDERR;
  *  - at a child's exit, it runs that child's own shutdown functions and destructors. The inherited
  *    ones belong to the parent process, and could release its resources.
- *
- * EG(objects_store) is PHP's table of all live objects, and a handle is an index in it.
  */
 #include "php_jobqueue.h"
 
@@ -85,8 +82,6 @@ static bool has_open_instance(const char *class_name, const char *probe)
     return false;
 }
 
-/* If the application is connected to a database server, writes the client's name, such as "PDO
- * mysql", to `client`. The library calls this before the first fork. */
 void php_jobq_process_find_connection(void *user_data, char *client, size_t size)
 {
     zend_object *object;
@@ -129,8 +124,6 @@ static bool has_sqlite_transaction(void)
 
 /* ---- start and exit of a child --------------------------------------------------------------- */
 
-/* In a new child, sets the parent's shutdown functions aside, and marks the existing objects as
- * already destructed. */
 void php_jobq_process_disown_inherited(void)
 {
     inherited_shutdown_functions = BG(user_shutdown_function_names);
@@ -165,8 +158,6 @@ static void run_shutdown_stage(void (*stage)(void *), const char *description)
     }
 }
 
-/* Runs the child's shutdown functions and destructors. `interrupted` means that a job was cut short
- * in this process, for example by its timeout. */
 void php_jobq_process_shut_down(bool interrupted)
 {
     /* A shutdown function must not commit half of an interrupted job. The library has closed the
@@ -179,8 +170,6 @@ void php_jobq_process_shut_down(bool interrupted)
     }
 }
 
-/* After a fatal error, the inherited shutdown functions do run, because frameworks report such
- * errors there. The child's own follow. */
 void php_jobq_process_shut_down_after_fatal(void)
 {
     HashTable *own = BG(user_shutdown_function_names);
@@ -203,8 +192,7 @@ void php_jobq_process_save_cwd(void)
     cwd.saved = VCWD_GETCWD(cwd.path, sizeof(cwd.path)) && VCWD_STAT(".", &cwd.status) == 0;
 }
 
-/* Reverts a job's chdir(). It compares inodes instead of paths, because a deployment may rename or
- * delete the directory. */
+/* Compares inodes instead of paths, because a deployment may rename or delete the directory. */
 void php_jobq_process_restore_cwd(const jobq_job *job)
 {
     zend_stat_t now;
@@ -225,7 +213,6 @@ void php_jobq_process_restore_cwd(const jobq_job *job)
 
 /* ---- standard streams ------------------------------------------------------------------------ */
 
-/* Gives the constant STDOUT or STDERR a new stream if a job has closed it. */
 static void reopen_constant(const char *name, int fd)
 {
     zval *constant = zend_get_constant_str(name, strlen(name));

@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Gets services, and the handlers of jobs that have none registered, from the resolver: the
- * callable or PSR-11 container that the application has passed to Worker::resolver().
- *
- * Whoever pushes a job chooses its name, so the name must not be able to select arbitrary code. A
- * job class, one with the attribute #[AsJob], is always allowed to run.
+ * Gets services and handlers from the resolver.
  */
 #include "php_jobqueue.h"
 
@@ -36,8 +32,6 @@ static bool container_has(zend_object *container, zend_string *id)
     return known;
 }
 
-/* Sets `out` to the resolver's entry for `id`, or to null. If it is `required`, a container's has()
- * is skipped, so that get() can autowire the class or explain why it is missing. */
 zend_result php_jobq_resolve_service(php_jobq_worker *worker, zend_string *id, bool required,
                                      zval *out)
 {
@@ -114,8 +108,7 @@ static bool is_safe_to_run(zval *handler, zend_string *job_name)
     return true; /* null means "no handler", and php_jobq_handler_build rejects other values */
 }
 
-/* Whether the job was pushed with the payload version that its class declares. The version is not
- * checked when the worker runs the `failed` callback of a dead job. */
+/* The version is not checked for a failure hook. */
 static bool supports_version(php_jobq_attempt *attempt, php_jobq_as_job *attribute)
 {
     if (jobq_worker_dead_job(attempt->worker->worker)) {
@@ -125,8 +118,8 @@ static bool supports_version(php_jobq_attempt *attempt, php_jobq_as_job *attribu
            jobq_job_get(attempt->job, JOBQ_JOB_VERSION);
 }
 
-/* Prepares the attempt for a handler that came from the resolver. The C library has not seen that
- * handler's #[AsJob] options, so they are passed to it now. */
+/* The library has not seen the #[AsJob] options of a handler from the resolver, so they are passed
+ * to it now. */
 static void prepare_resolved_handler(php_jobq_attempt *attempt)
 {
     jobq_worker *worker = attempt->worker->worker;
@@ -159,9 +152,6 @@ static void prepare_resolved_handler(php_jobq_attempt *attempt)
     attempt->job_class = attribute && Z_TYPE(attempt->given_handler) == IS_STRING ? ce : NULL;
 }
 
-/* Asks the resolver for the handler of the attempt's job. If the job may run now, this sets the
- * attempt's `given_handler` and `has_handler`. Otherwise it throws, or sets the outcome to the
- * reason. */
 void php_jobq_resolve_handler(php_jobq_attempt *attempt)
 {
     php_jobq_worker *worker = attempt->worker;

@@ -4,14 +4,11 @@
  * processes, each with one of these roles:
  *
  *     master  the calling process, after it has supervised its child processes until the end
- *     child   a process that runs jobs and then exits, without returning to the script (child.c)
+ *     child   a process that runs jobs and then exits, without returning to the script
  *     inline  the calling process, which runs the jobs itself (processes=0)
  *
  * If a handler calls exit() in an inline worker, that is caught so that the job's outcome can be
  * stored. The worker stops, and continues the exit() afterwards.
- *
- * The option `output` can be a callable that receives the log. A fatal error in it cannot unwind
- * through the library, so php_jobq_end_if_output_was_fatal() follows the library calls that log.
  */
 #include "run.h"
 
@@ -33,7 +30,7 @@ static int run_inline(php_jobq_worker *worker, bool single_job, int64_t *jobs_ou
     php_jobq_transactions_begin_run(worker);
     php_jobq_loop_result result = {.exited = php_jobq_fire_child_started(worker)};
     /* The next call of PHP code resets EG(exit_status), the argument of exit(), so it is saved:
-     * here for a listener of child.started, and in the loop for a job (outcome.c). */
+     * here for a listener of child.started, and in the loop for a job. */
     worker->exit_status = EG(exit_status);
     if (!result.exited) {
         result = php_jobq_loop(worker);
@@ -123,7 +120,7 @@ static int start_and_run(php_jobq_worker *worker, const char *const *queues, siz
     const int saved_status = EG(exit_status); /* calls of the application's code overwrite it */
     int master_code = 0;
     JQG(worker_running) = true;
-    worker->started_listeners = 0; /* no listener of child.started has run yet */
+    worker->started_listeners = 0;
 
     const bool listener_exited = php_jobq_fire_worker_starting(worker);
     if (listener_exited) {
@@ -134,8 +131,8 @@ static int start_and_run(php_jobq_worker *worker, const char *const *queues, siz
     /* Children must not inherit connections, including those of unreachable objects. */
     gc_collect_cycles();
     php_jobq_queues_disconnect();
-    jobq_mask_process_title();     /* hides passwords from ps */
-    php_jobq_signals_keep_nohup(); /* lets the children inherit the effect of nohup */
+    jobq_mask_process_title();
+    php_jobq_signals_keep_nohup();
 
     int role = jobq_worker_start(worker->worker, queues, count, overrides, &master_code);
     const int code = run_role(worker, role, master_code);
@@ -147,8 +144,6 @@ static int start_and_run(php_jobq_worker *worker, const char *const *queues, siz
     return code;
 }
 
-/* Runs one worker. Its log goes to `output` or, if that is undefined, to the constructor's option.
- * Returns the exit code, or -1 with an exception pending. */
 int php_jobq_run_worker(php_jobq_worker *worker, const char *const *queues, size_t count,
                         const jobq_conf *overrides, zval *output)
 {
@@ -168,8 +163,6 @@ int php_jobq_run_worker(php_jobq_worker *worker, const char *const *queues, size
     return code;
 }
 
-/* Runs the pools of Worker::pools() if there are any and no queues are given, and otherwise one
- * worker. */
 int php_jobq_run(php_jobq_worker *worker, const char *const *queues, size_t count,
                  const jobq_conf *overrides, zval *output)
 {
@@ -178,7 +171,6 @@ int php_jobq_run(php_jobq_worker *worker, const char *const *queues, size_t coun
                : php_jobq_run_worker(worker, queues, count, overrides, output);
 }
 
-/* Returns 1 if a job ran, 0 if there was none, or -1 with an exception pending. */
 int php_jobq_run_next(php_jobq_worker *worker, const char *const *queues, size_t count)
 {
     int64_t jobs = 0;

@@ -92,8 +92,6 @@ void php_jobq_signals_free(php_jobq_signals *saved)
     }
 }
 
-/* Makes the kernel ignore SIGHUP if PHP was started under nohup. PHP catches and discards the
- * signal instead, which the library cannot see and new programs would not inherit. */
 void php_jobq_signals_keep_nohup(void)
 {
     struct sigaction action = {0};

@@ -76,8 +76,6 @@ void php_jobq_trace_write(jobq_trace *out)
     slprintf(cursor, (size_t)(end - cursor), "#%d {main}", lines_written);
 }
 
-/* PHP calls this for every error, before it unwinds the stack. For a job's fatal error, it has the
- * library call php_jobq_trace_write() and keep the result. */
 void php_jobq_trace_on_error(int type, zend_string *file, uint32_t line, zend_string *message)
 {
     (void)file, (void)line, (void)message;
@@ -122,8 +120,6 @@ static void parse_frames(const char *text, zval *out)
     }
 }
 
-/* Sets the exception's file, line and trace from stored text. Does nothing if `trace` is NULL or
- * not in PHP's format. */
 void php_jobq_trace_apply(zend_object *exception, const char *location, const char *trace)
 {
     zend_class_entry *base = zend_get_exception_base(exception);

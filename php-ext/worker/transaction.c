@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Keeps one job's database transaction from leaking into the next job, on the connections that the
- * application has passed to Worker::addConnection(). See doc/guides/transactions.md.
+ * Checks the connections of Worker::addConnection() (doc/guides/transactions.md):
  *
  *  - When the worker starts, it notes the open transactions, such as a test's, to leave them alone.
  *  - Before each job, it pings the connections.
@@ -35,7 +34,6 @@ static zend_object *get_connection(const connection_entry *entry)
     return Z_TYPE(db) == IS_OBJECT ? Z_OBJ(db) : NULL;
 }
 
-/* Records the state in which the worker receives the connection. */
 static void note_initial_state(connection_entry *entry, zend_object *db)
 {
     php_jobq_db_client_name(db, entry->client, sizeof(entry->client));
@@ -127,7 +125,7 @@ static void visit_all(php_jobq_worker *worker, connection_visitor visitor)
 
     EG(exception) = NULL;
     /* If the job timed out now, its JobTimeout would look like a failed rollback. None is thrown
-     * while JQG(attempt), the running job, is NULL. */
+     * while JQG(attempt) is NULL. */
     JQG(attempt) = NULL;
     for (visitor.current = worker->connections; visitor.current;
          visitor.current = visitor.current->next) {
@@ -179,8 +177,6 @@ typedef struct {
     zend_string *uncommitted; /* the name of the first connection to report, or NULL */
 } rollback_state;
 
-/* Rolls back one connection's open transaction, and notes the connection if that must be
- * reported. */
 static void end_transaction(void *state, connection_entry *entry, zend_object *db)
 {
     rollback_state *rollback = state;
@@ -210,9 +206,6 @@ static void end_transaction(void *state, connection_entry *entry, zend_object *d
     }
 }
 
-/* Returns the name of a connection whose transaction was explicit or could not be rolled back, or
- * NULL. The caller releases it. `after_job` is false after a listener, which may turn autocommit
- * off. */
 zend_string *php_jobq_transactions_roll_back(php_jobq_worker *worker, bool after_job)
 {
     rollback_state rollback = {.worker = worker->worker, .after_job = after_job};
@@ -220,8 +213,6 @@ zend_string *php_jobq_transactions_roll_back(php_jobq_worker *worker, bool after
     return rollback.uncommitted;
 }
 
-/* Returns the name of a connection on which user code has explicitly begun a transaction, or
- * NULL. */
 const char *php_jobq_transactions_find_open(const php_jobq_worker *worker)
 {
     for (const connection_entry *entry = worker->connections; entry; entry = entry->next) {
@@ -239,7 +230,6 @@ const char *php_jobq_transactions_find_open(const php_jobq_worker *worker)
     return NULL;
 }
 
-/* Logs and releases the result of php_jobq_transactions_roll_back(), unless it is NULL. */
 void php_jobq_transactions_log_rollback(zend_string *name, const char *source, const char *id)
 {
     if (name) {
