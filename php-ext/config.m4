@@ -80,27 +80,8 @@ if test "$PHP_JOBQUEUE" != "no"; then
     AC_MSG_ERROR([jobqueue: pkg-config is missing, so no library can be found (Debian: apt-get install pkg-config)])
   fi
   command -v "${MAKE:-make}" >/dev/null 2>&1 || AC_MSG_ERROR([jobqueue: make is missing (Debian: apt-get install make)])
-  jobqueue_sources="jobqueue.c environment.c error.c options.c \
-    classes/as_job.c classes/as_job_build.c classes/as_job_flatten.c classes/as_job_types.c \
-    classes/as_job_checks.c classes/as_job_class_choice.c classes/as_job_class_kind.c \
-    classes/console.c classes/dashboard.c classes/event.c classes/exceptions.c \
-    classes/id_object.c classes/job.c classes/job_info.c classes/next.c classes/step.c \
-    classes/pools.c classes/queue.c classes/queue_admin.c classes/queue_deletion.c \
-    classes/queue_push.c classes/queue_push_many.c classes/queue_view.c \
-    classes/admin_call.c classes/pdo.c classes/queue_testing.c \
-    classes/named_arguments.c classes/queue_schedules.c classes/secret.c classes/sensitive.c \
-    classes/flow_info.c classes/queue_flows.c \
-    classes/state.c classes/stats.c classes/value_types.c classes/worker.c \
-    classes/worker_handlers.c \
-    codec/fields.c codec/lists.c codec/name_case.c codec/result.c \
-    codec/statement.c codec/value_read.c codec/value_write.c \
-    steps/child_results.c steps/children.c steps/failure.c steps/preconditions.c steps/replay.c \
-    steps/suspend.c steps/undo.c steps/value.c steps/wait.c \
-    worker/arguments.c worker/attempt.c worker/callback.c worker/child.c worker/cleanups.c \
-    worker/db_client.c worker/events.c worker/failure_hook.c worker/handler.c worker/hooks.c \
-    worker/interrupt.c worker/job_error.c worker/lifecycle_events.c worker/loop.c worker/opcache.c \
-    worker/outcome.c worker/output.c worker/process.c worker/reload.c worker/resolver.c \
-    worker/run.c worker/signals.c worker/trace.c worker/transaction.c"
+  dnl The core, if it is here, is added below. configure writes conftest.c for its own checks.
+  jobqueue_sources=`cd "PHP_EXT_SRCDIR()" && ls *.c */*.c | grep -v -e '^libjobqueue/' -e '^conftest'`
   jobqueue_cflags="-std=gnu11 -fvisibility=hidden -Wall -Wno-unused-parameter -Wno-maybe-uninitialized -DZEND_ENABLE_STATIC_TSRMLS_CACHE=1"
 
   if test "$PHP_LIBJOBQUEUE" != "no"; then
@@ -173,10 +154,7 @@ if test "$PHP_JOBQUEUE" != "no"; then
     for jobqueue_driver in $jobqueue_omitted; do
       jobqueue_files=`echo "$jobqueue_files" | grep -v "^libjobqueue/driver/$jobqueue_driver/"`
     done
-    jobqueue_sources="$jobqueue_sources "`echo $jobqueue_files`
-    for jobqueue_directory in `cd "$jobqueue_core/" && find . -name '*.c' | sed 's,^\./,,; s,/*[[^/]]*$,,' | sort -u`; do
-      PHP_ADD_BUILD_DIR([$ext_builddir/libjobqueue/$jobqueue_directory])
-    done
+    jobqueue_sources="$jobqueue_sources $jobqueue_files"
     jobqueue_embedded=$abs_builddir/PHP_EXT_BUILDDIR([jobqueue])/embedded
     $SHELL "$jobqueue_core/embed-sql.sh" "$jobqueue_embedded" || AC_MSG_ERROR([jobqueue: cannot embed the SQL files])
     $SHELL "$jobqueue_core/embed-lua.sh" "$jobqueue_embedded" || AC_MSG_ERROR([jobqueue: cannot embed the Lua scripts])
@@ -193,10 +171,10 @@ if test "$PHP_JOBQUEUE" != "no"; then
   jobqueue_cflags="$jobqueue_cflags `$SHELL "$jobqueue_hardening" compile $CC $CPPFLAGS $CFLAGS`"
   JOBQUEUE_SHARED_LIBADD="$JOBQUEUE_SHARED_LIBADD `$SHELL "$jobqueue_hardening" link $CC $CFLAGS $LDFLAGS`"
 
-  PHP_ADD_BUILD_DIR([$ext_builddir/classes])
-  PHP_ADD_BUILD_DIR([$ext_builddir/codec])
-  PHP_ADD_BUILD_DIR([$ext_builddir/steps])
-  PHP_ADD_BUILD_DIR([$ext_builddir/worker])
+  jobqueue_sources=`echo $jobqueue_sources`
+  for jobqueue_directory in `printf '%s\n' $jobqueue_sources | sed -n 's,/[[^/]]*$,,p' | sort -u`; do
+    PHP_ADD_BUILD_DIR([PHP_EXT_BUILDDIR([jobqueue])/$jobqueue_directory])
+  done
   PHP_ADD_INCLUDE([PHP_EXT_SRCDIR()])
   PHP_NEW_EXTENSION([jobqueue], [$jobqueue_sources], [$ext_shared],, [$jobqueue_cflags])
   PHP_ADD_EXTENSION_DEP([jobqueue], [date])
