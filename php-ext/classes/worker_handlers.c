@@ -12,23 +12,11 @@
  */
 #include "php_jobqueue.h"
 
-static const zend_function *handler_method(const zend_class_entry *ce)
-{
-    const zend_function *handle = zend_hash_str_find_ptr(&ce->function_table, ZEND_STRL("handle"));
-    return handle ? handle : zend_hash_str_find_ptr(&ce->function_table, ZEND_STRL("__invoke"));
-}
-
-php_jobq_declared php_jobq_result_type(zend_class_entry *ce)
-{
-    const php_jobq_declared out = php_jobq_return_type(ce ? handler_method(ce) : NULL, ce);
-    return ZEND_TYPE_IS_COMPLEX(out.type) || out.array_of ? out : (php_jobq_declared){0};
-}
-
 /* Throws and returns false if a method that the worker calls is a generator. */
 static bool check_methods(const zend_class_entry *ce)
 {
     const zend_function *failed = zend_hash_str_find_ptr(&ce->function_table, ZEND_STRL("failed"));
-    return php_jobq_reject_generator(handler_method(ce)) == SUCCESS &&
+    return php_jobq_reject_generator(php_jobq_handler_method(ce)) == SUCCESS &&
            php_jobq_reject_generator(failed) == SUCCESS;
 }
 
@@ -55,7 +43,7 @@ static bool check_handler(php_jobq_worker *worker, zval *handler)
                              Z_STRVAL_P(handler));
         return false;
     }
-    if (ce && !handler_method(ce)) {
+    if (ce && !php_jobq_handler_method(ce)) {
         php_jobq_throw_usage("handler class %s has neither handle() nor __invoke()",
                              ZSTR_VAL(ce->name));
         return false;
@@ -116,7 +104,7 @@ static zend_class_entry *find_job_class(zend_string *name, zval *handler)
     const zend_function *function = php_jobq_function_of(handler);
     if (!function && Z_TYPE_P(handler) == IS_STRING) {
         const zend_class_entry *handler_class = zend_lookup_class(Z_STR_P(handler));
-        function = handler_class ? handler_method(handler_class) : NULL;
+        function = handler_class ? php_jobq_handler_method(handler_class) : NULL;
     }
 
     zend_class_entry *ce = php_jobq_job_class_parameter(function);

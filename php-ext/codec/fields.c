@@ -13,6 +13,21 @@
  */
 #include "php_jobqueue.h"
 
+#include <zend_enum.h>
+
+zend_class_entry *php_jobq_ce_flow_info, *php_jobq_ce_job_info, *php_jobq_ce_state;
+
+/* In the order of jobq_state. An unknown state is shown as Dead. */
+static const char *const case_names[JOBQ_STATES] = {"Ready", "Delayed", "Reserved",
+                                                    "Done",  "Dead",    "Blocked"};
+
+static void make_state(zval *out, jobq_state state)
+{
+    zend_object *enum_case = zend_enum_get_case_cstr(
+        php_jobq_ce_state, case_names[state < JOBQ_STATES ? state : JOBQ_DEAD]);
+    ZVAL_OBJ_COPY(out, enum_case);
+}
+
 /* Takes ownership of `value`. Appends it if `name` is NULL. */
 static void add_camel_case(HashTable *array, const char *name, zval *value)
 {
@@ -132,7 +147,7 @@ static const jobq_field *read_value(zval *out, const jobq_field *field)
         ZVAL_STRINGL(out, field->string, field->length);
         break;
     case JOBQ_FIELD_STATE:
-        php_jobq_state_make(out, (jobq_state)field->integer);
+        make_state(out, (jobq_state)field->integer);
         break;
     case JOBQ_FIELD_VALUE:
         php_jobq_check(decode_value(out, field));
@@ -150,6 +165,16 @@ void php_jobq_document_read(zval *out, jobq_document *document)
 {
     read_value(out, jobq_document_fields(document));
     jobq_document_free(document);
+}
+
+void php_jobq_job_info_make(zval *out, const jobq_info *info, bool with_payload)
+{
+    const char *omitted = "the payload is omitted because it may have crashed an earlier attempt";
+    jobq_document *document = jobq_info_document(info, with_payload ? NULL : omitted);
+    if (!document) {
+        zend_error_noreturn(E_ERROR, "jobqueue: out of memory");
+    }
+    php_jobq_document_read(out, document);
 }
 
 void php_jobq_counters(zval *out, php_jobq_counter get, const void *source)

@@ -43,7 +43,6 @@ void php_jobq_recorded_exception_make(zval *out, const jobq_info *info);
  * `data` are borrowed and may be NULL. */
 void php_jobq_event_make(zval *out, const char *name, zval *job, const char *queue, size_t queue_n,
                          const php_jobq_queue *connection, zval *data);
-void php_jobq_state_make(zval *out, jobq_state state);
 
 /* Initializes a StepFailed from a FAILED step and its decoded error code. */
 void php_jobq_step_failed_init(zend_object *self, const char *name, const jobq_step *step,

@@ -54,6 +54,8 @@ zend_result php_jobq_build(const php_jobq_declared *declared, zval *value,
  * NULL. */
 php_jobq_declared php_jobq_return_type(const zend_function *function,
                                        zend_class_entry *called_scope);
+/* Returns handle(), or else __invoke(), or NULL. */
+const zend_function *php_jobq_handler_method(const zend_class_entry *ce);
 /* Returns the return type of a job class's handler if the result must be converted, as for
  * "handle(): Invoice". The type is unset for a plain type such as int, or if `ce` is NULL. */
 php_jobq_declared php_jobq_result_type(zend_class_entry *ce);
