@@ -7,7 +7,10 @@
 
 #include <jobqueue/sys/view.h>
 #include <zend_attributes.h>
+#include <zend_closures.h>
 #include <zend_interfaces.h>
+
+#include "classes/pdo.h"
 
 #include "arginfo/queue_arginfo.h"
 #include "arginfo/queue_interface_arginfo.h"
@@ -107,6 +110,26 @@ static inline php_jobq_queue *redirect_for_test(php_jobq_queue *queue)
     return UNEXPECTED(is_memory_view) ? php_jobq_queue_root(queue) : queue;
 }
 
+/* Tells the library whether the connection is in a transaction. Returns false after an exception.
+ * Inside a transaction, a unique job is checked for duplicates only after the commit. If neither
+ * the second argument of using() nor a PDO can tell, a transaction is assumed. */
+static bool sync_view_transaction(php_jobq_queue *view)
+{
+    zval is_open;
+    ZVAL_TRUE(&is_open);
+    view->is_executing = true;
+    if (!Z_ISUNDEF(view->in_transaction)) {
+        php_jobq_call(&view->in_transaction, 0, NULL, &is_open);
+    } else if (php_jobq_is_pdo(&view->connection)) {
+        ZVAL_BOOL(&is_open, php_jobq_pdo_in_transaction(&view->connection, view->queue));
+    }
+
+    view->is_executing = false;
+    jobq_view_set_in_transaction(view->queue, Z_TYPE(is_open) != IS_FALSE);
+    zval_ptr_dtor(&is_open);
+    return !EG(exception);
+}
+
 static bool prepare_view(php_jobq_queue *view)
 {
     if (UNEXPECTED(view->is_executing)) {
@@ -114,7 +137,7 @@ static bool prepare_view(php_jobq_queue *view)
                                "using() again for another view");
         return false;
     }
-    return php_jobq_view_sync_transaction(view);
+    return sync_view_transaction(view);
 }
 
 php_jobq_queue *php_jobq_queue_get_for_push(zval *object)
@@ -268,6 +291,53 @@ ZEND_METHOD(JobQueue_Queue, on)
     }
     RETURN_OBJ_COPY(Z_OBJ_P(ZEND_THIS));
 }
+
+/* ---- queues in an application's tests -------------------------------------------------------- */
+
+void php_jobq_queues_replace(zval *queue, zval *run_jobs, zval *transactions)
+{
+    php_jobq_assign(&JQG(test_transactions), transactions ? transactions : &EG(uninitialized_zval));
+    php_jobq_assign(&JQG(test_queue), queue ? queue : &EG(uninitialized_zval));
+    php_jobq_assign(&JQG(run_test_jobs), run_jobs ? run_jobs : &EG(uninitialized_zval));
+}
+
+ZEND_METHOD(JobQueue_Internal_QueueInternals, replaceAll)
+{
+    zval *queue, *run_jobs = NULL, *transactions = NULL;
+    ZEND_PARSE_PARAMETERS_START(1, 3)
+        Z_PARAM_OBJECT_OF_CLASS_OR_NULL(queue, php_jobq_ce_queue)
+        Z_PARAM_OPTIONAL
+        Z_PARAM_OBJECT_OF_CLASS_OR_NULL(run_jobs, zend_ce_closure)
+        Z_PARAM_OBJECT_OR_NULL(transactions)
+    ZEND_PARSE_PARAMETERS_END();
+    php_jobq_queues_replace(queue, run_jobs, transactions);
+}
+
+/* Calls Testing\MemoryTransactions::push($method, $arguments, $connection[, $inTransaction]). */
+void php_jobq_view_push_in_test(INTERNAL_FUNCTION_PARAMETERS)
+{
+    php_jobq_queue *view = php_jobq_queue_from(Z_OBJ_P(ZEND_THIS));
+    HashTable *named = php_jobq_named_arguments(execute_data);
+    zval method, call[4];
+    ZVAL_STRING(&method, "push");
+    ZVAL_STR(&call[0], EX(func)->common.function_name);
+    array_init(&call[1]);
+    for (uint32_t i = 1; i <= ZEND_NUM_ARGS(); i++) {
+        php_jobq_append(&call[1], ZEND_CALL_ARG(execute_data, i));
+    }
+    if (named) {
+        zend_hash_copy(Z_ARRVAL(call[1]), named, zval_add_ref);
+    }
+
+    ZVAL_COPY_VALUE(&call[2], &view->connection);
+    ZVAL_COPY_VALUE(&call[3], &view->in_transaction);
+    call_user_function(NULL, &JQG(test_transactions), &method, return_value,
+                       Z_ISUNDEF(view->in_transaction) ? 3 : 4, call);
+    zval_ptr_dtor(&call[1]);
+    zval_ptr_dtor(&method);
+}
+
+/* ---- registration ---------------------------------------------------------------------------- */
 
 void php_jobq_register_queue(void)
 {

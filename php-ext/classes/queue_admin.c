@@ -8,7 +8,192 @@
  */
 #include "php_jobqueue.h"
 
-#include "classes/admin_call.h"
+#include <ext/date/php_date.h>
+#include <jobqueue/sys/admin.h>
+#include <zend_closures.h>
+#include <zend_enum.h>
+
+typedef struct {
+    const jobq_operation *operation;
+    jobq_queue *queue;
+    jobq_argument arguments[JOBQ_MAX_ARGUMENTS];
+
+    /* The call owns these, and `arguments` may point to them: */
+    php_jobq_names ids;
+    jobq_conf *options; /* a limit's options */
+} admin_call;
+
+/* In these functions, `position` counts from 1. PHP's own parser provides coercion and errors.
+ * read_arguments() skips an allowed null, so the format "!" only makes a type error say "?int"
+ * instead of "int", and `is_null` is never needed. */
+
+/* ---- reading the arguments ------------------------------------------------------------------- */
+
+static zend_result read_string(const jobq_parameter *parameter, uint32_t position, zval *value,
+                               jobq_argument *out)
+{
+    const char *format = parameter->is_nullable ? "p!" : "p";
+    if (parameter->type == JOBQ_ARGUMENT_ANY_ID) { /* a malformed id is simply not found */
+        format = "s";
+    }
+    return zend_parse_parameter(0, position, value, format, &out->string, &out->length);
+}
+
+static zend_result read_int(const jobq_parameter *parameter, uint32_t position, zval *value,
+                            jobq_argument *out)
+{
+    zend_long integer = 0;
+    bool is_null;
+    const zend_result result = zend_parse_parameter(
+        0, position, value, parameter->is_nullable ? "l!" : "l", &integer, &is_null);
+    out->integer = integer;
+    return result;
+}
+
+static zend_result read_duration(const jobq_parameter *parameter, uint32_t position, zval *value,
+                                 jobq_argument *out)
+{
+    char name[32];
+    double seconds;
+    bool is_null;
+    php_jobq_accept_interval(EG(current_execute_data), position);
+    if (zend_parse_parameter(0, position, value, parameter->is_nullable ? "d!" : "d", &seconds,
+                             &is_null) == FAILURE) {
+        return FAILURE;
+    }
+    php_jobq_camel(parameter->name, name, sizeof(name));
+    return php_jobq_seconds_to_ms(seconds, name, &out->integer);
+}
+
+static zend_result read_time(uint32_t position, zval *value, jobq_argument *out)
+{
+    int64_t seconds;
+    uint32_t microseconds;
+    if (!php_jobq_time_read(value, &seconds, &microseconds) || seconds <= INT64_MIN / 1000 ||
+        seconds >= INT64_MAX / 1000) {
+        zend_argument_value_error(position, "must be a valid date");
+        return FAILURE;
+    }
+    out->is_time = true;
+    out->integer = seconds * 1000 + microseconds / 1000;
+    return SUCCESS;
+}
+
+static zend_result read_age(const jobq_parameter *parameter, uint32_t position, zval *value,
+                            jobq_argument *out)
+{
+    return php_jobq_is_instance(value, php_date_get_interface_ce())
+               ? read_time(position, value, out)
+               : read_duration(parameter, position, value, out);
+}
+
+static zend_result reject_type(uint32_t position, const char *expected, const zval *value)
+{
+    zend_argument_type_error(position, "must be of type %s, %s given", expected,
+                             zend_zval_type_name(value));
+    return FAILURE;
+}
+
+static zend_result read_argument(admin_call *call, const jobq_parameter *parameter,
+                                 uint32_t position, zval *value, jobq_argument *out)
+{
+    out->is_set = true;
+    switch (parameter->type) {
+    case JOBQ_ARGUMENT_STATE:
+        if (Z_TYPE_P(value) == IS_OBJECT && Z_OBJCE_P(value) == php_jobq_ce_state) {
+            value = zend_enum_fetch_case_value(Z_OBJ_P(value));
+        }
+        return read_string(parameter, position, value, out);
+    case JOBQ_ARGUMENT_KEY: /* of a flow's member */
+        if (Z_TYPE_P(value) == IS_LONG) {
+            convert_to_string(value);
+        }
+        return Z_TYPE_P(value) == IS_STRING ? read_string(parameter, position, value, out)
+                                            : reject_type(position, "string|int|null", value);
+    case JOBQ_ARGUMENT_IDS: /* a list of ids, or a single one */
+        if (Z_TYPE_P(value) == IS_ARRAY) {
+            const zend_result result = php_jobq_strings_read(&call->ids, Z_ARRVAL_P(value), "ids");
+            out->ids = call->ids.names;
+            out->id_count = call->ids.count;
+            return result;
+        }
+        out->ids = &out->string;
+        out->id_count = 1;
+        return read_string(parameter, position, value, out);
+    case JOBQ_ARGUMENT_BOOL: /* not coerced, because "no" would be true */
+        if (Z_TYPE_P(value) != IS_TRUE && Z_TYPE_P(value) != IS_FALSE) {
+            return reject_type(position, "bool", value);
+        }
+        out->integer = Z_TYPE_P(value) == IS_TRUE;
+        return SUCCESS;
+    case JOBQ_ARGUMENT_EXACT_INT: /* not coerced: 0.9 would become 0, which means unlimited */
+        return Z_TYPE_P(value) == IS_LONG ? read_int(parameter, position, value, out)
+                                          : reject_type(position, "int", value);
+    case JOBQ_ARGUMENT_INT:
+        return read_int(parameter, position, value, out);
+    case JOBQ_ARGUMENT_DURATION:
+        return read_duration(parameter, position, value, out);
+    case JOBQ_ARGUMENT_AGE:
+        return read_age(parameter, position, value, out);
+    default:
+        return read_string(parameter, position, value, out);
+    }
+}
+
+static void read_arguments(admin_call *call, zend_execute_data *execute_data,
+                           uint32_t first_position)
+{
+    for (uint32_t i = 0; !EG(exception) && jobq_operation_parameter(call->operation, i); i++) {
+        const jobq_parameter *parameter = jobq_operation_parameter(call->operation, i);
+        const uint32_t position = first_position + i;
+        zval *value = position <= ZEND_NUM_ARGS() ? ZEND_CALL_ARG(execute_data, position) : NULL;
+        const bool is_omitted = !value || (parameter->is_nullable && Z_TYPE_P(value) == IS_NULL);
+        if (parameter->type == JOBQ_ARGUMENT_OPTIONS) { /* a limit's options, as named arguments */
+            call->options =
+                php_jobq_conf_new(JOBQ_SCOPE_LIMIT, php_jobq_named_arguments(execute_data), NULL);
+            call->arguments[i] = (jobq_argument){.is_set = true, .options = call->options};
+        } else if (!is_omitted) {
+            read_argument(call, parameter, position, value, &call->arguments[i]);
+        }
+    }
+}
+
+static zend_result read_call(admin_call *call, zend_execute_data *execute_data)
+{
+    const zend_function *method = EX(func);
+    const uint32_t count = ZEND_NUM_ARGS();
+    zend_string *name = php_jobq_snake(method->common.function_name);
+    *call = (admin_call){.operation = jobq_operation_find(ZSTR_VAL(name))};
+    zend_string_release(name);
+    if (count < method->common.required_num_args || count > method->common.num_args) {
+        zend_wrong_parameters_count_error(method->common.required_num_args,
+                                          method->common.num_args);
+        return FAILURE;
+    }
+
+    /* The static methods of QueueInternals take the Queue before the operation's arguments. */
+    const bool is_static = method->common.fn_flags & ZEND_ACC_STATIC;
+    const uint32_t first_position = is_static ? 2 : 1;
+    zval *object = ZEND_THIS;
+    if (is_static && zend_parse_parameter(0, 1, ZEND_CALL_ARG(execute_data, 1), "O", &object,
+                                          php_jobq_ce_queue) == FAILURE) {
+        return FAILURE;
+    }
+
+    read_arguments(call, execute_data, first_position);
+    const php_jobq_queue *queue = EG(exception) ? NULL : php_jobq_queue_get(object);
+    call->queue = queue ? queue->queue : NULL;
+    return queue ? SUCCESS : FAILURE;
+}
+
+/* This is also necessary if read_call() has failed. */
+static void free_call(admin_call *call)
+{
+    php_jobq_names_free(&call->ids);
+    jobq_conf_free(call->options);
+}
+
+/* ---- running the operation ------------------------------------------------------------------- */
 
 /* Sets the method's return value or throws the operation's error. After an error, the document is
  * NULL or has further properties for the exception, such as `ids`. Reading the document frees
@@ -35,13 +220,13 @@ static void return_or_throw(int rc, jobq_document *document, zval *return_value)
 
 ZEND_FUNCTION(jobqueue_administer)
 {
-    php_jobq_admin_call call;
+    admin_call call;
     jobq_document *document;
-    if (php_jobq_admin_call_read(&call, execute_data) == SUCCESS) {
+    if (read_call(&call, execute_data) == SUCCESS) {
         const int rc = jobq_operation_run(call.operation, call.queue, call.arguments, &document);
         return_or_throw(rc, document, return_value);
     }
-    php_jobq_admin_call_free(&call);
+    free_call(&call);
 }
 
 enum { WAIT_ID, WAIT_TIMEOUT }; /* the indexes of the arguments of wait() */
@@ -81,8 +266,8 @@ static double monotonic_seconds(void)
 /* Repeats the library's wait operation with a short timeout, and runs PHP's signal handlers between
  * the calls. With a single long call, a signal that arrived just before the call would not be
  * handled until the wait was over. Stops if a handler throws. */
-static void wait_in_intervals(php_jobq_admin_call *call, int64_t timeout_ms,
-                              zend_execute_data *execute_data, zval *return_value)
+static void wait_in_intervals(admin_call *call, int64_t timeout_ms, zend_execute_data *execute_data,
+                              zval *return_value)
 {
     const double timeout = (double)timeout_ms / 1000.0;
     const double deadline = monotonic_seconds() + timeout;
@@ -108,8 +293,8 @@ static void wait_in_intervals(php_jobq_admin_call *call, int64_t timeout_ms,
 
 ZEND_METHOD(JobQueue_Queue, wait)
 {
-    php_jobq_admin_call call;
-    if (php_jobq_admin_call_read(&call, execute_data) == SUCCESS) {
+    admin_call call;
+    if (read_call(&call, execute_data) == SUCCESS) {
         int64_t timeout_ms = call.arguments[WAIT_TIMEOUT].integer;
         /* An application's test has no worker to wait for. The test helper has registered a
          * callback that runs the queued jobs now. */
@@ -119,5 +304,58 @@ ZEND_METHOD(JobQueue_Queue, wait)
         }
         wait_in_intervals(&call, timeout_ms, execute_data, return_value);
     }
-    php_jobq_admin_call_free(&call);
+    free_call(&call);
+}
+
+/* ---- the deletion listener of an adapter ----------------------------------------------------- */
+
+/* An exit() stays pending, and only stops the action. */
+static void move_exception_to_problem(char problem[JOBQ_SKIP_REASON_SIZE])
+{
+    const bool is_catchable = php_jobq_is_catchable();
+    const char *text = is_catchable ? php_jobq_exception_text(EG(exception), ZEND_STR_MESSAGE) : "";
+    snprintf(problem, JOBQ_SKIP_REASON_SIZE, "%s",
+             *text ? text : ZSTR_VAL(EG(exception)->ce->name));
+    if (is_catchable) {
+        zend_clear_exception();
+    }
+}
+
+static void call_listener(void *user_data, const jobq_info *const *jobs, size_t count,
+                          char problem[JOBQ_SKIP_REASON_SIZE])
+{
+    php_jobq_queue *queue = user_data;
+    zval list, result;
+    array_init(&list);
+    for (size_t i = 0; i < count; i++) {
+        zval info;
+        php_jobq_job_info_make(&info, jobs[i], /* with_payload */ true);
+        add_next_index_zval(&list, &info);
+    }
+    call_user_function(NULL, NULL, &queue->deletion_listener, &result, 1, &list);
+    zval_ptr_dtor(&result);
+    zval_ptr_dtor(&list);
+    if (EG(exception)) {
+        move_exception_to_problem(problem);
+    }
+}
+
+ZEND_METHOD(JobQueue_Internal_QueueInternals, setDeletionListener)
+{
+    zval *object, *listener;
+    ZEND_PARSE_PARAMETERS_START(2, 2)
+        Z_PARAM_OBJECT_OF_CLASS(object, php_jobq_ce_queue)
+        Z_PARAM_OBJECT_OF_CLASS_OR_NULL(listener, zend_ce_closure)
+    ZEND_PARSE_PARAMETERS_END();
+
+    php_jobq_queue *queue = php_jobq_queue_get(object);
+    if (!queue) {
+        RETURN_THROWS();
+    }
+    jobq_queue_set_deletion_listener(queue->queue, listener ? call_listener : NULL, queue);
+    if (listener) {
+        php_jobq_assign(&queue->deletion_listener, listener);
+    } else {
+        php_jobq_unset(&queue->deletion_listener);
+    }
 }

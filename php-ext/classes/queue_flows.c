@@ -18,21 +18,6 @@ typedef struct {
 
 /* ---- members --------------------------------------------------------------------------------- */
 
-zend_result php_jobq_member_key(zval *value, const char *argument, zend_string **key_out)
-{
-    ZVAL_DEREF(value);
-    if (Z_TYPE_P(value) != IS_STRING && Z_TYPE_P(value) != IS_LONG) {
-        return php_jobq_throw_type("%s: the key of a member must be a string or an int, %s given",
-                                   argument, zend_zval_type_name(value));
-    }
-    if (Z_TYPE_P(value) == IS_STRING && strlen(Z_STRVAL_P(value)) != Z_STRLEN_P(value)) {
-        return php_jobq_throw_usage("%s: the key of a member must not contain a NUL byte",
-                                    argument);
-    }
-    *key_out = zval_get_string(value);
-    return SUCCESS;
-}
-
 static void collect_dependency(void *keys, zval *position, zval *value)
 {
     zend_string *key = NULL;
@@ -90,6 +75,23 @@ static void add_graph_member(flow_builder *builder, zval *key_value, zval *item)
     zend_string_release(key);
 }
 
+/* A large flow is stored in parts. This fires job.pushed for the members that were stored since the
+ * last call. */
+static void fire_stored_members(php_jobq_queue *queue, jobq_flow *flow)
+{
+    jobq_info *member;
+    while (!EG(exception) && (member = jobq_flow_next_stored(flow))) {
+        zval data, info;
+        array_init_size(&data, 3);
+        add_assoc_string(&data, "id", jobq_info_text(member, JOBQ_INFO_ID, NULL));
+        add_assoc_string(&data, "name", jobq_info_text(member, JOBQ_INFO_NAME, NULL));
+        php_jobq_job_info_make(&info, member, /* with_payload */ true);
+        add_assoc_zval(&data, "info", &info);
+        php_jobq_fire_producer(queue, jobq_info_text(member, JOBQ_INFO_QUEUE, NULL), &data);
+        jobq_info_free(member);
+    }
+}
+
 static void add_member(void *state, zval *key, zval *item)
 {
     flow_builder *builder = state;
@@ -102,7 +104,7 @@ static void add_member(void *state, zval *key, zval *item)
     }
     /* This member may have completed a chunk of a large batch, which is stored before the
      * commit. */
-    php_jobq_fire_stored_members(builder->queue, builder->flow);
+    fire_stored_members(builder->queue, builder->flow);
 }
 
 /* ---- the methods ----------------------------------------------------------------------------- */
@@ -173,7 +175,7 @@ static void create_flow(INTERNAL_FUNCTION_PARAMETERS, jobq_flow_kind kind)
     }
     if (!EG(exception) && php_jobq_check(jobq_flow_commit(builder.flow)) == SUCCESS) {
         RETVAL_STRING(jobq_flow_id(builder.flow));
-        php_jobq_fire_stored_members(builder.queue, builder.flow);
+        fire_stored_members(builder.queue, builder.flow);
     }
     jobq_flow_free(builder.flow);
     jobq_message_free(builder.message);
@@ -192,33 +194,4 @@ ZEND_METHOD(JobQueue_Queue, batch)
 ZEND_METHOD(JobQueue_Queue, graph)
 {
     create_flow(INTERNAL_FUNCTION_PARAM_PASSTHRU, JOBQ_FLOW_GRAPH);
-}
-
-/* ---- for Job::addMembers() and callAll() ----------------------------------------------------- */
-
-jobq_message **php_jobq_messages_new(HashTable *items)
-{
-    jobq_message **messages = ecalloc(zend_hash_num_elements(items) + 1, sizeof(jobq_message *));
-    size_t count = 0;
-    zval *item;
-    ZEND_HASH_FOREACH_VAL (items, item) {
-        ZVAL_DEREF(item);
-        jobq_message *message = jobq_message_new();
-        messages[count++] = message;
-        if (!message || php_jobq_message_fill_item(message, item) == FAILURE) {
-            php_jobq_throw_last();
-            php_jobq_messages_free(messages);
-            return NULL;
-        }
-    }
-    ZEND_HASH_FOREACH_END();
-    return messages;
-}
-
-void php_jobq_messages_free(jobq_message **messages)
-{
-    for (size_t i = 0; messages[i]; i++) {
-        jobq_message_free(messages[i]);
-    }
-    efree(messages);
 }

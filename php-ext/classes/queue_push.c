@@ -1,60 +1,31 @@
 /* SPDX-License-Identifier: MIT
  *
- * Queue::push(), and the conversion of jobs and items to messages.
+ * Queue::push() and pushMany().
+ *
+ * pushMany() pushes an iterable in chunks. An item's result is its job's id, or the exception that
+ * rejected it. The results are returned as one list, or passed to the optional callback after each
+ * chunk. If a generator throws, the items that it has yielded are stored before the exception
+ * propagates.
  */
 #include "php_jobqueue.h"
 
+#include <jobqueue/sys/bulk.h>
+
 enum { FIRST_OPTION_PARAMETER = 2 }; /* of push(), after $job and $payload */
 
-zend_result php_jobq_message_fill(jobq_message *message, zval *job, zval *payload)
-{
-    ZVAL_DEREF(job);
-    jobq_conf_set_style(jobq_message_options(message), JOBQ_STYLE_CAMEL);
-    if (Z_TYPE_P(job) == IS_OBJECT) {
-        if (payload && Z_TYPE_P(payload) != IS_NULL) {
-            return php_jobq_throw_usage(
-                "cannot pass a payload together with a job object; pass either the object "
-                "or a name and a payload");
-        }
-        return php_jobq_as_job_fill(message, Z_OBJ_P(job));
-    }
-    if (Z_TYPE_P(job) != IS_STRING) {
-        return php_jobq_throw_type(
-            "job: expected a name or an object with #[JobQueue\\AsJob], got %s",
-            zend_zval_type_name(job));
-    }
-    if (jobq_message_set_name(message, Z_STRVAL_P(job), Z_STRLEN_P(job)) < 0) {
-        return php_jobq_throw_last();
-    }
-    return payload ? php_jobq_encode(jobq_message_payload(message), payload) : SUCCESS;
-}
+typedef struct {
+    php_jobq_queue *queue;
+    jobq_bulk *chunk;
+    /* For each item of the current chunk, including those that were rejected before sending: */
+    zval item_jobs[JOBQ_PUSH_CHUNK];    /* its name or job object, for listeners */
+    zval item_results[JOBQ_PUSH_CHUNK]; /* its id or exception, once known */
+    uint32_t item_count;
+    zval *on_chunk; /* the callback, or NULL */
+    zval results;   /* the list for the callback, or else for the return value */
+} bulk_push;
 
-static zend_result add_context(jobq_message *message, HashTable *context)
-{
-    zend_string *key;
-    zend_ulong index;
-    zval *value;
-    ZEND_HASH_FOREACH_KEY_VAL (context, index, key, value) {
-        char digits[MAX_LENGTH_OF_LONG + 1]; /* an integer key as text */
-        ZVAL_DEREF(value);
-        const size_t name_length =
-            key ? ZSTR_LEN(key)
-                : (size_t)snprintf(digits, sizeof(digits), ZEND_LONG_FMT, (zend_long)index);
-        const char *name = key ? ZSTR_VAL(key) : digits;
-        if (Z_TYPE_P(value) != IS_STRING) {
-            return php_jobq_throw_type("context: the value of \"%s\" must be a string, %s given",
-                                       name, zend_zval_type_name(value));
-        }
-        if (jobq_message_add_context(message, name, name_length, Z_STRVAL_P(value),
-                                     Z_STRLEN_P(value)) < 0) {
-            return php_jobq_throw_last();
-        }
-    }
-    ZEND_HASH_FOREACH_END();
-    return SUCCESS;
-}
-
-void php_jobq_fire_pushed(php_jobq_queue *queue, const jobq_message *message, zval *job)
+/* `job` is the name or the job object that was pushed. */
+static void fire_pushed(php_jobq_queue *queue, const jobq_message *message, zval *job)
 {
     zval data;
     const bool has_listeners = Z_TYPE(php_jobq_queue_root(queue)->listeners) == IS_ARRAY;
@@ -68,101 +39,6 @@ void php_jobq_fire_pushed(php_jobq_queue *queue, const jobq_message *message, zv
         Z_TYPE_P(job) == IS_STRING ? job : PHP_JOBQ_AS(php_jobq_as_job_of(Z_OBJCE_P(job)), NAME);
     add_assoc_str(&data, "name", zend_string_copy(Z_STR_P(name)));
     php_jobq_fire_producer(queue, jobq_message_queue(message, queue->queue), &data);
-}
-
-void php_jobq_fire_stored_members(php_jobq_queue *queue, jobq_flow *flow)
-{
-    jobq_info *member;
-    while (!EG(exception) && (member = jobq_flow_next_stored(flow))) {
-        zval data, info;
-        array_init_size(&data, 3);
-        add_assoc_string(&data, "id", jobq_info_text(member, JOBQ_INFO_ID, NULL));
-        add_assoc_string(&data, "name", jobq_info_text(member, JOBQ_INFO_NAME, NULL));
-        php_jobq_job_info_make(&info, member, /* with_payload */ true);
-        add_assoc_zval(&data, "info", &info);
-        php_jobq_fire_producer(queue, jobq_info_text(member, JOBQ_INFO_QUEUE, NULL), &data);
-        jobq_info_free(member);
-    }
-}
-
-static zend_result set_guard(jobq_message *message, zval *value)
-{
-    zend_string *guard = php_jobq_encode_string(value, "guard");
-    if (!guard) {
-        return FAILURE;
-    }
-    int rc = jobq_message_set_guard(message, JOBQ_FORMAT_MSGPACK, ZSTR_VAL(guard), ZSTR_LEN(guard));
-    zend_string_release(guard);
-    return php_jobq_check(rc);
-}
-
-zend_result php_jobq_message_set_option(jobq_message *message, const char *name, zval *value)
-{
-    ZVAL_DEREF(value);
-    if (strcmp(name, "guard") == 0) {
-        return Z_TYPE_P(value) == IS_NULL ? SUCCESS : set_guard(message, value);
-    }
-    if (strcmp(name, "context") == 0) {
-        if (Z_TYPE_P(value) != IS_ARRAY) {
-            return php_jobq_throw_type("context must be an array, %s given",
-                                       zend_zval_type_name(value));
-        }
-        return add_context(message, Z_ARRVAL_P(value));
-    }
-    return php_jobq_conf_set(jobq_message_options(message), name, value);
-}
-
-/* Sets an option for each string key of an item, or of push()'s ...$options. An item's first two
- * elements, the job and the payload, are skipped. */
-static zend_result set_options(jobq_message *message, HashTable *options)
-{
-    zend_string *key;
-    zend_ulong index;
-    zval *value;
-    ZEND_HASH_FOREACH_KEY_VAL (options, index, key, value) {
-        if (!key && index > PHP_JOBQ_ITEM_PAYLOAD) {
-            return php_jobq_throw_usage(
-                "jobs: expected [name, payload, option => value, ...], got an extra "
-                "element at index " ZEND_LONG_FMT,
-                (zend_long)index);
-        }
-        if (key && (!php_jobq_option_name(key) ||
-                    php_jobq_message_set_option(message, ZSTR_VAL(key), value) == FAILURE)) {
-            return FAILURE;
-        }
-    }
-    ZEND_HASH_FOREACH_END();
-    return SUCCESS;
-}
-
-bool php_jobq_check_item(zval *item)
-{
-    if (Z_TYPE_P(item) == IS_OBJECT) {
-        return php_jobq_as_job_of(Z_OBJCE_P(item)) != NULL;
-    }
-    if (Z_TYPE_P(item) == IS_STRING ||
-        (Z_TYPE_P(item) == IS_ARRAY && zend_hash_index_find(Z_ARRVAL_P(item), PHP_JOBQ_ITEM_JOB))) {
-        return true;
-    }
-    php_jobq_throw_type(
-        "jobs: expected [name, payload, option => value, ...] or a job object, got %s",
-        Z_TYPE_P(item) == IS_ARRAY ? "an array without a name" : zend_zval_type_name(item));
-    return false;
-}
-
-zend_result php_jobq_message_fill_item(jobq_message *message, zval *item)
-{
-    if (!php_jobq_check_item(item)) {
-        return FAILURE;
-    }
-    if (Z_TYPE_P(item) != IS_ARRAY) {
-        return php_jobq_message_fill(message, item, NULL);
-    }
-    HashTable *parts = Z_ARRVAL_P(item);
-    zval *job = zend_hash_index_find(parts, PHP_JOBQ_ITEM_JOB);
-    zval *payload = zend_hash_index_find(parts, PHP_JOBQ_ITEM_PAYLOAD);
-    return php_jobq_message_fill(message, job, payload) == SUCCESS ? set_options(message, parts)
-                                                                   : FAILURE;
 }
 
 /* Sets an option for each argument of push() after $job and $payload, under the parameter's name.
@@ -191,7 +67,7 @@ static zend_result set_options_from_arguments(jobq_message *message,
         }
     }
     HashTable *variadic_options = php_jobq_named_arguments(execute_data);
-    return variadic_options ? set_options(message, variadic_options) : SUCCESS;
+    return variadic_options ? php_jobq_message_set_options(message, variadic_options) : SUCCESS;
 }
 
 ZEND_METHOD(JobQueue_Queue, push)
@@ -225,6 +101,155 @@ ZEND_METHOD(JobQueue_Queue, push)
     }
     RETVAL_STRING(jobq_message_id(message));
     if (rc == JOBQ_PUSH_STORED) { /* not for a duplicate of an existing job */
-        php_jobq_fire_pushed(queue, message, job);
+        fire_pushed(queue, message, job);
     }
+}
+
+/* ---- pushMany() ------------------------------------------------------------------------------ */
+
+static void reset_chunk(bulk_push *push)
+{
+    for (uint32_t i = 0; i < push->item_count; i++) {
+        php_jobq_unset(&push->item_results[i]);
+        php_jobq_unset(&push->item_jobs[i]);
+    }
+    push->item_count = 0;
+}
+
+/* After a chunk was sent, fires job.pushed for its stored jobs and appends each item's result to
+ * `results`, in the items' order. If there is a callback, it gets that list, which then starts
+ * empty again. */
+static void report_results(bulk_push *push)
+{
+    const jobq_message *message;
+    int64_t position;
+    while (!EG(exception) && (message = jobq_bulk_result(push->chunk, &position))) {
+        if (jobq_message_result(message) < 0) {
+            php_jobq_error_make(&push->item_results[position], jobq_message_error(message));
+        } else {
+            ZVAL_STRING(&push->item_results[position], jobq_message_id(message));
+        }
+        if (jobq_message_result(message) == JOBQ_PUSH_STORED) {
+            fire_pushed(push->queue, message, &push->item_jobs[position]);
+        }
+    }
+
+    for (uint32_t i = 0; i < push->item_count && !EG(exception); i++) {
+        add_next_index_zval(&push->results, &push->item_results[i]);
+        ZVAL_UNDEF(&push->item_results[i]);
+    }
+    reset_chunk(push);
+    if (push->on_chunk) {
+        if (!EG(exception)) {
+            php_jobq_call(push->on_chunk, 1, &push->results, NULL);
+        }
+        zval_ptr_dtor(&push->results);
+        array_init(&push->results);
+    }
+}
+
+static void send_chunk(bulk_push *push)
+{
+    if (push->item_count == 0) {
+        return;
+    }
+    if (jobq_bulk_send(push->chunk, push->queue->queue) < 0) {
+        php_jobq_throw_last();
+        reset_chunk(push);
+        return;
+    }
+    report_results(push);
+}
+
+/* If the item has an invalid payload or option, the exception becomes its result. */
+static void add_item(void *state, zval *key, zval *item)
+{
+    bulk_push *push = state;
+    bool is_full = false;
+    (void)key;
+    if (!php_jobq_check_item(item)) { /* a programming error, which fails the whole call */
+        return;
+    }
+
+    jobq_message *message = jobq_bulk_next(push->chunk);
+    if (!message) {
+        php_jobq_throw_last();
+        return;
+    }
+    const uint32_t position = push->item_count; /* jobq_bulk_result() reports it back */
+    if (php_jobq_message_fill_item(message, item) == FAILURE) {
+        if (zend_is_unwind_exit(EG(exception))) {
+            return;
+        }
+        php_jobq_catch(&push->item_results[position]);
+    } else {
+        zval *name_or_object = Z_TYPE_P(item) == IS_ARRAY
+                                   ? zend_hash_index_find(Z_ARRVAL_P(item), PHP_JOBQ_ITEM_JOB)
+                                   : item;
+        ZVAL_COPY_DEREF(&push->item_jobs[position], name_or_object);
+        is_full = jobq_bulk_add(push->chunk, position);
+    }
+
+    /* The library limits the chunk's jobs and bytes, but does not see the rejected items, which
+     * also fill our arrays. */
+    push->item_count++;
+    if (push->item_count == JOBQ_PUSH_CHUNK || is_full) {
+        send_chunk(push);
+    }
+}
+
+/* Sends the last chunk and frees the state. An exception from the iterable is set aside meanwhile,
+ * so that listeners can run. After exit(), nothing more is sent. */
+static void finish_bulk_push(bulk_push *push, zval *out)
+{
+    zend_object *pending = EG(exception);
+    bool is_exiting = pending && zend_is_unwind_exit(pending);
+    if (!is_exiting) {
+        EG(exception) = NULL;
+        send_chunk(push);
+        if (EG(exception)) {
+            zend_exception_set_previous(EG(exception), pending);
+        } else {
+            EG(exception) = pending;
+        }
+    }
+    reset_chunk(push);
+    jobq_bulk_free(push->chunk);
+    ZVAL_COPY_VALUE(out, &push->results);
+    efree(push);
+}
+
+ZEND_METHOD(JobQueue_Queue, pushMany)
+{
+    zval *jobs;
+    zend_fcall_info fci = empty_fcall_info;
+    zend_fcall_info_cache fcc = empty_fcall_info_cache;
+    ZEND_PARSE_PARAMETERS_START(1, 2)
+        Z_PARAM_ITERABLE(jobs)
+        Z_PARAM_OPTIONAL
+        Z_PARAM_FUNC_OR_NULL(fci, fcc)
+    ZEND_PARSE_PARAMETERS_END();
+
+    if (UNEXPECTED(php_jobq_is_view_in_test(ZEND_THIS))) {
+        php_jobq_view_push_in_test(INTERNAL_FUNCTION_PARAM_PASSTHRU);
+        return;
+    }
+    php_jobq_queue *queue = php_jobq_queue_get_for_push(ZEND_THIS);
+    if (!queue) {
+        RETURN_THROWS();
+    }
+
+    bulk_push *push = ecalloc(1, sizeof(*push));
+    push->queue = queue;
+    push->chunk = jobq_bulk_new();
+    if (!push->chunk) {
+        efree(push);
+        php_jobq_throw_last();
+        RETURN_THROWS();
+    }
+
+    push->on_chunk = ZEND_FCI_INITIALIZED(fci) ? &fci.function_name : NULL;
+    array_init(&push->results);
+    php_jobq_each(jobs, add_item, push);
+    finish_bulk_push(push, return_value);
 }

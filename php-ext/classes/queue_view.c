@@ -121,25 +121,6 @@ static uint64_t assign_connection_id(php_jobq_queue *parent, zval *connection)
     return parent->last_connection_id;
 }
 
-/* Inside a transaction, a unique job is checked for duplicates only after the commit. If neither
- * the second argument of using() nor a PDO can tell, a transaction is assumed. */
-bool php_jobq_view_sync_transaction(php_jobq_queue *view)
-{
-    zval is_open;
-    ZVAL_TRUE(&is_open);
-    view->is_executing = true;
-    if (!Z_ISUNDEF(view->in_transaction)) {
-        php_jobq_call(&view->in_transaction, 0, NULL, &is_open);
-    } else if (php_jobq_is_pdo(&view->connection)) {
-        ZVAL_BOOL(&is_open, php_jobq_pdo_in_transaction(&view->connection, view->queue));
-    }
-
-    view->is_executing = false;
-    jobq_view_set_in_transaction(view->queue, Z_TYPE(is_open) != IS_FALSE);
-    zval_ptr_dtor(&is_open);
-    return !EG(exception);
-}
-
 ZEND_METHOD(JobQueue_Queue, using)
 {
     zval *connection;

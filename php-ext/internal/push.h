@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Converts the arguments of push() and similar methods to messages, and fires job.pushed.
+ * Converts the arguments of push() and similar methods to messages.
  */
 #ifndef PHP_JOBQ_INTERNAL_PUSH_H
 #define PHP_JOBQ_INTERNAL_PUSH_H
@@ -18,11 +18,9 @@ bool php_jobq_check_item(zval *item);
 zend_result php_jobq_message_fill_item(jobq_message *message, zval *item);
 /* Sets any push option, including `context` and `guard`. */
 zend_result php_jobq_message_set_option(jobq_message *message, const char *name, zval *value);
-/* `job` is the name or the job object that was pushed. */
-void php_jobq_fire_pushed(php_jobq_queue *queue, const jobq_message *message, zval *job);
-/* A large flow is stored in parts. This fires job.pushed for the members that were stored since the
- * last call. */
-void php_jobq_fire_stored_members(php_jobq_queue *queue, jobq_flow *flow);
+/* Sets an option for each string key of an item, or of push()'s ...$options. An item's first two
+ * elements, the job and the payload, are skipped. */
+zend_result php_jobq_message_set_options(jobq_message *message, HashTable *options);
 
 /* Converts a string or int to the key of a flow's member, which the caller must release. */
 zend_result php_jobq_member_key(zval *value, const char *argument, zend_string **key_out);

@@ -34,8 +34,6 @@ typedef struct php_jobq_queue {
 php_jobq_queue *php_jobq_queue_get(zval *object);
 /* Like php_jobq_queue_get(), but does not replace a view by its parent. */
 php_jobq_queue *php_jobq_queue_get_for_push(zval *object);
-/* Tells a view whether its connection is in a transaction. Returns false after an exception. */
-bool php_jobq_view_sync_transaction(php_jobq_queue *view);
 /* Returns the parent of a view, and otherwise `queue`. */
 static inline php_jobq_queue *php_jobq_queue_root(php_jobq_queue *queue)
 {
