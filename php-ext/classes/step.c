@@ -1,11 +1,27 @@
 /* SPDX-License-Identifier: MIT
  *
- * The class Step. Calls a step's function or undo, and stores its checkpoints and result.
+ * Job::step() and the class Step:
+ *
+ *     $id = $job->step('charge', fn () => charge($order), undo: fn () => refund($order));
+ *
+ * In every run, step() asks the library for the step's state:
+ *
+ *     state     step()                                                  using
+ *     RUNNING   calls the function, and stores its result or exception
+ *     UNDO      calls `undo`, because the job has failed later on       step.result, the stored $id
+ *     FAILED    throws StepFailed; the function has used up its tries   step.value, the error code
+ *     DONE      returns what an earlier run has stored                  step.value, the stored $id
+ *
+ * A function may also succeed but return something that cannot be stored, such as a connection. It
+ * must not run again, so its step is DONE, with an `error_class` in place of the value.
  */
 #include "php_jobqueue.h"
 
-#include "arginfo/step_arginfo.h"
+#include <jobqueue/sys/array.h>
+
 #include "steps/steps.h"
+
+#include "arginfo/step_arginfo.h"
 
 /* Property indexes, in the order of stubs/step.stub.php. */
 enum { P_NAME, P_CURSOR, P_FAILURES, P_KEY, P_RESULT };
@@ -21,6 +37,63 @@ typedef struct {
 static zend_class_entry *step_ce;
 static zend_object_handlers object_handlers;
 static const php_jobq_declared no_type; /* for a cursor, which has no declared type */
+
+static const char *const option_names[] = {"tries", "backoff", "timeout", "failOnTimeout", NULL};
+enum { OPTION_TRIES, OPTION_BACKOFF, OPTION_TIMEOUT, OPTION_FAIL_ON_TIMEOUT };
+
+/* ---- storing the outcome --------------------------------------------------------------------- */
+
+/* Returns the encoded code of the exception, or NULL. That of a PDOException is a string. */
+static zend_string *encode_code(zend_object *thrown)
+{
+    zval rv, *code = php_jobq_exception_property(thrown, ZEND_STR_CODE, &rv);
+    const bool has_code = Z_TYPE_P(code) == IS_LONG || Z_TYPE_P(code) == IS_STRING;
+    zend_string *encoded = has_code ? php_jobq_encode_string(code, "code") : NULL;
+    zend_clear_exception(); /* an unusable code must not hide the failure */
+    return encoded;
+}
+
+static void store_failure(php_jobq_job *job, jobq_step *step, jobq_conf *options,
+                          const jobq_exception *described)
+{
+    zval thrown;
+    php_jobq_attempt *attempt = php_jobq_attempt_of(job);
+    ZVAL_OBJ_COPY(&thrown, EG(exception));
+    if (job->is_outcome_set) { /* the library will not store it */
+        php_jobq_catch_and_log("a step that had already set the job's outcome");
+    }
+    zend_clear_exception();
+    if (attempt) { /* an open transaction would block the store; the returned name is unused */
+        zend_tmp_string_release(
+            php_jobq_transactions_roll_back(attempt->worker, /* after_job */ true));
+    }
+
+    zend_string *code = encode_code(Z_OBJ(thrown));
+    const int rc =
+        jobq_job_step_failed(job->job, step, described, php_jobq_step_value(code), options);
+    php_jobq_continue_or_end_run(job, job->running_step, rc, step);
+    if (attempt && rc > 0) {                           /* the step will be tried again */
+        php_jobq_assign(&attempt->exception, &thrown); /* for the listeners of job.suspended */
+    }
+    zend_tmp_string_release(code);
+    zval_ptr_dtor(&thrown);
+}
+
+/* Stores the pending exception as a failed try, so it does not reach the handler. The next run
+ * calls the function again or, without tries left, throws StepFailed. Leaves a timeout, exit() and
+ * the like pending. */
+static void fail_and_end_run(php_jobq_job *job, jobq_step *step, jobq_conf *options)
+{
+    if (!job->job || !php_jobq_is_catchable()) { /* such as exit() or a suspension */
+        return;
+    }
+    php_jobq_error_text text;
+    const jobq_exception described = php_jobq_describe_exception(EG(exception), job->job, &text);
+    if (jobq_exception_fails_step(&described, job->job)) {
+        store_failure(job, step, options, &described);
+    }
+    php_jobq_error_text_free(&text);
+}
 
 /* If the pending exception has the class `ce`, wraps it in an InvalidStepValue, after which the
  * job is not retried. */
@@ -73,6 +146,8 @@ static void store_without_result(step_object *self)
     zval_ptr_dtor(&thrown);
     php_jobq_continue_or_end_run(job, job->running_step, rc, &self->step);
 }
+
+/* ---- calling the function -------------------------------------------------------------------- */
 
 static bool has_step_parameter(const php_jobq_step_function *function)
 {
@@ -131,15 +206,16 @@ static zend_result call_or_store_failure(zval *object, php_jobq_step_function *f
     const uint32_t argument_count = has_step_parameter(function) ? 1 : 0;
     if (EG(exception) ||
         php_jobq_call(&function->fci.function_name, argument_count, object, result) == FAILURE) {
-        php_jobq_step_fail_and_end_run(self->job, &self->step, self->options);
+        fail_and_end_run(self->job, &self->step, self->options);
         return FAILURE;
     }
     return SUCCESS;
 }
 
-void php_jobq_step_run_function(php_jobq_job *job, const char *name, jobq_step *step,
-                                php_jobq_step_function *function, const php_jobq_declared *type,
-                                jobq_conf *options, zval *return_value)
+/* Calls the function, whose return type is `type`, stores its outcome, and updates *step. */
+static void run_function(php_jobq_job *job, const char *name, jobq_step *step,
+                         php_jobq_step_function *function, const php_jobq_declared *type,
+                         jobq_conf *options, zval *return_value)
 {
     zval object, result;
     step_object *self = enter_function(job, name, step, options, &object);
@@ -173,6 +249,8 @@ void php_jobq_step_run_undo(php_jobq_job *job, const char *name, const jobq_step
     }
     leave_function(self, &ignored);
 }
+
+/* ---- the class Step -------------------------------------------------------------------------- */
 
 ZEND_METHOD(JobQueue_Step, checkpoint)
 {
@@ -255,4 +333,92 @@ void php_jobq_register_step(void)
     step_ce->create_object = create_step;
     php_jobq_handlers_init(&object_handlers, offsetof(step_object, std), zend_object_std_dtor,
                            zend_std_get_gc);
+}
+
+/* ---- Job::step() ----------------------------------------------------------------------------- */
+
+static void throw_step_failed(const char *name, const jobq_step *step)
+{
+    zval code, exception;
+    if (php_jobq_step_decode(step->value, /* as_objects */ false, &code) == SUCCESS) {
+        object_init_ex(&exception, php_jobq_ce_step_failed);
+        php_jobq_step_failed_init(Z_OBJ(exception), name, step, &code);
+        zend_throw_exception_object(&exception);
+        zval_ptr_dtor(&code);
+    }
+}
+
+static zend_result begin_step(php_jobq_job *job, const char *name,
+                              const php_jobq_step_function *undo, const jobq_conf *options,
+                              jobq_step *step_out)
+{
+    const int rc = ZEND_FCI_INITIALIZED(undo->fci)
+                       ? jobq_job_step_begin_with_undo(job->job, name, options, step_out)
+                       : jobq_job_step_begin(job->job, name, options, step_out);
+    return php_jobq_continue_or_end_run(job, name, rc, step_out);
+}
+
+static void run_undo_with_stored_result(php_jobq_job *job, const char *name, const jobq_step *step,
+                                        php_jobq_step_function *undo, const php_jobq_declared *type,
+                                        jobq_conf *options)
+{
+    zval result;
+    ZVAL_NULL(&result);
+    if (step->result.body) {
+        php_jobq_step_decode_result(job, name, type, step->result, &result);
+    }
+    php_jobq_step_run_undo(job, name, step, undo, options, &result);
+    zval_ptr_dtor(&result);
+}
+
+ZEND_METHOD(JobQueue_Job, step)
+{
+    char *name;
+    size_t n;
+    php_jobq_step_function function, undo = {0};
+    zval *values[JOBQ_ARRAY_LENGTH(option_names)] = {NULL};
+    jobq_step step;
+    ZEND_PARSE_PARAMETERS_START(2, 7)
+        Z_PARAM_PATH(name, n)
+        Z_PARAM_FUNC(function.fci, function.fcc)
+        Z_PARAM_OPTIONAL
+        Z_PARAM_ZVAL_OR_NULL(values[OPTION_TRIES])
+        Z_PARAM_ZVAL_OR_NULL(values[OPTION_BACKOFF])
+        Z_PARAM_ZVAL_OR_NULL(values[OPTION_TIMEOUT])
+        Z_PARAM_ZVAL_OR_NULL(values[OPTION_FAIL_ON_TIMEOUT])
+        Z_PARAM_FUNC_OR_NULL(undo.fci, undo.fcc)
+    ZEND_PARSE_PARAMETERS_END();
+
+    const php_jobq_declared type =
+        php_jobq_return_type(function.fcc.function_handler, function.fcc.called_scope);
+    if (php_jobq_check_return_type(&type, name) == FAILURE) {
+        RETURN_THROWS();
+    }
+
+    php_jobq_job *job = php_jobq_step_require_can_begin(ZEND_THIS, name);
+    jobq_conf *options =
+        job ? php_jobq_conf_of_arguments(JOBQ_SCOPE_HANDLER, option_names, values) : NULL;
+    if (!options || begin_step(job, name, &undo, options, &step) == FAILURE) {
+        jobq_conf_free(options);
+        RETURN_THROWS();
+    }
+    if (step.state == JOBQ_STEP_RUNNING) {
+        run_function(job, name, &step, &function, &type, options, return_value);
+    } else if (step.state == JOBQ_STEP_UNDO) {
+        run_undo_with_stored_result(job, name, &step, &undo, &type, options);
+    } else if (step.state == JOBQ_STEP_FAILED) {
+        throw_step_failed(name, &step);
+    } else if (!step.error_class) { /* only DONE is left */
+        php_jobq_step_decode_result(job, name, &type, step.value, return_value);
+    }
+
+    /* A value that could not be stored matters only if the PHP caller uses it (USED_RET). The
+     * statement `$job->step('send', fn () => $mailer->send($mail));` does not. */
+    if (step.error_class && !EG(exception) && USED_RET()) {
+        php_jobq_throw_coded(php_jobq_ce_invalid_step_value, "invalid_step_value", "%s",
+                             step.error_message);
+    } else if (step.error_class && !EG(exception)) {
+        jobq_job_ignore_lost_result(job->job);
+    }
+    jobq_conf_free(options);
 }

@@ -25,8 +25,6 @@ zend_result php_jobq_step_ensure_can_store(php_jobq_job *job, const char *name);
  * continue. */
 zend_result php_jobq_continue_or_end_run(php_jobq_job *job, const char *name, int rc,
                                          const jobq_step *step);
-/* Leaves the handler by throwing the exception that cannot be caught. Always returns FAILURE. */
-zend_result php_jobq_end_run(php_jobq_job *job, const char *name);
 
 /* ---- calling a step's function --------------------------------------------------------------- */
 
@@ -36,18 +34,10 @@ typedef struct {
     zend_fcall_info_cache fcc;
 } php_jobq_step_function;
 
-/* Calls the function, whose return type is `type`, stores its outcome, and updates *step. */
-void php_jobq_step_run_function(php_jobq_job *job, const char *name, jobq_step *step,
-                                php_jobq_step_function *function, const php_jobq_declared *type,
-                                jobq_conf *options, zval *return_value);
 /* Calls the undo and stores its outcome. A run performs only one undo, so this always ends the run
  * or throws. */
 void php_jobq_step_run_undo(php_jobq_job *job, const char *name, const jobq_step *step,
                             php_jobq_step_function *undo, jobq_conf *options, zval *step_result);
-/* Stores the pending exception as a failed try, so it does not reach the handler. The next run
- * calls the function again or, without tries left, throws StepFailed. Leaves a timeout, exit() and
- * the like pending. */
-void php_jobq_step_fail_and_end_run(php_jobq_job *job, jobq_step *step, jobq_conf *options);
 
 /* ---- converting values ----------------------------------------------------------------------- */
 
@@ -65,11 +55,6 @@ zend_result php_jobq_step_decode_untyped(const php_jobq_job *job, jobq_step_valu
 zend_result php_jobq_step_decode_result(const php_jobq_job *job, const char *name,
                                         const php_jobq_declared *type, jobq_step_value value,
                                         zval *out);
-
-void php_jobq_child_results(const php_jobq_job *job, const char *name, HashTable *items,
-                            const jobq_step *children, zval *results);
-void php_jobq_child_results_for_undo(const php_jobq_job *job, const char *name, HashTable *items,
-                                     const jobq_step *children, zval *results);
 
 /* Converts the optional argument called `name` to milliseconds, or to -1 if `seconds` is NULL. */
 zend_result php_jobq_step_read_timeout(zval *seconds, const char *name, int64_t *ms_out);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Leaves a handler in the middle when one of its steps suspends the job:
+ * Decides whether a run may continue at a step, and leaves the handler if the job is suspended:
  *
  *     $job->sleep('trial', 86400);    // this run of the handler ends here
  *     sendReminder();                 // tomorrow's run gets here
@@ -13,8 +13,9 @@
 #include "steps/steps.h"
 
 /* Ends the run as PHP ends a destroyed fiber: finally blocks run, but no catch block does. Without
- * a boundary, that would silently end the script, so a LogicException is thrown instead. */
-zend_result php_jobq_end_run(php_jobq_job *job, const char *name)
+ * a boundary, that would silently end the script, so a LogicException is thrown instead. Always
+ * returns FAILURE. */
+static zend_result end_run(php_jobq_job *job, const char *name)
 {
     const php_jobq_attempt *attempt = php_jobq_attempt_of(job);
     if (job->boundaries == 0) {
@@ -93,7 +94,7 @@ zend_result php_jobq_continue_or_end_run(php_jobq_job *job, const char *name, in
     }
     php_jobq_job_read_counters(job);
     if (step->state == JOBQ_STEP_SUSPENDED || step->state == JOBQ_STEP_SKIPPED) {
-        return php_jobq_end_run(job, name);
+        return end_run(job, name);
     }
     return SUCCESS;
 }
@@ -116,4 +117,66 @@ ZEND_METHOD(JobQueue_Internal_JobInternals, stepDetail)
     if (detail) {
         RETURN_STRING(detail);
     }
+}
+
+/* ---- whether a step may run here ------------------------------------------------------------- */
+
+/* Calls a framework's callback from guardSteps(), which throws if the framework has a database
+ * transaction open. */
+static void call_step_guard(php_jobq_job *job, const char *name)
+{
+    zval argument;
+    if (!Z_ISUNDEF(job->step_guard)) {
+        ZVAL_STRING(&argument, name);
+        php_jobq_call(&job->step_guard, 1, &argument, NULL);
+        zval_ptr_dtor(&argument);
+    }
+}
+
+static zend_result ensure_no_transaction(const php_jobq_job *job, const char *name)
+{
+    const php_jobq_attempt *attempt = php_jobq_attempt_of(job);
+    const char *connection = attempt ? php_jobq_transactions_find_open(attempt->worker) : NULL;
+    return EG(exception) ? FAILURE : php_jobq_check(jobq_step_check_caller(name, NULL, connection));
+}
+
+zend_result php_jobq_step_ensure_can_store(php_jobq_job *job, const char *name)
+{
+    /* The run has already ended, and this step is in a finally block, for example. */
+    if (job->job && (job->has_unwound || jobq_job_is_suspended(job->job))) {
+        return end_run(job, name);
+    }
+    call_step_guard(job, name);
+    if (EG(exception)) {
+        return FAILURE;
+    }
+    if (!job->job || job->kind == PHP_JOBQ_EVENT) {
+        return php_jobq_throw_logic("step \"%s\": this Job does not belong to a running attempt",
+                                    name);
+    }
+    return ensure_no_transaction(job, name);
+}
+
+php_jobq_job *php_jobq_step_require_can_begin(zval *self, const char *name)
+{
+    php_jobq_job *job = php_jobq_job_from(Z_OBJ_P(self));
+    if (php_jobq_step_ensure_can_store(job, name) == FAILURE) {
+        return NULL;
+    }
+    /* The library does not learn that a function has ended if it has left a transaction open. */
+    jobq_job_allow_overlapping_steps(job->job);
+    return php_jobq_check(jobq_step_check_caller(name, job->running_step, NULL)) == SUCCESS ? job
+                                                                                            : NULL;
+}
+
+ZEND_METHOD(JobQueue_Internal_JobInternals, guardSteps)
+{
+    zval *object;
+    zend_fcall_info fci;
+    zend_fcall_info_cache fcc;
+    ZEND_PARSE_PARAMETERS_START(2, 2)
+        Z_PARAM_OBJECT_OF_CLASS(object, php_jobq_ce_job)
+        Z_PARAM_FUNC(fci, fcc)
+    ZEND_PARSE_PARAMETERS_END();
+    php_jobq_assign(&php_jobq_job_from(Z_OBJ_P(object))->step_guard, &fci.function_name);
 }
