@@ -10,7 +10,7 @@
 #include <jobqueue/sys/array.h>
 #include <zend_attributes.h>
 
-#include "arginfo/as_job_arginfo.h"
+#include "classes/arginfo/as_job_arginfo.h"
 
 static zend_class_entry *as_job_ce;
 

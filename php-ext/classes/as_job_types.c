@@ -16,8 +16,8 @@
 #include <zend_attributes.h>
 #include <zend_enum.h>
 
-#include "arginfo/array_of_arginfo.h"
-#include "arginfo/payload_value_arginfo.h"
+#include "classes/arginfo/array_of_arginfo.h"
+#include "classes/arginfo/payload_value_arginfo.h"
 
 #define ARRAY_OF "jobqueue\\arrayof"
 

@@ -9,7 +9,7 @@
 
 #include <ext/spl/spl_exceptions.h>
 
-#include "arginfo/exceptions_arginfo.h"
+#include "classes/arginfo/exceptions_arginfo.h"
 
 zend_class_entry *php_jobq_ce_exception_interface, *php_jobq_ce_not_retryable,
     *php_jobq_ce_queue_exception, *php_jobq_ce_store_error, *php_jobq_ce_outcome_unknown,

@@ -11,7 +11,7 @@
 
 #include <jobqueue/sys/array.h>
 
-#include "arginfo/job_arginfo.h"
+#include "classes/arginfo/job_arginfo.h"
 
 zend_class_entry *php_jobq_ce_job;
 static zend_object_handlers object_handlers;

@@ -157,7 +157,7 @@ static zval *supervise_or_select(HashTable *checked, int *code_out)
                                      : NULL;
 }
 
-int php_jobq_pools_run(php_jobq_worker *worker, const jobq_conf *overrides, zval *output)
+static int run_pools(php_jobq_worker *worker, const jobq_conf *overrides, zval *output)
 {
     php_jobq_names names;
     int code;
@@ -173,6 +173,14 @@ int php_jobq_pools_run(php_jobq_worker *worker, const jobq_conf *overrides, zval
     jobq_conf_free(conf);
     php_jobq_names_free(&names);
     return code;
+}
+
+int php_jobq_run(php_jobq_worker *worker, const char *const *queues, size_t count,
+                 const jobq_conf *overrides, zval *output)
+{
+    return count == 0 && !Z_ISUNDEF(worker->pools)
+               ? run_pools(worker, overrides, output)
+               : php_jobq_run_worker(worker, queues, count, overrides, output);
 }
 
 static void call_run(zval *run, HashTable *arguments, zval *result)

@@ -12,8 +12,8 @@
 
 #include "classes/pdo.h"
 
-#include "arginfo/queue_arginfo.h"
-#include "arginfo/queue_interface_arginfo.h"
+#include "classes/arginfo/queue_arginfo.h"
+#include "classes/arginfo/queue_interface_arginfo.h"
 
 zend_class_entry *php_jobq_ce_queue;
 static zend_object_handlers handlers;

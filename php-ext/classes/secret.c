@@ -15,7 +15,7 @@
 #include <ext/random/php_random.h>
 #include <ext/standard/base64.h>
 
-#include "arginfo/secret_arginfo.h"
+#include "classes/arginfo/secret_arginfo.h"
 
 #define KEY_SEPARATORS ", \t\r\n"
 #define BASE64 "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/="

@@ -21,7 +21,7 @@
 
 #include "steps/steps.h"
 
-#include "arginfo/step_arginfo.h"
+#include "classes/arginfo/step_arginfo.h"
 
 /* Property indexes, in the order of stubs/step.stub.php. */
 enum { P_NAME, P_CURSOR, P_FAILURES, P_KEY, P_RESULT };

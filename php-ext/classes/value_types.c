@@ -5,8 +5,8 @@
  */
 #include "php_jobqueue.h"
 
-#include "arginfo/bigint_arginfo.h"
-#include "arginfo/bytes_arginfo.h"
+#include "classes/arginfo/bigint_arginfo.h"
+#include "classes/arginfo/bytes_arginfo.h"
 
 zend_class_entry *php_jobq_ce_bigint, *php_jobq_ce_bytes;
 

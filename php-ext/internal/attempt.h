@@ -6,6 +6,7 @@
 #define PHP_JOBQ_INTERNAL_ATTEMPT_H
 
 #include "internal/callback.h"
+#include "internal/job.h"
 #include "internal/module.h"
 
 struct php_jobq_attempt {
@@ -35,12 +36,17 @@ struct php_jobq_attempt {
     php_jobq_attempt *outer; /* the attempt that was running when this one began, or NULL */
 };
 
+/* Returns the Job object. It is NULL before its creation, and for a failure hook. */
+static inline php_jobq_job *php_jobq_job_object(php_jobq_attempt *attempt)
+{
+    return Z_TYPE(attempt->object) == IS_OBJECT ? php_jobq_job_from(Z_OBJ(attempt->object)) : NULL;
+}
+
 /* Runs one attempt of a job and settles it. */
 php_jobq_call_status php_jobq_attempt_run(php_jobq_worker *worker, jobq_job *job);
 
 /* Fires job.failed and runs the failure hook of a dead job. */
 php_jobq_call_status php_jobq_failure_hook_run(php_jobq_worker *worker, jobq_job *job);
-void php_jobq_cleanups_run(php_jobq_attempt *attempt, zval *cleanups);
 /* Throws JobTimeout or JobStop if a timeout or stop request has arrived since the last call. */
 void php_jobq_throw_if_interrupted(php_jobq_attempt *attempt);
 

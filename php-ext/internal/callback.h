@@ -20,9 +20,6 @@ enum { PHP_JOBQ_FATAL_EXIT_STATUS = 255 }; /* PHP's own exit status after a fata
 
 /* Runs `body` under zend_try. A process forked inside `body` exits instead of returning. */
 php_jobq_call_status php_jobq_protected_call(void (*body)(void *argument), void *argument);
-/* The same, but calls php_jobq_exit_after_fatal() instead of returning FATAL. */
-php_jobq_call_status php_jobq_worker_call(php_jobq_worker *worker, void (*body)(void *argument),
-                                          void *argument);
 
 /* Creates the callable [$object, 'method']. */
 void php_jobq_method_callable(zval *out, zval *object, const char *method);

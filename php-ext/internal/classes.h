@@ -39,10 +39,6 @@ void php_jobq_register_payload_value(void);
 void php_jobq_job_info_make(zval *out, const jobq_info *info, bool with_payload);
 /* Creates a RecordedException from a dead job's last error, or null if there is none. */
 void php_jobq_recorded_exception_make(zval *out, const jobq_info *info);
-/* `queue` is a name of queue_n bytes, and `connection` supplies the name of the store. `job` and
- * `data` are borrowed and may be NULL. */
-void php_jobq_event_make(zval *out, const char *name, zval *job, const char *queue, size_t queue_n,
-                         const php_jobq_queue *connection, zval *data);
 
 /* Initializes a StepFailed from a FAILED step and its decoded error code. */
 void php_jobq_step_failed_init(zend_object *self, const char *name, const jobq_step *step,

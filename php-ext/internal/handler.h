@@ -20,12 +20,6 @@ void php_jobq_resolve_handler(php_jobq_attempt *attempt);
 zend_result php_jobq_handler_build(php_jobq_attempt *attempt);
 /* Calls the handler through the middleware chain and records its result. */
 void php_jobq_handler_run(php_jobq_attempt *attempt);
-zend_result php_jobq_middleware_run(php_jobq_attempt *attempt, uint32_t position, zval *payload,
-                                    zval *result);
-/* The closure given to a middleware as its $next. */
-void php_jobq_next_make(zval *out, php_jobq_attempt *attempt, uint32_t position, zval *payload);
-/* Returns what that $next last returned, or null. The value is borrowed. */
-zval *php_jobq_next_result(zval *closure);
 
 /* Returns the first #[AsJob] class among the parameters of the function (may be NULL), or NULL. */
 zend_class_entry *php_jobq_job_class_parameter(const zend_function *function);

@@ -7,6 +7,7 @@
 #define PHP_JOBQ_INTERNAL_PROCESS_H
 
 #include "internal/base.h"
+#include "internal/callback.h"
 
 /* ---- worker/process.c ------------------------------------------------------------------------ */
 
@@ -18,9 +19,11 @@ void php_jobq_process_disown_inherited(void);
 /* Before a child exits: runs its shutdown functions and destructors. `interrupted` means that a job
  * was cut short in this process, for example by its timeout. */
 void php_jobq_process_shut_down(bool interrupted);
-/* Before a child exits after a fatal error: runs the shutdown functions inherited from the master,
- * because frameworks report fatal errors there, and then the child's own. */
-void php_jobq_process_shut_down_after_fatal(void);
+/* Reports a fatal error to the library, then exits (in a child) or bails out. Does not return. */
+ZEND_COLD void php_jobq_exit_after_fatal(php_jobq_worker *worker);
+/* A protected call that calls php_jobq_exit_after_fatal() instead of returning FATAL. */
+php_jobq_call_status php_jobq_worker_call(php_jobq_worker *worker, void (*body)(void *argument),
+                                          void *argument);
 /* Save the working directory, and return to it after a job that has called chdir(). */
 void php_jobq_process_save_cwd(void);
 void php_jobq_process_restore_cwd(const jobq_job *job);

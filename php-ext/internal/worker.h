@@ -59,13 +59,8 @@ int php_jobq_run_worker(php_jobq_worker *worker, const char *const *queues, size
 bool php_jobq_check_can_run(void);
 /* Validates the pools. The caller destroys *checked, even after a failure. */
 zend_result php_jobq_pools_read(HashTable *pools, zval *checked);
-int php_jobq_pools_run(php_jobq_worker *worker, const jobq_conf *overrides, zval *output);
 /* Returns 1 if a job ran, 0 if there was none, or -1 with an exception pending. */
 int php_jobq_run_next(php_jobq_worker *worker, const char *const *queues, size_t count);
-/* Gives the library the callbacks that PHP needs for forks, interrupts and stack traces. */
-zend_result php_jobq_install_hooks(jobq_worker *worker);
-/* Reports a fatal error to the library, then exits (in a child) or bails out. Does not return. */
-ZEND_COLD void php_jobq_exit_after_fatal(php_jobq_worker *worker);
 
 /* ---- the worker's log (worker/output.c) ------------------------------------------------------ */
 

@@ -8,16 +8,166 @@
  *
  * Each stage that can run user code is a protected call.
  */
-#include "outcome.h"
+#include "php_jobqueue.h"
 
 #include <main/php_output.h>
+
+/* ---- telling the library how user code has ended --------------------------------------------- */
+
+void php_jobq_attempt_decide(php_jobq_attempt *attempt, const jobq_exception *exception)
+{
+    jobq_attempt_decide(attempt->job, exception, &attempt->decision);
+
+    /* These become exceptions only to be passed to the listeners. */
+    if (attempt->decision.report == JOBQ_REPORT_UNDO_END) {
+        php_jobq_throw_if_undos_ended(attempt->job);
+    } else if (attempt->decision.report == JOBQ_REPORT_LAST_ERROR) {
+        php_jobq_throw_last();
+    }
+    if (EG(exception)) {
+        zval thrown;
+        php_jobq_catch(&thrown);
+        php_jobq_assign(&attempt->exception, &thrown);
+        zval_ptr_dtor(&thrown);
+    }
+}
+
+static void handle_exception(php_jobq_attempt *attempt)
+{
+    php_jobq_error_text text;
+    zval thrown;
+    php_jobq_catch(&thrown);
+    jobq_exception described = php_jobq_describe_exception(Z_OBJ(thrown), attempt->job, &text);
+    if (attempt->payload_mismatch) {
+        described.traits |= JOBQ_EXCEPTION_BAD_PAYLOAD;
+    }
+    php_jobq_attempt_decide(attempt, &described);
+    php_jobq_error_text_free(&text);
+
+    if (attempt->decision.report == JOBQ_REPORT_IGNORED) {
+        php_jobq_log("jobqueue: a handler %s threw %s: %s",
+                     attempt->decision.outcome == JOBQ_OUTCOME_SUSPENDED
+                         ? "whose job was already suspended"
+                         : "that had already set the job's outcome",
+                     ZSTR_VAL(Z_OBJCE(thrown)->name),
+                     php_jobq_exception_text(Z_OBJ(thrown), ZEND_STR_MESSAGE));
+    } else if (attempt->decision.report == JOBQ_REPORT_EXCEPTION) {
+        php_jobq_assign(&attempt->exception, &thrown);
+    }
+    zval_ptr_dtor(&thrown);
+}
+
+/* The process must not run another job after exit(). This does not change the outcome. */
+static void retire_after_exit(php_jobq_attempt *attempt, const char *reason)
+{
+    attempt->exited = true;
+    attempt->worker->exit_status = EG(exit_status);
+    jobq_worker_retire(attempt->worker->worker, reason, strlen(reason));
+}
+
+static void handle_exit(php_jobq_attempt *attempt)
+{
+    char message[64];
+    int n = snprintf(message, sizeof(message), "the handler called exit(%d)", EG(exit_status));
+    retire_after_exit(attempt, message);
+    php_jobq_attempt_decide(
+        attempt, &(jobq_exception){.message = {message, (size_t)n}, .traits = JOBQ_EXCEPTION_EXIT});
+}
+
+/* Frees `connection`. */
+static void set_uncommitted_error(php_jobq_attempt *attempt, zend_string *connection)
+{
+    zval exception;
+    object_init_ex(&exception, php_jobq_ce_uncommitted);
+    php_jobq_uncommitted_init(Z_OBJ(exception), connection);
+    zend_string_release(connection);
+    php_jobq_set_job_exception(attempt->job, Z_OBJ(exception));
+    php_jobq_assign(&attempt->exception, &exception);
+    zval_ptr_dtor(&exception);
+}
+
+/* A rollback fails a job that was DONE. Frees `connection`. */
+static void handle_rollback(php_jobq_attempt *attempt, zend_string *connection)
+{
+    const bool is_failure_hook = jobq_worker_dead_job(attempt->worker->worker) != NULL;
+    if (!is_failure_hook && jobq_decision_apply_rollback(&attempt->decision)) {
+        set_uncommitted_error(attempt, connection);
+    } else {
+        php_jobq_transactions_log_rollback(connection, is_failure_hook ? "failure hook" : "job",
+                                           jobq_job_id(attempt->job));
+    }
+}
+
+static inline void roll_back_transactions(php_jobq_attempt *attempt)
+{
+    zend_string *connection =
+        php_jobq_transactions_roll_back(attempt->worker, /* after_job */ true);
+    if (connection) {
+        handle_rollback(attempt, connection);
+    }
+}
+
+/* ---- cleanups -------------------------------------------------------------------------------- */
+
+static void call_cleanup(void *argument)
+{
+    php_jobq_call(argument, 0, NULL, NULL);
+}
+
+static void handle_cleanup_failure(php_jobq_attempt *attempt, php_jobq_call_status call_status)
+{
+    const int exit_status = EG(exit_status);
+    if (call_status == PHP_JOBQ_THREW) {
+        php_jobq_set_job_exception(attempt->job, EG(exception));
+        php_jobq_catch_and_log("a deferred cleanup");
+    } else {
+        char message[64];
+        int n =
+            snprintf(message, sizeof(message), "a deferred cleanup called exit(%d)", exit_status);
+        php_jobq_set_job_error(attempt->job, NULL, message, (size_t)n);
+    }
+    attempt->exited |= call_status == PHP_JOBQ_EXITED;
+    attempt->worker->exit_status = exit_status;
+    jobq_worker_retire(attempt->worker->worker, ZEND_STRL("a deferred cleanup failed"));
+    jobq_decision_apply_cleanup_failure(&attempt->decision);
+}
+
+/* Like array_pop(). Returns false if the list is empty or undefined. */
+static bool pop(zval *list, zval *out)
+{
+    if (Z_TYPE_P(list) != IS_ARRAY || zend_hash_num_elements(Z_ARRVAL_P(list)) == 0) {
+        return false;
+    }
+    const zend_ulong last = --Z_ARRVAL_P(list)->nNextFreeElement;
+    ZVAL_COPY(out, zend_hash_index_find(Z_ARRVAL_P(list), last));
+    zend_hash_index_del(Z_ARRVAL_P(list), last);
+    return true;
+}
+
+/* The cleanups of Job::defer() run in reverse order, and one may defer another. The job is not yet
+ * settled, so a cleanup that fails can still fail it. */
+static void call_cleanups(php_jobq_attempt *attempt, zval *cleanups)
+{
+    zval cleanup;
+    while (pop(cleanups, &cleanup)) {
+        php_jobq_call_status call_status =
+            php_jobq_worker_call(attempt->worker, call_cleanup, &cleanup);
+        if (call_status != PHP_JOBQ_RETURNED) {
+            handle_cleanup_failure(attempt, call_status);
+        }
+        zval_ptr_dtor(&cleanup);
+        roll_back_transactions(attempt);
+    }
+}
+
+/* ---- the stages ------------------------------------------------------------------------------ */
 
 bool php_jobq_attempt_apply_status(php_jobq_attempt *attempt, php_jobq_call_status call_status)
 {
     if (call_status == PHP_JOBQ_THREW) {
-        php_jobq_handle_exception(attempt);
+        handle_exception(attempt);
     } else if (call_status == PHP_JOBQ_EXITED) {
-        php_jobq_handle_exit(attempt);
+        handle_exit(attempt);
     }
     return call_status == PHP_JOBQ_RETURNED;
 }
@@ -133,7 +283,7 @@ static void fire_outcome_event(php_jobq_attempt *attempt)
         add_assoc_double(&data, "delay", (double)MAX(attempt->decision.delay_ms, 0) / 1000.0);
     }
     if (fire_event(attempt, name, &data) == PHP_JOBQ_EXITED) {
-        php_jobq_retire_after_exit(attempt, "a listener called exit()");
+        retire_after_exit(attempt, "a listener called exit()");
     }
 }
 
@@ -141,7 +291,7 @@ static void run_cleanups(php_jobq_attempt *attempt)
 {
     php_jobq_job *object = php_jobq_job_object(attempt);
     if (object && Z_TYPE(object->defers) == IS_ARRAY) {
-        php_jobq_cleanups_run(attempt, &object->defers);
+        call_cleanups(attempt, &object->defers);
     }
 }
 
@@ -162,7 +312,7 @@ static void free_values(void *argument)
 static void free_values_protected(php_jobq_attempt *attempt)
 {
     if (php_jobq_worker_call(attempt->worker, free_values, attempt) == PHP_JOBQ_EXITED) {
-        php_jobq_retire_after_exit(attempt, "a destructor called exit()");
+        retire_after_exit(attempt, "a destructor called exit()");
     }
     php_jobq_catch_and_log("a destructor");
 }
@@ -201,7 +351,7 @@ php_jobq_call_status php_jobq_attempt_finish(php_jobq_attempt *attempt)
 
     /* A destructor may have left a transaction open. Rolling it back fails the job and sets
      * `exception` again, which no listener will receive any more. */
-    php_jobq_attempt_roll_back(attempt);
+    roll_back_transactions(attempt);
     zval_ptr_dtor(&attempt->exception);
     ZVAL_UNDEF(&attempt->exception);
 
@@ -222,7 +372,7 @@ php_jobq_call_status php_jobq_attempt_run(php_jobq_worker *worker, jobq_job *job
     php_jobq_attempt_begin(&attempt, worker, job);
     if (decode(&attempt) && php_jobq_attempt_prepare(&attempt)) {
         announce_and_call_handler(&attempt);
-        php_jobq_attempt_roll_back(&attempt);
+        roll_back_transactions(&attempt);
         forbid_explicit_outcome(&attempt);
         fire_outcome_event(&attempt);
         run_cleanups(&attempt);

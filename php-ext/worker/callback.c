@@ -72,16 +72,6 @@ php_jobq_call_status php_jobq_protected_call(void (*body)(void *), void *argumen
                : PHP_JOBQ_THREW;
 }
 
-php_jobq_call_status php_jobq_worker_call(php_jobq_worker *worker, void (*body)(void *),
-                                          void *argument)
-{
-    const php_jobq_call_status call_status = php_jobq_protected_call(body, argument);
-    if (call_status == PHP_JOBQ_FATAL) {
-        php_jobq_exit_after_fatal(worker);
-    }
-    return call_status;
-}
-
 zend_result php_jobq_reject_generator(const zend_function *function)
 {
     if (!function || !(function->common.fn_flags & ZEND_ACC_GENERATOR)) {

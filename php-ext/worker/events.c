@@ -8,6 +8,38 @@
  */
 #include "php_jobqueue.h"
 
+#include "classes/arginfo/event_arginfo.h"
+
+static zend_class_entry *event_ce;
+
+/* Property indexes, in the order of the stub. */
+enum { P_NAME, P_JOB, P_QUEUE, P_CONNECTION, P_DATA };
+
+/* `queue` is a name of queue_n bytes, and `connection` supplies the name of the store. `job` and
+ * `data` are borrowed and may be NULL. */
+static void make_event(zval *out, const char *name, zval *job, const char *queue, size_t queue_n,
+                       const php_jobq_queue *connection, zval *data)
+{
+    object_init_ex(out, event_ce);
+    zval *properties = Z_OBJ_P(out)->properties_table;
+    ZVAL_STRING(&properties[P_NAME], name);
+    ZVAL_COPY(&properties[P_JOB], job && !Z_ISUNDEF_P(job) ? job : &EG(uninitialized_zval));
+    ZVAL_NULL(&properties[P_QUEUE]);
+    if (queue) {
+        ZVAL_STRINGL(&properties[P_QUEUE], queue, queue_n);
+    }
+    ZVAL_STRING(&properties[P_CONNECTION], jobq_queue_connection(connection->queue));
+    ZVAL_EMPTY_ARRAY(&properties[P_DATA]);
+    if (data) {
+        ZVAL_COPY(&properties[P_DATA], data);
+    }
+}
+
+void php_jobq_register_event(void)
+{
+    event_ce = register_class_JobQueue_Event();
+}
+
 zend_result php_jobq_listen(zval *listeners, zend_string *name, zval *callable, bool producer)
 {
     if (php_jobq_check(jobq_event_check(ZSTR_VAL(name), producer)) == FAILURE ||
@@ -128,7 +160,7 @@ static php_jobq_call_status fire(php_jobq_worker *worker, php_jobq_queue *queue_
     zval *listeners =
         php_jobq_listeners(worker ? &worker->listeners : &queue_object->listeners, name);
     if (listeners) {
-        php_jobq_event_make(&event, name, job, queue, queue_n, queue_object, data);
+        make_event(&event, name, job, queue, queue_n, queue_object, data);
     }
     if (data) {
         zval_ptr_dtor(data);

@@ -16,6 +16,74 @@
  */
 #include "php_jobqueue.h"
 
+#include <zend_closures.h>
+
+#include "classes/arginfo/next_arginfo.h"
+
+static zend_class_entry *next_ce;
+static zend_object_handlers next_handlers;
+
+/* A function written in C cannot capture variables. So a middleware's $next is a Closure of the
+ * method __invoke() of this object, which holds the position in the list of middleware. */
+typedef struct {
+    php_jobq_attempt *attempt;
+    uint32_t position;
+    zval payload, job; /* the Job object outlives `attempt`, and shows whether that has ended */
+    zval result;       /* of the last $next(); used if the middleware returns nothing */
+    zend_object std;
+} next_object;
+
+/* ---- $next ----------------------------------------------------------------------------------- */
+
+static zend_object *create_next(zend_class_entry *ce)
+{
+    return php_jobq_object_new(ce, &next_handlers);
+}
+
+static void free_next(zend_object *object)
+{
+    next_object *next = PHP_JOBQ_FROM(next_object, object);
+    zval_ptr_dtor(&next->payload);
+    zval_ptr_dtor(&next->job);
+    zval_ptr_dtor(&next->result);
+    zend_object_std_dtor(object);
+}
+
+static HashTable *get_gc(zend_object *object, zval **table, int *n)
+{
+    next_object *next = PHP_JOBQ_FROM(next_object, object);
+    zend_get_gc_buffer *buffer = zend_get_gc_buffer_create();
+    zend_get_gc_buffer_add_zval(buffer, &next->payload);
+    zend_get_gc_buffer_add_zval(buffer, &next->job);
+    zend_get_gc_buffer_add_zval(buffer, &next->result);
+    zend_get_gc_buffer_use(buffer, table, n);
+    return NULL;
+}
+
+/* The closure given to a middleware as its $next. */
+static void make_next(zval *out, php_jobq_attempt *attempt, uint32_t position, zval *payload)
+{
+    zval self;
+    object_init_ex(&self, next_ce);
+    next_object *next = PHP_JOBQ_FROM(next_object, Z_OBJ(self));
+    next->attempt = attempt;
+    next->position = position;
+    ZVAL_NULL(&next->result);
+    ZVAL_COPY(&next->payload, payload);
+    ZVAL_COPY(&next->job, &attempt->object);
+    zend_function *invoke = zend_hash_str_find_ptr(&next_ce->function_table, ZEND_STRL("__invoke"));
+    zend_create_fake_closure(out, invoke, next_ce, next_ce, &self);
+    zval_ptr_dtor(&self);
+}
+
+/* Returns what that $next last returned, or null. The value is borrowed. */
+static zval *get_next_result(zval *closure)
+{
+    return &PHP_JOBQ_FROM(next_object, Z_OBJ_P(zend_get_closure_this_ptr(closure)))->result;
+}
+
+/* ---- the stages ------------------------------------------------------------------------------ */
+
 void php_jobq_handler_find(void *argument)
 {
     php_jobq_attempt *attempt = argument;
@@ -93,8 +161,8 @@ zend_result php_jobq_handler_build(php_jobq_attempt *attempt)
 }
 
 /* Calls the middleware at `position`, or the handler after the last middleware. */
-zend_result php_jobq_middleware_run(php_jobq_attempt *attempt, uint32_t position, zval *payload,
-                                    zval *result)
+static zend_result run_middleware(php_jobq_attempt *attempt, uint32_t position, zval *payload,
+                                  zval *result)
 {
     enum { JOB, PAYLOAD, NEXT, ARGUMENT_COUNT };
     zval arguments[ARGUMENT_COUNT];
@@ -107,11 +175,11 @@ zend_result php_jobq_middleware_run(php_jobq_attempt *attempt, uint32_t position
         return php_jobq_call_with_services(attempt, &attempt->handler, arguments, payload, result);
     }
 
-    php_jobq_next_make(&arguments[NEXT], attempt, position + 1, payload);
+    make_next(&arguments[NEXT], attempt, position + 1, payload);
     zend_result rc = php_jobq_call(middleware, ARGUMENT_COUNT, arguments, result);
     /* A middleware that returns nothing passes on the result of $next(). */
     if (rc == SUCCESS && Z_TYPE_P(result) == IS_NULL) {
-        ZVAL_COPY(result, php_jobq_next_result(&arguments[NEXT]));
+        ZVAL_COPY(result, get_next_result(&arguments[NEXT]));
     }
     zval_ptr_dtor(&arguments[NEXT]);
     return rc;
@@ -121,9 +189,38 @@ void php_jobq_handler_run(php_jobq_attempt *attempt)
 {
     zval result;
     ZVAL_UNDEF(&result);
-    zend_result rc = php_jobq_middleware_run(attempt, 0, &attempt->payload, &result);
+    zend_result rc = run_middleware(attempt, 0, &attempt->payload, &result);
     if (rc == SUCCESS && !EG(exception) && Z_TYPE(result) > IS_NULL) {
         php_jobq_result_set_or_report(attempt->job, attempt->job_class, &result);
     }
     zval_ptr_dtor(&result);
+}
+
+/* $next($job, $payload) replaces the payload. The first argument is accepted but ignored. */
+ZEND_METHOD(JobQueue_Next, __invoke)
+{
+    zval *job = NULL, *payload = NULL;
+    ZEND_PARSE_PARAMETERS_START(0, 2)
+        Z_PARAM_OPTIONAL
+        Z_PARAM_OBJECT_OF_CLASS_OR_NULL(job, php_jobq_ce_job)
+        Z_PARAM_ZVAL(payload)
+    ZEND_PARSE_PARAMETERS_END();
+    next_object *next = PHP_JOBQ_FROM(next_object, Z_OBJ_P(ZEND_THIS));
+    const bool has_ended =
+        Z_TYPE(next->job) != IS_OBJECT || !php_jobq_job_from(Z_OBJ(next->job))->job;
+    if (has_ended) {
+        php_jobq_throw_logic("$next() was called after the job had ended");
+        RETURN_THROWS();
+    }
+    run_middleware(next->attempt, next->position, payload ? payload : &next->payload, return_value);
+    if (!EG(exception)) {
+        php_jobq_assign(&next->result, return_value);
+    }
+}
+
+void php_jobq_register_next(void)
+{
+    next_ce = register_class_JobQueue_Next();
+    next_ce->create_object = create_next;
+    php_jobq_handlers_init(&next_handlers, offsetof(next_object, std), free_next, get_gc);
 }

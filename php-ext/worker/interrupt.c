@@ -3,7 +3,7 @@
  * Interrupts a running handler when its job has timed out or the worker must stop, by throwing
  * JobTimeout or JobStop into it. A framework's adapter can register a callback that runs first.
  */
-#include "outcome.h"
+#include "php_jobqueue.h"
 
 /* Runs the callback of JobInternals::onInterrupt(). The callback may kill the process, so the
  * outcome is recorded first. Otherwise the worker would count the attempt as a crash. */

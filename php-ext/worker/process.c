@@ -170,13 +170,43 @@ void php_jobq_process_shut_down(bool interrupted)
     }
 }
 
-void php_jobq_process_shut_down_after_fatal(void)
+/* Before a child exits after a fatal error: runs the shutdown functions inherited from the master,
+ * because frameworks report fatal errors there, and then the child's own. */
+static void shut_down_after_fatal(void)
 {
     HashTable *own = BG(user_shutdown_function_names);
     BG(user_shutdown_function_names) = inherited_shutdown_functions;
     php_call_shutdown_functions();
     BG(user_shutdown_function_names) = own;
     php_call_shutdown_functions();
+}
+
+ZEND_COLD void php_jobq_exit_after_fatal(php_jobq_worker *worker)
+{
+    char message[4096];
+    size_t n = php_jobq_last_error(message, sizeof(message));
+    worker->output_muted = true; /* the application's log callable can no longer be called */
+    jobq_worker_fatal(worker->worker, message, n);
+    JQG(attempt) = NULL;
+    if (!worker->child) {
+        zend_bailout();
+    }
+#ifdef ZEND_HAS_OOM
+    /* After exhausting its memory limit, PHP calls no function until this state is reset. */
+    EG(delayed_oom).state = ZEND_OOM_STATE_NONE;
+#endif
+    shut_down_after_fatal();
+    php_jobq_exit_process(PHP_JOBQ_FATAL_EXIT_STATUS);
+}
+
+php_jobq_call_status php_jobq_worker_call(php_jobq_worker *worker, void (*body)(void *),
+                                          void *argument)
+{
+    const php_jobq_call_status call_status = php_jobq_protected_call(body, argument);
+    if (call_status == PHP_JOBQ_FATAL) {
+        php_jobq_exit_after_fatal(worker);
+    }
+    return call_status;
 }
 
 /* ---- working directory ----------------------------------------------------------------------- */
