@@ -11,8 +11,8 @@
  *     2    undoes "charge"   SUSPENDED
  *     3    undoes "reserve"  NOT_RETRYABLE, with the error of run 1
  *
- * After run 1, the worker stores an "undo request" and retries the job (undo_review.c). Runs 2 and
- * 3 find that request when they load the steps, which sets job->undo_run.
+ * After run 1, the worker stores an undo request and retries the job (undo_review.c). Runs 2 and 3
+ * find that request when they load the steps, which sets job->undo_run.
  *
  * Runs 1 and 3 end in jobq__job_force_failure. It sets job->suspended to stop the handler, and
  * saves the error in suspension_error. If the job must die, as in run 3, forced_reason says why.
@@ -29,7 +29,6 @@ enum { DEFAULT_DELAY = -1 }; /* as delay_ms: the retry policy chooses the delay 
 
 /* ---- beginning and ending the undos ---------------------------------------------------------- */
 
-/* Steps are kept in attachments, the key-value pairs that are stored with a job. */
 bool jobq_job_may_have_steps(const jobq_job *job)
 {
     return job && job->policy.has_attachments;
@@ -153,8 +152,8 @@ int jobq_attempt_check_undos(jobq_job *job, jobq_undo_end *end_out)
                                .trace = text_of(job->suspension_error.trace)};
     if (job->undo_run) {
         end_out->is_undone = job->forced_reason != JOBQ__REASON_UNDO_FAILED;
-        /* A fence is the number of a run. If the undo request is older than the last manual retry,
-         * the job has been dead before, and the framework has already reported that. */
+        /* If the undo request is older than the last manual retry, the job has been dead before,
+         * and the framework has already reported that. */
         end_out->was_dead = job->undo_run->undos.request.fence <= jobq__job_retry_fence(job);
     }
     return 1;

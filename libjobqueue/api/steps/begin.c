@@ -1,21 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides what happens when a handler reaches a step. A step is a named part of a handler whose
- * outcome is stored, so that a later run of the job does not repeat it. It may have an "undo", a
- * function that reverses it if the job gives up, like a compensation in a saga.
+ * An ordinary run is passed on to jobq__steps_begin. An undo run goes as follows:
  *
- * An ordinary run is passed on to jobq__steps_begin. Most of this file is for an "undo run"
- * (job->undo_run), in which the handler runs again only to execute one undo:
- *
- * 1. Before the first undo, the jobs that this job has pushed and awaited (its children) are
- *    stopped.
+ * 1. Before the first undo, the child jobs are stopped.
  * 2. Steps return their stored outcomes without running. Those that have none are skipped.
  * 3. At the newest step that has yet to be undone, the caller is told to run its undo.
- *
- * For example, a job gives up after the steps "reserve" and "charge". Its first undo run replays
- * "reserve" and undoes "charge". The second one undoes "reserve", and the job then ends as dead.
- *
- * job->suspended means that the current run is over, and that the job returns to its queue.
  */
 #include "api/steps/begin.h"
 
@@ -29,8 +18,7 @@
 
 enum { MIN_CHILD_WAIT_MS = 100, MAX_CHILD_WAIT_MS = 60000 };
 
-/* Whether the step has pushed child jobs (as the batch `flow_id`) and has not succeeded. Steps
- * before the handler's last commit() are final, and are left alone. */
+/* Steps before the handler's last commit() are final, and are left alone. */
 static bool has_children_to_stop(const jobq__undos *undos, const jobq__step_record *step)
 {
     return step->flow_id && step->state != JOBQ_STEP_DONE &&
@@ -46,7 +34,6 @@ static int64_t child_wait_ms(const jobq_job *job)
     return MIN_CHILD_WAIT_MS + (interval_ms < MAX_CHILD_WAIT_MS ? interval_ms : MAX_CHILD_WAIT_MS);
 }
 
-/* Ends the job as undo_failed, because one of its children could not be undone. */
 static void fail_because_of_child(jobq_job *job, const char *child_id)
 {
     char cause[JOBQ__UNDO_MESSAGE_SIZE];
@@ -113,7 +100,6 @@ static int begin_in_undo_run(jobq_job *job, const char *name, jobq_step_kind kin
     if (rc < 0)
         return rc;
 
-    /* The occurrence tells apart steps of the same name, such as those in a loop. */
     is_next_to_undo =
         step->occurrence == run->undos.next.occurrence && strcmp(name, run->undos.next.name) == 0;
     if (is_next_to_undo && !has_undo) {
@@ -126,7 +112,7 @@ static int begin_in_undo_run(jobq_job *job, const char *name, jobq_step_kind kin
         step_out->state = JOBQ_STEP_UNDO;
     } else if (jobq__step_has_ended(&step->record, jobq__steps_now(job))) {
         *begun_out = step;
-        jobq__step_to_public(step, step_out); /* copies the stored outcome */
+        jobq__step_to_public(step, step_out);
     } else {
         step_out->state = JOBQ_STEP_SKIPPED;
         /* If the run never reaches its undo, the job's error names the first skipped step. */
@@ -176,7 +162,7 @@ static int check_job(const jobq_job *job, const char *name)
         return jobq__error_set(JOBQ_EINVAL, "job must not be NULL");
     if (!job->ops) /* a read-only copy for event listeners */
         return jobq__error_set(JOBQ_EINVAL, "a job that is attached to an event cannot run steps");
-    if (jobq__queue_is_internal(job->queue)) /* it runs another job's `failed` callback */
+    if (jobq__queue_is_internal(job->queue))
         return jobq__error_set(JOBQ_EINVAL, "a failure hook cannot run steps; push a job instead");
     if (job->has_outcome && !job->suspended)
         return jobq__error_set(JOBQ_ESTATE,

@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
  * Decides what happens when a handler reaches a step.
- *
- * A step is a named part of a handler whose outcome is stored, so that a later run of the job does
- * not repeat it. An undo is a function that reverses a step when its job gives up, like a
- * compensation in a saga.
  */
 #ifndef JOBQ_API_STEPS_BEGIN_H
 #define JOBQ_API_STEPS_BEGIN_H
@@ -12,8 +8,7 @@
 #include "orchestration/steps/store.h"
 
 /* Call this when the handler reaches a step. It validates the arguments and looks up what earlier
- * runs have stored. `kind` says what the step does, such as to run a function, sleep, wait for a
- * signal or call child jobs.
+ * runs have stored.
  *
  * *step_out is the answer for the application. *begun_out is the library's own record of the step,
  * with which the caller goes on to run it and store its outcome. The job owns that record.

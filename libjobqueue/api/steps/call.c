@@ -1,14 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Implements a "call", in which a handler pushes child jobs and waits for their results. The parent
- * occupies no process meanwhile: it is suspended, and its handler later runs again from the top.
- *
- * A call is a step, a named part of a handler whose state is stored (doc/internals/steps.md). Its
- * children run as a batch, the call's "flow". It uses three of the parent's key-value pairs:
+ * A call uses three of the parent's attachments:
  *
  *     record   the step's state, and each child's outcome as the parent last saw it
  *     marker   tells the flow that the parent still wants the results
- *     report   the flow's answer; the parent "awaits" this key, so writing it wakes the parent
+ *     report   the flow's answer; the parent awaits this key, so writing it wakes the parent
  *
  * Each time the handler reaches the call, advance_call acts on the record's state. For
  * $job->callAll('resize', [$a, $b]):
@@ -24,8 +20,7 @@
  * whereas a RUNNING child is one that is not known to have ended.
  *
  * A timeout of the call or a cancellation of the parent cancels the active children. A retry of the
- * parent reopens the same flow with the next `generation` number. That number is part of the keys
- * of the marker and the report, so an old report is not mistaken for the new one.
+ * parent reopens the same flow with the next `generation` number.
  */
 #include "api/steps/call.h"
 
@@ -37,9 +32,8 @@
 
 enum { STORE_RETRY_MS = 1000 };
 
-/* Stores `record` with the children's current outcomes. The same atomic write can set or delete one
- * more key (write.other), and name the key to await (write.awaited). The outcomes are then decoded
- * again, so that they are exactly what a later run will see. */
+/* Stores `record` with the children's current outcomes. The outcomes are then decoded again, so
+ * that they are exactly what a later run will see. */
 static int save_record(jobq__call *call, jobq__step_record record, jobq__step_write write)
 {
     int rc = jobq__call_encode(call, &record);
@@ -258,9 +252,7 @@ static int advance_call(jobq__call *call, jobq_step *step_out)
                                     : finish_call(call, JOBQ__KEY_MARKER);
 }
 
-/* The entry point. step_out->state comes in as JOBQ_STEP_UNDO if the parent is rolling its steps
- * back (call_undo.c). On return, *step_out says whether the call is suspended, has ended, or needs
- * the application's undo function to be run. */
+/* step_out->state comes in as JOBQ_STEP_UNDO if the call is to be undone. */
 int jobq__call_continue(jobq_job *job, jobq__begun_step *begun, const jobq_call *request,
                         jobq_step *step_out, jobq_step *children_out)
 {
@@ -272,7 +264,6 @@ int jobq__call_continue(jobq_job *job, jobq__begun_step *begun, const jobq_call 
 
     call.children.messages = request->messages;
     call.children.count = request->count;
-    /* The keys of the array $children. jobq__call_load checks that every run has the same ones. */
     call.labels_hash = jobq__hash32(request->keys, request->keys_size);
     call.timeout_ms = request->timeout_ms;
     for (size_t i = 0; i < request->count; i++)

@@ -1,11 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Lets a handler push other jobs, its children, and wait for their results, as in
- * $job->callAll('resize', $children). Such a "call" is a step: a named part of a handler whose
- * state is stored for later runs of the job.
- *
- * The parent occupies no process while it waits. It is "suspended": it returns to its queue, and
- * its handler later runs again from the top. The handler thus reaches the same call several times.
+ * The step in which a handler pushes child jobs and waits for their results.
  */
 #ifndef JOBQ_API_STEPS_CALL_H
 #define JOBQ_API_STEPS_CALL_H
@@ -19,7 +14,7 @@
  * - Once they have ended, it puts the outcome of each into the array `children_out`.
  *
  * The caller first gets `begun` and *step_out from jobq__step_begin. This updates *step_out, the
- * state of the call as a whole. Returns 0 or an error code. */
+ * state of the call as a whole. */
 int jobq__call_continue(jobq_job *job, jobq__begun_step *begun, const jobq_call *request,
                         jobq_step *step_out, jobq_step *children_out);
 

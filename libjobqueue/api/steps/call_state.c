@@ -1,20 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Encodes and decodes the outcomes of the children of a "call", in which a handler pushes child
- * jobs and waits for their results, as in $job->callAll('resize', $children).
- *
- * Between runs of the handler, they are kept in these fields of the call's stored record:
+ * Between runs, the children's outcomes are kept in these fields of the call's stored record:
  *
  * - `flow_id` is the id of the batch of children.
  * - `value` is the MessagePack list of the children's results, which the handler receives.
  * - `children` has the rest, in this order:
  *
  *       count         the number of children
- *       labels_hash   a hash of the keys of the array $children
+ *       labels_hash   a hash of their labels
  *       generation    how often the call was restarted
  *       per child     its outcome (id, state and error), and the size of its result in `value`
- *
- * New outcomes come from the batch as a "report", which has one encoded outcome per child.
  */
 #include "api/steps/call_state.h"
 
@@ -75,8 +70,7 @@ int jobq__call_load(jobq__call *call)
     return in.failed ? jobq__steps_unreadable(call->job, "step", call->step->name) : 0;
 }
 
-/* No handler has said which children it expects. This takes their count and hash from the record,
- * so that the comparisons in jobq__call_load pass. */
+/* The count and hash come from the record, so that the comparisons in jobq__call_load pass. */
 int jobq__call_load_without_handler(jobq__call *call)
 {
     jobq__decoder in = jobq__decoder_of(call->step->record.children);
@@ -158,8 +152,7 @@ int jobq__call_read_report(jobq__call *call, jobq_slice report)
     return 0;
 }
 
-/* Gets the outcomes without waiting for the report, by building one from the batch as it is now. If
- * the batch is gone, that report stays empty and is rejected as unreadable. */
+/* If the flow is gone, the report stays empty and is rejected as unreadable. */
 int jobq__call_read_outcomes(jobq__call *call, jobq__store *store)
 {
     jobq__flow_summary summary;

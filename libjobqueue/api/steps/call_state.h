@@ -1,13 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The state of a "call", in which a handler pushes child jobs and waits for their results, as in
- * $job->callAll('resize', $children).
- *
- * The handler runs again from the top after the wait. A call is therefore a step: a named part of a
- * handler whose state is kept in a stored record between runs. The children are a batch, which
- * sends the parent a "report" of their outcomes when all have ended.
- *
- * Functions that return an int return 0 or an error code.
+ * The state of a call in one run of its parent.
  */
 #ifndef JOBQ_API_STEPS_CALL_STATE_H
 #define JOBQ_API_STEPS_CALL_STATE_H
@@ -18,8 +11,6 @@
 typedef struct {
     jobq_job *job;          /* the parent */
     jobq__begun_step *step; /* the call's name and record */
-    /* The children and their outcomes. An outcome has the type jobq_step, and its state is DONE,
-     * FAILED, or RUNNING for any child that is not known to have ended. */
     jobq__children children;
     /* A hash of the children's labels, such as the keys of the PHP array $children. Results are
      * stored by position, so every run must pass the same labels. */
@@ -30,20 +21,18 @@ typedef struct {
 /* Fills call->children from the step's record. Fails if the handler now passes other children than
  * it did in an earlier run. */
 int jobq__call_load(jobq__call *call);
-/* Does the same where no handler has passed any children. It allocates call->children.outcomes. */
+/* Loads a call for which no handler has passed any children, and allocates their outcomes. */
 int jobq__call_load_without_handler(jobq__call *call);
 /* Puts the children's outcomes into `record`, which the caller then stores. */
 int jobq__call_encode(const jobq__call *call, jobq__step_record *record);
 
 /* Replaces the children's outcomes with those in the report, but keeps their ids. */
 int jobq__call_read_report(jobq__call *call, jobq_slice report);
-/* Replaces them with those that the batch has so far. */
+/* Replaces the outcomes with those that the flow has so far. */
 int jobq__call_read_outcomes(jobq__call *call, jobq__store *store);
-/* Returns the first child in that state, or NULL. */
 const jobq_step *jobq__call_find_child(const jobq__call *call, jobq_step_state state);
 
-/* Builds one of the call's keys among the parent's key-value pairs in *out. JOBQ__KEY_REPORT
- * receives the report, and JOBQ__KEY_MARKER exists while the parent still wants it. */
+/* `key_kind` is JOBQ__KEY_MARKER or JOBQ__KEY_REPORT. */
 jobq_slice jobq__call_key(const jobq__call *call, char key_kind, jobq__step_key *out);
 /* Runs `operation` with the store connection of the job's worker, and returns its result. */
 int jobq__call_with_store(jobq__call *call, int (*operation)(jobq__call *call, jobq__store *store));

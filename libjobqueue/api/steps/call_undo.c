@@ -1,24 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Rolls back the child jobs of a parent job that has given up or was cancelled, as in a saga.
- *
- * A "step" is a part of a handler whose outcome is stored, and its "undo" is a function that
- * reverses it. A "call" is a step that runs child jobs and waits for them (call.c). Suppose that a
- * call books three hotels, with one child each, and the parent is cancelled:
+ * Suppose that a call books three hotels, with one child each, and the parent is cancelled:
  *
  *     child        stage 1: jobq__call_stop                stage 2: jobq__call_start_undo
  *     A, done                                              the call's undo cancels A's booking
  *     B, dead      runs the undos of its own steps
  *     C, running   is cancelled, and then treated like B
  *
- * Stage 1 can take several runs of the parent. In between, the parent is suspended: it waits in its
- * queue until a given time, or until an "awaited" key appears among its stored key-value pairs.
- *
- * The children's outcomes are stored in three places:
- *
- *     the flow     the batch that runs the children; it expires some time after they end
- *     the report   a key of the parent, which the flow writes when all children have ended
- *     the record   the step's own state, with the outcomes as the parent last saw them
+ * Stage 1 can take several runs of the parent, which is suspended in between.
  */
 #include "api/steps/call_undo.h"
 
@@ -55,7 +44,6 @@ static int inspect_flow(const jobq__call *call, jobq__store *store, bool *has_ac
 static int undo_child(const jobq_job *parent, jobq__store *store, const jobq_record *child,
                       const char *id, stop_status *status)
 {
-    /* The retry fence is the number of the last run before a manual retry, or 0 without one. */
     const bool parent_was_retried = jobq__job_retry_fence(parent) > 0;
     const int64_t retried_at_ms = parent->deadline_base_ms; /* a manual retry resets this time */
     const bool gets_another_try = parent_was_retried && child->died_at_ms <= retried_at_ms;
@@ -138,8 +126,6 @@ static int await_children(const jobq__call *call, int64_t wait_ms)
     return 0;
 }
 
-/* Stage 1 of undoing a call. While a child is active, this suspends the parent for at most
- * `wait_ms`. Once none is, *failed_id_out is a child that could not be undone, or NULL. */
 int jobq__call_stop(jobq_job *job, const jobq__stored_step *stored, int64_t wait_ms,
                     const char **failed_id_out)
 {
@@ -182,8 +168,7 @@ static int read_last_outcomes(jobq__call *call)
     return report.p ? jobq__call_read_report(call, report) : 0;
 }
 
-/* Returns 1 if the job has called commit(), which makes its earlier steps final, 0 if not, or a
- * store error. */
+/* Returns 1 if the job has called commit(), 0 if not, or a store error. */
 static int has_committed(jobq__store *store, const char *id)
 {
     jobq__undos undos = {.commit_position = -1};
@@ -219,8 +204,6 @@ static int mark_children_with_effects_done(jobq__call *call, jobq__store *store)
     return 0;
 }
 
-/* Stage 2. Sets step_out->state to JOBQ_STEP_UNDO if the handler must now run the call's undo. If
- * no child has succeeded, there is nothing to reverse, and the undo is stored as done instead. */
 int jobq__call_start_undo(jobq__call *call, const jobq_conf *options, jobq_step *step_out)
 {
     const jobq__step_record *record = &call->step->record;

@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Rolls back a "call", in which a handler pushes child jobs and waits for their results, as in
- * $job->callAll('resize', $children). This happens when the parent fails for good or is cancelled,
- * as in a saga. The children are stopped first. Then the call's "undo" runs, the application's
- * function that compensates for the children that succeeded.
+ * Undoes a call.
  */
 #ifndef JOBQ_API_STEPS_CALL_UNDO_H
 #define JOBQ_API_STEPS_CALL_UNDO_H
@@ -16,13 +13,13 @@
  *
  * If a child is still active, this suspends the parent for at most `wait_ms`, and its next run must
  * call this again. Otherwise *failed_id_out is the id of a child whose rollback has failed, or
- * NULL. Returns 0 or an error code. */
+ * NULL. */
 int jobq__call_stop(jobq_job *job, const jobq__stored_step *stored, int64_t wait_ms,
                     const char **failed_id_out);
 
 /* Starts the call's own undo. The state JOBQ_STEP_UNDO in *step_out tells the caller to run the
  * undo's function. If no child has succeeded, there is nothing to compensate, and the undo is
- * recorded as done instead. Returns 0 or an error code. */
+ * recorded as done instead. */
 int jobq__call_start_undo(jobq__call *call, const jobq_conf *options, jobq_step *step_out);
 
 #endif

@@ -1,18 +1,11 @@
-/* SPDX-License-Identifier: MIT
- *
- * Refuses a child job that would deadlock with the parent that waits for it.
- *
- * Jobs can have a group, such as "customer-7". A limit (a "rule") can make the group ordered, so
- * that its jobs run strictly one after another. A child in its parent's ordered group would then
- * wait for the parent to end, while the parent waits for the child.
- */
+/* SPDX-License-Identifier: MIT */
 #include "api/steps/child_deadlock.h"
 
 #include "driver/common/lane.h"
 #include "orchestration/limits/rules.h"
 #include "util/error.h"
 
-/* Returns the parent's group if it is ordered, or else "". Errors are left in `txn`. */
+/* Returns the parent's group if it is ordered, or else "". */
 static jobq_slice read_ordered_group(jobq__txn *txn, const jobq_job *parent)
 {
     jobq_slice ordered_group = jobq__slice_text("");
@@ -25,7 +18,6 @@ static jobq_slice read_ordered_group(jobq__txn *txn, const jobq_job *parent)
     if (rc < 0 && rc != JOBQ_ENOTFOUND)
         jobq__txn_fail(txn, rc);
     if (rc >= 0 && found.first && found.first->group.n > 0) {
-        /* The stored name can end in a suffix for the job's pauses and limits (driver/common/lane.h). */
         const jobq_slice group = jobq__txn_copy(txn, jobq__lane_group(found.first->group));
 
         if (jobq__shared_rules_load(txn, &shared) &&

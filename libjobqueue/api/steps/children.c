@@ -1,22 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Pushes the child jobs that a running job, their parent, starts and then waits for (call.c).
- *
- * The children are stored as a batch. The code calls it a "flow", the general term for batches,
- * chains and graphs, and keeps its state in a "summary" record (orchestration/flows/format.h).
- *
- * The entry point is jobq__children_push. It repeats store_chunk, a transaction that:
- *
- * 1. locks the parent's queue, and loads or creates the summary;
- * 2. reopens the flow if the parent has been retried, so that failed children run again;
- * 3. pushes the next chunk of children.
- *
- * Each chunk continues from summary.started, the number of children pushed so far, until that
- * reaches their total, summary.created. No child is therefore pushed twice, even if the parent's
- * lease has expired and a second worker is running it too.
- *
- * After an error (txn->error), a transaction writes nothing, so the functions here need not return
- * at once.
+ * The children are pushed in chunks. Each takes the claim, and continues from summary.started, the
+ * number of children pushed so far, until that reaches their total, summary.created. No child is
+ * therefore pushed twice, even if the parent's lease has expired and a second worker is running it
+ * too.
  */
 #include "api/steps/children.h"
 
@@ -46,9 +33,9 @@ typedef struct {
     jobq_slice deadlock_cache;   /* lets jobq__child_check_deadlock read the parent only once */
 } chunk;
 
-/* Copies the parent's context (key-value pairs such as a request id) to the child, except for the
- * keys that begin with "$", which describe the parent itself. Errors are ignored: the child keeps a
- * key that it has already, and goes without one that does not fit. */
+/* Copies the parent's context to the child, except for the keys that begin with "$", which describe
+ * the parent itself. Errors are ignored: the child keeps a key that it has already, and goes
+ * without one that does not fit. */
 static void inherit_context(const jobq_job *parent, jobq_message *child_message)
 {
     /* This copies "tracestate" only if the child has no trace of its own, so the loop skips it. */
@@ -64,13 +51,10 @@ static void inherit_context(const jobq_job *parent, jobq_message *child_message)
     jobq__error_clear();
 }
 
-/* Fills `push` for child number `index`. The child inherits its parent's context and tags and,
- * unless it has its own, the queue and priority. */
 int jobq__child_prepare(const jobq__store *store, const jobq__children *children, size_t index,
                         jobq_push *push)
 {
     const jobq_job *parent = children->parent;
-    /* Tells the child which flow it belongs to, and which queue stores that flow. */
     const jobq__flow_link link = {.id = children->flow, .home = parent->queue};
     jobq_message *child_message = children->messages[index];
     int rc;
@@ -103,10 +87,8 @@ static jobq__flow_summary begin_flow(jobq__txn *txn, const jobq__children *child
     return summary;
 }
 
-/* Suppose that a child fails for good, the parent fails with it, and an operator retries the
- * parent. The parent then uses the same flow again, so that done children keep their results and
- * only the dead ones are retried. This resets the summary for that. `generation` is 1 for the first
- * reopening, 2 for the second, and so on. */
+/* A retried parent uses the same flow again, so that done children keep their results and only the
+ * dead ones are retried. */
 static void reopen_flow(jobq__txn *txn, jobq__flow_summary *summary, int64_t generation)
 {
     /* If the parent's earlier run stopped waiting, it has cancelled the children (is_withdrawn).
@@ -139,11 +121,8 @@ static jobq_slice encode_child(jobq__txn *txn, const jobq__children *children, s
     return jobq__txn_encoded(txn);
 }
 
-/* Pushes the next child, and returns its size.
- *
- * The transaction can change only the parent's queue. A child for another queue is therefore stored
- * as an event, as in a transactional outbox. After the commit, jobq__children_push calls
- * jobq__coordinator_catch_up to forward it. */
+/* Pushes the next child, and returns its size. A child for another queue becomes an event, which a
+ * round forwards. */
 static size_t add_child(jobq__txn *txn, const jobq__children *children, jobq__flow_summary *summary,
                         chunk *current)
 {
@@ -162,7 +141,6 @@ static size_t add_child(jobq__txn *txn, const jobq__children *children, jobq__fl
 
     jobq__flow_note_queue(txn, summary, push.queue);
     if (jobq__slice_equal(push.queue, txn->queue)) {
-        /* In a group whose jobs run in order, a child could be stuck behind its own parent. */
         if (push.group.n > 0)
             jobq__child_check_deadlock(txn, children->parent, push.group, &current->deadlock_cache);
         /* A queue that is full of waiting parents would otherwise deadlock. */
@@ -226,8 +204,6 @@ static bool load_or_begin_flow(jobq__txn *txn, const jobq__children *children,
     return false;
 }
 
-/* One transaction: creates or reopens the flow if necessary, and pushes the next chunk of
- * children. */
 static void store_chunk(jobq__txn *txn, void *user_data)
 {
     push_state *progress = user_data;
@@ -247,7 +223,7 @@ static void store_chunk(jobq__txn *txn, void *user_data)
 
     progress->must_forward = add_chunk(txn, progress->children, &summary);
     progress->is_finished = summary.started == summary.created;
-    summary.is_sealed = progress->is_finished; /* sealed = it has all its members */
+    summary.is_sealed = progress->is_finished;
     jobq__flow_summary_put(txn, &summary);
 }
 
@@ -255,7 +231,6 @@ int jobq__children_push(jobq__store *store, const jobq__children *children)
 {
     const jobq_slice parent_queue = children->parent->queue;
     push_state progress = {.children = children};
-    /* Record that this queue has flows, so that listings look at it. */
     int rc = jobq__index_add_queue(store, JOBQ__KEY_FLOW, parent_queue);
 
     while (rc == 0 && !progress.is_finished) {

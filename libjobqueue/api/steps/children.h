@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Pushes the child jobs that a handler starts and then waits for. call.c does the waiting.
- *
- * Suppose that an import job starts one child for each of three files. The three are stored as one
- * batch. If one of them fails for good and the import is retried, the same batch is reopened: the
- * failed child runs again, and the two that are done do not.
+ * Pushes and cancels the child jobs of a call.
  */
 #ifndef JOBQ_API_STEPS_CHILDREN_H
 #define JOBQ_API_STEPS_CHILDREN_H
@@ -17,17 +13,17 @@
 /* The children for which a handler waits together. */
 typedef struct {
     const jobq_job *parent;
-    jobq_slice flow; /* the id of the batch ("flow" is the general term for batches and chains) */
+    jobq_slice flow;    /* the id of their batch */
     int64_t generation; /* 0 at first, and one more each time that the batch is to be reopened */
 
-    jobq_message *const *messages; /* each child's name, payload and options */
+    jobq_message *const *messages;
     jobq_step *outcomes; /* each child's id and result or error; `parent` owns the strings */
     size_t count;        /* of both arrays */
 } jobq__children;
 
 /* Validates messages[index] and encodes it into `push`, but stores nothing. The child inherits its
- * parent's context and tags, and by default its priority. `push` borrows from the message. Returns
- * 0 or an error code. */
+ * parent's context and tags, and by default its queue and priority. `push` borrows from the
+ * message. */
 int jobq__child_prepare(const jobq__store *store, const jobq__children *children, size_t index,
                         jobq_push *push);
 
@@ -39,8 +35,7 @@ int jobq__child_prepare(const jobq__store *store, const jobq__children *children
  * JOBQ_EBUSY (try again later) if its children are still being cancelled. */
 int jobq__children_push(jobq__store *store, const jobq__children *children);
 
-/* Tells the batch to cancel its unfinished children, and has that request processed at once.
- * Returns 0 or an error code. */
+/* Tells the batch to cancel its unfinished children, and has that request processed at once. */
 int jobq__children_cancel(jobq__store *store, const jobq__children *children);
 
 #endif

@@ -1,12 +1,5 @@
 /* SPDX-License-Identifier: MIT
  *
- * Starts a try of a step, just before the binding (the PHP or Python extension) calls the step's
- * function. outcome.c stores what comes of the try.
- *
- * A step is a named part of a handler, such as "charge". It has its own tries, and a stored record
- * so that later runs of the job do not repeat it. Its "undo", such as a refund, runs if the job
- * gives up. An undo is tried in the same way, under a second record.
- *
  * A try that is interrupted, as by a crash, stores no failure, so the next run has to count it.
  * That run decides by the step's record:
  *
@@ -16,9 +9,6 @@
  *     none, and it does not store its first start     assumed, for the first such step
  *
  * The last row is the usual one, because it lets a successful step cost a single write.
- *
- * `begun` is this run's state of the step, begun->record is the part that is stored, and *step_out
- * is the copy that the binding sees.
  */
 #include "api/steps/function.h"
 
@@ -45,7 +35,7 @@ static void mark_running(jobq_job *job, jobq__begun_step *begun, const jobq__pol
 }
 
 /* Starts a try, after counting the previous one if it was interrupted. If that was the last allowed
- * try, begun->record becomes FAILED and nothing starts. Returns 0 or an error code.
+ * try, begun->record becomes FAILED and nothing starts.
  *
  * Even the first start is stored where wrongly assuming an interruption would do harm:
  *
@@ -77,8 +67,6 @@ static int start_try(jobq_job *job, jobq__begun_step *begun, const jobq__policy 
     return 0;
 }
 
-/* Starts a try of the step's function. The binding calls the function if step_out->state is
- * RUNNING. */
 int jobq__function_start(jobq_job *job, jobq__begun_step *begun, const jobq_conf *options,
                          bool has_undo, jobq_step *step_out)
 {
@@ -90,7 +78,6 @@ int jobq__function_start(jobq_job *job, jobq__begun_step *begun, const jobq_conf
     return rc;
 }
 
-/* Starts a try of the step's undo. The binding calls the undo if step_out->state is UNDO. */
 int jobq__undo_start(jobq_job *job, jobq__begun_step *begun, const jobq_conf *options,
                      jobq_step *step_out)
 {

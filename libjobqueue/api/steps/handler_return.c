@@ -1,21 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Checks, when a handler returns, that it leaves no step behind that may have to be undone.
- *
- * A step is a named part of a handler whose outcome is stored. Later runs of the job "replay" it:
- * they get that outcome without doing the work again. A step can have an "undo", a function that
- * reverses it. If the job gives up, it is rolled back, with one "undo run" of the handler per undo:
- *
- *     run           step "reserve"   step "charge"   step "ship"   pending undos afterwards
- *     1, ordinary   runs             runs            gives up      reserve, charge
- *     2, undo run   is replayed      is undone                     reserve
- *     3, undo run   is undone                                      none, so the job is dead
- *
  * An undo is code in the handler, so it can run only if the handler reaches its step. After a
- * deployment, or on another branch, the handler may return without reaching "charge". The job must
- * then fail, or it would succeed with a charge that its handler knows nothing of.
- *
- * The entry point is jobq__undo_check_return, at the end.
+ * deployment, or on another branch, the handler may return without doing so.
  */
 #include "api/steps/handler_return.h"
 
@@ -31,7 +17,7 @@ static void end_with_message(jobq_job *job, uint8_t reason, const char *message)
 /* Handles an undo run that has reached no undo, or an ordinary run that has reached no step. The
  * job becomes dead in three cases:
  *
- * 1. The undo run met a step that it could not replay, such as a new one before "charge".
+ * 1. The undo run met a step that it could not replay, such as a new one.
  * 2. Undos are pending, but the handler no longer reaches their steps.
  * 3. The undo run had nothing left to undo. The job ends with its original error. */
 static int handle_return_without_steps(jobq_job *job)
@@ -59,10 +45,6 @@ static int handle_return_without_steps(jobq_job *job)
     return 0;
 }
 
-/* Fails the job if an earlier run has left a pending undo whose step this run has not reached.
- *
- * `verb` says what the handler has just done: "returned", or "committed" its steps, which drops
- * their undos. Returns 1 if the job was failed, 0 if not, or an error code. */
 int jobq__undo_fail_if_unreached(jobq_job *job, const char *verb)
 {
     char message[JOBQ__UNDO_MESSAGE_SIZE];

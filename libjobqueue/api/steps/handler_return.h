@@ -1,11 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Keeps a job from succeeding if its handler has bypassed a step that may still have to be undone.
- * That happens when a retry takes another branch, or a deployment changes the handler.
- *
- * A step is a named part of a handler whose outcome is stored, so that a later run of the job does
- * not repeat it. Its "undo" is a function that reverses it if the job gives up, as a refund
- * reverses a charge.
+ * Keeps a job from succeeding if its handler has bypassed a step with a pending undo.
  */
 #ifndef JOBQ_API_STEPS_HANDLER_RETURN_H
 #define JOBQ_API_STEPS_HANDLER_RETURN_H
@@ -20,8 +15,8 @@ int jobq__undo_check_return(jobq_job *job);
  * that step. The job would succeed with a charge that its handler knows nothing of, so this
  * function fails it.
  *
- * `verb` tells the error message what the handler has just done: "returned", or "committed" (made
- * its steps final). Returns 1 if it failed the job, 0 if not, or an error code. */
+ * `verb` tells the error message what the handler has just done: "returned", or "committed".
+ * Returns 1 if it failed the job, 0 if not, or an error code. */
 int jobq__undo_fail_if_unreached(jobq_job *job, const char *verb);
 
 #endif

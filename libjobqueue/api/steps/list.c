@@ -1,13 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Lists a job's steps for inspection from outside its handler. The list has three kinds of entries:
- *
- * - Steps: named parts of the handler whose outcome is stored, so that a retry skips them.
- * - Undos that have started. An undo is a function that compensates a step, such as a refund.
- * - Signals that no step has consumed yet. A signal is a named value that was sent to the job.
- *
- * Each is decoded from one of the job's attachments, the key-value pairs that are stored with it.
- * The key holds the entry's kind, its name, and an `occurrence` that numbers the uses of that name.
+ * The list has the steps, the undos that have started, and the signals that no step has consumed.
  */
 #include "api/steps/list.h"
 
@@ -105,7 +98,6 @@ static jobq_slice find_attachment(const jobq__step_list *list, char key_kind,
                                       info->name, info->occurrence);
 }
 
-/* Whether the step has an undo that may still have to run. */
 static bool has_pending_undo(const jobq__step_list *list, const jobq_step_info *info)
 {
     const jobq_record *job = list->batch.first;
@@ -117,9 +109,6 @@ static bool has_pending_undo(const jobq__step_list *list, const jobq_step_info *
     return jobq__step_record_decode(undo, &record) && jobq__undo_is_pending(&list->undos, &record);
 }
 
-/* Sets the idempotency key that the step can pass to a service such as a payment API. If a charge
- * was refunded by its undo and then runs again, it needs a new key. The key therefore includes a
- * stored counter, the `generation`. */
 static void set_idempotency_key(const jobq__step_list *list, jobq_step_info *info)
 {
     const jobq_record *job = list->batch.first;
@@ -129,8 +118,6 @@ static void set_idempotency_key(const jobq__step_list *list, jobq_step_info *inf
                                generation, info->key);
 }
 
-/* Sets has_pending_undo and the idempotency key, which come from other attachments. A FUNCTION
- * step runs code in the handler, and a CALL step runs a child job. */
 void jobq__step_list_add_undo_and_key(const jobq__step_list *list, jobq_step_info *info)
 {
     if (info->kind == JOBQ_STEP_KIND_FUNCTION || info->kind == JOBQ_STEP_KIND_CALL)
@@ -145,13 +132,12 @@ static int read_job_and_attachments(jobq_queue *queue, const char *id, jobq_batc
                                     jobq_attachments *attachments_out)
 {
     const jobq_slice all_queues = jobq__slice(NULL, 0);
-    /* A signal or push in an application's own transaction may be stored only as a request for a
-     * worker. Carry out such requests first, so that a signal is listed right after its commit. */
+    /* A deferred signal must be listed right after its commit. */
     int rc = jobq__deferred_apply(queue->store, all_queues);
 
     if (rc >= 0)
         rc = jobq__read_job_with_attachments(queue->store, id, job_out, attachments_out);
-    return jobq__count_if_failed(queue, rc); /* updates the error counters, and returns rc */
+    return jobq__count_if_failed(queue, rc);
 }
 
 int jobq__step_list_read(jobq_queue *queue, const char *id, jobq__step_list *list)

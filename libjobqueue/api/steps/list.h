@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads a job's steps (the named parts of its handler whose outcomes are stored), for inspection
- * from outside the handler.
+ * Reads a job's steps for inspection from outside its handler.
  */
 #ifndef JOBQ_API_STEPS_LIST_H
 #define JOBQ_API_STEPS_LIST_H
@@ -14,8 +13,8 @@ typedef struct {
 } jobq__listed_step;
 
 typedef struct {
-    jobq_batch batch;         /* the list's memory arena; batch.first is the job's record */
-    jobq__undos undos;        /* which steps can still be reversed, as a charge by a refund */
+    jobq_batch batch; /* the list's memory arena; batch.first is the job's record */
+    jobq__undos undos;
     jobq__listed_step *steps; /* in the order in which they began */
     size_t count;
 } jobq__step_list;
@@ -24,12 +23,7 @@ typedef struct {
  * frees list->batch in every case. */
 int jobq__step_list_read(jobq_queue *queue, const char *id, jobq__step_list *list);
 
-/* Fills in the two fields of `info` that depend on the rest of the job:
- *
- * - has_pending_undo: the step has a function that reverses it, which may yet have to run.
- * - key: the idempotency key that the step can pass to a service such as a payment API.
- *
- * The steps in the list already have them. Call this for a running step that is not stored yet. */
+/* Fills in the fields of `info` that come from other attachments than the step's record. */
 void jobq__step_list_add_undo_and_key(const jobq__step_list *list, jobq_step_info *info);
 
 /* Whether the job has stored a step (JOBQ__KEY_STEP) or an undo (JOBQ__KEY_UNDO) for `info`. */

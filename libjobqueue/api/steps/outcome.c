@@ -1,22 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Stores the result, failure or checkpoint of a step's function, as reported by the binding (the
- * PHP or Python extension). A step is a named part of a handler with a stored record, so that a
- * later run of the job does not repeat it. For a step "import":
+ * For a step "import":
  *
  *     run  the function        the binding calls          the stored record
  *     1    reaches row 500     jobq_job_step_checkpoint   RUNNING, cursor 500
  *     1    throws              jobq_job_step_failed       RUNNING, cursor 500, 1 failure
  *     2    resumes, returns 9  jobq_job_step_done         DONE, result 9
  *
- * A step has its own tries and backoff. Between these runs the job is "suspended": it waits in the
- * queue without using one of the job's tries. Storing a record even resets the job's tries and
- * timeout, unless the write is marked `makes_no_progress`.
- *
- * `step` is the binding's view of the step, and `begun` is the library's state of it in this run.
- * Each call changes a copy of begun->record, stores the copy, and then updates `step`.
- *
- * The same calls serve an "undo", a function that reverses a step as a refund reverses a charge.
+ * The same calls serve an undo. Each changes a copy of begun->record, stores the copy, and then
+ * updates `step`.
  */
 #include <jobqueue/sys/attempt.h>
 #include <string.h>
@@ -87,7 +79,7 @@ static int store_result(jobq_job *job, jobq_step *step, jobq_step_value result,
     record.state = JOBQ_STEP_DONE;
     if (is_undo(begun)) {
         record.value = (jobq_step_value){0};
-        record.done_in_fence = job->fence; /* the fence is the number of the current run */
+        record.done_in_fence = job->fence;
     } else {
         record.value = result;
         record.error_class = why_lost ? "result_lost" : NULL;
@@ -144,8 +136,7 @@ static int store_failure(jobq_job *job, jobq__begun_step *begun, const jobq__ste
     int rc;
 
     if (will_retry) {
-        /* A suspended job wakes early when the key that it awaits is written, as by a signal.
-         * Nothing should cut a backoff short, so the job awaits a key that nobody writes. */
+        /* Nothing should cut a backoff short. */
         write.awaited = jobq__slice_text(JOBQ__NEVER_WRITTEN_KEY);
     }
     rc = jobq__steps_write(job, begun, &write);
@@ -257,8 +248,6 @@ int jobq_job_step_checkpoint(jobq_job *job, jobq_step *step, jobq_step_value cur
     return 0;
 }
 
-/* Derives the idempotency key that the function can pass to external services. It includes a stored
- * "generation", so that a step which was undone gets a new key when it runs again. */
 int jobq_job_step_key(const jobq_job *job, const jobq_step *step, char key_out[JOBQ_STEP_KEY_SIZE])
 {
     const jobq__begun_step *begun = find_running(job, step);

@@ -1,13 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Counts the failed tries of a step, and decides whether it is retried. A step is a named part of a
- * handler whose outcome is stored, so that a later run of the job does not repeat it. A try fails
- * in one of two ways:
- *
- * - The step's function throws. The retry follows after the step's backoff.
- * - A crash or timeout interrupts it. The job's next run finds the cause in the job's history.
- *
- * This file changes the step's record only in memory. The caller stores it.
+ * These functions change a step's record only in memory. The caller stores it.
  */
 #include "api/steps/retry.h"
 
@@ -17,7 +10,6 @@
 #include "util/rng.h"
 #include "util/str.h"
 
-/* Returns the backoff after that many failures, or -1 if the step is not retried. */
 int64_t jobq__step_retry_delay(const jobq_job *job, const jobq__policy *policy, int64_t failures)
 {
     const int64_t delay_ms = jobq__backoff_add_jitter(jobq__backoff_ms(&policy->backoff, failures),
@@ -34,12 +26,10 @@ static jobq_slice or_empty(jobq_slice text)
     return text.p ? text : jobq__slice_text("");
 }
 
-/* Converts a step's failure to an error of the job, with a location such as `step "charge" at
- * Order.php:12`. The job owns the strings. */
 jobq__job_error jobq__step_error_copy(jobq_job *job, const jobq__begun_step *begun,
                                       jobq__job_error error)
 {
-    const bool is_undo = begun->record.kind == JOBQ_STEP_KIND_UNDO; /* reverses a step */
+    const bool is_undo = begun->record.kind == JOBQ_STEP_KIND_UNDO;
     const jobq_slice location = or_empty(error.where);
     char where[JOBQ__JOB_ERROR_WHERE_MAX];
 
@@ -61,7 +51,6 @@ static bool forbids_retry(const jobq__policy *policy, const jobq__step_failure *
     return failure->is_final || (policy->fail_on_timeout && has_class(failure, "timed_out"));
 }
 
-/* Counts a failed try in `record` and keeps its error. `is_final` means that no retry follows. */
 static void set_failure_fields(const jobq_job *job, jobq__step_record *record,
                                jobq__job_error error, bool is_final)
 {
@@ -69,7 +58,7 @@ static void set_failure_fields(const jobq_job *job, jobq__step_record *record,
     record->error_message = job->policy.error_class_only ? "" : error.message.p;
     record->error_where = error.where.p;
     record->error_trace = job->policy.error_class_only ? "" : error.trace.p;
-    record->failed_in_fence = job->fence; /* the number of the current run */
+    record->failed_in_fence = job->fence;
     record->failures++;
     if (is_final) {
         record->state = JOBQ_STEP_FAILED;
@@ -87,7 +76,6 @@ static uint8_t find_reason(const jobq__policy *policy, const jobq__step_failure 
                                                          : JOBQ__REASON_DEADLINE_PASSED;
 }
 
-/* Counts a try whose function has thrown. Returns whether the step is retried. */
 bool jobq__step_count_failure(const jobq_job *job, jobq__step_record *record,
                               const jobq__policy *policy, const jobq__step_failure *failure,
                               jobq__job_error error)
@@ -128,8 +116,7 @@ static jobq__step_failure read_interruption(jobq_job *job)
     return failure;
 }
 
-/* Counts the try that an earlier run could not finish as a failure. The job has already waited
- * between the two runs, so no further backoff applies. */
+/* The job has already waited between the two runs, so no further backoff applies. */
 void jobq__step_count_interruption(jobq_job *job, jobq__begun_step *begun, jobq__policy policy)
 {
     const jobq__step_failure failure = read_interruption(job);

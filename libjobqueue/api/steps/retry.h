@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Counts the failed tries of a step, and decides whether it is retried. A step is a named part of a
- * handler whose outcome is stored, so that a later run of the job does not repeat it. Each step has
- * its own tries and backoff, given by `policy`.
- *
- * These functions change a step's record only in memory. The caller stores it.
+ * Counts the failed tries of a step, and decides whether it is retried.
  */
 #ifndef JOBQ_API_STEPS_RETRY_H
 #define JOBQ_API_STEPS_RETRY_H

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Sends a signal: a named value that a job's handler can wait for, such as an approval. It is sent
- * at once, or through a view (a handle that writes within the application's database transaction).
+ * Sends a signal, either at once or as a deferred operation of a view.
  */
 #include "orchestration/steps/deliver_signal.h"
 
@@ -38,8 +37,7 @@ static int defer_signal(jobq_queue *view, const char *id, const char *name, jobq
 int jobq_queue_signal(jobq_queue *queue, const char *id, const char *name, jobq_step_value value,
                       const char *key)
 {
-    /* `key` is an optional idempotency key: a signal that repeats it is not delivered again. The
-     * lowest bit of its hash is set, because 0 means "no key". */
+    /* The lowest bit is set, because 0 means "no key". */
     const int64_t key_hash =
         key ? (int64_t)(jobq__hash64(JOBQ__HASH64_START, key, strlen(key)) | 1) : 0;
     int rc;

@@ -1,13 +1,5 @@
 /* SPDX-License-Identifier: MIT
  *
- * The public functions with which a handler begins a step. A step is a named part of a handler
- * whose outcome is stored, so that a later run of the job does not repeat it. This file has three
- * kinds, and wait.c has sleeps and waits:
- *
- * - a function, which may have an "undo" that reverses it if the job gives up;
- * - a commit, after which the earlier steps are no longer undone;
- * - a call, which pushes child jobs and waits for them.
- *
  * The library never calls a step's function. The handler begins the step, such as "charge", and
  * step_out->state tells it what to do:
  *
@@ -15,9 +7,6 @@
  *     DONE, FAILED  use the result or error that an earlier run has stored
  *     UNDO          refund the charge instead
  *     SUSPENDED     return, because this run is over
- *
- * For every kind, jobq__step_begin looks up that state. It also sets `begun` to the library's own
- * data about the step, or to NULL if the step must not proceed.
  */
 #include <jobqueue/steps.h>
 
@@ -65,9 +54,8 @@ int jobq_job_commit(jobq_job *job, jobq_step *step_out)
 
     if (rc < 0 || step_out->state != JOBQ_STEP_RUNNING)
         return rc;
-    /* Suppose that an earlier run completed the step "charge", and this run took a branch without
-     * it. Committing would silently drop the undo of "charge", so the job fails instead (rc is 1).
-     * The state SUSPENDED makes the handler return. */
+    /* Committing would silently drop the undo of a step that this run has not reached, so the job
+     * fails instead (rc is 1). The state SUSPENDED makes the handler return. */
     rc = jobq__undo_fail_if_unreached(job, "committed");
     if (rc != 0) {
         step_out->state = JOBQ_STEP_SUSPENDED;

@@ -2,12 +2,8 @@
  *
  * Works out what each of a job's steps is doing now, for the console and the dashboard.
  *
- * A step is a named part of a handler whose outcome is stored, so that a later run of the job does
- * not repeat it. Its "undo" is a function that reverses it if the job gives up, as a refund
- * reverses a charge.
- *
  * A step's stored record is not enough: it stays as it is when the job dies or is undone, and a
- * running step may have none. This file therefore combines the records with the state of the job
+ * running step may have none. The summary therefore combines the records with the state of the job
  * and with its worker's last heartbeat.
  */
 #include <jobqueue/sys/step_summary.h>
@@ -32,8 +28,6 @@ static const jobq_record *job_of(const jobq__step_list *list)
     return list->batch.first;
 }
 
-/* Besides the steps, the list has the signals that were sent to the job and that no step has
- * received yet. */
 static bool is_unused_signal(const jobq_step_info *info)
 {
     return info->kind == JOBQ_STEP_KIND_SIGNAL;
@@ -65,7 +59,6 @@ static void add_step_from_heartbeat(owned_summary *owned)
     if (!step.name || strlen(step.name) > JOBQ__STEP_NAME_MAX ||
         jobq__step_list_has_record(&owned->list, JOBQ__KEY_STEP, &info))
         return;
-    /* Like a stored step, it shows its idempotency key and whether it has a pending undo. */
     jobq__step_list_add_undo_and_key(&owned->list, &info);
     owned->summary.steps[owned->summary.count++].info = info;
 }

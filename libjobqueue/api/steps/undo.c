@@ -1,10 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Begins and ends the runs that roll a job back (doc/internals/steps.md).
- *
- * A step is a named part of a handler whose outcome is stored. The handler can pass it an "undo", a
- * function that reverses it. Functions cannot be stored, so the handler runs again for each undo,
- * newest first, while its steps only return their stored outcomes:
+ * Functions cannot be stored, so the handler runs again for each undo, newest first, while its
+ * steps only return their stored outcomes:
  *
  *     run 1  The steps "reserve" and "charge" succeed. The job then gives up or is cancelled, and
  *            an undo "request" with the reason and error is stored beside the steps.
@@ -41,7 +38,7 @@ static int apply_undo_request(jobq_job *job)
     if (rc < 0)
         return rc;
     /* With no undo left, either run 3 crashed before the job became dead, or the job has been
-     * retried. The retry fence, the number of the last run before a manual retry, tells which. */
+     * retried. The retry fence tells which. */
     if (!jobq__undo_request_applies(&undos, jobq__job_retry_fence(job)))
         return discard_undone_steps(job, &undos);
     job->undo_run = jobq__arena_alloc(&job->arena, sizeof(*job->undo_run));
@@ -51,7 +48,6 @@ static int apply_undo_request(jobq_job *job)
     return 0;
 }
 
-/* Reads the stored steps into job->steps, once per run, and acts on an undo request among them. */
 int jobq__undo_load(jobq_job *job)
 {
     int rc;
@@ -67,7 +63,6 @@ int jobq__undo_load(jobq_job *job)
     return rc;
 }
 
-/* Ends a job that has no undo left, with the error for which it gave up. */
 void jobq__undo_complete_rollback(jobq_job *job)
 {
     const jobq__undo_request *request = &job->undo_run->undos.request;
@@ -80,8 +75,7 @@ void jobq__undo_complete_rollback(jobq_job *job)
     jobq__job_force_failure(job, JOBQ_OUTCOME_NOT_RETRYABLE, request->reason, error);
 }
 
-/* Ends the job as undo_failed, with the step's name added to `error`. `occurrence` counts the
- * earlier steps of that name. */
+/* Ends the job as undo_failed, with the step's name added to `error`. */
 static void end_undo_failed(jobq_job *job, const char *name, int64_t occurrence,
                             jobq__job_error error)
 {
@@ -95,7 +89,6 @@ static void end_undo_failed(jobq_job *job, const char *name, int64_t occurrence,
     jobq__job_force_failure(job, JOBQ_OUTCOME_NOT_RETRYABLE, JOBQ__REASON_UNDO_FAILED, error);
 }
 
-/* Ends the job as undo_failed. `cause` says why the next undo cannot run. */
 void jobq__undo_fail_rollback(jobq_job *job, const char *cause)
 {
     const jobq__stored_step *next = &job->undo_run->undos.next;
@@ -104,8 +97,6 @@ void jobq__undo_fail_rollback(jobq_job *job, const char *cause)
                     (jobq__job_error){.message = jobq__slice_text(cause)});
 }
 
-/* Called when an undo has succeeded or failed for good. It ends the run, because a run performs
- * only one undo. */
 void jobq__undo_end_run(jobq_job *job, const jobq__begun_step *undo, jobq_step *step_out)
 {
     const jobq__step_record *record = &undo->record;

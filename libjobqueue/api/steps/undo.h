@@ -1,18 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Rolls back a job that has given up or was cancelled, like the compensations of a saga.
- *
- * A step is a named part of a handler whose outcome is stored, so that a later run of the job does
- * not repeat it. A step can have an "undo", a function that reverses it. Only the handler can
- * supply that function, so the handler runs once more for each undo, newest first.
- *
- * For example, a job completes the steps "reserve" and "charge", and then gives up (its handler
- * fails it on purpose, or does not catch the failure of a step):
- *
- * 1. The next run replays the stored steps up to "charge", calls its undo, and ends.
- * 2. The run after that undoes "reserve", and makes the job dead with its original error.
- *
- * These two are "undo runs". If an undo cannot succeed, the job dies with the reason undo_failed.
+ * Begins and ends the undo runs, which roll back a job that has given up or was cancelled.
  */
 #ifndef JOBQ_API_STEPS_UNDO_H
 #define JOBQ_API_STEPS_UNDO_H
@@ -32,7 +20,7 @@ struct jobq__undo_run {
 
 /* Reads the job's stored steps, unless that is done already, and sets job->undo_run if this is an
  * undo run. If an operator has retried the job after its rollback, this discards the undone steps
- * so that they run again. Returns 0 or an error code. */
+ * so that they run again. */
 int jobq__undo_load(jobq_job *job);
 
 /* ---- the end of a run ------------------------------------------------------------------------ */

@@ -1,11 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Works out how far a job's rollback has got, and from which steps an operator may retry the job.
- * The console and the dashboard show both.
- *
- * A step is a named part of a handler whose outcome is stored. Its "undo" is a function that
- * reverses it, and is pending while it may still have to run. For a job whose steps "reserve" and
- * "charge" both have an undo, list->undos changes as follows:
+ * For a job whose steps "reserve" and "charge" both have an undo, list->undos changes as follows:
  *
  *                                        is_requested  pending  done  undo state
  *     no step has begun                  no            0        0     NONE
@@ -13,8 +8,6 @@
  *     the job gives up or is cancelled   yes           2        0     UNDOING
  *     it is dead, with both undone       yes           0        2     UNDONE
  *     or: it is dead, with one undone    yes           1        1     FAILED
- *
- * `list` also holds the job's steps and, as list->batch.first, the job itself.
  */
 #include "api/steps/undo_summary.h"
 
@@ -24,7 +17,7 @@
 
 static jobq_undo_state undo_state_of_dead_job(const jobq__undos *undos)
 {
-    if (undos->has_unfinished_undo) /* an undo has started, but has not succeeded */
+    if (undos->has_unfinished_undo)
         return JOBQ_UNDO_STATE_FAILED;
     if (undos->pending > 0)
         return undos->is_requested ? JOBQ_UNDO_STATE_FAILED : JOBQ_UNDO_STATE_PENDING;
@@ -32,8 +25,7 @@ static jobq_undo_state undo_state_of_dead_job(const jobq__undos *undos)
 }
 
 /* Returns the number of the last run before an operator retried the job, or 0. Such a retry resets
- * `deliveries` but not `fence`, the number of the run. A job in run 7 with 2 deliveries was thus
- * retried after run 5. */
+ * `deliveries` but not `fence`. A job in run 7 with 2 deliveries was thus retried after run 5. */
 static int64_t last_run_before_retry(const jobq_record *job)
 {
     return job->fence - job->counters.deliveries;

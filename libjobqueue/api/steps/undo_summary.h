@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The part of a job's step summary (jobqueue/sys/step_summary.h) that describes its undos, the
- * functions that reverse its completed steps if it gives up.
+ * The part of a job's step summary that describes its undos.
  */
 #ifndef JOBQ_API_STEPS_UNDO_SUMMARY_H
 #define JOBQ_API_STEPS_UNDO_SUMMARY_H

@@ -1,19 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Lets a handler sleep, or wait for a signal (a named value that is sent to the job), without
- * occupying a process. Both are steps: named parts of a handler whose state is stored for later
- * runs.
- *
- * Steps and signals are key-value pairs that are stored with the job, and each run reads them into
- * a cache. Take a wait for the signal "approved":
+ * The steps that sleep or wait for a signal. Take a wait for the signal "approved":
  *
  * 1. The first run finds no such signal. It stores the step's due time, and the key that the signal
- *    will have. The job now "awaits" that key, and is suspended: it returns to its queue.
+ *    will have. The job now awaits that key, and is suspended.
  * 2. When the key is written or the due time comes, the handler runs again from the top.
  * 3. That run stores the signal's value, or else a timeout, as the step's outcome.
- *
- * `begun` is this run's state of the step. jobq__step_begin leaves it NULL if the step must not
- * proceed, for example because the job is already suspended.
  */
 #include <jobqueue/steps.h>
 #include <string.h>
@@ -260,7 +252,7 @@ int jobq_job_wait_for_any(jobq_job *job, const char *const *names, size_t count,
             return rc;
     }
 
-    jobq__step_to_public(begun, step_out); /* copies the record to *step_out */
+    jobq__step_to_public(begun, step_out);
     if (step_out->state == JOBQ_STEP_DONE)
         return find_taken_name(begun, &wait, index_out ? index_out : &unused_index);
     if (step_out->state == JOBQ_STEP_SUSPENDED)

@@ -1,11 +1,5 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides what to do when a handler reaches a step, a named part whose outcome is stored.
- *
- * Every run of a job calls the handler from the top. At each step, the step's stored record decides
- * whether it executes or only replays its outcome. A step may have an "undo", a function that
- * compensates it and has a record of its own.
- *
  * Suppose that "charge" has the undo "refund". If it fails, the handler catches the exception and
  * goes on to "invoice":
  *
@@ -16,8 +10,8 @@
  *                                    has since died and been retried
  *     FAILED, failed_in_fence = 0    execute "refund" if that is pending, else replay the failure
  *
- * A "fence" is the number of a run. Reaching "invoice" changes the 3 to 0, which makes the failure
- * "final". A retry could otherwise charge a customer who has already got an invoice (failures.h).
+ * Reaching "invoice" changes the 3 to 0, which turns a "provisional" failure into a "final" one. A
+ * retry could otherwise charge a customer who has already got an invoice.
  */
 #include "orchestration/steps/begin.h"
 
@@ -32,7 +26,7 @@
  * step->handle, its index within that run. */
 enum { POSITIONS_PER_RUN = 1 << 20 };
 
-/* Sets step->record to the stored record, or to a new RUNNING one. Returns 0 or an error code. */
+/* Sets step->record to the stored record, or to a new RUNNING one. */
 static int load_or_init_record(const jobq_job *job, jobq__begun_step *step, jobq_step_kind kind)
 {
     const jobq_slice stored = jobq__steps_get(job, step->key);
@@ -63,8 +57,7 @@ static int load_or_init_record(const jobq_job *job, jobq__begun_step *step, jobq
                                jobq_step_kind_name(kind));
 }
 
-/* Notes that the step has an undo, whose record is stored with the step's next write. Returns 0 or
- * an error code. */
+/* Notes that the step has an undo, whose record is stored with the step's next write. */
 static int register_undo(jobq_job *job, jobq__begun_step *step)
 {
     step->has_undo = true;
@@ -84,9 +77,6 @@ static int must_undo_caught_failure(jobq_job *job, const jobq__begun_step *step)
     return jobq__steps_needs_undo(job, step);
 }
 
-/* Called when the handler reaches a step. *begun_out is the library's own state of the step, and
- * *step_out its public description. step_out->state tells the caller to run the step (RUNNING), run
- * its undo (UNDO), end the run (SUSPENDED), or else replay the stored outcome. */
 int jobq__steps_begin(jobq_job *job, const char *name, jobq_step_kind kind, bool has_undo,
                       jobq__begun_step **begun_out, jobq_step *step_out)
 {
@@ -124,9 +114,8 @@ int jobq__steps_begin(jobq_job *job, const char *name, jobq_step_kind kind, bool
     return 0;
 }
 
-/* Whether an earlier run may have ended inside this step's function. A crash or a "stall" (a run
- * that was cut short without using a try) shows that a run was interrupted, but not where, because
- * the start of a step's first try is usually not stored.
+/* A crash or a "stall" (a run that was cut short without using a try) shows that a run was
+ * interrupted, but not where, because the start of a step's first try is usually not stored.
  *
  * Suppose that a handler has the steps A, B and C, and that only A is stored after a crash. The
  * crash may have happened in B. It cannot have happened in C, because B would then be stored. So
@@ -143,9 +132,6 @@ bool jobq__steps_was_interrupted(const jobq_job *job, const jobq__begun_step *st
     return was_cut_short && !job->steps->has_ended_step;
 }
 
-/* The handler passes each undo along with its step. To undo a job, the handler therefore runs
- * again, without executing any step. Such a run begins its steps with this function, which only
- * reads their records. */
 int jobq__steps_replay(jobq_job *job, const char *name, jobq_step_kind kind,
                        jobq__begun_step **begun_out)
 {
@@ -171,7 +157,6 @@ int jobq__steps_replay(jobq_job *job, const char *name, jobq_step_kind kind,
     return 0;
 }
 
-/* Switches `step` to the key and record of its undo, which then runs and is stored like a step. */
 int jobq__steps_begin_undo(jobq_job *job, jobq__begun_step *step)
 {
     jobq__step_key key;

@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides what to do when a handler reaches a step. A step is a named part of a handler, such as
- * "charge", whose outcome is stored so that a later run of the job replays it. A step without a
- * stored outcome must run. It may have an "undo", a function that compensates it, such as a refund.
- *
- * Functions that return an int return 0 or an error code.
+ * Decides from a step's record whether the step runs, is replayed or is undone.
  */
 #ifndef JOBQ_ORCHESTRATION_STEPS_BEGIN_H
 #define JOBQ_ORCHESTRATION_STEPS_BEGIN_H
@@ -20,17 +16,13 @@
  *                Only in this case is *begun_out left unchanged.
  *     any other  Replay the stored outcome in *step_out.
  *
- * Suppose that "charge" fails, and the handler catches the exception and begins the new step "send
- * invoice". A retry of the job must not charge the customer as well. Beginning a new step therefore
- * makes the earlier failure final: every later run replays it, and so takes the same path. */
+ * Beginning a new step makes the failures of earlier ones final. */
 int jobq__steps_begin(jobq_job *job, const char *name, jobq_step_kind kind, bool has_undo,
                       jobq__begun_step **begun_out, jobq_step *step_out);
 /* Whether an earlier run may have crashed or been killed inside this RUNNING step's function. */
 bool jobq__steps_was_interrupted(const jobq_job *job, const jobq__begun_step *step);
 
-/* Undos are functions that the handler passes along with its steps. To undo a job, the handler must
- * therefore run again, but without executing any step. Such a run calls this instead of
- * jobq__steps_begin, to only read the step's record. */
+/* An undo run calls this instead of jobq__steps_begin, to only read the step's record. */
 int jobq__steps_replay(jobq_job *job, const char *name, jobq_step_kind kind,
                        jobq__begun_step **begun_out);
 /* Replaces step->key and step->record by those of the undo, which then runs like a step. */

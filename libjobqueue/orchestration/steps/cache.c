@@ -1,11 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * A running job's in-memory copy of its attachments, the key-value pairs in which the store keeps
- * the outcomes of the job's steps (named parts of its handler) and the signals sent to it. The
- * cache saves a read for each step, and adds up the sizes, because a job may store only so much.
- *
- * All memory comes zeroed from cache->arena, and is freed only with the job.
- */
+/* SPDX-License-Identifier: MIT */
 #include "orchestration/steps/cache.h"
 
 #include <stdlib.h>
@@ -26,7 +19,6 @@ typedef struct {
 
 /* ---- attachments ----------------------------------------------------------------------------- */
 
-/* Returns what kind of attachment the key names (JOBQ__KEY_*). */
 static char type_of_key(jobq_slice key)
 {
     return *(const char *)key.p;
@@ -62,8 +54,6 @@ jobq_kv *jobq__step_cache_list(const jobq__step_cache *cache, size_t *count_out)
     return items;
 }
 
-/* Returns how many bytes an attachment now contributes to cache->stored_bytes. Signals contribute
- * none, because they have a separate limit. */
 size_t jobq__step_cache_counted_size(const jobq__step_cache *cache, jobq_slice key)
 {
     const cache_entry *item;
@@ -74,7 +64,6 @@ size_t jobq__step_cache_counted_size(const jobq__step_cache *cache, jobq_slice k
     return item ? item->stored_size : 0;
 }
 
-/* Sets an attachment's size, and updates the totals to which the job's limits apply. */
 static void set_stored_size(jobq__step_cache *cache, cache_entry *item, size_t size)
 {
     const char key_type = type_of_key(item->key);
@@ -104,8 +93,8 @@ const jobq_slice *jobq__step_cache_put(jobq__step_cache *cache, jobq_kv attachme
     return &item->value;
 }
 
-/* Counts a value without keeping it. A running step may save its progress millions of times, and
- * never reads it back. Each copy would stay in the arena until the run ends. */
+/* A running step may save its progress millions of times, and never reads it back. Each copy would
+ * stay in the arena until the run ends. */
 bool jobq__step_cache_put_size(jobq__step_cache *cache, jobq_slice key, size_t size)
 {
     cache_entry *item =
@@ -117,9 +106,6 @@ bool jobq__step_cache_put_size(jobq__step_cache *cache, jobq_slice key, size_t s
 }
 
 /* ---- counting the uses of a name ------------------------------------------------------------- */
-
-/* A name can repeat. A loop that runs the step "send" three times stores its outcomes under
- * ("send", 0), ("send", 1) and ("send", 2). These counters supply the next number. */
 
 jobq__name_counters *jobq__step_cache_counters(jobq__step_cache *cache, const char *name)
 {

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * A running job's in-memory copy of its attachments, the key-value pairs in which the store keeps
- * the job's steps and signals (record.h). It saves a read for each step.
+ * A running job's copy of its attachments, which saves a read for each step.
  */
 #ifndef JOBQ_ORCHESTRATION_STEPS_CACHE_H
 #define JOBQ_ORCHESTRATION_STEPS_CACHE_H
@@ -34,8 +33,7 @@ const jobq_slice *jobq__step_cache_put(jobq__step_cache *cache, jobq_kv attachme
  * running step. Returns false if out of memory. */
 bool jobq__step_cache_put_size(jobq__step_cache *cache, jobq_slice key, size_t size);
 
-/* Names can repeat, as when a loop runs the step "send" three times. The cache counts their uses,
- * because the count is a part of each attachment's key. */
+/* The uses of a name, whose number is a part of each attachment's key. */
 typedef struct {
     const char *name;
     int64_t occurrences;  /* the steps of this name that the run has begun */
@@ -44,7 +42,6 @@ typedef struct {
 
 /* Returns a name's counters for the caller to update, or NULL if out of memory. */
 jobq__name_counters *jobq__step_cache_counters(jobq__step_cache *cache, const char *name);
-/* Reads a name's `occurrences`. */
 int64_t jobq__step_cache_occurrences(const jobq__step_cache *cache, const char *name);
 
 #endif

@@ -1,13 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Delivers a signal: a named value, such as an approval, for which a job's handler can wait.
- *
- * The sender reads the job's attachments (key-value pairs that are stored with the job), and adds
- * these keys atomically, on the condition that none of them exists:
+ * The sender reads the job's attachments, and adds these keys atomically, on the condition that
+ * none of them exists:
  *
  * - the signal, under its name and the next number for that name;
- * - an "arrival" key, numbered across all names. A job can wait for only one key, so it waits for
- *   the next of these if any of several signals should wake it;
+ * - the next JOBQ__KEY_ARRIVAL;
  * - the sender's idempotency token, if it has one, so that a repeated call stores nothing.
  *
  * If a concurrent sender has taken one of the numbers, it starts again.
@@ -27,8 +24,6 @@ static int fail_not_found(const char *id, const char *cause)
     return jobq__error_set_subject(JOBQ_ENOTFOUND, id, strlen(id), "job \"%.200s\" %s", id, cause);
 }
 
-/* Finds the job in any queue, and reads its attachments into *out. `batch` owns the memory, and
- * batch->first is the job. */
 int jobq__read_job_with_attachments(jobq__store *store, const char *id, jobq_batch *batch,
                                     jobq_attachments *out)
 {
@@ -98,7 +93,6 @@ static int try_delivery(jobq__store *store, const jobq_attachments *stored, cons
                         jobq_step_value value, int64_t token, bool no_wait)
 {
     const int64_t arrival_number = jobq__signal_count(stored->items, stored->item_count);
-    /* A signal is stored in the same format as the result of a step (record.h). */
     const jobq__step_record record = {.kind = JOBQ_STEP_KIND_SIGNAL,
                                       .state = JOBQ_STEP_DONE,
                                       .position = arrival_number,
@@ -138,8 +132,6 @@ static int try_delivery(jobq__store *store, const jobq_attachments *stored, cons
     return rc < 0 ? rc : call.result;
 }
 
-/* Returns 0, an error code, or JOBQ_SIGNAL_JOB_ENDED if the signal was stored for a job that has
- * already ended. With `no_wait`, it fails instead of waiting for a locked job. */
 int jobq__signal_deliver(jobq__store *store, const char *id, const char *name,
                          jobq_step_value value, int64_t token, bool no_wait)
 {

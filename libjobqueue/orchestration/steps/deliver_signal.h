@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Delivers a signal: a named value, such as an approval, for which a job's handler can wait. It is
- * stored among the job's attachments (key-value pairs that are stored with the job), and wakes the
- * job if that is waiting for it.
+ * Stores a signal among a job's attachments, which wakes the job if it is waiting for it.
  */
 #ifndef JOBQ_ORCHESTRATION_STEPS_DELIVER_SIGNAL_H
 #define JOBQ_ORCHESTRATION_STEPS_DELIVER_SIGNAL_H

@@ -1,11 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides which steps of a retried job run again.
- *
- * A step is a named part of a handler. Its outcome is stored as a record, which later runs replay,
- * so discarding the record makes the step run again. A step can have an "undo", a function that
- * reverses it. The records are among the job's attachments, key-value pairs that are stored with
- * it. This file only computes a list of writes to them, for two kinds of retry.
+ * There are two kinds of retry (rules S16 and S20).
  *
  * 1. The job was undone. "ship" failed, and so run 4 refunded "charge". The retry must charge
  *    again, with a new idempotency key, or the payment provider would ignore it as a duplicate.
@@ -23,10 +18,6 @@
  *        STEP         charge   done            move to the key type DISCARDED (see back_up_record)
  *        STEP         ship     failed          likewise
  *        UNDO         charge   pending         none
- *
- * The code calls the number of a run its "fence".
- *
- * Rules S16 and S20 in doc/reference/behaviour.md specify the behaviour.
  */
 #include "orchestration/steps/discard.h"
 
@@ -71,8 +62,7 @@ static void add_deletion(const discard_plan *plan, jobq_slice key)
     plan->out->items[plan->out->count++] = (jobq_kv){.key = key};
 }
 
-/* Adds a write of the step's attachment with this key type, and frees `value`. `occurrence` is part
- * of the key: a loop that runs "charge" twice has the occurrences 0 and 1. */
+/* Adds a write of the step's attachment with this key type, and frees `value`. */
 static void add_write(discard_plan *plan, char key_type, const char *step_name, int64_t occurrence,
                       jobq__buf *value)
 {
@@ -132,11 +122,7 @@ static bool has_child_jobs(const jobq__stored_step *step)
     return step->record.flow_id != NULL;
 }
 
-/* Whether a retry repeats a step that failed in run 3 depends on its failed_in_fence:
- *
- *     3          The handler did not get past the failure. The step runs again.
- *     NO_FENCE   The handler caught the failure and went on. Later runs replay the failure, so that
- *                they take the same path. */
+/* The failed_in_fence of a failure that the handler has caught. */
 enum { NO_FENCE = 0 };
 
 static bool has_uncaught_failure(const jobq__step_record *record)
@@ -197,7 +183,6 @@ static void start_new_generations(discard_plan *plan)
             start_new_generation(plan, undo.name, undo.occurrence, undo.record.done_in_fence);
 }
 
-/* `undos` holds both a summary of the job's undos and all of its attachments. */
 int jobq__discard_undone_steps(const jobq__undos *undos, jobq__arena *arena,
                                jobq__attachment_writes *out)
 {
@@ -209,7 +194,6 @@ int jobq__discard_undone_steps(const jobq__undos *undos, jobq__arena *arena,
     if (undos->done > 0)
         discard_steps_not_in_effect(&plan);
     start_new_generations(&plan);
-    /* This attachment holds the decision to undo the job, which no longer applies. */
     add_deletion(&plan, jobq__slice_text(JOBQ__UNDO_REQUEST_KEY));
     return plan.is_out_of_memory ? jobq__error_nomem() : 0;
 }
@@ -238,9 +222,7 @@ static bool was_caught_and_undone(const discard_plan *plan, const jobq__stored_s
            undo_out->is_for_caught_failure && undo_out->state == JOBQ_STEP_DONE;
 }
 
-/* Keeps a copy of a record that pending undos may need. Suppose that "reserve" and then "charge"
- * have succeeded, and that "reserve" fails when it is repeated. The charge must now be refunded,
- * but the handler only gets to that code by replaying the old, successful outcome of "reserve". */
+/* Keeps a copy of a record that pending undos may need (see jobq__step_prefers_copy). */
 static void back_up_record(discard_plan *plan, const jobq__stored_step *step)
 {
     jobq__step_record earlier_copy;
@@ -345,7 +327,6 @@ static int retry_from_step(discard_plan *plan, const jobq__stored_step *from, in
     return rc ? rc : prepare_starting_step(plan, *from, fence);
 }
 
-/* `from` is NULL for a retry from the beginning. `fence` is that of the job's last run. */
 int jobq__discard_for_retry(const jobq__undos *undos, const jobq__stored_step *from, int64_t fence,
                             jobq__arena *arena, jobq__attachment_writes *out)
 {

@@ -2,10 +2,6 @@
  *
  * Makes steps of a retried job run again, by discarding their stored outcomes.
  *
- * A step is a named part of a handler, such as "charge" or "ship". Its outcome is stored in the
- * job's attachments (key-value pairs), and later runs get that outcome instead of repeating the
- * work. A step may have an "undo", a function that reverses it, such as a refund.
- *
  * Neither function accesses the store. Their input is `undos`, from jobq__undos_read, which holds
  * both the state of the job's undos and all of its attachments. Their output is a list of writes,
  * allocated in `arena`. They return 0 or an error code.
@@ -22,32 +18,18 @@ typedef struct {
     size_t count;
 } jobq__attachment_writes;
 
-/* For a job that was undone and is now retried. Suppose that "ship" failed and "charge" was
- * refunded. The retry must charge again, so both outcomes are discarded. "charge" also gets a new
- * idempotency key, or the payment provider would ignore it as a duplicate. The stored request to
- * undo the job is deleted.
- *
- * Two kinds of steps are kept, because their work is still in effect:
- * - steps that the handler has declared final by calling commit() after them, and that were
- *   therefore not undone;
- * - steps that have pushed child jobs and have no undo. */
+/* For a job that was undone and is now retried: discards its steps and the undo request, and gives
+ * the undone steps new idempotency keys. Two kinds of steps are kept, because their work is still
+ * in effect: those before a commit(), and calls that have no undo. */
 int jobq__discard_undone_steps(const jobq__undos *undos, jobq__arena *arena,
                                jobq__attachment_writes *out);
 
-/* For a user who retries a job from the step `from`: makes that step and the later ones run again.
- * If `from` is NULL, all steps run again. The job then also loses its "signals", the messages such
- * as "approved" that the application has sent for a step to wait for.
+/* Makes the step `from` and the later ones run again. If `from` is NULL, all steps run again, and
+ * the job also loses its signals. Steps keep their idempotency keys and pending undos, and an
+ * earlier commit() still holds.
  *
- * Nothing was refunded here. "charge" therefore keeps its idempotency key and its pending undo, and
- * an earlier commit() still holds.
- *
- * If `from` has failed and was not undone, it keeps its progress. A stored failure has two forms:
- *
- *     failed_in_fence   the handler                      after a retry, the step
- *     3                 did not get past it in run 3     runs again
- *     0                 caught it and went on            throws the stored error again
- *
- * To make `from` run again, a 0 is replaced by `fence`, the number of the job's last run.
+ * If `from` has failed and was not undone, it keeps its progress. To make it run again even if that
+ * failure was caught, its failed_in_fence becomes `fence`, that of the job's last run.
  *
  * Returns JOBQ_EINVAL if a step whose undo has not run would push its child jobs a second time. */
 int jobq__discard_for_retry(const jobq__undos *undos, const jobq__stored_step *from, int64_t fence,

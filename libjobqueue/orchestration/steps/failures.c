@@ -1,22 +1,8 @@
-/* SPDX-License-Identifier: MIT
- *
- * Decides whether a failed step runs again. A step is a named part of a handler, such as "charge",
- * whose outcome is stored so that a later run of the job replays it.
- *
- * Suppose that "charge" fails in run 3. Its record gets failed_in_fence = 3 (a fence is the number
- * of a run). The failure is "provisional": if the job dies and an operator retries it, "charge"
- * runs again.
- *
- * If the handler instead catches the failure and goes on to the step "send invoice", the field is
- * set to 0. The failure is then "final": every later run replays it, and so takes the same path. If
- * "charge" has an "undo" (compensation), such as a refund, that runs before "send invoice".
- */
+/* SPDX-License-Identifier: MIT */
 #include "orchestration/steps/failures.h"
 
 #include "orchestration/steps/write.h"
 
-/* Returns 1 if the step's function has failed and its undo is pending, 0 if not, or an error
- * code. */
 int jobq__steps_needs_undo(jobq_job *job, const jobq__begun_step *step)
 {
     const bool is_failed_function =
@@ -56,8 +42,8 @@ static int finalize_caught_failure(jobq_job *job, jobq__begun_step *step)
     return 0;
 }
 
-/* Makes the run's failures final, because the handler has gone on to a new step. With concurrent
- * steps, the new one may be in another branch, so only failures known to be caught are affected. */
+/* With concurrent steps, the new one may be in another branch, so only failures known to be caught
+ * are affected. */
 int jobq__steps_finalize_failures(jobq_job *job)
 {
     jobq__begun_step **link = &job->steps->failed; /* the list of provisional failures */
@@ -72,13 +58,11 @@ int jobq__steps_finalize_failures(jobq_job *job)
         }
         rc = finalize_caught_failure(job, step);
         if (rc == 0)
-            *link = step->next_failed; /* removes the step from the list */
+            *link = step->next_failed;
     }
     return rc;
 }
 
-/* For a handler that has returned, and so has caught all failures: suspends the job if a failed
- * step still has to be undone. */
 int jobq__steps_undo_caught_failures(jobq_job *job)
 {
     int rc = 0;
@@ -94,7 +78,6 @@ int jobq__steps_undo_caught_failures(jobq_job *job)
     return rc;
 }
 
-/* Makes a failed step run again if the dead job was retried after that failure. */
 void jobq__steps_reopen_if_retried(const jobq_job *job, jobq__begun_step *step)
 {
     jobq__step_record *record = &step->record;

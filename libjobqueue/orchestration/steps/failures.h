@@ -1,15 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides whether a failed step runs again. A step is a named part of a handler, such as "charge",
- * whose outcome is stored so that a later run of the job replays it.
- *
- * Suppose that "charge" fails in run 3. Its record gets failed_in_fence = 3 (a fence is the number
- * of a run). The failure is "provisional": if the job dies and an operator retries it, "charge"
- * runs again.
- *
- * If the handler instead catches the failure and goes on to the step "send invoice", the field is
- * set to 0. The failure is then "final": every later run replays it, and so takes the same path. If
- * "charge" has an "undo" (compensation), such as a refund, that runs before "send invoice".
+ * Decides whether a failed step runs again.
  */
 #ifndef JOBQ_ORCHESTRATION_STEPS_FAILURES_H
 #define JOBQ_ORCHESTRATION_STEPS_FAILURES_H
@@ -17,7 +8,7 @@
 #include "orchestration/steps/run.h"
 
 /* Called when the handler begins a new step. Makes the failures that it has caught final, and
- * suspends the job if one of them must be undone first. Returns 0 or an error code. */
+ * suspends the job if one of them must be undone first. */
 int jobq__steps_finalize_failures(jobq_job *job);
 /* Called when the handler has returned. If it caught the failure of a step whose undo is pending,
  * this suspends the job, so that the next run undoes the step. */

@@ -1,10 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Applies the timeout and retry settings of a step, a named part of a handler. For example, a job
- * with a timeout of 60 seconds may have a step "upload" with one of 600. The step's timeout
- * replaces the job's while the step's function runs. An "undo", the function that compensates a
- * step, is treated alike.
- */
+/* SPDX-License-Identifier: MIT */
 #include "orchestration/steps/policy.h"
 
 enum { UNDO_FALLBACK_TRIES = 3 };
@@ -52,14 +46,13 @@ static void apply_running_steps_to_job(jobq_job *job)
 {
     const jobq__begun_step *shortest = find_shortest_timeout(job->steps->running);
 
-    job->running_step = shortest ? shortest->where : NULL; /* `step "name"`, for messages */
+    job->running_step = shortest ? shortest->where : NULL;
     job->unstored_step = first_unstored(job->steps->running);
     job->step_backoff_ms = shortest ? shortest->backoff_ms : 0;
     job->policy.timeout_ms = shortest ? shortest->timeout_ms : job->steps->job_timeout_ms;
     jobq_job_reset_timeout(job);
 }
 
-/* Adds the step to the list of running steps, or removes it. */
 void jobq__steps_set_running(jobq_job *job, jobq__begun_step *step, bool is_running)
 {
     jobq__begun_step **link = &job->steps->running;

@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Applies the timeout and retry settings of a step, a named part of a handler. For example, a job
- * with a timeout of 60 seconds may have a step "upload" with one of 600. The step's timeout
- * replaces the job's while the step's function runs. An "undo", the function that compensates a
- * step, is treated alike.
+ * Applies the timeout and retry settings of a step or undo.
  */
 #ifndef JOBQ_ORCHESTRATION_STEPS_POLICY_H
 #define JOBQ_ORCHESTRATION_STEPS_POLICY_H

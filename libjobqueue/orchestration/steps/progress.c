@@ -1,13 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Corrects a job's counts of failures and crashes after its worker has died.
+ * A dead worker reports no end of its run, so the one that fetches the job next applies two rules:
  *
- * A step is a named part of a handler whose outcome is stored. Two rules apply to a job with steps,
- * but the stored counts change only when a run ends, and a dead worker reports no end. The worker
- * that fetches the job next therefore applies the rules:
- *
- * 1. Finishing a step is progress, and gives the job all of its tries again. A "progress marker"
- *    with the number of the run (job->fence) is stored along with the step:
+ * 1. Runs before the progress marker do not count:
  *
  *        run                         failures  crashes  marker
  *        1 and 2 fail                2         0
@@ -15,8 +10,6 @@
  *        4 is fetched                0         1        3       only 4 - 3 = 1 run still counts
  *
  * 2. A crash inside a step's function uses a try of that step instead of one of the job.
- *
- * The marker and the steps are "attachments", key-value pairs that are stored with the job.
  */
 #include "orchestration/steps/progress.h"
 
@@ -31,8 +24,6 @@ static int64_t counted_runs(const jobq_counters *counters)
     return counters->failures + counters->crashes + counters->releases;
 }
 
-/* Returns the marker to store with a step, with its value in `buffer`. If the job has no counts to
- * reset, none is needed, and the key is NULL. */
 jobq_kv jobq__steps_progress_marker(const jobq_job *job,
                                     unsigned char buffer[JOBQ__PROGRESS_MARKER_SIZE])
 {
@@ -44,8 +35,6 @@ jobq_kv jobq__steps_progress_marker(const jobq_job *job,
                      jobq__slice(buffer, JOBQ__PROGRESS_MARKER_SIZE)};
 }
 
-/* Whether the attachment is the record of a step, or of its undo (compensation), whose code has
- * started but not ended. */
 static bool is_started_function(jobq_kv item)
 {
     const char key_type = *(const char *)item.key.p;
@@ -96,7 +85,6 @@ static void cap_counted_runs(jobq_counters *counters, int64_t max_runs)
     }
 }
 
-/* Applies both rules to the counters of a job that has just been fetched. */
 void jobq__steps_correct_counters(jobq__store *store, const jobq_record *job,
                                   jobq_counters *counters)
 {

@@ -2,9 +2,9 @@
  *
  * Corrects a job's counts of failures and crashes after its worker has died.
  *
- * A job that makes progress, by storing the outcome of a step (a named part of its handler), gets
- * all of its tries again. The stored counts change only when the run ends, so a crash loses that
- * reset. A "progress marker" with the number of the run is therefore stored along with the step.
+ * A job that makes progress, by storing the outcome of a step, gets all of its tries again. The
+ * stored counts change only when the run ends, so a crash loses that reset. A "progress marker"
+ * with the number of the run is therefore stored along with the step.
  */
 #ifndef JOBQ_ORCHESTRATION_STEPS_PROGRESS_H
 #define JOBQ_ORCHESTRATION_STEPS_PROGRESS_H

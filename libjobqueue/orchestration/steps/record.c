@@ -1,21 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Encodes and decodes the stored form of steps and signals, and validates their names and values.
- *
- * A step is a named part of a handler. Its outcome is saved, so that a later run of the job replays
- * the outcome instead of repeating the work. A signal is a named value that is sent to a job.
- *
- * Each has a record in the job's attachments, the key-value pairs that are stored with it. Suppose
- * that a loop runs the step "charge" twice, and that the signal "approved" arrives meanwhile:
- *
- *     key: type  name      number   record
- *     STEP       charge    0        done, with its result
- *     STEP       charge    1        running, with the error of one failed try
- *     SIGNAL     approved  0        the value that was sent
- *
- * A step's number is called its "occurrence". If the step has an "undo", such as a refund for the
- * charge, that has a record too. record.h describes all key types and the fields of a record.
- */
+/* SPDX-License-Identifier: MIT */
 #include "orchestration/steps/record.h"
 
 #include <jobqueue/payload.h>
@@ -44,7 +27,6 @@ jobq_slice jobq__step_key_make(jobq__step_key *out, char key_type, const char *n
     return jobq__slice(out->bytes, out->n);
 }
 
-/* Returns the key's type, or 0 if the key does not have this form. */
 char jobq__step_key_parse(jobq_slice key, const char **name_out, int64_t *number_out)
 {
     const char *p = key.p;
@@ -61,8 +43,6 @@ char jobq__step_key_parse(jobq_slice key, const char **name_out, int64_t *number
 
 /* ---- signals --------------------------------------------------------------------------------- */
 
-/* Whether the handler has already received this signal. Its record is then replaced with a marker
- * rather than deleted, so that no later signal gets the same number. */
 bool jobq__signal_is_used(jobq_slice stored)
 {
     return stored.p && jobq__slice_equal(stored, jobq__slice_text(JOBQ__SIGNAL_USED));
@@ -93,9 +73,8 @@ static jobq_step_value decode_value(jobq__decoder *in)
     return (jobq_step_value){bytes.p, bytes.n, format};
 }
 
-/* A step can run a function, sleep, wait for a signal or start child jobs. All kinds share the
- * fields up to `failures`, and leave empty those that they do not use. The remaining fields are
- * written only where they apply. A "fence" is the number of a run of the job. */
+/* All kinds share the fields up to `failures`, and leave empty those that they do not use. The
+ * remaining fields are written only where they apply. */
 void jobq__step_record_encode(jobq__buf *out, const jobq__step_record *record)
 {
     const size_t start = out->n;
@@ -129,10 +108,9 @@ void jobq__step_record_encode(jobq__buf *out, const jobq__step_record *record)
         jobq__encode_int(out, record->done_in_fence);
         jobq__buf_addc(out, (char)record->is_for_caught_failure);
     }
-    jobq__record_seal(out, start); /* appends a format version and a checksum */
+    jobq__record_seal(out, start);
 }
 
-/* Reads the fields in the same order. Returns false if the record is unreadable. */
 bool jobq__step_record_decode(jobq_slice stored, jobq__step_record *out)
 {
     jobq__decoder in = jobq__record_open(stored);
@@ -178,7 +156,6 @@ bool jobq__step_record_decode(jobq_slice stored, jobq__step_record *out)
     return jobq__record_close(&in) == JOBQ__RECORD_READABLE;
 }
 
-/* Decodes an attachment. Returns false if it has another type of key, or is unreadable. */
 bool jobq__stored_step_read(jobq_kv item, char key_type, jobq__stored_step *out)
 {
     *out = (jobq__stored_step){.key = item.key};
@@ -191,7 +168,6 @@ static int compare_with_key(const void *key, const void *item)
     return jobq__slice_compare(*(const jobq_slice *)key, ((const jobq_kv *)item)->key);
 }
 
-/* Looks up a key in a job's sorted attachments. Returns its value, or a NULL slice. */
 jobq_slice jobq__step_attachment_find(const jobq_kv *items, size_t count, char key_type,
                                       const char *name, int64_t number)
 {
@@ -216,23 +192,13 @@ bool jobq__step_has_ended(const jobq__step_record *record, int64_t now_ms)
     return record->state == JOBQ_STEP_DONE || jobq__step_has_failed(record);
 }
 
-/* Returns whether to replay `copy`, the record that a step had before an operator's retry.
- *
- * Suppose that "reserve" and "charge" have succeeded. The operator repeats both, and this time
- * "reserve" fails. The charge must now be refunded, but the handler reaches that undo only by
- * replaying the old success of "reserve". So a success is preferred to a failure, and the copy to a
- * record without an outcome. */
 bool jobq__step_prefers_copy(const jobq__step_record *copy, const jobq__step_record *current)
 {
     return current->state != JOBQ_STEP_DONE &&
            (copy->state == JOBQ_STEP_DONE || !jobq__step_has_failed(current));
 }
 
-/* Derives the idempotency key that a step passes to external services, which is the same in every
- * run. Only an undo changes it, through `generation`. A payment provider would otherwise ignore a
- * new charge after a refund as a duplicate.
- *
- * The key is a name-based UUID of version 8 (RFC 9562, appendix B.2), because some services accept
+/* The key is a name-based UUID of version 8 (RFC 9562, appendix B.2), because some services accept
  * only UUIDs or short keys. Do not change the formula: unfinished jobs would get new keys. */
 void jobq__step_idempotency_key(const char *id, int64_t enqueued_at_ms, const char *name,
                                 int64_t occurrence, jobq_slice generation,
@@ -256,7 +222,6 @@ void jobq__step_idempotency_key(const char *id, int64_t enqueued_at_ms, const ch
                  hex + 16, hex + 20);
 }
 
-/* Converts a record to the struct of the public API. */
 jobq_step jobq__step_of_record(const jobq__step_record *record)
 {
     /* For a function that threw, the public `value` is the exception's code. */

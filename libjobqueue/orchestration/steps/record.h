@@ -1,21 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * How the steps and signals of a job are stored (see doc/internals/steps.md).
+ * How the steps and signals of a job are stored.
  *
- * A step is a named part of a handler whose outcome is saved. When the job runs again, the handler
- * starts from the top, and each finished step returns its saved outcome ("replays"). There are five
- * kinds of step:
- *
- *     function  runs application code, such as a charge. It can have an "undo", such as a refund,
- *               which runs if the job gives up or is cancelled.
- *     sleep     suspends the job for some time
- *     wait      suspends the job until it is sent a signal, which is a named value
- *     call      starts child jobs and waits for them
- *     commit    makes the earlier steps final, so that their undos never run
- *
- * Everything is stored in "attachments", key-value pairs that belong to the job. Most keys consist
- * of a type, a name and a number. A job that has charged a card and now waits for the signal
- * "approved" has these:
+ * The keys of most attachments consist of a type, a name and a number. A job that has charged a
+ * card and now waits for the signal "approved" has these:
  *
  *     STEP "charge" 0      a record: done, with the function's result
  *     UNDO "charge" 0      a record: the refund, which has not run
@@ -82,7 +70,7 @@ char jobq__step_key_parse(jobq_slice key, const char **name_out, int64_t *number
 /* ---- records --------------------------------------------------------------------------------- */
 
 /* The record of a step, an undo, or a signal that no wait has consumed. Times are on the store's
- * clock, or 0 if unset. A "fence" identifies a run of the job: it grows with each delivery. */
+ * clock, or 0 if unset. */
 typedef struct {
     jobq_step_kind kind;
     jobq_step_state state; /* RUNNING includes a function that waits for its next try */
@@ -147,16 +135,13 @@ jobq_slice jobq__step_attachment_find(const jobq_kv *items, size_t count, char k
 /* A sleeping job awaits this key, so that no write wakes it early. */
 #define JOBQ__NEVER_WRITTEN_KEY "-"
 
-/* A job that saves progress gets all of its tries again, but its stored count of failures is reset
- * only when the run ends. If the worker crashes first, the next one must correct the count. This
- * key therefore has the fence of the last run that saved progress. */
+/* Holds the fence of the last run that made progress (progress.h). */
 #define JOBQ__PROGRESS_KEY "p"
 
 /* ---- signals --------------------------------------------------------------------------------- */
 
 /* Replaces the record of a signal that a wait has taken, so that its number is not used again. */
 #define JOBQ__SIGNAL_USED "used"
-/* Whether a signal's stored value is that marker. */
 bool jobq__signal_is_used(jobq_slice stored);
 /* Counts the signals, used or not, among a job's attachments. */
 int64_t jobq__signal_count(const jobq_kv *items, size_t count);

@@ -1,16 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Cancels a job whose steps must be compensated first.
- *
- * A step of a handler can have an "undo", a function that compensates it, as in a saga. Suppose
- * that a job has run the step "charge", whose undo is a refund. That undo is "pending" until it has
- * succeeded, the job completes, or the handler declares its steps final. If the job is cancelled
- * meanwhile, it must not end before the refund is made.
- *
- * Only a worker can run undos. jobq__cancel_by_undoing therefore stores an "undo request" among the
- * job's attachments (key-value pairs that are stored with the job), and makes the job run again.
- * The job is stopped if it is running, woken if it is delayed, and retried if it is dead.
- */
+/* SPDX-License-Identifier: MIT */
 #include "orchestration/steps/request_undo.h"
 
 #include <jobqueue/inspect.h>
@@ -19,11 +7,6 @@
 #include "orchestration/steps/undos.h"
 #include "util/error.h"
 
-/* Prepares a store call on the job's attachments, whose reply is allocated in `memory`. With
- * `no_wait`, the call fails instead of waiting if the job is locked.
- *
- * Like the other store calls that change a job, it has two results. The return value says whether
- * the call worked, and the field `result` has the answer for the job, such as JOBQ_ENOTFOUND. */
 static jobq_attachments attachments_call(const jobq_record *job, bool no_wait, jobq_batch *memory)
 {
     return (jobq_attachments){
@@ -31,8 +14,7 @@ static jobq_attachments attachments_call(const jobq_record *job, bool no_wait, j
 }
 
 /* Retries the job, unless it has run since it was read. A worker may have undone it in that run,
- * and a retry would then start it from the beginning. The store detects this by the job's `fence`,
- * a number that increases with each delivery. */
+ * and a retry would then start it from the beginning. */
 static int retry_dead_job(jobq__store *store, const jobq_record *job, bool dry_run)
 {
     int result = 0;
@@ -56,10 +38,9 @@ static int retry_dead_job(jobq__store *store, const jobq_record *job, bool dry_r
 
 /* Makes a delayed job ready.
  *
- * A job that waits in a step, for example for an approval, names the attachment that will end its
- * wait (job->awaited). The store wakes the job at any write of that key, even a deletion. Deleting
- * the key, which does not exist yet, thus wakes the job without faking an approval. If the real
- * approval has just arrived, `only_new` prevents its deletion. */
+ * The store wakes a suspended job at any write of its awaited key, even a deletion. Deleting the
+ * key, which does not exist yet, thus wakes the job without faking a signal. If the real signal has
+ * just arrived, `only_new` prevents its deletion. */
 static int wake_delayed_job(jobq__store *store, const jobq_record *job, bool no_wait,
                             jobq_batch *memory)
 {
@@ -77,9 +58,8 @@ static int wake_delayed_job(jobq__store *store, const jobq_record *job, bool no_
     return jobq__store_attachments(store, &call);
 }
 
-/* Brings about a new run of the job, which will read the stored undo request. A running job is
- * stopped like any cancelled job, and a delayed one is woken. `hard` interrupts a running handler
- * instead of only setting a flag. Returns a negative error code on failure. */
+/* Brings about a new run of the job, which will read the stored undo request. Returns a negative
+ * error code on failure. */
 static int stop_or_wake_job(jobq__store *store, const jobq_record *job, bool hard, bool no_wait,
                             jobq_batch *memory)
 {
@@ -129,9 +109,6 @@ static int request_undo_as_cancelled(jobq__store *store, const jobq_record *job,
     return call.result == JOBQ_EEXISTS ? JOBQ__UNDO_IN_PROGRESS : JOBQ__UNDO_REQUESTED;
 }
 
-/* Cancels a job that has pending undos, by making a worker run them. Returns JOBQ__UNDO_REQUESTED,
- * JOBQ__UNDO_IN_PROGRESS if that was requested before, or an error code. Any other job is left
- * alone, with the result JOBQ__UNDO_NOT_NEEDED (0). */
 int jobq__cancel_by_undoing(jobq__store *store, const jobq_record *job, bool hard, bool no_wait)
 {
     jobq_batch batch = {0};
@@ -149,8 +126,6 @@ int jobq__cancel_by_undoing(jobq__store *store, const jobq_record *job, bool har
     return rc;
 }
 
-/* Repairs a race: a job got its first pending undo just as it was cancelled in the ordinary way,
- * and is now dead without having been undone. */
 int jobq__undo_if_cancelled(jobq__store *store, jobq_slice id)
 {
     jobq_batch found = {0};
@@ -163,8 +138,6 @@ int jobq__undo_if_cancelled(jobq__store *store, jobq_slice id)
     return rc > 0 || rc == JOBQ_ENOTFOUND ? 0 : rc;
 }
 
-/* Undoes a dead job because its parent, the job that pushed it and waited for it, is being
- * undone. */
 int jobq__undo_dead_child(jobq__store *store, const jobq_record *child)
 {
     /* The request has the reason with which the child will end after its undos have succeeded. The

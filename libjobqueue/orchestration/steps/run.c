@@ -1,20 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Keeps what one run of a job's handler knows about its steps. A step is a named part of the
- * handler whose outcome is stored. Every run starts from the top, and skips the finished steps.
- *
- * The outcomes are "attachments", key-value pairs that are stored with the job. A key consists of a
- * type, a name, and an "occurrence" that numbers the uses of that name. For example:
- *
- *     STEP    "charge"    0   the result of charging a card
- *     UNDO    "charge"    0   pending: the charge must be refunded if the job gives up
- *     STEP    "send"      0   the result of a loop's first iteration
- *     STEP    "send"      1   the result of its second
- *     SIGNAL  "approved"  0   a value that the application has sent to the job
- *
- * At its first step, a run reads all of these into steps->cache. In contrast, steps->begun starts
- * empty, and lists only the steps that this run has reached, whether it executes or skips them.
- */
+/* SPDX-License-Identifier: MIT */
 #include "orchestration/steps/run.h"
 
 #include <string.h>
@@ -57,11 +41,10 @@ int jobq__steps_load(jobq_job *job)
         return jobq__error_nomem();
     steps->cache.arena = &job->arena;
     steps->initial_counters = job->counters;
-    steps->job_timeout_ms = job->policy.timeout_ms; /* saved, as a step may change job->policy */
+    steps->job_timeout_ms = job->policy.timeout_ms;
     return read_attachments(job, steps);
 }
 
-/* Reads the attachments again, to get the signals that have arrived during this run. */
 int jobq__steps_read_signals(jobq_job *job)
 {
     return read_attachments(job, job->steps);
@@ -72,7 +55,6 @@ jobq_slice jobq__steps_get(const jobq_job *job, jobq_slice key)
     return jobq__step_cache_get(&job->steps->cache, key);
 }
 
-/* Returns another attachment that belongs to the step, such as its undo, or a NULL slice. */
 jobq_slice jobq__steps_get_related(const jobq_job *job, char key_type, const jobq__begun_step *step)
 {
     jobq__step_key key;
@@ -88,21 +70,18 @@ int jobq__steps_unreadable(const jobq_job *job, const char *what, const char *na
                                    what, name, job->id);
 }
 
-/* Estimates the store's clock: the time in its last reply, plus the time that has passed since.
- * Rounds down, so that the estimate is never ahead. */
+/* Rounds down, so that the estimate is never ahead. */
 int64_t jobq__steps_now(const jobq_job *job)
 {
     return job->steps->clock.now_ms +
            (jobq__clock_mono_us() - job->steps->clock.now_mono_us) / 1000;
 }
 
-/* Returns how far that estimate can be behind, which is the duration of the last store call. */
 int64_t jobq__steps_clock_lag(const jobq_job *job)
 {
     return job->steps->clock.last_call_ms;
 }
 
-/* Appends the name's next occurrence to steps->begun. Returns NULL if out of memory. */
 jobq__begun_step *jobq__steps_add(jobq_job *job, const char *name)
 {
     struct jobq__steps *steps = job->steps;
@@ -132,9 +111,6 @@ jobq__begun_step *jobq__steps_find(const jobq_job *job, size_t handle)
     return job && job->steps && handle < job->steps->begun_count ? job->steps->begun[handle] : NULL;
 }
 
-/* Adds a failed step to steps->failed, unless its failure is final (failed_in_fence is 0). It
- * becomes final when the handler catches it and goes on to another step. Until then, retrying the
- * dead job would execute the step again (failures.h). */
 void jobq__steps_track_failure(struct jobq__steps *steps, jobq__begun_step *step)
 {
     if (jobq__step_has_failed(&step->record) && step->record.failed_in_fence != 0) {
@@ -152,15 +128,11 @@ int jobq__steps_undos(jobq_job *job, jobq__undos *out)
     return items ? 0 : jobq__error_nomem();
 }
 
-/* Whether this run has begun the step to which the undo belongs. */
 static bool has_begun_step_of(const jobq_job *job, const jobq__stored_step *undo)
 {
     return undo->occurrence < jobq__step_cache_occurrences(&job->steps->cache, undo->name);
 }
 
-/* Sets *name_out to a step that has a pending undo but that this run has not begun, or to NULL. If
- * run 1 executed "charge" and run 2 takes a branch without it, the job must not succeed: it would
- * leave a charge of which the handler knows nothing. */
 int jobq__steps_find_unreached(jobq_job *job, const char **name_out)
 {
     jobq__undos undos = {0};

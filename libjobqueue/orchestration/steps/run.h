@@ -1,13 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * What one run of a job, that is one call of its handler, knows about the job's steps. A step is a
- * named part of the handler whose outcome is stored. Every run starts from the top, and a finished
- * step returns its stored outcome. A step may have an "undo" that reverses it, such as a refund.
- *
- * Steps, undos and the signals that an application sends to the job are stored as "attachments",
- * key-value pairs that belong to the job. A run reads them all into `cache` at its first step. The
- * list `begun` has only the steps that this run has reached. If run 1 has finished "charge" and
- * "pack", run 2 goes as follows:
+ * What one run of a job knows about its steps. It reads all attachments into `cache` at its first
+ * step. The list `begun` has only the steps that this run has reached. If run 1 has finished
+ * "charge" and "pack", run 2 goes as follows:
  *
  *     the handler reaches  cache         begun               the step's function
  *     "charge"             charge, pack  charge              is skipped
@@ -52,7 +47,7 @@ struct jobq__steps {
     jobq__begun_step **begun; /* this run's steps in order */
     size_t begun_count;
     jobq__begun_step *failed;  /* failed steps that run again if the dead job is retried */
-    jobq__begun_step *running; /* steps whose functions are running (policy.h) */
+    jobq__begun_step *running; /* steps whose functions are running */
     /* The step whose function has yet to return, or NULL. Unlike `running`, this excludes a step
      * whose end could not be stored. */
     const char *enclosing;
@@ -70,8 +65,6 @@ struct jobq__steps {
     jobq__step_key awaited;
 };
 
-/* Functions that return an int return 0 or an error code. */
-
 /* Reads the job's attachments, and sets job->steps, which the other functions need. */
 int jobq__steps_load(jobq_job *job);
 /* Adds the signals that have arrived during this run to the cache. */
@@ -81,8 +74,7 @@ jobq_slice jobq__steps_get(const jobq_job *job, jobq_slice key);
 /* Likewise, for the step's attachment of a type such as JOBQ__KEY_UNDO. */
 jobq_slice jobq__steps_get_related(const jobq_job *job, char key_type,
                                    const jobq__begun_step *step);
-/* Sets and returns the error for an undecodable record, such as that of the "step" (`what`) named
- * "charge" (`name`). */
+/* Sets and returns the error for an unreadable record. `what` is "step" or "signal". */
 int jobq__steps_unreadable(const jobq_job *job, const char *what, const char *name);
 
 /* Estimates the store's current time in milliseconds, from the time in its last reply. */
@@ -97,7 +89,7 @@ jobq__begun_step *jobq__steps_find(const jobq_job *job, size_t handle);
 /* Adds the step to steps->failed if it has failed and a retry of the job would repeat it. */
 void jobq__steps_track_failure(struct jobq__steps *steps, jobq__begun_step *step);
 
-/* Summarizes the job's undos from the cache, for example how many are pending (undos.h). */
+/* Summarizes the job's undos from the cache. */
 int jobq__steps_undos(jobq_job *job, jobq__undos *out);
 /* Finds a step with a pending undo that this run has not begun, for example because the handler
  * took another branch than before. Sets *name_out to the step's name, or to NULL. */

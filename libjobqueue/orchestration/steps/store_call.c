@@ -1,9 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Reads or writes the attachments of a running job, the key-value pairs in which its steps are
- * stored. The store accepts such a call only while the worker holds the job's lease. Each reply
- * includes the store's time, which is saved for timing sleeps and waits.
- */
+/* SPDX-License-Identifier: MIT */
 #include "orchestration/steps/store_call.h"
 
 #include <poll.h>

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads or writes the attachments of a running job, the key-value pairs in which its steps are
- * stored. The store accepts such a call only while the worker holds the job's lease.
+ * Reads or writes the attachments of a running job, under its lease.
  */
 #ifndef JOBQ_ORCHESTRATION_STEPS_STORE_CALL_H
 #define JOBQ_ORCHESTRATION_STEPS_STORE_CALL_H
@@ -15,8 +14,8 @@ typedef struct {
     int64_t last_call_ms; /* how long the call took; 0 in a memory store */
 } jobq__step_clock;
 
-/* Adds the job's identity to `call`, sends it, and updates `clock`. Temporary errors are retried.
- * The reply is allocated in job->scratch. Returns 0 or an error code. */
+/* Adds the job's identity to `call`, sends it under the job's lease, and updates `clock`. The reply
+ * is allocated in job->scratch. */
 int jobq__steps_call_store(jobq_job *job, jobq__step_clock *clock, jobq_attachments *call);
 
 #endif

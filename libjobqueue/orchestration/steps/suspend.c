@@ -1,10 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Lets a job wait without occupying a worker. A "suspended" job ends its run and returns to the
- * queue. It names one key of its attachments (key-value pairs that are stored with it), and the
- * store wakes it when that key is written. Often that is the key of a signal, a named value such as
- * "approved" that the application sends to the job.
- */
+/* SPDX-License-Identifier: MIT */
 #include "orchestration/steps/suspend.h"
 
 #include <stdarg.h>
@@ -13,8 +7,6 @@
 #include "util/error.h"
 #include "util/str.h"
 
-/* Sets *out to the key of the oldest unconsumed signal of this name, which may not exist yet.
- * The signals of one name are numbered, and used_signals is how many are known to be consumed. */
 int jobq__steps_next_signal(jobq_job *job, const char *name, jobq__step_key *out)
 {
     jobq__name_counters *counters = jobq__step_cache_counters(&job->steps->cache, name);
@@ -30,8 +22,6 @@ int jobq__steps_next_signal(jobq_job *job, const char *name, jobq__step_key *out
     }
 }
 
-/* Sets *out to a key that the next signal of any name will write. A job can await only one key, so
- * it awaits this "arrival" key to wait for any of several signals. */
 void jobq__steps_next_arrival(const jobq_job *job, jobq__step_key *out)
 {
     jobq__step_key_make(out, JOBQ__KEY_ARRIVAL, "*", job->steps->signal_count);
@@ -56,7 +46,6 @@ const char *jobq_job_step_detail(const jobq_job *job)
     return job ? job->step_detail.p : NULL;
 }
 
-/* The job runs again at `due_at_ms` at the latest (0 = no limit). */
 void jobq__steps_suspend(jobq_job *job, int64_t due_at_ms, jobq_step *step_out)
 {
     step_out->state = JOBQ_STEP_SUSPENDED;

@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Lets a job wait without occupying a worker. A "suspended" job ends its run and returns to the
- * queue. It names one key of its attachments (key-value pairs that are stored with it), and the
- * store wakes it when that key is written. Often that is the key of a signal, a named value such as
- * "approved" that the application sends to the job.
+ * Suspends a job, and finds the keys that it can await.
  */
 #ifndef JOBQ_ORCHESTRATION_STEPS_SUSPEND_H
 #define JOBQ_ORCHESTRATION_STEPS_SUSPEND_H
@@ -13,8 +10,7 @@
 /* Sets *out to the key of the oldest unconsumed signal of this name. If there is no such signal, it
  * is the key that the next one will get. */
 int jobq__steps_next_signal(jobq_job *job, const char *name, jobq__step_key *out);
-/* Sets *out to a key that the next signal of any name will write, besides its own. A job can await
- * only one key, so it awaits this one to wait for either "approved" or "rejected". */
+/* Sets *out to the JOBQ__KEY_ARRIVAL that the next signal of any name will write. */
 void jobq__steps_next_arrival(const jobq_job *job, jobq__step_key *out);
 /* Tells the log why the job is about to be suspended, unless another step has suspended it. `event`
  * is a JOBQ__STEP_EVENT_*. */

@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Keeps a job from ending while some of its steps still have to be undone, as in a saga.
- *
- * Suppose that a handler has run the step "charge", whose "undo" is a refund. The run ends, and the
- * worker decides that the job is dead or done. Before it stores this decision, the `disposition`,
- * it calls jobq__undos_review. If the refund is still pending, that overrides the decision:
+ * Suppose that a job is about to be dead or done while its undo, a refund, is pending:
  *
  *     how the run has ended                                    the job is
  *     the job was cancelled                                    retried, to make the refund
@@ -12,18 +8,15 @@
  *     it tried to make the refund, and failed for good         kept as dead (UNDO_FAILED)
  *     otherwise, as after too many crashes                     kept as dead; the user decides
  *
- * What makes the retry run the undos is an "undo request". This file stores one, and so does a
- * user's cancellation (request_undo.c), possibly in the middle of a run.
- *
- * Steps and the undo request are "attachments", key-value pairs that are stored with the job.
- * `call` is the store call that has read them, and is reused to write the request.
+ * A cancellation may also store an undo request in the middle of a run. Below, `call` is the store
+ * call that has read the attachments, and is reused to write the request.
  */
 #include "orchestration/steps/undo_review.h"
 
 #include "core/job/job_error.h"
 
 /* Whether a job that is about to end with pending undos must run them now. A job `is_skipped` if
- * its chain, batch or graph was cancelled. */
+ * its flow was cancelled. */
 static bool must_undo(const jobq__undos *undos, jobq__cause cause,
                       const jobq__disposition *disposition)
 {
@@ -36,8 +29,7 @@ static bool must_undo(const jobq__undos *undos, jobq__cause cause,
     return cause.began_step || disposition->reason == JOBQ__REASON_EXPIRED;
 }
 
-/* Stores the undo request with the reason and error that the job will end with after its undos.
- * With review->class_only, the error is reduced to its class name, without message or trace. */
+/* Stores the undo request with the reason and error that the job will end with after its undos. */
 static int store_request(jobq__store *store, jobq_attachments *call,
                          const jobq__undo_review *review, uint8_t reason)
 {
@@ -113,7 +105,6 @@ static int apply_late_cancellation(jobq__store *store, const jobq__undo_review *
     return rc == JOBQ_ENOTFOUND ? 0 : rc;
 }
 
-/* Changes the disposition of a job that is about to end although it has pending undos. */
 static int undo_or_keep_as_dead(jobq__store *store, jobq_attachments *call,
                                 const jobq__undos *undos, jobq__undo_review *review,
                                 jobq__disposition *disposition)
@@ -132,7 +123,6 @@ static int undo_or_keep_as_dead(jobq__store *store, jobq_attachments *call,
     return 0;
 }
 
-/* Reads the job's attachments, and changes the disposition if they include pending undos. */
 int jobq__undos_review(jobq__store *store, jobq__undo_review *review,
                        jobq__disposition *disposition)
 {

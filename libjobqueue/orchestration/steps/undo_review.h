@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Keeps a job from ending while some of its steps still have to be compensated.
- *
- * A step of a handler can have an "undo", a function that compensates it, as in a saga. Suppose
- * that a job has run the step "charge", whose undo is a refund. That undo is "pending" until it has
- * succeeded, the job completes, or the handler declares its steps final.
+ * Keeps a job from ending with forgotten undos.
  */
 #ifndef JOBQ_ORCHESTRATION_STEPS_UNDO_REVIEW_H
 #define JOBQ_ORCHESTRATION_STEPS_UNDO_REVIEW_H
@@ -12,23 +8,20 @@
 #include "core/job/retry.h"
 #include "orchestration/steps/undos.h"
 
-/* After a run, the worker decides whether the job is done, dead or retried: its "disposition". That
- * decision is first reviewed, so that no job ends with forgotten undos:
+/* Before a worker stores the disposition of a run, it has it reviewed:
  *
  *     if (jobq__undos_need_review(...))    needs no store call
- *         jobq__undos_review(...);         reads the job's steps, and may change the disposition
- *
- * Then the worker stores the disposition. */
+ *         jobq__undos_review(...);         reads the job's steps, and may change the disposition */
 
 /* The run to review. */
 typedef struct {
     jobq_slice queue, id, worker;
-    jobq_lease_token token; /* proves that the worker still holds the job */
-    int64_t fence;          /* a number that increases with each delivery of the job */
-    jobq__cause cause;      /* how the run has ended */
-    jobq_slice error;       /* the run's encoded error; may be empty */
-    bool class_only;        /* store only the class of that error */
-    bool no_wait;           /* fail with JOBQ_EBUSY if the job is locked */
+    jobq_lease_token token;
+    int64_t fence;
+    jobq__cause cause; /* how the run has ended */
+    jobq_slice error;  /* the run's encoded error; may be empty */
+    bool class_only;   /* store only the class of that error */
+    bool no_wait;      /* fail with JOBQ_EBUSY if the job is locked */
     /* Output, normally empty. If the handler has returned normally but left an undo pending, the
      * job fails without an exception, and this is its error message. */
     char message[JOBQ__UNDO_MESSAGE_SIZE];
@@ -39,7 +32,7 @@ typedef struct {
  * - If this run has begun a step, only a dead job can. Success makes the steps final.
  * - If it has not, an earlier run may have: that run charged the customer and failed, and this one
  *   returned before reaching "charge". So a done job is reviewed too, provided that it has
- *   attachments, the key-value pairs in which steps are stored.
+ *   attachments.
  *
  * `has_attachments` may date from before the run. */
 static inline bool jobq__undos_need_review(const jobq__disposition *disposition, jobq__cause cause,

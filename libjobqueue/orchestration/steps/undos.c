@@ -1,13 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Works out which steps of a job remain to be compensated, as in a saga.
- *
- * A step of a handler can have an "undo", a function that reverses it. If the job fails for good or
- * is cancelled, an "undo request" is stored. The job then runs again to undo its steps, latest
- * first, and ends as dead. The handler can call commit() to make all earlier steps final.
- *
- * Each step, undo and request is an "attachment", a key-value pair that is stored with the job.
- * Runs are numbered by their "fence". This job has failed in run 4, and is half undone:
+ * This job has failed in run 4, and is half undone:
  *
  *     position   step       its undo
  *     1          sign_up    not needed, because of the commit
@@ -51,8 +44,6 @@ static void encode_request(jobq__buf *out, const jobq__undo_request *request)
     jobq__record_seal(out, 0);
 }
 
-/* Stores the request, unless the job has one. `call` identifies the job. The caller may use it for
- * other store calls, so only its `result` is changed. */
 int jobq__undo_request_store(jobq__store *store, jobq_attachments *call,
                              const jobq__undo_request *request)
 {
@@ -73,7 +64,6 @@ int jobq__undo_request_store(jobq__store *store, jobq_attachments *call,
     return rc;
 }
 
-/* Returns whether the attachment is the record of a commit(). If so, it is decoded into `step`. */
 static bool decode_commit(jobq_kv item, jobq__stored_step *step)
 {
     return jobq__step_key_parse(item.key, &step->name, &step->occurrence) == JOBQ__KEY_STEP &&
@@ -119,9 +109,6 @@ static void add_undo_to_summary(jobq__undos *undos, jobq_kv item)
     const bool has_succeeded = undo.record.state == JOBQ_STEP_DONE;
 
     undos->has_unfinished_undo |= has_started && !has_succeeded;
-    /* `has_begun` and `done` are the progress of undoing the whole job. If the handler catches a
-     * step's failure, only that step is undone and the job continues, so such an undo is left
-     * out. */
     if (!undo.record.is_for_caught_failure) {
         undos->has_begun |= has_started;
         undos->done += has_succeeded;
@@ -136,7 +123,6 @@ static void add_undo_to_summary(jobq__undos *undos, jobq_kv item)
     undos->pending++;
 }
 
-/* Summarizes the undos among a job's attachments. */
 jobq__undos jobq__undos_of(const jobq_kv *items, size_t count)
 {
     jobq__undos undos = {
@@ -172,12 +158,6 @@ int jobq__undos_read(jobq__store *store, const jobq_record *job, jobq_batch *bat
     return rc;
 }
 
-/* Whether the job must run its remaining undos and end as dead, instead of starting afresh.
- *
- * Suppose that the last undo succeeded in run 5 (last_fence), and run 6 begins. If the worker
- * crashed in between, the job still has to end as dead. If the job did end and an operator retried
- * it, it starts afresh. `retry_fence` tells these apart: it is the last run before a manual retry,
- * here 5, or 0 if there was no retry. */
 bool jobq__undo_request_applies(const jobq__undos *undos, int64_t retry_fence)
 {
     return undos->is_requested && (undos->pending > 0 || undos->last_fence > retry_fence);
@@ -193,8 +173,6 @@ int jobq__job_is_being_undone(jobq__store *store, const jobq_record *job)
     return rc < 0 ? rc : undos.is_requested && undos.pending > 0;
 }
 
-/* Writes the error for a handler that returned before it reached a step with a pending undo. An
- * undo's function is an argument of its step, so it can run only if the handler gets there. */
 void jobq__undos_explain_return(const jobq__undos *undos, char *out, size_t size)
 {
     if (undos->is_requested)

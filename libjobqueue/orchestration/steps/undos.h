@@ -1,19 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Works out which steps of a job remain to be compensated, as in a saga (doc/internals/steps.md).
+ * Works out which steps of a job remain to be undone.
  *
- * For example, a handler runs the steps "reserve" and "charge". Each has an "undo", a function that
- * reverses it. Undos run in two cases:
+ * For example, a handler runs the steps "reserve" and "charge", each with an undo. Undos run in two
+ * cases:
  *
- * - The job fails for good or is cancelled. An undo request is stored, and the job runs again to
- *   undo "charge" and then "reserve". It then ends as dead.
+ * - The job gives up or is cancelled. An undo request is stored, and the job runs again to undo
+ *   "charge" and then "reserve". It then ends as dead.
  * - The handler catches the failure of "charge". Only that step is undone, and the job continues.
- *
- * An undo is "pending" from its step's start until the undo has succeeded, the job completes, or
- * the handler calls commit(), which makes all earlier steps final.
- *
- * The steps, the undos and the request are recorded in the job's attachments, which are key-value
- * pairs that are stored with it.
  */
 #ifndef JOBQ_ORCHESTRATION_STEPS_UNDOS_H
 #define JOBQ_ORCHESTRATION_STEPS_UNDOS_H
@@ -26,7 +20,7 @@
 typedef struct {
     uint8_t reason;   /* JOBQ__REASON_* that the job will have when it has been undone */
     jobq_slice error; /* likewise, its encoded error; may be absent */
-    /* When this was decided, and in which run. A fence is the serial number of a job's run. */
+    /* When this was decided, and in which run. */
     int64_t at_ms, fence;
 } jobq__undo_request;
 
@@ -63,7 +57,6 @@ jobq__undos jobq__undos_of(const jobq_kv *items, size_t count);
 int jobq__undos_read(jobq__store *store, const jobq_record *job, jobq_batch *batch,
                      jobq__undos *out);
 
-/* Whether one undo of the summarized job is pending. */
 bool jobq__undo_is_pending(const jobq__undos *undos, const jobq__step_record *undo);
 
 /* ---- undoing the whole job ------------------------------------------------------------------- */
@@ -87,9 +80,8 @@ enum { JOBQ__UNDO_MESSAGE_SIZE = 512 }; /* bytes for an error message about undo
  * step again. This writes the error message for a handler that has returned earlier. */
 void jobq__undos_explain_return(const jobq__undos *undos, char *out, size_t size);
 
-/* Stores the request, unless the job has one. `call` holds the parameters of the store call, which
- * identify the job. Returns 0 or a store error. The store's answer about this job is in
- * call->result. */
+/* Stores the request, unless the job has one. `call` identifies the job, and only its `result` is
+ * changed. Returns 0 or a store error. */
 int jobq__undo_request_store(jobq__store *store, jobq_attachments *call,
                              const jobq__undo_request *request);
 

@@ -1,20 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Stores the record of a step. A step is a named part of a handler, such as "charge". Its record
- * has its state and result, so that a later run of the job need not repeat it.
- *
- * Records are "attachments", key-value pairs that are stored with the job. A run loads them into
- * job->steps->cache and reads them from there, so every write must update that cache too.
- * jobq__steps_write encodes the record, checks the size limit, and makes one atomic store call.
- *
- * For example, a step that waits for the signal "approved" writes twice:
+ * A step that waits for the signal "approved" writes twice:
  *
  *     when                 write->record  and in the same call
  *     it begins to wait    SUSPENDED      write->awaited: wake the job when this key is written
  *     the signal has come  DONE           write->other: mark the signal's attachment as used
- *
- * Storing a record normally counts as "progress", which gives the job all of its tries and its full
- * timeout again.
  */
 #include "orchestration/steps/write.h"
 
@@ -26,7 +16,7 @@
 enum { OVER_LIMIT_BYTES = 65536 }; /* allowed for records without a result; see check_size */
 
 /* A failure is stored with the number of this run, job->fence. A later run can then tell whether an
- * operator has retried the job since, in which case the step runs again (failures.h). */
+ * operator has retried the job since, in which case the step runs again. */
 static void encode_record(const jobq_job *job, const jobq__step_write *write, jobq__buf *out)
 {
     jobq__step_record record = *write->record;
@@ -60,9 +50,8 @@ static int check_size(const jobq_job *job, const jobq__begun_step *step, size_t 
                                    step->name, job->id, total, JOBQ__STEPS_MAX_BYTES);
 }
 
-/* Updates the cache and `step` after its record was written. A running step may save its position
- * (a "checkpoint") millions of times, and this run never reads that back. Of a RUNNING record, only
- * the size is therefore kept. Returns false if out of memory. */
+/* Updates the cache and `step` after its record was written. Of a RUNNING record, only the size is
+ * kept. Returns false if out of memory. */
 static bool cache_record(jobq_job *job, jobq__begun_step *step, jobq_step_state state,
                          jobq_slice encoded)
 {
@@ -83,9 +72,7 @@ static bool cache_record(jobq_job *job, jobq__begun_step *step, jobq_step_state 
     return true;
 }
 
-/* Updates the cache after send_write, which puts the step's record first in call->writes. If the
- * awaited key exists already, the job need not wait, and the caller gets the key's value in
- * write->awaited_value. */
+/* Updates the cache after send_write, which puts the step's record first in call->writes. */
 static int cache_write(jobq_job *job, jobq__begun_step *step, jobq__step_write *write,
                        const jobq_attachments *call)
 {
@@ -148,8 +135,7 @@ static int send_write(jobq_job *job, jobq__begun_step *step, jobq__step_write *w
     return cache_write(job, step, write, &call);
 }
 
-/* A step can have an "undo", a function that reverses it, such as a refund. This is send_write with
- * an empty record for that undo, which tells later runs that it may have to be called. */
+/* Also stores an empty record for the step's undo, which tells later runs that it is pending. */
 static int send_write_with_undo(jobq_job *job, jobq__begun_step *step, jobq__step_write *write,
                                 jobq_slice encoded)
 {
@@ -190,8 +176,6 @@ int jobq__steps_write(jobq_job *job, jobq__begun_step *step, jobq__step_write *w
     return rc;
 }
 
-/* Writes any number of attachments, to discard steps when an undone job is retried. The caller must
- * reload the cache afterwards. */
 int jobq__steps_write_uncached(jobq_job *job, const jobq_kv *writes, size_t count)
 {
     jobq_attachments call = {.writes = writes};

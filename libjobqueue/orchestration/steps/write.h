@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Stores the record of a step. A step is a named part of a handler, such as "charge", whose outcome
- * is stored so that a later run of the job replays it. The record is an "attachment", a key-value
- * pair that is stored with the job.
- *
- * Both functions return 0 or an error code. They fail if the worker has lost the job's lease.
+ * Stores the record of a step.
  */
 #ifndef JOBQ_ORCHESTRATION_STEPS_WRITE_H
 #define JOBQ_ORCHESTRATION_STEPS_WRITE_H
@@ -27,7 +23,8 @@ typedef struct {
     jobq_slice awaited_value;
 } jobq__step_write;
 
-/* Checks the size limit of the job's steps, and writes. Retries after a temporary store error. */
+/* Checks the size limit of the job's steps, and writes. Fails if the lease is lost, and retries
+ * after a temporary store error. */
 int jobq__steps_write(jobq_job *job, jobq__begun_step *step, jobq__step_write *write);
 /* Writes any number of attachments in order. The cache is not updated, so call jobq__steps_load
  * afterwards. */
