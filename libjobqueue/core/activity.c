@@ -1,28 +1,16 @@
 /* SPDX-License-Identifier: MIT
  *
- * Buffers a worker's statistics for the dashboard. metrics.c calls jobq__activity_add after each
- * attempt at a job, and jobq__activity_flush periodically.
- *
- * The statistics become entries (jobq_activity) in the store's table of time series. There are up
- * to three for each queue, ten-minute period and job name (the entry's `label`). For the SendMail
- * jobs of the queue "mail" from 10:20 to 10:30:
+ * Counts attempts in up to three log entries for each queue, ten-minute period and job name. For
+ * the SendMail jobs of the queue "mail" from 10:20 to 10:30:
  *
  *     JOBQ__ACTIVITY_   sums                                  peak
  *     NAME              98 done, 2 failed, 100 runs in 30 s   the longest run, 4 s
  *     USAGE             100 runs measured, 12 s of CPU time   the most memory, 64 MB
  *     FAILURE                                                 the last failure, at 10:27
  *
- * All workers write to the same entries. The store adds their sums and keeps the greatest peak, so
- * each worker sends only what it has counted since its last flush. A flush does this:
- *
- * 1. It writes the entries, and keeps the history within its budget (history_budget.h).
- * 2. Now and then it "trims" a queue, which keeps the newest MAX_NAME_ENTRIES of NAME and of USAGE.
- *    The store counts entries by their `weight`, which is 1 for those written here.
- * 3. Once per period it "expires" other kinds, which deletes by age in all queues.
- * 4. It resets the counters, even if the write has failed.
- *
- * Each queue also has a buffer of completed jobs (history_writer.h) and a sampler of its length
- * (backlog_sampler.h), to which this file only forwards calls.
+ * All workers write to the same entries, so each sends only what it has counted since its last
+ * flush. Now and then a flush also "trims" a queue to its newest MAX_NAME_ENTRIES of NAME and of
+ * USAGE. Once per period it "expires" the other kinds, which deletes by age in all queues.
  */
 #include "core/activity.h"
 
@@ -66,7 +54,7 @@ typedef struct {
 
 struct jobq__queue_activity {
     jobq_slice name; /* of the queue; its bytes follow this struct in the same allocation */
-    jobq__history_buffer history; /* the unwritten completed jobs */
+    jobq__history_buffer history;
 
     /* The entries of the job names in this period, sorted by label. They stay after a flush,
      * with their weight and counters reset, so that JOBQ_NAMES_PER_QUEUE applies per period. */
@@ -181,7 +169,6 @@ static name_entries *find_or_add_name(jobq__queue_activity *queue, jobq_slice na
     return &names[i];
 }
 
-/* Counts a failure, and saves the job's id and the error's class as the name's latest failure. */
 static void count_failure(name_entries *entries, const jobq__ended_attempt *attempt)
 {
     const jobq_slice id = attempt->id, error = attempt->error_class;
@@ -206,7 +193,6 @@ static void count_usage(jobq_activity *entry, const jobq_usage *usage, int64_t p
         entry->peak = usage->peak_kb;
 }
 
-/* Adds an attempt to the counters of its job name. */
 static void count_attempt(jobq__queue_activity *queue, const jobq__ended_attempt *attempt,
                           bool is_done, bool is_failure)
 {
@@ -215,7 +201,7 @@ static void count_attempt(jobq__queue_activity *queue, const jobq__ended_attempt
 
     if (!entry)
         return;
-    if (!has_unwritten_counts(entry)) /* the first attempt since the last flush */
+    if (!has_unwritten_counts(entry))
         entry->at_ms = attempt->ended_at_ms / JOBQ__NAME_PERIOD_MS * JOBQ__NAME_PERIOD_MS;
     entry->weight = 1;
     entry->sums[JOBQ__SUM_DONE] += is_done;

@@ -1,11 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Collects a worker's statistics for the dashboard: the recently completed jobs, the metrics per
- * job name, and each queue's backlog (its waiting and reserved jobs). They are written to the
- * activity log, the store's table of time series (activity_log.h).
- *
- * metrics.c calls these functions, and admin/activity.c reads the log. The statistics are best
- * effort: what is still buffered is lost if the process dies.
+ * Buffers the part of a worker's statistics that is finer than a queue's metrics: the summaries of
+ * completed jobs, the metrics per job name and the backlog samples.
  */
 #ifndef JOBQ_CORE_ACTIVITY_H
 #define JOBQ_CORE_ACTIVITY_H
@@ -13,7 +9,6 @@
 #include "core/history.h"
 #include "core/history_budget.h"
 
-/* The buffered statistics of one queue. */
 typedef struct jobq__queue_activity jobq__queue_activity;
 
 /* The buffered statistics of all queues. Zero-initialise it. */
@@ -21,16 +16,12 @@ typedef struct {
     jobq__queue_activity **queues; /* sorted by name */
     size_t count;
     int64_t last_attempt_ms; /* when the latest attempt to run a job ended */
-    /* Job names are counted in periods of ten minutes (JOBQ__NAME_PERIOD_MS), and the first flush
-     * in a period also deletes expired entries. This is the number of the last flush's period, or 0
-     * before the first flush. */
+    /* The number of the last flush's period (JOBQ__NAME_PERIOD_MS), or 0 before the first flush. */
     int64_t flushed_period;
-    /* Counts the calls of jobq__activity_sample_backlog that have queried the store. metrics.c uses
-     * it to limit how much sampling it does at a time. */
+    /* The calls of jobq__activity_sample_backlog that have queried the store. */
     int64_t sample_steps;
 
     jobq__history_budget history_budget;
-    /* Temporary memory for building the entry of a recently completed job. */
     jobq__summary_scratch scratch;
 } jobq__activity;
 
@@ -39,9 +30,8 @@ void jobq__activity_free(jobq__activity *activity);
 
 /* ---- completed jobs and metrics per name ----------------------------------------------------- */
 
-/* Buffers the statistics of one attempt to run a job. Both flags are false if it has neither
- * succeeded nor failed, as when the handler releases the job back to its queue. Nothing is recorded
- * if memory runs out. */
+/* Both flags are false if the attempt has neither succeeded nor failed, as after a release. Nothing
+ * is recorded if memory runs out. */
 void jobq__activity_add(jobq__activity *activity, const jobq__ended_attempt *attempt, bool is_done,
                         bool is_failure);
 /* Writes the buffered entries and discards them, even if that fails. Returns 0 or an error code. */

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Writes and expires the entries of the activity log, the store's table of statistics over time
- * (activity_log.h). To write entries, it sorts them, merges those with the same key (kind, queue,
- * time and label), and sends the result in batches of limited size.
+ * Writes the entries of the activity log in batches of limited size, and expires them.
  */
 #include "core/activity_log.h"
 
@@ -32,8 +30,8 @@ void jobq__activity_sort(jobq_activity *entries, size_t count)
         qsort(entries, count, sizeof(*entries), compare_entries);
 }
 
-/* Merges the entries of a sorted array that have the same key, as the store would: it adds their
- * counters and keeps the greatest peak. Returns the new count. */
+/* Merges the entries of a sorted array that have the same key, as the store would. Returns the new
+ * count. */
 static size_t merge_entries(jobq_activity *entries, size_t count)
 {
     size_t kept = count > 0 ? 1 : 0;
@@ -88,7 +86,6 @@ jobq_activity *jobq__activity_to_array(const jobq_activity_range *range, size_t 
     return array;
 }
 
-/* Returns the start of the oldest day whose completed jobs have not expired. */
 int64_t jobq__history_start_ms(int64_t now_ms)
 {
     const int64_t end_of_today_ms = (now_ms / DAY_MS + 1) * DAY_MS;
@@ -96,9 +93,7 @@ int64_t jobq__history_start_ms(int64_t now_ms)
     return end_of_today_ms - JOBQ__SUMMARY_RETENTION_MS;
 }
 
-/* Deletes a limited number of entries of this kind, in any queue, that are too old to be kept.
- * Completed jobs (RECENT) and their daily totals (TOTALS) expire together, a whole day at a time.
- * The latest failure of each job name (FAILURE) is kept for only two ten-minute periods. */
+/* Completed jobs and their daily totals expire together, a whole day at a time. */
 int jobq__activity_expire(jobq__store *store, uint8_t kind, int64_t now_ms)
 {
     jobq_activity_range kept = {.kind = kind, .from_ms = now_ms - JOBQ__ACTIVITY_RETENTION_MS};

@@ -1,15 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
  * The activity log is the store's table of statistics over time, which workers write and the
- * dashboard reads. This file defines its kinds of entries.
+ * dashboard reads.
  *
  * An entry (jobq_activity in driver/interface/) is identified by its kind, queue, time and label.
  * Its values are a few counters (`sums`), a maximum (`peak`) and some bytes (`data`). When several
  * workers write the same entry, the store adds the sums and keeps the greatest peak. The kind
- * determines what the values mean. For example, the SendMail jobs from 10:20 to 10:30:
- *
- *     kind JOBQ__ACTIVITY_NAME, queue "mail", time 10:20, label "SendMail"
- *     sums: 98 done, 2 failed, 100 runs, 30 s of run time; peak: the longest run took 4 s
+ * determines what the values mean.
  *
  * An entry's `weight` is its approximate size: 1, or more if it has much data. Reading with a
  * weight of 100 thus returns the newest 100 small entries, or fewer large ones.
@@ -27,8 +24,7 @@
  * each queue's metrics per minute (metrics.h). driver/interface/ defines it, so its number is
  * skipped here. */
 enum {
-    /* Recently completed jobs, which can thus be listed after their deletion (history.h).
-     * data: a summary of each job, with its id, name, times and arguments. */
+    /* A chunk of the history (history.h). data: the summaries of its jobs. */
     JOBQ__ACTIVITY_RECENT,
 
     /* The attempts of one job name during JOBQ__NAME_PERIOD_MS.
@@ -66,38 +62,31 @@ enum { JOBQ__SUM_JOBS, JOBQ__SUM_BYTES, JOBQ__SUM_REMOVED_JOBS, JOBQ__SUM_REMOVE
 /* Not every minute has a JOBQ__ACTIVITY_BACKLOG entry. Readers fill a gap of up to this many
  * minutes with the previous value. */
 enum { JOBQ__BACKLOG_GAP_MINUTES = 5 };
-/* The length of the period that a JOBQ__ACTIVITY_NAME entry covers. */
 enum { JOBQ__NAME_PERIOD_MS = 10 * 60000 };
 
 /* ---- the input of the statistics ------------------------------------------------------------- */
 
-/* Describes one finished attempt at a job, on its way into or out of the log:
- *
- * - Writing: a worker fills it in and passes it to jobq__metrics_count_outcome (metrics.h).
- * - Reading: the list of completed jobs decodes it from a summary in a JOBQ__ACTIVITY_RECENT entry.
- *   It then has only what the summary keeps, such as `arguments` in place of `body`.
- *
- * A slice is absent if its pointer is NULL. */
+/* One finished attempt. A worker passes it to jobq__metrics_count_outcome. If it is decoded from a
+ * summary, it has only what that keeps, such as `arguments` in place of `body`. */
 typedef struct {
-    /* The job. `header` (its encoded options) and `group` may be absent. */
+    /* The job. `header` and `group` may be absent. */
     jobq_slice queue, id, name, header, group;
     int64_t version, priority;
     int64_t tracked, dedup_ms; /* the options `track` and `idempotent_for` */
     int64_t history_mb;        /* the option `history_size` */
 
-    /* Its payload. `body` is the encoded form, if the worker still has it. A summary keeps only
-     * `arguments`, the named values to display, such as invoice=7 (jobq__arguments_encode). */
+    /* `body` is absent if the worker no longer has it. */
     jobq_slice body, arguments;
     int64_t payload_size;
 
     /* The attempt. */
-    jobq_slice worker, error_class;      /* `error_class` may be absent */
-    jobq_counters counters;              /* the job's deliveries, failures and so on */
+    jobq_slice worker, error_class; /* `error_class` may be absent */
+    jobq_counters counters;
     int64_t enqueued_at_ms, ended_at_ms; /* on the store's clock */
     int64_t wait_ms;                     /* how long the job had been ready at the start */
     int64_t run_us;                      /* -1 if the handler never started */
     bool has_error;                      /* an error was recorded, whatever the outcome */
-    jobq_usage usage;                    /* CPU time and memory */
+    jobq_usage usage;
 } jobq__ended_attempt;
 
 /* ---- operations on entries ------------------------------------------------------------------- */

@@ -1,8 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * An attribution records who set a pause or limit, when, and with what note, so that other
- * operators can see why jobs are held back. This file validates, encodes and decodes it.
- */
+/* SPDX-License-Identifier: MIT */
 #include "core/attribution.h"
 
 #include <pwd.h>

@@ -1,15 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Counts a queue's backlog (its waiting and reserved jobs) for backlog_sampler.c.
- *
  * One count of a large SQL table would keep the worker from dispatching jobs, so each call counts
- * at most one full page. The backlog has four parts (JOBQ_BACKLOG_*), which are counted in turn:
- * ready, delayed, blocked and other jobs. A driver without count_backlog reports its totals in one
- * call.
- *
- * Pages use keyset pagination. The fields `lane`, `rank`, `time` and `seq` together are the
- * position after which a page starts. Only the driver interprets them; this file passes them back
- * unchanged. The values -1 and an empty `lane` select the first page.
+ * at most one full page. The position -1 with an empty `lane` selects the first page.
  */
 #include "core/backlog.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Counts a queue's waiting and reserved jobs in steps, so that jobs can be dispatched in between.
- * A job that changes its state meanwhile may be counted twice or not at all.
+ * Counts a queue's backlog in steps, so that jobs can be dispatched in between. A job that changes
+ * its state meanwhile may be counted twice or not at all.
  */
 #ifndef JOBQ_CORE_BACKLOG_H
 #define JOBQ_CORE_BACKLOG_H

@@ -1,14 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Records a queue's backlog (its waiting and reserved jobs) about once a minute, for the dashboard.
- *
- * Counting a large queue at once would keep the worker from handing out jobs. A sample is therefore
- * spread over several calls of jobq__backlog_sampler_step, each of which normally counts one page
- * of jobs. The total becomes the `peak` of that minute's entry in the activity log, the store's
- * table of time series (activity_log.h).
- *
- * `mono_ms` is the current time on the monotonic clock, which schedules the steps. Entries use the
- * store's clock, on which all workers agree.
+ * The monotonic clock schedules the steps. Entries use the store's clock, on which all workers
+ * agree.
  */
 #include "core/backlog_sampler.h"
 
@@ -18,16 +11,14 @@
 
 enum {
     MINUTE_MS = 60000,
-    /* A backlog is counted one page of jobs at a time. After a page, the worker does other work for
-     * this many times as long as the page took. */
+    /* After a page, the worker does other work for this many times as long as the page took. */
     SAMPLE_PAUSE_FACTOR = 4,
     /* Counting a large backlog is slow, so samples are spaced to take at most 1/200 of the time. */
     SAMPLE_BUDGET_DIVISOR = 200
 };
 
-/* Starts a new sample by reading the newest one in the log. If another worker has already stored
- * this minute's backlog, its total is reused. Otherwise this sets is_counting, and continue_sample
- * counts the jobs page by page. After a store error, the sample is skipped. */
+/* If another worker has already stored this minute's backlog, its total is reused. Otherwise this
+ * sets is_counting. After a store error, the sample is skipped. */
 static void begin_sample(jobq__backlog_sample *sample, jobq__store *store, jobq_slice queue,
                          int64_t mono_ms)
 {
@@ -41,7 +32,6 @@ static void begin_sample(jobq__backlog_sample *sample, jobq__store *store, jobq_
     if (jobq__store_now(store, &sample->store_ms) < 0)
         return;
     minute_ms = sample->store_ms / MINUTE_MS * MINUTE_MS;
-    /* Look at the last JOBQ__BACKLOG_GAP_MINUTES minutes, including the current one. */
     range.from_ms = minute_ms - (int64_t)(JOBQ__BACKLOG_GAP_MINUTES - 1) * MINUTE_MS;
     if (jobq__store_read_activity(store, &range) == 0) {
         const jobq_activity *newest = range.entries;
@@ -92,7 +82,7 @@ static void continue_sample(jobq__backlog_sampler *sampler, jobq__store *store, 
     do
         rc = jobq__backlog_count_step(&sampler->sample.count, store, queue);
     while (rc > 0 && jobq__clock_mono_ms() < end_ms);
-    sampler->sample.is_counting = rc > 0; /* more pages remain */
+    sampler->sample.is_counting = rc > 0;
     if (rc == 0)
         write_sample_and_expire(&sampler->sample, store, queue, mono_ms);
 }
@@ -116,7 +106,7 @@ void jobq__backlog_sampler_step(jobq__backlog_sampler *sampler, jobq__store *sto
     struct jobq_error saved;
     int64_t step_us;
 
-    jobq__error_save(&saved); /* a failed sample must not replace the caller's last error */
+    jobq__error_save(&saved);
     if (!sampler->sample.is_counting)
         begin_sample(&sampler->sample, store, queue, mono_ms);
     if (sampler->sample.is_counting)

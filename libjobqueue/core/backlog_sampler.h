@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Records a queue's backlog (its waiting and reserved jobs) about once a minute, for the dashboard.
+ * Records a queue's backlog about once a minute, for the dashboard.
  */
 #ifndef JOBQ_CORE_BACKLOG_SAMPLER_H
 #define JOBQ_CORE_BACKLOG_SAMPLER_H

@@ -1,12 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Renews the leases of reserved jobs from a background thread, so that they do not expire while
- * application code blocks the calling thread.
- *
- * A queue handle has a list with one heartbeat per lease. The first heartbeat starts the thread,
- * which has its own connection and sleeps until the next renewal is due. Removing the last
- * heartbeat stops it.
- */
+/* SPDX-License-Identifier: MIT */
 #include "core/heartbeat_thread.h"
 
 #include <pthread.h>

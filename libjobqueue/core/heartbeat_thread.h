@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Renews leases from a thread while application code blocks the caller: those of manual
- * reservations (jobq_job_keep_alive), and that of a worker without child processes whose job has no
- * timeout.
+ * reservations (jobq_job_keep_alive), and that of an inline worker whose job has no timeout.
  *
  * One thread serves all leases of a queue handle, and exists only while there are any. It blocks
  * all signals and runs no application code. It connects at the first renewal, so a job that is

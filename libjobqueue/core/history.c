@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads the history of completed jobs page by page, and deletes jobs from it.
- *
- * The history has a short summary of each job (summary.h). The summaries that one process has
- * collected within a second form a chunk, which is one entry (jobq_activity) of the store's
- * activity log. To delete a summary, its chunk is rewritten without it.
+ * Reads the history page by page. To delete a summary, its chunk is rewritten without it.
  */
 #include "core/history.h"
 
@@ -20,7 +16,6 @@ enum {
     PAGE_BYTES = 256 << 10,      /* a normal page, of about a thousand jobs */
 };
 
-/* A chunk's label is a random big-endian number, which tells apart chunks of the same time. */
 int64_t jobq__chunk_key(const jobq_activity *chunk)
 {
     int64_t key = 0;
@@ -49,8 +44,7 @@ static void defer_oldest_millisecond(jobq__history_reader *reader)
         reader->count--;
 }
 
-/* Reads the next chunks, until their weights add up to `weight`. A chunk's weight is its size in
- * units of JOBQ__BYTES_PER_WEIGHT. */
+/* Reads the next chunks, until their weights add up to `weight`. */
 static int read_page(jobq__history_reader *reader, int64_t weight)
 {
     jobq_activity_range range = {.kind = JOBQ__ACTIVITY_RECENT,
@@ -78,7 +72,6 @@ static int read_page(jobq__history_reader *reader, int64_t weight)
     return 0;
 }
 
-/* Puts the next page of chunks, newest first, into reader->chunks. */
 int jobq__history_read(jobq__history_reader *reader)
 {
     int64_t weight = (reader->is_short ? SHORT_PAGE_BYTES : PAGE_BYTES) / JOBQ__BYTES_PER_WEIGHT;
@@ -117,9 +110,9 @@ static int delete_from_chunk(jobq__arena *arena, const jobq_activity *chunk,
 
     while (rc >= 0) {
         const jobq_slice start = unread;
-        int selected; /* 1, 0 or an error code */
+        int selected;
 
-        if (!jobq__summary_read(&unread, &job)) /* advances `unread` past one summary */
+        if (!jobq__summary_read(&unread, &job))
             break;
         job.queue = chunk->queue;
         selected = selects(context, &job);

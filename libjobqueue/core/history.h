@@ -1,14 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * The history lets operators list completed jobs after the jobs themselves have been deleted. It
- * has a summary of each job: its id, name, times and arguments, but not its payload. The option
- * `history_size` limits its size (history_budget.h).
+ * The history has a summary of each completed job (summary.h), so that it can be listed after the
+ * job has been deleted. The option `history_size` limits its size (history_budget.h).
  *
- * Summaries are stored in chunks. A chunk has the jobs that one process has completed within a
- * second, oldest first, and its time is when the last one finished. It is one entry (jobq_activity)
- * of the activity log, the store's table of time series (activity_log.h).
+ * Summaries are stored in chunks. A chunk is an entry of the activity log with the jobs that one
+ * process has completed within a second, oldest first. Its time is when the last one finished.
  *
- * history_writer.h adds to the history. Functions that return an int return 0 or an error code.
+ * Functions that return an int return 0 or an error code.
  */
 #ifndef JOBQ_CORE_HISTORY_H
 #define JOBQ_CORE_HISTORY_H

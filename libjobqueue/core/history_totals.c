@@ -1,12 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Keeps track of how large the history of completed jobs is, and how far back it reaches.
+ * Keeps the history's totals in one log entry per queue and day.
  *
- * The history is stored in "chunks", each with the jobs that one process has completed within a
- * second (history.h). Adding them all up would be slow, so each queue has one totals entry per day.
- *
- * Workers update that entry without reading it. They write a change (a jobq_activity), and the
- * store merges it: it adds the `sums`, keeps the greater `peak` and replaces the `data`.
+ * Workers update that entry without reading it. They write a change, and the store merges it:
  *
  *     change                                sums                        the history then begins at
  *     a chunk is stored at 01:00            3 jobs, 600 bytes added     01:00
@@ -41,7 +37,6 @@ static const jobq_slice whole_store = {",all", 4};
 
 /* ---- writing --------------------------------------------------------------------------------- */
 
-/* Returns an empty totals entry for the day of `at_ms`. */
 static jobq_activity totals_entry(jobq_slice queue, int64_t at_ms)
 {
     return (jobq_activity){.kind = JOBQ__ACTIVITY_TOTALS,

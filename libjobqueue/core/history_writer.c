@@ -1,9 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Buffers the summaries of a queue's completed jobs. To save writes, they are stored in chunks of
- * up to one second or about 15 kB. The store tells a queue's chunks apart by their time and
- * `label`, which holds a random key.
- */
+/* SPDX-License-Identifier: MIT */
 #include "core/history_writer.h"
 
 #include "core/history.h"
@@ -123,8 +118,8 @@ int64_t jobq__history_collect(jobq__history_buffer *buffer, jobq_slice queue, jo
             collect_chunk(chunk, queue, out);
         bytes += chunk_size(chunk);
     }
-    /* Jobs that did not fit into the buffer are reported as evicted, so that readers know where the
-     * history begins. They were never added to the totals, so nothing is subtracted. */
+    /* Jobs that did not fit into the buffer are reported as evicted. They were never added to the
+     * totals, so nothing is subtracted. */
     if (buffer->dropped_at_ms) {
         const jobq_activity dropped = {.queue = queue, .at_ms = buffer->dropped_at_ms};
 

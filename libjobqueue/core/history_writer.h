@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * A worker's buffer for the history of completed jobs (history.h). It holds a summary of each job,
- * in chunks of up to a second, until activity.c writes them to the store's activity log.
+ * A worker's buffer for the history.
  */
 #ifndef JOBQ_CORE_HISTORY_WRITER_H
 #define JOBQ_CORE_HISTORY_WRITER_H

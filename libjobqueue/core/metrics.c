@@ -1,11 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Buffers metrics in cells, one per queue and minute, until they are written to the store. Counting
- * a job normally takes one comparison and a few additions. Memory is allocated only for a new queue
- * or minute.
- *
- * metrics_format.c writes the cells. The buffer also holds the statistics per job name and the
- * backlog samples (activity.c), which are flushed at the same time.
+ * Buffers metrics in cells, one per queue and minute. Counting a job normally takes one comparison
+ * and a few additions. Memory is allocated only for a new queue or minute.
  */
 #include "core/metrics.h"
 
@@ -105,8 +101,7 @@ void jobq__metrics_count_push(jobq__metrics_buffer *buffer, jobq_slice queue,
 {
     jobq_metrics *cell;
 
-    /* A push is counted at the job's first delivery, but under the minute of the push. After a long
-     * delay, the store no longer keeps that minute. */
+    /* After a long delay, the store no longer keeps the minute of the push. */
     if (now_ms - enqueued_at_ms >= JOBQ__ACTIVITY_RETENTION_MS)
         return;
     cell = find_or_add_cell(buffer, &buffer->last_push_cell, queue, enqueued_at_ms);
@@ -146,8 +141,7 @@ static size_t histogram_bucket(int64_t duration_us)
     return i;
 }
 
-/* Returns the IS_* flags of an attempt. `disposition` says what happens to the job next, such as a
- * retry after a delay. */
+/* Returns the IS_* flags of an attempt. */
 static unsigned classify_attempt(const jobq__ended_attempt *attempt, jobq_outcome outcome,
                                  const jobq__disposition *disposition)
 {
@@ -231,11 +225,6 @@ int64_t jobq__metrics_wait_ms(const jobq_record *record, int64_t now_ms)
 
 /* ---- sampling backlogs ----------------------------------------------------------------------- */
 
-/* Records the backlog (waiting and reserved jobs) of each queue whose sample is due, and returns
- * when to call again.
- *
- * The caller cannot start jobs meanwhile. This therefore stops after SAMPLING_MAX_MS or, with
- * `one_queue`, after the first queue that was queried. It then asks to be called again at once. */
 int64_t jobq__metrics_sample_backlogs(jobq__metrics_buffer *buffer, jobq__store *store,
                                       const jobq_slice *queues, size_t count, bool one_queue)
 {

@@ -3,9 +3,6 @@
  * Collects a worker's metrics in memory, so that it writes them to the store about once a second
  * instead of once per job. Metrics are best effort: the buffer is lost if the process dies.
  *
- * The worker calls the jobq__metrics_count_* functions as it processes jobs, and
- * jobq__metrics_buffer_flush whenever jobq__metrics_flush_is_due says so.
- *
  * Parameters named `now_ms` are on the store's clock, and `mono_ms` is the local monotonic clock.
  */
 #ifndef JOBQ_CORE_METRICS_H
@@ -22,7 +19,7 @@
 
 /* All that has been counted but not written yet. Zero-initialise it. */
 typedef struct {
-    jobq__metrics_cell *cells; /* each has the counts of one queue in one minute */
+    jobq__metrics_cell *cells;
     size_t count, capacity;
     size_t last_push_cell, last_outcome_cell; /* indexes that a lookup tries first */
     int64_t flush_at_ms;                      /* monotonic; 0 if no flush is scheduled */
@@ -33,16 +30,15 @@ typedef struct {
 
 /* ---- counting -------------------------------------------------------------------------------- */
 
-/* Nothing is counted if the buffer is full or memory runs out, nor for the internal queues that
- * hold `failed` callbacks. */
+/* Nothing is counted if the buffer is full or memory runs out, nor for the queues of failure
+ * hooks. */
 
 /* Counts a push under the minute of `enqueued_at_ms`. The process that pushes does not call this:
  * the worker does, when it receives the job for the first time. */
 void jobq__metrics_count_push(jobq__metrics_buffer *buffer, jobq_slice queue,
                               int64_t enqueued_at_ms, int64_t now_ms);
 
-/* Counts a finished attempt, after its outcome has been stored. `disposition` says what happens to
- * the job next, such as a retry. */
+/* Counts a finished attempt, after its outcome has been stored. */
 void jobq__metrics_count_outcome(jobq__metrics_buffer *buffer, const jobq__ended_attempt *attempt,
                                  jobq_outcome outcome, const jobq__disposition *disposition);
 
@@ -51,8 +47,8 @@ int64_t jobq__metrics_wait_ms(const jobq_record *record, int64_t now_ms);
 
 /* ---- writing to the store -------------------------------------------------------------------- */
 
-/* Records the queues' backlogs (waiting and reserved jobs) for the dashboard, skipping those that
- * were measured recently. Returns the monotonic time at which to call again.
+/* Records the queues' backlogs, skipping those that were measured recently. Returns the monotonic
+ * time at which to call again.
  *
  * The caller cannot start jobs while this waits for the store. The remaining queues are
  * therefore left to the next call after 50 ms or, with `one_queue`, after one has been queried. */

@@ -1,17 +1,10 @@
-/* SPDX-License-Identifier: MIT
- *
- * Writes metrics to the activity log, the store's table of time series (activity_log.h). A cell has
- * the counters of one queue in one minute. They are numbered and spread over several entries, which
- * the store adds to those of other workers.
- */
+/* SPDX-License-Identifier: MIT */
 #include "core/metrics_format.h"
 
 #include "core/activity_log.h"
 #include "util/error.h"
 
-/* Maps a counter's stored number to its field, or to NULL beyond the last one. The order is: total
- * run time, total wait time, `counts`, and the two histograms. The counters that almost every job
- * changes come first, so that collect_entries puts them into one entry. */
+/* The counters that almost every job changes come first, so that they share one entry. */
 int64_t *jobq__metrics_counter(jobq_metrics *metrics, size_t number)
 {
     enum { COUNTS = 2, RUNS = COUNTS + JOBQ_METRICS, WAITS = RUNS + JOBQ_RUN_BUCKETS };
@@ -38,7 +31,7 @@ static void collect_entries(jobq__metrics_cell *cell, jobq__buf *out)
                                .queue = cell->queue,
                                .label = {&labels[label], 1},
                                .at_ms = cell->metrics.at_ms,
-                               .weight = 1, /* towards the log's size limit */
+                               .weight = 1,
                                .data = {"", 0}};
         bool is_empty = true;
 

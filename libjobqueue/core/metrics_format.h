@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The stored form of a queue's metrics. Workers write it (metrics.c), and the statistics API reads
- * it back.
+ * The stored form of a queue's metrics.
  */
 #ifndef JOBQ_CORE_METRICS_FORMAT_H
 #define JOBQ_CORE_METRICS_FORMAT_H
@@ -16,9 +15,7 @@ typedef struct {
     jobq_metrics metrics;
 } jobq__metrics_cell;
 
-/* To be stored and read back, a jobq_metrics is treated as a flat list of this many counters: the
- * total run time and wait time, the counts of events such as "done" and "failed", and the buckets
- * of the histograms of run times and wait times. */
+/* In the store, a jobq_metrics is a flat list of this many counters. */
 enum { JOBQ__METRIC_COUNTERS = 2 + JOBQ_METRICS + 2 * JOBQ_RUN_BUCKETS };
 /* Returns the field at position `number` of that list, or NULL beyond its end. */
 int64_t *jobq__metrics_counter(jobq_metrics *metrics, size_t number);

@@ -1,18 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Stores pauses, and answers whether a queue or a worker is paused.
- *
- * The store returns all pauses as one list. Requests to pause or stop workers are in the same list,
- * under names that no queue can have:
+ * Evaluates and caches the store's list of pauses, which looks like this:
  *
  *     pause->queue                      until_ms  meaning
  *     "mail"                            10:30     that queue is paused until 10:30
  *     NULL                              0         all queues are paused until resumed ("global")
  *     ",pause,web-1"                    11:00     the workers on that host are paused until 11:00
  *     ",stop,web-1:4711:a1b2c3000f2e"   ...       the worker with that id must stop
- *
- * The host or worker id is the request's "target". If several pauses apply, the latest end wins. If
- * none does, the end is JOBQ__NOT_PAUSED (-1). Times are on the store's clock.
  */
 #include "core/pauses.h"
 
@@ -47,7 +41,6 @@ int64_t jobq__pause_until(const jobq_pause *pauses, jobq_slice queue, bool ignor
     return until_ms;
 }
 
-/* Returns "web-1" for the name ",stop,web-1" and the prefix ",stop,". NULL means no match. */
 const char *jobq__pause_target(const jobq_pause *pause, const char *prefix)
 {
     const char *name = pause->queue.p;
@@ -60,8 +53,6 @@ bool jobq__pause_is_for_workers(const jobq_pause *pause)
     return jobq__pause_target(pause, ",") != NULL;
 }
 
-/* Whether a request for `target` applies to the worker. The worker ids of one process or supervised
- * pool have a part in common, the "instance" (job/id.h). A request for one covers them all. */
 bool jobq__target_covers(const char *target, const char *worker_id)
 {
     return jobq__id_has_host(worker_id, target) || jobq__id_is_same_instance(worker_id, target);
@@ -86,7 +77,6 @@ jobq__worker_requests jobq__worker_requests_of(const jobq_pause *pauses, const c
 
 /* ---- storing a pause ------------------------------------------------------------------------- */
 
-/* The attribution says who has paused the queue, and why. */
 int jobq__pause_check(int64_t ttl_ms, jobq_attribution attribution)
 {
     jobq__error_clear();
@@ -119,12 +109,6 @@ int jobq__pause_store(jobq_queue *queue, jobq_slice name, int64_t ttl_ms,
 
 /* ---- the cache ------------------------------------------------------------------------------- */
 
-/* An application that fetches jobs with jobq_queue_reserve caches the list in `queue`, its handle
- * for the whole store. Each fetch returns the "control version", a number that changes with every
- * pause or resume, and so shows whether the cache is current. */
-
-/* A caller whose queues are all paused does not fetch jobs, and so does not know the control
- * version. It passes -1, and the cache then expires by age. */
 static bool is_current(const jobq__pause_cache *cache, int64_t control_version, int64_t mono_ms)
 {
     if (!cache->known)

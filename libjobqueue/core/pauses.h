@@ -1,10 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Stores pauses, and answers whether a queue or a worker is paused. An operator can pause one
- * queue, all queues (a "global" pause) or a worker, either for a time or until it is resumed.
- *
- * The store returns all pauses as one linked list, which is the parameter `pauses` below. A
- * jobq_queue is the application's handle for the whole store, and not a single queue.
+ * Stores pauses, and answers whether a queue or a worker is paused. The store returns all pauses as
+ * one linked list, which is the parameter `pauses` below.
  */
 #ifndef JOBQ_CORE_PAUSES_H
 #define JOBQ_CORE_PAUSES_H
@@ -47,7 +44,7 @@ bool jobq__pause_is_for_workers(const jobq_pause *pause);
 /* Returns the target, or NULL if the pause is not a request with this prefix. */
 const char *jobq__pause_target(const jobq_pause *pause, const char *prefix);
 /* Whether a request for `target` applies to the worker. A host covers all of its workers. A worker
- * id also covers the other ids of the same process or supervised pool (job/id.h). */
+ * id also covers the other ids of the same instance (core/job/id.h). */
 bool jobq__target_covers(const char *target, const char *worker_id);
 
 /* The requests that apply to one worker. */
@@ -62,14 +59,13 @@ jobq__worker_requests jobq__worker_requests_of(const jobq_pause *pauses, const c
 
 /* ---- the cache for jobq_queue_reserve -------------------------------------------------------- */
 
-/* An application that fetches jobs itself, with jobq_queue_reserve, must respect pauses too. Its
- * handle caches them, to save a store call per job. The library's workers have their own cache. */
+/* A manual consumer's handle caches the pauses, to save a store call per job. Workers have their
+ * own cache. */
 
 /* Loads the cache if it is missing or out of date. Returns 0 or an error code.
  *
- * `control_version` is a counter that the store returns with each fetch, and that changes with
- * every pause or resume. A caller whose queues are all paused does not fetch, and passes -1 for
- * "unknown". The cache is then reloaded if it is at least 500 ms old. */
+ * `control_version` comes from the latest fetch. A caller whose queues are all paused does not
+ * fetch, and passes -1 for "unknown". The cache is then reloaded if it is at least 500 ms old. */
 int jobq__pauses_refresh(jobq_queue *queue, int64_t control_version);
 /* Whether the queue `name` is paused, according to the handle's cache. */
 bool jobq__pauses_apply_to(const jobq_queue *queue, jobq_slice name);

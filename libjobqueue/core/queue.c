@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The lifecycle and accessors of a queue handle (jobq_queue), the object behind the class
- * Queue in PHP and Python. A handle has the options and the connection for one store, the database
- * that holds the jobs, and serves all named queues in it. Pushing and reserving are in api/client/,
- * and administration is in api/admin/.
+ * The life cycle and accessors of a queue handle.
  */
 #include "core/queue.h"
 
@@ -25,10 +22,8 @@ static int init_queue(jobq_queue *queue, const char *dsn, const jobq_conf *conf)
     if (!queue->conf)
         return jobq__error_nomem();
 
-    /* The configuration can define named "connections", as in Laravel: each is a DSN with options.
-     * Without a DSN, jobq__store_new uses the default one, and adds its options to queue->conf.
-     * base_conf keeps only the caller's options, in case jobq_queue_select chooses another
-     * later. */
+    /* Without a DSN, jobq__store_new adds the default connection's options to queue->conf.
+     * base_conf keeps only the caller's, in case jobq_queue_select chooses another connection. */
     if (!dsn) {
         queue->base_conf = jobq__conf_copy(queue->conf);
         if (!queue->base_conf)
@@ -97,7 +92,7 @@ void jobq_queue_free(jobq_queue *queue)
         jobq__queue_flush_metrics(queue);
         jobq__queue_release_spare_worker(queue);
     }
-    jobq_queue_free(queue->saved_original); /* set while a test uses a memory store instead */
+    jobq_queue_free(queue->saved_original);
     jobq__heartbeat_list_release(queue->heartbeats);
     jobq__store_free(queue->store);
     jobq__metrics_buffer_free(&queue->metrics);
@@ -140,9 +135,7 @@ void jobq__queue_flush_metrics(jobq_queue *queue)
             break;
 }
 
-/* jobq_queue_reserve registers its caller as a worker, and keeps that registration (spare_worker)
- * for the next call. This deletes the registration, unless it has expired or belongs to the parent
- * of a forked process. Errors are ignored, because the registration expires anyway. */
+/* Errors are ignored, because the registration expires anyway. */
 void jobq__queue_release_spare_worker(jobq_queue *queue)
 {
     struct jobq_error saved;
@@ -183,7 +176,6 @@ const char *jobq_queue_dsn(const jobq_queue *queue)
     return jobq__store_masked_dsn(queue->store);
 }
 
-/* Returns the name of the queue to use when the caller names none. */
 const char *jobq_queue_default(const jobq_queue *queue)
 {
     return queue->conf->s.queue ? queue->conf->s.queue : "default";
@@ -197,7 +189,6 @@ int jobq_queue_migrate(jobq_queue *queue)
     return jobq__count_if_failed(queue, jobq__store_schema(queue->store));
 }
 
-/* Returns the microseconds of one round trip to the store, or an error code. */
 int64_t jobq_queue_ping(jobq_queue *queue)
 {
     int64_t started, now_ms, elapsed_us;
@@ -212,7 +203,6 @@ int64_t jobq_queue_ping(jobq_queue *queue)
     return rc < 0 ? jobq__count_if_failed(queue, rc) : elapsed_us;
 }
 
-/* Lets an application's tests move the clock of a memory store forward. */
 int jobq_queue_advance_time(jobq_queue *queue, int64_t ms)
 {
     jobq__error_clear();

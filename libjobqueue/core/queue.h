@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Internals of jobq_queue, the application's handle to a store and all named queues in it.
- *
- * A view is a handle that pushes through the application's own database connection. It is derived
- * from an ordinary handle, its parent (client/view.c).
+ * Internals of jobq_queue, the queue handle.
  */
 #ifndef JOBQ_CORE_QUEUE_H
 #define JOBQ_CORE_QUEUE_H
@@ -66,7 +63,7 @@ typedef struct {
     jobq_batch batch;
     const jobq_pause *first; /* the list of pauses, allocated in `batch`; NULL if none */
     int64_t caller_until_ms; /* when this process's own pause ends; valid if there are pauses */
-    int64_t control_version; /* the store's counter of pause changes at the time of the read */
+    int64_t control_version; /* at the time of the read */
     bool known;              /* the cache has been loaded and is valid */
     int64_t read_mono_ms, store_ms; /* time of the read on the monotonic and store clocks */
 } jobq__pause_cache;
@@ -84,7 +81,7 @@ struct jobq_queue {
     jobq__store *store;
     jobq_conf *conf; /* the connection options */
     int64_t counters[JOBQ__COUNTERS];
-    jobq__metrics_buffer metrics; /* metrics that have not been written yet */
+    jobq__metrics_buffer metrics;
     jobq_deletion_listener *deletion_listener;
     void *deletion_listener_data;
     jobq__declared_limits declared_limits;
@@ -95,7 +92,7 @@ struct jobq_queue {
     jobq_push *items; /* for jobq_queue_push_many */
     size_t item_capacity;
 
-    /* ---- for pointing the handle to another store (queue_switch.c) --------------------------- */
+    /* ---- for pointing the handle to another store -------------------------------------------- */
 
     /* The caller's options, without those of the configured connection. NULL if it gave a DSN. */
     jobq_conf *base_conf;
@@ -107,9 +104,9 @@ struct jobq_queue {
     bool in_transaction; /* the application may have a transaction open on this view's connection */
     /* The ids of the application's connections that were found to lead to the store's database. */
     uint64_t checked_connections[JOBQ__CHECKED_CONNECTIONS];
-    int64_t simple_pushes; /* since one last came through a new connection (client/view_push.c) */
+    int64_t simple_pushes; /* since one last came through a new connection */
 
-    /* ---- for an application that takes jobs with jobq_queue_reserve, without a worker -------- */
+    /* ---- for manual consumers ---------------------------------------------------------------- */
 
     jobq__spare_worker spare_worker;
     /* If the reply to a reserve call is lost, the store may have reserved a job that nobody has
@@ -118,12 +115,11 @@ struct jobq_queue {
     jobq__heartbeat_list *heartbeats; /* leases renewed in the background; NULL until needed */
     jobq__pause_cache pauses;
 
-    /* Like a worker, jobq_queue_reserve periodically runs maintenance. It also applies limits,
-     * fires schedules and advances chains and batches. One such pass is a round. */
+    /* Like a worker, jobq_queue_reserve periodically runs maintenance and coordinator rounds. */
     int64_t maintain_at_mono_ms; /* when maintenance is next due */
     int64_t round_duration_ms;   /* of the last round */
     int round_failures;          /* consecutive failed rounds */
-    jobq__rescue rescue;         /* decides when dead workers' jobs may be requeued */
+    jobq__rescue rescue;
 };
 
 /* Returns the counters to update. A view uses those of its parent. */

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The counters of a queue handle, such as how many jobs it has pushed and how many store calls have
- * failed. Unlike metrics, they exist only in this process. queue.h lists them.
+ * The in-process counters of a queue handle.
  */
 #include <jobqueue/sys/binding.h>
 
@@ -11,7 +10,6 @@
 const char *const jobq__counter_names[JOBQ__COUNTERS] = {JOBQ__COUNTER_LIST(ROW)};
 #undef ROW
 
-/* The counter that each outcome of an attempt increments, or -1 for none. */
 const int jobq__outcome_counter[JOBQ_OUTCOMES] = {
     [JOBQ_OUTCOME_DONE] = JOBQ__COUNT_DONE,
     [JOBQ_OUTCOME_FAILED] = JOBQ__COUNT_FAILED,
@@ -32,7 +30,6 @@ const int jobq__outcome_counter[JOBQ_OUTCOMES] = {
     [JOBQ_OUTCOME_SUSPENDED] = -1,
 };
 
-/* Counts `rc` if it reports a failure of the store or a lost lease. Returns `rc`. */
 int jobq__count_if_failed(jobq_queue *queue, int rc)
 {
     if (jobq__queue_error_is_ambiguous(rc) || rc == JOBQ_ECONNECT || rc == JOBQ_EBUSY)
@@ -42,7 +39,6 @@ int jobq__count_if_failed(jobq_queue *queue, int rc)
     return rc;
 }
 
-/* Whether the failed call may have taken effect anyway, as when its reply was lost. */
 bool jobq__queue_error_is_ambiguous(int rc)
 {
     return rc == JOBQ_EUNKNOWN || rc == JOBQ_EIO || rc == JOBQ_ETIMEOUT || rc == JOBQ_EPROTO;

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Points an existing queue handle to another store: to one in memory for an application's tests, or
- * to another of the configured connections. The handle keeps its address, because the application
- * already holds it.
+ * Points an existing queue handle to another store.
  */
 #include <jobqueue/sys/binding.h>
 
@@ -23,7 +21,6 @@ static jobq_queue *swap_contents(jobq_queue *queue, jobq_queue *replacement)
     return replacement;
 }
 
-/* Switches the handle to an empty memory store, and saves the original for switch_to_original. */
 static int switch_to_memory(jobq_queue *queue)
 {
     jobq_queue *memory = NULL, *original;
@@ -55,7 +52,6 @@ static bool uses_memory_store(const jobq_queue *queue)
     return !(jobq__store_driver(queue->store)->features & JOBQ_FEATURE_SHARED);
 }
 
-/* Lets an application's tests switch the handle to a memory store, and back. */
 int jobq_queue_use_memory(jobq_queue *queue, bool enable)
 {
     if (enable)
@@ -65,8 +61,6 @@ int jobq_queue_use_memory(jobq_queue *queue, bool enable)
     return 0;
 }
 
-/* Switches the handle to another configured connection. This is allowed only if it was created
- * without a DSN, and only such a handle has a base_conf. */
 int jobq_queue_select(jobq_queue *queue, const char *connection)
 {
     jobq_queue *selected = NULL;

@@ -1,10 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides when the jobs of a worker whose lease has expired may be rescued (requeued). The lease
- * may have expired only because the store was down. This process therefore waits until it has been
- * in contact with the store for a grace period, in which a healthy worker renews its lease.
- *
- * Suppose that this process connects, and finds that the 30 s leases of A and B have expired:
+ * Applies the grace period before a rescue. Suppose that this process connects, and finds that the
+ * 30 s leases of A and B have expired:
  *
  *     time   event                    decision of jobq__rescue_check
  *      0 s   the first contact        deferred, with wait_ms = 10000
@@ -22,7 +19,6 @@
  * out (5 s by default), the backoff after it, and the next attempt. */
 enum { MAX_GRACE_MS = 10000 };
 
-/* Records a successful store call. A long gap could hide an outage, so it restarts the period. */
 void jobq__rescue_record_contact(jobq__rescue *rescue, int64_t max_gap_ms)
 {
     const int64_t now_ms = jobq__clock_mono_ms();
@@ -32,8 +28,8 @@ void jobq__rescue_record_contact(jobq__rescue *rescue, int64_t max_gap_ms)
     rescue->last_contact_ms = now_ms;
 }
 
-/* A failed call is evidence of an outage, so rescues are suspended for a whole lease. Meanwhile the
- * decision is neither `allowed` nor `deferred`, as there is no point in checking again soon. */
+/* Until the suspension ends, the decision is neither `allowed` nor `deferred`, as there is no point
+ * in checking again soon. */
 void jobq__rescue_record_failure(jobq__rescue *rescue, int64_t lease_ms)
 {
     rescue->last_contact_ms = 0;
@@ -50,8 +46,7 @@ static bool may_serve(const jobq_worker_record *worker, const jobq_slice *queues
     return worker->queues.n == 0;
 }
 
-/* Returns the time until the first lease expires under which this process holds a job, or
- * INT64_MAX. The caller must not lose its own job while it waits for a grace period. */
+/* The caller must not lose its own job while it waits for a grace period. */
 static int64_t own_lease_left_ms(const jobq_batch *workers, int64_t store_now_ms)
 {
     int64_t shortest_ms = INT64_MAX;
@@ -66,8 +61,6 @@ static int64_t own_lease_left_ms(const jobq_batch *workers, int64_t store_now_ms
     return shortest_ms;
 }
 
-/* Allows the rescue unless an expired worker that holds jobs is still in its grace period. In that
- * case the rescue is `deferred`, and the caller checks again soon. */
 int jobq__rescue_check(const jobq__rescue *rescue, jobq__store *store, int64_t store_now_ms,
                        const jobq_slice *queues, size_t queue_count,
                        jobq__rescue_decision *decision)
@@ -98,8 +91,6 @@ int jobq__rescue_check(const jobq__rescue *rescue, jobq__store *store, int64_t s
          * expire between this check and the maintenance call that rescues the jobs. */
         if (grace_left_ms > 0 && lease_left_ms <= grace_ms / 10)
             decision->deferred = true;
-        /* A short-lived caller, such as a cron job, must stay for wait_ms. Otherwise each new
-         * process would restart the grace period, and its queues' jobs would never be rescued. */
         if (lease_left_ms <= 0 && grace_left_ms > decision->wait_ms &&
             may_serve(w, queues, queue_count))
             decision->wait_ms = grace_left_ms;

@@ -1,7 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * A set of strings (see string_set.h).
- */
+/* SPDX-License-Identifier: MIT */
 #include "core/string_set.h"
 
 #include <stdlib.h>

@@ -1,11 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Encodes and decodes summaries. A summary is what remains of a completed job, so that it can be
- * listed after its deletion (history.h). Instead of the payload (the body), it has only the
- * arguments: the payload's named values, such as order_id=42.
- *
- * The encoding is a fixed list of numbers, followed by a fixed list of strings. In memory, a
- * summary uses the same struct as the attempt from which it is made, jobq__ended_attempt.
+ * Encodes a summary as a fixed list of numbers, followed by a fixed list of strings.
  */
 #include "core/summary.h"
 
@@ -16,7 +11,7 @@
 #include "driver/common/codec.h"
 #include "payload/arguments.h"
 
-/* A summary omits a header (the job's encoded options) or arguments above these sizes. */
+/* A summary omits a header or arguments above these sizes. */
 enum { HEADER_MAX_BYTES = 8192, ARGUMENTS_MAX_BYTES = 2048 };
 
 enum { RERUN_ENTRIES = 2 };
@@ -39,8 +34,8 @@ static size_t copy_rerun_entries(const jobq__header *header, jobq__pair out[RERU
 /* Returns the encoded header for a summary, or a NULL slice if it is too large or memory runs out.
  * `bytes` is the encoding of `header`.
  *
- * The header includes the job's context, a map of the application's strings, which must not outlive
- * the job. It is removed, except for the entries about reruns. */
+ * The job's context must not outlive the job. It is removed, except for the entries about
+ * reruns. */
 static jobq_slice strip_context(jobq__summary_scratch *scratch, const jobq__header *header,
                                 jobq_slice bytes)
 {
@@ -179,7 +174,6 @@ bool jobq__summary_write(jobq__buf *out, const jobq__ended_attempt *attempt,
     return write_summary(out, &summary);
 }
 
-/* Decodes the first summary and advances `data`. Returns false at the end or for damaged data. */
 bool jobq__summary_read(jobq_slice *data, jobq__ended_attempt *out)
 {
     int64_t *const numbers[] = SUMMARY_NUMBERS(out);

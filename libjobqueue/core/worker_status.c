@@ -1,8 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Encodes and decodes the status that a worker stores with each heartbeat. worker_status.h has the
- * format.
- */
+/* SPDX-License-Identifier: MIT */
 #include "core/worker_status.h"
 
 #include <string.h>

@@ -9,8 +9,6 @@
  *     child         PID
  *     unresponsive  1
  *     maintenance   1
- *
- * A step is a named part of a handler (jobqueue/steps.h). OCCURRENCE tells repeated names apart.
  */
 #ifndef JOBQ_CORE_WORKER_STATUS_H
 #define JOBQ_CORE_WORKER_STATUS_H

@@ -1,10 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Lists the live workers for status commands and the dashboard. It combines the record that each
- * worker's heartbeat stores with the pending requests to pause or stop it.
- *
- * The list includes manual consumers: processes that take jobs with jobq_queue_reserve instead of
- * running a worker. Their records have only a host and queues.
+ * Lists the live workers. It combines the record that each worker's heartbeat stores with the
+ * pending requests to pause or stop it. A manual consumer's record has only a host and queues.
  */
 #include "core/workers.h"
 
@@ -48,8 +45,7 @@ static char **split_lines(jobq_workers *workers, jobq_slice string)
     return lines;
 }
 
-/* Decodes the memory, child processes and running jobs of a worker. Returns NULL if out of
- * memory. */
+/* Returns NULL if out of memory. */
 static jobq__worker_status *read_status(jobq_workers *workers, jobq_slice text)
 {
     jobq__worker_status *status = jobq_batch_alloc(&workers->batch, sizeof(*status));
@@ -80,7 +76,6 @@ bool jobq__is_manual_consumer(const jobq_worker_info *worker)
     return worker->pid == 0;
 }
 
-/* Reads the requests from the store, and sets the state of each worker that they apply to. */
 static int apply_pause_and_stop_requests(jobq_queue *queue, jobq_workers *workers)
 {
     jobq_control control = {.action = JOBQ_CONTROL_READ, .out = &workers->batch};
@@ -219,7 +214,6 @@ const jobq_worker_info *jobq__workers_find(const jobq_workers *workers, jobq_sli
     return NULL;
 }
 
-/* Returns whether the worker has started `job_id`, a job that it has reserved. */
 bool jobq__worker_has_started_job(const jobq_worker_info *worker, const char *job_id)
 {
     /* A manual consumer reports only counts, so this job is known to be running only if the

@@ -1,15 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Lookups in the list of live workers that jobq_queue_workers returns. Commands use them, for
- * example, to warn that no worker takes jobs from a queue.
+ * Lookups in the list of live workers that jobq_queue_workers returns.
  */
 #ifndef JOBQ_CORE_WORKERS_H
 #define JOBQ_CORE_WORKERS_H
 
 #include <jobqueue/sys/health.h>
 
-/* Whether the worker is a process that calls jobq_queue_reserve in its own loop, such as Laravel's
- * queue:work. */
 bool jobq__is_manual_consumer(const jobq_worker_info *worker);
 /* Whether a worker that is neither paused nor stopping takes jobs from the queue. */
 bool jobq__is_served(const jobq_workers *workers, jobq_slice queue);

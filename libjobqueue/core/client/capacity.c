@@ -1,7 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Sets queue capacities (the maximum number of jobs in a queue) and reports full queues.
- */
+/* SPDX-License-Identifier: MIT */
 #include <stdio.h>
 
 #include "core/client/capacity.h"
@@ -35,8 +32,7 @@ static int fail_full(jobq_slice name, int64_t capacity)
     return jobq__error_mark_retryable(capacity);
 }
 
-/* Reads the capacity into `params`, and computes how many more jobs fit: INT64_MAX if there is no
- * limit. Dead jobs occupy capacity, except for those that were cancelled. */
+/* Also reads the capacity into `params`. */
 static int read_room(jobq__store *store, jobq_capacity_params *params, int64_t *room_out)
 {
     jobq_counts counts;

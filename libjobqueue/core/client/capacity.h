@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Checks a queue's capacity (its maximum number of jobs) during a push, and reports full queues.
+ * Checks a queue's capacity during a push, and reports full queues.
  */
 #ifndef JOBQ_CORE_CLIENT_CAPACITY_H
 #define JOBQ_CORE_CLIENT_CAPACITY_H

@@ -1,11 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The setters and getters of jobq_message, a job to be pushed. message_prepare.c encodes it, and
- * api/client/push.c stores it. Besides its name and options, a message can have:
- *
- *  - a payload, which is either built with a writer or given as an already encoded body;
- *  - a context: a map of strings, such as trace ids, that is stored with the job;
- *  - a guard: a Lua script that Redis runs to decide whether to accept the push.
+ * The setters and getters of jobq_message.
  */
 #include "core/client/message.h"
 

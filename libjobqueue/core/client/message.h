@@ -14,7 +14,7 @@
 struct jobq_message {
     /* Set by the application, as are the payload, context and guard below. */
     jobq__buf name;
-    jobq_conf *options; /* such as `queue`, `delay` and `tries` */
+    jobq_conf *options;
 
     /* The payload is either built with `writer`, or given already encoded as `body`. */
     jobq_writer *writer; /* created on first use */
@@ -22,23 +22,21 @@ struct jobq_message {
     int format;          /* JOBQ_FORMAT_* of `body` */
     jobq__buf body;
 
-    /* The context: key-value strings, such as trace ids, that are stored with the job. */
     jobq__pair *context; /* points into context_arena */
     size_t context_count, context_bytes;
     jobq__arena context_arena;
 
-    /* The guard: a Lua script that Redis runs to decide whether to accept the push. */
     bool has_guard;
     jobq_statement guard; /* points into guard_arena */
     jobq__arena guard_arena;
 
-    /* Set only while a flow (a chain, batch or graph) encodes the message as one of its jobs. */
-    jobq__flow_link flow;           /* tells the job which flow it belongs to */
+    /* Set only while a flow encodes the message as one of its jobs. */
+    jobq__flow_link flow;
     jobq__inherited_tags inherited; /* the tags that it gets besides its own */
 
     /* Memory that the library fills during a push. */
     jobq__buf normalized_body; /* from jobq__arguments_normalize */
-    jobq__buf header;          /* the encoded options and context */
+    jobq__buf header;
     /* The whole encoded push, if its check for duplicates must wait until the application's
      * transaction has committed (api/client/push.c). */
     jobq__buf deferred;

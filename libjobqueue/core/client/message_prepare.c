@@ -1,13 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Turns a message (a job to be pushed) into the jobq_push that a driver stores.
- * jobq__message_prepare does this in four stages:
- *
- *  1. It rejects options that contradict each other.
- *  2. It copies the options that the store needs, such as the queue and delay, to the jobq_push.
- *  3. It encodes two byte strings that only workers read: the body, which is the payload, and the
- *     header, which has the other options, such as `tries`.
- *  4. It gives the job an id.
+ * Turns a message into the jobq_push that a driver stores. The options that the store needs, such
+ * as the queue and delay, become its fields. The others, such as `tries`, go into the header.
  */
 #include <jobqueue/sys/array.h>
 #include <string.h>
@@ -19,8 +13,8 @@
 #include "payload/writer.h"
 #include "util/str.h"
 
-/* Validates the options `at` and `delay`. The local clock is good enough for the ten-year limit;
- * the store's clock decides when the job is due. */
+/* The local clock is good enough for the ten-year limit; the store's clock decides when the job is
+ * due. */
 static int check_due_time(const jobq_conf *options)
 {
     if (jobq__conf_is_set(options, at_ms) && jobq__conf_is_set(options, delay_ms))

@@ -8,10 +8,8 @@
  *     $view->push(...);               passes SQL to a callback, which runs it on $pdo
  *     $pdo->commit();                 workers can now see the job
  *
- * To the rest of the library, a "view" is an ordinary queue handle. Only its driver differs, which
- * consists of view_push.c and the view_* functions here. Each binds parameters and runs the real
- * driver's statements (connection->sql) between jobq__view_begin and jobq__view_end. After an
- * error, the remaining statements are skipped, and jobq__view_end returns the error.
+ * To the rest of the library, a "view" is an ordinary queue handle. Only its driver differs: it
+ * runs the real driver's statements (connection->sql) through the callback.
  *
  * A row that the view writes stays locked until the application commits, which may take long. Rows
  * that other producers need too are therefore written on the parent's connection. On SQLite
@@ -53,7 +51,6 @@ static void ensure_queue(jobq__view_op *op, jobq_slice queue)
     jobq__view_run(op, op->connection->sql->queue_add);
 }
 
-/* Reads the capacity, the maximum number of jobs in the queue. A view cannot change it. */
 static int view_capacity(void *handle, jobq_capacity_params *params)
 {
     jobq__view_connection *connection = handle;
@@ -81,12 +78,6 @@ static int view_counts(void *handle, jobq_slice queue, jobq_counts *counts)
 }
 
 /* ---- flows and signals ----------------------------------------------------------------------- */
-
-/* To start a flow (a chain, batch or graph of jobs), the library writes its state to the store's
- * key-value table. It also adds "messages", events for the queue's workers to process.
- *
- * These writes begin with a "recheck" that the connection still leads to the store's database,
- * because the application may have switched to another, as with MySQL's USE. */
 
 static jobq_slice read_key(jobq__view_op *op, const char *sql, jobq_slice queue, jobq_slice key,
                            jobq_batch *out)
@@ -161,8 +152,6 @@ static int view_kv_commit(void *handle, jobq_kv_commit *commit)
     return jobq__view_end(&op);
 }
 
-/* Compare-and-swap: writes `change` if its key is missing or has the value `expected`.
- * *current_out is the key's value afterwards, which shows whether the write took place. */
 int jobq__view_swap_key(jobq_queue *handle, jobq_slice queue, jobq_kv change, jobq_slice expected,
                         jobq_batch *out, jobq_slice *current_out)
 {
@@ -179,7 +168,6 @@ int jobq__view_swap_key(jobq_queue *handle, jobq_slice queue, jobq_kv change, jo
     return jobq__view_end(&op);
 }
 
-/* Stores a message for the job `id`, such as an approval that the job waits for (a signal). */
 int jobq__view_add_message(jobq_queue *handle, jobq_slice id, jobq_slice message, bool *is_dead_out)
 {
     enum { QUEUE_COLUMN, IS_DEAD_COLUMN };
@@ -208,7 +196,6 @@ int jobq__view_add_message(jobq_queue *handle, jobq_slice id, jobq_slice message
 
 /* ---- the handle ------------------------------------------------------------------------------ */
 
-/* Returns the handle that writes the rows which other producers need too. */
 jobq_queue *jobq__queue_for_shared_rows(jobq_queue *queue)
 {
     return queue->parent && !connection_of(queue)->sql->has_single_writer ? queue->parent : queue;
@@ -290,7 +277,7 @@ void jobq_view_free(jobq_queue *handle)
     if (v->connection.builder)
         v->driver.close(v->connection.builder);
     jobq_conf_free(handle->conf);
-    jobq__free(handle->items); /* the buffer of jobq_queue_push_many */
+    jobq__free(handle->items);
     jobq__free(handle);
 }
 

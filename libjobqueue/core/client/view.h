@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Internal operations of a view: a queue handle that writes through the application's database
- * connection, inside its transaction (jobqueue/sys/view.h). A view's parent is the ordinary handle
- * from which it was created.
+ * Internal operations of a view (jobqueue/sys/view.h).
  */
 #ifndef JOBQ_CORE_CLIENT_VIEW_H
 #define JOBQ_CORE_CLIENT_VIEW_H
@@ -33,9 +31,8 @@ bool jobq__is_same_file(const char *a, const char *b);
 int jobq__view_swap_key(jobq_queue *view, jobq_slice queue, jobq_kv change, jobq_slice expected,
                         jobq_batch *out, jobq_slice *current_out);
 
-/* Stores a message for the job `id`, such as an approval that it waits for (Queue::signal). The
- * workers of the job's queue deliver it after the commit. *is_dead_out tells whether the job has
- * failed for good or was cancelled.
+/* Stores a message for the job `id`, such as a signal. The workers of the job's queue deliver it
+ * after the commit.
  *
  * Returns 0 or an error code. If the job is unknown or done, that is JOBQ_ENOTFOUND, and the caller
  * must set the error's text. */

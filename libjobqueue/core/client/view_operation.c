@@ -1,10 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Begins and ends an operation, such as a push, on the application's own database connection.
- *
- * In `$queue->using($pdo)->push(...)`, using() returns a "view" that writes through $pdo (view.c).
- * $queue is the view's "parent", and has a connection of its own to the store. If $pdo led to
- * another database, no worker would find the job, so the operation first compares the two:
+ * If the application's connection, $pdo, led to another database, no worker would find the job, so
+ * the operation first compares the two:
  *
  *                        database server               SQLite (has_single_writer, store->file)
  *     jobq__view_begin   compares the databases' ids,  compares the files, sets a savepoint, takes
@@ -12,9 +9,6 @@
  *     the caller         inserts the job               inserts the job
  *     jobq__view_end                                   rolls back to the savepoint after an error,
  *                                                      and releases it
- *
- * op->error keeps the first error, after which jobq__view_run does nothing. The statements
- * therefore need no checks in between, and jobq__view_end returns that error.
  */
 #include "core/client/view_operation.h"
 
@@ -40,8 +34,6 @@ static void disconnect_unless_was_open(jobq__store *store, bool was_open)
     jobq__error_restore(&saved);
 }
 
-/* Writes key-value records that all producers share, such as the list of queues with batches. On
- * the application's connection, they would stay locked until its commit. */
 int jobq__view_commit_through_parent(const jobq__view_connection *connection,
                                      jobq_kv_commit *commit)
 {
@@ -187,9 +179,6 @@ void jobq__view_begin(jobq__view_op *op, jobq__view_connection *connection)
     ensure_schema(op);
 }
 
-/* Like jobq__view_begin, but checks the database even if the connection has passed before. The
- * application may have switched databases since, as with MySQL's USE. Storing a batch or a signal
- * needs this. A push does not, because its statement includes the check. */
 void jobq__view_begin_with_recheck(jobq__view_op *op, jobq__view_connection *connection)
 {
     jobq__view_set_same_database(connection, false);

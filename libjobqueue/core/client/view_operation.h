@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Begins and ends an operation of a view. A view is the queue handle that using() returns, which
- * writes through the application's own database connection (view.c). view_sql.h executes the
- * statements in between.
+ * Begins and ends an operation of a view.
  */
 #ifndef JOBQ_CORE_CLIENT_VIEW_OPERATION_H
 #define JOBQ_CORE_CLIENT_VIEW_OPERATION_H
@@ -12,7 +10,9 @@
 /* Initialises `op`, and fails it unless the connection leads to the store's database. On SQLite,
  * this also sets a savepoint, takes the write lock and creates a missing schema. */
 void jobq__view_begin(jobq__view_op *op, jobq__view_connection *connection);
-/* The same, but checks the database even if an earlier operation has already done so. */
+/* The same, but checks the database even if the connection has passed before. The application may
+ * have switched databases since, as with MySQL's USE. Storing a flow or a signal needs this. A push
+ * does not, because its statement includes the check. */
 void jobq__view_begin_with_recheck(jobq__view_op *op, jobq__view_connection *connection);
 /* Only initialises `op`, for a statement that checks the database itself. */
 void jobq__view_begin_unchecked(jobq__view_op *op, jobq__view_connection *connection);
@@ -25,8 +25,8 @@ void jobq__view_set_same_database(jobq__view_connection *connection, bool is_sam
  * failed is rolled back. */
 int jobq__view_end(jobq__view_op *op);
 
-/* Writes key-value data on the connection of the view's parent, the handle on which using() was
- * called. The rows then do not stay locked until the application commits. */
+/* Writes key-value data on the connection of the view's parent. The rows then do not stay locked
+ * until the application commits. */
 int jobq__view_commit_through_parent(const jobq__view_connection *connection,
                                      jobq_kv_commit *commit);
 

@@ -1,15 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Pushes jobs through a view. A view is the queue handle that using() returns, which writes through
- * the application's own database connection (view.c).
- *
- * The store's driver builds one statement per job, which returns a row with a job id and a result
- * such as "stored". The first error is kept in op->error, and later statements are skipped
- * (view_sql.h).
- *
  * A web request usually has a new connection, for which a server must first compile the routines
- * behind that statement. That costs ten times as much as an INSERT. A single job is therefore first
- * offered to a "simple" statement, which either stores it or leaves it to the general one.
+ * behind a push. That costs ten times as much as an INSERT. A single job is therefore first offered
+ * to a "simple" statement, which either stores it or leaves it to the general one.
  */
 #include "core/client/view_push.h"
 

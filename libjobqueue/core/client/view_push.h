@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Pushes jobs through a view. A view is the queue handle that using() returns, which writes through
- * the application's own database connection (view.c).
+ * Pushes jobs through a view.
  */
 #ifndef JOBQ_CORE_CLIENT_VIEW_PUSH_H
 #define JOBQ_CORE_CLIENT_VIEW_PUSH_H

@@ -1,21 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Executes SQL on the application's own database connection, so that a push can be part of its
- * transaction. The queue handle that does this, as from $queue->using($pdo), is a "view" (view.c).
- *
- * `op` is one operation, such as a push. Each of its statements takes these steps:
- *
- * 1. jobq__view_bind* collect the parameters in op->params.
- * 2. jobq__view_run has the store's driver qualify the table names. SQL that is already final, such
- *    as that which a caller has assembled in op->text, goes to jobq__view_run_text instead.
- * 3. jobq__view_execute passes the statement to a callback in PHP or Python, which runs it.
- * 4. The callback reports each value as text to jobq_rows_add. The result is a flat list: the rows
- *    (1, 'a') and (2, 'b') become "1", "a", "2", "b".
- * 5. The caller reads the list by index. Here jobq__view_value(op, 3) is "b".
- *
- * op->error keeps the first error. After it, statements are skipped and results are empty, so
- * callers need not check each step.
- */
+/* SPDX-License-Identifier: MIT */
 #include "core/client/view_sql.h"
 
 #include <stdlib.h>
@@ -62,7 +45,6 @@ bool jobq__view_has_room(const jobq__view_op *op, size_t count)
     return count < STATEMENT_ITEMS && op->bytes < STATEMENT_BYTES;
 }
 
-/* Has the driver build params->statement. `parent` is the handle on which using() was called. */
 static void build_statement(jobq__view_op *op, jobq_tx_params *params)
 {
     const jobq__store *store = op->connection->parent->store;
@@ -73,7 +55,6 @@ static void build_statement(jobq__view_op *op, jobq_tx_params *params)
         jobq__view_keep_error(op, store->driver->tx_statement(op->connection->builder, params));
 }
 
-/* Replaces steps 1 and 2 for storing a job: the driver supplies both the SQL and its parameters. */
 jobq_statement jobq__view_build_push(jobq__view_op *op, const jobq_push *item, bool is_simple)
 {
     jobq_tx_params params = {.push = item, .is_simple = is_simple};
@@ -144,7 +125,7 @@ int64_t jobq__view_integer(const jobq__view_op *op, size_t i)
     return text ? strtoll(text, NULL, 10) : 0;
 }
 
-/* Decodes the first value of the result, which is hexadecimal. A NUL follows the bytes. */
+/* A NUL follows the bytes. */
 jobq_slice jobq__view_bytes(jobq__view_op *op, jobq_batch *out)
 {
     const jobq_slice hex = jobq__view_value(op, 0);

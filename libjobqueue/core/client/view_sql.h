@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Executes SQL for a view. A view is the queue handle that using() returns, which writes through
- * the application's own database connection (view.c). For example:
+ * Executes SQL for a view. For example:
  *
  *     jobq__view_begin(&op, connection);
  *     jobq__view_bind_text(&op, queue);
@@ -10,7 +9,7 @@
  *     return jobq__view_end(&op);
  *
  * After an error, no further statement is executed and the results are empty, so callers need not
- * check each step. jobq__view_end (view_operation.h) returns the first error.
+ * check each step. jobq__view_end returns the first error.
  */
 #ifndef JOBQ_CORE_CLIENT_VIEW_SQL_H
 #define JOBQ_CORE_CLIENT_VIEW_SQL_H
@@ -22,7 +21,7 @@
 /* The application's connection. */
 typedef struct {
     const jobq_queue *view;
-    jobq_queue *parent;         /* the ordinary handle from which the view was created */
+    jobq_queue *parent;
     const jobq_tx_dialect *sql; /* the statements for the parent's kind of database */
     void *builder;    /* a handle of the parent's driver, only for building SQL; NULL on SQLite */
     int placeholders; /* JOBQ_PLACEHOLDER_*: the style that the application's client expects */

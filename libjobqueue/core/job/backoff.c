@@ -1,7 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Computes retry delays, either from a list whose last entry repeats or by exponential backoff.
- */
+/* SPDX-License-Identifier: MIT */
 #include "core/job/backoff.h"
 
 enum { BASE, CAP }; /* the two entries of list_ms in an exponential backoff */

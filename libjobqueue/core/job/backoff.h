@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Retry backoff: how long a failed job waits before its next attempt. retry.c decides whether there
- * is a next attempt.
+ * Computes retry delays, either from a list whose last entry repeats or by exponential backoff.
  */
 #ifndef JOBQ_CORE_JOB_BACKOFF_H
 #define JOBQ_CORE_JOB_BACKOFF_H

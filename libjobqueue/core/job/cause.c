@@ -7,13 +7,6 @@
  *
  * 1. During that delivery, the Laravel adapter marks the job with jobq_job_mark_not_attempted.
  * 2. When the attempt ends, jobq__job_apply_cause replaces the error with that of the crash.
- *
- * Three values are involved:
- *
- *     the outcome         how the handler says that this attempt ended: done, failed, ...
- *     job->cause.kind     the adapter's mark, or JOBQ__CAUSE_AS_REPORTED without one
- *     job->cause.reason   what the job will show if it is dead, such as "crashed";
- *                         with JOBQ__REASON_NONE, that follows from the outcome
  */
 #include <jobqueue/sys/worker.h>
 #include <string.h>
@@ -42,7 +35,6 @@ static void set_cause(jobq_job *job, uint8_t kind, uint8_t reason)
 
 /* ---- an adapter's marks ---------------------------------------------------------------------- */
 
-/* The framework has handled the job's timeout itself, so the outcome will not show it. */
 void jobq_job_mark_timed_out(jobq_job *job)
 {
     if (job)
@@ -69,7 +61,6 @@ static void adopt_previous_abort(jobq_job *job)
         job->previous_error = (jobq__job_error){.message = last.message};
 }
 
-/* The framework fails the job without running it, so an earlier attempt may be to blame. */
 void jobq_job_mark_not_attempted(jobq_job *job)
 {
     if (!job)
@@ -93,9 +84,7 @@ static uint8_t find_step_reason(const jobq_job *job, jobq_outcome outcome)
     return !reason && outcome == JOBQ_OUTCOME_NOT_RETRYABLE ? job->give_up_reason : reason;
 }
 
-/* The library can decide that a job must fail whatever its handler reports, for example because a
- * saga's compensation has failed. jobq__job_force_failure has then suspended the handler and saved
- * an outcome, an error and possibly a reason, which replace the handler's. */
+/* Replaces the handler's outcome and error with those that jobq__job_force_failure has saved. */
 static void apply_forced_failure(jobq_job *job, jobq_outcome *outcome)
 {
     *outcome = (jobq_outcome)job->forced_outcome;
@@ -128,7 +117,6 @@ static void apply_mark(jobq_job *job, jobq_outcome *outcome)
     }
 }
 
-/* Called before the outcome is stored. May change *outcome, the job's error and job->cause. */
 void jobq__job_apply_cause(jobq_job *job, jobq_outcome *outcome)
 {
     const bool is_marked = job->cause.kind != JOBQ__CAUSE_AS_REPORTED;

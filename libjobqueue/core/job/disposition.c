@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Decides what the store keeps after a run: how long a dead job is retained, and whether the run
- * appears in the job's history. A "disposition" is the decision on what happens to a job next, and
- * a "settlement" is the write that carries it out.
+ * appears in the job's history.
  */
 #include "core/job/disposition.h"
 
@@ -11,9 +10,8 @@ static int64_t max_ms(int64_t a_ms, int64_t b_ms)
     return a_ms > b_ms ? a_ms : b_ms;
 }
 
-/* Makes the job dead. It is kept for keep_dead_ms, where 0 means forever. That time is extended if
- * the job is needed for longer: to detect a repeated push of its id (dedup_ms), or because its
- * producer wants to read the outcome (tracked). */
+/* keep_dead_ms (0 = forever) is extended if the job is needed for longer: to detect a repeated push
+ * of its id (dedup_ms), or because its producer wants to read the outcome (tracked). */
 void jobq__disposition_set_dead(const jobq__policy *policy, int reason, jobq__disposition *out)
 {
     out->op = JOBQ_OP_DEAD;
@@ -26,7 +24,6 @@ void jobq__disposition_set_dead(const jobq__policy *policy, int reason, jobq__di
                               max_ms(policy->dedup_ms, policy->tracked ? policy->keep_done_ms : 0));
 }
 
-/* Returns how long to keep a job that is cancelled while it waits, by the same rule. */
 int64_t jobq__retry_keep_cancelled_ms(const jobq_record *record, int64_t keep_dead_ms)
 {
     jobq__policy policy = {.keep_dead_ms = keep_dead_ms};
@@ -37,7 +34,6 @@ int64_t jobq__retry_keep_cancelled_ms(const jobq_record *record, int64_t keep_de
     return disposition.keep_ms;
 }
 
-/* Whether this run adds an entry to the list of attempts that is stored with the job. */
 bool jobq__history_is_recorded(jobq_outcome outcome, const jobq_settlement *settlement)
 {
     if (outcome == JOBQ_OUTCOME_UNSTARTED)

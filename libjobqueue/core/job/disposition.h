@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * A "disposition" says what happens to a job after a run. jobq__retry_decide (retry.h) derives it
- * from the run's reported "outcome", and the caller writes it to the store. Where the outcome is
- * misleading, a "cause" corrects what the operator sees:
+ * The end of a run is described by three values. The "outcome" is what the handler's process
+ * reports. Where that is misleading, the "cause" corrects it. From both, jobq__retry_decide derives
+ * the "disposition": what happens to the job next, with a reason if that is DEAD.
  *
  *     what happened                       outcome             cause             disposition
  *     the handler returned                DONE                AS_REPORTED       DONE
@@ -10,8 +10,7 @@
  *     the last try crashed, and Laravel   FAILED_BY_HANDLER   EARLIER_ATTEMPT   DEAD as "crashed"
  *     now reports "too many attempts"
  *
- * A handler can be divided into steps, such as "charge", each with an "undo", such as a refund. If
- * such a job gives up or is cancelled, DEAD becomes a RETRY whose run calls the undos.
+ * If a job with pending undos gives up or is cancelled, DEAD becomes a RETRY whose run calls them.
  */
 #ifndef JOBQ_CORE_JOB_DISPOSITION_H
 #define JOBQ_CORE_JOB_DISPOSITION_H
@@ -21,7 +20,7 @@
 #include "core/job/policy.h"
 #include "core/job/reason.h"
 
-/* What really ended a run (cause.c). */
+/* What really ended a run. */
 enum {
     JOBQ__CAUSE_AS_REPORTED,    /* what the outcome says */
     JOBQ__CAUSE_TIMEOUT,        /* a timeout that the framework has handled itself */
@@ -58,23 +57,23 @@ typedef struct {
     uint8_t cause;  /* the `kind` of the run's jobq__cause */
     int64_t delay_ms;
     int64_t keep_ms;        /* how long a done or dead job is retained */
-    jobq_counters counters; /* the job's deliveries, failures and so on, after this run */
+    jobq_counters counters; /* after this run */
 
     /* Only for DONE: */
     bool has_result;     /* the handler's result is to be stored */
     bool keep_tombstone; /* keep only the job's id, for deduplication */
-    bool is_skipped;     /* the job did not run, because its chain, batch or graph has stopped */
+    bool is_skipped;     /* the job did not run, because its flow has stopped */
 
     /* Only for RETRY: */
     bool awaits; /* the job is suspended in a step, and may be woken before the delay is over */
     bool begins_undos; /* the next run undoes the failed or cancelled job */
-    bool is_revised;   /* a framework has asked for the retry, with a new payload (revision.h) */
+    bool is_revised;   /* the retry has a revision */
 
     /* Only for DEAD: */
-    bool omits_failure_hook; /* skip the `failed` callback; a framework has done its work */
+    bool omits_failure_hook; /* a framework has done the hook's work */
     bool leaves_undos;       /* some steps have not been undone */
 
-    /* Only for BLOCK: the list of blocked jobs to join. NULL means the job's current one. */
+    /* Only for BLOCK: the lane to join. NULL means the job's current one. */
     jobq_slice lane;
 } jobq__disposition;
 
@@ -100,9 +99,8 @@ static inline void jobq__disposition_set_done(const jobq__policy *policy, jobq__
     out->op = JOBQ_OP_DONE;
     out->keep_ms =
         policy->keep_done_ms > policy->dedup_ms ? policy->keep_done_ms : policy->dedup_ms;
-    /* A tombstone is a done job without a body, kept only to detect a repeated push of its id. */
     out->keep_tombstone = policy->keep_done_ms == 0 && out->keep_ms > 0;
-    /* A chain, batch or graph needs the result even if the job is not kept. */
+    /* A flow needs the result even if the job is not kept. */
     out->has_result = policy->keep_done_ms > 0 || policy->in_flow;
 }
 
@@ -113,8 +111,7 @@ void jobq__disposition_set_dead(const jobq__policy *policy, int reason, jobq__di
  * or longer if the producer has asked to read the job's result or to deduplicate its id. */
 int64_t jobq__retry_keep_cancelled_ms(const jobq_record *record, int64_t keep_dead_ms);
 
-/* Whether a run adds an entry to the job's history. The settlement is the store write that carries
- * out its disposition. */
+/* Whether a run adds an entry to the job's history. */
 bool jobq__history_is_recorded(jobq_outcome outcome, const jobq_settlement *settlement);
 
 #endif

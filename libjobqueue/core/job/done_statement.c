@@ -10,8 +10,7 @@
 #include "core/job/statement.h"
 #include "util/error.h"
 
-/* Builds the settlement (store write) that completes the job, including its progress and result.
- * Allocates from job->scratch. */
+/* Allocates from job->scratch. */
 static void build_done_settlement(jobq_job *job, jobq_settlement *settlement)
 {
     const jobq__attempt_end end = {.outcome = JOBQ_OUTCOME_DONE, .delay_ms = -1 /* none */};
@@ -40,8 +39,7 @@ static bool is_memory_store(jobq__store *store)
     return !(jobq__store_driver(store)->features & JOBQ_FEATURE_SHARED);
 }
 
-/* Gets the done statement from the driver, and rewrites its placeholders in the style that the
- * application's database client expects. The statement is allocated from job->scratch. */
+/* Allocates from job->scratch. */
 static int build_done_sql(jobq_job *job, const jobq__job_store_access *access, int placeholders,
                           const jobq_statement **statement_out)
 {
@@ -86,7 +84,6 @@ static int build_done_statement(jobq_job *job, int placeholders,
         return jobq__job_release_store(job, &access, /* for_done */ false, 0);
     }
     rc = build_done_sql(job, &access, placeholders, statement_out);
-    /* `for_done` tells the worker that the application may now complete the job itself. */
     return jobq__job_release_store(job, &access, /* for_done */ true, rc);
 }
 

@@ -22,15 +22,12 @@ bool jobq_job_is_suspended(const jobq_job *job)
     return job && job->suspended;
 }
 
-/* Returns the timeout or stop request that this run was sent, even if it has been consumed. */
 int jobq__job_peek_interrupt(const jobq_job *job)
 {
     return job && job->ops && job->ops->peek_interrupt ? job->ops->peek_interrupt(job)
                                                        : JOBQ_INTERRUPT_NONE;
 }
 
-/* Returns 0 if the job can still be settled. `code` is the error for a job that is settled
- * already. */
 int jobq__job_check_open(const jobq_job *job, int code)
 {
     if (job->lease_lost)
@@ -48,7 +45,7 @@ static int check_settle_args(const jobq_job *job, jobq_outcome outcome, int64_t 
 {
     int rc;
 
-    if (!job || !job->ops) /* an event listener receives a read-only copy, without `ops` */
+    if (!job || !job->ops)
         return jobq__error_set(JOBQ_EINVAL, "cannot settle a job that is attached to an event");
     rc = jobq__job_check_open(job, JOBQ_EINVAL);
     if (rc < 0)
@@ -89,8 +86,7 @@ static void override_outcome(jobq_job *job, jobq_outcome *outcome, int64_t *dela
     if (*outcome == JOBQ_OUTCOME_FAILED_BY_HANDLER && !job->keeps_undos)
         job->cause.gives_up = true;
 
-    /* This sets the outcome and error of a job that must_fail. For other jobs, it applies what a
-     * framework has reported, for example that the exception was really a timeout. */
+    /* This also sets the outcome and error of a job that must_fail. */
     jobq__job_apply_cause(job, outcome);
     if (job->must_fail)
         return;
@@ -152,9 +148,6 @@ int jobq_job_fail(jobq_job *job)
 
 /* ---- deciding the outcome before the handler ends -------------------------------------------- */
 
-/* Tells the worker which outcome to use if this process dies before jobq_job_settle. For example, a
- * handler that releases its job and then crashes in its cleanup code has still released it. Nothing
- * is written to the store. */
 int jobq_job_record_outcome(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
 {
     int rc;
@@ -164,15 +157,13 @@ int jobq_job_record_outcome(jobq_job *job, jobq_outcome outcome, int64_t delay_m
     if (rc < 0 || !job->ops->record_outcome)
         return rc;
     override_outcome(job, &outcome, &delay_ms);
-    /* A framework may have given the retry a new payload (a revision), which exists only in this
-     * process. No outcome is recorded then, because the worker would apply it with the old
-     * payload. */
+    /* No outcome is recorded with a revision. That exists only in this process, so the worker would
+     * apply the outcome with the old payload. */
     if (!jobq__job_revision(job, outcome).p)
         job->ops->record_outcome(job, outcome, delay_ms);
     return 0;
 }
 
-/* Notes that this run is over, and that the job continues after `delay_ms`. */
 void jobq__job_suspend(jobq_job *job, int64_t delay_ms)
 {
     if (job->suspended)
@@ -184,8 +175,8 @@ void jobq__job_suspend(jobq_job *job, int64_t delay_ms)
     jobq_job_record_outcome(job, JOBQ_OUTCOME_SUSPENDED, DEFAULT_DELAY);
 }
 
-/* Makes the job fail with this outcome and error, whatever the handler does afterwards. For
- * example, a job whose steps have been rolled back must not end as done. */
+/* Overrides whatever the handler does afterwards. For example, a job that has been undone must not
+ * end as done. */
 void jobq__job_force_failure(jobq_job *job, jobq_outcome outcome, uint8_t reason,
                              jobq__job_error error)
 {
@@ -195,16 +186,12 @@ void jobq__job_force_failure(jobq_job *job, jobq_outcome outcome, uint8_t reason
     job->must_fail = true;
     job->forced_outcome = (uint8_t)outcome;
     job->forced_reason = reason;
-    /* jobq__job_apply_cause later replaces the handler's error with this one. */
     job->suspension_error = jobq__job_error_copy(job, &job->arena, error);
     jobq_job_record_outcome(job, outcome, DEFAULT_DELAY);
 }
 
 /* ---- writing to the store directly ----------------------------------------------------------- */
 
-/* Builds the store write that applies a decision such as "requeue" (`disposition`), without an
- * error or a history entry. It is for writes that bypass jobq_job_settle, as when an application
- * completes the job in its own transaction. */
 void jobq__job_settlement(const jobq_job *job, const jobq__disposition *disposition,
                           jobq_settlement *out)
 {

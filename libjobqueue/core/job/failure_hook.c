@@ -1,14 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Encodes and decodes failure-hook jobs: internal jobs that are pushed when a job becomes dead, to
- * run its handler's `failed` callback.
- *
- * A hook job has the dead job's name and version, so that it reaches a worker with that handler. It
- * waits in an internal queue, whose name is a marker byte followed by the dead job's queue. Its
- * body is a MessagePack map, in which `class` and `message` describe the last error, if any:
- *
- *     {id, reason, died (ms since 1970), class, message}
- */
+/* SPDX-License-Identifier: MIT */
 #include "core/job/failure_hook.h"
 
 #include <string.h>
@@ -65,7 +55,6 @@ static jobq_slice build_body(jobq__arena *arena, const jobq__dead_job *dead_job)
     return body;
 }
 
-/* A header is a job's encoded options. The hook job inherits only the timeout and the tags. */
 static jobq_slice build_header(jobq__arena *arena, jobq_slice dead_header)
 {
     jobq__header dead = {0}, header = {.format = JOBQ_FORMAT_MSGPACK};
@@ -167,7 +156,6 @@ bool jobq__failure_hook_read(jobq_slice body, jobq__arena *arena, jobq__dead_job
     return ok;
 }
 
-/* Reverses jobq__failure_hook_queue. The name of an ordinary queue is returned unchanged. */
 jobq_slice jobq__failure_hook_source_queue(jobq_slice hook_queue)
 {
     return jobq__queue_is_internal(hook_queue)

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Failure-hook jobs. When a job becomes dead, a second job is pushed atomically to run its failure
- * hook (the handler's `failed` callback). Each queue has an internal queue for these jobs, with a
- * name that users cannot specify.
+ * hook. Each queue has an internal queue for these jobs, with a name that users cannot specify.
  *
  * The hook job has the dead job's name and version, so that it reaches a worker with the same
  * handler, and inherits the tags and a timeout given at push. Its body omits fields that have no

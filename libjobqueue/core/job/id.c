@@ -1,15 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Generates job ids and worker ids, and matches the abbreviations of them that operators type.
- *
- * A job id is a UUIDv7 with a 48-bit timestamp, a 26-bit counter (RFC 9562 section 6.2, method 1)
- * and 48 random bits. The counter is reseeded each millisecond and after a fork. The ids of one
- * thread increase even if the clock steps back. A push replaces 16 of the random bits with its
- * queue's tag, a hash of the queue name (driver/common/queue_tag.h).
- *
- * A worker id is HOST:PID:DIGITS, as in "web-1:4711:a1b2c3000f2e". The first six digits are the
- * instance, a random number that all ids of a process or of a supervisor's pool share. The other
- * six are a serial number.
+ * Generates ids, and matches their abbreviations. A job id is a UUIDv7 with a 48-bit timestamp, a
+ * 26-bit counter (RFC 9562 section 6.2, method 1) and 48 random bits. The counter is reseeded each
+ * millisecond and after a fork. The ids of one thread increase even if the clock steps back. A push
+ * replaces 16 of the random bits with its queue's tag, a hash of the queue name
+ * (driver/common/queue_tag.h).
  */
 #include "core/job/id.h"
 
@@ -72,7 +67,6 @@ void jobq__id_new_job(char out[JOBQ__UUID_SIZE])
     b[9] = (unsigned char)low;
     jobq__rng_bytes(b + 10, 6);
 
-    /* The text has groups of 8, 4, 4, 4 and 12 digits. */
     jobq__put_hex(out, b, 4);
     jobq__put_hex(out + 9, b + 4, 2);
     jobq__put_hex(out + 14, b + 6, 2);
@@ -199,7 +193,6 @@ static bool is_short_uuid(const char *text)
            (fits_uuid(text, 0) || fits_uuid(text, UUID_LENGTH - n));
 }
 
-/* Also accepts the abbreviated id of a chain, batch or graph, such as "flow~3f9a1c". */
 bool jobq_id_is_short(const char *text)
 {
     const size_t n = strlen(JOBQ__FLOW_ID_PREFIX);
@@ -207,7 +200,6 @@ bool jobq_id_is_short(const char *text)
     return is_short_uuid(strncmp(text, JOBQ__FLOW_ID_PREFIX, n) == 0 ? text + n : text);
 }
 
-/* Whether `text` abbreviates `id`, by its beginning or its end. Only UUIDs can be abbreviated. */
 bool jobq__id_is_short_for(const char *text, const char *id)
 {
     const size_t n = strlen(text);

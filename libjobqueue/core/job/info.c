@@ -1,12 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Implements jobq_info, a snapshot of a stored job. jobqueue/inspect.h describes its fields.
- * info_payload.c has the accessors for the payload, and info_options.c those for the options.
- *
- * The snapshot points to a record, the job as the driver has read it. All records of one read share
- * a reference-counted page of memory. The header (the job's encoded options), result, error and
- * history are decoded on demand, so a corrupt part does not hide the other fields. The accessors
- * cast away `const` to keep what they decode.
+ * The accessors of jobq_info. Each part of the record is decoded on demand, so a corrupt one does
+ * not hide the others. The accessors cast away `const` to keep what they decode.
  */
 #include "core/job/info.h"
 
@@ -45,8 +40,8 @@ jobq__page *jobq__page_new(void)
 
 jobq_info *jobq__info_new(jobq__page *page, const jobq_record *record)
 {
-    /* A job can belong to a group, such as a customer. To apply limits, the library may have added
-     * a suffix to that name, or assigned a default group. Users see neither (driver/common/lane.h). */
+    /* To apply limits, the library may have added a suffix to the group's name, or assigned a
+     * default group. Users see neither (driver/common/lane.h). */
     const jobq_slice group = jobq__lane_group(record->group);
     jobq_info *info = jobq__zalloc(sizeof(*info) + group.n + 1); /* followed by the group's name */
 
@@ -71,8 +66,7 @@ void jobq_info_free(jobq_info *info)
     jobq__free(info);
 }
 
-/* Returns a snapshot of the job that `push` would create. A job that has no record, such as a later
- * job of a chain, can then be inspected like a stored one. */
+/* A job that has no record, such as a later member of a chain, can then be inspected too. */
 jobq_info *jobq__info_from_push(const jobq_push *push, jobq_state state)
 {
     jobq__page *page = jobq__page_new();
@@ -103,7 +97,6 @@ jobq_info *jobq__info_from_push(const jobq_push *push, jobq_state state)
 
 /* ---- fields ---------------------------------------------------------------------------------- */
 
-/* Decodes the header on first use. An unreadable header is treated as empty. */
 const jobq__header *jobq__info_header(const jobq_info *const_info)
 {
     jobq_info *info = (jobq_info *)const_info;
@@ -116,7 +109,6 @@ const jobq__header *jobq__info_header(const jobq_info *const_info)
     return &info->header;
 }
 
-/* Returns the id of the worker that has reserved the job, or else of the last one that ran it. */
 static jobq_slice latest_worker(const jobq_info *info)
 {
     jobq_attempt attempt;
@@ -178,7 +170,6 @@ int64_t jobq_info_number(const jobq_info *info, jobq_info_number_field which)
         [JOBQ_INFO_STATE] = record->state,
         [JOBQ_INFO_VERSION] = record->version,
         [JOBQ_INFO_PRIORITY] = record->priority,
-        /* The failed attempts, plus the current, next or successful one unless the job is dead. */
         [JOBQ_INFO_ATTEMPT] =
             record->counters.failures + record->counters.crashes + (record->state != JOBQ_DEAD),
         [JOBQ_INFO_DELIVERIES] = record->counters.deliveries,
@@ -186,15 +177,14 @@ int64_t jobq_info_number(const jobq_info *info, jobq_info_number_field which)
         [JOBQ_INFO_CRASHES] = record->counters.crashes,
         [JOBQ_INFO_RELEASES] = record->counters.releases,
         [JOBQ_INFO_SUSPENSIONS] = record->counters.suspensions,
-        [JOBQ_INFO_STALLS] = record->counters.stalls, /* deliveries lost to an expired lease */
-        [JOBQ_INFO_FENCE] = record->fence,            /* increases with every delivery */
+        [JOBQ_INFO_STALLS] = record->counters.stalls,
+        [JOBQ_INFO_FENCE] = record->fence,
         [JOBQ_INFO_ENQUEUED_AT_MS] = record->enqueued_at_ms,
         [JOBQ_INFO_AVAILABLE_AT_MS] = record->available_at_ms,
         [JOBQ_INFO_RESERVED_UNTIL_MS] = record->reserved_until_ms,
         [JOBQ_INFO_DIED_AT_MS] = record->died_at_ms,
         [JOBQ_INFO_KEPT_UNTIL_MS] = is_finished ? record->keep_until_ms : 0,
         [JOBQ_INFO_BLOCKED_UNTIL_MS] = info->blocked_until_ms,
-        /* The job is postponed because a worker had no handler for it. */
         [JOBQ_INFO_SNOOZED] =
             !is_finished && record->state != JOBQ_RESERVED &&
             (record->counters.snoozed_since_ms || record->counters.snoozed_for_ms),
@@ -223,7 +213,6 @@ jobq_slice jobq__info_context(const jobq_info *info, const char *key)
     return jobq__slice(NULL, 0);
 }
 
-/* The tags are stored as one comma-separated string, so the result is not NUL-terminated. */
 const char *jobq_info_tag(const jobq_info *info, size_t i, size_t *n_out)
 {
     const char *tag = jobq__info_header(info)->tags.p;

@@ -2,11 +2,9 @@
  *
  * Internals of jobq_info, the snapshot of a stored job that lookups and listings return.
  *
- * A snapshot wraps a "record", the job as the driver has read it. The record's options ("header"),
- * payload ("body") and result are still encoded. The accessors in jobqueue/inspect.h decode each on
- * first use and cache it here, so a listing pays only for what it shows.
- *
- * A slice is "absent" if its pointer is NULL.
+ * A snapshot wraps a record, whose header, body and result are still encoded. The accessors in
+ * jobqueue/inspect.h decode each on first use and cache it here, so a listing pays only for what it
+ * shows.
  */
 #ifndef JOBQ_CORE_JOB_INFO_H
 #define JOBQ_CORE_JOB_INFO_H
@@ -28,12 +26,12 @@ typedef struct jobq__info_option jobq__info_option; /* a name and a value, such 
 struct jobq_info {
     jobq__page *page; /* owns the record */
     const jobq_record *record;
-    /* The group, such as a customer, as the application named it, or absent. record->group can have
-     * a suffix that users must not see (driver/common/lane.h). */
+    /* The group as the application named it, or absent. record->group can have a suffix that users
+     * must not see (driver/common/lane.h). */
     jobq_slice group;
 
-    /* The job was deleted before its `failed` callback ran. The snapshot has only what was queued
-     * for that callback, and so no payload. */
+    /* The job was deleted before its failure hook ran. The snapshot has only what was queued for
+     * the hook, and so no payload. */
     bool deleted;
 
     /* What a lookup or listing adds to the record. */
@@ -46,7 +44,7 @@ struct jobq_info {
     bool header_is_decoded, header_is_valid, result_is_decoded;
     jobq__header header;
     jobq_slice visible_body;    /* with sensitive values redacted */
-    jobq_slice arguments;       /* a MessagePack map; see "arguments" below */
+    jobq_slice arguments;       /* a MessagePack map */
     jobq__stored_result result; /* includes the progress */
     jobq__info_option *options; /* the options of the push, as text */
     size_t option_count;
@@ -70,8 +68,8 @@ jobq_info *jobq__info_from_push(const jobq_push *push, jobq_state state);
 
 /* Returns info->header, which is decoded on first use. An unreadable header is empty. */
 const jobq__header *jobq__info_header(const jobq_info *info);
-/* Looks up a key in the job's context, the map of strings that is stored with it. The result is
- * absent if the key is missing. Afterwards, info->header is decoded. */
+/* Looks up a key in the job's context. The result is absent if the key is missing. Afterwards,
+ * info->header is decoded. */
 jobq_slice jobq__info_context(const jobq_info *info, const char *key);
 
 /* "Reserved context entries" in doc/reference/payload.md describes these keys. */
@@ -80,16 +78,12 @@ jobq_slice jobq__info_context(const jobq_info *info, const char *key);
 
 /* ---- arguments ------------------------------------------------------------------------------- */
 
-/* A job's arguments are the named values in its payload, which listings show and filter by. The
- * payload {"order_id": 42} matches the selector "order_id=42". */
-
-/* Whether one of the job's arguments matches the selector. */
+/* Whether one of the job's arguments matches a selector such as "order_id=42". */
 bool jobq__info_has_argument(const jobq_info *info, const char *selector);
 /* Listings omit large bodies. Returns whether the caller must fetch this one to test `selector`
  * or, if `selector` is NULL, to show the arguments. */
 bool jobq__info_needs_body(const jobq_info *info, const char *selector);
-/* Gives a done job, whose payload is no longer stored, the arguments from `summary`: the same job
- * as the history of completed jobs has it (core/history.h). */
+/* Gives a done job, whose payload is no longer stored, the arguments of its summary. */
 void jobq__info_copy_arguments(jobq_info *info, const jobq_info *summary);
 /* Whether the payload has an "envelope": a framework's own serialized job, which the library cannot
  * read. The framework's adapter then lists the arguments beside it, under the key "$arguments". */

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Implements jobq_info_option, which lists the options with which a stored job was pushed, as text:
- * for example, "tries" = "3" and "backoff" = "1,5,30". Most come from the job's header, its encoded
- * options. The first call formats all of them and caches them in the jobq_info.
+ * Lists the options with which a stored job was pushed, as text.
  */
 #include <stdio.h>
 #include <string.h>
@@ -11,9 +9,7 @@
 #include "core/job/info.h"
 #include "util/str.h"
 
-/* payload/header.h lists the plain integer and string options in two macros, each of which applies
- * its argument to every option. Here that gives one enumerator per option, so the final enumerator,
- * PLAIN_OPTIONS, is their number. */
+/* One enumerator per plain option of payload/header.h, so that PLAIN_OPTIONS is their number. */
 #define INTEGER_INDEX(key, option, member) INDEX_OF_##option,
 #define STRING_INDEX(key, option) INDEX_OF_##option,
 enum { JOBQ__HEADER_INTEGERS(INTEGER_INDEX) JOBQ__HEADER_STRINGS(STRING_INDEX) PLAIN_OPTIONS };
@@ -76,10 +72,6 @@ static void add_string_option(jobq_info *info, const char *name, const char *val
         info->options[info->option_count++] = (jobq__info_option){.name = name, .value = value};
 }
 
-/* For the option `timeout`, for example, this expands to:
- *
- *     if (header->has_timeout)
- *         add_integer_option(info, "timeout", header->timeout_ms); */
 static void add_plain_options(jobq_info *info, const jobq__header *header)
 {
 #define ADD_INTEGER(key, option, member) \
@@ -117,7 +109,6 @@ static void add_backoff_option(jobq_info *info, const jobq__header *header)
     }
 }
 
-/* Fills info->options on first use with the options that were set when the job was pushed. */
 static void build_options(jobq_info *info)
 {
     const jobq__header *header = jobq__info_header(info);

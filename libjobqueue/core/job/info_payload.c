@@ -1,15 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads the payload of a jobq_info, a snapshot of a stored job. The payload has three forms:
- *
- *  - The body is the encoded payload. The header (the job's options) gives its format.
- *  - The visible body is the same with its sensitive values redacted.
- *  - The arguments are its named values, such as order_id=42, which listings show and filter by.
- *
- * The last two are computed on first use and cached, for which the accessors cast away `const`.
- *
- * A snapshot can lack the body in two ways: a listing omits a large one, and the summary that
- * remains of a completed job (core/history.h) has only the arguments.
+ * A snapshot can lack the body in two ways: a listing omits a large one, and a summary has only the
+ * arguments.
  */
 #include "core/job/info.h"
 #include "payload/arguments.h"
@@ -24,7 +16,6 @@ const void *jobq_info_body(const jobq_info *info, size_t *n_out, int *format_out
     return info->record->body.p;
 }
 
-/* Returns 0 if the payload can be decoded, or else an error that says why not. */
 int jobq_info_check(const jobq_info *info)
 {
     const jobq_record *record = info->record;
@@ -99,8 +90,6 @@ static jobq_slice find_arguments(const jobq_info *info, const jobq__header **hea
     return of_summary.p ? of_summary : body_if_header_is_valid(info);
 }
 
-/* Returns the arguments as a MessagePack map. This cannot fail: if they cannot be extracted, the
- * map is empty. */
 const void *jobq_info_arguments(const jobq_info *const_info, size_t *n_out)
 {
     jobq_info *info = (jobq_info *)const_info;
@@ -132,8 +121,6 @@ bool jobq__info_has_argument(const jobq_info *info, const char *selector)
            matches;
 }
 
-/* Whether a listing must fetch the omitted body to test a selector such as "order_id=42" or, if
- * `selector` is NULL, to show the arguments. */
 bool jobq__info_needs_body(const jobq_info *info, const char *selector)
 {
     jobq_slice copy;
@@ -153,7 +140,6 @@ void jobq__info_copy_arguments(jobq_info *info, const jobq_info *summary)
     info->arguments = jobq__arena_slice(&info->arena, map, n);
 }
 
-/* An envelope is a framework's own serialized job, which the library cannot read. */
 bool jobq__info_has_envelope(const jobq_info *info)
 {
     const jobq_slice body = body_if_header_is_valid(info);

@@ -1,11 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Initialises a jobq_job, the reserved job that a handler receives, and implements its accessors.
- * end_attempt.c has the functions that complete, retry or fail it.
- *
- * Calls about the lease and the timeout are delegated through job->ops to the job's owner: a
- * worker, or a caller of jobq_queue_reserve. The copy of a job that an event listener receives has
- * no `ops`, and is read-only.
+ * Initialises a jobq_job and implements its accessors. Calls about the lease and the timeout go to
+ * the job's owner.
  */
 #include "core/job/job.h"
 
@@ -25,9 +21,6 @@
 
 /* ---- initialisation -------------------------------------------------------------------------- */
 
-/* Clears the struct for the next job, but keeps its buffers and its owner. `secrets_epoch` marks
- * the present moment: the secrets that this process decrypts from now on are masked in the errors
- * and log of the next job. */
 void jobq__job_reset(jobq_job *job)
 {
     jobq__free(job->own_log);
@@ -64,7 +57,6 @@ void jobq_job_free(jobq_job *job)
         job->ops->free(job);
 }
 
-/* Decodes the header (the options given at push), and computes the job's effective options. */
 static void init_header_and_policy(jobq_job *job, const jobq_conf *worker, const jobq_conf *handler)
 {
     int rc = jobq__header_read(job->header_bytes, &job->arena, &job->header);
@@ -77,9 +69,6 @@ static void init_header_and_policy(jobq_job *job, const jobq_conf *worker, const
         job->policy.unknown_handler_timeout_ms = -1;
 }
 
-/* Initialises the job from its stored record. `worker` and `handler` are their options, and
- * `now_ms` is on the store's clock. An unreadable header only sets job->header_error, because such
- * a job must still be failed or postponed. */
 int jobq__job_fill(jobq_job *job, const jobq_record *record, const jobq_conf *worker,
                    const jobq_conf *handler, int64_t now_ms)
 {
@@ -131,18 +120,16 @@ const char *jobq_job_name(const jobq_job *job, size_t *n_out)
 
 const char *jobq_job_queue(const jobq_job *job, size_t *n_out)
 {
-    /* A job that runs a `failed` callback is in an internal queue, whose name stays hidden. */
+    /* A failure hook is in an internal queue, whose name stays hidden. */
     return to_string(jobq__failure_hook_source_queue(job->queue), n_out);
 }
 
-/* Estimates the current time on the store's clock. */
 int64_t jobq__job_store_now(const jobq_job *job)
 {
     return job->delivered_at_ms + jobq__clock_mono_ms() - job->delivered_mono_ms;
 }
 
-/* Returns the time until the job times out, or -1 if it has no timeout. The timeout counts from the
- * start of the handler, or from the last call of jobq_job_reset_timeout. */
+/* Returns -1 if the job has no timeout. */
 static int64_t remaining_ms(const jobq_job *job)
 {
     const int64_t since_ms =
@@ -166,11 +153,11 @@ int64_t jobq_job_get(const jobq_job *job, jobq_job_number which)
     case JOBQ_JOB_RELEASES:
         return job->counters.releases;
     case JOBQ_JOB_STALLS:
-        return job->counters.stalls; /* deliveries lost to an expired lease */
+        return job->counters.stalls;
     case JOBQ_JOB_ATTEMPT:
         return job->counters.failures + job->counters.crashes + 1;
     case JOBQ_JOB_FENCE:
-        return job->fence; /* increases with every delivery */
+        return job->fence;
     case JOBQ_JOB_VERSION:
         return job->version;
     case JOBQ_JOB_PRIORITY:
@@ -213,7 +200,6 @@ bool jobq_job_context(const jobq_job *job, size_t i, const char **key, size_t *k
     return jobq__header_context(&job->header, i, key, key_n, value, value_n);
 }
 
-/* Returns the SHA-256 of the name, version and payload, separated by NUL bytes, in hexadecimal. */
 const char *jobq_job_fingerprint(jobq_job *job)
 {
     const jobq_slice nul = {"", 1};
@@ -222,7 +208,7 @@ const char *jobq_job_fingerprint(jobq_job *job)
 
     if (!job)
         return "";
-    if (job->fingerprint[0]) /* already computed */
+    if (job->fingerprint[0])
         return job->fingerprint;
 
     snprintf(version, sizeof(version), "%d", (int)job->version);
@@ -245,10 +231,9 @@ static int check_renewable(jobq_job *job)
     if (!job || !job->ops)
         return jobq__error_set(JOBQ_EINVAL,
                                "cannot extend the lease of a job that is attached to an event");
-    return jobq__job_check_open(job, JOBQ_ELEASE); /* fails if the attempt has ended */
+    return jobq__job_check_open(job, JOBQ_ELEASE);
 }
 
-/* Renews the lease, the job's time-limited reservation. */
 int jobq_job_extend(jobq_job *job)
 {
     const int rc = check_renewable(job);
@@ -256,7 +241,6 @@ int jobq_job_extend(jobq_job *job)
     return rc < 0 ? rc : job->ops->extend(job);
 }
 
-/* Keeps the lease from expiring. There is nothing to do under a worker that renews it anyway. */
 int jobq_job_keep_alive(jobq_job *job)
 {
     const int rc = check_renewable(job);
@@ -281,7 +265,6 @@ bool jobq_job_is_stopping(const jobq_job *job)
     return job && job->ops && job->ops->is_stopping && job->ops->is_stopping(job);
 }
 
-/* Returns a pending timeout or stop request (JOBQ_INTERRUPT_*), and consumes it. */
 int jobq_job_interrupted(jobq_job *job)
 {
     const int kind =
@@ -292,8 +275,6 @@ int jobq_job_interrupted(jobq_job *job)
     return kind;
 }
 
-/* Declares that the handler can only have been interrupted at a safe point, such as an `await`. The
- * worker then need not replace this process after a timeout. */
 void jobq_job_set_cooperative(jobq_job *job)
 {
     if (job)
@@ -309,8 +290,6 @@ void jobq_job_reset_timeout(jobq_job *job)
         job->ops->reset_timeout(job);
 }
 
-/* Called when a step was stored. The job has made progress, so its counts of failures, crashes and
- * releases start again, and so does its timeout. */
 void jobq__job_reset_tries_and_timeout(jobq_job *job)
 {
     jobq__retry_reset_counters(&job->counters);

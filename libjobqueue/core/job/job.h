@@ -1,14 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Internals of jobq_job, a job that this process has reserved. The job's owner is the code that has
- * reserved it: a worker, or jobq_queue_reserve. owner.h lists what it provides.
- *
- * Usually the store delivers a job, the handler runs once, and the job is settled: its outcome,
- * such as done or failed, is written to the store. This is one attempt.
- *
- * A handler can also be divided into steps, whose results are stored. If a step must wait, for
- * example to sleep for a day, the job is suspended: the current run of the handler ends, and the
- * job returns to the store. A later run continues the same attempt, and skips the stored steps.
+ * Internals of jobq_job, a job that this process has reserved.
  */
 #ifndef JOBQ_CORE_JOB_JOB_H
 #define JOBQ_CORE_JOB_JOB_H
@@ -29,16 +21,16 @@ struct jobq_job {
     /* ---- the job as it was delivered; set before the handler starts -------------------------- */
 
     char id[JOBQ_ID_SIZE];
-    jobq_slice queue, name;  /* NUL-terminated */
-    jobq_slice body;         /* the encoded payload */
-    jobq_slice header_bytes; /* the encoded options and context given to the push */
-    jobq__header header;     /* the same, decoded */
-    int header_error;        /* 0, or why it is unreadable: JOBQ_EPAYLOAD or JOBQ_EUNSUPPORTED */
+    jobq_slice queue, name; /* NUL-terminated */
+    jobq_slice body;
+    jobq_slice header_bytes;
+    jobq__header header;
+    int header_error; /* 0, or why it is unreadable: JOBQ_EPAYLOAD or JOBQ_EUNSUPPORTED */
     int32_t version;
-    jobq__policy policy;    /* the effective options, such as tries, backoff and timeout */
-    jobq_counters counters; /* its deliveries, failures, crashes and so on */
-    jobq_lease_token token; /* identifies this delivery to the store */
-    int64_t fence;          /* a fencing token: counts all deliveries, and is never reset */
+    jobq__policy policy;
+    jobq_counters counters;
+    jobq_lease_token token;
+    int64_t fence; /* counts all deliveries, and is never reset */
     int64_t enqueued_at_ms;
     int64_t deadline_base_ms;  /* the time from which a relative deadline counts */
     int64_t delivered_at_ms;   /* delivery time on the store's clock */
@@ -61,8 +53,7 @@ struct jobq_job {
     int64_t max_result;        /* the largest result in bytes; 0 selects the default */
     int64_t started_mono_ms;   /* when the handler started, or 0 */
     uint32_t concurrency_slot; /* index among the running jobs of this process */
-    /* The handler was not registered. The application has looked it up for this job, and its
-     * options are in worker->resolved_conf. */
+    /* A resolver has found the handler, whose options are in worker->resolved_conf. */
     bool has_resolved_options;
 
     /* ---- set while the handler runs, by it or by its language binding or framework ----------- */
@@ -78,11 +69,9 @@ struct jobq_job {
      * worker need not replace this process. */
     bool cooperative;
     int64_t timeout_reset_mono_ms; /* when the timeout was last restarted; 0 = never */
-    jobq_slice revision;           /* a new payload and options for the job's retry (revision.h) */
+    jobq_slice revision;           /* encoded (revision.h) */
     jobq__job_error job_error;     /* the handler's exception; set by jobq_job_set_error */
-    /* A framework can hide why a job has failed. After a crash, for example, Laravel reports only
-     * "too many attempts". `cause` then says that the crash, whose error is in `previous_error`,
-     * must be recorded instead (cause.c). */
+    /* With JOBQ__CAUSE_EARLIER_ATTEMPT, `previous_error` is the error of that attempt. */
     jobq__cause cause;
     jobq__job_error previous_error;
 
@@ -96,7 +85,7 @@ struct jobq_job {
     bool has_result_error;       /* `result` instead has a message on why it cannot be stored */
     bool has_progress_or_result; /* the handler has set any of these */
 
-    /* ---- what to hide in the job's errors and log (masking.c) -------------------------------- */
+    /* ---- what to hide in the job's errors and log -------------------------------------------- */
 
     bool hides_messages;         /* exception messages are replaced with "(hidden)" */
     uint16_t hidden_value_count; /* how many sensitive values of the payload are masked */
@@ -110,7 +99,7 @@ struct jobq_job {
     /* A running step that has no record in the store yet. The worker includes it in its status, so
      * that operators can still see what the job is doing. */
     jobq_running_step unstored_step;
-    /* NULL unless the job has failed, and this run reverses its completed steps, as in a saga. */
+    /* NULL unless this run undoes the job. */
     struct jobq__undo_run *undo_run;
     jobq_slice step_detail;    /* describes cause.step_event; at most UINT8_MAX bytes */
     uint8_t give_up_reason;    /* a JOBQ__REASON_* that replaces NOT_RETRYABLE, or 0 */
@@ -144,7 +133,8 @@ struct jobq_job {
 /* ---- setting up and freeing ------------------------------------------------------------------ */
 
 /* Initialises a job from a copy of the record, decodes its header and computes its policy. `worker`
- * and `handler` may be NULL. A bad header only sets header_error. Returns 0 or JOBQ_ENOMEM. */
+ * and `handler` may be NULL, and `now_ms` is on the store's clock. A bad header only sets
+ * header_error, because the job must still be failed or postponed. Returns 0 or JOBQ_ENOMEM. */
 int jobq__job_fill(jobq_job *job, const jobq_record *record, const jobq_conf *worker,
                    const jobq_conf *handler, int64_t now_ms);
 
@@ -210,25 +200,24 @@ void jobq__job_reset_tries_and_timeout(jobq_job *job);
 int64_t jobq__job_store_now(const jobq_job *job);
 
 /* Whether the job has anything for jobq__job_encode_result to encode when it is settled. A job in a
- * flow (a chain, batch or graph) always has. */
+ * flow always has. */
 static inline bool jobq__job_has_stored_result(const jobq_job *job)
 {
     return job->has_progress_or_result || job->policy.in_flow;
 }
 
 /* Corrects *outcome and the job's error before the job is settled, if a failure was forced or a
- * framework has reported the real cause, such as a timeout (cause.c). */
+ * framework has reported the real cause, such as a timeout. */
 void jobq__job_apply_cause(jobq_job *job, jobq_outcome *outcome);
 
-/* Returns the new payload and options that the handler has set for its retry. The slice has a NULL
- * pointer if there are none, or if they do not apply to this outcome. */
+/* Returns the job's revision, which is absent if it does not apply to this outcome. */
 static inline jobq_slice jobq__job_revision(const jobq_job *job, jobq_outcome outcome)
 {
     return jobq__outcome_takes_revision(outcome) ? job->revision : (jobq_slice){0};
 }
 
-/* Builds the store write that carries out `disposition`, the retry policy's decision. `out` has no
- * error or history yet, and points to the job's id and queue. */
+/* Builds the settlement for a write that bypasses jobq_job_settle, such as the done statement.
+ * `out` has no error or history entry, and points to the job's id and queue. */
 void jobq__job_settlement(const jobq_job *job, const jobq__disposition *disposition,
                           jobq_settlement *out);
 

@@ -1,15 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Encodes and decodes a job's last error and its history, which has one entry per attempt. Both are
- * MessagePack lists, and an entry's values after the message are optional:
- *
- *     error    [class, message, where, trace]
- *     entry    [started_ms, ended_ms, worker, outcome, class, message,
- *               trace, had_concurrent_jobs, cpu_us, peak_kb, log, dropped log lines]
- *
- * A failure must be recorded whatever its text contains. The encoder therefore escapes and
- * truncates strings, and writes the MessagePack type bytes itself. Decoding uses the validating
- * payload reader.
+ * Encodes errors and history entries. A failure must be recorded whatever its text contains, so the
+ * encoder writes the MessagePack type bytes itself. Decoding uses the validating payload reader.
  */
 #include "core/job/job_error.h"
 
@@ -30,8 +22,8 @@ static const char fallback_error[] = "\x94\xc0\xbe" /* list of 4, nil, string of
 
 /* ---- truncation ------------------------------------------------------------------------------ */
 
-/* Copies the text to `out` with unprintable bytes escaped, and returns the length, at most `max`. A
- * truncated text ends in "..." in a short field, and otherwise in a suffix that gives its size. */
+/* A truncated text ends in "..." in a short field, and otherwise in a suffix that gives its
+ * size. */
 size_t jobq__job_error_sanitize(char *out, size_t max, jobq_slice text)
 {
     enum { SHORT_FIELD_MAX = 256, SUFFIX_MAX = 64 };
@@ -109,8 +101,6 @@ void jobq__job_error_write(jobq__buf *out, const jobq__job_error *error)
     jobq__buf_add(out, fallback_error, sizeof(fallback_error) - 1);
 }
 
-/* Returns what to store after jobq__job_error_write, which leaves `out` empty if there was no
- * memory even for the fallback. */
 jobq_slice jobq__job_error_bytes(const jobq__buf *out)
 {
     jobq_slice bytes = {out->p, out->n};
@@ -194,9 +184,6 @@ void jobq__history_entry_write(jobq__buf *out, const jobq__history_entry *entry)
         jobq__buf_reset(out);
 }
 
-/* Prepares the history entry for jobs that are requeued because their worker's lease has expired.
- * Only the driver knows that worker's id. It inserts the id's length and the id between the two
- * MessagePack fragments `head` and `tail`. */
 void jobq__crash_entry_init(jobq__crash_entry *out, int64_t rescued_at_ms)
 {
     static const char message[] =

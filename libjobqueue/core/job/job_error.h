@@ -64,8 +64,8 @@ typedef struct {
     jobq_slice worker, outcome, class_name, message;
     bool had_concurrent_jobs; /* the process crashed while it was also running other jobs */
     jobq_slice trace;
-    jobq_usage usage;  /* CPU time and peak memory */
-    jobq__job_log log; /* the lines that the attempt logged */
+    jobq_usage usage;
+    jobq__job_log log;
 } jobq__history_entry;
 
 /* Replaces the contents of `out` with the encoded entry. */

@@ -1,9 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Writes a job's header (its encoded options), adding a copy of the job's arguments if the payload
- * is large. Job listings do not fetch large payloads, but must still show and filter by arguments
- * such as order_id=42.
- */
+/* SPDX-License-Identifier: MIT */
 #include "core/job/large_body.h"
 
 #include "driver/interface.h"

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Job listings do not fetch a body (an encoded payload) above JOBQ_LARGE_BYTES. The header of such
- * a job has a copy of its arguments, such as order_id=42, so that a listing can still show them and
- * filter by them.
+ * Job listings do not fetch a body above JOBQ_LARGE_BYTES. The header of such a job has a copy of
+ * its arguments, so that a listing can still show them and filter by them.
  */
 #ifndef JOBQ_CORE_JOB_LARGE_BODY_H
 #define JOBQ_CORE_JOB_LARGE_BODY_H

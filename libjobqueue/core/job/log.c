@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Keeps the last lines that a handler has logged, so that they can be stored with the job.
- *
- * The handler appends to a ring buffer, which another process of the worker may read through shared
- * memory. There is no lock, because the handler's process can be killed at any moment. Instead:
+ * The handler appends its log to a ring buffer, which another process of the worker may read
+ * through shared memory. There is no lock, because the handler's process can be killed at any
+ * moment. Instead:
  *
  *  - The writer copies a message into the ring, and only then advances byte_count. A reader
  *    therefore never sees half a message.

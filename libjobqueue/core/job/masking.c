@@ -14,14 +14,11 @@
 #include "core/job/secrets.h"
 #include "payload/arguments.h"
 
-/* Returns the text with "***" in place of decrypted secrets and sensitive payload values. */
 jobq_slice jobq_job_mask(jobq_job *job, jobq_slice text)
 {
     return job ? jobq__secrets_mask(job->secrets_epoch, text, &job->arena) : text;
 }
 
-/* Registers a sensitive value of the payload, so that errors and logs show "***" instead. Returns
- * whether the caller may add further values. */
 bool jobq_job_add_hidden_value(jobq_job *job, jobq_slice value)
 {
     /* Masking a short value such as "en" would make every stack trace unreadable. The upper bounds
@@ -42,13 +39,11 @@ static bool add_hidden_value(void *job, jobq_slice value)
     return jobq_job_add_hidden_value(job, value);
 }
 
-/* Registers the values of all payload entries that the push has marked as sensitive. */
 void jobq__job_add_sensitive_values(jobq_job *job)
 {
     jobq__payload_visit_sensitive(&job->header, job->body, add_hidden_value, job);
 }
 
-/* Makes jobq_job_mask_message hide whole exception messages, and not just known secrets. */
 void jobq_job_hide_messages(jobq_job *job)
 {
     if (job)

@@ -63,8 +63,6 @@ const char *jobq_outcome_name(jobq_outcome outcome)
     return (unsigned)outcome < JOBQ_OUTCOMES ? outcome_names[outcome] : "unknown";
 }
 
-/* Like jobq_outcome_name, but with fewer distinctions: users see "failed" for the failures that are
- * never retried, and "released" for a throttled job. */
 const char *jobq_outcome_display_name(jobq_outcome outcome)
 {
     const bool final = outcome == JOBQ_OUTCOME_FAILED_BY_HANDLER ||
@@ -75,7 +73,6 @@ const char *jobq_outcome_display_name(jobq_outcome outcome)
     return jobq_outcome_name(final ? JOBQ_OUTCOME_FAILED : outcome);
 }
 
-/* Returns a job's name without the prefix that a framework's adapter has added. */
 const char *jobq_display_name(const char *name)
 {
     /* Other prefixes stay, because a name such as "mail:send" would lose its meaning. */

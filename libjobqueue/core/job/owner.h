@@ -16,23 +16,22 @@
 typedef struct {
     jobq__store *store;
     jobq_slice worker; /* id of the worker that reserved the job */
-    int64_t lease_ms;  /* how long a reservation lasts unless it is renewed */
-    int result;        /* return code of the operation, set before the access is released */
+    int64_t lease_ms;
+    int result; /* return code of the operation, set before the access is released */
 } jobq__job_store_access;
 
 /* The owner's callbacks. For example, jobq_job_extend(job) calls job->ops->extend(job). */
 typedef struct {
-    /* Ends the attempt with this outcome. */
     int (*settle)(jobq_job *job, jobq_outcome outcome, int64_t delay_ms);
     /* Notes the outcome to use if this process dies before `settle`. May be NULL. */
     void (*record_outcome)(jobq_job *job, jobq_outcome outcome, int64_t delay_ms);
 
-    int (*extend)(jobq_job *job);         /* renews the lease, the job's time-limited reservation */
+    int (*extend)(jobq_job *job);         /* renews the lease */
     int (*keep_alive)(jobq_job *job);     /* keeps renewing it; NULL if a worker does so anyway */
     void (*reset_timeout)(jobq_job *job); /* restarts the job's timeout; may be NULL */
-    bool (*is_lost)(const jobq_job *job); /* whether the lease was lost */
-    bool (*is_cancelled)(const jobq_job *job); /* whether the job was cancelled while it ran */
-    bool (*is_stopping)(const jobq_job *job);  /* whether the worker was asked to stop */
+    bool (*is_lost)(const jobq_job *job);
+    bool (*is_cancelled)(const jobq_job *job);
+    bool (*is_stopping)(const jobq_job *job);
 
     /* Returns JOBQ_INTERRUPT_* if the job has timed out or must stop. Each such interrupt is
      * returned only once, so that the handler gets one exception for it. */

@@ -1,16 +1,10 @@
-/* SPDX-License-Identifier: MIT
- *
- * Computes a job's effective options, its policy. Each of these overrides the one before: the
- * worker's options, the handler's, and those that the job was pushed with.
- */
+/* SPDX-License-Identifier: MIT */
 #include "core/job/policy.h"
 
 #include <string.h>
 
 enum { TRACKED_MIN_MS = 3600000 }; /* how long the `track` option keeps a result, at least */
 
-/* A jobq_conf has its values in the struct `s`. is_set, which is indexed by the offset of a field
- * in that struct, says whether the value was given explicitly. */
 static const jobq_conf *select_conf(const jobq_conf *worker, const jobq_conf *handler,
                                     size_t offset)
 {
@@ -43,14 +37,11 @@ static void apply_worker_options(jobq__policy *policy, const jobq_conf *worker,
     policy->keeps_log = worker->s.job_log && !policy->error_class_only;
 }
 
-/* A relative deadline, such as "in an hour", counts from `deadline_base_ms`. That is the time of
- * the push, or of the latest manual retry or replacement. */
 static int64_t resolve_deadline(int64_t ms, bool relative, int64_t deadline_base_ms)
 {
     return relative ? deadline_base_ms + ms : ms;
 }
 
-/* `header` holds the options that the job was pushed with. They override all others. */
 static void apply_push_options(jobq__policy *policy, const jobq__header *header,
                                int64_t deadline_base_ms)
 {
@@ -103,26 +94,22 @@ void jobq__policy_apply_header(jobq__policy *policy, const jobq__header *header,
         policy->timeout_ms = 0;
     if (policy->retry_until_at_ms && !policy->tries_given)
         policy->tries = 0; /* unlimited: only the deadline applies */
-    /* Each time that a framework retries the job with a new payload, it gets an extra try. They are
-     * not added if the tries are unlimited (0) or would overflow. */
+    /* Each revision gives the job an extra try. They are not added if the tries are unlimited (0)
+     * or would overflow. */
     policy->has_extra_tries = header && header->extra_tries > 0;
     if (header && policy->tries > 0 && header->extra_tries <= INT64_MAX - policy->tries)
         policy->tries += header->extra_tries;
 }
 
-/* Applies what the store keeps outside the header. Two push options extend the retention: `track`
- * keeps the result for the producer to read, and `idempotent_for` (dedup_ms) keeps the id in
- * use. */
 void jobq__policy_apply_retention(jobq__policy *policy, const jobq_record *record)
 {
-    policy->has_attachments = record->has_attachments; /* stored steps or signals */
+    policy->has_attachments = record->has_attachments;
     policy->tracked = record->tracked;
     policy->dedup_ms = record->dedup_ms;
     if (policy->tracked && policy->keep_done_ms < TRACKED_MIN_MS)
         policy->keep_done_ms = TRACKED_MIN_MS;
 }
 
-/* A step, which is a named part of a handler, can have options of its own. */
 void jobq__policy_apply_step(jobq__policy *policy, const jobq_conf *options)
 {
     if (!options)

@@ -25,7 +25,7 @@ typedef struct {
 
     /* How long the finished job is kept. */
     int64_t keep_done_ms; /* at least an hour if tracked */
-    int64_t keep_dead_ms; /* after it has failed for good; 0 = forever */
+    int64_t keep_dead_ms; /* 0 = forever */
     int64_t dedup_ms;     /* how long a repeated push of its id is detected; 0 = none */
 
     /* Deadlines on the store's clock; 0 = none. */
@@ -40,12 +40,12 @@ typedef struct {
     bool has_extra_tries;  /* a framework has retried the job without using one of its tries */
     bool tracked;          /* the producer wants to read the result (the option track) */
     bool until_started;    /* the job holds its unique key only until it first starts */
-    bool in_flow;          /* a chain, batch or graph needs the job's result */
+    bool in_flow;          /* a flow needs the job's result */
     bool error_class_only; /* store only the class of an exception */
     bool keeps_log;        /* store the lines that the job logs */
     bool has_attachments;  /* the store may have steps or signals for the job */
-    /* The handler's options are still missing from this policy. That happens if the application
-     * looks up its handlers on demand, and has not yet been asked for this one. */
+    /* The handler's options are still missing, because the resolver has not yet been asked for
+     * it. */
     bool unresolved;
 
     /* The delay before a retry. */
@@ -53,10 +53,9 @@ typedef struct {
     double jitter; /* the largest random fraction that is added to it */
 } jobq__policy;
 
-/* Computes a job's policy. `header` is the part of a stored job that has the options of its push.
- * `worker`, `handler` and `header` may be NULL. Relative deadlines count from deadline_base_ms,
- * normally the time of the push. If retry_until is set and tries is not set explicitly, the number
- * of tries is unlimited. */
+/* Computes a job's policy. `worker`, `handler` and `header` may be NULL. Relative deadlines count
+ * from deadline_base_ms, the time of the push or of the latest manual retry or replacement. If
+ * retry_until is set and tries is not set explicitly, the number of tries is unlimited. */
 void jobq__policy_init(jobq__policy *policy, const jobq_conf *worker, const jobq_conf *handler,
                        const jobq__header *header, int64_t deadline_base_ms);
 /* Adds the options of the push to a policy that was made without them, such as a copy of a

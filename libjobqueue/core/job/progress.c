@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * Lets a running handler report its progress and set its result. Both are kept in the jobq_job, and
- * are stored as one encoded value (result.h). Progress is passed at once to the job's owner,
- * usually a worker, through job->ops. The result is stored when the job ends.
+ * are stored as one encoded value (result.h). Progress is passed at once to the job's owner. The
+ * result is stored when the job ends.
  */
 #include <jobqueue/sys/worker.h>
 #include <string.h>
@@ -50,12 +50,10 @@ int jobq_job_progress(jobq_job *job, double percent, const char *note, size_t n)
     return job->ops->progress(job);
 }
 
-/* Whether the job's result will be stored, because the job is retained when it is done or belongs
- * to a flow (a chain, batch or graph). */
 bool jobq_job_is_kept(const jobq_job *job)
 {
     return job && job->ops && (job->policy.keep_done_ms > 0 || job->policy.in_flow) &&
-           !jobq__queue_is_internal(job->queue); /* jobs that run `failed` callbacks are not kept */
+           !jobq__queue_is_internal(job->queue); /* failure hooks are not kept */
 }
 
 /* Sets the encoded result or, with `is_error`, a message that says why it cannot be stored. */
@@ -130,7 +128,6 @@ static int64_t run_time_ms(const jobq_job *job)
     return jobq__clock_mono_ms() - start_ms;
 }
 
-/* Encodes the job's progress into `out`. `with_result` adds the result, at the end of the job. */
 void jobq__job_encode_result(const jobq_job *job, bool with_result, jobq__buf *out)
 {
     jobq__stored_result stored = collect_progress_and_result(job, with_result);

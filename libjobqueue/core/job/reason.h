@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The reasons why a job is dead, that is, has failed for good or was cancelled.
+ * The reasons why a job is dead.
  */
 #ifndef JOBQ_CORE_JOB_REASON_H
 #define JOBQ_CORE_JOB_REASON_H

@@ -1,16 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Encodes and decodes a job's progress and result as a MessagePack list. It has three forms:
+ * Encodes and decodes a job's progress and result. The list has three forms:
  *
  *     [percent, note, format, body, error]
  *     [percent, note, format, body, error, log]
  *     [percent, note, format, body, error, name, run_ms]
  *
- * `percent` and `note` are the progress. `body` is the return value, encoded in `format`.
- *
- * The second form is for a running job that has logged something. The third is for a job of a flow
- * (a chain, batch or graph), which keeps the result after the job is deleted. The type of the sixth
- * value tells the two apart: a log is binary, and a name is a string.
+ * The type of the sixth value tells the last two apart: a log is binary, and a name is a string.
  */
 #include "core/job/result.h"
 

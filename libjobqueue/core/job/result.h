@@ -10,7 +10,7 @@
  *    job is deleted.
  *  - The log of a job that is still running, as binary data.
  *
- * Later versions may append further values. Below, a slice is absent if its pointer is NULL.
+ * Later versions may append further values.
  */
 #ifndef JOBQ_CORE_JOB_RESULT_H
 #define JOBQ_CORE_JOB_RESULT_H

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The retry policy. jobq__retry_decide, at the end of this file, turns the outcome of a run, such
- * as "timed out", into a disposition, such as "retry in 10 s". It calls one decide_* function
- * per outcome. `policy` has the job's effective options.
+ * The retry policy. jobq__retry_decide, at the end of this file, calls one decide_* function per
+ * outcome.
  *
  * The decision depends on the job's counters. `failures` and `crashes` use up its tries. These do
  * not:
@@ -12,9 +11,8 @@
  *     stalls       the worker's lease was lost before the job was known to have started
  *     suspensions  a run ended at a step, for example to sleep; a later run continues the attempt
  *
- * A step is a named part of a handler with a stored result and its own tries. A timeout or crash
- * inside it must use one of those, but this file can change only the job's counters. It therefore
- * reuses `stalls` as an "interrupted step" flag for the next run:
+ * A timeout or crash inside a step must use one of the step's tries, but this file can change only
+ * the job's counters. It therefore reuses `stalls` as an "interrupted step" flag for the next run:
  *
  *     run 1 times out in the step "charge"  failures stays 0; suspensions and stalls become 1
  *     run 2 fails before it reaches it      failures becomes 1; stalls must stay 1
@@ -34,7 +32,6 @@ bool jobq__outcome_was_started(jobq_outcome outcome)
            outcome != JOBQ_OUTCOME_UNKNOWN_NAME && outcome != JOBQ_OUTCOME_UNSUPPORTED_VERSION;
 }
 
-/* Gives a job all its tries again, for example because it has made progress by finishing a step. */
 void jobq__retry_reset_counters(jobq_counters *counters)
 {
     counters->failures = counters->crashes = counters->releases = counters->stalls = 0;
@@ -46,16 +43,12 @@ bool jobq__outcome_interrupts_step(jobq_outcome outcome)
            outcome == JOBQ_OUTCOME_EXITED || outcome == JOBQ_OUTCOME_STOPPED;
 }
 
-/* Counts a run that was cut short inside a step. That must use a try of the step and none of the
- * job, so the run counts as a suspension. */
 void jobq__retry_count_interrupted_step(jobq_counters *counters)
 {
     counters->suspensions++;
     counters->stalls = INTERRUPTED_STEP;
 }
 
-/* Returns why the job may not be retried, or 0 if it may. A crash or timeout in the `last` run is
- * given as the reason, whichever limit was reached. */
 int jobq__retry_exhausted_reason(const jobq__policy *policy, const jobq_counters *counters,
                                  jobq_outcome last, bool past_deadline)
 {
@@ -74,8 +67,7 @@ int jobq__retry_exhausted_reason(const jobq__policy *policy, const jobq_counters
 
 /* ---- decisions by outcome -------------------------------------------------------------------- */
 
-/* The arguments of jobq__retry_decide. Each decide_* function reads how the run has ended from
- * `end`, and fills `out`. */
+/* The arguments of jobq__retry_decide. */
 typedef struct {
     const jobq__policy *policy;
     const jobq__attempt_end *end;
@@ -117,8 +109,6 @@ static bool must_store_new_payload(const decision *d)
     return d->end->is_revised;
 }
 
-/* Marks the job dead if it has reached a limit. Otherwise retries it after the delay that the
- * handler has requested, or else after the backoff for this number of failures. */
 static void retry_or_mark_dead(decision *d, int64_t failures)
 {
     const bool past_deadline = jobq__policy_is_past(d->policy->retry_until_at_ms, d->now_ms);
@@ -232,7 +222,6 @@ static void decide_suspension(decision *d)
     schedule_retry(d, d->end->delay_ms);
 }
 
-/* A timeout, crash, exit or shutdown inside a step uses a try of that step, and none of the job. */
 static void decide_interrupted_step(decision *d)
 {
     reset_stalls_and_snoozes(d);
@@ -258,7 +247,6 @@ static void reject_late_retry(decision *d)
         mark_dead(d, JOBQ__REASON_DEADLINE_PASSED);
 }
 
-/* Returns the job to its queue as if it had never been reserved. */
 static void decide_requeue(decision *d)
 {
     d->out->op = JOBQ_OP_REQUEUE;
@@ -278,7 +266,7 @@ static void decide_permanent_failure(decision *d)
         d->out->counters.failures++;
     /* A framework such as Laravel may have failed the job itself, over a timeout or an earlier
      * crash. `cause` then gives that as the reason. The framework has also reported the failure, so
-     * the job's `failed` callback (the failure hook) must not repeat that. */
+     * the failure hook must not repeat that. */
     d->out->omits_failure_hook = d->end->cause.kind != JOBQ__CAUSE_AS_REPORTED;
     mark_dead(d, d->end->cause.reason ? d->end->cause.reason : reason[d->end->outcome]);
 }

@@ -3,13 +3,6 @@
  * The retry policy. jobq__retry_decide turns the outcome of a run, such as "timed out", into a
  * disposition, such as "retry in 10 s". The functions are pure: the time and random numbers are
  * passed as arguments.
- *
- * The decision depends on the job's options (policy.h) and its stored counters. Failures and
- * crashes use up its tries, whereas releases do not. A job that has failed for good is "dead".
- *
- * A handler can be divided into steps (jobqueue/steps.h). A step, such as "charge", has a stored
- * result and its own tries. If a step must wait, the job is "suspended": this run of the handler
- * ends, and a later run continues.
  */
 #ifndef JOBQ_CORE_JOB_RETRY_H
 #define JOBQ_CORE_JOB_RETRY_H
@@ -25,7 +18,6 @@ enum { JOBQ__STALLS_PER_CRASH = 10 };
 
 /* Whether the handler was called. It was not if, for example, the payload is undecodable. */
 bool jobq__outcome_was_started(jobq_outcome outcome);
-/* Whether the handler has put the job back into the queue, without using a try. */
 static inline bool jobq__outcome_is_release(jobq_outcome outcome)
 {
     return outcome == JOBQ_OUTCOME_RELEASED || outcome == JOBQ_OUTCOME_THROTTLED;
@@ -59,9 +51,9 @@ typedef struct {
     bool cancelled;                /* a cancelled job becomes dead unless it has completed */
     bool in_step;                  /* the function of a step was running */
     bool in_hard_stop;             /* the whole worker is going down, as when its master died */
-    bool is_revised;               /* the retry has a new payload (core/job/revision.h) */
+    bool is_revised;               /* the retry has a revision */
     bool handler_exists_elsewhere; /* this worker lacks the handler, but another one has it */
-    jobq__cause cause;             /* what the outcome hides, such as a timeout in a framework */
+    jobq__cause cause;
 } jobq__attempt_end;
 
 /* Decides what happens to a job after an attempt. `now_ms` is on the store's clock. `random` is a
@@ -70,7 +62,7 @@ void jobq__retry_decide(const jobq__policy *policy, const jobq_counters *counter
                         const jobq__attempt_end *end, int64_t now_ms, double random,
                         jobq__disposition *out);
 
-/* The part of that decision for a job without a handler (snooze.c). Updates out->counters. */
+/* The part of that decision for a job without a handler. Updates out->counters. */
 void jobq__retry_snooze(const jobq__policy *policy, const jobq__attempt_end *end, int64_t now_ms,
                         jobq__disposition *out);
 

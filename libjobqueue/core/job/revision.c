@@ -1,9 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * A revision is a new payload and new options that a framework gives to the retry of a job. The
- * process that ran the handler encodes it, and the process that writes the outcome to the store
- * decodes it into that write (the settlement).
- */
+/* SPDX-License-Identifier: MIT */
 #include "core/job/revision.h"
 
 #include "driver/common/codec.h"

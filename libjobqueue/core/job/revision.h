@@ -1,10 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * A revision is a new payload and new options that a framework gives to the retry of a job
- * (jobq_job_revise), as Celery's retry(args=...) does.
- *
- * It is encoded only to pass from the process that ran the handler to the process that writes the
- * outcome to the store. The encoding itself is never stored.
+ * Encodes a revision (jobq_job_revise), to pass it from the process that ran the handler to the one
+ * that settles the job. The encoding is never stored.
  */
 #ifndef JOBQ_CORE_JOB_REVISION_H
 #define JOBQ_CORE_JOB_REVISION_H
@@ -18,11 +15,9 @@ static inline bool jobq__outcome_takes_revision(jobq_outcome outcome)
            outcome == JOBQ_OUTCOME_TIMED_OUT || jobq__outcome_is_release(outcome);
 }
 
-/* Encodes the priority, group, header (options) and body (payload) of `item`, appending to
- * `out`. */
+/* Appends the priority, group, header and body of `item` to `out`. */
 void jobq__revision_write(jobq__buf *out, const jobq_push *item);
-/* Decodes a revision into `settlement`, the store write that schedules the retry. That then points
- * into `encoded`. */
+/* Decodes a revision into `settlement`, which then points into `encoded`. */
 void jobq__revision_apply(jobq_slice encoded, jobq_settlement *settlement);
 
 #endif

@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Replaces secrets with "***" in a job's errors and log before they are stored.
- *
- * When a handler reveals (decrypts) a secret, jobq_secret_register adds the plaintext to a bounded
- * list that belongs to the process, newest first. Each attempt increments a counter, the epoch. A
- * text is searched only for the secrets that were revealed since its attempt began.
+ * Keeps the revealed secrets in a bounded list, newest first.
  */
 #include "core/job/secrets.h"
 

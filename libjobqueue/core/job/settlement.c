@@ -1,10 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides whether a fetched job may start, and builds the store write that ends its reservation.
- *
- * That write, the settlement, has two inputs. The outcome says how the attempt ended. The
- * disposition says what becomes of the job, as the retry policy has decided. The settlement may
- * also add an entry to the job's history of attempts, and replace its last error. For example:
+ * Builds settlements. One may add an entry to the job's history of attempts, and replace its last
+ * error. For example:
  *
  *     outcome                       disposition                history entry   last error
  *     timed out                     retry in 10 s              yes             replaced
@@ -12,8 +9,7 @@
  *     suspended: a step sleeps      continue in a day          no              kept
  *     suspended: a step has failed  continue after a backoff   no              replaced
  *
- * A step is a part of a handler that has a stored result and its own retries (jobqueue/steps.h). A
- * job can be suspended very often, so suspensions are left out of the history.
+ * A job can be suspended very often, so suspensions are left out of the history.
  */
 #include "core/job/settlement.h"
 
@@ -26,9 +22,9 @@
 
 /* ---- before the attempt ---------------------------------------------------------------------- */
 
-/* Returns true if the job may start. Otherwise *out says how it ends. A cancelled or undecodable
- * job gets only an outcome, from which the caller derives the disposition as usual. For a job that
- * is expired or out of tries, the disposition is known, and out->decided is set. */
+/* A cancelled or undecodable job gets only an outcome, from which the caller derives the
+ * disposition as usual. For a job that is expired or out of tries, the disposition is known, and
+ * out->decided is set. */
 bool jobq__start_check(const jobq__policy *policy, const jobq_counters *counters, int64_t now_ms,
                        bool cancelled, int decode_error, jobq__start_rejection *out)
 {
@@ -49,13 +45,10 @@ bool jobq__start_check(const jobq__policy *policy, const jobq_counters *counters
         out->outcome = JOBQ_OUTCOME_UNDECODABLE;
         out->error = jobq_error_message(jobq_error_last());
     } else {
-        /* The job has used up its tries or crashes, or has missed a deadline. It becomes dead, or
-         * with on_expire=drop is dropped. */
         jobq__retry_reject(policy, counters, verdict, reason, &out->disposition);
         out->decided = true;
         /* A crashed process could not store an error, so a fixed text takes its place. */
         out->error = reason == JOBQ__REASON_CRASHED ? JOBQ__LOST_TEXT : NULL;
-        /* Tell a client that waits for a dropped job why there is no result. */
         out->result_error = verdict == JOBQ__START_DROP ? JOBQ__DROPPED_TEXT : NULL;
     }
     return false;
@@ -68,7 +61,6 @@ static jobq_slice copy_to_arena(jobq__arena *arena, const jobq__buf *buf)
     return buf->failed ? jobq__slice(NULL, 0) : jobq__arena_slice(arena, buf->p, buf->n);
 }
 
-/* Builds the internal job that will run the dead job's `failed` callback. */
 static const jobq_push *build_failure_hook(const jobq__ended_delivery *ended, int reason,
                                            const jobq__job_error *error, jobq__arena *arena)
 {
@@ -107,9 +99,7 @@ static void encode_history(const jobq__ended_delivery *ended, jobq_outcome outco
     jobq__history_entry_write(out, &entry);
 }
 
-/* Returns what to store in the job's result field, or a NULL slice. A dead job keeps its last
- * progress there. A job that was skipped because its chain, batch or graph has stopped gets a
- * marker. */
+/* Returns what to store in the job's result field, or a NULL slice. */
 static jobq_slice select_result(const jobq__ended_delivery *ended,
                                 const jobq__disposition *disposition)
 {
@@ -131,8 +121,7 @@ static bool is_step_backoff(const jobq__ended_delivery *ended, const jobq__dispo
     return disposition->awaits && disposition->delay_ms > 0 && ended->error.n > 0;
 }
 
-/* Whether the job's last error must be updated even if the attempt adds nothing to its history.
- * `begins_undos` means that the job has failed, but will roll back its steps before it is dead. */
+/* Whether the job's last error must be updated even if the attempt adds nothing to its history. */
 static bool is_failure(const jobq__ended_delivery *ended, const jobq__disposition *disposition)
 {
     return disposition->op == JOBQ_OP_DEAD || ended->outcome == JOBQ_OUTCOME_FAILED ||
@@ -160,8 +149,6 @@ static jobq_slice encode_last_error(const jobq__ended_delivery *ended, const job
     return copy_to_arena(arena, scratch);
 }
 
-/* Combines what happened in the attempt (`ended`) and what becomes of the job (`disposition`) into
- * the write for the store. *out points into the arguments and `arena`. */
 void jobq__settlement_build(const jobq__ended_delivery *ended, const jobq__disposition *disposition,
                             jobq__arena *arena, jobq__buf *scratch, jobq_settlement *out)
 {
@@ -180,10 +167,10 @@ void jobq__settlement_build(const jobq__ended_delivery *ended, const jobq__dispo
                              .keep_ms = disposition->keep_ms,
                              .keep_tombstone = disposition->keep_tombstone,
                              .awaits = disposition->awaits,
-                             .group = disposition->lane, /* where to wait for a limit, if any */
+                             .group = disposition->lane,
                              .counters = disposition->counters,
                              .stored_result = select_result(ended, disposition)};
-    if (ended->revision.n > 0 && out->op == JOBQ_OP_RETRY) /* a new payload for the retry */
+    if (ended->revision.n > 0 && out->op == JOBQ_OP_RETRY)
         jobq__revision_apply(ended->revision, out);
 
     decode_storable_error(ended, arena, &error);
@@ -206,7 +193,6 @@ void jobq__settlement_build(const jobq__ended_delivery *ended, const jobq__dispo
         out->error = encode_last_error(ended, &error, arena, scratch);
 }
 
-/* Returns a settlement that gives a reserved job back without using a try. */
 jobq_settlement jobq__settlement_requeue(const jobq_record *record)
 {
     return (jobq_settlement){.token = record->token,
@@ -216,7 +202,6 @@ jobq_settlement jobq__settlement_requeue(const jobq_record *record)
                              .counters = record->counters};
 }
 
-/* Encodes `message` as the reason why a job has no result. The slice points into `out`. */
 jobq_slice jobq__result_error_encode(jobq__buf *out, const char *message)
 {
     const jobq__stored_result result = {.error = jobq__slice_text(message)};

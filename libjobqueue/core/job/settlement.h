@@ -1,11 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Checks whether a fetched job may start, and builds the store write that ends a delivery (one
- * reservation of a job). Workers and jobq_queue_reserve both use it.
- *
- * The outcome says how the attempt ended, for example "timed out". From it, the retry policy
- * (retry.c) derives the disposition, for example "retry in 10 s". The settlement is the write that
- * applies the disposition and stores the result, the error and the history entry.
+ * Checks whether a fetched job may start, and builds its "settlement": the store write that applies
+ * a disposition and stores the result, the error and the history entry.
  */
 #ifndef JOBQ_CORE_JOB_SETTLEMENT_H
 #define JOBQ_CORE_JOB_SETTLEMENT_H
@@ -30,9 +26,9 @@ bool jobq__start_check(const jobq__policy *policy, const jobq_counters *counters
 /* A delivery that has ended. Times are on the store's clock. */
 typedef struct {
     /* The job, and the id of the worker that has reserved it. */
-    jobq_lease_token token; /* identifies the delivery to the store */
+    jobq_lease_token token;
     jobq_slice id, queue, name, worker;
-    jobq_slice header; /* the encoded options of its push */
+    jobq_slice header;
     int32_t version;
 
     /* What has happened in the attempt. */
@@ -40,14 +36,14 @@ typedef struct {
     int64_t started_at_ms, ended_at_ms;
     int64_t now_ms;                     /* the time of the settlement, which can be later */
     jobq_slice error, result, progress; /* encoded; each may be empty */
-    jobq_slice revision;                /* a new payload for the retry (revision.h), or empty */
-    jobq_usage usage;                   /* CPU time and peak memory */
+    jobq_slice revision;                /* encoded (revision.h), or empty */
+    jobq_usage usage;
     jobq__job_log log;
     bool started;             /* the job was passed to the application */
     bool had_concurrent_jobs; /* other jobs were running in the process that crashed */
 
     /* What to store. */
-    bool failure_hook; /* if the job becomes dead, queue its `failed` callback */
+    bool failure_hook; /* if the job becomes dead, push its failure hook */
     bool class_only;   /* store the error's class, but not its message or stack trace */
 } jobq__ended_delivery;
 

@@ -1,17 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides whether a fetched job may start, and what the worker must store before it does. A first
- * run is refused if the job has expired. A later run is refused if the job has reached its tries,
- * max_crashes or retry_until.
- *
- * `policy` has the job's effective options. `counters` says how its earlier deliveries ended:
- *
- *     counter       example                                       uses a try
- *     failures      the handler threw                             yes
- *     crashes       its process died                              yes
- *     releases      the handler put the job back                  no
- *     suspensions   the handler paused to sleep or for a signal   no
- *     stalls        the worker died, and no start was stored      no
+ * Decides whether a fetched job may start. A first run is refused if the job has expired. A later
+ * run is refused if the job has reached its tries, max_crashes or retry_until.
  */
 #include "core/job/start_check.h"
 
@@ -42,7 +32,6 @@ static int reason_to_refuse_retry(const jobq__policy *policy, const jobq_counter
     return jobq__retry_exhausted_reason(policy, counters, presumed_last, past_deadline);
 }
 
-/* Returns the verdict on a fetched job: JOBQ__START_RUN, or else DEAD or DROP with *reason_out. */
 int jobq__retry_may_start(const jobq__policy *policy, const jobq_counters *counters, int64_t now_ms,
                           int *reason_out)
 {
@@ -62,8 +51,6 @@ int jobq__retry_may_start(const jobq__policy *policy, const jobq_counters *count
     return JOBQ__START_DEAD;
 }
 
-/* Decides what becomes of a job that jobq__retry_may_start has refused with the verdict `start`.
- * With on_expire=drop, an expired job is removed like a completed one instead of becoming dead. */
 void jobq__retry_reject(const jobq__policy *policy, const jobq_counters *counters, int start,
                         int reason, jobq__disposition *out)
 {
@@ -74,25 +61,15 @@ void jobq__retry_reject(const jobq__policy *policy, const jobq_counters *counter
     }
     out->reason = (uint8_t)reason;
     out->op = JOBQ_OP_DONE;
-    /* The job is deleted at once, whatever keep_done says, unless its producer wants to read the
-     * outcome or a repeated push of its id must be detected. */
     if (policy->tracked || policy->dedup_ms > 0)
         jobq__disposition_set_done(policy, out); /* sets the retention */
 }
 
-/* With unique_scope=until_started, the job's first start releases its unique key. */
 bool jobq__retry_frees_key(const jobq__policy *policy, const jobq_counters *counters)
 {
     return policy->until_started && !jobq__job_was_attempted(counters);
 }
 
-/* Whether the worker must store the start before it calls the handler. Without that write, the
- * worker's death may count only as a stall, and a job with tries=1 could run twice. The write is
- * worth its cost in three cases:
- *
- * - The job has stalled before, so it may be what kills workers.
- * - A crash would be its last, by tries, max_crashes or fail_on_crash.
- * - A framework counts the tries itself, and has named the last run in record_starts_from. */
 bool jobq__retry_must_record_start(const jobq__policy *policy, const jobq_counters *counters)
 {
     const int64_t attempt = counters->failures + counters->crashes + 1;

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * The checks between fetching a job and calling its handler: whether it may start, and what must be
- * written to the store first. They depend only on the job's effective options (`policy`), its
- * stored counts of failures and crashes (`counters`), and the time.
+ * written to the store first.
  */
 #ifndef JOBQ_CORE_JOB_START_CHECK_H
 #define JOBQ_CORE_JOB_START_CHECK_H
@@ -33,8 +32,8 @@ bool jobq__retry_frees_key(const jobq__policy *policy, const jobq_counters *coun
  * requeued without using a try, unless their start was stored. A job with one try could thus run
  * twice. The extra write is made in three cases:
  *  - This is the last attempt that `tries`, `max_crashes` or `fail_on_crash` allows.
- *  - The number of this run is at least policy->record_starts_from.
- *  - A worker has already died while holding the job. */
+ *  - A framework counts the tries itself, and has named the last run in record_starts_from.
+ *  - A worker has already died while holding the job, which may be what kills workers. */
 bool jobq__retry_must_record_start(const jobq__policy *policy, const jobq_counters *counters);
 
 #endif

@@ -1,13 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Helpers for jobq_statement, which is code for the store together with its parameters. There are
- * two kinds:
- *
- *  - Lua scripts that an application supplies for Redis, as the condition of a push or to run while
- *    a job is still reserved. They are decoded and validated.
- *  - SQL that a driver generates for the application to run in its own transaction. Its
- *    placeholders are converted to the style of the application's client: "?", "%s" or "$1".
- */
+/* SPDX-License-Identifier: MIT */
 #include "core/job/statement.h"
 
 #include <string.h>
@@ -19,7 +10,6 @@ enum { STATEMENT_MAX = 65536, PARAMS_MAX = 100 };
 
 /* ---- user statements ------------------------------------------------------------------------- */
 
-/* `subject` names the option or function to which the application has passed the statement. */
 static int fail_statement(const char *subject, const char *problem)
 {
     return jobq__error_invalid(subject, "%s: %s", subject, problem);
@@ -71,7 +61,6 @@ static int read_param(jobq__arena *arena, const jobq_token *token, jobq_param *o
     }
 }
 
-/* Reads the list of parameters into `out`. */
 static int read_params(jobq__arena *arena, jobq_reader *reader, jobq_statement *out)
 {
     jobq_token token;
@@ -208,7 +197,6 @@ static size_t rewrite_placeholders(jobq__buf *out, int style, const char *p, siz
     return count;
 }
 
-/* Converts the statement's SQL to the style `placeholders`. The new text is in the arena. */
 int jobq__statement_adapt(jobq__arena *arena, int placeholders, jobq_statement *statement)
 {
     jobq__buf buf = {0};

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Lets a running job use the store. A job has no connection of its own. For each operation, it
- * borrows one through job->ops from its owner: the worker, or the client that has reserved it.
+ * borrows one from its owner.
  */
 #include <jobqueue/sys/worker.h>
 #include <string.h>
@@ -10,8 +10,6 @@
 #include "core/job/statement.h"
 #include "util/error.h"
 
-/* Returns 0 if the job's attempt is still in progress, or else an error code. The copy of a job
- * that an event listener receives has no `ops`. */
 int jobq__job_check_reserved(const jobq_job *job)
 {
     if (job && job->ops)
@@ -31,8 +29,6 @@ int jobq__job_check_uninterrupted(const jobq_job *job)
         "job \"%s\" has timed out or was stopped and cannot start a statement or step", job->id);
 }
 
-/* Borrows a connection to the store from the job's owner. This also empties job->scratch, the
- * memory for what the operation returns, so the values of the previous operation become invalid. */
 int jobq__job_acquire_store(jobq_job *job, jobq__job_store_access *access)
 {
     int rc = jobq__job_check_reserved(job);
@@ -48,8 +44,6 @@ int jobq__job_acquire_store(jobq_job *job, jobq__job_store_access *access)
     return job->ops->acquire_store(job, access);
 }
 
-/* Ends the access that jobq__job_acquire_store began, and returns `rc`. `for_done` tells the owner
- * that the application was given SQL with which it may complete the job itself. */
 int jobq__job_release_store(jobq_job *job, jobq__job_store_access *access, bool for_done, int rc)
 {
     access->result = rc;
@@ -58,7 +52,6 @@ int jobq__job_release_store(jobq_job *job, jobq__job_store_access *access, bool 
     return rc;
 }
 
-/* Reads this job from the store, with its last error and history. Returns NULL on errors. */
 const jobq_record *jobq__job_find_record(jobq_job *job)
 {
     jobq__job_store_access access = {0};
@@ -71,9 +64,6 @@ const jobq_record *jobq__job_find_record(jobq_job *job)
     return rc < 0 ? NULL : job->scratch.first;
 }
 
-/* Executes a statement of the application (a Lua script for Redis), but only if the job is still
- * reserved. A handler that has lost its lease thus cannot overwrite the work of the next
- * attempt. */
 int jobq_job_execute_fenced(jobq_job *job, const jobq_statement *statement, jobq_param *value_out)
 {
     jobq__job_store_access access = {0};
@@ -106,7 +96,6 @@ int jobq_job_execute_fenced(jobq_job *job, const jobq_statement *statement, jobq
     return rc;
 }
 
-/* The same for a statement that a language binding has encoded as [script, [parameter, ...]]. */
 int jobq_job_execute_encoded(jobq_job *job, int format, const void *p, size_t n,
                              jobq_param *value_out)
 {

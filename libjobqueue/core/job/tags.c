@@ -1,9 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Passes the tags of a job, chain, batch or graph on to the jobs that derive from it, so that a
- * search for a tag finds those too. A list of tags is a comma-separated string, such as
- * "customer:42,urgent". The kind of the tag "customer:42" is "customer:".
- */
+/* SPDX-License-Identifier: MIT */
 #include "core/job/tags.h"
 
 #include <string.h>
@@ -41,8 +36,7 @@ static bool has_tag(jobq_slice list, jobq_slice tag, bool of_same_kind)
     return false;
 }
 
-/* Whether the tag is "batch:UUID", which marks the jobs of a framework's batch. It is not
- * inherited, because a derived job is not part of that batch. */
+/* Such a tag is not inherited, because a derived job is not part of the framework's batch. */
 static bool is_batch_tag(jobq_slice tag)
 {
     const jobq_slice prefix = jobq__slice_text(JOBQ__BATCH_TAG_PREFIX);
@@ -60,8 +54,6 @@ static size_t append_tag(char *list, size_t n, jobq_slice tag)
     return n + tag.n;
 }
 
-/* Appends from.tags to the job's own tags, the first `n` bytes of `list`, up to JOBQ__TAGS_MAX.
- * With from.own_kind_wins, a job that has "customer:43" does not inherit "customer:42". */
 jobq_slice jobq__tags_inherit(char list[JOBQ__TAG_LIST_SIZE], size_t n, jobq__inherited_tags from)
 {
     const jobq_slice own = jobq__slice(list, n);
@@ -80,8 +72,7 @@ jobq_slice jobq__tags_inherit(char list[JOBQ__TAG_LIST_SIZE], size_t n, jobq__in
     return jobq__slice(n > 0 ? list : NULL, n);
 }
 
-/* Removes the tags that `other` lacks, in place, and returns the new length. A job that depends on
- * several jobs inherits only the tags that they all have. */
+/* A job that depends on several jobs inherits only the tags that they all have. */
 size_t jobq__tags_intersect(char *list, size_t n, jobq_slice other)
 {
     jobq_slice rest = jobq__slice(list, n), tag;

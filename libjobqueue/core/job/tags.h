@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Passes tags on from a job to its child jobs, and between the jobs of a flow (a chain, batch or
- * graph). A list of tags is a comma-separated string, such as "customer:42,urgent". An empty list
- * may have a NULL pointer.
+ * Passes tags on from a job to its child jobs, and between the jobs of a flow, so that a search for
+ * a tag finds those too. A list of tags is a comma-separated string, such as "customer:42,urgent".
+ * An empty list may have a NULL pointer.
  */
 #ifndef JOBQ_CORE_JOB_TAGS_H
 #define JOBQ_CORE_JOB_TAGS_H
