@@ -1,10 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Reads and sorts entries of the activity log, the table of statistics over time that workers write
- * (core/activity_log.h). The dashboard's reports are computed from them.
- *
- * A series is all entries with the same queue and label, such as those of one job name.
- */
+/* SPDX-License-Identifier: MIT */
 #include "api/admin/activity.h"
 
 #include <stdlib.h>
@@ -12,18 +6,15 @@
 
 #include "util/error.h"
 
-/* Limits the memory of a read, by leaving out the oldest entries. An entry weighs 1, or more if it
- * has much data. */
+/* Limits the memory of a read, by leaving out the oldest entries. */
 enum { MAX_TOTAL_WEIGHT = 200000 };
 
-/* Returns a query for the entries of one kind from `from_ms` on, to be allocated in `memory`. */
 jobq_activity_range jobq__activity_since(uint8_t kind, int64_t from_ms, jobq_batch *memory)
 {
     return (jobq_activity_range){
         .kind = kind, .from_ms = from_ms, .weight = MAX_TOTAL_WEIGHT, .out = memory};
 }
 
-/* Fills the linked list range->entries, newest first. */
 int jobq__activity_read(jobq_queue *queue, const char *queue_name, jobq_activity_range *range)
 {
     const int rc = queue_name ? jobq__check_queue(queue_name, strlen(queue_name)) : 0;
@@ -33,7 +24,6 @@ int jobq__activity_read(jobq_queue *queue, const char *queue_name, jobq_activity
                   : jobq__count_if_failed(queue, jobq__store_read_activity(queue->store, range));
 }
 
-/* Validates a report's argument, whose name is `what`. */
 int jobq__check_from_1_to(const char *what, int64_t value, int64_t max)
 {
     jobq__error_clear();
@@ -66,7 +56,6 @@ static int compare_entries(const void *left, const void *right)
     return order ? order : (a_ms > b_ms) - (a_ms < b_ms);
 }
 
-/* Returns an array of the entries, sorted by queue, label and time, or NULL if out of memory. */
 const jobq_activity **jobq__activity_by_series(const jobq_activity_range *range, size_t *count_out)
 {
     const jobq_activity **sorted;
@@ -78,7 +67,6 @@ const jobq_activity **jobq__activity_by_series(const jobq_activity_range *range,
     if (!sorted)
         return NULL;
 
-    /* The list is newest first, and the array is to be oldest first. */
     position = count;
     for (const jobq_activity *entry = range->entries; entry; entry = entry->next)
         sorted[--position] = entry;
@@ -87,7 +75,6 @@ const jobq_activity **jobq__activity_by_series(const jobq_activity_range *range,
     return sorted;
 }
 
-/* Whether sorted[i] is the first entry with its queue and label. */
 bool jobq__activity_starts_series(const jobq_activity **sorted, size_t i)
 {
     return i == 0 || compare_queue_and_label(&sorted[i - 1], &sorted[i]) != 0;

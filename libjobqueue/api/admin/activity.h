@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads the activity log, the store's table of statistics over time (core/activity_log.h), for the
- * reports in name_metrics.c, failing_names.c and backlog_history.c.
- *
- * A series is all entries with the same queue and label, such as those of one job name.
+ * Reads the activity log. A series is all entries with the same queue and label.
  */
 #ifndef JOBQ_API_ADMIN_ACTIVITY_H
 #define JOBQ_API_ADMIN_ACTIVITY_H

@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reports the backlog (the number of unfinished jobs) in each past minute, of one queue or of all.
- *
- * Workers sample each queue's backlog about once a minute, and store it as an entry's `peak` in
- * the activity log, a table of statistics. This file fills the short gaps between the samples.
+ * Reports the backlog in each past minute, and fills the short gaps between the samples.
  */
 #include "api/admin/activity.h"
 #include "util/error.h"
@@ -38,8 +35,6 @@ static int sum_backlogs(const jobq_activity_range *range, int64_t first_minute, 
     return 0;
 }
 
-/* Reads the number of unfinished jobs in each of `count` minutes. `first_minute` is counted from
- * the Unix epoch. */
 int jobq_queue_backlogs(jobq_queue *queue, const char *queue_name, int64_t first_minute,
                         size_t count, int64_t *values_out)
 {

@@ -1,16 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Tells an operator why a job is "blocked", that is, held back by a pause, a concurrency limit or a
- * rate limit. The store does not record the cause, so this file compares the job with the current
- * usage of each limit. inspect.h lists the causes.
- *
- * For example, the job "export" of the customer "acme" may be held back by a limit on:
- *
- * - its group, "acme";
- * - one of its "selectors", the rules that match its name ("export"), a tag or an argument;
- * - its whole queue.
- *
- * The jobs of one group that have the same selectors wait in one line, a "lane".
+ * The store does not record why a job is blocked. This file therefore compares the job with the
+ * current pauses and usage of its group, its selectors and its queue. JOBQ_INFO_BLOCKED_BY lists
+ * the causes.
  */
 #include "api/admin/blocked.h"
 
@@ -57,17 +49,14 @@ static void explain_limit(jobq_info *info, jobq__usage usage, cause_names names)
     if (info->blocked_by)
         return;
     if (!jobq__usage_has_slot(&usage)) {
-        /* The concurrency is used up. In a group that runs its jobs in push order, the reason may
-         * be a failed job, which keeps its slot while it waits for its retry. */
+        /* In an ordered group, a failed job keeps its slot while it waits for its retry. */
         info->blocked_by = usage.retrying > 0 ? "ordered_retry" : names.concurrency;
     } else if (!jobq__usage_has_permit(&usage)) {
-        /* The rate limit allows no further start yet. */
         info->blocked_by = names.rate;
         info->blocked_until_ms = jobq__usage_next_permit_at(&usage);
     }
 }
 
-/* Checks the limits on the job's name, then those on its tags, and then those on its arguments. */
 static void explain_selectors(jobq_info *info, jobq__queue_lanes *selector_limits,
                               jobq_slice selectors)
 {
@@ -81,9 +70,9 @@ static void explain_selectors(jobq_info *info, jobq__queue_lanes *selector_limit
                 explain_limit(info, jobq__selector_usage_get(selector_limits, id), names[kind]);
 }
 
-/* Whether the job waits because of an earlier job's limit. Suppose that a group runs its jobs in
- * push order, and has an "export" and then an "email". While the limit on exports is used up, the
- * email cannot start either, and its lane records that it awaits the selector "export". */
+/* Whether the job waits because of an earlier job's limit. Suppose that an ordered group has an
+ * "export" and then an "email". While the limit on exports is used up, the email cannot start
+ * either, and its lane records that it awaits the selector "export". */
 static bool waits_for_earlier_jobs_limit(jobq__queue_lanes *selector_limits, const jobq__lane *lane)
 {
     const jobq_slice awaited_selectors = lane->stored_condition.selectors;
@@ -110,7 +99,7 @@ static void explain_job(jobq__txn *txn, jobq__queue_state *queue_state, jobq__gr
         info->blocked_by = "ordered_held";
     explain_limit(info, queue_state->usage, (cause_names){"queue_concurrency", "queue_rate"});
     if (!info->blocked_by)
-        info->blocked_by = "turn"; /* it waits only for a free worker and the jobs ahead of it */
+        info->blocked_by = "turn";
 }
 
 int jobq__explain_blocked_jobs(jobq_queue *queue, jobq_info *const *infos, size_t count)
@@ -120,13 +109,12 @@ int jobq__explain_blocked_jobs(jobq_queue *queue, jobq_info *const *infos, size_
     jobq__txn txn; /* only reads and caches the limits, and is never committed */
     int rc;
 
-    /* Skip to the first blocked job. If there is none, the store need not be read. */
+    /* Without a blocked job, the store need not be read. */
     for (; count > 0 && infos[0]->record->state != JOBQ_BLOCKED; count--)
         infos++;
     if (count == 0)
         return 0;
 
-    /* Announce the keys first, so that one store call reads them all. */
     jobq__txn_init(&txn, queue->store, infos[0]->record->queue);
     jobq__queue_state_prefetch(&txn);
     for (size_t i = 0; i < count; i++)

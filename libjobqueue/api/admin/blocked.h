@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reports on "blocked" jobs, for job listings and queue statistics. A blocked job is held back by a
- * pause, a concurrency limit or a rate limit, or waits for its turn.
+ * Reports on blocked jobs, for job listings and a queue's health.
  */
 #ifndef JOBQ_API_ADMIN_BLOCKED_H
 #define JOBQ_API_ADMIN_BLOCKED_H

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Counts the jobs that match a filter by state, queue, name, argument, tag, group, worker and
- * error, so that an operator can see what fills a queue (jobqueue/sys/breakdown.h). The jobs come
- * from a "scan", an iterator over the matches.
+ * Counts the jobs of a scan by the values of their fields (jobqueue/sys/breakdown.h).
  *
  * Each pair of field and value, such as (tag, "user:42"), has an entry in a hash table. The result
  * has the most frequent values of each field.
@@ -29,7 +27,7 @@ static const char *const field_names[FIELDS] = {"state", "queue", "name",   "arg
 typedef struct {
     jobq_slice key;
     field field;
-    jobq_breakdown_value row; /* the value, with its numbers of jobs and bytes */
+    jobq_breakdown_value row;
 } count_entry;
 
 typedef struct {
@@ -94,8 +92,8 @@ static bool count_argument(void *table, const jobq__argument *argument)
     return true;
 }
 
-/* Counts the job's last error under its failure key, a hash that similar errors share. The first
- * job with that key provides the text to display: "Class: message (job name)". */
+/* Counts the job's last error under its failure key. The first job with that key provides the text
+ * to display: "Class: message (job name)". */
 static void count_error(count_table *table, const jobq_info *job, bool hides_message)
 {
     char key[JOBQ_FAILURE_KEY_SIZE];
@@ -177,8 +175,7 @@ static const count_entry *find_name_with_most_bytes(const count_entry *const *en
     return largest;
 }
 
-/* Fills the result with the `max_values` most frequent values of each field, all states, and the
- * job name with the most bytes. Returns false if out of memory. */
+/* Returns false if out of memory. */
 static bool select_values(count_table *table, size_t max_values)
 {
     const count_entry **entries =

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Remembers which batches a framework has cancelled, so that every client refuses to retry their
- * jobs. Laravel, for example, keeps its batches in a table of its own, which other clients cannot
- * read. Each such batch has one store-wide key, whose value is the message for the refusal.
+ * Each cancelled batch has one store-wide key, whose value is the message for the refusal.
  */
 #include "api/admin/cancelled_batches.h"
 

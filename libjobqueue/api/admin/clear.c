@@ -4,12 +4,9 @@
  * safely be repeated.
  *
  * 1. The store deletes most jobs in bulk, page by page. It may leave jobs that another transaction
- *    has locked, that a worker has prefetched, or that have stored data which must be examined.
+ *    has locked, that a worker has prefetched, or whose attachments must be examined.
  * 2. An ordinary deletion by filter handles those. It handles all jobs if a deletion listener must
  *    be told of them.
- *
- * Step 2 skips a job that may still have to run an "undo", such as the refund of a charge that it
- * has made. The option `without_undo` deletes such jobs too.
  */
 #include <jobqueue/control.h>
 #include <jobqueue/filter.h>
@@ -28,10 +25,9 @@ enum { CLEAR_PAGE = 500 };
  * are pushed later. */
 static int delete_in_bulk(jobq_queue *queue, jobq_slice name, jobq_action *action)
 {
-    /* `keeps_attached` spares the jobs that have stored data, which may include undos. */
+    /* Attachments may include pending undos. */
     jobq_clear_params page = {
         .queue = name, .limit = CLEAR_PAGE, .keeps_attached = !action->without_undo, .more = true};
-    /* First enqueue the jobs that applications have pushed in their own database transactions. */
     int rc = jobq__deferred_apply(queue->store, name);
 
     if (rc >= 0)
@@ -69,12 +65,10 @@ int jobq_queue_clear_with(jobq_queue *queue, const char *name, size_t n, jobq_ac
         rc = delete_in_bulk(queue, queue_name, action);
     rc = rc < 0 ? rc : delete_remaining(queue, queue_name, action);
 
-    /* Workers set aside the queue's timers and events that they cannot decode. Delete those too. */
     if (rc == 0)
         rc = jobq__count_if_failed(queue, jobq__aside_delete_unreadable(queue->store, queue_name));
 
-    /* Chains and batches must learn that their jobs are gone, even if the queue has no worker. So
-     * process the resulting events here, with a timeout that grows with the number of jobs. */
+    /* Flows must learn that their jobs are gone, even if the queue has no worker. */
     if (rc == 0 && action->affected > 0)
         jobq__coordinator_catch_up(queue->store, queue_name,
                                    JOBQ__CATCH_UP_MS * (1 + action->affected / CLEAR_PAGE));

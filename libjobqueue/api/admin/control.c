@@ -5,8 +5,7 @@
  * workers, which can safely be repeated after an interruption.
  *
  * There are three independent kinds of pause: the global one, that of a queue, and that of the jobs
- * in a queue with some group, name, tag or argument (a jobq_selector). `queue` is the connection
- * handle. `name` and `n` are the name of a queue and its length; NULL means the global pause.
+ * which a jobq_selector selects.
  */
 #include <jobqueue/control.h>
 #include <jobqueue/sys/binding.h>
@@ -19,8 +18,7 @@
 #include "core/queue.h"
 #include "util/error.h"
 
-/* Sends a request to the store, which answers in `control`, for example with the current pauses.
- * The answer's memory belongs to the handle, and is reused by the next call. */
+/* The answer in `control` belongs to the handle, and is overwritten by its next call. */
 static int send_control(jobq_queue *queue, jobq_control *control)
 {
     int rc;
@@ -64,7 +62,6 @@ static bool is_global(const jobq_pause *pause)
     return pause->queue.p == NULL;
 }
 
-/* After the queue `name` was resumed, returns JOBQ_EINCOMPLETE if the global pause remains. */
 static int fail_if_globally_paused(const jobq_pause *remaining, jobq_slice name)
 {
     for (const jobq_pause *pause = remaining; pause; pause = pause->next)
@@ -76,8 +73,7 @@ static int fail_if_globally_paused(const jobq_pause *remaining, jobq_slice name)
     return 0;
 }
 
-/* After the global pause has ended, returns JOBQ_EINCOMPLETE if any queue has its own pause. The
- * list also has the pauses of single workers and hosts, which do not count. */
+/* The list also has the pauses of single workers and hosts, which do not count. */
 static int fail_if_any_queue_paused(const jobq_pause *remaining)
 {
     jobq_slice first = {0};
@@ -155,16 +151,14 @@ int jobq_queue_is_paused(jobq_queue *queue, const char *name, size_t n, int64_t 
     if (rc < 0)
         return rc;
     until_ms = jobq__pause_until(control.pauses, control.queue, /* ignore_global */ false);
-    /* `until_ms` is negative without a pause, and 0 for a pause without an end. */
     if (until_ms_out && until_ms >= 0)
         *until_ms_out = until_ms;
     return until_ms >= 0;
 }
 
-/* Asks the workers with this queue and name to restart; "" matches any. Fails with JOBQ_ENOTFOUND
- * if no live worker matches. The request is stored even then, for a worker that is still loading
- * the old code and is not listed yet. The workers are listed first, because they may exit right
- * after the request. */
+/* The request is stored even if no live worker matches, for a worker that is still loading the old
+ * code and is not listed yet. The workers are listed first, because they may exit right after the
+ * request. */
 static int restart_matching(jobq_queue *queue, jobq_slice queue_name, jobq_slice worker_name)
 {
     jobq_workers *workers;
@@ -202,9 +196,6 @@ int jobq_queue_restart_selected(jobq_queue *queue, const char *queue_name, size_
                             worker_name ? jobq__slice(worker_name, worker_n) : any);
 }
 
-/* A worker takes this mark when it starts, and obeys only later restart requests. `generation`
- * counts the restarts of all workers, and `control_version` changes with any pause, resume, restart
- * or cancellation. Both are -1 after an error. */
 jobq_restart_mark jobq_queue_restart_mark(jobq_queue *queue)
 {
     jobq_control control = {.action = JOBQ_CONTROL_READ};

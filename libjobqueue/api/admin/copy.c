@@ -1,12 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Implements "jobqueue copy", which moves an installation to another store, for example from Redis
- * to PostgreSQL. The steps are:
+ * Implements "jobqueue copy". The steps are:
  *
  * 1. Check that neither store has workers, and that the target is empty.
  * 2. Pause the target, and write the "marker", a key which says that it is an unfinished copy.
- * 3. For each queue, copy the jobs, the key-value records (kv, the state of limits, schedules,
- *    chains and batches) and the journal (job events that have not been processed yet).
+ * 3. For each queue, copy the jobs, the key-value records and the journal.
  * 4. Count both stores again, to detect concurrent changes.
  * 5. Copy the pauses, delete the marker, and resume the target.
  *
@@ -25,9 +23,7 @@ enum { CATCH_UP_TIMEOUT_MS = 60000 }; /* for each queue in apply_deferred_pushes
 
 static const char marker_key = JOBQ__KEY_COPY;
 
-/* Besides the application's queues, a store has two kinds of internal ones:
- * - The queues of failure hooks, the jobs that run `failed` callbacks. They have only jobs.
- * - The index queue, whose key-value records hold store-wide data such as the marker. */
+/* Of the internal queues, those of failure hooks have only jobs. */
 static bool can_have_kv_records(jobq_slice queue)
 {
     return !jobq__queue_is_internal(queue) || jobq__slice_equal(queue, JOBQ__INDEX_QUEUE);
@@ -35,7 +31,6 @@ static bool can_have_kv_records(jobq_slice queue)
 
 /* ---- the marker ------------------------------------------------------------------------------ */
 
-/* Sets *at_ms_out to the time at which an unfinished copy to the store began, or to 0. */
 int jobq__copy_read_marker(jobq__store *store, int64_t *at_ms_out)
 {
     jobq_batch batch = {0};
@@ -54,7 +49,7 @@ static void put_marker(jobq__txn *txn, void *unused)
 {
     (void)unused;
     jobq__encode_int(jobq__txn_encoder(txn), txn->now_ms);
-    jobq__txn_put(txn, jobq__slice(&marker_key, 1), jobq__txn_sealed(txn)); /* the encoded time */
+    jobq__txn_put(txn, jobq__slice(&marker_key, 1), jobq__txn_sealed(txn));
 }
 
 static void delete_marker(jobq__txn *txn, void *unused)
@@ -135,7 +130,6 @@ static int copy_kv_records(jobq__stored_queue source, jobq_kv_range *page, void 
     return jobq__store_kv_commit(target_store, &commit);
 }
 
-/* Copies the queue's maximum number of jobs, if it has one. */
 static int copy_capacity(jobq__stored_queue source, jobq__stored_queue target)
 {
     jobq_capacity_params read = {.queue = source.name, .read = true};
@@ -162,7 +156,6 @@ static int copy_queue(jobq__stored_queue source, void *context)
 
 /* ---- step 5: finishing ----------------------------------------------------------------------- */
 
-/* Sets *has_global_pause if one of the pauses applies to all queues. */
 static int copy_pauses(jobq__store *source, jobq__store *target, bool *has_global_pause)
 {
     jobq_batch memory = {0};
@@ -182,9 +175,8 @@ static int copy_pauses(jobq__store *source, jobq__store *target, bool *has_globa
     return rc;
 }
 
-/* On an SQL store, a push in an application's transaction can be "deferred": it is only a journal
- * entry until the journal is processed. This function turns the copied entries into jobs. A target
- * such as Redis does not expect deferred pushes, and would let newer jobs overtake them. */
+/* Turns the copied deferred pushes into jobs. A target such as Redis does not expect them, and
+ * would let newer jobs overtake them. */
 static void apply_deferred_pushes(jobq__store *target, const jobq_batch *queues)
 {
     for (const jobq_record *record = queues->first; record; record = record->next)

@@ -8,8 +8,8 @@
 
 #include "driver/driver.h"
 
-/* The number of jobs in a store by state. `records` counts everything else: key-value pairs (such
- * as limits and schedules), unprocessed job events, and pending `failed` callbacks. */
+/* The number of jobs in a store by state. `records` counts everything else: key-value records,
+ * journal entries and failure hooks. */
 typedef struct {
     int64_t waiting, dead, done, records;
 } jobq__contents;

@@ -1,19 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * The safety checks of "jobqueue copy", which moves all jobs from one store to another.
- *
- * Before the copy, neither store may have workers, and the target must be empty. Afterwards both
- * stores are counted again, which detects a process that wrote to one of them meanwhile.
- *
  * A target that is an "unfinished copy" is emptied first, unless that would lose a job:
  *
  *     10:00   A copy begins, and writes this time to the target's "marker" key.
  *     10:01   It is killed. The marker and some copied jobs remain.
  *     10:02   The application pushes job X to the target.
  *     10:03   A second copy is refused, because X is newer than the marker and not in the source.
- *
- * jobq__contents counts the jobs by state, and everything else as `records`: key-value (kv) records
- * such as limits and schedules, the journal of unprocessed job events, and `failed` callbacks.
  */
 #include "api/admin/copy_check.h"
 
@@ -40,7 +32,6 @@ static int count_kv_records(jobq__stored_queue queue, jobq_kv_range *page, void 
     return 0;
 }
 
-/* Adds the queue's jobs and other records to the totals in `context`. */
 static int count_queue(jobq__stored_queue queue, void *context)
 {
     jobq__contents *contents = context;
@@ -48,8 +39,8 @@ static int count_queue(jobq__stored_queue queue, void *context)
     int rc = jobq__store_counts(queue.store, queue.name, &counts);
     const int64_t waiting = counts.ready + counts.delayed + counts.blocked + counts.reserved;
 
-    /* The jobs of an internal queue run `failed` callbacks, and users do not see them as jobs. Its
-     * key-value records are ignored, so a store that has nothing else is considered empty. */
+    /* Users do not see failure hooks as jobs. The key-value records of internal queues are ignored,
+     * so a store that has nothing else is considered empty. */
     if (jobq__queue_is_internal(queue.name)) {
         contents->records += waiting + counts.dead;
         return rc;
@@ -166,7 +157,6 @@ int jobq__copy_check_target(jobq__store *source, jobq__store *target, bool *is_u
     return 0;
 }
 
-/* Counts both stores, and fails with JOBQ_EBUSY if they differ. Returns the counts in *source. */
 int jobq__copy_verify(jobq__store *source_store, jobq__store *target_store, jobq__contents *source)
 {
     jobq__contents target = {0};

@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Copies the jobs of a queue from one store to another, for "jobqueue copy" (copy.c).
- *
- * The order of the writes matters for some jobs, so the source is listed up to three times. Each of
- * these passes writes the jobs that choose_pass assigns to it.
+ * Copies the jobs of a queue. The order of the writes matters for some jobs, so the source is
+ * listed up to three times. Each of these passes writes the jobs that choose_pass assigns to it.
  */
 #include "api/admin/copy_jobs.h"
 
@@ -17,7 +15,7 @@ typedef enum {
     PASS_SORTED,
     /* The other jobs, in the order in which the source lists them. */
     PASS_UNSORTED,
-    /* "Successors": jobs that wait for a unique key. The job that holds it must exist first. */
+    /* Successors, because the job that holds their unique key must exist first. */
     PASS_SUCCESSORS
 } copy_pass;
 
@@ -38,8 +36,7 @@ static copy_pass choose_pass(const jobq_record *job)
     return PASS_UNSORTED;
 }
 
-/* Fills copier->abandoned with the jobs that dead workers had reserved. The source has no live
- * worker, so every lease in it belongs to a dead one. */
+/* The source has no live worker, so every lease in it belongs to a dead one. */
 static int list_abandoned_jobs(jobq__job_copier *copier)
 {
     jobq_batch leases = {0};
@@ -80,14 +77,13 @@ static void adjust_ready_job(const jobq__job_copier *copier, jobq_record *job)
     /* Count a crash if a dead worker had the job. The store does not say whether the job had
      * started. Assume that it had, so that it cannot run more often than max_crashes allows. */
     if (was_abandoned(copier, job)) {
-        job->was_rescued = true; /* taken back from a dead worker */
+        job->was_rescued = true;
         job->counters.crashes++;
-        job->counters.stalls = 0; /* consecutive deliveries lost before the job started */
+        job->counters.stalls = 0;
     }
 
-    /* A job of a group may run only after the group's limits have "admitted" it. If a job is listed
-     * as ready without that flag, its delay has merely ended. It is copied as a delayed job, so
-     * that the target checks the limits. */
+    /* If a job of a group is listed as ready but was not admitted, its delay has merely ended. It
+     * is copied as a delayed job, so that the target checks the limits. */
     if (job->group.p && !(job->admission & JOBQ_ADMISSION_ADMITTED))
         job->state = JOBQ_DELAYED;
 }
@@ -104,7 +100,6 @@ static int must_skip_job(const jobq__job_copier *copier, copy_pass pass, const j
     return 0;
 }
 
-/* Adds the job's attachments (its stored steps and signals) to its record. */
 static int load_attachments(const pass_state *pass, jobq_record *job, jobq_batch *memory)
 {
     jobq_attachments read = {.queue = pass->queue, .id = job->id, .read = true, .out = memory};
@@ -124,7 +119,6 @@ static size_t data_size(const jobq_record *job)
     return bytes;
 }
 
-/* Writes the collected jobs to the target, and empties the list. */
 static int flush_jobs(jobq__job_copier *copier, jobq_restore *unwritten)
 {
     int rc;
@@ -186,7 +180,6 @@ static int collect_page(jobq_batch *page, void *sorted_jobs)
     return jobq__sorted_jobs_add(sorted_jobs, page, needs_sorting);
 }
 
-/* Runs PASS_SORTED: collects all of its jobs, and then copies them in push order. */
 static int copy_sorted_jobs(jobq__stored_queue source, pass_state *pass)
 {
     const unsigned skipped_states = JOBQ_STATE_BIT(JOBQ_DONE);

@@ -22,7 +22,7 @@ typedef struct {
 
 /* Call this once before the first queue. The source must have no live worker. */
 int jobq__job_copier_start(jobq__job_copier *copier);
-/* Copies the queue's jobs, with their stored steps and signals, and reports the progress. */
+/* Copies the queue's jobs, with their attachments, and reports the progress. */
 int jobq__job_copier_copy_queue(jobq__job_copier *copier, jobq__stored_queue source);
 /* Safe to call even if the copier has not been started. */
 void jobq__job_copier_free(jobq__job_copier *copier);

@@ -1,19 +1,9 @@
-/* SPDX-License-Identifier: MIT
- *
- * Counts, empties and copies journals for "jobqueue copy".
- *
- * A journal is a queue's list of job events, such as "job 7 has ended", that workers have yet to
- * apply to the queue's limits, chains and batches. The store reads and changes it with the same two
- * operations as the queue's key-value records, kv_read and kv_commit.
- */
+/* SPDX-License-Identifier: MIT */
 #include "api/admin/copy_journal.h"
 
 enum { LOCK_MS = 60000 };
 
-/* Reads the queue's whole journal. The store returns it as two lists: `arrivals`, which say that
- * jobs of a group have become blocked, and all other `entries`.
- *
- * A journal cannot be read in pages, because its usual reader deletes what it has read. So this
+/* A journal cannot be read in pages, because its usual reader deletes what it has read. So this
  * function raises the limit until everything fits. */
 static int read_journal(jobq__stored_queue queue, jobq_batch *memory, jobq_kv_read *read)
 {
@@ -44,9 +34,7 @@ int jobq__count_journal(jobq__stored_queue queue, int64_t *total)
     return rc;
 }
 
-/* Empties the journal of a queue of the target, and sets the status that is stored with it: when a
- * worker must next look at the queue's limits and schedules (`wake_at_ms`, 0 = never), and the
- * JOBQ_QUEUE_* `flags`, such as whether the queue has a limit.
+/* Empties the journal of a queue of the target, and sets the status that is stored with it.
  *
  * The store allows both changes only under the queue's lock. Each read takes that lock with a new
  * non-zero token (`claim`). The commit with the same token deletes the entries that were read,

@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
  * Counts, empties and copies journals for "jobqueue copy".
- *
- * A journal is a queue's list of job events, such as "job 7 has ended", that workers have yet to
- * apply to the queue's limits, chains and batches.
  */
 #ifndef JOBQ_API_ADMIN_COPY_JOURNAL_H
 #define JOBQ_API_ADMIN_COPY_JOURNAL_H

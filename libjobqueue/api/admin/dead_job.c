@@ -1,12 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Provides the job that a `failed` callback receives.
- *
- * When a job fails for good ("dies"), an internal job, the "failure hook", is pushed to run that
- * callback. An operator may retry or delete the dead job before the hook runs. The hook's body
- * therefore has a summary of the failure (jobq__dead_job), from which the job can be reconstructed.
- *
- * A jobq_info is the public view of a job. Its memory is a jobq__page, which is reference-counted.
+ * Loads the job for a failure hook. An operator may retry or delete it before the hook runs, so it
+ * may have to be reconstructed from the hook's body.
  */
 #include "api/admin/dead_job.h"
 
@@ -18,7 +13,6 @@
 #include "driver/common/common.h"
 #include "util/error.h"
 
-/* Gives the record the state, reason and error with which the job died. */
 static int restore_dead_state(jobq__page *page, jobq_record *record, const jobq__dead_job *summary)
 {
     const jobq__job_error job_error = {.class_name = summary->class_name,
@@ -38,7 +32,6 @@ static int restore_dead_state(jobq__page *page, jobq_record *record, const jobq_
     return record->error.p ? 0 : jobq__error_nomem();
 }
 
-/* Reconstructs the record of a deleted job from its failure hook. */
 static jobq_record *reconstruct_record(jobq__page *page, const jobq_record *hook,
                                        const jobq__dead_job *summary)
 {
@@ -113,8 +106,7 @@ int jobq__info_for_failure_hook(jobq_queue *queue, const jobq_record *hook, jobq
 
 /* ---- passing a job to another process -------------------------------------------------------- */
 
-/* The process that loads a dead job sends it to the child process that runs the `failed` callback.
- * A packed job has three parts: this struct, the array `record.history`, and the bytes of each
+/* A packed job has three parts: this struct, the array `record.history`, and the bytes of each
  * slice in the order of slice_at. The copied pointers are not valid in the child, which only tests
  * whether they are NULL. */
 typedef struct {

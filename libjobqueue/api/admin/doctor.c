@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * Implements "jobqueue doctor": checks of the connection, clock, schema, leases, workers, pauses,
- * schedules and flows (chains, batches and graphs). Each check reports "findings", which consist of
- * a severity, a text and advice. The checks here work on every store. Each driver adds its own,
- * such as durability, eviction and disk space.
+ * schedules and flows. The checks here work on every store. Each driver adds its own, such as
+ * durability, eviction and disk space.
  *
  * A check that returns an int returns 0 even if it finds problems. An error code means that it
  * could not read the store, and ends the run.
@@ -42,7 +41,7 @@ enum {
 
 typedef struct {
     /* From the caller: */
-    jobq_queue *queue; /* the connection to the store */
+    jobq_queue *queue;
     void (*on_finding)(void *user_data, const jobq_finding *finding);
     /* Optional. Provides a queue's cached statistics, or returns false if it has none. */
     bool (*get_stats)(void *user_data, const char *name, int64_t *values_out);
@@ -197,10 +196,9 @@ static void load_workers_and_check_schema(doctor_run *run)
                    "the schema is up to date for libjobqueue %s", jobq_version());
 }
 
-/* Checks that leases are long enough for the store's latency. A lease is the time after which a
- * silent worker counts as dead and loses its jobs. A worker renews it after a third of its length.
- * A failed renewal must be retried within the remaining two thirds, on a connection that also
- * carries all other traffic.
+/* Checks that leases are long enough for the store's latency. A worker renews its lease after a
+ * third of its length. A failed renewal must be retried within the remaining two thirds, on a
+ * connection that also carries all other traffic.
  *
  * In a file, read_timeout limits the wait for the write lock, and the store extends the leases by
  * the length of that wait. */
@@ -342,8 +340,8 @@ static bool has_handler(const jobq_workers *workers, const char *queue, const jo
     return false;
 }
 
-/* Reports jobs that no live worker can run. A worker postpones ("snoozes") a job for which it has
- * no handler by at most a minute, so only the delayed jobs that are due first are inspected. */
+/* Reports jobs that no live worker can run. A worker snoozes a job for which it has no handler by
+ * at most a minute, so only the delayed jobs that are due first are inspected. */
 static int check_handlers(doctor_run *run, const char *queue)
 {
     const jobq_info *first = NULL;
@@ -418,7 +416,6 @@ static int report_large_payloads(void *context, const jobq_batch *page)
     return has_large || sample->jobs >= SAMPLE_SIZE;
 }
 
-/* Looks for large payloads among the first jobs of each state that has any. */
 static int check_payloads(doctor_run *run, const char *queue, const int64_t *stats)
 {
     const int64_t counts[JOBQ_STATES] = {[JOBQ_READY] = stats[JOBQ_STAT_READY],
@@ -455,8 +452,8 @@ static void check_capacity(doctor_run *run, const char *name, const int64_t *sta
             total, jobq__plural(total), stats[JOBQ_STAT_DEAD], stats[JOBQ_STAT_CAPACITY]);
 }
 
-/* Reports lost or stuck messages between queues. A flow (a chain, batch or graph) whose jobs are in
- * several queues needs them to advance. They are numbered, so a gap reveals a loss. */
+/* Reports lost or stuck messages between queues. A flow whose jobs are in several queues needs them
+ * to advance. They are numbered, so a gap reveals a loss. */
 static void check_flow_messages(doctor_run *run, const char *name)
 {
     jobq__outbox_health health;
@@ -534,7 +531,6 @@ static int check_queue(doctor_run *run, const char *name)
         return report_error(run, "workers", rc);
     check_queue_pause(run, name, stats);
     check_capacity(run, name, stats);
-    /* The coordinator is the part of the workers that applies limits, schedules and flows. */
     run->problems +=
         jobq__coordinator_check(run->queue->store, name, run->on_finding, run->user_data);
     check_flow_messages(run, name);
@@ -581,9 +577,8 @@ static int check_all_queues(doctor_run *run)
 
 /* ---- schedules ------------------------------------------------------------------------------- */
 
-/* Reports a schedule that has missed its run. `held` is the reason why workers hold it back, or
- * NULL. Two reasons are deliberate, and therefore only notes: the queue is paused, or the
- * application's code no longer declares the schedule. */
+/* Two reasons for holding a schedule are deliberate, and therefore only notes: the queue is paused,
+ * or the application's code no longer declares the schedule. */
 static void report_overdue(doctor_run *run, const jobq_schedule_info *schedule)
 {
     const char *held = schedule->held;
@@ -632,7 +627,6 @@ static int check_schedules(doctor_run *run)
 
 /* ---- history --------------------------------------------------------------------------------- */
 
-/* Reports the size of the history of done jobs, and whether its size limit evicts recent ones. */
 static int check_history(doctor_run *run)
 {
     const double hour_ms = 3600000, megabyte = 1 << 20;
@@ -715,9 +709,8 @@ static int run_driver_checks(doctor_run *run)
 
 /* ---- entry point ----------------------------------------------------------------------------- */
 
-/* Checks the queues, pauses, schedules, history and flows. If the store is the target of an
- * unfinished "jobqueue copy", only that is reported. The other checks would advise resuming the
- * store, but its jobs must not run. */
+/* If the store is the target of an unfinished "jobqueue copy", only that is reported. The other
+ * checks would advise resuming the store, but its jobs must not run. */
 static int check_contents(doctor_run *run)
 {
     int64_t unfinished_copy_at_ms = 0;

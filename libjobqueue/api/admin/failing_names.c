@@ -1,12 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
  * Lists the job names that are failing now, each with its last error.
- *
- * It reads two kinds of entries from the activity log, the table of statistics that workers write:
- *
- * - JOBQ__ACTIVITY_NAME counts a name's completed and failed attempts, which gives the ranking.
- * - JOBQ__ACTIVITY_FAILURE says which job of that name failed last (`data`), and when. The time is
- *   in `peak`, the field of which the log keeps the maximum.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -22,7 +16,7 @@ typedef struct {
     int64_t now_ms;
     jobq_failing_visitor visit;
     void *user_data;
-    size_t visited; /* the number of calls of `visit` so far */
+    size_t visited;
 } name_report;
 
 static int compare_most_failures(const void *left, const void *right)
@@ -92,7 +86,6 @@ static int visit_failing(jobq_queue *queue, const jobq_name_metrics *metrics, na
     return jobq__count_if_failed(queue, rc);
 }
 
-/* Reads the metrics of each job name, sorted with the most failed attempts first. */
 static int rank_names_by_failures(jobq_queue *queue, const char *queue_name, int64_t from_ms,
                                   jobq_batch *memory, jobq_name_metrics **list_out,
                                   size_t *count_out)
@@ -107,8 +100,6 @@ static int rank_names_by_failures(jobq_queue *queue, const char *queue_name, int
     return rc;
 }
 
-/* Calls `visit` for up to `limit` job names that are failing now, most failed attempts first.
- * *span_ms_out receives the length of the period in which the attempts were counted. */
 int jobq_queue_failing(jobq_queue *queue, const char *queue_name, size_t limit,
                        jobq_failing_visitor visit, void *user_data, int64_t *span_ms_out)
 {

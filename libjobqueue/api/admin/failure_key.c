@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Computes a job's failure key, a hash of its name and error that similar failures share. The
- * dashboard groups dead (permanently failed) jobs by this key, and a filter can select one such
- * group. The key does not depend on the locale.
+ * Computes a job's failure key, which must not depend on the locale.
  */
 #include <inttypes.h>
 #include <jobqueue/filter.h>

@@ -1,14 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Defines the public field names, types and order of jobs, steps, statistics, limits, schedules,
- * flows, workers and findings (the results of health checks).
- *
- * Each function passes ("emits") the fields one by one to a visitor, which builds JSON or a value
- * of PHP or Python. All interfaces therefore show the same fields.
- *
- * Lists and maps are enclosed in start and end markers, and the elements of a list have no name. A
- * JOBQ_FIELD_VALUE is serialised application data, which the visitor decodes: `string` has the
- * bytes, `integer` has their format, and `error_name` names the field for a decoding error.
+ * flows, workers and findings. PHP, Python, --json and the HTTP API all take them from here.
  */
 #include "api/admin/fields.h"
 
@@ -22,13 +15,11 @@
 
 /* ---- single fields --------------------------------------------------------------------------- */
 
-/* Emits a field without a value: null, or the start or end of a list or plain map. */
 void jobq__emit_marker(const jobq_field_visitor *v, const char *name, jobq_field_type type)
 {
     JOBQ__EMIT(v, .name = name, .type = type);
 }
 
-/* Starts a map. `kind` lets a binding build an object from it, such as a job. */
 void jobq__emit_map(const jobq_field_visitor *v, const char *name, jobq_record_kind kind)
 {
     JOBQ__EMIT(v, .name = name, .type = JOBQ_FIELD_MAP, .integer = kind);
@@ -232,8 +223,7 @@ void jobq_info_fields(const jobq_info *info, const jobq_field_visitor *v)
     jobq__emit_int(v, "failures", jobq_info_number(info, JOBQ_INFO_FAILURES));
     jobq__emit_int(v, "crashes", jobq_info_number(info, JOBQ_INFO_CRASHES));
     jobq__emit_int(v, "releases", jobq_info_number(info, JOBQ_INFO_RELEASES));
-    jobq__emit_int(v, "stalls",
-                   jobq_info_number(info, JOBQ_INFO_STALLS)); /* lost to expired leases */
+    jobq__emit_int(v, "stalls", jobq_info_number(info, JOBQ_INFO_STALLS));
     emit_info_string(v, "unique", info, JOBQ_INFO_UNIQUE, NULL);
     emit_info_string(v, "group", info, JOBQ_INFO_GROUP, NULL);
     emit_info_string(v, "blocked_by", info, JOBQ_INFO_BLOCKED_BY, NULL);
@@ -275,8 +265,6 @@ void jobq__emit_context(const jobq_field_visitor *v, const jobq_info *info)
     jobq__emit_marker(v, NULL, JOBQ_FIELD_MAP_END);
 }
 
-/* Emits the job's payload, result and context. If the caller passes a `payload_error`, or the job
- * is damaged, an error message takes the place of the payload. */
 static void emit_data(const jobq_field_visitor *v, const jobq_info *info, const char *payload_error,
                       bool hides_sensitive)
 {
@@ -310,8 +298,6 @@ void jobq_info_visible_data_fields(const jobq_info *info, const jobq_field_visit
     emit_data(v, info, /* payload_error */ NULL, /* hides_sensitive */ true);
 }
 
-/* A step is a named part of a handler whose outcome is stored, so that a retry can skip it. Its
- * "undo" is a compensation that runs if the job fails for good. */
 void jobq_step_fields(const jobq_step_info *info, const char *value_error_name,
                       const jobq_field_visitor *v)
 {
@@ -403,8 +389,6 @@ void jobq_stats_fields(const char *name, size_t n, const int64_t *values,
                .integer = values[JOBQ_STAT_CAPACITY]);
 }
 
-/* Emits the non-empty buckets of the run time histogram. Bucket i ends at 2^i ms, except that the
- * last one has no upper bound. */
 static void emit_histogram(const jobq_field_visitor *v, const int64_t *buckets)
 {
     jobq__emit_marker(v, "runs", JOBQ_FIELD_LIST);
@@ -515,8 +499,7 @@ void jobq_schedule_fields(const jobq_schedule_info *schedule, const jobq_field_v
 
 /* ---- flows ----------------------------------------------------------------------------------- */
 
-/* A flow is a chain, batch or graph of jobs. One without jobs counts as finished, unless its
- * counters could not be read. */
+/* A flow without jobs counts as finished, unless its counters could not be read. */
 static double percent_finished(const jobq_flow_status *flow)
 {
     if (flow->total > 0)

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Helpers for describing a job, worker or other object as a stream of named fields. Each function
- * passes ("emits") fields to a visitor, which builds JSON or a value of PHP or Python from them.
- * `name` is NULL for the elements of a list.
+ * Passes ("emits") single fields to a visitor (jobqueue/sys/fields.h). `name` is NULL for the
+ * elements of a list.
  */
 #ifndef JOBQ_API_ADMIN_FIELDS_H
 #define JOBQ_API_ADMIN_FIELDS_H
@@ -26,12 +25,11 @@ void jobq__emit_time(const jobq_field_visitor *v, const char *name, int64_t at_m
 void jobq__emit_string(const jobq_field_visitor *v, const char *name, const char *string);
 /* Emits a field for each option with which the job was pushed. */
 void jobq__emit_options(const jobq_field_visitor *v, const jobq_info *info);
-/* Emits the map "context": the strings that were stored with the job besides its payload. */
+/* Emits the map "context". */
 void jobq__emit_context(const jobq_field_visitor *v, const jobq_info *info);
 /* Emits what the worker's last heartbeat said about its processes and running jobs. */
 void jobq__emit_worker_status(const jobq_field_visitor *v, const jobq_worker_info *worker);
-/* Names the job's pending cancellation: "soft" (the handler is asked to stop), "hard" (it is
- * interrupted), or NULL if there is none. */
+/* Names the job's cancel request: "soft", "hard", or NULL if there is none. */
 const char *jobq__info_cancel_name(const jobq_info *info);
 
 #endif

@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Tests whether a job matches an operator's filter, as in `jobqueue retry --tag=vip`. The entry
- * point is jobq__selection_matches.
- *
- * `f` is the filter, whose unused fields are NULL or 0. `s` is a "selection" (filter.h): the
- * validated filter with the caller's options.
+ * Tests whether a job matches a filter.
  */
 #include "api/admin/filter.h"
 
@@ -21,7 +17,6 @@ bool jobq__filter_selects_retries(const jobq_filter *f)
     return f->state && strcmp(f->state, "retrying") == 0;
 }
 
-/* Whether the filter has a condition that the store cannot apply, so each job must be read. */
 bool jobq__filter_tests_jobs(const jobq_filter *f)
 {
     return f->name || f->tag || f->arg || f->group || f->key || f->search || f->older_than_ms ||
@@ -49,7 +44,6 @@ static bool has_tag(const jobq_info *job, const char *given)
     return false;
 }
 
-/* Whether the worker has made one of the job's attempts, or has the job now. */
 static bool has_worker(const jobq_info *job, const char *worker)
 {
     const char *holder = jobq_info_text(job, JOBQ_INFO_RESERVED_BY, NULL);
@@ -61,7 +55,6 @@ static bool has_worker(const jobq_info *job, const char *worker)
     return holder && jobq__id_matches_worker(holder, worker);
 }
 
-/* A failure key is a hash that jobs with similar errors share. */
 static bool has_failure_key(const jobq_info *job, const char *key)
 {
     char own[JOBQ_FAILURE_KEY_SIZE];
@@ -70,9 +63,9 @@ static bool has_failure_key(const jobq_info *job, const char *key)
     return strcmp(own, key) == 0;
 }
 
-/* Whether the job waits to retry one of its steps, the parts of a handler that have their own
- * tries. Such a failure does not count in the job's `failures`, so it is recognized indirectly:
- * the job has an error, and was suspended (delayed) for the step's backoff.
+/* Whether the job waits to retry one of its steps. Such a failure does not count in the job's
+ * `failures`, so it is recognized indirectly: the job has an error, and was suspended (delayed) for
+ * the step's backoff.
  *
  * If the handler has ever called release(), the delay may be due to that, and the result is
  * false. */
@@ -146,8 +139,7 @@ static bool matches_attempts(const jobq_filter *f, const jobq_info *job)
     return !f->worker || has_worker(job, f->worker);
 }
 
-/* Tests the filter's free text, which may be an abbreviated job id or part of the job's contents.
- * Returns 1, 0 or an error code. */
+/* Returns 1, 0 or an error code. */
 static int matches_search(const jobq__selection *s, const jobq_info *job, jobq__store *store)
 {
     if (s->filter.matches_short_ids && jobq__id_is_short_for(s->filter.search, job->record->id.p))
@@ -155,7 +147,6 @@ static int matches_search(const jobq__selection *s, const jobq_info *job, jobq__
     return jobq__job_contains(job, &s->filter, store);
 }
 
-/* Returns 1, 0 or an error code. The store has already applied the queue, state and reason. */
 int jobq__selection_matches(const jobq__selection *s, const jobq_info *job, jobq__store *store)
 {
     if (s->custom_test)

@@ -14,7 +14,7 @@
 
 #include "driver/driver.h"
 
-/* Bit masks of job states. A reserved job is one that a worker has fetched. */
+/* Bit masks of job states. */
 enum {
     JOBQ__ONLY_DEAD = JOBQ_STATE_BIT(JOBQ_DEAD),
     JOBQ__ONLY_DELAYED = JOBQ_STATE_BIT(JOBQ_DELAYED),
@@ -60,7 +60,7 @@ bool jobq__filter_tests_jobs(const jobq_filter *filter);
 
 /* Returns 1 if the job matches, 0 if not, or an error code. The queue, state and reason are not
  * tested, because the store has listed the job by them. `store` lets a text search read the job's
- * stored intermediate results (steps), and may otherwise be NULL. */
+ * steps, and may otherwise be NULL. */
 int jobq__selection_matches(const jobq__selection *selection, const jobq_info *job,
                             jobq__store *store);
 

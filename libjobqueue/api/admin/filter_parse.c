@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Validates an operator's filter, such as the options of `jobqueue retry --state=dead --tag=vip`.
- * The result is a "selection" (filter.h): a copy of the filter with its state and reason parsed. A
- * filter's unused fields are NULL or 0.
+ * Validates a filter, and parses it into a selection.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -16,7 +14,7 @@
 
 enum { MAX_SEARCH_BYTES = 256 };
 
-/* Parses the reason for which jobs died. "any" gives 0, which selects all reasons. */
+/* "any" gives 0, which selects all reasons. */
 static int parse_reason(const char *name, uint8_t *reason_out)
 {
     int reason = jobq__reason_parse(name);
@@ -32,8 +30,7 @@ static int parse_reason(const char *name, uint8_t *reason_out)
     return 0;
 }
 
-/* Sets a bit mask of states. "retrying" is not a stored state: it selects all waiting jobs here,
- * and filter.c then tests each of them. */
+/* "retrying" is not a stored state. It selects all waiting jobs, each of which is then tested. */
 static int parse_states(const char *name, unsigned *states_out)
 {
     jobq_state state;
@@ -88,9 +85,8 @@ static int check_strings(const jobq_filter *f)
     return f->name ? jobq__check_name(f->name, strlen(f->name)) : 0;
 }
 
-/* Narrows the selection to dead jobs, because only those have a `reason` and a `key` (a hash that
- * groups similar failures). Cancelled jobs are dead too, but are left out unless the reason is
- * "cancelled" or "any". */
+/* Narrows the selection to dead jobs, because only those have a `reason` and a `key`. Cancelled
+ * jobs are dead too, but are left out unless the reason is "cancelled" or "any". */
 static int restrict_to_dead(jobq__selection *s)
 {
     const jobq_filter *f = &s->filter;

@@ -1,13 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Opens the history of done jobs, and presents its entries as ordinary jobs in the state "done", so
- * that they can be listed and filtered like the others.
- *
- * A job is normally deleted when it completes, and leaves only a "summary" (jobq__ended_attempt)
- * with its id, name, arguments and timings.
- *
- * `queue` is the client's handle, and `name` is the name of a queue, or NULL for all queues.
- */
+/* SPDX-License-Identifier: MIT */
 #include "api/admin/history.h"
 
 #include <string.h>
@@ -17,7 +8,6 @@
 #include "core/queue.h"
 #include "util/error.h"
 
-/* Checks the queue's name, which may be NULL, and reads the store's clock. */
 static int begin_reading(jobq_queue *queue, const char *name, int64_t *now_ms_out)
 {
     jobq__error_clear();
@@ -37,7 +27,6 @@ int jobq__history_open(jobq_queue *queue, const char *name, jobq__history_reader
     return rc;
 }
 
-/* Reports the size of the history and its limit. */
 int jobq_queue_history(jobq_queue *queue, const char *name, jobq_history *history_out)
 {
     int64_t now_ms = 0;
@@ -90,7 +79,7 @@ bool jobq__summary_add_record(jobq_batch *out, const jobq__ended_attempt *job, j
 
 int jobq__summary_to_info(const jobq__ended_attempt *job, jobq_info **info_out)
 {
-    jobq__page *memory = jobq__page_new(); /* reference-counted; `info` keeps it alive */
+    jobq__page *memory = jobq__page_new();
     jobq__buf scratch = {0};
     jobq_info *info = NULL;
 

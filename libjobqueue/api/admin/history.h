@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads the history of done jobs. A job is normally deleted when it completes. So that users can
- * still list it, the worker stores a short "summary" of it (core/history.h). A decoded summary has
- * the type jobq__ended_attempt.
+ * Presents the summaries in the history (core/history.h) as ordinary done jobs, so that they can be
+ * listed and filtered like the others. `name` is the name of a queue, or NULL for all.
  */
 #ifndef JOBQ_API_ADMIN_HISTORY_H
 #define JOBQ_API_ADMIN_HISTORY_H
@@ -12,8 +11,7 @@
 
 /* ---- listing --------------------------------------------------------------------------------- */
 
-/* Prepares a reader for the history of the queue `name`, or of all queues if that is NULL. Returns
- * 0 or an error code. */
+/* Returns 0 or an error code. */
 int jobq__history_open(jobq_queue *queue, const char *name, jobq__history_reader *reader_out);
 /* Appends a summary to `out` as the record of a done job. `cursor` is its place in a listing, and
  * `scratch` is a reusable buffer. Returns false if out of memory. */
@@ -21,14 +19,12 @@ bool jobq__summary_add_record(jobq_batch *out, const jobq__ended_attempt *job, j
                               jobq__buf *scratch);
 /* Converts a summary to a done job, which the caller frees. Returns 0 or JOBQ_ENOMEM. */
 int jobq__summary_to_info(const jobq__ended_attempt *job, jobq_info **info_out);
-/* Tests a summary against `selection`, the user's parsed filter. Returns 1 if it matches, 0 if not,
- * or JOBQ_ENOMEM. */
+/* Returns 1 if the summary matches, 0 if not, or JOBQ_ENOMEM. */
 int jobq__summary_matches(const jobq__selection *selection, const jobq__ended_attempt *job);
 
-/* Loads a page of summaries as a list of done jobs, newest first. `queue` is the client's handle,
- * and `name` is the name of the queue to list, or NULL for all. `after` is a cursor, or "" for the
- * first page. With `is_short`, the page has about a hundred jobs instead of a thousand. Returns 0
- * or an error code. */
+/* Loads a page of summaries as a list of done jobs, newest first. `after` is a cursor, or "" for
+ * the first page. With `is_short`, the page has about a hundred jobs instead of a thousand. Returns
+ * 0 or an error code. */
 int jobq__history_list(jobq_queue *queue, const char *name, const char *after, bool is_short,
                        jobq_list **list_out);
 

@@ -2,13 +2,6 @@
  *
  * Finds a job by its id, even if it has completed. The stored jobs are searched first, and then the
  * history of done jobs, which has no index and must be read page by page.
- *
- * A job is normally deleted when it completes, and leaves only a "summary" (jobq__ended_attempt)
- * with its id, name, arguments and timings. Workers store the summaries in "chunks"
- * (jobq_activity), about one per process and second. jobq__history_read loads a page of chunks,
- * newest first.
- *
- * `queue` is the client's handle, and `name` is the name of a queue, or NULL for all queues.
  */
 #include "api/admin/history.h"
 #include "core/job/info.h"
@@ -74,8 +67,6 @@ static void fill_missing_arguments(jobq_queue *queue, jobq_slice id, int64_t bud
     jobq_info_free(summary);
 }
 
-/* Looks for a job among the stored jobs of all queues, and then in the history of the queue
- * `name`. */
 static int find_job(jobq_queue *queue, const char *name, jobq_slice id, int64_t budget_ms,
                     jobq_info **info_out)
 {

@@ -1,12 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Copies one queue's history of done jobs into memory, for lookups by id. With this index, a
- * listing avoids showing a job twice if it is both stored and in the history.
- *
- * A job is normally deleted when it completes, and leaves only a "summary" (jobq__ended_attempt)
- * with its id, name, arguments and timings. Workers store the summaries in "chunks"
- * (jobq_activity), about one per process and second. jobq__history_read loads a page of chunks,
- * newest first.
+ * Copies one queue's history into memory, for lookups by id.
  */
 #include <stdlib.h>
 

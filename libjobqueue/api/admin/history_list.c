@@ -1,13 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
  * Lists the history of done jobs, newest first.
- *
- * A job is normally deleted when it completes, and leaves only a "summary" (jobq__ended_attempt)
- * with its id, name, arguments and timings. Workers store the summaries in "chunks"
- * (jobq_activity), about one per process and second. jobq__history_read loads a page of chunks,
- * newest first.
- *
- * `queue` is the client's handle, and `name` is the name of a queue, or NULL for all queues.
  */
 #include <jobqueue/sys/array.h>
 #include <string.h>
@@ -100,7 +93,6 @@ static int add_chunk(jobq_batch *out, const jobq_activity *chunk, position after
     return ok ? 0 : jobq__error_nomem();
 }
 
-/* Reads the next page, and adds each of its chunks to `out`. */
 static int add_page(jobq_queue *queue, jobq__history_reader *reader, position after, size_t limit,
                     jobq_batch *out)
 {
@@ -112,8 +104,6 @@ static int add_page(jobq_queue *queue, jobq__history_reader *reader, position af
     return rc;
 }
 
-/* Lists one page, from the cursor `after` ("" for the first page). A page has about a thousand
- * jobs, or a hundred with `is_short`. */
 int jobq__history_list(jobq_queue *queue, const char *name, const char *after, bool is_short,
                        jobq_list **list_out)
 {

@@ -1,13 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Finds and lists jobs. The resulting jobq_info objects are implemented in core/job/info.c.
- *
- * A jobq__page owns the memory of the records that one store call has returned. It is reference
- * counted, so that a jobq_info can outlive its list.
- *
- * `queue` is the client's handle for the whole store. jobq__count_if_failed(queue, rc) counts a
- * failed store call in the handle's statistics, and returns rc unchanged.
- */
+/* SPDX-License-Identifier: MIT */
 #include "api/admin/list.h"
 
 #include <string.h>
@@ -30,9 +21,8 @@ struct jobq_list {
 
 /* Reads a job into `out`, from any queue if queue_name.p is NULL.
  *
- * A push in an application's own transaction may be "deferred": committed, but not yet stored as a
- * job. Such pushes are applied first, so that the application finds the job that it has just
- * pushed. A caller that names the queue has seen the job stored, and does not need this. */
+ * Deferred pushes are applied first, so that the application finds the job that it has just pushed.
+ * A caller that names the queue has seen the job stored, and does not need this. */
 static int read_job(jobq__store *store, jobq_slice queue_name, jobq_slice id, jobq_batch *out)
 {
     if (!queue_name.p) {
@@ -77,8 +67,6 @@ int jobq__info_find(jobq_queue *queue, jobq_slice queue_name, const char *id, si
     return rc;
 }
 
-/* Reads a listed job again. *info_out becomes NULL if the job is gone or has changed its state.
- * `omits_large` leaves out a large payload or result. */
 int jobq__info_reload(jobq_queue *queue, const jobq_record *job, bool omits_large,
                       jobq_info **info_out)
 {
@@ -101,8 +89,6 @@ int jobq__info_reload(jobq_queue *queue, const jobq_record *job, bool omits_larg
     return rc == JOBQ_ENOTFOUND ? 0 : jobq__count_if_failed(queue, rc);
 }
 
-/* Finds a job in any queue. For a blocked job, it also determines which limit or pause the job
- * waits for. */
 int jobq_queue_find(jobq_queue *queue, const char *id, size_t n, jobq_info **info_out)
 {
     jobq_info *info = NULL;
@@ -153,7 +139,6 @@ static int fill_list(jobq_list *list, jobq_slice next)
     return 0;
 }
 
-/* Takes over the batch's memory, even after a failure. */
 int jobq__list_from_batch(jobq_batch *batch, jobq_slice next, jobq_list **list_out)
 {
     jobq_list *list = jobq__zalloc(sizeof(*list));
@@ -175,7 +160,6 @@ int jobq__list_from_batch(jobq_batch *batch, jobq_slice next, jobq_list **list_o
     return 0;
 }
 
-/* Reads one page of jobs just as the store has it. */
 int jobq__list_read(jobq_queue *queue, const jobq_list_params *params, jobq_list **list_out)
 {
     jobq_list_params listing = *params;
@@ -201,8 +185,6 @@ int jobq__list_by_ids(jobq_queue *queue, const jobq_slice *ids, size_t count, bo
     return rc;
 }
 
-/* Reads one page of jobs for display. Unlike jobq__list_read, it includes deferred pushes (see
- * read_job), and determines what each blocked job waits for. */
 int jobq__list_for_display(jobq_queue *queue, const jobq_list_params *params, jobq_list **list_out)
 {
     jobq_list *list = NULL;
@@ -224,7 +206,6 @@ int jobq__list_for_display(jobq_queue *queue, const jobq_list_params *params, jo
     return 0;
 }
 
-/* Calls `visit` for each page of a listing, until it returns a value other than 0. */
 int jobq__list_each_page(jobq__store *store, jobq_list_params params,
                          int (*visit)(void *context, const jobq_batch *page), void *context)
 {
@@ -246,8 +227,6 @@ int jobq__list_each_page(jobq__store *store, jobq_list_params params,
     return rc;
 }
 
-/* Calls the application's progress callback during a long operation. A result other than 0 from the
- * callback stops the operation. */
 int jobq__report_progress(int (*progress)(void *user_data, int64_t done), void *user_data,
                           int64_t done)
 {

@@ -1,12 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Finds and lists jobs, for other parts of the library.
- *
- * A jobq_record is a job as the driver has read it, and a jobq_batch holds several. A jobq_info is
- * the decoded form that applications get, and a jobq_list is a page of those.
- *
- * `queue` is the client's handle, and a slice is "absent" if its pointer is NULL. Functions that
- * return an int return 0 or an error code, unless stated otherwise.
+ * Finds and lists stored jobs. Functions that return an int return 0 or an error code, unless
+ * stated otherwise.
  */
 #ifndef JOBQ_API_ADMIN_LIST_H
 #define JOBQ_API_ADMIN_LIST_H
@@ -34,10 +29,8 @@ int jobq__list_read(jobq_queue *queue, const jobq_list_params *params, jobq_list
 /* Reads the jobs that exist among `count` distinct, valid ids, in any order. */
 int jobq__list_by_ids(jobq_queue *queue, const jobq_slice *ids, size_t count, bool omits_large,
                       jobq_list **list_out);
-/* Like jobq__list_read, for a page of 1 to 1000 jobs that a user will see. It does two more things:
- * - A push in an application's own transaction may be stored only as a request for a worker. This
- *   carries out such requests first, so that the job is listed right after the commit.
- * - For each blocked job, it finds out which limit or pause the job waits for. */
+/* Like jobq__list_read, for a page of 1 to 1000 jobs that a user will see. It applies deferred
+ * pushes first, and finds out what each blocked job waits for. */
 int jobq__list_for_display(jobq_queue *queue, const jobq_list_params *params, jobq_list **list_out);
 /* Makes a list of the records in `batch`, whose memory it takes over even if it fails. `next` is
  * the cursor of the next page, or absent. */

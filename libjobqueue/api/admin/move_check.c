@@ -1,16 +1,11 @@
-/* SPDX-License-Identifier: MIT
- *
- * Finds the jobs that cannot be moved to another queue, for move.c: members of a chain, batch or
- * graph, parent and child jobs, and jobs whose group must run in order (see move_check.h).
- */
+/* SPDX-License-Identifier: MIT */
 #include "api/admin/move_check.h"
 
 #include "core/pauses.h"
 #include "orchestration/limits/rules.h"
 #include "orchestration/steps/record.h"
 
-/* Whether an attachment (a key-value pair stored with a job) describes a step in which the job has
- * started child jobs. That includes a step that a retry has discarded. */
+/* Includes a step that a retry has discarded. */
 static bool is_step_with_children(jobq_kv attachment)
 {
     jobq__stored_step step;

@@ -9,9 +9,9 @@
 #include "driver/driver.h"
 #include "orchestration/coordinator/txn/txn.h"
 
-/* Checks that the job is neither a member of a chain, batch or graph, nor a parent or child job. If
- * it is, this sets *refusal_out to a static text with the reason and the remedy, and otherwise
- * leaves it unchanged. Returns 0 in both cases, or an error code. */
+/* Checks that the job is neither a member of a flow, nor a parent or child job. If it is, this sets
+ * *refusal_out to a static text with the reason and the remedy, and otherwise leaves it unchanged.
+ * Returns 0 in both cases, or an error code. */
 int jobq__move_check_job(jobq__store *store, const jobq_record *job, const char **refusal_out);
 
 /* Checks that moving the waiting jobs of some groups cannot break their order. */

@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Carries out a "jobqueue move": sends the planned jobs ("candidates", move_plan.h) to the store in
- * batches, as long as the target queue has room. A job that cannot move gets a `refusal`, a text
- * that tells the operator why.
- *
- * `run->action` is the operator's request, and its field `to` is the target queue.
+ * Sends the planned jobs to the store in batches, as long as the target queue has room.
  */
 #include "api/admin/move_execute.h"
 
@@ -99,11 +95,10 @@ static void record_results(move_state *move, jobq__move_candidate *const *batch,
     }
 }
 
-/* Moves the jobs in one store call, and updates their refusals and the counts. */
 static int move_batch(move_state *move, jobq__move_candidate *const *batch, size_t n)
 {
     jobq_slice ids[BATCH_SIZE];
-    int64_t fences[BATCH_SIZE]; /* delivery counts, which reveal that a job has run meanwhile */
+    int64_t fences[BATCH_SIZE]; /* reveal that a job has run meanwhile */
     int64_t due_times[BATCH_SIZE];
     int results[BATCH_SIZE] = {0}, rc;
     jobq_queue_change change = {.source = jobq__slice_text(batch[0]->job.queue),
@@ -132,8 +127,8 @@ static int move_batch(move_state *move, jobq__move_candidate *const *batch, size
     return jobq__action_progress(move->run);
 }
 
-/* A queue keeps a record for each group, to enforce its limits. This deletes the records of the
- * groups whose jobs have all left. A worker would do that, but the source queue may have none. */
+/* Deletes the records of the groups whose jobs have all left. A worker would do that, but the
+ * source queue may have none. */
 static void drop_empty_source_groups(jobq__store *store, const jobq__move_plan *plan)
 {
     const jobq__move_candidate *jobs = plan->jobs;
@@ -158,11 +153,9 @@ static int read_target_room(move_state *move)
     return rc;
 }
 
-/* Moves the candidates in batches.
- *
- * A request can have a time budget, after which it returns and is continued by another call. That
- * call must collect the remaining jobs again, which is slow for a long queue. So if this call has
- * taken 3 s to get here, it moves jobs for at least another 3 s, even beyond its budget. */
+/* After the time budget, another call continues the move. It must collect the remaining jobs again,
+ * which is slow for a long queue. So if this call has taken 3 s to get here, it moves jobs for at
+ * least another 3 s, even beyond its budget. */
 static int move_candidates(move_state *move)
 {
     const jobq_action *action = move->run->action;

@@ -1,16 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Plans a "jobqueue move" of jobs to another queue, the target. Nothing is changed in the store.
- *
- * The caller passes each requested job to jobq__move_plan_add. One that has to stay, such as a job
- * of a chain, gets a "refusal", the reason to show to the user. If it has added at least one job,
- * the caller then calls jobq__move_plan_finish, which:
- *
- * 1. Removes duplicates.
- * 2. Checks each group of jobs. If the jobs A and B of the customer "acme" must run in order,
- *    moving only B would let both run at once. Such a group moves as a whole or not at all.
- * 3. Sorts the jobs in the order in which they would have run, because a worker of the target may
- *    start the first before the next has arrived.
+ * Plans a move without changing the store. The jobs are sorted in the order in which they would
+ * have run, because a worker of the target may start the first before the next has arrived.
  */
 #include "api/admin/move_plan.h"
 
@@ -112,11 +103,7 @@ static void remove_duplicates(jobq__move_plan *plan)
     plan->count = count;
 }
 
-/* Sets the refusal of the `count` jobs, which are those of one group, if that group cannot move.
- *
- * A group is "whole" if none of its jobs stays behind. One stays if it has a refusal, or if it is
- * not in the plan, in which case the caller lists the group in `partial_groups`. A caller that
- * cannot tell, as in a move by id, passes NULL, and no group counts as whole. */
+/* Sets the refusal of the `count` jobs, which are those of one group, if that group cannot move. */
 static int refuse_group_if_unmovable(jobq__move_checker *checker, jobq__string_set *partial_groups,
                                      jobq__move_candidate *jobs, size_t count)
 {

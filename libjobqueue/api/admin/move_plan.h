@@ -14,12 +14,12 @@
 
 typedef struct {
     jobq_action_job job;
-    const char *group;       /* such as a customer; "" if the job has none or is dead */
+    const char *group;       /* "" if the job has none or is dead */
     const char *refusal;     /* why it stays, or NULL */
     int64_t available_at_ms; /* its due time in the target queue */
     int64_t sequence;        /* orders the pushes of one millisecond */
-    int64_t fence;   /* its delivery count, by which the store can tell that it has run since */
-    size_t position; /* its index before sorting, which breaks ties */
+    int64_t fence;           /* lets the store tell that it has run since */
+    size_t position;         /* its index before sorting, which breaks ties */
     bool is_dead, is_cancelled, has_unique_key;
     bool is_duplicate; /* it stays because of its unique key */
     /* The source queue's limits have the job in a group, which may be an internal one if `group` is

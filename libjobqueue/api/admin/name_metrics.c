@@ -1,15 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
  * Reports the metrics per job name, such as how many SendMail jobs ran and how long they took.
- *
- * Workers write two entries per job name and ten-minute period to the activity log, a table of
- * statistics. Each has the name (`label`), some counters (`sums`) and a maximum (`peak`):
- *
- * - JOBQ__ACTIVITY_NAME counts the attempts. The peak is the longest run time.
- * - JOBQ__ACTIVITY_USAGE has their CPU time. The peak is their memory in KB.
- *
- * If a queue has too many names, the rest share an empty label. A NULL `queue_name` selects all
- * queues.
  */
 #include "api/admin/name_metrics.h"
 
@@ -31,8 +22,6 @@ static const char *copy_text(char **end, jobq_slice text)
     return copy;
 }
 
-/* Adds a NAME or USAGE entry to a job name's totals. `measured` counts the attempts whose CPU time
- * and memory are known, and `runs` those whose handler was started. */
 static void add_entry(jobq_name_metrics *sum, const jobq_activity *entry)
 {
     if (entry->kind == JOBQ__ACTIVITY_USAGE) {
@@ -66,13 +55,11 @@ static int append_usage(jobq_queue *queue, const char *queue_name, jobq_activity
     return rc;
 }
 
-/* Adds up each "series", the entries with the same queue and job name, into one element. The list
- * is sorted by queue and name. It is one allocation, with the strings after the elements. */
+/* The list is one allocation, with the strings after the elements. */
 int jobq__sum_name_metrics(const jobq_activity_range *range, jobq_name_metrics **list_out,
                            size_t *count_out)
 {
     size_t entry_count = 0, series_count = 0, text_size = 0;
-    /* This array is allocated in the memory of `range`. */
     const jobq_activity **sorted = jobq__activity_by_series(range, &entry_count);
     jobq_name_metrics *list;
     char *text;
@@ -120,7 +107,6 @@ static int find_time_span(jobq_queue *queue, int64_t minutes, int64_t *from_ms, 
     return 0;
 }
 
-/* Reads the totals of every job name over the last `minutes`. */
 int jobq_queue_name_metrics(jobq_queue *queue, const char *queue_name, int64_t minutes,
                             jobq_name_metrics **list_out, size_t *count_out, int64_t *span_ms_out)
 {
@@ -146,8 +132,6 @@ void jobq_name_metrics_free(jobq_name_metrics *list)
     jobq__free(list);
 }
 
-/* Reads the metrics of one job name over time, as one point per ten minutes. `job_name` may be the
- * display name, which lacks a prefix such as "laravel:". */
 int jobq_queue_name_series(jobq_queue *queue, const char *queue_name, const char *job_name,
                            int64_t minutes, jobq_name_series *series_out)
 {

@@ -1,7 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Deletes the failure hooks that no worker has run.
- */
+/* SPDX-License-Identifier: MIT */
 #include "api/admin/prune.h"
 
 #include "core/job/failure_hook.h"
@@ -22,20 +19,15 @@ static int delete_hook_job(jobq__store *store, jobq_slice id)
     return jobq__store_update_jobs(store, &deletion);
 }
 
-/* Builds the parameters that list the pending failure-hook jobs of a queue. The result points into
- * `buffer`. */
+/* The result points into `buffer`. */
 static jobq_list_params hook_listing(char buffer[JOBQ__QUEUE_SIZE], jobq_slice name, size_t limit)
 {
-    /* Truncate a name that is too long for `buffer`. */
     if (name.n >= JOBQ__QUEUE_SIZE)
         name.n = JOBQ__QUEUE_SIZE - 1;
     return (jobq_list_params){
         .queue = jobq__failure_hook_queue(buffer, name), .state = JOBQ_READY, .limit = limit};
 }
 
-/* Deletes a few hook jobs that have waited for a day, and ignores errors. An application that
- * reserves jobs itself may have no worker, so its hook jobs would pile up. The library therefore
- * calls this whenever a job that was reserved in that way becomes dead. */
 void jobq__prune_expired_hooks(jobq_queue *queue, jobq_slice name, int64_t now_ms)
 {
     char buffer[JOBQ__QUEUE_SIZE];

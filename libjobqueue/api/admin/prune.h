@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Deletes failure-hook jobs (internal jobs that run a dead job's `failed` callback) that no worker
- * runs.
+ * Deletes the failure hooks that no worker has run.
  */
 #ifndef JOBQ_API_ADMIN_PRUNE_H
 #define JOBQ_API_ADMIN_PRUNE_H

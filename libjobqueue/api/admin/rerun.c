@@ -5,8 +5,8 @@
  * - A rerun pushes a copy of a done or dead job under a new id, optionally with other arguments.
  * - An edited retry changes the arguments of a dead or delayed job, and retries that same job.
  *
- * Both build a "draft" of the new header (the job's options) and body (its payload). The static
- * functions report only the cause of an error, and the public ones add the job's id.
+ * Both build a "draft" of the new header and body. The static functions report only the cause of an
+ * error, and the public ones add the job's id.
  */
 #include <jobqueue/sys/rerun.h>
 
@@ -149,8 +149,7 @@ int jobq_info_check_rerun(const jobq_info *job)
     return add_job_to_error(check_rerun(job), "rerun", job);
 }
 
-/* Stores the original job's id in the draft's context, the map of strings in its header. This
- * replaces the entry that the original has if it is a rerun itself. */
+/* Replaces the context entry that the original has if it is a rerun itself. */
 static int set_rerun_of(job_draft *draft, jobq_slice id)
 {
     const jobq_slice key = jobq__slice_text(JOBQ__CONTEXT_RERUN_OF);
@@ -190,7 +189,6 @@ static int renew_tries_and_deadlines(jobq_queue *queue, const jobq_record *old,
     return rc;
 }
 
-/* Pushes the draft as a new job with the queue, name and options of `job`, and writes its id. */
 static int push_copy(jobq_queue *queue, const jobq_info *job, job_draft *draft,
                      char id[JOBQ_ID_SIZE])
 {
@@ -209,8 +207,7 @@ static int push_copy(jobq_queue *queue, const jobq_info *job, job_draft *draft,
     jobq__id_new_job(id);
     jobq__queue_tag(item.queue, id + JOBQ__TAG_OFFSET); /* part of an id identifies its queue */
     item.id = jobq__slice_text(id);
-    /* A push in an application's transaction may be committed but not yet stored as a job
-     * ("deferred"). It came first, so let it take the unique key. */
+    /* A deferred push came first, so let it take the unique key. */
     if (rc == 0 && item.unique.p)
         rc = jobq__deferred_apply(queue->store, item.queue);
     rc = rc < 0 ? rc : jobq__store_push(queue->store, &item, 1);
@@ -268,17 +265,14 @@ static int check_editable_state(const jobq_record *job, bool is_fresh)
     /* The store notices if the job has run since it was read, but not if a push has replaced it. */
     if (job->unique.p)
         return refuse("a push with its unique key could replace it meanwhile; cancel it first");
-    /* Suppose that the jobs with the argument region=eu are paused. They are marked by a suffix of
-     * their stored group, after this separator. A job that was edited to region=us would keep that
-     * mark, because only the retry of a dead job removes it. */
+    /* Suppose that the jobs with the argument region=eu are paused. One that was edited to
+     * region=us would stay in their lane, which only the retry of a dead job resets. */
     if (job->group.p && memchr(job->group.p, JOBQ_LANE_SEPARATOR, job->group.n))
         return refuse("a limit or pause has selected it as it is; cancel it first");
-    /* --fresh, which discards the stored steps, is only possible in the retry of a dead job. */
     return is_fresh ? refuse("fresh needs a dead job; cancel it first") : 0;
 }
 
-/* Refuses to edit a job whose stored steps (parts of its handler that are replayed instead of
- * repeated) or undos (functions that compensate them) depend on the old arguments. */
+/* Refuses to edit a job whose stored steps or undos depend on the old arguments. */
 static int check_steps(jobq_queue *queue, const jobq_record *job, bool is_fresh)
 {
     jobq_batch batch = {0};

@@ -1,13 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Lets "jobqueue restart" restart only the workers that serve one queue or have one worker name.
- *
- * The store has a "control version", a counter of pause, resume, restart and cancel requests that
- * workers watch. A request is stored as the key "QUEUE,NAME", in which an empty part matches any
- * worker. Its value is the control version at that time. A worker restarts if a key that matches it
- * has a later version than the one with which it started.
- *
- * The keys belong to JOBQ__INDEX_QUEUE, an internal queue that holds store-wide key-value data.
+ * A restart request is the store-wide key "QUEUE,NAME", in which an empty part matches any worker.
+ * Its value is the control version at that time.
  */
 #include "api/admin/restarts.h"
 
@@ -48,7 +42,7 @@ static void write_request(jobq__txn *txn, void *user_data)
     if (read_version(txn, key) >= request->version)
         return;
     jobq__encode_int(jobq__txn_encoder(txn), request->version);
-    jobq__txn_put(txn, key, jobq__txn_sealed(txn)); /* the encoded version and a checksum */
+    jobq__txn_put(txn, key, jobq__txn_sealed(txn));
 }
 
 /* Increments the control version, and returns it or an error code. Stores have no operation for
@@ -123,8 +117,6 @@ static int64_t read_highest_version(jobq__txn *txn, const jobq_slice *keys, size
     return highest;
 }
 
-/* Called by a worker with its own queues and name. Returns the version of the latest request that
- * selects it, 0 if there is none, or an error code. */
 int64_t jobq__restart_latest(jobq__store *store, const jobq_slice *queues, size_t count,
                              jobq_slice name)
 {

@@ -2,9 +2,8 @@
  *
  * Lets "jobqueue restart" restart only the workers that serve one queue or have one name.
  *
- * Each request is stored with the current "control version", the store's count of pause, resume,
- * restart and cancel requests. A worker restarts if a request that selects it has a later version
- * than the one with which it started.
+ * Each request is stored with the current control version. A worker restarts if a request that
+ * selects it has a later version than the one with which it started.
  */
 #ifndef JOBQ_API_ADMIN_RESTARTS_H
 #define JOBQ_API_ADMIN_RESTARTS_H

@@ -1,19 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Predicts whether a worker would start a job if it were retried, so that "jobqueue retry" does not
- * count a job that would not run. It mirrors core/job/retry.c and
- * orchestration/flows/start_check.c. The entry point is jobq__retry_check, at the end.
- *
- * A job is refused in these cases:
+ * Predicts whether a worker would start a job if it were retried, by mirroring the worker's start
+ * checks. The entry point is jobq__retry_check, at the end. A job is refused in these cases:
  *
  * - Its deadline has passed.
  * - It is a child job whose parent no longer waits for it.
- * - Its flow (a chain, batch or graph) was cancelled.
- * - It would only repeat a stored failure. A handler can consist of steps, whose outcomes are
- *   stored and replayed in later runs, unless a "fresh" retry discards them.
+ * - Its flow or its framework's batch was cancelled.
+ * - It would only replay the stored failure of a step.
  *
- * One `checker` serves all jobs of a command, and holds its flags and caches. Each check_* function
- * returns 0, JOBQ_EINVAL for a refusal, or another error code.
+ * Each check_* function returns 0, JOBQ_EINVAL for a refusal, or another error code.
  */
 #include "api/admin/retry_check.h"
 
@@ -199,8 +194,6 @@ static int check_flow(jobq__retry_checker *checker, const jobq_record *job,
 
 /* ---- all checks together --------------------------------------------------------------------- */
 
-/* Checks the job's deadlines, its flow, and whether its framework's own batch, such as a Laravel
- * batch, was cancelled. */
 static int check_start(jobq__retry_checker *checker, const jobq_info *job)
 {
     const jobq_record *record = job->record;
@@ -219,8 +212,7 @@ static int check_start(jobq__retry_checker *checker, const jobq_info *job)
     return rc;
 }
 
-/* A step can have an "undo", such as the refund of a charge, which runs if the job gives up.
- * Neither a deadline nor a cancelled flow stops a job that is running its undos. */
+/* Neither a deadline nor a cancelled flow stops a job that is running its undos. */
 static bool is_undoing(const jobq__undos *undos)
 {
     return undos->is_requested && undos->pending > 0;

@@ -2,9 +2,6 @@
  *
  * Decides whether a dead or delayed job would run if it were retried, so that "jobqueue retry" can
  * skip it with a reason instead of reporting a success.
- *
- * For example, a job would not run if its `retry_until` has passed or its batch was cancelled.
- * retry_check.c lists all cases.
  */
 #ifndef JOBQ_API_ADMIN_RETRY_CHECK_H
 #define JOBQ_API_ADMIN_RETRY_CHECK_H
@@ -18,19 +15,18 @@
 typedef struct {
     /* Inputs. */
 
-    jobq_queue *queue; /* the connection to the store */
-    bool is_fresh;     /* as in jobq_action, like `step` */
+    jobq_queue *queue;
+    bool is_fresh; /* as in jobq_action, like `step` */
     const char *step;
-    /* A job can start child jobs, which run only while it waits for them. If a child's parent is
-     * dead, the checker calls this to ask whether the same command retries the parent too. NULL
-     * means that it does not. */
+    /* A child job runs only while its parent waits for it. If the parent is dead, the checker calls
+     * this to ask whether the same command retries the parent too. NULL means that it does not. */
     bool (*is_selected)(const void *context, const jobq_info *parent);
     const void *context;
 
     /* The checker's own state. */
 
     int64_t now_ms; /* on the store's clock; read when first needed */
-    /* The last flow (chain, batch or graph) that passed. It is not read again for its next job. */
+    /* The last flow that passed. It is not read again for its next job. */
     char last_accepted_flow[JOBQ_FLOW_ID_SIZE];
     int depth;                         /* of the recursion from a child to its dead parent */
     jobq__cancelled_batch_cache cache; /* for a framework's own batches, such as Laravel's */

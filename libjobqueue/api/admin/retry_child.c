@@ -1,11 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Lets "jobqueue retry" refuse a child job whose parent no longer needs its result.
- *
- * Suppose that the job Album starts three Resize jobs and waits for them. That is a "call". One
- * Resize dies, Album dies too, and an operator retries both. Album's handler then runs from the
- * top, but skips the parts ("steps") whose outcome is stored. A call is such a step, so its record
- * shows whether Album will wait for that Resize again:
+ * Suppose that the job Album calls three Resize jobs. One Resize dies, Album dies too, and an
+ * operator retries both. The record of the call shows whether Album will wait for that Resize
+ * again:
  *
  *     the call                                                   Album waits again
  *     failed, and no other step followed                         yes
@@ -14,9 +11,8 @@
  *     is unfinished, but all outcomes have arrived               no, it uses those
  *     succeeded                                                  no
  *
- * All this is read from the parent's "attachments", the key-value pairs that are stored with it.
- * `flow` is the id of the batch of children. `generation` increases whenever a retried parent waits
- * for that batch again, so that it ignores the outcomes from before the retry.
+ * `generation` increases whenever a retried parent waits for that batch again, so that it ignores
+ * the outcomes from before the retry.
  */
 #include "api/admin/retry_child.h"
 
@@ -44,9 +40,8 @@ static bool has_all_child_outcomes(const jobq_attachments *stored, jobq_slice fl
     return false;
 }
 
-/* A parent that gives up may reverse its steps by running their "undos", as in a saga. Returns
- * whether that keeps it from these children: it still has undos to run, or this call was undone and
- * will start new children. */
+/* Whether the parent's undos keep it from these children: it still has undos to run, or this call
+ * was undone and will start new children. */
 static bool is_ended_by_undos(const jobq__undos *undos, const jobq__stored_step *call)
 {
     const jobq_slice undo = jobq__step_attachment_find(
@@ -55,7 +50,6 @@ static bool is_ended_by_undos(const jobq__undos *undos, const jobq__stored_step 
     return undos->is_requested && (undos->pending > 0 || undo.p);
 }
 
-/* Returns 1 if the parent `job` will wait for the batch again, 0 if not, or an error code. */
 int jobq__steps_will_wait_for_children(jobq__store *store, const jobq_record *job, jobq_slice flow,
                                        int64_t generation)
 {

@@ -1,20 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Implements "jobqueue retry --step=NAME" and --fresh, which discard stored steps of a dead job. A
- * step is a named part of a handler whose outcome is stored, so that a later run replays the
- * outcome instead of repeating the work. If a job has run the steps "reserve", "charge" and "ship",
+ * Discards steps for a retry. If a job has run the steps "reserve", "charge" and "ship",
  * --step=charge makes the last two run again, and --fresh all three.
  *
- * A step may have an "undo", such as a refund for "charge". A job that fails for good runs its
- * undos, and how far they got decides which retries are allowed:
+ * How far the job's undos got, such as a refund for "charge", decides which retries are allowed:
  *
  *     the undos                                       --step   --fresh
  *     were never requested                            yes      yes
  *     are unfinished, as when the refund has failed   no       no
  *     have run, so "reserve" is no longer in effect   no       yes
- *
- * Steps and undos are recorded in the job's "attachments", the key-value pairs that are stored with
- * it. This file reads them, checks the retry, and applies the writes that steps/discard.c computes.
  */
 #include "api/admin/retry_from_step.h"
 
@@ -122,7 +116,6 @@ int jobq__steps_discard(jobq__store *store, const char *id, const char *step, bo
 {
     jobq_batch batch = {0};
     jobq_attachments stored;
-    /* `batch` owns the memory of what is read, and batch.first is the job. */
     int rc = jobq__read_job_with_attachments(store, id, &batch, &stored);
 
     if (rc >= 0)

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Implements "jobqueue retry --step=NAME" and --fresh, which discard stored steps of a dead job. A
- * step is a named part of a handler whose outcome is stored, so that a later run replays the
- * outcome instead of repeating the work.
+ * Implements "jobqueue retry --step=NAME" and --fresh, which discard stored steps of a dead job.
  */
 #ifndef JOBQ_API_ADMIN_RETRY_FROM_STEP_H
 #define JOBQ_API_ADMIN_RETRY_FROM_STEP_H
@@ -13,7 +11,7 @@
  * (--step=NAME) or, if that is NULL, all steps and the signals sent to the job (--fresh).
  *
  * Returns 0 or an error code. The code is JOBQ_EINVAL if the job has no such step, or if its undos
- * (functions that compensate steps, as in a saga) forbid the change, as when one is unfinished. */
+ * forbid the change, as when one is unfinished. */
 int jobq__steps_discard(jobq__store *store, const char *id, const char *step, bool dry_run);
 
 #endif

@@ -1,9 +1,5 @@
 /* SPDX-License-Identifier: MIT
  *
- * Lets "jobqueue retry" refuse a job that would only replay the failure of one of its steps. A step
- * is a named part of a handler whose outcome is stored, so that a later run replays the outcome
- * instead of repeating the work.
- *
  * A plain retry normally runs the failed step again. But consider this handler:
  *
  *     step("reserve");
@@ -14,7 +10,7 @@
  * steps from a given one on (--step=reserve), or all of them (--fresh).
  *
  * The store does not say which step a job died of. This file infers that by comparing the job's
- * last error with its failed steps, which are among the job's key-value "attachments":
+ * last error with its failed steps:
  *
  *     step      state     error_where    failed_in_fence
  *     reserve   done
@@ -51,8 +47,8 @@ static bool may_have_failed_step(const jobq_record *job)
 }
 
 /* Whether the job's last error came from this failed step. If the step ran a function, the source
- * locations of the two exceptions are compared. Otherwise the step waited for child jobs (a "call")
- * or for a signal, and PHP and Python report its failure with a known exception class. */
+ * locations of the two exceptions are compared. Otherwise the step waited for child jobs or for a
+ * signal, and PHP and Python report its failure with a known exception class. */
 static bool is_error_of(const jobq__job_error *error, const jobq__step_record *step)
 {
     if (step->kind == JOBQ_STEP_KIND_FUNCTION)
@@ -82,9 +78,6 @@ static const char *find_handled_failure(const jobq_kv *attachments, size_t count
     return name;
 }
 
-/* Fails with JOBQ_EINVAL if the job died of a handled failure. An "undo" is a function that
- * reverses a step. The caller has read all attachments to count the undos, so `undos` also has the
- * steps. */
 int jobq__steps_check_retry(const jobq_record *job, const jobq__undos *undos)
 {
     const jobq_kv *attachments = undos->items; /* all of them, including the steps */

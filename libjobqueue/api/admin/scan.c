@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Iterates over the jobs that match a filter (jobqueue/filter.h), for listings and for "actions"
- * (retrying, cancelling, deleting or moving by filter).
+ * Iterates over the jobs that match a filter (jobqueue/filter.h), for listings and for actions.
  *
  * A scan is three nested loops: over "stages", over the queues by name, and over the store's pages.
  * scan->position holds the loop variables. An unfiltered listing has these stages:
@@ -12,7 +11,7 @@
  *     done                                SUMMARIES   no
  *     done                                JOBS        yes
  *
- * A done job normally leaves only a "summary" in the history (history.h). With the option keep_done
+ * A done job normally leaves only a summary in the history (history.h). With the option keep_done
  * or track, the job itself is also "retained". The last stage skips the retained jobs that were
  * returned as summaries. A filter for retrying jobs replaces the ready, blocked and delayed stages
  * with one whose source is RETRYING.
@@ -42,9 +41,9 @@ enum { MIN_PAGES = 32 }; /* see is_out_of_time */
 
 struct jobq_scan {
     /* The request: */
-    jobq_queue *handle;        /* the connection to the store */
-    jobq__selection selection; /* the parsed filter */
-    jobq_scan_options options; /* `expected` is the number of jobs that the caller will read */
+    jobq_queue *handle;
+    jobq__selection selection;
+    jobq_scan_options options;
     /* False for a listing, whose jobs get details for display: their arguments, their cursor, and
      * what a blocked job waits for. */
     bool is_for_action;
@@ -175,7 +174,7 @@ static int load_retained(jobq_scan *scan)
 
 static bool has_next_page(const jobq_scan *scan)
 {
-    return jobq_list_next(scan->page) != NULL; /* the cursor of that page */
+    return jobq_list_next(scan->page) != NULL;
 }
 
 static size_t next_page_size(const jobq_scan *scan)
@@ -288,7 +287,7 @@ static int test_reloaded_job(jobq_scan *scan, const jobq_info *job, jobq_info **
 
 static int test_job(jobq_scan *scan, const jobq_info *job, jobq_info **whole_out)
 {
-    const char *wanted_argument = scan->selection.filter.arg; /* such as "user_id=42" */
+    const char *wanted_argument = scan->selection.filter.arg;
     int matches;
 
     /* The list of retrying jobs mixes three states, of which the caller may want only some. */

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The internal interface of scans, which iterate over the jobs that match a filter
- * (jobqueue/filter.h). It serves "actions": retrying, cancelling, deleting or moving by filter.
+ * The internal interface of scans (jobqueue/filter.h), for the actions and for lookups.
  */
 #ifndef JOBQ_API_ADMIN_SCAN_H
 #define JOBQ_API_ADMIN_SCAN_H

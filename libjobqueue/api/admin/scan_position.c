@@ -1,17 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The position of a scan over jobs (scan.c). A store lists jobs by state and queue, so a scan goes
- * through "stages", then through the queues of each stage, and then through the store's pages. A
- * listing has these stages:
- *
- *     0 dead   1 reserved   2 ready   3 blocked   4 delayed   5 summaries   6 done
- *
- * A reserved job is with a worker, and a blocked one waits for a concurrency or rate limit. Done
- * jobs take two stages, because most leave only a summary, while some are kept in full.
- *
- * This file skips the stages that the parsed filter, position->selection, does not need. It also
- * converts a position to and from a cursor, "STAGE,QUEUE,STORE'S CURSOR". For example, "2,mail," is
- * the start of the ready jobs of the queue "mail". A queue's name contains no comma.
+ * Skips the stages that a selection does not need, and converts a position to and from a cursor.
  */
 #include "api/admin/scan_position.h"
 
@@ -59,7 +48,6 @@ static bool is_selected_stage(const jobq__scan_position *position)
     return position->selection->states & JOBQ_STATE_BIT(current_state(position));
 }
 
-/* Derives the other fields of the current stage from its number. */
 static void describe_stage(jobq__scan_position *position)
 {
     if (position->stage >= STAGES) {

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The position of a scan over jobs (scan.c). A store lists jobs by state and queue, so a scan goes
- * through "stages", about one per state, then through the queues of each stage, and then through
- * the store's pages.
+ * The position of a scan.
  */
 #ifndef JOBQ_API_ADMIN_SCAN_POSITION_H
 #define JOBQ_API_ADMIN_SCAN_POSITION_H

@@ -42,9 +42,8 @@ typedef struct {
     /* False if the text has a digit or "@". It is then probably an id or an address, and must not
      * select the jobs of a longer one. */
     bool matches_parts;
-    /* A short number is not searched for in stack traces or in an "envelope", the data that a
-     * framework wraps around the arguments. They are full of time limits, counters and line
-     * numbers. */
+    /* A short number is not searched for in stack traces or in an envelope (core/job/info.h). They
+     * are full of time limits, counters and line numbers. */
     bool is_short_number;
     int nesting; /* the number of encodings around the bytes that are being searched */
     /* 0 = not found yet, 1 = found, or an error code. The search_* functions leave their result
@@ -341,7 +340,6 @@ static void search_input(word_search *search, const jobq_info *job)
         search_bytes(search, key, key_n);
         decode_and_search(search, value, n);
     }
-    /* The label that the application has given to a member of a graph of jobs. */
     search_bytes(search, job->header.flow.key.p, job->header.flow.key.n);
 }
 
@@ -374,9 +372,6 @@ static void search_step(word_search *search, jobq_step step)
     search_error(search, step.error_message, step.error_trace);
 }
 
-/* Searches one of the key-value pairs that are stored with a job. It may hold the outcomes of child
- * jobs (a report), a signal that was sent to the job, or the outcome of a step (a named part of the
- * handler) or of its compensation (an undo). */
 static void search_attachment(word_search *search, jobq_kv item)
 {
     jobq__step_record record;

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Finds the job or flow (a chain, batch or graph) that a user has named by a "short id", the start
- * or the end of its UUID. No store has an index for that, so this reads the ids of all jobs and
- * flows. A flow's id begins with "flow~", which the user may omit.
+ * Resolves a short id (jobqueue/sys/short_id.h). No store has an index for that, so this reads the
+ * ids of all jobs and flows.
  */
 #include <jobqueue/flow.h>
 #include <jobqueue/sys/short_id.h>
@@ -76,7 +75,6 @@ static int add_jobs(id_lookup *lookup)
     return jobq_scan_finish(scan, NULL);
 }
 
-/* Reads the flows page by page into the buffer `page`, and adds those that match. */
 static int scan_flows(id_lookup *lookup, jobq_flow_status *page)
 {
     char after[JOBQ_FLOW_ID_SIZE] = "";
@@ -127,8 +125,6 @@ static int fail_as_ambiguous(id_lookup *lookup)
                                lookup->count == MAX_CANDIDATES ? ", and perhaps more" : "");
 }
 
-/* Returns 1 after writing the whole id of the only match, or an error code. Returns 0 if `text` is
- * not a short id or matches nothing, so that the caller uses `text` unchanged. */
 int jobq_queue_resolve_id(jobq_queue *queue, const char *text, int64_t budget_ms,
                           char id_out[JOBQ_ID_SIZE])
 {

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Expands a short job name that a user has typed, such as SendInvoice, to the full one, such as
- * App\Jobs\SendInvoice (jobqueue/sys/short_names.h). The stores have no index of names, so this
+ * Expands a short job name (jobqueue/sys/short_names.h). The stores have no index of names, so this
  * collects candidates from workers, jobs, metrics, pauses and limits. It stops early if the given
  * name turns out to be a full name.
  */
@@ -19,9 +18,9 @@ enum { SAMPLE_SIZE = 1000, MAX_CANDIDATES = 8, DAY_MINUTES = 24 * 60 };
 
 typedef struct {
     jobq_queue *handle;
-    jobq_name_lookup lookup; /* the name that the user has typed, and what it is for */
-    bool is_exact;           /* the given name has turned out to be a full name */
-    bool has_skipped_jobs;   /* read_jobs has reached its limit */
+    jobq_name_lookup lookup;
+    bool is_exact;         /* the given name has turned out to be a full name */
+    bool has_skipped_jobs; /* read_jobs has reached its limit */
     char candidates[MAX_CANDIDATES][JOBQ_JOB_NAME_SIZE];
     size_t count;
 } name_search;
@@ -187,8 +186,6 @@ static const char *candidate_at(void *context, size_t i)
     return i < search->count ? search->candidates[i] : NULL;
 }
 
-/* Returns 1 after writing the full name, 0 if the given name is to be used as it is, or an error
- * code. */
 int jobq_queue_resolve_name(jobq_queue *queue, const jobq_name_lookup *lookup,
                             char name_out[JOBQ_JOB_NAME_SIZE])
 {

@@ -1,14 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Returns a queue's jobs in the order of their pushes, so that copy_jobs.c can keep that order in
- * another store. No store lists jobs in that order, so they are all collected and sorted here.
- *
- * Up to MAX_PAGE_BYTES of jobs stay in memory. Of further jobs only the sort key and id are kept,
- * and each is read again when its turn comes.
- *
  * The input is the store's listing of one state after another: delayed, ready, blocked and dead.
- * Blocked jobs wait for a limit of their group, such as a tenant. They are listed group by group,
- * in the order in which they will run.
+ * Blocked jobs are listed group by group, in the order in which they will run.
  */
 #include "api/admin/sorted_jobs.h"
 

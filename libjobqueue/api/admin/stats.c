@@ -1,11 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
  * Reads queue sizes, per-minute metrics and the list of queues.
- *
- * A push that an application has committed in its own transaction may be "deferred": recorded, but
- * not yet stored as a job. jobq__deferred_apply stores such jobs, so that they are counted.
- *
- * jobq__count_if_failed returns its `rc` unchanged, and counts store failures for monitoring.
  */
 #include <jobqueue/control.h>
 
@@ -67,9 +62,7 @@ const char *jobq_metric_name(jobq_metric field)
     return (unsigned)field < JOBQ_METRICS ? names[field] : "unknown";
 }
 
-/* Copies the counters of one entry of the store's time series into `minute`. An entry holds only
- * JOBQ_ACTIVITY_SUMS counters, so a minute is stored as several entries. Their one-byte labels
- * number them: part 0 has the first JOBQ_ACTIVITY_SUMS counters, part 1 the next, and so on. */
+/* A minute is stored as several entries, which their one-byte labels number. */
 static void read_counters(const jobq_activity *entry, jobq_metrics *minute)
 {
     minute->at_ms = entry->at_ms;
@@ -189,7 +182,6 @@ int jobq_queue_names(jobq_queue *queue, char ***names_out, size_t *count_out)
     return rc;
 }
 
-/* Lists the queues that have flows (chains, batches and graphs), or those that have schedules. */
 int jobq_queue_names_using(jobq_queue *queue, jobq_queue_use use, char ***names_out,
                            size_t *count_out)
 {

@@ -1,8 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Iterates over a store's queues, jobs and key-value (kv) records for "jobqueue copy". One page
- * is in memory at a time, and it is passed to a callback. An error ends the iteration.
- */
+/* SPDX-License-Identifier: MIT */
 #include "api/admin/store_walk.h"
 
 #include <jobqueue/sys/array.h>
@@ -21,8 +17,6 @@ int jobq__walk_queues(jobq__store *store, jobq__queue_visitor *visit, void *cont
     return rc;
 }
 
-/* Calls `visit` for each page of the jobs in a state. With `brief`, the jobs come without
- * payloads, errors and histories. */
 int jobq__walk_state(jobq__stored_queue queue, uint8_t state, bool brief,
                      jobq__job_page_visitor *visit, void *context)
 {
@@ -93,7 +87,6 @@ int jobq__walk_kv_records(jobq__stored_queue queue, jobq__kv_page_visitor *visit
     return rc;
 }
 
-/* Returns 1 if the store has a job with the same queue and id, 0 if not, or an error code. */
 int jobq__has_same_job(jobq__store *store, const jobq_record *job)
 {
     jobq_batch found = {0};

@@ -36,8 +36,8 @@ int jobq__walk_state(jobq__stored_queue queue, uint8_t state, bool brief,
 int jobq__walk_jobs(jobq__stored_queue queue, unsigned skipped_states, bool brief,
                     jobq__job_page_visitor *visit, void *context);
 
-/* Calls `visit` for each page of the queue's key-value records, which hold the state of its limits,
- * schedules, chains and batches. The record that marks an unfinished copy is left out. */
+/* Calls `visit` for each page of the queue's key-value records. The record that marks an unfinished
+ * copy is left out. */
 int jobq__walk_kv_records(jobq__stored_queue queue, jobq__kv_page_visitor *visit, void *context);
 
 /* Returns 1 if the store has a job with the same queue and id, 0 if not, or an error code. */

@@ -6,8 +6,7 @@
  * is first resolved to a "target": a host or a whole id. A host covers all of its workers. An id
  * covers one "instance": that worker, and those with which its supervisor later replaces it.
  *
- * Workers already watch the list of paused queues. Both kinds of request are therefore stored as
- * the pause of a queue with a special name, ",pause,TARGET" or ",stop,TARGET" (core/pauses.h).
+ * Both kinds of request are stored as pauses (core/pauses.h).
  */
 #include <jobqueue/control.h>
 #include <string.h>
@@ -19,8 +18,8 @@
 
 enum {
     MAX_TARGET_BYTES = 120, /* with its prefix, it must fit in place of a queue's name */
-    /* A stop request lasts this long, because a worker that runs jobs in its own process reads it
-     * only after its current job. */
+    /* A stop request lasts this long, because an inline worker reads it only after its current
+     * job. */
     STOP_TTL_MS = 24 * 60 * 60 * 1000
 };
 

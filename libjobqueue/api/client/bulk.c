@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
  * Collects the messages of a bulk push into chunks, and reuses them from one chunk to the next.
- *
- * The PHP or Python extension fills the message (a new job) from jobq_bulk_next and calls
- * jobq_bulk_add, until that reports a full chunk. It then calls jobq_bulk_send, and reads each
- * outcome with jobq_bulk_result. A "tag" is the caller's own number for a message.
  */
 #include <jobqueue/sys/bulk.h>
 
@@ -36,7 +32,6 @@ void jobq_bulk_free(jobq_bulk *bulk)
     jobq__free(bulk);
 }
 
-/* A payload is either given already encoded (`body`), or built value by value (`writer`). */
 static size_t payload_size(const jobq_message *message)
 {
     const void *body;

@@ -1,8 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * The periodic maintenance of jobq_queue_reserve: makes due jobs ready, and requeues the jobs of
- * dead workers. Workers normally do this, but an application that runs its own loop may have none.
- */
+/* SPDX-License-Identifier: MIT */
 #include "api/client/maintenance.h"
 
 #include "api/client/spare_worker.h"
@@ -16,17 +12,16 @@ enum {
     MAX_CONTACT_GAP_MS = 2000 /* a longer gap between calls may have hidden an outage */
 };
 
-/* Sets *allowed to whether the jobs of workers with an expired lease may be rescued (requeued).
+/* Sets *allowed to whether the jobs of workers with an expired lease may be rescued.
  *
- * A lease also expires while the store is down. So this process must first see the store working
- * for a grace period, in which a healthy worker renews its lease (core/rescue.h). This function
- * sleeps through that period. Otherwise a short-lived caller, such as `queue:work --once`, would
- * exit each time before the period ends, and the jobs would never be rescued. */
+ * It sleeps through the grace period (core/rescue.h). Otherwise a short-lived caller, such as
+ * `queue:work --once`, would exit each time before the period ends, and the jobs would never be
+ * rescued. */
 static int await_rescue(jobq_queue *queue, const jobq_slice *names, size_t count, int64_t lease_ms,
                         int64_t *store_now_ms, bool *allowed)
 {
     jobq__rescue_decision decision;
-    int64_t max_gap_ms = MAX_CONTACT_GAP_MS; /* a longer gap restarts the grace period */
+    int64_t max_gap_ms = MAX_CONTACT_GAP_MS;
 
     for (;;) {
         int rc = jobq__store_now(queue->store, store_now_ms);
@@ -59,7 +54,7 @@ int jobq__reserve_maintain(jobq_queue *queue, const jobq_slice *names, size_t co
                            int64_t lease_ms)
 {
     int64_t now, store_now, wait = MAINTAIN_EVERY_MS;
-    jobq__crash_entry crash_entry = {0}; /* the history entry for jobs whose worker has died */
+    jobq__crash_entry crash_entry = {0};
     jobq_maintenance params = {.limit = MAINTAIN_LIMIT,
                                .stalls_per_crash = JOBQ__STALLS_PER_CRASH,
                                .crash_entry_head =

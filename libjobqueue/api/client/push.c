@@ -1,15 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Pushes messages (new jobs), singly or in a batch. A push has three stages:
+ * Pushes messages, singly or in bulk. Each is encoded as an "item" (jobq_push), all valid items are
+ * sent in one store call, and each item's result is copied to its message.
  *
- * 1. Each message is validated and encoded as an "item" (jobq_push), which is what a driver takes.
- * 2. All valid items are sent in one store call, which sets a result in each of them.
- * 3. That result, a JOBQ_PUSH_* value or an error, is copied to the message for the caller.
- *
- * The handle (`jobq_queue`) can write inside the application's own database transaction. Looking
- * for a duplicate there would lock rows until the commit. A unique or idempotent push is then
- * "deferred": the transaction only records the request, and a worker or a later call applies it
- * after the commit (orchestration/coordinator/deferred.h).
+ * In an application's transaction, looking for a duplicate would lock rows until the commit. A
+ * unique or idempotent push is therefore deferred there (orchestration/coordinator/deferred.h).
  *
  * A push allocates no memory once the buffers of the handle and the message have grown.
  */
@@ -49,8 +44,7 @@ static int fail_duplicate_key(const jobq_message *message, const jobq_push *item
                                    (int)item->unique.n, (const char *)item->unique.p);
 }
 
-/* Sets and returns the error for an item that the store has refused. The error for a full queue
- * names its capacity, and `capacity_cache` saves a batch from reading that for every item. */
+/* Sets and returns the error for an item that the store has refused. */
 static int fail_rejected(jobq_queue *queue, const jobq_message *message, const jobq_push *item,
                          jobq__full_queue *capacity_cache)
 {
@@ -73,7 +67,6 @@ static int fail_rejected(jobq_queue *queue, const jobq_message *message, const j
     }
 }
 
-/* Translates the store's answer for one item into the message's result, and returns that. */
 static int set_result_from_item(jobq_queue *queue, jobq_message *message, const jobq_push *item,
                                 jobq__full_queue *capacity_cache)
 {
@@ -106,7 +99,6 @@ static int set_store_error(jobq_message *message, int rc)
     return jobq__error_restore(&message->error);
 }
 
-/* Turns the item into a deferred push. Returns 0 or an error code. */
 static int defer_item(jobq_message *message, jobq_push *item)
 {
     int rc;
@@ -127,14 +119,11 @@ static int defer_item(jobq_message *message, jobq_push *item)
     return rc;
 }
 
-/* Validates and encodes a message. Returns 0 or an error code. */
 static int prepare_item(jobq_queue *queue, jobq_message *message, jobq_push *item)
 {
     const int rc =
         jobq__message_prepare(message, jobq_queue_default(queue), queue->conf->s.max_payload, item);
 
-    /* A worker reads this flag after it has loaded the application. If the loading has pushed a
-     * job, loading it again in each child process would repeat that push. */
     jobq__has_pushed = true;
     if (rc < 0)
         return rc;
@@ -251,9 +240,9 @@ static size_t prepare_all(jobq_queue *queue, jobq_message *const *messages, size
     return count;
 }
 
-/* One invalid item, such as one whose guard (push condition) is bad Lua, fails the whole store
- * call. The items are then pushed individually, so that the valid ones are stored and the right
- * message gets the error. */
+/* One invalid item, such as one whose guard is bad Lua, fails the whole store call. The items are
+ * then pushed individually, so that the valid ones are stored and the right message gets the
+ * error. */
 static bool should_push_individually(int rc)
 {
     return rc == JOBQ_EINVAL;

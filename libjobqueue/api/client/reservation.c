@@ -1,13 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The operations on a manual reservation: a job that the application has taken with
- * jobq_queue_reserve (reserve.c) to run it in a loop of its own, without jobqueue's worker. The
- * public jobq_job_* functions call them through `reservation_ops`, near the end of this file.
- *
- * The job stays reserved for a limited time, its lease. In the store, a lease belongs to a worker,
- * so each reservation registers a worker record of its own, and renews that record.
- *
- * Completing or failing ("settling") the job is in settle.c.
+ * The owner of a job from jobq_queue_reserve. The public jobq_job_* functions reach this file
+ * through `reservation_ops`, near its end.
  */
 #include "api/client/reservation.h"
 
@@ -26,7 +20,6 @@ static jobq__reservation *reservation_of(const jobq_job *job)
 
 /* ---- keeping the lease ----------------------------------------------------------------------- */
 
-/* Creates or renews a worker record, and lists `running_job` (may be NULL) as started. */
 int jobq__reservation_renew(jobq_queue *queue, const char *worker, int64_t lease_ms,
                             const jobq_lease_token *running_job)
 {
@@ -66,7 +59,6 @@ static int extend_reservation(jobq_job *job)
     return jobq__reservation_error(job, JOBQ_ELEASE);
 }
 
-/* Starts a heartbeat thread that renews the lease until the job is settled. */
 static int keep_reservation_alive(jobq_job *job)
 {
     jobq__reservation *res = reservation_of(job);
@@ -134,8 +126,7 @@ static void free_reservation(jobq_job *job)
 
 /* ---- progress and store access --------------------------------------------------------------- */
 
-/* Stores the job's progress, which shares a stored field with its result. It uses the request that
- * otherwise ends an attempt (a "settlement"), but JOBQ_OP_PROGRESS leaves the job reserved. */
+/* Unlike other settlements, JOBQ_OP_PROGRESS leaves the job reserved. */
 static int store_progress(jobq_job *job)
 {
     jobq__reservation *res = reservation_of(job);
@@ -158,7 +149,6 @@ static int store_progress(jobq_job *job)
     return jobq__count_if_failed(res->queue, rc);
 }
 
-/* Lends the handle's connection to code that acts on behalf of the job, until release_store. */
 static int acquire_store(jobq_job *job, jobq__job_store_access *access)
 {
     jobq__reservation *res = reservation_of(job);
@@ -171,8 +161,7 @@ static int acquire_store(jobq_job *job, jobq__job_store_access *access)
     return 0;
 }
 
-/* `for_done` means that the connection was borrowed to let the caller complete the job in its own
- * database transaction. The library does not learn whether that commits, hence may_be_done. */
+/* The library does not learn whether the done statement commits, hence may_be_done. */
 static void release_store(jobq_job *job, jobq__job_store_access *access, bool for_done)
 {
     jobq__reservation *res = reservation_of(job);
@@ -198,8 +187,6 @@ static const jobq__job_ops reservation_ops = {
     .release_store = release_store,
 };
 
-/* Records a crash, because the process is about to die of the error `text`. The retry is delayed by
- * one lease, as after an unreported crash. A forked process leaves its parent's job alone. */
 void jobq_job_fatal(jobq_job *job, const char *text, size_t n)
 {
     if (!job || job->ops != &reservation_ops ||

@@ -1,10 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * A manual reservation: a job obtained from jobq_queue_reserve by a caller that runs its own loop.
- * reserve.c creates it, settle.c ends it, and reservation.c has the other operations.
- *
- * In the store, a lease belongs to a worker, so each reservation registers a worker record of its
- * own. Renewing that record extends the job's lease.
+ * A manual reservation: a job from jobq_queue_reserve, with a worker record of its own for its
+ * lease (spare_worker.h).
  */
 #ifndef JOBQ_API_CLIENT_RESERVATION_H
 #define JOBQ_API_CLIENT_RESERVATION_H
@@ -23,14 +20,14 @@ typedef struct {
     jobq__heartbeat *heartbeat;           /* renews it after jobq_job_keep_alive, or NULL */
 
     /* For the metrics: */
-    jobq_slice group;  /* the job's `group` option, such as a customer, or a NULL slice */
+    jobq_slice group;  /* the job's `group` option, or absent */
     int64_t waited_ms; /* how long the job had been ready when it was delivered */
 
     /* What the store has said about the job: */
     bool lease_lost;
     uint8_t cancel_request; /* JOBQ_CANCEL_* */
     uint8_t admission;      /* how it counts against limits (JOBQ_ADMISSION_*), or 0 */
-    bool is_coordinated;    /* its end may free a limit, or advance a chain or batch */
+    bool is_coordinated;    /* its end may free a limit, or advance a flow */
     int64_t polled_mono_ms; /* when the store was last asked for a cancel request */
 
     /* The store answers "lease lost" to an outcome for a job that has already ended. In these two

@@ -1,26 +1,16 @@
 /* SPDX-License-Identifier: MIT
  *
- * Implements jobq_queue_reserve, which gives one job to a caller that runs its own loop, such as
- * Laravel's queue:work. There may be no jobqueue worker, so a call also does a worker's other
+ * Implements jobq_queue_reserve. There may be no worker, so a call also does a worker's other
  * duties (start reading at reserve_job):
  *
- * 1. If maintenance is due, it makes delayed jobs ready and recovers the jobs of dead workers.
- * 2. It fetches a job from the queues that are not paused.
- * 3. If the store asks for it, it runs the "coordinator", the code that applies concurrency and
- *    rate limits, fires schedules, and advances flows (chains, batches and graphs of jobs).
- * 4. If the job must not start, it gives the job back and fetches another. For example, a job that
- *    is subject to a limit is "blocked" until the coordinator "admits" it.
+ * 1. If maintenance is due, it makes delayed jobs ready and rescues the jobs of dead workers.
+ * 2. It fetches a job from the queues that are not paused, in the name of the spare worker.
+ * 3. If the store asks for it, it runs a coordinator round.
+ * 4. If the job must not start, it gives the job back and fetches another.
  * 5. It marks the job as running, so that an expired lease counts as a crash.
  *
- * In the store, a lease belongs to a worker record and covers all of that worker's jobs. Here each
- * job needs its own lease, and thus its own record. The client's handle (`queue`, which serves any
- * number of named queues) keeps a record without jobs ready, the "spare worker". Suppose that this
- * is W1, so that step 2 reserves job A in the name of W1:
- *
- * - If A starts, it takes W1 with it. A call that is made while A runs creates a new spare, W2.
- * - If A is given back, W1 remains the spare.
- * - After an error, W1 may still hold A, which nobody will run. The error paths therefore "abandon"
- *   W1, which makes the next call requeue its job and delete it.
+ * After an error, the spare worker may still hold a job that nobody will run. The error paths
+ * therefore abandon it (spare_worker.h).
  */
 #include <string.h>
 
@@ -51,8 +41,8 @@ enum {
 /* The state of one call of jobq_queue_reserve. */
 typedef struct {
     jobq_queue *queue;
-    jobq__reservation *res;   /* receives the fetched job */
-    const jobq_slice *queues; /* the requested queues */
+    jobq__reservation *res; /* receives the fetched job */
+    const jobq_slice *queues;
     size_t count;
     jobq_slice *unpaused; /* the requested queues that are not paused */
     size_t unpaused_count;
@@ -60,9 +50,9 @@ typedef struct {
     bool maintained; /* maintenance has run in this call */
 
     /* The store's status, as the latest fetch has reported it: */
-    int64_t now_ms;          /* the store's clock */
-    int64_t next_due_ms;     /* when maintenance next has work, or 0 */
-    int64_t control_version; /* a number in the store that changes with every pause or resume */
+    int64_t now_ms;      /* the store's clock */
+    int64_t next_due_ms; /* when maintenance next has work, or 0 */
+    int64_t control_version;
 } reserve_context;
 
 /* The reasons that one fetch has found for not delivering its job. */
@@ -89,8 +79,7 @@ static void exclude_paused(reserve_context *ctx)
             ctx->unpaused[ctx->unpaused_count++] = ctx->queues[i];
 }
 
-/* Selects the queues that are not paused, and returns 1 if there are any. The handle caches the
- * pauses, and reloads them when a fetch reports a new control_version. */
+/* Selects the queues that are not paused, and returns 1 if there are any. */
 static int choose_queues(reserve_context *ctx)
 {
     int rc = jobq__pauses_refresh(ctx->queue, ctx->control_version);
@@ -130,8 +119,7 @@ static bool may_have_resumed(const reserve_context *ctx)
 
 /* ---- fetching -------------------------------------------------------------------------------- */
 
-/* Whether a limit or a pause makes the fetched job wait for the coordinator. That also depends on
- * the status that the fetch has reported for the job's queue. */
+/* Whether a limit or a pause makes the fetched job wait for the coordinator. */
 static bool must_block(const jobq_exchange *fetch, const jobq_record *record)
 {
     bool result = false;
@@ -160,7 +148,6 @@ static int apply_limits_and_coordinate(jobq_queue *queue, const jobq_exchange *f
     return rc < 0 ? rc : 0;
 }
 
-/* Copies the fetched job into the reservation. Returns 0 or an error code. */
 static int fill_reservation(jobq__reservation *res, jobq_record *record, int64_t now_ms)
 {
     const jobq_queue *queue = res->queue;
@@ -194,14 +181,13 @@ static int receive_job(reserve_context *ctx, fetch_findings *findings)
     jobq_queue *queue = ctx->queue;
     jobq_record *record;
 
-    /* Find out whether the job's flow, if any, was cancelled. If the flow cannot be read, the job
-     * is postponed, and the call does not fail. */
+    /* If the job's flow cannot be read, the job is postponed, and the call does not fail. */
     if (jobq__count_if_failed(queue, jobq__members_check_flows(queue->store, &queue->batch)) < 0)
         jobq__error_clear();
     record = queue->batch.first;
     findings->flow_check = record->flow_check;
 
-    /* The metrics count a push at the job's first delivery. `fence` numbers the deliveries. */
+    /* The metrics count a push at the job's first delivery. */
     if (record->fence == 1)
         jobq__metrics_count_push(&queue->metrics, record->queue, record->enqueued_at_ms,
                                  ctx->now_ms);
@@ -235,8 +221,8 @@ static int fetch_job(reserve_context *ctx, fetch_findings *findings)
 
     rc = jobq__count_if_failed(queue, jobq__store_exchange(queue->store, &exchange));
     if (rc == 0) {
-        /* A push from an application's transaction may be waiting to replace the fetched job. If
-         * so, this applies the push and fetches again. */
+        /* A deferred push may be waiting to replace the fetched job. If so, this applies the push
+         * and fetches again. */
         rc = jobq__deferred_refetch(queue->store, &exchange);
         if (rc < 0)
             jobq__spare_worker_abandon(queue);
@@ -260,7 +246,6 @@ static int fetch_job(reserve_context *ctx, fetch_findings *findings)
     return rc < 0 ? rc : 1;
 }
 
-/* Like fetch_job, but first leaves out the paused queues. */
 static int fetch_unpaused_job(reserve_context *ctx, fetch_findings *findings)
 {
     const int has_queues = choose_queues(ctx);
@@ -308,8 +293,6 @@ static int start_job(jobq__reservation *res)
     return rc > 0 ? mark_running(res) : rc;
 }
 
-/* Returns false and fills *rejection if the job is, for example, cancelled, expired or
- * undecodable. */
 static bool run_start_checks(jobq__reservation *res, jobq__start_rejection *rejection)
 {
     jobq_job *job = &res->job;
@@ -462,7 +445,6 @@ static int init_queue_list(reserve_context *ctx, const char *const *names, size_
     return rc;
 }
 
-/* Like reserve_job, but allocates the reservation, and passes its job to the caller. */
 static int make_reservation(reserve_context *ctx, jobq_job **job_out)
 {
     jobq_job *job;

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Lets a framework give the retry of a running job another payload and other options, as Celery's
- * retry(args=...) does. These are the job's "revision". It stays in memory until the outcome of the
- * attempt is stored.
+ * Builds a running job's revision, which stays in memory until the job is settled.
  */
 #include <jobqueue/sys/worker.h>
 
@@ -11,8 +9,8 @@
 #include "core/job/large_body.h"
 #include "core/job/revision.h"
 
-/* Encodes the header (the stored options) for the retry into `out`. It is the job's header, with
- * the format, timeout, tags and sensitive arguments of the new message `revised`. */
+/* Encodes the header for the retry into `out`. It is the job's header, with the format, timeout,
+ * tags and sensitive arguments of the new message `revised`. */
 static int merge_headers(jobq_job *job, const jobq_push *revised, jobq__buf *out)
 {
     jobq__header header = job->header, changes;

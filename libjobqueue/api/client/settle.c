@@ -1,23 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Ends the attempt of a job that the application has taken with jobq_queue_reserve, as Laravel's
- * queue:work does. jobq__reservation_settle, at the end, goes through three stages:
- *
- * 1. The application reports an "outcome", such as failed.
- * 2. The retry policy turns it into a "disposition", such as a retry in 10 s.
- * 3. A "settlement" writes the disposition to the store.
- *
- * `res`, the reservation, holds the job and its lease. In the store only workers have leases, so
- * each reservation needs a worker record. The queue handle keeps a spare one, here W, for reuse:
- *
- *                                     queue->spare_worker   res->worker_id
- *     the job is fetched as W         W                     ""
- *     the application receives it     none                  W
- *     the job is settled              W                     ""
- *
- * An expired job, for example, never reaches the application. undelivered.c settles it with the
- * functions of stages 2 and 3, which therefore take W as their parameter `worker`.
- */
+/* SPDX-License-Identifier: MIT */
 #include "api/client/settle.h"
 
 #include <string.h>
@@ -39,7 +20,6 @@ static bool is_held_by_application(const jobq__reservation *res)
 
 /* ---- metrics --------------------------------------------------------------------------------- */
 
-/* Adds the finished attempt to the metrics that are kept in the store. */
 static void record_metrics(jobq__reservation *res, jobq_outcome outcome,
                            const jobq__disposition *disposition)
 {
@@ -81,8 +61,8 @@ static void record_metrics(jobq__reservation *res, jobq_outcome outcome,
 static void increment_counters(jobq_queue *queue, jobq_outcome outcome,
                                const jobq__disposition *disposition)
 {
-    const int own_counter = jobq__outcome_counter[outcome];      /* -1 if the outcome has none */
-    const bool is_suspended = outcome == JOBQ_OUTCOME_SUSPENDED; /* as by the job's sleep() */
+    const int own_counter = jobq__outcome_counter[outcome]; /* -1 if the outcome has none */
+    const bool is_suspended = outcome == JOBQ_OUTCOME_SUSPENDED;
     /* A framework can name another cause, for example if it fails a job without running it. */
     const bool has_other_cause = disposition->cause != JOBQ__CAUSE_AS_REPORTED;
     const bool was_given_back =
@@ -106,13 +86,10 @@ static void increment_counters(jobq_queue *queue, jobq_outcome outcome,
 
 /* ---- ending an attempt ----------------------------------------------------------------------- */
 
-/* Stage 2: applies the retry policy. `delay_ms` is the delay that the caller asks for, or -1. */
 void jobq__reservation_decide(jobq__reservation *res, jobq_outcome outcome, int64_t delay_ms,
                               jobq__disposition *out)
 {
     const jobq_job *job = &res->job;
-    /* A step is a part of a handler whose result is saved. A revision is a new payload or new
-     * options that the handler has set for its retry. */
     const jobq__attempt_end end = {.outcome = outcome,
                                    .delay_ms = delay_ms,
                                    .cancelled = res->cancel_request != JOBQ_CANCEL_NONE,
@@ -124,9 +101,6 @@ void jobq__reservation_decide(jobq__reservation *res, jobq_outcome outcome, int6
                        jobq__rng_unit(), out);
 }
 
-/* Stage 2, continued. A handler can register "undos" that reverse its work, such as the refund of a
- * charge. If the job would end with undos that have not run, this may change its outcome and
- * disposition, for example to a retry that runs them. Returns 0 or a store error. */
 int jobq__reservation_review_undos(jobq__reservation *res, const char *worker,
                                    jobq_outcome *outcome, jobq__disposition *disposition)
 {
@@ -134,7 +108,6 @@ int jobq__reservation_review_undos(jobq__reservation *res, const char *worker,
     jobq__undo_review review;
     int rc;
 
-    /* Undos are stored with the job as "attachments". An ordinary job has none. */
     if (!jobq__undos_need_review(disposition, job->cause, job->policy.has_attachments))
         return 0;
     review = (jobq__undo_review){.queue = job->queue,
@@ -155,7 +128,6 @@ int jobq__reservation_review_undos(jobq__reservation *res, const char *worker,
     return jobq__count_if_failed(res->queue, rc);
 }
 
-/* Stage 3: builds the settlement, with the error, log and return value of the attempt. */
 void jobq__reservation_settlement(jobq__reservation *res, const char *worker, jobq_outcome outcome,
                                   const jobq__disposition *disposition, jobq_settlement *out)
 {
@@ -189,8 +161,6 @@ void jobq__reservation_settlement(jobq__reservation *res, const char *worker, jo
         out->error = jobq__slice(NULL, 0);
 }
 
-/* Sends one settlement. Returns 0 unless the whole call fails; the job's own status code is in
- * settlement->result. An exchange can also fetch jobs, but this one asks for none. */
 int jobq__reservation_send(jobq__reservation *res, const char *worker, jobq_settlement *settlement)
 {
     jobq_exchange exchange = {.worker = jobq__slice_text(worker),
@@ -202,8 +172,6 @@ int jobq__reservation_send(jobq__reservation *res, const char *worker, jobq_sett
     return jobq__store_exchange(res->queue->store, &exchange);
 }
 
-/* If the store's answer `result` is an error code, sets a message for it and returns it. Otherwise
- * returns 0. */
 int jobq__reservation_error(const jobq_job *job, int result)
 {
     if (result == JOBQ_ELEASE)
@@ -301,7 +269,6 @@ static void finish_settlement(jobq__reservation *res, const jobq__disposition *d
     if (res->is_coordinated)
         jobq__coordinate_after_settlement(res->queue, job->queue);
 
-    /* A dead job's `failed` callback is queued as a job. Delete old ones that nobody has run. */
     if (settlement->failure_hook)
         jobq__prune_expired_hooks(res->queue, job->queue, jobq__job_store_now(job));
 }

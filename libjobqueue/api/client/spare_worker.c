@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Provides the leases for jobq_queue_reserve, with which an application fetches jobs itself.
- *
- * In the store, a lease belongs to a registered worker and covers all its jobs. Each job from
- * jobq_queue_reserve needs its own lease, so it is fetched in the name of a worker that has no
- * other job. The queue handle keeps one such worker registered, the "spare":
+ * The life of the spare worker:
  *
  *     call                    effect                                       spare afterwards
  *     reserve, queue empty    registers the worker W1                      W1
@@ -71,7 +67,7 @@ int jobq__spare_worker_ensure(jobq_queue *queue, int64_t lease_ms)
         spare->fork_generation = generation;
     } else if (spare->lease_ms == lease_ms && spare->until_mono_ms - now > lease_ms / 2 &&
                now < spare->describe_at_mono_ms) {
-        return 0; /* more than half of its lease is left */
+        return 0;
     }
 
     rc = renew_with_description(queue, lease_ms);
@@ -93,7 +89,6 @@ void jobq__spare_worker_abandon(jobq_queue *queue)
 
 int jobq__spare_worker_requeue_abandoned(jobq_queue *queue, int64_t lease_ms)
 {
-    /* An exchange is the store call that "settles" reserved jobs, here by requeuing them. */
     jobq_exchange exchange = {.worker = jobq__slice_text(queue->in_doubt_worker),
                               .lease_ms = lease_ms};
     int rc;

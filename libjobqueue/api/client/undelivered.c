@@ -1,22 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Handles a job that jobq_queue_reserve has fetched, but cannot hand straight to the application.
- * `res` holds the job, and reserve.c chooses the function:
- *
- *     for example, the job             function        afterwards, it is
- *     belongs to a cancelled batch     settle          ended without running
- *     is in a queue that is paused     requeue         ready again
- *     has expired                      reject          dead or dropped
- *     has yet to pass a limit          block           "blocked" until the limit "admits" it
- *     counts against a rate limit      prepare_start   still reserved, and may be delivered
- *
- * In each case, a "disposition" says what to do with the job, and is sent to the store in a request
- * called a "settlement".
- *
- * The store reserves jobs only for workers, so the queue handle fetches in the name of a worker
- * record of its own, the "spare worker". A failed write may leave the job reserved. The handle then
- * abandons that record, and the next jobq_queue_reserve requeues whatever it still holds.
- */
+/* SPDX-License-Identifier: MIT */
 #include "api/client/undelivered.h"
 
 #include <jobqueue/sys/worker.h>
@@ -37,9 +19,6 @@ static int send_settlement(jobq__reservation *res, jobq_settlement *settlement)
     return rc < 0 ? rc : 0;
 }
 
-/* Stores the decision about the job, which ends its reservation. If the job is to die but has
- * "undos" (functions that compensate its earlier work, as in a saga), it may be retried instead, so
- * that they can run. */
 int jobq__undelivered_settle(jobq__reservation *res, const jobq__disposition *decided,
                              jobq_outcome outcome)
 {
@@ -57,8 +36,6 @@ int jobq__undelivered_settle(jobq__reservation *res, const jobq__disposition *de
     rc = send_settlement(res, &settlement);
     if (rc == 0 && settlement.result == 0 && disposition.op == JOBQ_OP_DEAD) {
         res->queue->counters[JOBQ__COUNT_DEAD]++;
-        /* A dead job's `failed` callback is queued as a "hook" job for a worker. If the application
-         * runs no worker, these would accumulate. */
         jobq__prune_expired_hooks(res->queue, res->job.queue, res->job.delivered_at_ms);
     }
     return rc;
@@ -80,7 +57,7 @@ int jobq__undelivered_reject(jobq__reservation *res, jobq__start_rejection *reje
                            0);
     if (rejection->result_error)
         jobq_job_set_result_error(job, rejection->result_error, strlen(rejection->result_error));
-    if (!rejection->decided) /* the retry policy chooses the disposition */
+    if (!rejection->decided)
         jobq__reservation_decide(res, rejection->outcome, /* no delay given */ -1,
                                  &rejection->disposition);
     return jobq__undelivered_settle(res, &rejection->disposition, rejection->outcome);
@@ -107,9 +84,6 @@ int jobq__undelivered_block(jobq__reservation *res, const jobq__disposition *dis
     return rc;
 }
 
-/* Releases the job's unique key (JOBQ_OP_FREE_KEY), or reports its start to a rate limit
- * (JOBQ_OP_STARTED). The job stays reserved. Returns 1 if it may start, 0 if its lease was lost, or
- * an error code. */
 int jobq__undelivered_prepare_start(jobq__reservation *res, uint8_t op)
 {
     const jobq_job *job = &res->job;

@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Internal methods that PHP and Python offer to the framework adapters and test helpers. They are
- * independent of each other.
- *
- * The table at the end gives each method's name, its function, whether it returns ONE value or a
- * list of MANY, and its parameters (table.h). A function finds its arguments in `call`.
+ * Internal methods that PHP and Python offer to the framework adapters and test helpers.
  */
 #include <jobqueue/control.h>
 
@@ -12,7 +8,6 @@
 #include "api/operations/table.h"
 #include "core/queue.h"
 
-/* For test helpers: moves the store's clock forward. */
 static int advance_time(operation_call *call)
 {
     return jobq_queue_advance_time(call->handle, call->duration.integer);

@@ -1,10 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * A document is the result of an administrative operation (operations.c): a JSON-like value, kept
- * as a flat array of fields with markers for the start and end of lists and maps.
- *
- * The PHP or Python binding converts it after the call has returned. The library therefore never
- * calls into an interpreter, which may need a lock or leave with longjmp.
+ * A binding converts a document after the operation has returned. The library therefore never calls
+ * into an interpreter, which may need a lock or leave with longjmp.
  */
 #include "api/operations/document.h"
 

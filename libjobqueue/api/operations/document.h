@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Builds a jobq_document: the JSON-like result of an administrative operation, which the PHP or
- * Python binding converts to its own values.
+ * Builds a jobq_document.
  *
- * Start with a zeroed jobq_document, write ("emit") fields to the jobq_field_visitor
- * {jobq__document_add, &document}, and then call jobq__document_finish.
+ * Start with a zeroed jobq_document, emit fields to the jobq_field_visitor {jobq__document_add,
+ * &document}, and then call jobq__document_finish.
  */
 #ifndef JOBQ_API_OPERATIONS_DOCUMENT_H
 #define JOBQ_API_OPERATIONS_DOCUMENT_H

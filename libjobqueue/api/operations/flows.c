@@ -1,13 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The methods of PHP's and Python's Queue that inspect flows: chains, batches and graphs of jobs,
- * which are their "members".
- *
- * The table at the end gives each method's name, function and parameters (table.h). A function
- * finds its arguments in `call`, and writes ("emits") its result to call->out.
- *
- * ONE marks a method that returns a single value or null, and MANY one that returns a list.
- * TEXT(argument) expands to a string's pointer and length.
+ * The operations that inspect flows.
  */
 #include "api/operations/table.h"
 #include "util/alloc.h"
@@ -65,7 +58,6 @@ static int read_flow_result(operation_call *call)
     const int rc = jobq_queue_flow_result(call->handle, TEXT(call->id), call->key.string, &result);
 
     if (rc == 0)
-        /* The result stays encoded, and `.integer` tells the binding how to decode it. */
         JOBQ__EMIT(call->out, .type = JOBQ_FIELD_VALUE, .string = result.body, .length = result.n,
                    .integer = result.format);
     return rc;

@@ -1,11 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The methods of PHP's and Python's Queue that find, await and change jobs.
- *
- * The table at the end gives each method's name, its function, whether it returns ONE value or a
- * list of MANY, and its parameters (table.h). A function finds its arguments in `call`, where
- * TEXT(x) expands to a string and its length. It writes ("emits") its result to call->out. The
- * second argument of jobq__emit_* is a key within a map, and NULL anywhere else.
+ * The operations that find, await and change jobs.
  *
  * A negative return value becomes an exception. The function can then emit properties for that
  * exception instead of a result, such as the ids that were not found.
@@ -57,7 +52,6 @@ static void emit_step(const jobq_step_info *step, void *user_data)
     end_map(call);
 }
 
-/* A step is a part of a handler whose result is stored, so that a retry does not repeat it. */
 static int list_steps(operation_call *call)
 {
     const int rc = jobq_queue_steps(call->handle, call->id.string, emit_step, call);
@@ -66,7 +60,7 @@ static int list_steps(operation_call *call)
 }
 
 /* Adds `reason` and the job to the last error, which says that an awaited job or flow has failed.
- * `job` is NULL for a flow (a chain, batch or graph of jobs). Returns that error's code. */
+ * `job` is NULL for a flow. Returns that error's code. */
 static int fail_dead(operation_call *call, const char *reason, const jobq_info *job)
 {
     struct jobq_error error;
@@ -123,8 +117,8 @@ static int wait_for_job_or_flow(operation_call *call, int64_t timeout_ms)
                                            : wait_for_job(call, timeout_ms);
 }
 
-/* Waits for a job or flow. After a POSIX signal, it checks once more without waiting, so that the
- * interruption looks like a timeout. The binding then runs its signal handlers and waits again. */
+/* After a Unix signal, this checks once more without waiting, so that the interruption looks like a
+ * timeout. The binding then runs its signal handlers and waits again. */
 static int wait_for_end(operation_call *call)
 {
     int rc = wait_for_job_or_flow(call, call->duration.integer);

@@ -1,11 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Finds and runs "operations", which implement the administrative methods of Queue (stats, pause,
- * retry and so on) once for both PHP and Python. Each is a row in a table (table.h).
- *
- * For $queue->isPaused('mail'), the PHP binding finds the operation "is_paused", converts the
- * arguments as its parameters describe, and calls jobq_operation_run. The operation writes
- * ("emits") its result to a JSON-like document, which the binding converts to PHP's return value.
+ * Finds and runs operations (jobqueue/sys/admin.h). table.h explains how to define one.
  */
 #include <jobqueue/sys/array.h>
 #include <string.h>

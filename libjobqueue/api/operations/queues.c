@@ -1,11 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The methods of PHP's and Python's Queue that inspect, pause and limit queues.
- *
- * The table at the end gives each method's name, its function, whether it returns ONE value or a
- * list of MANY, and its parameters (table.h). A function finds its arguments in `call`, where
- * TEXT(x) expands to a string and its length. It writes ("emits") its result to call->out. The
- * second argument of jobq__emit_* is a key within a map, and NULL anywhere else.
+ * The operations that inspect, pause and limit queues.
  */
 #include <string.h>
 
@@ -54,7 +49,6 @@ static int read_stats(operation_call *call)
     return 0;
 }
 
-/* A selector narrows a pause or limit to some jobs of the queue, such as those with one tag. */
 static jobq_selector make_selector(const operation_call *call)
 {
     return (jobq_selector){call->group.string, call->name.string, call->tag.string,

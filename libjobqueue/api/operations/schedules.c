@@ -1,13 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The methods of PHP's and Python's Queue that list and control schedules.
- *
- * The table at the end gives each method's name, function and parameters (table.h). A function
- * finds its arguments in `call`, and writes ("emits") its result to call->out. The second argument
- * of jobq__emit_* is a key within a map, and NULL anywhere else.
- *
- * ONE marks a method that returns a single value or null, and MANY one that returns a list.
- * TEXT(argument) expands to a string's pointer and length.
+ * The operations that list and control schedules.
  */
 #include "api/operations/table.h"
 

@@ -1,11 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The methods of PHP's and Python's Queue that concern the whole store and its workers.
- *
- * The table at the end gives each method's name, its function, whether it returns ONE value or a
- * list of MANY, and its parameters (table.h). A function finds its arguments in `call`, where
- * TEXT(x) expands to a string and its length. It writes ("emits") its result to call->out. The
- * second argument of jobq__emit_* is a key within a map, and NULL anywhere else.
+ * The operations on the whole store and its workers.
  */
 #include "api/operations/table.h"
 #include "core/queue.h"
@@ -31,7 +26,7 @@ static void emit_finding(void *user_data, const jobq_finding *finding)
     end_map(call);
 }
 
-/* Emits the findings of `doctor`. An unusable store is not an error if a finding explains it. */
+/* An unusable store is not an error if a finding explains it. */
 static int list_findings(operation_call *call)
 {
     const size_t size_before = call->document.fields.n;
