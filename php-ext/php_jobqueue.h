@@ -14,7 +14,7 @@
 /* The PHP classes. */
 #include "internal/classes.h"
 #include "internal/job.h"
-#include "internal/push.h"
+#include "internal/message.h"
 #include "internal/queue.h"
 #include "internal/worker.h"
 

@@ -41,7 +41,7 @@ typedef struct {
 } php_jobq_signals;
 
 /* These two take a php_jobq_signals. They may run user code, so call them through
- * php_jobq_worker_call(), which catches exit() and fatal errors. */
+ * php_jobq_worker_call(). */
 void php_jobq_signals_save(void *signals);
 void php_jobq_signals_restore(void *signals);
 void php_jobq_signals_free(php_jobq_signals *saved);

@@ -4,7 +4,7 @@
  */
 #include "php_jobqueue.h"
 
-#include "classes/pdo.h"
+#include "queue/pdo.h"
 
 /* The extension does not depend on PDO, so the class may not exist. */
 bool php_jobq_is_pdo(zval *value)

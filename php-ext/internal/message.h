@@ -2,8 +2,8 @@
  *
  * Converts the arguments of push() and similar methods to messages.
  */
-#ifndef PHP_JOBQ_INTERNAL_PUSH_H
-#define PHP_JOBQ_INTERNAL_PUSH_H
+#ifndef PHP_JOBQ_INTERNAL_MESSAGE_H
+#define PHP_JOBQ_INTERNAL_MESSAGE_H
 
 #include "internal/queue.h"
 

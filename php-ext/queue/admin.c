@@ -23,11 +23,11 @@ typedef struct {
     jobq_conf *options; /* a limit's options */
 } admin_call;
 
+/* ---- reading the arguments ------------------------------------------------------------------- */
+
 /* In these functions, `position` counts from 1. PHP's own parser provides coercion and errors.
  * read_arguments() skips an allowed null, so the format "!" only makes a type error say "?int"
  * instead of "int", and `is_null` is never needed. */
-
-/* ---- reading the arguments ------------------------------------------------------------------- */
 
 static zend_result read_string(const jobq_parameter *parameter, uint32_t position, zval *value,
                                jobq_argument *out)

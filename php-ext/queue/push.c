@@ -24,6 +24,8 @@ typedef struct {
     zval results;   /* the list for the callback, or else for the return value */
 } bulk_push;
 
+/* ---- push() ---------------------------------------------------------------------------------- */
+
 /* `job` is the name or the job object that was pushed. */
 static void fire_pushed(php_jobq_queue *queue, const jobq_message *message, zval *job)
 {

@@ -10,7 +10,7 @@
 #include <zend_closures.h>
 #include <zend_interfaces.h>
 
-#include "classes/pdo.h"
+#include "queue/pdo.h"
 
 #include "classes/arginfo/queue_arginfo.h"
 #include "classes/arginfo/queue_interface_arginfo.h"

@@ -10,7 +10,7 @@
 #include <zend_interfaces.h>
 #include <zend_weakrefs.h>
 
-#include "classes/pdo.h"
+#include "queue/pdo.h"
 
 static void add_row(jobq_rows *out, HashTable *row)
 {

@@ -23,7 +23,7 @@
 
 #include "classes/arginfo/step_arginfo.h"
 
-/* Property indexes, in the order of stubs/step.stub.php. */
+/* Property indexes, in the order of classes/stubs/step.stub.php. */
 enum { P_NAME, P_CURSOR, P_FAILURES, P_KEY, P_RESULT };
 
 typedef struct {
