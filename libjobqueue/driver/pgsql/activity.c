@@ -1,13 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Adds, reads, trims and pops (reads and deletes) the entries of the activity log, in which workers
- * record metrics and recent jobs for the dashboard. Each operation calls a stored function in
- * sql/functions/activity.sql.
- *
- * An entry is identified by its kind, queue, time and label (such as a job name). It has four
- * counters (sums), a maximum (peak) and opaque data. Its weight is what it counts towards the size
- * limit of the log: usually 1, and more for an entry that holds many jobs. The amount to read or
- * keep is given as a total weight.
+ * The operations on the activity log.
  */
 #include "driver/pgsql/pgsql.h"
 #include "driver/pgsql/sql/queries/activity.sql.inc"
@@ -61,7 +54,6 @@ int jobq__pgsql_read_activity(void *store, jobq_activity_range *range)
     return rc ? rc : jobq__pgsql_free_rows(&rows, jobq__sql_read_activity(&rows.base, range));
 }
 
-/* Deletes the queue's entries that are outside the range, and some expired ones of any queue. */
 int jobq__pgsql_trim_activity(void *store, const jobq_activity_range *range)
 {
     pgsql_params args = {0};

@@ -1,19 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Changes and reads a job's attachments with one call of the stored function in
- * sql/functions/attachments.sql.
- *
- * Attachments are named values that are stored with a job, such as the saved results of its
- * handler's steps. A job can also wait until a certain key is written (`awaited`), which is how it
- * receives a signal.
+ * Changes and reads a job's attachments.
  */
 #include "driver/pgsql/pgsql.h"
 #include "driver/pgsql/sql/queries/worker.sql.inc"
 
 enum { COLUMN_RESULT, COLUMN_NOW, COLUMN_KEY, COLUMN_VALUE };
 
-/* Sets the output fields of `params`. The first row has the result code, the server's time and the
- * value of the awaited key. Each further row is an attachment. */
+/* The first row has the result code, the server's time and the value of the awaited key. Each
+ * further row is an attachment. */
 static int read_result(const PGresult *res, jobq_attachments *params)
 {
     const int count = PQntuples(res) - 1;
@@ -49,17 +44,14 @@ int jobq__pgsql_attachments(void *store, jobq_attachments *params)
 
     jobq__pgsql_add_text(&args, params->queue);
     jobq__pgsql_add_text(&args, params->id);
-    /* A worker proves that it still has the job with its lease token: the job's primary key (seq)
-     * and the random number of the reservation (nonce). */
     jobq__pgsql_add_text(&args, params->worker);
     jobq__pgsql_add_int(&args, jobq__sql_token_seq(params->token));
     jobq__pgsql_add_int(&args, jobq__sql_token_nonce(params->token));
     jobq__pgsql_add_writes(&args, params->writes, params->write_count);
-    jobq__pgsql_add_bool(&args, params->only_new); /* write nothing if one of the keys exists */
+    jobq__pgsql_add_bool(&args, params->only_new);
     jobq__pgsql_add_bytes(&args, params->awaited);
-    jobq__pgsql_add_bool(&args, params->read);    /* return all attachments */
-    jobq__pgsql_add_bool(&args, params->no_wait); /* fail if the job's row stays locked */
-    /* If the reply is lost, a read is repeated, but a write reports an unknown outcome. */
+    jobq__pgsql_add_bool(&args, params->read);
+    jobq__pgsql_add_bool(&args, params->no_wait);
     rc = jobq__pgsql_call(store, SQL_ATTACHMENTS, &args,
                           params->write_count > 0 ? PG_REPORT_UNKNOWN : PG_SAFE_TO_RETRY, &rows);
     return rc ? rc : jobq__pgsql_free_rows(&rows, read_result(rows.res, params));

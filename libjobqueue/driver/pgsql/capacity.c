@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads or sets the limit on the number of jobs in a queue. sql/functions/capacity.sql enforces it.
+ * Reads or sets a queue's capacity.
  */
 #include "driver/pgsql/pgsql.h"
 #include "driver/pgsql/sql/queries/admin.sql.inc"

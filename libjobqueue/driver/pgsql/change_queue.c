@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Moves jobs to another queue. The stored function in sql/functions/change_queue.sql does the work,
- * describes the parameters, and returns one result per job.
+ * Moves jobs to another queue.
  */
 #include "driver/pgsql/pgsql.h"
 #include "driver/pgsql/sql/queries/admin.sql.inc"
@@ -21,13 +20,10 @@ int jobq__pgsql_change_queue(void *store, jobq_queue_change *change)
 
     jobq__pgsql_add_text(&args, change->source);
     jobq__pgsql_add_text(&args, change->target);
-    jobq__pgsql_add_bool(&args, change->dead); /* move failed jobs, not waiting ones */
+    jobq__pgsql_add_bool(&args, change->dead);
     jobq__pgsql_add_bool(&args, change->dry_run);
     jobq__pgsql_add_text_array(&args, change->ids, change->count);
-    /* The fences are the delivery counts that the caller saw, which reveal if a job has run
-     * since. */
     add_int_array(&args, change->fences, change->count);
-    /* A job under a limit has its due time lowered to this, to stay ahead of later jobs. */
     add_int_array(&args, change->available_at_ms, change->count);
     rc = jobq__pgsql_call(store, SQL_CHANGE_QUEUE, &args,
                           change->dry_run ? PG_SAFE_TO_RETRY : PG_REPORT_UNKNOWN, &rows);

@@ -1,12 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Opens and closes connections. Before each operation, the driver checks whether the server has
- * closed the idle connection and reconnects if so.
- *
- * A transaction pooler such as PgBouncer may run each transaction in another server session. Behind
- * one, the driver therefore uses no prepared statements and no LISTEN (see init_session).
- *
- * Every operation runs between jobq__pgsql_enter() and jobq__pgsql_leave(). Code that finds the
+ * Opens and closes connections. Every operation runs between jobq__pgsql_enter(), which reconnects
+ * if the server has closed the idle connection, and jobq__pgsql_leave(). Code that finds the
  * connection unusable sets store->broken, and jobq__pgsql_leave() then closes it.
  */
 #include <poll.h>
@@ -25,8 +20,6 @@ void jobq__pgsql_restart_deadline(pgsql_store *store)
 
 /* ---- connecting and disconnecting ------------------------------------------------------------ */
 
-/* Closes the connection, and forgets all state that depends on the session or the server:
- * notifications, prepared statements and the positions at which scans for jobs resume (marks). */
 void jobq__pgsql_disconnect(pgsql_store *store)
 {
     PQfinish(store->conn);
@@ -40,9 +33,9 @@ void jobq__pgsql_disconnect(pgsql_store *store)
     jobq__pgsql_reset_marks(store);
 }
 
-/* Sets store->pooled, which means that other clients may share the server session. The user can
- * declare that with `listen=false`. Otherwise a pooler is recognized by the process id that it
- * invents for the handshake, which differs from the real one that the query returns.
+/* Sets store->pooled. The user can declare that with `listen=false`. Otherwise a pooler is
+ * recognized by the process id that it invents for the handshake, which differs from the real one
+ * that the query returns.
  *
  * If the session is not shared, the query also sets a safe search path. */
 static int init_session(pgsql_store *store)
@@ -67,9 +60,9 @@ static int init_session(pgsql_store *store)
     return 0;
 }
 
-/* Terminates the server process (backend) of the previous connection, whose last call got no reply,
- * and waits briefly for it to exit. Otherwise that call could still reserve jobs after the worker
- * has asked the server which jobs it holds. Fails only if the new connection breaks. */
+/* Terminates the backend of the previous connection, whose last call got no reply, and waits
+ * briefly for it to exit. Otherwise that call could still reserve jobs after the worker has asked
+ * the server which jobs it holds. Fails only if the new connection breaks. */
 static int terminate_lost_backend(pgsql_store *store)
 {
     const int64_t until_us = jobq__clock_mono_us() + TERMINATE_TIMEOUT_US;
@@ -94,7 +87,6 @@ static int terminate_lost_backend(pgsql_store *store)
     return 0;
 }
 
-/* Prepares a new connection for use, and checks the version of the tables. */
 static int configure(pgsql_store *store, bool may_migrate)
 {
     int rc;
@@ -102,7 +94,7 @@ static int configure(pgsql_store *store, bool may_migrate)
     if (PQsetnonblocking(store->conn, 1) != 0)
         return jobq__pgsql_connection_error(store, /* in_doubt */ false);
     rc = init_session(store);
-    if (rc == 0 && store->lost_pid) /* set by client/call.c when a reply is lost */
+    if (rc == 0 && store->lost_pid)
         rc = terminate_lost_backend(store);
     if (rc < 0)
         return rc;
@@ -138,8 +130,8 @@ static bool is_connection_closed(pgsql_store *store)
     return store->broken || PQstatus(store->conn) == CONNECTION_BAD;
 }
 
-/* Connects if necessary, and starts the operation's timeout. `may_migrate` allows a new connection
- * to create or upgrade the tables even if the option `migrate` is off. */
+/* `may_migrate` allows a new connection to create or upgrade the tables even if the option
+ * `migrate` is off. */
 static int enter(pgsql_store *store, bool may_migrate)
 {
     if (store->conn && is_connection_closed(store))

@@ -13,9 +13,7 @@
 /* Reaching one of these thresholds produces a finding. */
 enum { LONG_TRANSACTION_SECONDS = 600, MANY_DEAD_TUPLES = 1000000, MAX_NOTIFY_QUEUE_PERCENT = 50 };
 
-/* ---- the server ------------------------------------------------------------------------------ */
-
-/* The columns of the query get_server_status in sql/queries/diagnose.sql. */
+/* The columns of the query get_server_status. */
 enum {
     FSYNC,
     FULL_PAGE_WRITES,
@@ -142,8 +140,7 @@ static int check_timeouts(const pgsql_store *store, const PGresult *status,
     return rc;
 }
 
-/* Reads the server's status with one query, and adds the findings to the report. The version is
- * always fine, because connecting to an unsupported one fails. */
+/* The version is always fine, because connecting to an unsupported one fails. */
 static int check_server(pgsql_store *store, jobq_diagnose_params *report)
 {
     PGresult *status;

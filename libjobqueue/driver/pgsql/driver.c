@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * The PostgreSQL driver's operation table, and the creation of a store handle. The handle connects
- * on first use (connect.c).
+ * on first use.
  */
 #include <stdio.h>
 #include <string.h>
@@ -37,8 +37,7 @@ static int open_store(const jobq_driver_config *config, void **store_out)
         config->connect_timeout_ms > 0 ? config->connect_timeout_ms : DEFAULT_TIMEOUT_MS;
     store->read_timeout_ms =
         config->read_timeout_ms > 0 ? config->read_timeout_ms : DEFAULT_TIMEOUT_MS;
-    /* Identifies this handle among those that wait for notifications. It must not be negative,
-     * because the table `listener` gives negative keys another meaning. */
+    /* It must not be negative, because the table `listener` gives negative keys another meaning. */
     store->listener_key = (int64_t)(jobq__rng_u64() >> 1);
     *store_out = store;
     return 0;
@@ -52,8 +51,8 @@ static void close_store(void *store)
     free_store(store);
 }
 
-/* Called in a forked child. PQfinish would terminate the parent's session, so this closes only the
- * child's descriptor and leaks libpq's memory. */
+/* PQfinish would terminate the parent's session, so this closes only the child's descriptor and
+ * leaks libpq's memory. */
 static void close_after_fork(void *handle)
 {
     pgsql_store *store = handle;

@@ -1,10 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Saves a query each time a worker becomes idle.
- *
- * A wait for jobs normally starts by checking the queues. But the worker has just made an
- * "exchange", the call that reserves jobs. If that left the queues empty while the connection was
- * registered for notifications, they stay empty until one arrives or a delayed job is due.
+ * A wait normally starts with a check. But if the preceding exchange left the queues empty while
+ * the connection was registered, they stay empty until a notification arrives or a delayed job is
+ * due. That saves a query each time a worker becomes idle.
  */
 #include "driver/pgsql/wait.h"
 #include "util/clock.h"
@@ -20,13 +18,13 @@ void jobq__pgsql_remember_empty_queues(pgsql_store *store, const jobq_exchange *
     store->empty_queues.until_us = jobq__pgsql_to_monotonic_us(next_delayed_ms, exchange->now_ms);
 }
 
-/* Returns whether the last exchange covered the queues of this wait. The internal queues for
- * `failed` callbacks are ignored, because only some exchanges include them. */
+/* Returns whether the last exchange covered the queues of this wait. Internal queues are ignored,
+ * because only some exchanges include them. */
 static bool were_queues_fetched(const pgsql_store *store, const jobq_wait *params)
 {
-    /* A worker with a "watch", a very long list of queues, leaves those without known work out of
-     * its exchanges, so a shorter list still covers the watch. Only an exchange with no queues at
-     * all proves nothing. The hash of the empty list identifies that case. */
+    /* A worker with a watch leaves the queues without known work out of its exchanges, so a shorter
+     * list still covers the watch. Only an exchange with no queues at all proves nothing. The hash
+     * of the empty list identifies that case. */
     if (params->watch)
         return store->empty_queues.hash !=
                jobq__sql_hash_queues(NULL, 0, /* include_internal */ false);

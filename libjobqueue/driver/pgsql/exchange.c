@@ -1,31 +1,18 @@
 /* SPDX-License-Identifier: MIT
  *
- * The exchange is a worker's main operation. In one call of the stored function in
- * sql/functions/exchange.sql, it settles the worker's finished jobs, that is, stores their outcomes
- * (settle.c), and reserves up to `want` new jobs (reserve.c).
- *
- * The entry point is jobq__pgsql_exchange, at the end. Its jobq_exchange (driver/interface/) holds
- * both the request and the reply. try_exchange builds the arguments and makes the call, and
- * read_result decodes the rows.
+ * Settles finished jobs and reserves new ones with one call of the stored function exchange().
  */
 #include "driver/pgsql/pgsql.h"
 #include "driver/pgsql/sql/queries/worker.sql.inc"
 #include "util/clock.h"
 #include "util/rng.h"
 
-/* An idle worker adds itself to the table `listener`, so that pushes notify it (wait.c). Once it
- * has been busy for this long, its next exchange removes ("deregisters") it. */
+/* Once a listener has been busy for this long, its next exchange deregisters it. */
 enum { LISTENER_LINGER_US = 1000000 };
 
-/* Sets the output fields of `exchange`. The first row of the result holds a summary, and the
- * reserved jobs follow. The summary is an array of integers that is consumed from left to right:
- *
- * - the server's time, when maintenance is next due, and when the next delayed job is due;
- * - a version that changes with each pause, resume, restart or cancel request;
- * - whether the worker's list of started jobs was stored (see add_worker_args);
- * - for each queue, its status, such as whether it has a limit;
- * - for each queue, how its scan for jobs ended (read by jobq__pgsql_read_reserved);
- * - which of the finished jobs' outcomes were accepted (read by jobq__pgsql_read_settled). */
+/* The first row holds a summary, and the reserved jobs follow. The summary is an array of integers
+ * that is consumed from left to right: five scalars, each queue's status, how each queue's scan
+ * ended, and the accepted settlements. */
 static int read_result(pgsql_store *store, PGresult *res, jobq_exchange *exchange,
                        size_t queue_count, int64_t nonce)
 {
@@ -62,20 +49,15 @@ static bool is_listener(const pgsql_store *store)
     return store->listener_expires_us != 0;
 }
 
-/* Adds the arguments that say which jobs to reserve. */
 static void add_reserve_args(pgsql_store *store, pgsql_params *args, const jobq_exchange *exchange,
                              size_t queue_count, int64_t nonce)
 {
     jobq__pgsql_add_text_array(args, exchange->queues, queue_count);
-    /* Jobs that were taken stay in the index until vacuum runs. To skip them, each scan starts at a
-     * "mark", the position at which the previous one ended (scan_start.c). */
     jobq__pgsql_add_marks(store, args, exchange->queues, queue_count);
-    /* The limits on all jobs, on the jobs recovered from dead workers, and on payload bytes. */
     jobq__pgsql_add_int(args, (int64_t)exchange->want);
     jobq__pgsql_add_int(args, (int64_t)exchange->want_rescued);
     jobq__pgsql_add_int(args, (int64_t)exchange->want_bytes);
     jobq__pgsql_add_int(args, nonce);
-    /* Where the scan for delayed jobs that have become due starts. */
     jobq__pgsql_add_int(args, jobq__pgsql_begin_due_scan(store));
 }
 
@@ -84,20 +66,16 @@ static void add_reserve_args(pgsql_store *store, pgsql_params *args, const jobq_
 static void add_worker_args(pgsql_store *store, pgsql_params *args, const jobq_exchange *exchange,
                             size_t queue_count, bool deregister)
 {
-    /* The key of the worker's rows in `listener` (NULL if it has none), and whether to delete
-     * them. */
     jobq__pgsql_add_optional_int(args, is_listener(store), store->listener_key);
     jobq__pgsql_add_bool(args, deregister);
-    /* A push notifies all idle workers, but only one needs to fetch the job. A call that fetches
-     * acknowledges those notifications, so that the other workers can stay idle (wakeup.c). */
+    /* A fetch acknowledges its wakeups, so that the other listeners stay idle. */
     jobq__pgsql_take_due_wakeups(store, args, exchange->queues,
                                  exchange->want > 0 ? queue_count : 0);
-    /* The started jobs, which count as crashed if the worker dies. */
     jobq__pgsql_add_running(args, exchange->running, exchange->running_count);
 }
 
-/* Finds out why nothing was reserved. The stored function skips the ready jobs that another
- * transaction has locked. If there are any, the caller must not mistake the queues for empty. */
+/* The stored function skips the ready jobs that another transaction has locked. If there are any,
+ * the caller must not mistake the queues for empty. */
 static int check_for_locked_ready_jobs(pgsql_store *store, jobq_exchange *exchange,
                                        size_t queue_count)
 {
@@ -105,17 +83,15 @@ static int check_for_locked_ready_jobs(pgsql_store *store, jobq_exchange *exchan
                                             &exchange->ready_jobs_locked);
 
     if (exchange->ready_jobs_locked)
-        exchange->exhausted = false; /* the queues do have more jobs */
+        exchange->exhausted = false;
     return rc;
 }
 
-/* Calls the stored function once. exchange->settled is set as soon as the outcomes are committed,
- * so it can be true after an error. */
+/* exchange->settled is set as soon as the outcomes are committed, so it can be true after an
+ * error. */
 static int try_exchange(pgsql_store *store, jobq_exchange *exchange)
 {
-    /* The queues are sent only if the caller wants their jobs or their status. */
     const size_t queue_count = exchange->want > 0 || exchange->status ? exchange->queue_count : 0;
-    /* The worker must present this random number to acknowledge the jobs that it reserves now. */
     const int64_t nonce = (int64_t)(jobq__rng_u64() >> 2 /* 62 bits */);
     const bool wants_jobs = exchange->want > 0 && queue_count > 0;
     const bool deregister =
@@ -130,10 +106,8 @@ static int try_exchange(pgsql_store *store, jobq_exchange *exchange)
     jobq__pgsql_add_settlements(&args, exchange);
     add_reserve_args(store, &args, exchange, queue_count, nonce);
     add_worker_args(store, &args, exchange, queue_count, deregister);
-    jobq__pgsql_add_bool(&args, exchange->skip_locked); /* settling must not wait for row locks */
+    jobq__pgsql_add_bool(&args, exchange->skip_locked);
 
-    /* If the connection breaks, the outcomes may or may not be stored, and the error must say
-     * so. */
     rc = jobq__pgsql_run(store, SQL_EXCHANGE, &args,
                          exchange->settle_count > 0 ? PG_REPORT_UNKNOWN : PG_SAFE_TO_RETRY, &res);
     if (rc < 0)
@@ -148,8 +122,7 @@ static int try_exchange(pgsql_store *store, jobq_exchange *exchange)
     if (rc < 0 || reserved_any)
         return rc;
 
-    /* Nothing was reserved. Telling empty queues from locked jobs costs another query, which runs
-     * only if the caller has asked for the output ready_jobs_locked. */
+    /* Telling empty queues from locked jobs costs another query. */
     if (wants_jobs && exchange->want_ready_jobs_locked)
         return check_for_locked_ready_jobs(store, exchange, queue_count);
     return rc;
@@ -181,9 +154,6 @@ int jobq__pgsql_exchange(void *store, jobq_exchange *exchange)
         rc = rc ? rc : try_exchange(store, exchange);
     }
 
-    /* Another transaction may have locked one of the finished jobs. With skip_locked, the whole
-     * call then fails instead of waiting. found_lock tells the caller to settle the other jobs
-     * without that one. */
     exchange->found_lock = rc == JOBQ_EBUSY && exchange->skip_locked && !exchange->settled &&
                            exchange->settle_count > 0 &&
                            jobq__pgsql_last_error_is(lock_not_available);

@@ -1,16 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Encodes failure hooks as query parameters. A failure hook is the internal job that runs the
- * application's `failed` callback. The query that fails or cancels a job also pushes its hook, so
- * that a crash cannot lose the callback.
- *
- * All hooks of a query share two flat arrays, one of integers and one of strings. The stored
- * function push_failure_hooks() decodes them.
+ * The query that fails or cancels a job also pushes its failure hook, so that a crash cannot lose
+ * it.
  */
 #include "driver/pgsql/pgsql.h"
 
-/* Appends a hook's integers in the order of PG_HOOK_*. `position` says which of the query's jobs it
- * belongs to, counting from 1. */
+/* In the order of PG_HOOK_*. */
 void jobq__pgsql_append_hook_numbers(pgsql_params *args, int64_t position, const jobq_push *hook)
 {
     jobq__pgsql_append_int(args, position);
@@ -30,7 +25,6 @@ void jobq__pgsql_append_hook_strings(pgsql_params *args, const jobq_push *hook)
         jobq__pgsql_append_slice(args, strings[i]);
 }
 
-/* Adds the failure-hook jobs of cancelled jobs, for control.c. */
 void jobq__pgsql_add_failure_hooks(pgsql_params *args, const jobq_cancel_params *jobs, size_t count)
 {
     size_t hooks = 0;

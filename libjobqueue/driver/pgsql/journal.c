@@ -1,12 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Converts journal entries between their C and SQL forms for kv_read.c and kv_commit.c.
- *
- * The journal is a table of events, such as "this job has ended". The coordinator, the code that
- * applies limits and advances chains and batches, reads the entries and deletes those that it has
- * processed. Entries that say "so many jobs have begun to wait for a limit" are called arrivals,
- * and are kept in a separate list. The SQL is in sql/functions/journal_read.sql.
- * jobq_journal_entry (driver/interface/) describes the fields.
+ * Converts journal entries and a queue's status between their C and SQL forms.
  */
 #include "driver/pgsql/pgsql.h"
 
@@ -14,8 +8,6 @@
  * sequence number. */
 enum { POSITION_TXID, POSITION_SEQ, POSITION_PARTS };
 
-/* Reads an entry from a row of the stored function kv_read(), which packs the entry's integers into
- * one array. Returns false if out of memory. */
 bool jobq__pgsql_read_entry(const PGresult *res, int row, jobq_batch *out,
                             jobq_journal_entry *entry)
 {
@@ -59,9 +51,7 @@ void jobq__pgsql_add_deleted_entries(pgsql_params *args, const jobq_kv_commit *c
     }
 }
 
-/* Consumes the three integers that tell a worker when to run a queue's coordinator: the queue's
- * flags (-1 if the server did not examine the queue), when the next run is due, and until when
- * another process has locked it. */
+/* The flags are -1 if the server did not examine the queue. */
 jobq_queue_status jobq__pgsql_read_status(pgsql_array *summary)
 {
     const int64_t flags = jobq__pgsql_array_int(summary);

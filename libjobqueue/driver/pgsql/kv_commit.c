@@ -1,23 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Stores the decisions of a queue's coordinator, the code that applies concurrency and rate limits,
- * fires schedules, and advances chains and batches.
- *
- * The coordinator takes the queue's "claim", a lock, and reads its journal, a table of job events
- * (kv_read.c). Jobs that a limit holds back wait in "lanes", usually one for each group of jobs,
- * such as a customer's. One call of the stored function kv_commit() releases the claim, and applies
- * these lists of a jobq_kv_commit atomically:
- *
- *     list         effect                         example
- *     writes       set or delete key-value pairs  customer 42's count of running jobs
- *     entries      are deleted from the journal   "a job of customer 42 has ended", now processed
- *     messages     are appended to the journal    work for a later run of the coordinator
- *     admissions   make waiting jobs ready        the next job in customer 42's lane
- *     pushes       add jobs                       the next job of a chain
- *     moves        put jobs into another lane     a paused job, which must not hold up the others
- *
- * Arguments are added in the order of the query's parameters (sql/queries/kv.sql). A list of
- * structs is sent as one array per field.
+ * Commits the coordinator's changes.
  */
 #include "driver/pgsql/pgsql.h"
 #include "driver/pgsql/sql/queries/kv.sql.inc"
@@ -32,10 +15,6 @@ void jobq__pgsql_add_writes(pgsql_params *args, const jobq_kv *writes, size_t co
         jobq__pgsql_append_slice(args, writes[i].value);
 }
 
-/* An admission makes the first `count` jobs of the lane `group` ready. Their new `flags` say how
- * they count against limits. If the lane has too few jobs, the server reports that in the journal,
- * with `mark`, the number of jobs that have arrived so far. The coordinator needs that number to
- * correct its count of waiting jobs. */
 static void add_admissions(pgsql_params *args, const jobq_admission *admissions, size_t count)
 {
     jobq__pgsql_add_array(args, PG_BYTEA, count);
@@ -69,7 +48,6 @@ static void add_move_sources(pgsql_params *args, const jobq_move *moves, size_t 
         jobq__pgsql_append_int(args, moves[i].job->admission);
 }
 
-/* Adds each job's new lane, its position there, and its new JOBQ_ADMISSION_* flags. */
 static void add_move_targets(pgsql_params *args, const jobq_move *moves, size_t count)
 {
     jobq__pgsql_add_array(args, PG_BYTEA, count);
@@ -104,9 +82,9 @@ static int64_t required_room(const jobq_kv_commit *commit)
 static void add_commit_params(pgsql_params *args, const jobq_kv_commit *commit)
 {
     jobq__pgsql_add_text(args, commit->queue);
-    jobq__pgsql_add_int(args, commit->claim);      /* 0 for a commit that holds no claim */
-    jobq__pgsql_add_int(args, commit->wake_at_ms); /* when the coordinator must next run */
-    jobq__pgsql_add_int(args, commit->flags);      /* JOBQ_QUEUE_*, such as "has a limit" */
+    jobq__pgsql_add_int(args, commit->claim);
+    jobq__pgsql_add_int(args, commit->wake_at_ms);
+    jobq__pgsql_add_int(args, commit->flags);
     jobq__pgsql_add_writes(args, commit->writes, commit->write_count);
     jobq__pgsql_add_deleted_entries(args, commit);
     jobq__pgsql_add_array(args, PG_BYTEA, commit->message_count);
@@ -115,18 +93,17 @@ static void add_commit_params(pgsql_params *args, const jobq_kv_commit *commit)
     add_admissions(args, commit->admissions, commit->admission_count);
     jobq__pgsql_add_int(args, required_room(commit));
     jobq__pgsql_add_push_batch(args, commit->pushes, commit->push_count);
-    /* An optional condition: the commit is rejected if this key no longer has this value. */
     jobq__pgsql_add_bytes(args, commit->expected.key);
     jobq__pgsql_add_bytes(args, commit->expected.value);
-    jobq__pgsql_add_bool(args, commit->no_wait); /* fail on a row that stays locked */
+    jobq__pgsql_add_bool(args, commit->no_wait);
     if (commit->move_count > 0) {
         add_move_sources(args, commit->moves, commit->move_count);
         add_move_targets(args, commit->moves, commit->move_count);
     }
 }
 
-/* Sets the output fields of `commit`. The results of the pushes come first, and the last row is a
- * summary. A rejected commit is reported in commit->result and is not an error. */
+/* The results of the pushes come first, and the last row is a summary. A rejected commit is
+ * reported in commit->result and is not an error. */
 static int read_commit_result(const PGresult *res, jobq_kv_commit *commit)
 {
     enum { COLUMN_SUMMARY = 3 };
@@ -157,7 +134,6 @@ int jobq__pgsql_kv_commit(void *handle, jobq_kv_commit *commit)
     store->empty_queues.found_us = 0;
     store->locked_job.is_suspected = false;
     add_commit_params(&args, commit);
-    /* If the reply is lost, the commit may have happened, so its outcome is reported as unknown. */
     rc = jobq__pgsql_call(store, commit->move_count ? SQL_KV_COMMIT_WITH_MOVES : SQL_KV_COMMIT,
                           &args, PG_REPORT_UNKNOWN, &rows);
     if (rc != 0)

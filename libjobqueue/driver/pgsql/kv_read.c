@@ -1,20 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads the input of a queue's coordinator, the code that applies concurrency and rate limits,
- * fires schedules, and advances chains and batches.
- *
- * One call of the stored function kv_read() takes the queue's "claim", a lock that expires. It
- * returns the coordinator's state from a key-value table, and events such as "this job has ended"
- * from the journal table. kv_commit.c later stores the changes and releases the claim.
- *
- * Arguments are added in the order of the query's parameters (sql/queries/kv.sql). A list of
- * structs is sent as one array per field.
+ * Reads the coordinator's keys and journal.
  */
 #include "driver/pgsql/pgsql.h"
 #include "driver/pgsql/sql/queries/kv.sql.inc"
 
-/* A read asks for single keys, ranges of keys, and two lists of journal events: `arrivals` say that
- * jobs have begun to wait for a limit, and `entries` are all other events. */
 static void add_read_params(pgsql_params *args, const jobq_kv_read *read)
 {
     jobq__pgsql_add_text(args, read->queue);
@@ -44,8 +34,7 @@ static void add_read_params(pgsql_params *args, const jobq_kv_read *read)
     jobq__pgsql_add_int(args, (int64_t)(read->max_bytes < INT32_MAX ? read->max_bytes : INT32_MAX));
 }
 
-/* Returns the index in read->keys or read->ranges of the request that a row answers. It is the
- * first element of the row's integer array, PG_KV_NUMBERS. */
+/* Returns the index in read->keys or read->ranges of the request that a row answers. */
 static size_t index_of(const PGresult *res, int row)
 {
     pgsql_array numbers = jobq__pgsql_array(res, row, PG_KV_NUMBERS);
@@ -107,7 +96,6 @@ static int append_entry(const PGresult *res, int row, jobq_batch *out, jobq_jour
     return 0;
 }
 
-/* All answers come in one result set. The column PG_KV_PART says what kind of answer a row is. */
 static int read_row(const PGresult *res, int row, jobq_kv_read *read)
 {
     switch (jobq__pgsql_integer(res, row, PG_KV_PART)) {
@@ -124,8 +112,7 @@ static int read_row(const PGresult *res, int row, jobq_kv_read *read)
     }
 }
 
-/* Sets the output fields of `read`. The first row is a summary. No rows follow it if the
- * claim was refused because another process has it. */
+/* The first row is a summary. No rows follow it if the claim was refused. */
 static int read_result(const PGresult *res, jobq_kv_read *read)
 {
     pgsql_array summary;

@@ -1,14 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Worker records: renewal, deregistration and listing. Leases use the server's clock. If a lease
- * expires, maintenance rescues the worker's jobs, that is, makes them ready again. A lease token
- * identifies one reservation by the job's primary key (seq) and a random number (nonce).
+ * Worker records: renewal, deregistration and listing.
  */
 #include "driver/pgsql/pgsql.h"
 #include "driver/pgsql/sql/queries/worker.sql.inc"
 
-/* Adds the tokens of the jobs that the worker has started, as two arrays. These jobs count as
- * crashed if the lease expires. */
 void jobq__pgsql_add_running(pgsql_params *args, const jobq_lease_token *running, size_t count)
 {
     jobq__pgsql_add_array(args, PG_INT8, count);
@@ -19,9 +15,6 @@ void jobq__pgsql_add_running(pgsql_params *args, const jobq_lease_token *running
         jobq__pgsql_append_int(args, jobq__sql_token_nonce(running[i]));
 }
 
-/* The worker's heartbeat. Returns JOBQ_ELEASE if jobs were rescued since the last one; the lease is
- * renewed even then. The control version is a counter whose change tells the worker of a pause,
- * restart or cancel request. */
 int jobq__pgsql_renew(void *store, jobq_renewal *renewal)
 {
     enum { NOW, RESERVED_COUNT, WAS_RESCUED, CONTROL_VERSION, COLUMNS };
@@ -49,8 +42,7 @@ int jobq__pgsql_renew(void *store, jobq_renewal *renewal)
     return row[WAS_RESCUED] ? jobq__error_lease_expired("postgresql", renewal->worker) : 0;
 }
 
-/* Deletes the worker's record unless it still has jobs, and ends its registrations for
- * notifications of new jobs. */
+/* Also ends the connection's registrations as a listener. */
 int jobq__pgsql_deregister(void *handle, jobq_slice worker)
 {
     pgsql_store *store = handle;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Finds jobs by id, and lists jobs by state (sql/functions/job_info.sql and list.sql).
+ * Finds jobs by id, and lists jobs by state.
  */
 #include <jobqueue/inspect.h>
 
@@ -20,9 +20,7 @@ int jobq__pgsql_find(void *store, jobq_find_params *params)
     return rc ? rc : jobq__pgsql_free_rows(&rows, jobq__sql_read_jobs(&rows.base, params->out));
 }
 
-/* Reads the page after the cursor in `params`. Jobs are sorted by (rank, time, seq), where `rank`
- * encodes the priority and `seq` is the primary key. Blocked jobs, which wait for a limit, need a
- * query of their own, because they are first sorted by the line in which they wait (lane). */
+/* Blocked jobs need a query of their own, because they are sorted by lane first. */
 int jobq__pgsql_list(void *store, jobq_list_params *params)
 {
     const bool is_blocked = params->state == JOBQ_BLOCKED;

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Maintenance in bounded batches: makes due jobs ready, makes the jobs of workers whose lease has
- * expired ready again (rescue), and deletes jobs whose retention has ended
- * (sql/functions/maintain.sql). It writes only if there is work to do.
+ * Promotes, rescues and purges jobs in bounded batches.
  */
 #include "driver/pgsql/pgsql.h"
 #include "driver/pgsql/sql/queries/worker.sql.inc"
@@ -33,17 +31,14 @@ static int rescue_ownerless_jobs(pgsql_store *store, jobq_maintenance *params)
 static int maintain(pgsql_store *store, jobq_maintenance *params)
 {
     enum { NOW, HANDLED, NEXT_DUE, ELAPSED_US, COLUMNS };
-    /* Earlier calls have handled all that was due up to this time, so the scans start there. */
     const int64_t due_mark = jobq__pgsql_begin_due_scan(store);
     pgsql_params args = {0};
     int64_t row[COLUMNS];
     int rc;
 
     jobq__pgsql_add_int(&args, (int64_t)params->limit);
-    /* A job "stalls" if it is rescued before it starts. This many in a row count as a crash. */
     jobq__pgsql_add_int(&args, params->stalls_per_crash);
     jobq__pgsql_add_bool(&args, params->allow_rescue);
-    /* A crashed job's history entry consists of these two parts around the dead worker's id. */
     jobq__pgsql_add_bytes(&args, params->crash_entry_head);
     jobq__pgsql_add_bytes(&args, params->crash_entry_tail);
     jobq__pgsql_add_int(&args, due_mark);

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads the first jobs of some lanes without changing them. A lane is a line of jobs that wait for
- * the same concurrency or rate limits. The code that applies the limits calls this when it has to
- * choose between jobs. sql/functions/peek.sql describes the parameters.
+ * Reads the first jobs of some lanes.
  */
 #include "driver/pgsql/pgsql.h"
 #include "driver/pgsql/sql/queries/kv.sql.inc"
@@ -20,8 +18,7 @@ int jobq__pgsql_peek(void *store, jobq_peek *peek)
     jobq__pgsql_add_array(&args, PG_INT8, peek->range_count);
     for (size_t i = 0; i < peek->range_count; i++)
         jobq__pgsql_append_int(&args, (int64_t)peek->ranges[i].limit);
-    /* A range without a lane asks instead for the ready jobs below this priority, which may have to
-     * give their place in a limit to more urgent jobs. Such a request has only that range. */
+    /* Used only by a range without a lane, which is then the only range. */
     jobq__pgsql_add_int(&args, peek->ranges[0].below_priority);
     jobq__pgsql_add_bool(&args, peek->with_bodies);
     rc = jobq__pgsql_call(store, SQL_PEEK, &args, PG_SAFE_TO_RETRY, &rows);

@@ -1,15 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Internals of the PostgreSQL driver. sql/schema.sql describes the tables. Each operation calls a
- * stored function (sql/functions/), so it takes one round trip and one transaction. The SQL_*
- * macros are the named queries in sql/queries/.
- *
- * Behind a pooler the session's search path is unknown and may contain another role's objects. A
- * query must therefore qualify every function and operator, or set the path first.
- *
- * A worker alternates between two operations. An "exchange" stores the outcomes of finished jobs
- * ("settlements") and reserves new jobs. If there were no new jobs, a "wait" sleeps until a NOTIFY
- * arrives. A connection that has registered for these notifications is a "listener".
+ * The PostgreSQL driver's handle, and the functions that its files share.
  */
 #ifndef JOBQ_DRIVER_PGSQL_H
 #define JOBQ_DRIVER_PGSQL_H
@@ -37,9 +28,7 @@ typedef struct {
     bool prepared;
 } pgsql_statement;
 
-/* A wakeup is a notification that asks one chosen listener to fetch, so that one job does not wake
- * every idle worker. The other listeners start a timer, and fetch at `due_us` unless the chosen one
- * has acknowledged the wakeup by then. */
+/* A received wakeup. This listener fetches at `due_us`, unless another has acknowledged it. */
 typedef struct {
     int64_t due_us; /* monotonic */
     char payload[PG_QUEUE_MAX + 64];
@@ -62,7 +51,7 @@ struct pgsql_store {
     pgsql_statement statements[PG_MAX_STATEMENTS];
     int statement_count;
 
-    /* The backend, which is the connection's server process. Its pid and start time identify it. */
+    /* The pid and the start time identify the connection's backend. */
     int64_t pid; /* 0 if unknown or pooled */
     int64_t backend_start_us;
     /* The backend of a call that got no reply. The next connection terminates it. */
@@ -75,51 +64,48 @@ struct pgsql_store {
     bool sent;         /* the current request was completely written */
     bool unreplicated; /* the wait for synchronous standbys was cancelled */
 
-    /* scan_start.c: the index positions ("marks") at which the scans for ready jobs resume. */
+    /* The marks (scan_start.c). */
     pgsql_marks queue_marks[PG_CACHED_QUEUES];
     size_t queue_marks_created; /* includes entries that were evicted since */
 
-    /* scan_start.c: a "due scan" looks for delayed and expired jobs whose time has come. It starts
-     * at due_mark, the time up to which all have been handled. -1 asks for a full scan. */
+    /* -1 asks for a full due scan. */
     int64_t due_mark;
     int64_t full_due_scan_at_us, full_due_scan_cost_us; /* when the last full one ran; how long */
 
-    /* wait_check.c: this connection's registration in the table `listener`. A push sends a NOTIFY
-     * only if its queue has a listener. */
-    int64_t listener_key;        /* identifies this listener */
+    /* This connection's registration as a listener. */
+    int64_t listener_key;
     int64_t listener_expires_us; /* 0 = not registered */
     int64_t listener_hash;       /* of the registered queues */
     int64_t listener_position;   /* how many idle listeners preceded it at the last check */
     bool has_left_work;          /* its last check left work to those listeners */
-    int64_t registered_us;       /* when it registered */
-    int64_t wait_ended_us;       /* a worker that stays busy for long after this unregisters */
+    int64_t registered_us;
+    int64_t wait_ended_us; /* a worker that stays busy for long after this unregisters */
 
-    /* watch.c: a "watch" is a long list of queues that is registered once for many waits. */
+    /* The registration of a watch. */
     uint64_t watch_hash;    /* of the registered list */
     int64_t watch_renew_us; /* when to register it again; 0 = not registered */
 
-    /* empty_queues.c: if an exchange has just found its queues empty, the next wait can sleep
-     * without a query, until a notification arrives or their next delayed job is due. */
+    /* If an exchange has just found its queues empty, the next wait can sleep without a query,
+     * until a notification arrives or their next delayed job is due. */
     struct {
         int64_t found_us; /* the time of that exchange; 0 = there was none */
         int64_t until_us; /* when the next delayed job is due */
         int64_t hash;     /* of the exchange's queues */
     } empty_queues;
 
-    /* wait.c: if another transaction has locked a ready job, each wait finds the job and each
-     * exchange skips it. These fields detect that busy loop and slow it down. */
+    /* Slows down the busy loop that a locked ready job would cause (detect_locked_job). */
     struct {
         bool check_found_work; /* the last wait ended because a query found work */
         bool is_suspected;     /* the exchange after that wait reserved nothing */
         int64_t backoff_ms;    /* the pause before the next try */
     } locked_job;
 
-    /* wakeup.c: the wakeups that were received and not yet acknowledged. */
+    /* The wakeups that were received and not yet acknowledged. */
     pgsql_wakeup wakeups[PG_MAX_WAKEUPS];
     size_t wakeup_count;
     bool discarded_notification; /* the next wait must therefore begin with a check */
 
-    int64_t control_version;    /* the last seen count of pauses, restarts and cancel requests */
+    int64_t control_version;    /* the last one seen */
     int64_t ownerless_check_us; /* when maintenance last looked for jobs of deleted workers */
 };
 
@@ -180,7 +166,7 @@ void jobq__pgsql_take_due_wakeups(pgsql_store *store, pgsql_params *args, const 
 
 /* ---- the operations of jobq_driver ----------------------------------------------------------- */
 
-/* driver/driver.h documents all of these. */
+/* driver/interface.h documents all of these. */
 int jobq__pgsql_diagnose(void *store, jobq_diagnose_params *report);
 int jobq__pgsql_count_backlog(void *store, jobq_backlog_page *page);
 int jobq__pgsql_deferred_queues(void *store, jobq_batch *out);

@@ -1,10 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Pushes jobs with one statement per call (sql/functions/push*.sql). A batch is sent as one array
- * per field, and the result lists only the items that were not simply inserted.
- *
- * The functions fail only if the statement does. The outcome for each job, such as a duplicate or a
- * full queue, is stored in its `result`.
+ * Pushes jobs with one statement per call. The result of a bulk push lists only the items that were
+ * not simply inserted.
  */
 #include <stddef.h>
 #include <stdio.h>
@@ -15,7 +12,6 @@
 /* The columns of a result. COLUMN_ITEM is the position in the batch, counting from 1. */
 enum { COLUMN_RESULT, COLUMN_OWNER_ID, COLUMN_ITEM };
 
-/* Returns when a job is due as one number: 0 for now, a time if positive, or a negated delay. */
 int64_t jobq__pgsql_encode_due(const jobq_push *item)
 {
     if (item->at_ms > 0)
@@ -23,13 +19,11 @@ int64_t jobq__pgsql_encode_due(const jobq_push *item)
     return item->delay_ms > 0 ? -item->delay_ms : 0;
 }
 
-/* Whether the push replaces an existing job with the same unique key, as in debouncing. */
 static bool may_replace(const jobq_push *item)
 {
     return item->unique.p && item->on_duplicate == JOBQ_DUPLICATE_REPLACE;
 }
 
-/* Returns how long repeated replacements may postpone the job, or 0 for no limit. */
 static int64_t max_wait_of(const jobq_push *item)
 {
     return item->max_wait_ms > 0 ? item->max_wait_ms : 0;
@@ -38,8 +32,7 @@ static int64_t max_wait_of(const jobq_push *item)
 static void read_item_result(const PGresult *res, int row, jobq_push *item)
 {
     item->result = (int)jobq__pgsql_integer(res, row, COLUMN_RESULT);
-    /* The positive results, JOBQ_PUSH_CONFLICT and JOBQ_PUSH_REPLACED, come with the id of the job
-     * that has the unique key. */
+    /* A conflict or a replacement. */
     if (item->result > 0)
         snprintf(item->key_owner, sizeof(item->key_owner), "%s",
                  PQgetvalue(res, row, COLUMN_OWNER_ID));
@@ -82,9 +75,9 @@ static int push_checked(pgsql_store *store, jobq_push *item)
     return 0;
 }
 
-/* Pushes one job. A cheaper stored function serves the common case: a job whose id was just
- * generated (fresh_id) and that uses no optional feature. That function relies on the session's
- * search path, so it cannot be used behind a connection pooler. */
+/* A cheaper stored function serves the common case: a job whose id was just generated (fresh_id)
+ * and that uses no optional feature. That function relies on the session's search path, so it
+ * cannot be used behind a connection pooler. */
 static int push_single(pgsql_store *store, jobq_push *item)
 {
     const bool uses_features =
@@ -146,7 +139,6 @@ static void add_compact_field(pgsql_params *args, Oid type, const jobq_push *ite
     add_field(args, type, items, count > 0 && !differs ? 1 : count, offset);
 }
 
-/* A rank encodes the priority. Each array has a single element if all items have the same value. */
 static void add_versions_and_ranks(pgsql_params *args, const jobq_push *items, size_t count)
 {
     size_t version_count = count > 0 ? 1 : 0, rank_count = count > 0 ? 1 : 0;
@@ -165,7 +157,6 @@ static void add_versions_and_ranks(pgsql_params *args, const jobq_push *items, s
         jobq__pgsql_append_int(args, jobq__sql_rank(items[i].priority));
 }
 
-/* Adds an array of delays and an array of due times. Each is empty if no item has such a value. */
 static void add_delays_and_times(pgsql_params *args, const jobq_push *items, size_t count)
 {
     size_t delay_count = 0, time_count = 0;
@@ -204,14 +195,12 @@ static void add_max_waits(pgsql_params *args, const jobq_push *items, size_t cou
             jobq__pgsql_append_slice(args, jobq__slice(NULL, 0)); /* a NULL element */
 }
 
-/* A journaled job reports its end to its chain or batch. A tracked job keeps its result. */
 static int flags_of(const jobq_push *item)
 {
     return (item->journaled ? PG_ITEM_JOURNALED : 0) | (item->tracked ? PG_ITEM_TRACKED : 0) |
            (item->ignore_capacity ? PG_ITEM_IGNORES_CAPACITY : 0);
 }
 
-/* The array has a single element if all items have the same flags. */
 static void add_flags(pgsql_params *args, const jobq_push *items, size_t count)
 {
     size_t flag_count = count > 0 ? 1 : 0;
@@ -224,7 +213,6 @@ static void add_flags(pgsql_params *args, const jobq_push *items, size_t count)
         jobq__pgsql_append_int(args, flags_of(&items[i]));
 }
 
-/* The array is empty if no item has a deduplication window. */
 static void add_dedup_windows(pgsql_params *args, const jobq_push *items, size_t count)
 {
     size_t window_count = 0;

@@ -1,11 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Encoders and decoders that one file of the driver provides for the queries of another.
- *
- * One query can do several things. An "exchange", for example, stores the outcomes of a worker's
- * finished jobs ("settlements") and reserves its next jobs. Each part has an "add" function for its
- * parameters and a "read" function for its results. The parts share one array of integers in the
- * result, the `summary`, from which each consumes its own elements.
+ * Encoders and decoders that one file of the driver provides for the queries of another. The "read"
+ * functions consume their own elements of `summary`, an array of integers in the result.
  */
 #ifndef JOBQ_DRIVER_PGSQL_QUERY_PARTS_H
 #define JOBQ_DRIVER_PGSQL_QUERY_PARTS_H
@@ -23,14 +19,12 @@ void jobq__pgsql_read_push_batch(const PGresult *res, jobq_push *items, size_t c
 
 /* ---- an exchange (lease.c, settle*.c, reserve.c) --------------------------------------------- */
 
-/* Adds the jobs that the worker has started, which count as crashed if its lease expires. */
 void jobq__pgsql_add_running(pgsql_params *args, const jobq_lease_token *running, size_t count);
-/* Adds the exchange's settlements, with their failure hooks (see below). */
+/* Includes their failure hooks. */
 void jobq__pgsql_add_settlements(pgsql_params *args, const jobq_exchange *exchange);
 /* Whether the server can apply two consecutive settlements together. */
 bool jobq__pgsql_are_same_series(const jobq_settlement *a, const jobq_settlement *b);
-/* Reads the reserved jobs into exchange->out, and from the summary how each queue was scanned.
- * `nonce` is the random number that the query has stored with these reservations. */
+/* Reads the reserved jobs into exchange->out, and from the summary how each queue was scanned. */
 int jobq__pgsql_read_reserved(pgsql_store *store, PGresult *res, pgsql_array *summary,
                               jobq_exchange *exchange, size_t queue_count, int64_t nonce);
 /* Sets the result of each settlement from the rest of the summary, so it must be called last. */
@@ -38,8 +32,8 @@ int jobq__pgsql_read_settled(pgsql_array *summary, jobq_exchange *exchange);
 
 /* ---- failure hooks (failure_hooks.c) --------------------------------------------------------- */
 
-/* A hook is the job that runs a `failed` callback. A query that fails or cancels jobs takes their
- * hooks as two flat arrays, one of numbers and one of strings. */
+/* A query that fails or cancels jobs takes their hooks as two flat arrays, one of numbers and one
+ * of strings. */
 
 /* These append one hook to the array that was added last. `position` says which of the query's jobs
  * the hook belongs to, counting from 1. */
@@ -51,11 +45,7 @@ void jobq__pgsql_add_failure_hooks(pgsql_params *args, const jobq_cancel_params 
 
 /* ---- the coordinator (journal.c, kv_commit.c) ------------------------------------------------ */
 
-/* The coordinator is the code that applies limits and advances chains and batches. It reads job
- * events ("entries") from a table, the journal. Its commit deletes the processed entries, and
- * writes its new state to a key-value table. */
-
-/* Reads whether and when a queue needs the coordinator, from three elements of the summary. */
+/* Consumes three elements. */
 jobq_queue_status jobq__pgsql_read_status(pgsql_array *summary);
 /* Reads an entry from a row of the stored function kv_read(). Returns false if out of memory. */
 bool jobq__pgsql_read_entry(const PGresult *res, int row, jobq_batch *out,

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decodes the jobs that the server has reserved for a worker (sql/functions/reserve.sql). They are
- * the result of an exchange, the call that acknowledges finished jobs and reserves new ones. A
- * request for 3 jobs from the queues mail and sms might return:
+ * A request for 3 jobs from the queues mail and sms might return:
  *
  *     row   summary                       queue      rank   available_at
  *     0     how each queue was scanned
@@ -10,11 +8,8 @@
  *     2                                   1 (mail)   19     10:00
  *     3                                   2 (sms)    19     10:02
  *
- * The rank encodes the priority. The server scans a queue's index by rank, and then by time.
- *
- * Deleted rows stay in that index until vacuum runs, and a "full scan" from the beginning has to
- * step over them all. This file therefore keeps a "mark" for each queue and rank, at the last job
- * taken (scan_start.c). The next scan of mail starts at 10:05 in rank 3, and at 10:00 in rank 19.
+ * This advances the marks: the next scan of mail starts at 10:05 in rank 3, and at 10:00 in rank
+ * 19.
  */
 #include "driver/pgsql/pgsql.h"
 
@@ -23,12 +18,12 @@ enum {
     COLUMN_QUEUE_INDEX, /* the position in exchange->queues, counting from 1 */
     COLUMN_RANK,
     COLUMN_AVAILABLE_AT,
-    COLUMN_SEQ, /* the primary key */
+    COLUMN_SEQ,
     COLUMN_ID,
     COLUMN_NAME,
     COLUMN_VERSION,
     COLUMN_UNIQUE_KEY,
-    COLUMN_COUNTERS, /* the first of several: deliveries, failures and so on */
+    COLUMN_COUNTERS,
     COLUMN_RESCUED = COLUMN_COUNTERS + JOBQ__SQL_COUNTER_COLUMNS,
     COLUMN_CANCEL,
     COLUMN_HEADER,
@@ -48,8 +43,7 @@ static size_t count_jobs(const PGresult *res)
     return (size_t)PQntuples(res) - FIRST_JOB_ROW;
 }
 
-/* Fills in `job` from the current row. `nonce` is the random number that identifies this
- * reservation. Returns false if out of memory. */
+/* Returns false if out of memory. */
 static bool read_job(const pgsql_rows *rows, int64_t nonce, jobq_batch *out, jobq_record *job)
 {
     const PGresult *res = rows->res;
@@ -109,7 +103,7 @@ static int read_queue(pgsql_rows *rows, const jobq_exchange *exchange, size_t in
 
         /* A corrupt rank must not be used as an index. */
         *last_rank = rank >= 0 && rank < JOBQ__RANKS ? (int)rank : JOBQ__RANKS - 1;
-        /* A rescued job, which was taken back from a dead worker, comes from another table. */
+        /* A rescued job comes from another table. */
         if (marks && !job->was_rescued)
             jobq__pgsql_advance_mark(marks, *last_rank, job->available_at_ms,
                                      jobq__sql_token_seq(job->token), exchange->now_ms);
@@ -133,9 +127,9 @@ static bool is_exhausted(const PGresult *res, const jobq_exchange *exchange)
 
 /* How the server has scanned one queue. */
 typedef struct {
-    bool was_skipped;     /* for example because the earlier queues had enough jobs */
-    bool was_full;        /* it started at the beginning, not at the marks */
-    int64_t epoch;        /* a counter that the server increments to invalidate the marks */
+    bool was_skipped; /* for example because the earlier queues had enough jobs */
+    bool was_full;    /* it started at the beginning, not at the marks */
+    int64_t epoch;
     int64_t full_cost_us; /* the duration of a full scan */
 } queue_scan;
 
@@ -169,7 +163,6 @@ static void prepare_next_scan(pgsql_marks *marks, queue_scan scan, int last_rank
         jobq__pgsql_reset_marks_after(marks, last_rank);
 }
 
-/* Reads the jobs of all queues and updates their marks. */
 int jobq__pgsql_read_reserved(pgsql_store *store, PGresult *res, pgsql_array *summary,
                               jobq_exchange *exchange, size_t queue_count, int64_t nonce)
 {

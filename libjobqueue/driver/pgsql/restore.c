@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Inserts jobs and their unprocessed events (journal entries) exactly as another store has returned
- * them, when a store is copied (jobq_restore). The values are collected row by row and sent as one
- * array per column, which sql/queries/restore.sql turns back into rows.
+ * Inserts the jobs and journal entries of another store. The values are collected row by row and
+ * sent as one array per column, which the query turns back into rows.
  */
 #include "driver/pgsql/pgsql.h"
 #include "driver/pgsql/sql/queries/restore.sql.inc"
@@ -41,9 +40,9 @@ static int insert(pgsql_store *store, const char *sql, pgsql_params *args, jobq_
     return rc ? rc : jobq__pgsql_free_rows(&rows, 0);
 }
 
-/* Inserts the jobs. A job can have any number of history entries and attachments (named values that
- * are stored with it), so these are sent as a second table, `parts`. Its columns are the job's
- * position counting from 1, the attachment's key or NULL for a history entry, and the value. */
+/* A job can have any number of history entries and attachments, so these are sent as a second
+ * table, `parts`. Its columns are the job's position counting from 1, the attachment's key or NULL
+ * for a history entry, and the value. */
 static int restore_jobs(pgsql_store *store, const jobq_restore *params)
 {
     enum { JOB, KEY, VALUE, PART_COLUMNS };

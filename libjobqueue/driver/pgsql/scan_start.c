@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Remembers where the scans of the `ready` and `delayed` indexes can start. The scans themselves
- * run on the server, in the stored functions of sql/functions/.
+ * Remembers where the scans of the `ready` and `delayed` indexes can start.
  *
  * A deleted row stays in the index until vacuum removes it, which an old open transaction can
  * prevent. A full scan, one that starts at the beginning, has to step over all these rows. A fetch
@@ -12,7 +11,7 @@
  *                         deleted   deleted   deleted   waiting   waiting
  *                                             ^ mark
  *
- * Each priority ("rank") of a queue has such a range in the index, and its own mark.
+ * Each rank of a queue has such a range in the index, and its own mark.
  *
  * A job that appears before the mark must still be found. That can happen in two ways:
  *
@@ -41,7 +40,6 @@ void jobq__pgsql_reset_marks(pgsql_store *store)
     store->full_due_scan_at_us = store->full_due_scan_cost_us = 0;
 }
 
-/* Finds or creates a queue's marks. Returns NULL if the name is too long. */
 pgsql_marks *jobq__pgsql_get_marks(pgsql_store *store, jobq_slice queue)
 {
     size_t count = store->queue_marks_created < PG_CACHED_QUEUES ? store->queue_marks_created
@@ -87,12 +85,8 @@ static bool must_rescan(const pgsql_marks *marks, int64_t now_us)
            may_rescan(marks, now_us);
 }
 
-/* Returns how the server is to scan a queue:
- * - FROM_MARKS: only from the marks.
- * - MAY_RESCAN: from the marks, and again from the beginning if it finds too few jobs.
- * - CHECK_EMPTY: like MAY_RESCAN, for a queue that had no jobs last time. The server first checks
- *   whether the queue is still empty, which takes one index lookup instead of one per rank. The
- *   check starts at the beginning, so it counts as a full scan. */
+/* CHECK_EMPTY is for a queue that had no jobs last time. It takes one index lookup instead of one
+ * per rank, but starts at the beginning, so it counts as a full scan. */
 static int scan_mode(const pgsql_marks *marks, int64_t now_us)
 {
     if (!may_rescan(marks, now_us))
@@ -113,8 +107,6 @@ static void add_positions(pgsql_params *args, const pgsql_marks *queue_marks, si
             jobq__pgsql_append_int(args, queue_marks[i].seq[rank]);
 }
 
-/* Adds four arrays to the parameters of the query that fetches jobs: each queue's epoch, each
- * queue's scan mode, each mark's available_at, and each mark's seq. */
 void jobq__pgsql_add_marks(pgsql_store *store, pgsql_params *args, const jobq_slice *queues,
                            size_t count)
 {
@@ -141,8 +133,6 @@ void jobq__pgsql_add_marks(pgsql_store *store, pgsql_params *args, const jobq_sl
 
 /* ---- after a fetch --------------------------------------------------------------------------- */
 
-/* Saves what the server has reported about a queue: its current epoch, and how long the full scan
- * took. `cost_us` is -1 if no full scan ran. */
 void jobq__pgsql_save_scan_result(pgsql_marks *marks, int64_t epoch, int64_t cost_us)
 {
     if (cost_us >= 0) {
@@ -153,7 +143,6 @@ void jobq__pgsql_save_scan_result(pgsql_marks *marks, int64_t epoch, int64_t cos
     marks->epoch = epoch;
 }
 
-/* Moves a mark to a job that has just been reserved, but no closer than LAG_MS to the present. */
 void jobq__pgsql_advance_mark(pgsql_marks *marks, int rank, int64_t available_at, int64_t seq,
                               int64_t now_ms)
 {
@@ -163,8 +152,6 @@ void jobq__pgsql_advance_mark(pgsql_marks *marks, int rank, int64_t available_at
     marks->seq[rank] = recent ? BEGINNING : seq;
 }
 
-/* Called when a full scan has stopped at `rank` because it had enough jobs. The later ranks may
- * still have jobs before their marks, so their next scan must start at the beginning. */
 void jobq__pgsql_reset_marks_after(pgsql_marks *marks, int rank)
 {
     for (int i = rank + 1; i < JOBQ__RANKS; i++)
@@ -174,8 +161,7 @@ void jobq__pgsql_reset_marks_after(pgsql_marks *marks, int rank)
 /* ---- delayed jobs ---------------------------------------------------------------------------- */
 
 /* A "due scan" looks for delayed jobs whose time has come. It has one mark for all queues: the time
- * up to which all due jobs have been handled. This returns that mark, after resetting it if it is
- * time for a full scan. */
+ * up to which all due jobs have been handled. */
 int64_t jobq__pgsql_begin_due_scan(pgsql_store *store)
 {
     const int64_t since_full_scan_us = jobq__clock_mono_us() - store->full_due_scan_at_us;
@@ -186,8 +172,6 @@ int64_t jobq__pgsql_begin_due_scan(pgsql_store *store)
     return store->due_mark;
 }
 
-/* Ends a scan that started at `mark` and took `cost_us`. `all_handled` says that it left no due
- * job. */
 void jobq__pgsql_end_due_scan(pgsql_store *store, int64_t mark, int64_t cost_us, bool all_handled,
                               int64_t now_ms)
 {

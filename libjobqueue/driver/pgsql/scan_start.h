@@ -1,13 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Remembers where a connection's index scans can start.
- *
- * Deleted rows stay in an index until vacuum runs, and a full scan has to step over them. Two scans
- * therefore normally start at a saved position:
- * - The scan for ready jobs, which is part of an "exchange" (a worker's fetch), starts at a "mark":
- *   the index position of the last job that this connection took.
- * - The "due scan", for delayed and expired jobs, starts at the "due mark": the time up to which
- *   all have been handled.
+ * A connection's marks, which scan_start.c explains.
  */
 #ifndef JOBQ_DRIVER_PGSQL_SCAN_START_H
 #define JOBQ_DRIVER_PGSQL_SCAN_START_H
@@ -22,20 +15,18 @@ enum {
     PG_SCAN_CHECK_EMPTY /* like PG_SCAN_MAY_RESCAN, but first check whether the queue is empty */
 };
 
-/* The marks of one queue. There is one for each rank, the sort key that encodes a priority. */
+/* The marks of one queue, one for each rank. */
 typedef struct {
     size_t name_length;
     char name[PG_QUEUE_MAX];
     bool had_full_scan; /* until then, the marks are not used */
     bool may_have_jobs; /* the last exchange reserved jobs here, or skipped the queue */
-    /* A requeued job can land before a mark. The server then increments the queue's epoch, and
-     * ignores marks that are sent with an older one. */
     int64_t epoch;
 
     int64_t full_scan_at_us;   /* monotonic time of the last full scan */
     int64_t full_scan_cost_us; /* duration of that scan */
 
-    int64_t available_at[JOBQ__RANKS], seq[JOBQ__RANKS]; /* each mark's due time and primary key */
+    int64_t available_at[JOBQ__RANKS], seq[JOBQ__RANKS];
 } pgsql_marks;
 
 /* Adds the marks of these queues to an exchange: epochs, scan_modes, marks_at and marks_seq. */
@@ -46,7 +37,8 @@ pgsql_marks *jobq__pgsql_get_marks(pgsql_store *store, jobq_slice queue);
 /* Stores the queue's current epoch with its marks. `cost_us` is the duration of a full scan, or -1
  * after a scan from the marks. */
 void jobq__pgsql_save_scan_result(pgsql_marks *marks, int64_t epoch, int64_t cost_us);
-/* Moves the mark of a rank to a job that has just been reserved. */
+/* Moves the mark of a rank to a job that has just been reserved, but no closer than a second to the
+ * present. */
 void jobq__pgsql_advance_mark(pgsql_marks *marks, int rank, int64_t available_at, int64_t seq,
                               int64_t now_ms);
 /* Called when a full scan has stopped at `rank` with enough jobs. The later ranks may still have

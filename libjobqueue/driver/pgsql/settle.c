@@ -1,11 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Encodes settlements, the outcomes that a worker reports for its jobs, as parameters of the stored
- * function exchange().
- *
- * A settlement names its job by a token: the job's primary key (seq), and a random number that the
- * jobs of one fetch share (nonce). Most jobs succeed and only have to be deleted, so they use a
- * short format. If jobs 7 and 9 of fetch 55 are done, and 8 and 10 must be retried, the arrays are:
+ * Encodes the settlements of an exchange, and reads their results. Most jobs succeed and only have
+ * to be deleted, so they use a short format. If jobs 7 and 9 with the nonce 55 are done, and 8 and
+ * 10 must be retried, the arrays are:
  *
  *     short   seqs      [7, 9]
  *             nonces    [55, 55]
@@ -14,9 +11,6 @@
  *             errors    [that of 8, that of 10]                   and five more such arrays
  *     hooks   numbers   NULL
  *             strings   NULL
- *
- * A hook is an internal job that runs the application's `failed` callback for a dead job. It is
- * pushed together with that job's settlement.
  */
 #include <stddef.h>
 
@@ -32,7 +26,6 @@ static bool only_deletes(const jobq_settlement *settlement)
     return settlement->op == JOBQ_OP_DONE && settlement->keep_ms <= 0 && !settlement->failure_hook;
 }
 
-/* Whether one of the settlements only deletes the job with this primary key. */
 static bool has_deletion_of(const jobq_settlement *items, size_t count, int64_t seq)
 {
     for (size_t i = 0; i < count; i++)
@@ -93,8 +86,6 @@ static void add_short_results(pgsql_params *args, const settlement_list *list)
             jobq__pgsql_append_slice(args, list->items[i].stored_result);
 }
 
-/* Consecutive full settlements form a "series" if they differ only in details such as the delay and
- * the error, like 8 and 10 above. The server applies them together when it reaches the last. */
 static bool ends_series(const settlement_list *list, size_t index)
 {
     size_t next = index + 1;
@@ -143,7 +134,6 @@ static void add_slice_field(pgsql_params *args, const settlement_list *list, siz
                                      *(const jobq_slice *)((const char *)&list->items[i] + offset));
 }
 
-/* Adds the failure-hook jobs as two flat arrays: their integers and their strings. */
 static void add_settlement_hooks(pgsql_params *args, const settlement_list *list)
 {
     size_t hook_count = 0;

@@ -1,11 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Finds out which settlements, the outcomes that a worker has reported for its jobs, the server has
- * accepted. It rejects one if the worker has lost the job, for example after its lease expired.
- *
- * A settlement names its reservation by a token, which consists of the job's primary key (seq) and
- * a random number that the jobs of one fetch share (nonce). The server returns the accepted tokens
- * in no particular order.
+ * The server returns the tokens of the accepted settlements, in no particular order.
  */
 #include <stdlib.h>
 
@@ -45,8 +40,8 @@ static bool consume_token(jobq_lease_token token, accepted_token *accepted, size
     return false;
 }
 
-/* Sets each settlement's result to 0, or to JOBQ_ELEASE if the worker no longer had the job. The
- * unread part of `summary` lists the accepted tokens: all their seqs, and then all their nonces. */
+/* The unread part of `summary` lists the accepted tokens: all their seqs, and then all their
+ * nonces. */
 int jobq__pgsql_read_settled(pgsql_array *summary, jobq_exchange *exchange)
 {
     const size_t count = summary->count / 2;

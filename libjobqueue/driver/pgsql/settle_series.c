@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides which settlements, the outcomes that a worker reports for its jobs, the server can apply
- * together.
- *
- * Consecutive similar settlements form a series, for example 50 jobs of one fetch that all failed
- * for the first time. The server applies a series with as few statements as a single settlement.
+ * Decides which settlements form a series.
  */
 #include "driver/pgsql/pgsql.h"
 

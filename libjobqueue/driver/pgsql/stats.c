@@ -16,8 +16,6 @@ int jobq__pgsql_counts(void *store, jobq_slice queue, jobq_counts *counts_out)
     return rc ? rc : jobq__pgsql_free_rows(&rows, jobq__sql_read_counts(&rows.base, counts_out));
 }
 
-/* Counts the next page of a queue's unfinished jobs, so that a large queue needs no long statement.
- * The page's lane, rank, time and seq are the index position after which it starts. */
 int jobq__pgsql_count_backlog(void *store, jobq_backlog_page *page)
 {
     static const char *const parts[JOBQ_BACKLOG_PARTS] = {"ready", "delayed", "blocked", "other"};
@@ -49,8 +47,6 @@ int jobq__pgsql_queues(void *store, jobq_batch *out)
     return list_queues(store, SQL_LIST_QUEUES, out);
 }
 
-/* Lists the queues in which an application's transaction has left a push or signal for a worker to
- * carry out. */
 int jobq__pgsql_deferred_queues(void *store, jobq_batch *out)
 {
     return list_queues(store, SQL_DEFERRED_QUEUES, out);

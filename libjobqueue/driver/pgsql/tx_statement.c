@@ -11,7 +11,6 @@
  * That connection might lead to the wrong database. A push can therefore carry the id of the
  * store's database, from identify(), and then stores nothing in any other.
  *
- * The SQL is in sql/queries/application.sql, which describes the parameters in each `values` array.
  * Bytes are hex-encoded, because some clients send all parameters as text.
  */
 #include <jobqueue/sys/array.h>
@@ -113,9 +112,6 @@ static int build_deferred_push(pgsql_store *store, jobq_tx_params *params)
     return build_statement(store, params, SQL_TX_PUSH_DEFERRED, values, JOBQ_ARRAY_LENGTH(values));
 }
 
-/* Builds the statement that completes a job, unless the worker has lost it. The token identifies
- * the job's row (seq) and this reservation of it (nonce). With keep_tombstone, the done job is kept
- * without its body, to detect a repeated push of its id. */
 static int build_done(pgsql_store *store, jobq_tx_params *params)
 {
     const jobq_settlement *done = params->done;
@@ -136,8 +132,6 @@ static int build_done(pgsql_store *store, jobq_tx_params *params)
     return build_statement(store, params, SQL_TX_DONE, values, JOBQ_ARRAY_LENGTH(values));
 }
 
-/* Sets params->statement. Exactly one of params->sql, ->push and ->done is set. `sql` is one of the
- * queries in jobq__pgsql_tx_dialect, and only needs the schema's name filled in. */
 int jobq__pgsql_tx_statement(void *store, jobq_tx_params *params)
 {
     if (params->sql)
@@ -150,7 +144,6 @@ int jobq__pgsql_tx_statement(void *store, jobq_tx_params *params)
                                     : build_push(store, params);
 }
 
-/* Reads the id and schema version of the store's database, on the driver's own connection. */
 static int identify(void *store, jobq_database *database)
 {
     enum { ID, VERSION };
@@ -164,8 +157,6 @@ static int identify(void *store, jobq_database *database)
     return jobq__pgsql_free_rows(&rows, 0);
 }
 
-/* The other queries that the core runs on the application's connection, for example to create a
- * chain or batch there. */
 const jobq_tx_dialect jobq__pgsql_tx_dialect = {
     JOBQ__SQL_TX_QUERIES,
     .default_port = 5432,

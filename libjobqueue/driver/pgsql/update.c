@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Retries, deletes or ends the delay of jobs by id. The stored function update_jobs() in
- * sql/functions/update.sql does the work, describes the parameters, and returns one result per job.
+ * Retries, deletes or ends the delay of jobs by id.
  */
 #include "driver/pgsql/pgsql.h"
 #include "driver/pgsql/sql/queries/admin.sql.inc"
@@ -14,16 +13,13 @@ int jobq__pgsql_update_jobs(void *store, jobq_update_params *params)
 
     jobq__pgsql_add_text_array(&args, params->ids, params->count);
     jobq__pgsql_add_int(&args, params->action);
-    jobq__pgsql_add_int(&args, params->states); /* a bit for each state to act on */
-    /* only_plain skips jobs that are in a chain or batch, or have saved steps or signals. */
+    jobq__pgsql_add_int(&args, params->states);
     jobq__pgsql_add_bool(&args, params->only_plain);
     jobq__pgsql_add_bool(&args, params->dry_run);
-    jobq__pgsql_add_bool(&args, params->fresh); /* a retry deletes steps and signals */
-    /* A job is skipped if its delivery count (fence) is above this value. */
+    jobq__pgsql_add_bool(&args, params->fresh);
     jobq__pgsql_add_array(&args, PG_INT8, params->count);
     for (size_t i = 0; i < params->count; i++)
         jobq__pgsql_append_int(&args, params->fences ? params->fences[i] : INT64_MAX);
-    /* An optional new payload for a single job, and the history entry that records the edit. */
     jobq__pgsql_add_bytes(&args, params->edit.header);
     jobq__pgsql_add_bytes(&args, params->edit.body);
     jobq__pgsql_add_bytes(&args, params->edit.history);

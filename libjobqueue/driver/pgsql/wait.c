@@ -2,14 +2,12 @@
  *
  * Blocks an idle worker until one of its queues may have work, or a client until a job has ended.
  *
- * A push normally sends NOTIFY only if a connection is "registered" for its queue in the table
- * `listener`. A worker for the queue "mail" therefore goes through these steps, of which
- * wait_loop() runs the last two:
+ * A worker for the queue "mail" goes through these steps, of which wait_loop() runs the last two:
  *
- * 1. Its "exchange", the call that reserves jobs, finds none.
- * 2. It "checks": one query registers it for "mail" and looks for work again (wait_check.c). The
- *    registration also serves later waits.
- * 3. It sleeps (wait_sleep.c) until one of these happens:
+ * 1. Its exchange finds no job.
+ * 2. It "checks": one query registers it for "mail" and looks for work again. The registration also
+ *    serves later waits.
+ * 3. It sleeps until one of these happens:
  *
  *        a push is announced, or work is due (due_us)      return JOBQ_WAIT_JOBS
  *        the caller's timeout expires (timeout_at_us)      return JOBQ_WAIT_TIMEOUT
@@ -17,8 +15,7 @@
  *        the next check is due (next_check_us)             go to step 2
  *        a pause, restart or cancel request is announced   go to step 2
  *
- * Such a request increments the store's "control version". A check returns JOBQ_WAIT_CONTROL if
- * that differs from the version that the caller has passed.
+ * A check returns JOBQ_WAIT_CONTROL if the control version has changed.
  *
  * Behind a connection pooler, there are no notifications, and the checks repeat at growing
  * intervals. Idle workers beyond PG_MAX_LISTENING only check too, at a fixed interval.
@@ -86,7 +83,6 @@ static bool can_skip_first_check(const pgsql_store *store, const pgsql_wait *wai
     return jobq__pgsql_are_known_empty(store, wait->params, now_us);
 }
 
-/* Converts the result of a sleep that ends the wait to a JOBQ_WAIT_* value or an error. */
 static int to_wait_result(int sleep_result)
 {
     static const int wait_results[] = {[PG_SLEEP_WOKEN] = JOBQ_WAIT_WOKEN,
@@ -149,7 +145,7 @@ static int end_wait_with_jobs(pgsql_store *store, const pgsql_wait *wait, int64_
 static int wait_loop(pgsql_store *store, const pgsql_wait *wait, int64_t timeout_at_us)
 {
     const bool was_notified = jobq__pgsql_drain_earlier_notifications(store, wait);
-    const jobq_watch *watch = wait->params->watch; /* see watch_placeholder_queue */
+    const jobq_watch *watch = wait->params->watch;
     pgsql_timers timers = {.timeout_at_us = timeout_at_us};
     int64_t backoff_ms = 0;
     int check_result = 0; /* 0 until a check returns a JOBQ_WAIT_* value or an error */
@@ -214,12 +210,10 @@ static int run_wait(pgsql_store *store, const jobq_wait *params)
     return jobq__pgsql_leave(store, rc);
 }
 
-/* A worker with very many queues passes them as a "watch" (watch.c). Registering them all is slow,
- * so they stay registered while the worker is busy. They cause notifications only while it is also
- * registered for this placeholder. */
+/* Registering all queues of a watch is slow, so they stay registered while the worker is busy. They
+ * cause notifications only while it is also registered for this placeholder. */
 static const jobq_slice watch_placeholder_queue = {"", 0};
 
-/* Returns a JOBQ_WAIT_* value or an error. */
 int jobq__pgsql_wait(void *store, const jobq_wait *params)
 {
     jobq_wait adjusted = *params;
@@ -231,7 +225,6 @@ int jobq__pgsql_wait(void *store, const jobq_wait *params)
     return run_wait(store, &adjusted);
 }
 
-/* Called after an exchange that has reserved `reserved` jobs. */
 void jobq__pgsql_prepare_next_wait(pgsql_store *store, const jobq_exchange *exchange,
                                    size_t reserved, int64_t next_delayed_ms)
 {

@@ -1,15 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The parts of a wait (wait.c), which blocks an idle worker until its queues may have work, or a
- * client until a job has ended. A worker waits for the queue "mail" like this:
- *
- * 1. It executes LISTEN, unless it has already done so.
- * 2. It "checks": one query looks for work, and "registers" the connection for "mail" in the table
- *    `listener`. LISTEN alone is not enough, because pushes skip NOTIFY for a queue without
- *    listeners. A registration serves later waits too, until it expires or is removed.
- * 3. It sleeps until a notification arrives or a timer expires, and then returns or checks again.
- *
- * Points in time that are named *_us are on the monotonic clock.
+ * The parts of a wait (wait.c).
  */
 #ifndef JOBQ_DRIVER_PGSQL_WAIT_H
 #define JOBQ_DRIVER_PGSQL_WAIT_H
@@ -53,9 +44,6 @@ static inline bool jobq__pgsql_awaits_job(const pgsql_wait *wait)
     return wait->job_key[0] != '\0';
 }
 
-/* A pause, restart or cancel request increments the store's "control version", which ends a
- * worker's wait. params->control_version points to the version that the caller has seen. It is NULL
- * if the caller does not care about such requests. */
 static inline bool jobq__pgsql_has_control_changed(const pgsql_store *store,
                                                    const jobq_wait *params)
 {
@@ -73,7 +61,6 @@ static inline int64_t jobq__pgsql_to_monotonic_us(int64_t due_ms, int64_t now_ms
 
 /* ---- wait_check.c ---------------------------------------------------------------------------- */
 
-/* Whether the connection's registration is missing, expires soon, or is for something else. */
 bool jobq__pgsql_must_register(const pgsql_store *store, const pgsql_wait *wait);
 /* Registers if necessary, and queries the store. Returns a JOBQ_WAIT_* value that ends the wait, an
  * error, or 0 if nothing was found. *due_us_out then says when the next work is due. */
@@ -100,7 +87,6 @@ enum {
 
 /* Executes LISTEN or UNLISTEN if the connection's position among the listeners requires that. */
 int jobq__pgsql_update_listening(pgsql_store *store, const pgsql_wait *wait);
-/* Consumes the notifications that arrived before this wait. Returns whether any concerns it. */
 bool jobq__pgsql_drain_earlier_notifications(pgsql_store *store, const pgsql_wait *wait);
 /* Replaces timers->due_us with a later check, unless this is the first of the idle listeners. */
 void jobq__pgsql_defer_due_time(const pgsql_store *store, pgsql_timers *timers);
@@ -109,11 +95,10 @@ int jobq__pgsql_sleep(pgsql_store *store, const pgsql_wait *wait, const pgsql_ti
 
 /* ---- watch.c --------------------------------------------------------------------------------- */
 
-/* A worker with very many queues passes them as a "watch", a list that is registered once for many
- * waits. For other workers, `watch` is NULL and there is nothing to register. */
+/* `watch` may be NULL. */
 
 bool jobq__pgsql_must_register_watch(const pgsql_store *store, const jobq_watch *watch);
-/* Registers the watch if necessary, and finds its queues that have work. */
+/* Registers the watch if necessary, and finds its queues that have work. `watch` may be NULL. */
 int jobq__pgsql_refresh_watch(pgsql_store *store, jobq_watch *watch);
 
 /* ---- empty_queues.c: what the worker's last fetch (exchange) has found ----------------------- */

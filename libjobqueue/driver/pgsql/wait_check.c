@@ -1,21 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * The "check" that a wait (wait.c) makes between its sleeps. It asks whether an idle worker's
- * queues have work, or whether the job that a client awaits has ended.
- *
- * A NOTIFY ends such a sleep, but a push sends one only if the table `listener` has a row for its
- * queue. Pushes thus cost no NOTIFY while all workers are busy. The check also writes these rows,
- * which "registers" the connection. For a worker of the queue "mail":
+ * A push sends a NOTIFY only if the table `listener` has a row for its queue. Pushes thus cost no
+ * NOTIFY while all workers are busy. The check writes these rows. For a worker of the queue "mail":
  *
  *      0 s  It becomes idle. The check finds nothing, and registers it for "mail" until 60 s.
  *     30 s  A periodic check renews the registration until 90 s.
  *     40 s  A push notifies it, and the wait ends. The registration stays for the next wait.
  *     41 s  It has been busy for a second, so its next fetch removes the registration (exchange.c).
- *
- * The connection remembers its registration in two fields of `store`:
- *
- *     listener_expires_us  when it expires, or 0 if there is none
- *     listener_hash        a hash of the queues and the job that it covers
  */
 #include "driver/pgsql/sql/queries/worker.sql.inc"
 #include "driver/pgsql/wait.h"
@@ -44,8 +35,7 @@ static void record_registration(pgsql_store *store, const pgsql_wait *wait)
 
     store->listener_expires_us = jobq__clock_mono_us() + (int64_t)REGISTRATION_TTL_MS * 1000;
     store->listener_hash = wait->listener_hash;
-    /* A push that began before a new registration sends no notification, and may commit after this
-     * check. wait.c therefore checks again shortly after registered_us. */
+    /* See recheck_us. */
     if (is_new)
         store->registered_us = jobq__clock_mono_us();
 }
@@ -72,15 +62,12 @@ enum {
     POLL_NEXT_DELAYED, /* when the next delayed job is due; 0 = never */
     POLL_ELAPSED_US,   /* how long the query took */
     POLL_CONTROL_VERSION,
-    POLL_COORDINATE_AT, /* when a worker must next apply limits or advance batches; 0 = never */
+    POLL_COORDINATE_AT, /* when the next round is due; 0 = never */
     POLL_LISTENER_POSITION,
     POLL_COLUMNS
 };
 
-/* Calls the stored function poll(), which also registers this connection if that is necessary.
- *
- * A "mark" is a position at which an index scan starts, in order to skip deleted rows
- * (scan_start.c). Each queue has marks for its ready jobs. `due_mark` is for all delayed jobs. */
+/* Calls the stored function poll(), which also registers this connection if that is necessary. */
 static int run_poll_query(pgsql_store *store, const pgsql_wait *wait, int64_t due_mark,
                           int64_t row[POLL_COLUMNS])
 {
@@ -136,9 +123,6 @@ static bool has_due_work(const pgsql_store *store, const jobq_wait *params,
            row[POLL_NEXT_DELAYED] + delay_ms <= row[POLL_NOW];
 }
 
-/* Queries the store for work, and sets *due_us_out to when more is due. Returns
- * JOBQ_WAIT_JOBS, JOBQ_WAIT_CONTROL (after a pause, restart or cancel request), 0 if nothing was
- * found, or an error. */
 int jobq__pgsql_check_store(pgsql_store *store, const pgsql_wait *wait, int64_t *due_us_out)
 {
     const int64_t due_mark = jobq__pgsql_begin_due_scan(store);
@@ -147,8 +131,6 @@ int jobq__pgsql_check_store(pgsql_store *store, const pgsql_wait *wait, int64_t 
     bool has_work;
     int rc = run_poll_query(store, wait, due_mark, row);
 
-    /* A worker with very many queues lists them in a "watch", which is checked separately and sets
-     * watch->is_due. For other workers, `watch` is NULL and this does nothing. */
     rc = rc ? rc : jobq__pgsql_refresh_watch(store, watch);
     if (rc < 0)
         return rc;
@@ -169,14 +151,12 @@ int jobq__pgsql_check_store(pgsql_store *store, const pgsql_wait *wait, int64_t 
     if (has_work && !store->has_left_work)
         return JOBQ_WAIT_JOBS;
 
-    /* Each notification of a push has started a timer for fetching its job (wakeup.c). No job is
-     * ready, so other workers were faster. Cancel the timers. */
+    /* No job is ready, so other workers were faster. Cancel the wakeups' timers. */
     store->wakeup_count = 0;
     return jobq__pgsql_has_control_changed(store, wait->params) ? JOBQ_WAIT_CONTROL
                                                                 : check_job(store, wait);
 }
 
-/* Sets *ready_out to whether one of the queues has a ready job, even a locked one. */
 int jobq__pgsql_is_any_ready(pgsql_store *store, const jobq_slice *queues, size_t count,
                              bool *ready_out)
 {

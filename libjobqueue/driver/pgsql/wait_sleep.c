@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * An idle worker, or a client that waits for a job's end, alternates between querying the store and
- * sleeping (wait.c). This file is the sleep. It ends for the first of these reasons that applies:
+ * A sleep ends for the first of these reasons that applies:
  *
  *     PG_SLEEP_   on                    or at           the caller then
  *     WOKEN       a readable wake_fd                    returns
@@ -10,12 +9,7 @@
  *     CHECK       PG_NOTIFY_DELAYED     next_check_us   queries for jobs and a new due_us
  *     TIMEOUT                           timeout_at_us   returns
  *
- * If every idle worker reacted to a new job, all but one would fetch in vain. PG_NOTIFY_WAKEUP
- * avoids this by naming one worker, say A (wakeup.c):
- *
- * 1. Each worker starts a timer that ends its sleep with PG_SLEEP_JOBS. Only A's expires at once.
- * 2. A's fetch sends PG_NOTIFY_ACKNOWLEDGED, which cancels the other timers.
- * 3. If A is dead, the next timer expires and another worker fetches the job.
+ * A wakeup's timer (wakeup.c) also ends it with PG_SLEEP_JOBS.
  */
 #include <poll.h>
 #include <string.h>
@@ -50,7 +44,7 @@ static bool is_awaited(const pgsql_wait *wait, const char *name)
 
     if (name[0] == PG_JOB_PREFIX)
         return strcmp(wait->job_key, name) == 0;
-    if (params->watch) /* a long, sorted list of queues */
+    if (params->watch)
         return jobq__watch_find(params->watch, jobq__slice_text(name)) < params->watch->count;
     for (size_t i = 0; i < params->queue_count; i++)
         if (jobq__slice_equal(params->queues[i], jobq__slice_text(name)))
@@ -162,7 +156,7 @@ static int sleep_once(pgsql_store *store, const pgsql_wait *wait, pgsql_timers *
     seen.ready |= now_us >= jobq__pgsql_wakeup_next_us(store);
     if (seen.ready || now_us >= timers->due_us)
         return PG_SLEEP_JOBS;
-    if (seen.control_changed && wait->params->control_version) /* NULL = not interested */
+    if (seen.control_changed && wait->params->control_version)
         return PG_SLEEP_CONTROL;
     if (seen.due_earlier)
         schedule_check_in_turn(store, timers, now_us);

@@ -2,9 +2,9 @@
  *
  * Lets one of many idle workers fetch a new job, and another take over if that one is dead or busy.
  *
- * NOTIFY reaches every idle worker, or "listener". To keep them from all fetching, a push chooses
- * one by its listener key, and sends a "wakeup": "CHOSEN_KEY TRANSACTION QUEUE". The
- * transaction id only tells wakeups apart. With the listeners 7, 8 and 9:
+ * NOTIFY reaches every listener. To keep them from all fetching, a push chooses one by its listener
+ * key, and sends a "wakeup": "CHOSEN_KEY TRANSACTION QUEUE". The transaction id only tells wakeups
+ * apart. With the listeners 7, 8 and 9:
  *
  * 1. Each receives "7 5012 mail", and keeps it in store->wakeups with a timer. The timer of 7 is
  *    due at once. The others follow in the order of their keys: 8 after 45 ms, 9 after 70 ms.
@@ -31,8 +31,6 @@ const char *jobq__pgsql_wakeup_queue(const char *payload)
     return payload;
 }
 
-/* Starts the timer of a received wakeup. For the chosen listener it is due at once. Returns false
- * if the wakeup cannot be stored, in which case the caller must fetch now. */
 bool jobq__pgsql_wakeup_start(pgsql_store *store, const char *payload)
 {
     const int64_t chosen_key = strtoll(payload, NULL, 10);
@@ -85,7 +83,6 @@ void jobq__pgsql_receive_own_wakeups(pgsql_store *store)
     }
 }
 
-/* Returns when the first timer is due on the monotonic clock, or INT64_MAX if there is none. */
 int64_t jobq__pgsql_wakeup_next_us(const pgsql_store *store)
 {
     int64_t next_us = INT64_MAX;
@@ -107,8 +104,6 @@ static bool is_due_for_queues(const pgsql_wakeup *wakeup, const jobq_slice *queu
     return false;
 }
 
-/* Removes the due wakeups of these queues from the list and adds them as a parameter of a fetch,
- * which broadcasts their acknowledgements. */
 void jobq__pgsql_take_due_wakeups(pgsql_store *store, pgsql_params *args, const jobq_slice *queues,
                                   size_t count)
 {

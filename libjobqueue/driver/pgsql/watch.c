@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Supports a worker with very many queues, for which sending the list with every query would be
- * slow. The worker passes the list as a "watch" (driver/common/watch.h). It is registered for
- * notifications once for many waits, and one query finds the queues that have work.
+ * Watches, for a worker with so many queues that sending them with every query would be slow. The
+ * list is registered once for many waits, and one query finds the queues that have work.
  */
 #include "driver/pgsql/sql/queries/worker.sql.inc"
 #include "driver/pgsql/wait.h"
@@ -33,7 +32,6 @@ static int register_watch(pgsql_store *store, const jobq_watch *watch)
     return 0;
 }
 
-/* Stores in the watch which of its queues have work, and when more is due. */
 static int find_work(pgsql_store *store, jobq_watch *watch)
 {
     pgsql_params args = {0};
@@ -49,7 +47,6 @@ static int find_work(pgsql_store *store, jobq_watch *watch)
     return jobq__pgsql_free_rows(&rows, jobq__sql_read_work(&rows.base, watch));
 }
 
-/* Registers the watch if necessary, and finds its queues that have work. `watch` may be NULL. */
 int jobq__pgsql_refresh_watch(pgsql_store *store, jobq_watch *watch)
 {
     int rc;

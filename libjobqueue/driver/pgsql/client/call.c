@@ -3,13 +3,7 @@
  * Executes statements with a deadline. libpq's blocking functions have no timeout, so only its
  * asynchronous API is used. Input is consumed while sending, to avoid a deadlock with the server.
  *
- * A statement is repeated after a deadlock or serialization failure. The `run` functions need an
- * open connection. The `call` functions also connect if necessary, and disconnect after an error
- * that leaves the connection unusable.
- *
- * If the connection breaks after a write was sent, the write is "in doubt": it may have been
- * committed. The parameter `lost_reply` chooses the error for that case: JOBQ_EUNKNOWN with
- * PG_REPORT_UNKNOWN, or an ordinary retryable error with PG_SAFE_TO_RETRY.
+ * A statement is repeated after a deadlock or serialization failure.
  */
 #include <errno.h>
 #include <poll.h>
@@ -150,8 +144,8 @@ static int flush_and_read_results(pgsql_store *store, PGresult **res_out)
     return 0;
 }
 
-/* Reports a reply that never arrived. The server process (backend) may still be executing the
- * statement, so its pid is saved and the next connection terminates it. */
+/* Reports a reply that never arrived. The backend may still be executing the statement, so its pid
+ * is saved and the next connection terminates it. */
 static int handle_lost_reply(pgsql_store *store, int rc, bool report_unknown)
 {
     bool in_doubt = report_unknown && store->sent;
@@ -199,7 +193,7 @@ static pgsql_statement *find_or_add_statement(pgsql_store *store, const char *sq
         store->statement_count++;
     statement->sql = sql;
     if (!statement->expanded)
-        statement->expanded = jobq__pgsql_expand(store, sql); /* inserts the schema's name */
+        statement->expanded = jobq__pgsql_expand(store, sql);
     return statement->expanded ? statement : NULL;
 }
 
@@ -286,7 +280,6 @@ static int run_with_retries(pgsql_store *store, pgsql_statement *statement,
     }
 }
 
-/* Executes a statement, and frees the buffer of `args`, which may be NULL. */
 int jobq__pgsql_run(pgsql_store *store, const char *sql, pgsql_params *args,
                     pgsql_lost_reply lost_reply, PGresult **res_out)
 {

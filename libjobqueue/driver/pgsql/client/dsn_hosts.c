@@ -26,8 +26,8 @@ bool jobq__pgsql_has_multiple_hosts(const jobq_driver_config *config)
     return strchr(host_list(config), ',') != NULL;
 }
 
-/* Returns how many connection attempts the driver makes. With ?hostaddr=, a list of IP addresses,
- * it makes only one, and leaves it to libpq to pair the addresses with the hosts. */
+/* With ?hostaddr=, a list of IP addresses, the driver makes only one attempt, and leaves it to
+ * libpq to pair the addresses with the hosts. */
 size_t jobq__pgsql_count_hosts(const jobq_driver_config *config)
 {
     size_t n = 1;

@@ -18,7 +18,6 @@
 
 enum { MAX_OPTIONS = 128 };
 
-/* Common libpq options, for spelling suggestions. */
 const char *const jobq__pgsql_client_options[] = {
     "application_name",
     "channel_binding",

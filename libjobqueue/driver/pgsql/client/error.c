@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Translates PostgreSQL errors by SQLSTATE. Messages quote one line from the server or libpq, which
- * never contains the password. `in_doubt` means that a write may have been committed.
+ * never contains the password.
  */
 #include <string.h>
 
@@ -193,8 +193,7 @@ static int client_error(const char *message, bool needs_password)
                                   "postgresql: %.*s", (int)n, line);
 }
 
-/* Sets the last error from libpq's message about a failed connection attempt, and returns its code.
- * Of an error from the server only the first line is kept, because the others give details such as
+/* Of an error from the server only the first line is kept, because the others give details such as
  * the location in the server's source code. */
 int jobq__pgsql_dial_error(const char *message, bool needs_password)
 {

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Decodes results in PostgreSQL's binary format, in which integers are big-endian. The rows_*
- * functions implement jobq__sql_rows, the iterator through which the code that all SQL drivers
- * share reads a result.
+ * functions implement jobq__sql_rows.
  */
 #include "driver/pgsql/client/rows.h"
 
@@ -105,7 +104,7 @@ static bool rows_copy(const jobq__sql_rows *base, int column, jobq_batch *out, j
     return jobq__pgsql_copy(rows->res, rows->row, column, out, to);
 }
 
-/* Copies a bytea[] column into job->history, the list of the job's past attempts. */
+/* The column is a bytea[]. */
 static int rows_history(const jobq__sql_rows *base, int column, jobq_batch *out, jobq_record *job)
 {
     const pgsql_rows *rows = (const pgsql_rows *)base;

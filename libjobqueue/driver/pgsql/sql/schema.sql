@@ -1,25 +1,14 @@
 -- SPDX-License-Identifier: MIT
 --
--- Tables and indexes of the first schema version. The sections are: jobs, where each unfinished job
--- is, workers, operators' settings, metrics, the coordinator, and replication.
+-- Tables and indexes of the first schema version.
 --
 -- Conventions for all SQL files of this driver:
 --   * Times are milliseconds since 1970 on the server's clock.
---   * Queue tables are empty one minute and full the next, so their statistics are unreliable.
---     Each query therefore leaves the planner only one useful plan. Lookups are subqueries with
---     OFFSET 0 or LIMIT instead of joins. `column + 0` and row comparisons exclude other indexes.
---   * Every logged table has a primary key, which logical replication requires.
---   * No table needs initial rows, so the store survives TRUNCATE and schema-only restores.
---   * CHECK constraints reject only values that would make queries overflow, or keep the driver
+--   * Queries need the planner hints that queries/common.sql explains. * Every logged table has a
+--   primary key, which logical replication requires. * No table needs initial rows, so the store
+--   survives TRUNCATE and schema-only restores. * CHECK constraints reject only values that would
+--   make queries overflow, or keep the driver
 --     from finding a row again. The store layer sanitizes the others.
---
--- The coordinator is the code that applies concurrency and rate limits, fires schedules and
--- advances flows (chains, batches and graphs of jobs). A job with a group, such as a customer, is
--- blocked until the coordinator admits it, that is, makes it ready.
---
--- `@.job` is jobqueue_job in the store's schema. Names in braces are constants or SQL fragments
--- (see queries/common.sql). RANKS is 20, the number of values of job.rank. LANE_MAX is the maximum
--- length of a stored group name.
 
 -- Always empty. The versions are the columns' defaults, so that a schema-only dump has them.
 -- The index's name repeats compatible_version, because a push can look a name up much faster.
@@ -33,24 +22,18 @@ CREATE TABLE @.schema_version (
 
 -- One row per job. The narrow tables from `ready` to `reserved` record where a live (unfinished)
 -- job is, so that reserving a job does not rewrite this row.
---
--- At most one live job of a queue owns a unique key. Another job with that key can wait until the
--- owner releases it. The waiting job is the owner's "successor".
 CREATE TABLE @.job (
     seq bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
     -- When the job is or was due.
     available_at bigint NOT NULL,
     enqueued_at bigint NOT NULL,
-    -- With `name`, this selects the handler.
     version int NOT NULL,
-    -- Lower ranks are delivered first. Each priority has two: 0 and 1 for priority 9, down to 18
-    -- and 19 for priority 0. A job that the coordinator has admitted gets the lower of the two.
+    -- See JOBQ__RANKS in driver/sql/sql.h.
     rank smallint NOT NULL,
     -- LIVE (ready, delayed, blocked or reserved), DONE or DEAD.
     state smallint NOT NULL DEFAULT {LIVE},
     -- Why the job is dead; the view jobqueue_jobs shows the names.
     reason smallint NOT NULL DEFAULT 0,
-    -- The job was recovered from a worker whose lease expired.
     rescued boolean NOT NULL DEFAULT false,
     -- The job has a job_detail row or a successor, so deleting it takes extra steps.
     has_detail boolean NOT NULL DEFAULT false,
@@ -58,27 +41,24 @@ CREATE TABLE @.job (
     has_attachments boolean NOT NULL DEFAULT false,
     -- The job's result is kept after it is done (the push option `track`).
     tracked boolean NOT NULL DEFAULT false,
-    -- JOBQ_ADMISSION_* flags, which record that the job counts against limits.
+    -- JOBQ_ADMISSION_* flags.
     admission smallint NOT NULL DEFAULT 0,
     -- The job is a member of a flow, so its end is reported in `journal`.
     journaled boolean NOT NULL DEFAULT false,
     -- Relative deadlines count from the last manual retry or replacement. NULL means enqueued_at.
     deadline_base bigint,
-    -- NULL counters mean 0. `deliveries` does not include the current reservation.
+    -- NULL counters mean 0. `deliveries` does not include the current reservation: a delivery is
+    -- counted when it ends. jobq_counters describes the others.
     deliveries bigint,
     failures bigint,
     crashes bigint,
-    -- How often the handler has put the job back in the queue.
     releases bigint,
-    -- Deliveries whose lease expired before the job started.
     stalls bigint,
-    -- How often, since when and for how long the job was postponed for lack of a handler.
     snoozes bigint,
     snoozed_since bigint,
     snoozed_for bigint,
-    -- Runs that ended to wait for a time, a signal or child jobs.
     suspensions bigint,
-    -- A fencing token for handlers. It counts like `deliveries`, but is never reset.
+    -- Counts like `deliveries`, but is never reset.
     fence bigint,
     -- Set if and only if the job is dead.
     died_at bigint CHECK (died_at >= 0),
@@ -102,7 +82,6 @@ CREATE TABLE @.job (
     group_name bytea,
     -- While the job waits, as for a signal: the key in `attachment` whose arrival wakes it.
     awaited bytea,
-    -- The encoded options that only workers read, such as `tries`, and the payload.
     header bytea,
     body bytea,
     -- Repeats the constraints of `blocked`. Jobs are copied there in batches, where one invalid
@@ -129,8 +108,6 @@ CREATE INDEX jobqueue_job_queue ON @.job (queue, seq) WHERE enqueued_at >= 0;
 -- The last error, the history, and the progress or result.
 CREATE TABLE @.job_detail (seq bigint PRIMARY KEY, error bytea, history bytea[], result bytea);
 
--- Named values that are stored with a job: the saved results of its handler's steps, and the
--- signals sent to it.
 CREATE TABLE @.attachment (
     seq bigint NOT NULL,
     queue text COLLATE "C" NOT NULL,
@@ -152,12 +129,10 @@ CREATE TABLE @.ready (
     PRIMARY KEY (queue, rank, available_at, seq)
 ) WITH (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 10000);
 
--- Ready jobs that were recovered from a worker whose lease expired.
 CREATE TABLE @.rescued (LIKE @.ready INCLUDING INDEXES)
     WITH (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 10000);
 
--- `due` is job.available_at. A successor waits for a unique key, and stays here even if it is due.
--- A job that has a group becomes blocked instead of ready when it is due.
+-- `due` is job.available_at. A successor stays here even if it is due.
 CREATE TABLE @.delayed (
     due bigint NOT NULL,
     seq bigint NOT NULL,
@@ -173,8 +148,8 @@ CREATE TABLE @.delayed (
 CREATE INDEX jobqueue_delayed_queue ON @.delayed (queue, due, seq) INCLUDE (is_successor)
     WHERE queue IS NOT NULL;
 
--- Jobs that wait for a concurrency limit, a rate limit or their group's turn. `place` is the job's
--- rank, such as 19. A job that goes ahead of the rest of its group has its rank minus RANKS: -1.
+-- `place` is the job's rank, such as 19. A job that goes ahead of the rest of its group has its
+-- rank minus RANKS: -1.
 CREATE TABLE @.blocked (
     available_at bigint NOT NULL,
     seq bigint NOT NULL,
@@ -184,10 +159,7 @@ CREATE TABLE @.blocked (
     PRIMARY KEY (queue, group_name, place, available_at, seq)
 ) WITH (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 10000);
 
--- An optimization for `blocked` (blocked_gaps.sql). Deleted rows stay in its index until vacuum
--- removes them, so a scan may have to step over thousands to find a group's first job. After such a
--- scan, the position of that job (place, available_at, seq) is saved here. Later scans skip the
--- earlier rows of that place.
+-- The end of a lane's gap in `blocked`. Scans skip the earlier rows of that place.
 CREATE TABLE @.blocked_gap (
     available_at bigint NOT NULL,
     seq bigint NOT NULL,
@@ -198,8 +170,7 @@ CREATE TABLE @.blocked_gap (
     PRIMARY KEY (queue, group_name)
 ) WITH (fillfactor = 50);
 
--- Jobs that a worker has fetched. `worker` is worker.key. `nonce` is a random number per fetch,
--- which the worker must present to acknowledge the job.
+-- `worker` is worker.key. The jobs of one fetch share their nonce.
 CREATE TABLE @.reserved (
     seq bigint PRIMARY KEY,
     nonce bigint NOT NULL,
@@ -210,8 +181,6 @@ CREATE INDEX jobqueue_reserved_worker ON @.reserved (worker, queue);
 
 -- ---- workers ------------------------------------------------------------------------------------
 
--- One row per worker. A worker keeps renewing its lease, which covers all of its reserved jobs. If
--- the lease expires, those jobs are rescued.
 CREATE TABLE @.worker (
     key int GENERATED BY DEFAULT AS IDENTITY (SEQUENCE NAME @.worker_key CYCLE) PRIMARY KEY,
     id text COLLATE "C" NOT NULL UNIQUE,
@@ -222,7 +191,7 @@ CREATE TABLE @.worker (
     started_at bigint NOT NULL,
     -- Jobs were rescued from this worker since its last renewal.
     rescued boolean NOT NULL DEFAULT false,
-    -- The rows of `reserved` whose jobs have started. They count as crashed if the lease expires.
+    -- The running list.
     running_seq bigint[],
     running_nonce bigint[],
     -- The worker's description of itself. Lists, such as `queues`, have one item per line.
@@ -250,10 +219,8 @@ CREATE UNLOGGED TABLE @.listener (
 ) WITH (fillfactor = 50);
 CREATE INDEX jobqueue_listener_key ON @.listener (key);
 
--- To skip deleted rows, a worker resumes scanning `ready` where it left off (scan_start.c). If a
--- job becomes ready before that position, the queue's epoch is incremented, and workers start over.
--- The epoch is the sum of the queue's rows here. A transaction that finds all of them locked can
--- thus insert another row instead of waiting.
+-- A queue's epoch (scan_start.c) is the sum of the queue's rows here. A transaction that finds all
+-- of them locked can thus insert another row instead of waiting.
 CREATE TABLE @.scan_epoch (
     queue text COLLATE "C",
     txid bigint,
@@ -263,8 +230,7 @@ CREATE TABLE @.scan_epoch (
 
 -- ---- operators' settings ------------------------------------------------------------------------
 
--- At most one row, from which workers learn of requests. Pause, resume, restart and cancel requests
--- increment `version`. Only restarts increment `generation`.
+-- At most one row, with the control version and the generation.
 CREATE TABLE @.control (
     id boolean PRIMARY KEY DEFAULT true CHECK (id),
     version bigint NOT NULL CHECK (version BETWEEN 0 AND 1::bigint << 47),
@@ -292,8 +258,7 @@ CREATE INDEX jobqueue_size_delta_queue ON @.size_delta (queue);
 
 -- ---- metrics ------------------------------------------------------------------------------------
 
--- The activity log: metrics, recent jobs and past backlogs. `kind` determines what the sums and
--- `peak` measure (core/activity.h). `weight` is what a row counts towards the log's size limits.
+-- The activity log; see jobq_activity.
 CREATE TABLE @.activity (
     kind bigint NOT NULL,
     at bigint NOT NULL,
@@ -320,9 +285,7 @@ CREATE TABLE @.kv (
     PRIMARY KEY (queue, key)
 ) WITH (fillfactor = 70, autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 10000);
 
--- Events that the coordinator has yet to process. The usual kinds are a change of one job, such as
--- its end, and an "arrival", which says that job_count jobs of a group have become blocked. Each
--- kind uses only some columns (see the C type jobq_journal_entry). A NULL number means 0.
+-- Each kind uses only some columns (see jobq_journal_entry). A NULL number means 0.
 CREATE TABLE @.journal (
     -- The transaction that wrote the entry.
     txid bigint NOT NULL DEFAULT txid_current(),
@@ -354,7 +317,7 @@ CREATE INDEX jobqueue_journal_order ON @.journal (queue, seq, txid)
     WHERE kind <> {JOURNAL_ARRIVAL};
 CREATE INDEX jobqueue_journal_arrival ON @.journal (queue, group_name, seq, txid)
     WHERE kind = {JOURNAL_ARRIVAL};
--- Finds the pushes and signals that applications' transactions have left for a worker to carry out.
+-- Finds deferred pushes and signals.
 CREATE INDEX jobqueue_journal_job ON @.journal (id) WHERE kind = {JOURNAL_MESSAGE};
 
 -- The coordinator's lock and status, at most one row per queue. Each change replaces the row by one
@@ -364,10 +327,9 @@ CREATE TABLE @.coordinator (
     version bigint NOT NULL,
     -- The transaction that wrote this row.
     txid bigint NOT NULL,
-    -- The token of the process that is running the coordinator, or 0, and when its lock expires.
+    -- The claim's token, or 0.
     claim bigint NOT NULL,
     claimed_until bigint NOT NULL,
-    -- When the coordinator must next run, or 0 for never.
     wake_at bigint NOT NULL,
     -- Admitting skips jobs that another transaction has locked. So that these are not forgotten,
     -- their groups are listed in recount_groups, whose blocked jobs are counted again at this time.
@@ -375,13 +337,12 @@ CREATE TABLE @.coordinator (
     -- Lets scans of `journal` skip the deleted rows: each unprocessed row has at least this txid,
     -- or one of the older ones in pending_txids.
     floor_txid bigint NOT NULL,
-    -- JOBQ_QUEUE_* flags, which tell workers, for example, that the queue has a limit.
     flags int NOT NULL,
     queue text COLLATE "C" NOT NULL,
     pending_txids bigint[],
     recount_groups bytea[],
     -- Lets scans of `kv` skip the deleted rows: there is no key from gap_starts[i] up to
-    -- gap_ends[i] (functions/key_gaps.sql).
+    -- gap_ends[i].
     gap_starts bytea[],
     gap_ends bytea[],
     PRIMARY KEY (queue, version)

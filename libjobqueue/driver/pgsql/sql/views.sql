@@ -3,17 +3,13 @@
 -- The public view jobqueue_jobs, which shows every job in readable form for users' own queries.
 --
 -- The column job.state only tells done and dead jobs from unfinished ones. For an unfinished job,
--- the view derives the state from other tables, which refer to the job's primary key, `seq`:
+-- the view derives the state from other tables:
 --
 --   reserved  It has a row in `reserved`, and that worker's lease has not expired.
---   delayed   It has a row in `delayed`, and is either not yet due or a "successor", which waits
---             for another job to release its unique key.
---   blocked   It has a group, such as a customer, whose limits have yet to admit it.
+--   delayed   It has a row in `delayed`, and is either not yet due or a successor.
+--   blocked   It has a group, and is not admitted.
 --   ready     Any other job. That includes a due job that is still in `delayed`, and the job of a
 --             dead worker that is still in `reserved`.
---
--- `@.job` is jobqueue_job in the store's schema. queries/common.sql explains the names in braces,
--- and doc/reference/glossary.md the terms.
 
 -- Returns UTF-8 as text and anything else in hexadecimal.
 CREATE OR REPLACE FUNCTION @.as_text(bytes bytea) RETURNS text
@@ -86,8 +82,7 @@ SELECT
         ELSE j.reason::text
     END AS reason,
     @.as_text(j.unique_key) AS unique_key,
-    -- To apply limits, the library may add a suffix to a job's group, or give the group chr(1) to a
-    -- job that has none. Both are hidden.
+    -- Hides the lane's suffix and the default group, chr(1).
     nullif(@.as_text({group_without_suffix}), chr(1)) AS group_name,
     @.as_json(j.body) AS payload
 FROM @.job j
@@ -102,7 +97,7 @@ LEFT JOIN @.delayed delayed
     ON delayed.is_successor = @.is_successor(j.predecessor)
     AND delayed.due = j.available_at
     AND delayed.seq = j.seq
--- Internal queues, which hold the jobs that run `failed` callbacks, start with chr(1).
+-- Hides the internal queues.
 WHERE NOT starts_with(j.queue, chr(1))
     -- Always true, but lets the planner use the partial index job_queue.
     AND j.enqueued_at >= 0;

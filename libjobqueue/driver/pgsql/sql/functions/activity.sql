@@ -1,15 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Stores the activity log, in which workers record metrics and recent jobs for the dashboard.
--- activity.c calls these functions. The log is only informative, so its commits do not wait for the
--- disk.
---
--- An entry is identified by its kind, queue, time and label (such as a job name). It has four
--- counters (sums), a maximum (peak) and opaque data. Its weight is what it counts towards the size
--- limit of the log: usually 1, and more for an entry that holds many jobs. The amount to read or
--- keep is given as a total weight.
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
+-- The activity log. It is only informative, so its commits do not wait for the disk.
 
 -- Inserts entries, or merges them into existing ones. `numbers` has eight values per entry: the
 -- kind, time, weight, four sums and the peak. The caller has sorted the entries, which prevents

@@ -1,28 +1,13 @@
 -- SPDX-License-Identifier: MIT
 --
--- Admits jobs: moves them from the table `blocked` to `ready` when their limits let them run.
+-- Admits jobs: moves their entries from `blocked` to `ready`.
 --
--- Suppose that each customer (a "group") may run two jobs at once, and five are pushed for one
--- customer. They wait in `blocked`, and the table `journal` gets an "arrival" event with their
--- number. The coordinator, the C code that applies limits, counts jobs from these events. It calls
--- admit() for two jobs, and remembers that three remain.
---
--- The group may have fewer jobs than the coordinator asks for. admit() reports that with a
--- "shortfall" event, and the coordinator lowers its count. There are two causes:
--- - A job is gone, for example after a cancellation.
--- - Another transaction has locked a job. admit() skips it, because waiting would stop all groups
---   of the queue. The coordinator thus forgets a job that still exists, so recount_blocked() later
---   reports the group's jobs again.
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints. A
--- {LIVE} job is neither done nor dead.
+-- admit() skips a job that another transaction has locked, because waiting would stop all groups of
+-- the queue. The resulting shortfall makes the coordinator forget a job that still exists, so
+-- recount_blocked() later reports the group's jobs again.
 
--- Admits the first jobs of several groups. Each array has one element per group:
---
---   counts      how many jobs to admit
---   admissions  the flags for job.admission, which record that a job counts against the limits
---   marks       how many jobs the coordinator has seen arrive. It is only copied into a shortfall
---               event. If it is 10, and 12 have arrived when the event is read, at most 2 are left.
+-- Admits the first jobs of several groups. The arrays have the fields of one jobq_admission per
+-- group.
 --
 -- recount_groups returns the groups that need recount_blocked(). For example:
 --
@@ -35,8 +20,8 @@ CREATE OR REPLACE FUNCTION @.admit(
     admissions bigint[], OUT admitted_count bigint, OUT recount_groups bytea[]
 ) LANGUAGE plpgsql AS $$
 DECLARE
-    -- The time becomes the jobs' position in `ready`. Workers resume scanning after the last job
-    -- that they took, and could miss a time that was read before waiting for the queue's lock.
+    -- The time becomes the jobs' position in `ready`. One that was read before waiting for the
+    -- queue's lock could lie before the marks.
     now_ms bigint := @.now_ms();
     batch record;
 BEGIN
@@ -84,7 +69,6 @@ BEGIN
                     ) AS locked
                 ) AS head
         ), deleted AS (
-            -- Remove the chosen jobs. A ctid is the physical address of a row.
             DELETE FROM @.blocked AS blocked
             WHERE blocked.ctid = ANY (ARRAY(SELECT unnest(chosen.row_ids) FROM chosen))
         ), shortfalls AS (
@@ -99,7 +83,6 @@ BEGIN
             FROM chosen
             WHERE chosen.missing > 0
         )
-        -- The loop's rows: the flags, and the primary keys (seq) of the jobs that get them.
         SELECT
             outcome.flags,
             array_remove(array_agg(admitted.seq), NULL) AS seqs,
@@ -121,8 +104,7 @@ BEGIN
         LEFT JOIN unnest(outcome.seqs) AS admitted(seq) ON true
         GROUP BY outcome.flags
     LOOP
-        -- Make the jobs ready. Workers take the lowest `rank` first, and each priority has two,
-        -- such as 19 for ordinary jobs and 18 for admitted ones. `& ~1` turns 19 into 18.
+        -- Make the jobs ready, with the even rank of their priority.
         WITH updated AS (
             UPDATE @.job AS job
             SET

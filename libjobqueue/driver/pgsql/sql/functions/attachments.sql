@@ -1,17 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- Reads and writes a job's attachments: named values that are stored and deleted with the job. They
--- hold the saved results of its handler's steps, and the signals that clients send to it.
---
--- To wait for a signal, a job stores the signal's key in job.awaited and becomes delayed. A client
--- that writes this key ends the delay.
+-- Reads and writes a job's attachments.
 --
 -- Every change also updates the job's row. Otherwise a transaction that deletes the job at the same
 -- time could miss a new attachment and leave it behind. To avoid deadlocks, locks are taken in the
 -- same order as elsewhere: the reservation, the job, and then its row in `delayed`.
---
--- `seq` is a job's primary key. `@.` stands for the schema, and ENTRY_POINT sets the search path
--- and planner options. The other names in braces are constants. See ../queries/common.sql.
 
 -- Writes and then reads a job's attachments. There are two kinds of caller:
 -- - A worker passes worker_id and its reservation (job_seq, job_nonce). The job starts to await
@@ -33,7 +26,6 @@ LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
     is_worker boolean := worker_id IS NOT NULL;
     has_writes boolean := cardinality(keys) > 0;
-    -- The call writes attachments, or a worker asks to wait for a key.
     is_change boolean := has_writes OR (is_worker AND awaited_key IS NOT NULL);
     -- The job that owns the attachments, as it was before this call.
     owner record;
@@ -46,7 +38,6 @@ BEGIN
         job_seq := NULL;
     END IF;
 
-    -- Read the job, and lock it if it will change.
     IF no_wait THEN
         SET LOCAL lock_timeout = '10ms';
     END IF;
@@ -65,7 +56,6 @@ BEGIN
         SELECT job.queue INTO owner FROM @.job AS job WHERE job.seq = job_seq;
     END IF;
 
-    -- Reject the call if the job was not found, or if only_new meets an existing key.
     IF NOT FOUND OR owner.queue <> queue_name THEN
         result := CASE WHEN is_worker THEN {ELEASE} ELSE {ENOTFOUND} END;
     ELSIF only_new THEN
@@ -90,7 +80,6 @@ BEGIN
         RETURN;
     END IF;
 
-    -- Write the attachments.
     FOR i IN 1 .. cardinality(keys) LOOP
         IF new_values[i] IS NULL THEN
             DELETE FROM @.attachment AS attachment
@@ -147,8 +136,8 @@ BEGIN
     END IF;
 END $$;
 
--- Wakes a job that is delayed until due_at. A job that waits for another job's unique key
--- (is_successor) stays delayed. The caller has locked the job's row.
+-- Wakes a job that is delayed until due_at, unless it is a successor. The caller has locked its
+-- row.
 CREATE OR REPLACE FUNCTION @.end_delay(job_seq bigint, due_at bigint, now_ms bigint) RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE
@@ -164,11 +153,9 @@ BEGIN
         -- The new due time is now. An overdue job keeps its earlier time, and so its position.
         due_at := least(due_at, now_ms);
         UPDATE @.job AS job SET available_at = due_at WHERE job.seq = job_seq;
-        -- Make the job ready or, if it has a group, let it wait for the group's limits.
         PERFORM @.add_entry(
             job_seq, entry.queue, entry.rank, due_at, entry.size, now_ms, entry.has_group);
-        -- Workers scan ready jobs by due time, and resume near the last job that they took. A job
-        -- that is overdue by more than LATE_MS could lie before that point, so restart their scans.
+        -- An overdue job could lie before the marks.
         IF due_at < now_ms - {LATE_MS} THEN
             PERFORM @.advance_scan_epoch(ARRAY[entry.queue]);
         END IF;

@@ -1,22 +1,13 @@
 -- SPDX-License-Identifier: MIT
 --
--- Makes jobs wait for a concurrency or rate limit.
---
--- A job that has a group, such as a customer, waits in the table `blocked` until the group's limits
--- let it run. It is then "admitted": it becomes ready, and the flags in job.admission record that
--- it counts against the limits (admit.sql).
---
--- The code that applies the limits learns of new jobs from an "arrival", a row in the table
--- `journal` that says, for example, "5 more jobs of customer 42 are blocked".
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
+-- Blocks jobs, and reports their arrivals.
 
 -- Inserts jobs into the table `blocked`, and writes an arrival for each of their groups. The caller
 -- has locked or inserted the jobs' rows, and has removed them from the table of their old state.
 --
 -- A group's jobs are admitted in the order of (place, available_at, seq), where `place` is normally
--- the job's rank: its priority as a number below RANKS. A job that was admitted before has already
--- waited for its turn, so it goes to the front.
+-- the job's rank. A job that was admitted before has already waited for its turn, so it goes to the
+-- front.
 CREATE OR REPLACE FUNCTION @.block_jobs(seqs bigint[]) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
     now_ms bigint := @.now_ms();
@@ -76,8 +67,8 @@ BEGIN
 END $$;
 
 -- Detects that the server's clock has been set back. Suppose that a job was blocked at 10:05, and
--- the clock now says 10:00. A new job of the same group and rank (priority) would overtake it. This
--- function then returns 10:05, the latest time of such jobs. Normally it returns NULL.
+-- the clock now says 10:00. A new job of the same group and rank would overtake it. This function
+-- then returns 10:05, the latest time of such jobs. Normally it returns NULL.
 CREATE OR REPLACE FUNCTION @.latest_future_time(
     queue_name text, job_group bytea, job_rank smallint, now_ms bigint
 ) RETURNS bigint LANGUAGE plpgsql STABLE AS $$

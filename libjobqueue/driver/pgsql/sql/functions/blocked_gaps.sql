@@ -1,24 +1,17 @@
 -- SPDX-License-Identifier: MIT
 --
--- Scans the table `blocked`, in which jobs wait for a concurrency or rate limit, without stepping
--- over deleted rows.
---
--- The table is sorted by group (such as a customer), place, available_at and seq. `place` encodes
--- the priority, and is always less than RANKS. Jobs leave from the front of their group, and their
--- rows stay in the index until vacuum can remove them. A scan that was slow therefore records a
--- "gap", a range without live rows, in the table `blocked_gap`. For example:
+-- Jobs leave `blocked` from the front of their lane, and their rows stay in the index until vacuum
+-- can remove them. A scan that was slow therefore records a gap in `blocked_gap`. For example:
 --
 -- 1. find_blocked_gaps() records that place 19 of a group has no job before (10:05, seq 700).
 -- 2. scan_blocked() now seeks directly to that job.
 -- 3. A transaction blocks a job that has been available since 10:02, which is inside the gap. It
---    must not lock shared rows, so it cannot change the gap. However, it writes an "arrival": a row
---    of the table `journal` with the group and the time 10:02.
+--    must not lock shared rows, so it cannot change the gap. However, it writes an arrival with the
+--    time 10:02.
 -- 4. Before jobs are next taken, shrink_blocked_gaps() moves the end of the gap back to 10:02.
 --
 -- A group has at most one gap, and deleting it is always safe. Gaps are changed only under the
--- queue's lock (coordinator.sql).
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
+-- queue's lock.
 
 -- Looks up the first blocked job of each group. If that was slow, records that the group's later
 -- scans can start at that job.
@@ -102,8 +95,7 @@ LANGUAGE sql STABLE AS $$
 $$;
 
 -- Returns the earliest available_at of each group's arrivals. is_incomplete means that there were
--- too many arrivals to read. The planner inlines this function. The txid parameters say where the
--- journal's unprocessed rows start (journal_read.sql).
+-- too many arrivals to read. The planner inlines this function.
 CREATE OR REPLACE FUNCTION @.earliest_arrivals(
     queue_name text, floor_txid bigint, pending_txids bigint[], max_arrivals int DEFAULT 2000
 ) RETURNS TABLE (group_name bytea, available_at bigint, is_incomplete boolean)

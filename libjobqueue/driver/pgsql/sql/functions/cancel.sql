@@ -1,39 +1,27 @@
 -- SPDX-License-Identifier: MIT
 --
--- Cancels jobs by id. The driver calls cancel(), and the other two functions are its helpers.
---
--- A job has a row in `job`, whose primary key is `seq`. Until it ends, it is either reserved by a
--- worker or waiting. A waiting job also has an "entry", a row in the table of its state: ready,
--- delayed, blocked or rescued. For example, cancelling A, B and C does this:
+-- Cancels jobs by id. For example, cancelling A, B and C does this:
 --
 --   job  state     effect                                                      result
 --   A    delayed   its entry is deleted, and it becomes dead                   0
 --   B    reserved  job.cancel gets a request, as only its worker can stop it   EEXISTS
 --   C    done      none                                                        ENOTFOUND
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints. A
--- {LIVE} job is neither done nor dead.
 
 -- Returns one result per id. EEXISTS is not a failure. Unknown and skipped jobs give ENOTFOUND.
+-- jobq_cancel_params describes the options.
 CREATE OR REPLACE FUNCTION @.cancel(
     ids text[],
-    -- For reserved jobs: 0 to do nothing, 1 to ask the handler to stop, or 2 to interrupt it.
+    -- For reserved jobs: a CANCEL_* value.
     request bigint,
-    -- For waiting jobs: the REASON_* code, and what to add to their list of attempts.
     dead_reason bigint, history_entry bytea,
-    -- The encoded internal jobs that run the `failed` callbacks. See push_failure_hooks().
+    -- See push_failure_hooks().
     hook_numbers bigint[], hook_strings bytea[],
     -- For each id, how long the dead job is retained.
     keeps_ms bigint[],
-    -- Delete waiting jobs instead of making them dead.
     deletes boolean,
-    -- Skip the jobs that another transaction has locked.
     skip_locked boolean,
-    -- Skip waiting jobs.
     only_reserved boolean,
-    -- Remove an earlier request instead of making one.
     withdraws boolean,
-    -- Skip the jobs that have saved the results of steps, which the caller may have to undo.
     skip_with_attachments boolean
 ) RETURNS SETOF int LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
@@ -85,7 +73,6 @@ BEGIN
     PERFORM @.cancel_waiting(seqs, jobs.removed, deletes, keeps_ms, dead_reason, history_entry,
         hook_numbers, hook_strings);
 
-    -- Record or withdraw the request for the reserved jobs.
     IF withdraws THEN
         UPDATE @.job AS job SET cancel = NULL WHERE job.seq = ANY (jobs.reserved);
     ELSIF request > 0 AND jobs.reserved <> '{}' THEN
@@ -120,7 +107,6 @@ DECLARE
     part record;
     -- The positions in `seqs` of the jobs that became dead.
     positions int[];
-    -- The jobs that wait for the unique key of a job that became dead (see unique.sql).
     successors bigint[];
 BEGIN
     -- Handle the jobs of one queue and retention period at a time.
@@ -154,7 +140,7 @@ BEGIN
 END $$;
 
 -- Marks jobs of one queue as dead, after their entries have been removed. They are retained for
--- keep_ms (0: forever). history_entry, if not NULL, is added to each job's list of attempts.
+-- keep_ms (0: forever).
 CREATE OR REPLACE FUNCTION @.mark_cancelled(
     queue_name text, seqs bigint[], dead_reason bigint, history_entry bytea, keep_ms bigint
 ) RETURNS void LANGUAGE plpgsql AS $$
@@ -162,8 +148,7 @@ DECLARE
     now_ms bigint := @.now_ms();
     ids text[];
 BEGIN
-    -- A job may hold a slot of a concurrency limit, or belong to a batch or chain. The end of such
-    -- a job is written to the journal, the queue's event log. Wake a worker to process the event.
+    -- Wake a worker for the round.
     IF @.journal_changes(seqs, {JOB_EVENT_DEAD}, dead_reason) THEN
         PERFORM @.notify_queue(queue_name, now_ms, now_ms);
     END IF;
@@ -175,11 +160,9 @@ BEGIN
             reason = dead_reason,
             died_at = now_ms,
             rescued = false,
-            -- The job no longer holds a slot.
             admission = 0,
             cancel = NULL,
             keep_until = CASE WHEN keep_ms > 0 THEN now_ms + keep_ms END,
-            -- Whether it has a row in job_detail, which holds the history.
             has_detail = job.has_detail OR history_entry IS NOT NULL
         WHERE job.seq = ANY (seqs)
         RETURNING job.id
@@ -188,7 +171,7 @@ BEGIN
     INTO ids
     FROM updated;
     PERFORM @.append_history(seqs, array_fill(history_entry, ARRAY[cardinality(seqs)]));
-    -- A dead job with any other reason still counts against the queue's maximum number of jobs.
+    -- A dead job with any other reason still occupies capacity.
     IF dead_reason = {REASON_CANCELLED} THEN
         PERFORM @.free_capacity(queue_name, cardinality(seqs));
     END IF;

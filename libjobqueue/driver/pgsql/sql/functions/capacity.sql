@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Enforces the capacity of a queue, the limit on its number of jobs.
+-- Enforces the capacity of a queue.
 --
 -- A shared counter would make pushes wait for each other. Instead, every change to the size of a
 -- limited queue inserts a size_delta row. The jobs that existed before the limit was set have no
@@ -12,8 +12,6 @@
 --     +40  true     the first push found 40 jobs
 --      +3  false    it added three
 --      -1  false    a job has completed
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
 CREATE OR REPLACE FUNCTION @.get_capacity(queue_name text) RETURNS bigint
 LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$

@@ -1,29 +1,17 @@
 -- SPDX-License-Identifier: MIT
 --
--- Moves waiting or dead jobs from the queue `source` to the queue `target`. change_queue.c calls
--- change_queue(), which checks each job and moves it with set_queue().
---
--- A waiting job has a row in `job`, whose primary key is `seq`. It also has an "entry": a row in
--- the table of its state, such as `ready` or `delayed`. A move updates the first and replaces the
--- second. A dead job has no entry.
---
--- A job that is subject to a concurrency or rate limit is "blocked" until the limit "admits" it.
--- It waits in line with its "group", such as one tenant's jobs. Limits belong to a queue, so a
--- moved job must pass those of the target anew.
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints. A
--- {LIVE} job is neither done nor dead.
+-- Moves waiting or dead jobs to another queue. Limits belong to a queue, so a moved job must pass
+-- those of the target.
 
 -- Returns one result per id:
 -- - 0: the job has moved, or with dry_run would have.
 -- - ENOTFOUND: the source has no such waiting job (or dead job, if `dead` is set).
--- - EPENDING: the job waits for the unique key of another job (its predecessor), or another job
---   (its successor) waits for its key. Moving only one of the two would separate them.
+-- - EPENDING: the job is a successor or has one. Moving only one of the two would separate them.
 -- - EEXISTS: its unique key is taken in the target.
 --
 -- fences[i] detects that job i has run since the caller examined it:
 -- 1. A job that has started child jobs must stay in the source. The caller looks for children in
---    the job's attachments, and notes job.fence, a counter that grows with each delivery.
+--    the job's attachments, and notes job.fence.
 -- 2. Before this call locks the job, a worker may run it, and it may start a child.
 -- 3. A job that now has attachments and a higher fence is therefore not moved, and gets ENOTFOUND.
 --
@@ -96,14 +84,10 @@ BEGIN
         END IF;
     END LOOP;
 
-    -- The jobs now count against the maximum size of the target instead of the source.
     PERFORM @.free_capacity(source, size_change), @.free_capacity(target, -size_change);
     IF size_change > 0 AND NOT dead THEN
-        -- add_entry() has announced each blocked job to the target's limits with an "arrival"
-        -- event. Combine these into one event per group.
         PERFORM @.merge_arrivals(target);
-        -- Workers resume scanning after the last job that they took, and could miss these older
-        -- jobs. Make them scan from the start.
+        -- These older jobs could lie before the marks.
         PERFORM @.advance_scan_epoch(ARRAY[target]);
         PERFORM @.notify_queue(target, now_ms, now_ms, size_change);
     END IF;
@@ -118,14 +102,11 @@ CREATE OR REPLACE FUNCTION @.set_queue(
 DECLARE
     moved record;
 BEGIN
-    -- remove_entries() returns the jobs whose entry it has deleted.
     IF job_state <> {DEAD} AND @.remove_entries(job_seq) = '{}' THEN
         RETURN {ENOTFOUND};
     END IF;
 
-    -- An admitted job occupies a slot of the source's limits. journal_changes() frees the slot by
-    -- logging that the job's admission flags become 0. A worker is then woken to admit another job.
-    -- The second argument is what to tell the job's chain or batch: nothing, as it has not ended.
+    -- An admitted job frees its slot in the source, where a round can then admit another.
     IF @.journal_changes(ARRAY[job_seq], {JOB_EVENT_NONE}) THEN
         PERFORM @.notify_queue(source, now_ms, now_ms);
     END IF;
@@ -134,20 +115,17 @@ BEGIN
     UPDATE @.job AS j
     SET
         queue = target,
-        -- Restore the group with which the job was pushed. Limits may have appended a suffix to it,
-        -- or replaced NULL by the default group, whose name is the byte 0x01.
+        -- Remove the lane's suffix and the default group.
         group_name = nullif({group_without_suffix}, decode('01', 'hex')),
         available_at = least(j.available_at, latest_at),
         admission = 0,
-        -- Admitting lowers the odd rank by one, as from 19 to 18, so that the job sorts first.
+        -- The rank before admission.
         rank = j.rank | 1,
-        -- Forget that the job was recovered from a dead worker.
         rescued = false
     WHERE j.seq = job_seq
     RETURNING j.rank, j.available_at, length(j.body) AS size, j.group_name, j.has_attachments
     INTO moved;
 
-    -- Attachments are values stored with the job, such as the saved progress of its handler.
     IF moved.has_attachments THEN
         UPDATE @.attachment AS attachment
         SET queue = target

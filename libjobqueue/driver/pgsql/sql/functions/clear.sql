@@ -1,15 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Clears a queue of its waiting jobs.
---
--- A waiting job has a row in `job`, whose primary key is `seq`, and an entry: a row in the table of
--- its state, which is ready, delayed, blocked (waiting for a limit) or rescued (ready again after
--- its worker's lease expired).
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
 -- Deletes up to max_jobs waiting jobs, skipping locked ones, and returns their number.
--- keeps_attached spares the jobs that have saved values, such as the results of finished steps.
 CREATE OR REPLACE FUNCTION @.clear(queue_name text, max_jobs bigint, keeps_attached boolean)
 RETURNS bigint LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
@@ -56,7 +49,6 @@ BEGIN
         USING queue_name, max_jobs - cardinality(cleared), keeps_attached;
         cleared := cleared || seqs;
     END LOOP;
-    -- Delete the jobs themselves.
     PERFORM @.discard_jobs(queue_name, cleared, {JOB_EVENT_CLEARED});
     RETURN cardinality(cleared);
 END $$;

@@ -4,8 +4,6 @@
 --
 -- All functions run with the caller's privileges. A function that clients call is marked
 -- ENTRY_POINT, which sets the search path and the planner options. Helpers inherit these settings.
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
 -- The view jobqueue_jobs inlines the next three functions under its reader's search path, so they
 -- qualify every name.
@@ -21,8 +19,6 @@ CREATE OR REPLACE FUNCTION @.increment(counter bigint) RETURNS bigint LANGUAGE s
     SELECT least(coalesce(counter, 0), {MAX_COUNTER}) OPERATOR(pg_catalog.+) 1
 $$;
 
--- Returns whether a job with this job.predecessor waits for a unique key. It does not if the value
--- is NULL (it owns its key or has none) or KEY_RELEASED (it has given the key up).
 CREATE OR REPLACE FUNCTION @.is_successor(predecessor bigint) RETURNS boolean
 LANGUAGE sql IMMUTABLE AS $$
     SELECT coalesce(predecessor OPERATOR(pg_catalog.<>) {KEY_RELEASED}, false)

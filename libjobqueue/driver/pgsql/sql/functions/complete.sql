@@ -1,12 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Deletes the jobs that a worker has completed. This is the fast path for the most common outcome.
--- All others, including completed jobs that are retained, go through settle_many.sql.
---
--- A job is accepted only if the worker still has the reservation: a row in `reserved`
--- with the job's primary key `seq` and the `nonce`, a random number per fetch.
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
+-- The fast path for the most common settlement: done jobs that are only deleted.
 
 -- Returns the accepted jobs. The three arrays have one element per job.
 -- done_results is NULL if no job has a result. A result is kept only for a job's chain or batch.
@@ -47,18 +41,15 @@ BEGIN
     -- Most jobs need only this DELETE.
     DELETE FROM @.job AS job
     WHERE job.seq = ANY (seqs)
-        -- The job has no error, history or result to delete, and no unique key to pass on.
         AND NOT job.has_detail
         AND NOT job.has_attachments
-        -- It counts against no concurrency limit.
         AND job.admission = 0
-        -- It belongs to no chain or batch.
         AND NOT job.journaled;
     GET DIAGNOSTICS deleted_count = ROW_COUNT;
 
     IF deleted_count < cardinality(seqs) THEN
-        -- Tell the limits, chains and batches of the remaining jobs that these are done, in the
-        -- order of the call. If a job occurs twice, its first result counts.
+        -- Report the remaining jobs in the order of the call. If a job occurs twice, its first
+        -- result counts.
         PERFORM @.journal_changes(
             array_agg(accepted.seq ORDER BY accepted.ordinal),
             {JOB_EVENT_DONE},

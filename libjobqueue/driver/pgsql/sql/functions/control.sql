@@ -1,17 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Pauses and resumes queues, and asks workers to restart.
---
--- The table `control` has a single row. Workers see its `version` with every fetch, and read the
--- pauses again when it has changed. They restart when its `generation` has changed.
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
--- Applies a CONTROL_* action (read, pause, resume or restart). An empty name means all queues.
---
--- A pause lasts for `ttl` milliseconds. With a `ttl` of 0 it lasts until it is resumed, and its
--- column `until` is 0. The attribution says who paused the queue and why.
---
+-- Applies a CONTROL_* action. An empty name means all queues, and a `ttl` of 0 no time limit.
 -- Returns one row per pause, or one row with a NULL paused_queue if nothing is paused.
 CREATE OR REPLACE FUNCTION @.set_control(
     action bigint, queue_name text, ttl bigint, new_attribution bytea
@@ -58,8 +49,7 @@ BEGIN
     ORDER BY pause.queue;
 END $$;
 
--- Tells the workers of a pause, resume, restart or cancel request, by incrementing control.version
--- and sending a notification. A restart also increments control.generation.
+-- Increments the control version, and tells the listeners.
 CREATE OR REPLACE FUNCTION @.notify_control(is_restart boolean) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
     INSERT INTO @.control AS control (version, generation)

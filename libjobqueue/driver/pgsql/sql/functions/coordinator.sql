@@ -2,9 +2,8 @@
 --
 -- Reads, locks and saves a queue's row in the table `coordinator`.
 --
--- The coordinator is the code that applies concurrency and rate limits, fires schedules, and
--- advances chains and batches. Any worker can run it, and one run is a "round". The row, called
--- `state`, says whether a round is in progress and when the next one is due. For example:
+-- The row, called `state`, says whether a round is in progress and when the next one is due. For
+-- example:
 --
 --                                     version   claim   claimed_until   wake_at
 --   a schedule is due at 10:00        6         0                       10:00
@@ -12,12 +11,9 @@
 --   kv_commit() stores its decisions  8         0                       11:00
 --
 -- Those two calls are separate transactions. Each takes an advisory lock while it replaces the row.
--- Between them, other rounds are kept out by the "claim", a random token that expires.
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
+-- Between them, other rounds are kept out by the claim.
 
--- Returns the queue's state, or initial values. The planner inlines this function. The table's
--- definition explains all columns.
+-- Returns the queue's state, or initial values. The planner inlines this function.
 CREATE OR REPLACE FUNCTION @.get_coordinator(queue_name text) RETURNS SETOF @.coordinator
 LANGUAGE sql STABLE AS $$
     SELECT
@@ -27,8 +23,7 @@ LANGUAGE sql STABLE AS $$
         coalesce(saved.claimed_until, 0) AS claimed_until,
         coalesce(saved.wake_at, 0) AS wake_at,
         saved.recount_at,
-        -- Scans for job events skip the transactions before floor_txid, except for pending_txids
-        -- (journal_read.sql). Ids from another cluster could hide new events, so both are reset.
+        -- Transaction ids from another cluster could hide new entries, so they are reset.
         CASE WHEN saved.is_local THEN saved.floor_txid ELSE 0 END AS floor_txid,
         coalesce(saved.flags, 0) AS flags,
         queue_name AS queue,
@@ -72,9 +67,6 @@ END $$;
 
 -- Replaces the row that lock_coordinator() returned. Above READ COMMITTED that row may be out of
 -- date. The statements then raise a serialization failure, and the driver repeats the call.
---
--- The new row gets the next version, so it is found at the end of the index, however many old rows
--- vacuum has yet to remove.
 CREATE OR REPLACE FUNCTION @.save_coordinator(state @.coordinator) RETURNS void
 LANGUAGE plpgsql AS $$
 BEGIN
@@ -87,10 +79,8 @@ BEGIN
 END $$;
 
 -- Tells a worker when a queue needs a round. Each time is NULL if there is none.
--- - flags: the QUEUE_* flags that the last round stored. HAS_RUNNABLE means that the limits would
---   let a waiting job run.
--- - due_at: the earliest of wake_at, recount_at, and now if there is an unprocessed job event.
---   recount_at is when to look again for waiting jobs that a round skipped as locked.
+-- - flags: the QUEUE_* flags that the last round stored.
+-- - due_at: the earliest of wake_at, recount_at, and now if the journal has an entry.
 -- - claimed_until: when the claim of a round that is in progress expires.
 -- - round_at: when to start a round. That is due_at, or now with HAS_RUNNABLE, but not before
 --   claimed_until.
@@ -117,8 +107,7 @@ LANGUAGE sql STABLE AS $$
                 least(
                     nullif(state.wake_at, 0),
                     state.recount_at,
-                    -- Now, if there is an event in the journal. "Arrivals" (newly waiting jobs) and
-                    -- other events are indexed separately.
+                    -- Arrivals and other entries are indexed separately.
                     (
                         SELECT now_ms
                         FROM (VALUES (false), (true)) AS part(arrivals),

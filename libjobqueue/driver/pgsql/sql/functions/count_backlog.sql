@@ -1,12 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Counts a queue's unfinished jobs page by page, so that a large queue needs no long statement.
---
--- Each state has its own table, and the caller counts one `part` after the other: 'ready',
--- 'delayed' and 'blocked' (waiting for a limit). The part 'other' has the jobs that are reserved or
--- were rescued from a dead worker. These are few, and are counted at once.
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
+-- The caller counts one `part` after the other. The part 'other' has the reserved and rescued jobs.
+-- These are few, and are counted at once.
 
 -- Counts up to max_jobs rows after the cursor after_*. Returns their number and the cursor of the
 -- last one, or NULLs if there are none. Each table has its own sort order, and thus its own cursor:
@@ -15,8 +10,6 @@
 --     ready      (unused)      rank        available_at    seq
 --     delayed    (unused)      (unused)    due             seq
 --     blocked    group_name    place       available_at    seq
---
--- `rank` and `place` encode the job's priority, and `seq` is its primary key.
 CREATE OR REPLACE FUNCTION @.count_backlog(
     queue_name text, part text, max_jobs bigint,
     after_lane bytea, after_rank bigint, after_time bigint, after_seq bigint,

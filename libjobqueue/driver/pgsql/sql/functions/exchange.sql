@@ -1,45 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
--- The exchange: one transaction that settles a worker's finished jobs (stores their outcomes) and
--- reserves its next jobs.
+-- The exchange: one transaction that settles a worker's finished jobs and reserves its next jobs.
 --
--- A reservation is identified by `seq`, the job's primary key, and `nonce`, a random number per
--- fetch. Jobs are taken from the table `ready`, and from `rescued`, which has the jobs of workers
--- whose lease expired.
---
--- Taking a job leaves a deleted row in the index until vacuum runs. A worker that has reached job
--- 900 skips these rows by sending a "mark", that job's sort key (available_at, seq), after which
--- the scan starts. It has a mark for each queue and priority (scan_start.sql). But a job can still
--- appear before the marks:
---
--- - Job 850 is requeued. That raises a counter, the queue's "epoch", say from 4 to 5. The worker
---   still sends 4 with its marks, so they are ignored, and the reply tells it the new epoch.
--- - The push of job 870 commits late. Only a scan from the start finds it.
---
--- The reply says how long a scan from the start took. The slower it is, the less often the worker
--- allows one, through each queue's scan mode:
---
---   SCAN_FROM_MARKS    scan only from the marks
---   SCAN_MAY_RESCAN    scan again from the start if that finds too few jobs
---   SCAN_CHECK_EMPTY   the same, but first check whether the queue has any job
---
--- To save round trips, the reply also tells the worker when its other duties are due. One of them
--- is a "round", which applies a queue's limits, fires its schedules and advances its chains and
--- batches (coordinator.sql).
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
+-- Scans start at the worker's marks (scan_start.c). The reply says how long a scan from the start
+-- took. The slower it is, the less often the worker allows one, through each queue's SCAN_* mode.
 
--- The steps are:
--- 1. Record which jobs the worker has started.
--- 2. Settle the finished jobs.
--- 3. Reserve new jobs.
--- 4. Make sure that the worker has a lease for them.
--- 5. Update its registration for notifications.
--- 6. Return a summary and the jobs.
---
 -- The commit is synchronous even if the call only reserves. Otherwise a server crash could undo the
--- reservation of a running job, which would then be delivered again with the same fence (the
--- fencing token, which must grow with each delivery).
+-- reservation of a running job, which would then be delivered again with the same fence.
 --
 -- The first row contains only `summary`. The other rows are the reserved jobs in delivery order.
 -- `summary` is one flat array of integers, which read_result() in exchange.c splits into:
@@ -58,23 +25,18 @@ CREATE OR REPLACE FUNCTION @.exchange(
     worker_id text, lease_ms bigint,
     -- The completed jobs that only need deleting, or NULL. See complete_many().
     done_seqs bigint[], done_nonces bigint[], done_results bytea[],
-    -- All other outcomes, such as retries, or NULL. settlement_numbers has the integer fields of
-    -- one outcome after another: its seq, nonce, operation, delay and so on (see settle_many()).
-    -- The six arrays after it have one element per outcome.
+    -- All other settlements, or NULL. See settle_many().
     settlement_numbers bigint[], errors bytea[], history_entries bytea[], results bytea[],
     group_names bytea[], new_headers bytea[], new_bodies bytea[],
-    -- The internal jobs that run the `failed` callbacks of dead jobs. See push_failure_hooks().
+    -- See push_failure_hooks().
     hook_numbers bigint[], hook_strings bytea[],
     -- The first three arrays have one element per queue. marks_at and marks_seq have the
     -- available_at and the seq of every mark, one queue after another.
     queues text[], epochs bigint[], scan_modes smallint[], marks_at bigint[], marks_seq bigint[],
-    -- With max_jobs 0, only the status of the queues is reported. max_bytes is 0 for no limit. The
-    -- delayed jobs that were due up to the time due_mark have already been made ready.
+    -- With max_jobs 0, only the status of the queues is reported. max_bytes is 0 for no limit.
     max_jobs bigint, max_rescued bigint, max_bytes bigint, new_nonce bigint, due_mark bigint,
-    -- listener_key identifies the connection's rows in `listener`, if it has registered to be
-    -- notified of new jobs. `wakeups` are the notifications that have caused this call.
+    -- listener_key is NULL unless the connection is registered. `wakeups` have caused this call.
     listener_key bigint, deregister boolean, wakeups text[],
-    -- The jobs that the worker has started. They count as crashed if its lease expires.
     running_seqs bigint[], running_nonces bigint[],
     -- Raise lock_not_available if another transaction has locked a finished job. That rolls back
     -- the whole call, and exchange.c handles the error. This function skips nothing itself.
@@ -273,8 +235,6 @@ BEGIN
             AND listener.busy <> (reserved_seqs <> '{}');
     END IF;
     IF wakeups <> '{}' THEN
-        -- All idle workers receive a wakeup, but only one needs to fetch (wakeup.c). Tell the
-        -- others that this worker has done so.
         PERFORM @.acknowledge_wakeups(wakeups, listener_key);
         -- A full batch may leave work behind, for example 3 of 5 new jobs. Wake another worker for
         -- each queue that still has jobs, or that is not reported although its round is due.
@@ -300,8 +260,7 @@ BEGIN
         -- When maintenance next has work. That includes the expiry of other workers' leases.
         @.next_due(include_leases => true, except_worker => worker_id, due_mark => due_mark,
             now_ms => now_ms),
-        -- When the next round or delayed job is due, which ends an idle worker's sleep. A job with
-        -- is_successor is left out, because it waits for a unique key.
+        -- When the next round or delayed job is due, which ends an idle worker's sleep.
         least(round_at, (
             SELECT delayed.due
             FROM @.delayed AS delayed
@@ -310,7 +269,6 @@ BEGIN
             ORDER BY delayed.due
             LIMIT 1
         )),
-        -- A counter whose change tells the worker of a pause, restart or cancel request.
         (SELECT control.version FROM @.control AS control),
         running_stored::int
     ] || statuses || scans || settled_seqs || settled_nonces;

@@ -1,15 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- Searches the whole store for work, so that a worker with many queues need not poll each of them.
---
--- A queue has work if it has ready jobs, or if a worker must run its "coordinator": the code that
--- applies the queue's limits, fires its schedules, and advances its chains and batches.
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
+-- Searches the whole store for queues that have ready jobs or need a round.
 
 -- Returns the queues that have work now or within ahead_ms. A queue can occur more than once.
 -- due_in is the time until the work is due, and claimed_for is how long another process may still
--- hold the coordinator's lock. Both are milliseconds and can be negative.
+-- hold the claim. Both are milliseconds and can be negative.
 --
 -- Each recursive query is a fast SELECT DISTINCT queue (a loose index scan). It repeatedly looks up
 -- the next greater name: '', then 'mail', then 'sms'. The result excludes the initial ''.
@@ -54,13 +49,11 @@ BEGIN
             LIMIT 1
         ) following
     )
-    -- Queues with ready jobs, including those that were rescued from a dead worker.
     SELECT queue, 0::bigint AS due_in, 0::bigint AS claimed_for
     FROM (SELECT queue FROM in_ready UNION ALL SELECT queue FROM in_rescued) with_jobs
     WHERE queue <> ''
 
     UNION ALL
-    -- Queues whose journal has events, such as the end of a job, for the coordinator to process.
     SELECT in_journal.queue, 0 AS due_in, coordinator.claimed_until - now_ms AS claimed_for
     FROM in_journal, @.get_coordinator(in_journal.queue) coordinator
     WHERE in_journal.queue <> ''
@@ -70,11 +63,8 @@ BEGIN
     SELECT queue, next_run.due_at - now_ms AS due_in, claimed_until - now_ms AS claimed_for
     FROM @.coordinator, LATERAL (
         SELECT least(
-            -- Its timer, where 0 means none.
             nullif(wake_at, 0),
-            -- It has skipped locked jobs, and must look for them again.
             recount_at,
-            -- It has left jobs that their limits would allow now.
             CASE WHEN (flags & {QUEUE_HAS_RUNNABLE}) <> 0 THEN now_ms END
         ) AS due_at
     ) next_run

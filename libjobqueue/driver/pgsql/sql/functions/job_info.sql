@@ -1,19 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Reads the details of jobs, for the dashboard and commands.
---
--- The caller first finds the jobs: by their ids with find_seqs(), or a page of them with list.sql.
--- job_info() then joins four tables. For a running job whose primary key `seq` is 42:
---
---   job         seq 42: its payload and counters, and the state LIVE (neither done nor dead)
---   job_detail  seq 42: its last error, history and result, if it has any
---   reserved    seq 42 is reserved by worker 7
---   worker      the lease of worker 7 expires at 12:00:30
---
--- The job is reported as reserved only until 12:00:30, even if its row in `reserved` remains.
---
--- The functions are STABLE, so both steps see the same snapshot if they are in one statement.
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
+-- A job is reported as reserved only until its worker's lease expires, even if its entry remains.
+-- The functions are STABLE, so finding and reading jobs in one statement uses one snapshot.
 
 -- Returns the primary keys of the jobs that exist. queue_name is NULL for any queue.
 CREATE OR REPLACE FUNCTION @.find_seqs(job_ids text[], queue_name text) RETURNS bigint[]
@@ -28,8 +16,8 @@ BEGIN
 END $$;
 
 -- Returns one row for each job of a page. A job is given by its ascending sort key in the listing,
--- (ranks[i], times[i], seqs[i]), where the rank encodes the priority. The row ends with that key,
--- which the caller sorts by and uses as the next cursor. ../schema.sql describes the job's columns.
+-- (ranks[i], times[i], seqs[i]). The row ends with that key, which the caller sorts by and uses as
+-- the next cursor.
 --
 -- keys_only omits the payload, error, history and result. omits_large omits a body, and a done
 -- job's result, of more than LARGE_BYTES.
@@ -59,8 +47,7 @@ BEGIN
         j.name,
         j.version,
         j.unique_key,
-        -- The stored `deliveries` and `fence` (a delivery count that is never reset) exclude the
-        -- current reservation, so it is added here.
+        -- The stored `deliveries` and `fence` exclude the current reservation.
         CASE
             WHEN reservation.worker IS NULL THEN j.deliveries
             ELSE @.increment(j.deliveries)
@@ -106,7 +93,7 @@ BEGIN
             WHEN j.predecessor IS NULL THEN {UNIQUE_OWNER}
             WHEN @.is_successor(j.predecessor) THEN {UNIQUE_SUCCESSOR}
         END AS unique_role,
-        -- A negative rank puts a job ahead of the others that wait for the same limit.
+        -- For a blocked job, this is its place.
         sort_key.rank < 0 AS goes_first,
         j.has_attachments,
         j.awaited,
@@ -134,7 +121,6 @@ BEGIN
             AND j.state = {LIVE}
         OFFSET 0
     ) AS reservation ON true
-    -- The worker that has reserved the job, unless its lease has expired.
     LEFT JOIN LATERAL (
         SELECT *
         FROM @.worker AS worker

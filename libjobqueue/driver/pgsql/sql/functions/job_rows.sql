@@ -1,19 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Helpers that lock, change and delete a job's data. The data is in three tables, which identify
--- the job by its number, `seq`:
---
---   job         the payload, options and counters
---   job_detail  the last error, the history of attempts and the result
---   attachment  named values, such as the results of finished steps
---
--- An unfinished job also has a row in the table of its state, such as `ready` or `reserved`.
---
--- Only one unfinished job of a queue can own a unique key. If job 7 owns it and job 8 waits for it,
--- then 7 has successor = 8, and 8 has predecessor = 7. An owner's predecessor is NULL.
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints. A
--- {LIVE} job is neither done nor dead.
+-- Locks, changes and deletes a job's rows in job, job_detail and attachment.
 
 -- Locks jobs by id, and returns the seq of each, or NULL if it is missing or reserved. Reserved
 -- jobs are left out because an application's transaction can keep them locked for a long time.
@@ -74,8 +61,7 @@ BEGIN
         ):];
 END $$;
 
--- Deletes jobs that the caller has removed from the tables of their states, such as `ready`. Their
--- unique keys pass to their successors.
+-- Deletes jobs whose entries the caller has removed. Their unique keys pass to their successors.
 CREATE OR REPLACE FUNCTION @.delete_jobs(seqs bigint[], now_ms bigint) RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE
@@ -106,8 +92,8 @@ BEGIN
     END IF;
 END $$;
 
--- Deletes the named values that are stored with a job. Call this after the statement that locked or
--- deleted the job, so that it sees attachments that were committed while that statement waited.
+-- Call this after the statement that locked or deleted the job, so that it sees attachments that
+-- were committed while that statement waited.
 CREATE OR REPLACE FUNCTION @.delete_attachments(queue_name text, job_seq bigint) RETURNS void
 LANGUAGE plpgsql AS $$
 BEGIN

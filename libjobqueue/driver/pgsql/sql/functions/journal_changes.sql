@@ -1,16 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Reports what has happened to jobs by inserting entries into the table `journal`. A worker later
--- reads them, to update concurrency limits and to advance flows (chains, batches and graphs of
--- jobs). Writers only insert, so they never wait for each other or for that worker.
---
--- Two kinds of job need an entry:
--- - A job that counts against a limit. It has flags in job.admission, and each change of these
---   flags is reported.
--- - A member of a flow. It has job.journaled set, and each event, such as its completion, is
---   reported.
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
+-- Writers only insert, so they never wait for each other or for a round.
 
 -- Writes a change entry for each job that needs one, and returns whether there was any. It reads
 -- the old flags from the jobs' rows, so the caller must update those afterwards.

@@ -1,10 +1,5 @@
 -- SPDX-License-Identifier: MIT
 --
--- Reads the journal, a table of events such as "this job has ended". One worker at a time reads a
--- queue's entries, applies them to limits, chains and batches, and deletes them. This is a "round".
--- Entries that say "jobs of this group now wait for a limit" are called arrivals, and are read
--- separately from the others.
---
 -- Deleted entries stay in the indexes while an old snapshot is open, so reads need a way to skip
 -- them. Remembering the last sequence number (`seq`) would lose entries, because a smaller one can
 -- commit later. Instead, each entry has the id of the transaction that wrote it (txid). Each round
@@ -15,8 +10,6 @@
 --
 -- With the floor 900 and the pending transaction 850, reads look only at entries whose txid is 850
 -- or at least 900.
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
 -- Returns unprocessed entries in no particular order: only arrivals if `arrivals` is true, and
 -- otherwise all other kinds. max_rows applies separately to each pending transaction and to the
@@ -139,8 +132,7 @@ BEGIN
     FROM new_floor;
 END $$;
 
--- Returns the queues in which an application's own transaction has left a push or signal, for a
--- worker to carry out after the commit. These are the only messages that have a job id.
+-- Deferred pushes and signals are the only messages that have a job id.
 CREATE OR REPLACE FUNCTION @.deferred_queues() RETURNS SETOF text
 LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$
 BEGIN

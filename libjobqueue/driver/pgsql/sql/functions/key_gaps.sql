@@ -1,10 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Lets range scans of the key-value table `kv` skip deleted rows. This affects only speed.
---
--- The coordinator, the code that applies limits and fires schedules, often deletes the first keys
--- of a range. While an old snapshot is open, vacuum cannot remove their rows, and every scan has to
--- step over them. A scan that was slow therefore records a "gap", a range without live keys:
+-- The coordinator often deletes the first keys of a range. While an old snapshot is open, vacuum
+-- cannot remove their rows, and every scan has to step over them. A scan that was slow therefore
+-- records a gap:
 --
 -- 1. The keys t0001 to t9000 are deleted. A scan from "t" is slow, and records the gap [t, t9001).
 -- 2. The next scan from "t" seeks directly to t9001.
@@ -16,8 +14,6 @@
 -- A producer adds keys without the queue's lock, for example to create a batch. A gap that was
 -- recorded over its uncommitted key would hide that key. An advisory lock prevents this: producers
 -- share it (has_key_in_gap()), and find_key_gaps() needs it exclusively.
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
 -- Returns the state with a gap at the start of each range whose first key was slow to find.
 CREATE OR REPLACE FUNCTION @.find_key_gaps(

@@ -1,26 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Stores the decisions of a queue's coordinator atomically. The coordinator is the code in each
--- worker that applies limits, fires schedules, and advances chains and batches. Its state is in the
--- key-value table `kv`. Its input is the table `journal`, whose entries are job events and
--- "messages", requests such as "cancel this batch".
---
--- One run of the coordinator is a "round". With a limit of one running job per customer:
---
---     kv_read()     takes the queue's "claim", an expiring lock in the table `coordinator`,
---                   and returns the entry "a job of customer 42 has ended"
---     the worker    decides that the customer's next job may run
---     kv_commit()   1. checks that the round still has the claim
---                   2. writes the customer's counters to `kv`, and deletes the entry
---                   3. "admits" the next job: moves it from the table `blocked` to `ready`
---                   4. releases the claim
---                   5. wakes a worker for the job
---
--- Deleted rows slow down scans of `kv` and `blocked` until vacuum removes them. Ranges without live
--- rows are therefore recorded as "gaps", which scans skip (key_gaps.sql, blocked_gaps.sql). A gap
--- would hide a new row inside it, so it must then shrink.
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
+-- A gap in `kv` or `blocked` would hide a new row inside it, so the commit must shrink it.
 
 -- own_claim is the token that the round gave kv_read(). It is 0 outside a round, for example when a
 -- producer stores the keys and jobs of a new batch.
@@ -30,8 +10,6 @@
 --     [0, now_ms, flags, due_at, claimed_until]   committed; the last three are from queue_status()
 --     [the code from check_commit(), now_ms]      nothing has changed
 CREATE OR REPLACE FUNCTION @.kv_commit(
-    -- new_wake_at is when the next round is due, or 0 for never. new_flags (JOBQ_QUEUE_*) tell
-    -- workers, for example, that the queue has a limit.
     queue_name text, own_claim bigint, new_wake_at bigint, new_flags bigint,
     -- The keys to write. A NULL value deletes its key.
     keys bytea[], new_values bytea[],
@@ -49,8 +27,7 @@ CREATE OR REPLACE FUNCTION @.kv_commit(
     expected_key bytea DEFAULT NULL, expected_value bytea DEFAULT NULL,
     -- Raise lock_not_available if a row that step 1 or 2 needs stays locked.
     no_wait boolean DEFAULT false,
-    -- The arguments of move_jobs(), which sets jobs aside, such as those with a paused
-    -- name, so that they do not hold up the rest of their group.
+    -- The arguments of move_jobs().
     move_seqs bigint[] DEFAULT NULL, move_old_lanes bytea[] DEFAULT NULL,
     move_old_times bigint[] DEFAULT NULL, move_old_flags bigint[] DEFAULT NULL,
     move_lanes bytea[] DEFAULT NULL, move_times bigint[] DEFAULT NULL,
@@ -189,10 +166,6 @@ BEGIN
     RETURN 0;
 END $$;
 
--- Does the three plain writes of kv_commit():
--- - Sets keys[i] to new_values[i], or deletes the key if that is NULL.
--- - Deletes the processed journal entries, each identified by its kind, txid and seq.
--- - Appends the messages to the journal.
 CREATE OR REPLACE FUNCTION @.write_keys_and_journal(
     queue_name text, keys bytea[], new_values bytea[],
     entry_kinds bigint[], entry_txids bigint[], entry_seqs bigint[], messages bytea[]

@@ -1,20 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Reads the input of a queue's coordinator, the code that applies limits, fires schedules, and
--- advances chains and batches. Any worker can run it, and one run is a "round". For example, if the
--- group of jobs "acme" has a concurrency limit of 2:
---
--- 1. kv_read() returns the coordinator's own data from the table `kv`: acme has 1 job running. It
---    also returns new events from the table `journal`: 3 jobs of acme have begun to wait. An event
---    of this kind is an "arrival".
--- 2. The worker decides, outside any transaction, that one more job may run.
--- 3. kv_commit() makes that job ready, updates `kv` and deletes the events.
---
--- A "claim" keeps other rounds out from step 1 to step 3. It is a random token in the queue's row
--- of the table `coordinator` (`state` below). If the worker freezes, the claim expires, another
--- round replaces the token, and the first round can no longer commit.
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
+-- `state` is the queue's row of the table `coordinator`.
 
 -- Begins a round by taking the claim with the token new_claim. If that is 0, it only reads.
 --
@@ -54,7 +40,6 @@ BEGIN
         RETURN;
     END IF;
 
-    -- Read the single keys.
     RETURN QUERY
     SELECT
         {KV_KEY} AS part,
@@ -157,7 +142,6 @@ BEGIN
         state.recount_at := NULL;
         state.recount_groups := NULL;
     END IF;
-    -- Let the scans of these ranges skip deleted rows (key_gaps.sql).
     state := @.find_key_gaps(state, range_starts, range_ends);
     state.claim := new_claim;
     state.claimed_until := @.now_ms() + claim_ms;

@@ -1,23 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- Renews, lists and deletes the records of workers. A worker has one lease, which covers all the
--- jobs that it has reserved. Here, the worker "web1" runs job 70 and has prefetched job 71:
---
---     table `worker`     key 3, id "web1", lease_expires_at 10:00:30, running_seq [70]
---     table `reserved`   seq 70, worker 3
---                        seq 71, worker 3
---
--- Unless it renews the lease by 10:00:30, maintenance "rescues" both jobs: it makes them ready
--- again, and counts a crash for job 70. `seq` is a job's primary key. Each reservation also has a
--- random `nonce`, which tells it apart from a later reservation of the same job.
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
+-- Renews, lists and deletes the records of workers.
 
 -- The heartbeat: extends a worker's lease, and creates its record if necessary. The new_*
 -- parameters describe the worker, and are all ignored if new_host is NULL.
 --
--- was_rescued says that the worker has lost jobs since its last renewal. control_version is a
--- counter whose change tells it of a pause, restart or cancel request.
+-- was_rescued says that the worker has lost jobs since its last renewal.
 CREATE OR REPLACE FUNCTION @.renew(
     worker_id text, lease_ms bigint, running_seqs bigint[], running_nonces bigint[],
     new_host text, new_pid bigint, new_queues text, new_handlers text, new_processes bigint,
@@ -91,9 +79,8 @@ BEGIN
     END IF;
 END $$;
 
--- Deletes a worker's record unless it still has jobs. Also deletes its connection's rows in
--- `listener`, which ask for a NOTIFY when a queue gets a job. A worker with very many queues keeps
--- such rows under the bitwise complement of listener_key too (watch.sql).
+-- Deletes a worker's record unless it still has jobs, and its registrations as a listener. Those of
+-- a watch have the key ~listener_key.
 CREATE OR REPLACE FUNCTION @.deregister(worker_id text, listener_key bigint) RETURNS void
 LANGUAGE plpgsql {ENTRY_POINT} AS $$
 BEGIN

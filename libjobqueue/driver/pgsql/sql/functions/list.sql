@@ -1,14 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Finds the next page of a queue's jobs in one state, for the dashboard and commands. The functions
--- return only sort keys, and job_info() then reads those jobs.
---
--- Listings use keyset pagination: the "cursor" is the sort key of the previous page's last job. So
--- that one cursor fits all states, a sort key is always (rank, time, seq), in ascending order.
--- `rank` encodes the priority, the highest first, and `seq` is the job's primary key. A state that
--- is not sorted by rank or time has 0 there.
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
+-- Finds and lists jobs. The list functions return the sort keys of a page (jobq__sql_sort_key), and
+-- job_info() then reads those jobs.
 
 -- Returns the first max_jobs sort keys after the cursor (after_rank, after_time, after_seq).
 -- wanted_state is a state, or LIST_RETRYING for the jobs that wait for another try. reason_filter
@@ -70,7 +63,7 @@ CREATE OR REPLACE FUNCTION @.list_delayed(
 ) RETURNS TABLE (key_rank int, key_time bigint, key_seq bigint) LANGUAGE plpgsql STABLE AS $$
 BEGIN
     RETURN QUERY
-    -- The jobs that are due, but still wait for another job's unique key (is_successor).
+    -- The successors that are due.
     (
         SELECT
             0 AS key_rank,

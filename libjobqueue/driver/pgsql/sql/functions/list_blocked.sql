@@ -1,19 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- Finds the next page of the jobs that wait for a concurrency or rate limit, for the dashboard and
--- commands. job_info() then reads those jobs.
---
--- The jobs are sorted by group, a name such as a customer's under which they share a limit. Within
--- a group, the sort key is (place, available_at, seq). `place` encodes the priority, and `seq` is
--- the job's primary key. The after_* parameters describe the last job of the previous page.
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
+-- Blocked jobs are sorted by lane, and then by (place, available_at, seq).
 
 -- Returns up to max_jobs sort keys. only_group is NULL for all groups. Otherwise the caller starts
 -- after_group at that group, and the page ends with it.
 --
--- If a limit applies to only some jobs of the group "acme", their group_name is "acme", the byte
--- LANE_SEPARATOR and a suffix. A listing of "acme" includes them.
+-- A listing of a group includes all of its lanes.
 CREATE OR REPLACE FUNCTION @.list_blocked(
     queue_name text, max_jobs bigint, after_place bigint, after_time bigint, after_seq bigint,
     after_group bytea, only_group bytea

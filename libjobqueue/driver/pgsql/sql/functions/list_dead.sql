@@ -1,15 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- Finds the next page of dead (permanently failed) jobs, the newest first.
+-- To put the newest first, the sort key of a dead job is (0, -died_at, -seq).
 --
--- All listings return ascending sort keys (rank, time, seq), and continue after the "cursor", the
--- last key of the previous page (list.sql). To put the newest first, the key of a dead job is (0,
--- -died_at, -seq), where `seq` is its primary key.
---
--- Dead jobs are indexed by reason, such as the code for "timed out", and then by time. A page is
--- therefore merged from the newest jobs of each reason.
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
+-- Dead jobs are indexed by reason, and then by time. A page is therefore merged from the newest
+-- jobs of each reason.
 
 -- Returns up to max_jobs keys of jobs that died at least min_age milliseconds ago.
 CREATE OR REPLACE FUNCTION @.list_dead(
@@ -29,7 +23,6 @@ BEGIN
     END IF;
 
     IF queue_name IS NULL THEN
-        -- The dead jobs of all queues.
         RETURN QUERY
         SELECT
             0 AS key_rank,
@@ -52,7 +45,6 @@ BEGIN
         ORDER BY key_time, key_seq
         LIMIT max_jobs;
     ELSE
-        -- The dead jobs of one queue.
         RETURN QUERY
         SELECT
             0 AS key_rank,

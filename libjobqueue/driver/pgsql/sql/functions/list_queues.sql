@@ -1,14 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Lists the names of all queues. There is no table of them. A queue exists while it has any of:
---
--- - jobs;
--- - metrics that have not expired;
--- - limits, schedules, chains or batches, which are keys of the key-value table `kv`;
--- - job events that no worker has processed yet, which are in `journal`;
--- - a capacity (a maximum number of jobs).
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
+-- There is no table of queues. One exists while it has jobs, unexpired metrics, keys, journal
+-- entries or a capacity.
 
 -- Each recursive query is a fast SELECT DISTINCT queue (a loose index scan). It repeatedly looks up
 -- the next greater name: '', then 'mail', then 'sms'. The result excludes the initial ''.

@@ -1,19 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Finds the next page of a queue's ready jobs, for list_jobs().
---
--- Ready jobs are in the table `ready`, or in `rescued` if they were taken back from a dead worker.
--- The page also has the jobs that maintenance is about to make ready:
--- - Delayed jobs that are due, unless they wait for another job's unique key (is_successor).
--- - Reserved jobs whose worker's lease has expired.
---
--- The sort key is (rank, time, seq), where `rank` encodes the priority and `seq` is the job's
--- primary key. The "cursor" is the last key of the previous page. After the cursor (5, 10:00, 70),
--- a page could have (5, 10:01, 82) of the same rank, and then (19, 09:00, 12) of a later rank.
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
+-- Besides `ready` and `rescued`, a page has the jobs that maintenance is about to make ready: due
+-- jobs other than successors, and reserved jobs whose lease has expired.
 
--- Returns the first max_jobs sort keys after the cursor (after_rank, after_time, after_seq).
 CREATE OR REPLACE FUNCTION @.list_ready(
     queue_name text, max_jobs bigint, after_rank bigint, after_time bigint, after_seq bigint,
     now_ms bigint

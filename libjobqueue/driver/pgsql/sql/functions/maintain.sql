@@ -1,25 +1,15 @@
 -- SPDX-License-Identifier: MIT
 --
--- The work that becomes due as time passes. Workers call maintain(), which has three steps:
---
--- 1. Promote: delayed jobs that are due become ready (promote.sql).
--- 2. Rescue: the jobs of a worker whose lease has expired become ready again (rescue.sql).
--- 3. Purge: done and dead jobs are deleted at their time keep_until (purge.sql).
---
--- Steps 1 and 3 scan an index by time. Its start is full of deleted rows until vacuum runs, so they
--- skip everything up to due_mark, a time that the caller keeps (scan_start.c):
+-- Maintenance promotes due jobs, rescues the jobs of expired leases, and purges jobs whose
+-- retention has ended. Promoting and purging scan an index by time. Its start is full of deleted
+-- rows until vacuum runs, so they skip everything up to due_mark, a time that the caller keeps
+-- (scan_start.c):
 --
 --   12:00:05  A call handles all due work. The caller sets due_mark a second back, to 12:00:04.
 --   12:00:06  A slow transaction commits job A, due at 12:00:03. Scans from due_mark miss it.
 --   12:00:07  The caller passes -1 for a periodic full scan, which finds A.
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints. A
--- {LIVE} job is neither done nor dead.
 
--- Handles up to max_jobs jobs in total. Without may_rescue, it skips step 2.
---
--- A rescued job counts as crashed if it had started, or was rescued max_stalls times in a row
--- before starting. Its history then gets an entry: entry_head, the worker's id and entry_tail.
+-- Handles up to max_jobs jobs in total. jobq_maintenance describes the parameters.
 --
 -- elapsed_us is how long the search for work took. The caller makes slow full scans less often.
 CREATE OR REPLACE FUNCTION @.maintain(
@@ -47,7 +37,6 @@ BEGIN
 
     handled := @.promote_delayed(max_jobs, due_mark, now_ms);
 
-    -- rescue_time() is the lease's expiry, but at least one lease period after the server's start.
     FOR dead_worker IN
         SELECT worker.key, convert_to(worker.id, 'UTF8') AS id
         FROM @.worker AS worker
@@ -109,7 +98,6 @@ BEGIN
         (
             SELECT delayed.due
             FROM @.delayed AS delayed
-            -- A successor waits for another job's unique key, so time alone does not make it ready.
             WHERE NOT delayed.is_successor
                 AND delayed.due > due_mark
             ORDER BY delayed.due

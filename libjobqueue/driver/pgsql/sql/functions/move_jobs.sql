@@ -1,22 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- Moves jobs between lanes, the lines in which they wait for a concurrency or rate limit.
---
--- A group of jobs, such as a customer's, normally has one lane. Suppose that its first job is an
--- export, and exports are paused. The coordinator, the code that applies limits, sees that job with
--- peek() and moves it to a separate lane, so that it does not hold up the others.
---
--- Besides its row in `job`, whose group_name is its lane, a job has an entry in `blocked` while it
--- waits. Once its limits "admit" it, the entry is in `ready` instead. An export that was admitted
--- before the pause must be moved too. For two exports of priority 0:
+-- When exports are paused, two of priority 0 move like this:
 --
 --           before the move                 after it
 --   job 7   blocked, lane acme, rank 19     blocked, acme's export lane, rank 19
 --   job 8   ready,   lane acme, rank 18     blocked, acme's export lane, rank 19
---
--- The rank is the priority as a sort key, lowest first. It is odd, and admitting subtracts one.
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
 -- Moves blocked jobs to other lanes, and blocks admitted jobs again. Each array has one element per
 -- job:
@@ -29,8 +17,7 @@
 -- A job is skipped if it is locked or is no longer where peek() found it, for example because a
 -- worker has reserved it. The caller must have the queue's lock.
 --
--- Scans of `blocked` skip "gaps", ranges that are recorded as empty (blocked_gaps.sql). A moved job
--- may land in one, so call shrink_blocked_gaps() before admitting jobs.
+-- A moved job may land in a gap, so call shrink_blocked_gaps() before admitting jobs.
 CREATE OR REPLACE FUNCTION @.move_jobs(
     queue_name text, seqs bigint[], old_lanes bytea[], old_times bigint[], old_flags bigint[],
     lanes bytea[], times bigint[], flags bigint[], go_first bigint[]
@@ -91,8 +78,7 @@ BEGIN
         ARRAY(TABLE from_ready) || ARRAY(TABLE from_blocked) AS moved
     INTO were_ready, moved;
 
-    -- 2. Write to `journal`, the coordinator's event log, that the jobs which were ready no longer
-    -- count against the limits. JOB_EVENT_NONE says that nothing else has happened to them.
+    -- 2. Report that the jobs which were ready have lost their admission.
     IF were_ready <> '{}' THEN
         PERFORM @.journal_changes(were_ready, {JOB_EVENT_NONE});
     END IF;

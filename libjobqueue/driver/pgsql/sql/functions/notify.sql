@@ -1,16 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Wakes idle workers with NOTIFY.
---
--- An idle worker is a listener: it has a row in the table `listener` for each of its queues, under
--- a random key. All listeners share one channel, and a notification's first character is its type:
--- - NOTIFY_READY: all listeners of the queue should fetch.
--- - NOTIFY_DELAYED: they should look up when the next delayed job is due.
--- - NOTIFY_WAKEUP: one chosen listener should fetch. The others do so after a short delay, in case
---   it is dead.
--- - NOTIFY_ACKNOWLEDGED: a listener has fetched for that wakeup, so the others need not.
---
--- ../queries/common.sql explains `@.` (the schema) and the names in braces.
+-- Wakes idle workers with NOTIFY. All listeners share one channel. formats.h lists the types of
+-- notifications.
 
 -- Sends a notification, unless the server's notification queue is at least half full. With a full
 -- queue, NOTIFY would make the commit fail.
@@ -43,8 +34,7 @@ DECLARE
         ORDER BY listener.busy, listener.key
     );
 BEGIN
-    -- A negative key belongs to a worker with many queues, which stays registered while it is not
-    -- waiting. Keep only those that are waiting now (watch.sql).
+    -- A negative key belongs to a watch. Keep only those that are waiting now.
     IF 0 > ANY (listeners) THEN
         listeners := @.resolve_watches(queue_name, listeners, now_ms);
     END IF;
@@ -53,7 +43,6 @@ BEGIN
         RETURN;
     ELSIF due_at > now_ms THEN
         -- A delayed job needs a notification only if no other delayed job is due before it.
-        -- Successors do not count: they wait for another job's unique key, and not just for a time.
         IF always
             OR NOT EXISTS (
                 SELECT FROM @.delayed AS delayed

@@ -1,13 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Lets the coordinator, the code that applies concurrency and rate limits, look at waiting jobs
--- without taking them, so that it can choose which to run next.
---
--- A job under a limit waits in the table `blocked` until the coordinator "admits" it, which moves
--- it to `ready`. Both tables hold only its position. The rest is in `job`, under the key `seq`.
---
--- Blocked jobs wait in lines called lanes, which the column group_name names. A lane normally holds
--- one group of jobs, such as a customer's. It is sorted by `place`, and then by age:
+-- A lane is sorted by `place`, and then by age:
 --
 --   job  priority  blocked.place  ready.rank, once admitted
 --   A    0         -1             18
@@ -17,8 +10,6 @@
 -- ready.rank is 2 * (9 - priority), where 9 is TOP_PRIORITY. A blocked job's rank is 1 more, and is
 -- normally its place. But A is a retry in a group that runs in order, and so "goes first": its
 -- place is its rank minus RANKS (20).
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
 -- Answers one of two questions:
 --
@@ -69,14 +60,8 @@ BEGIN
         RETURN;
     END IF;
 
-    -- Question 2. First find out how much of each lane the scan may skip.
-    --
-    -- Admitted jobs leave deleted rows behind, which are slow to step over. A "gap" therefore
-    -- records, for example, that a lane has no job available before 10:05 (blocked_gaps.sql).
-    --
-    -- The gap is out of date if a job available since 10:02 has just been blocked. Such a job is
-    -- announced by an "arrival" in the queue's event log. The scan may thus skip only up to the
-    -- lane's earliest unprocessed arrival. The txid columns say where unprocessed events start.
+    -- Question 2. A lane's gap is out of date if a job has just been blocked inside it, so the scan
+    -- may skip only up to the lane's earliest unprocessed arrival.
     IF EXISTS (SELECT FROM @.blocked_gap AS gap WHERE gap.queue = queue_name) THEN
         SELECT
             array_agg(arrival.group_name) AS arrival_lanes,

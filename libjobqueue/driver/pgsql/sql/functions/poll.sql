@@ -1,23 +1,15 @@
 -- SPDX-License-Identifier: MIT
 --
--- The checks that a client makes before it sleeps until a notification arrives (notify.sql). A
--- worker checks for work, and a client that waits for a job checks whether the job has ended.
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints. A
--- {LIVE} job is neither done nor dead.
+-- The checks that a client makes before it sleeps.
 
 -- Checks the queues for work. Unless listener_ttl is NULL, it also registers the caller in the
 -- table `listener` for listener_ttl milliseconds, so that pushes to these queues notify it.
 --
--- The epochs and marks say where the worker's last scans ended (scan_start.sql). scan_modes is
--- unused; the driver sends it with the marks. Returns:
+-- scan_modes is unused; the driver sends it with the marks. Returns:
 -- - ready: whether a queue has a ready job.
--- - next_delayed: when the next delayed job of any queue is due, or NULL. The search starts at the
---   time due_mark, up to which all delayed jobs have been handled.
+-- - next_delayed: when the next delayed job of any queue is due, or NULL.
 -- - elapsed_us: how long this call took.
--- - control_version: a counter of pauses, restarts and cancel requests.
--- - round_at: when a worker must next wake up for a "round" in one of the queues, or NULL. A round
---   is a run of the coordinator, the code that applies limits and advances chains and batches.
+-- - round_at: when one of the queues next needs a round, or NULL.
 -- - listener_position: how many idle listeners are woken before the caller, in the queue in which
 --   they are fewest.
 CREATE OR REPLACE FUNCTION @.poll(
@@ -63,7 +55,6 @@ BEGIN
         );
     END LOOP;
 
-    -- A job with is_successor waits for a unique key, and not just for its time.
     SELECT delayed.due
     INTO next_delayed
     FROM @.delayed AS delayed

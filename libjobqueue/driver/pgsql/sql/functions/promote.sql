@@ -1,16 +1,6 @@
 -- SPDX-License-Identifier: MIT
---
--- Promotes delayed jobs that are due, as a step of maintain(). Each job's "entry", a small row with
--- its primary key `seq`, moves from the table `delayed` to `ready`. An entry with is_successor
--- stays, because its job also waits for another job's unique key.
---
--- Earlier calls have handled everything that was due up to the time due_mark. The scan starts
--- there, to skip the deleted rows that vacuum has not removed yet.
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
--- Makes due jobs ready, and returns their number. A job that has a group, such as a customer, moves
--- to `blocked` instead, until the group's concurrency and rate limits let it run.
+-- Makes due jobs ready, or blocked if they have a group, and returns their number.
 CREATE OR REPLACE FUNCTION @.promote_delayed(max_jobs bigint, due_mark bigint, now_ms bigint)
 RETURNS bigint LANGUAGE plpgsql AS $$
 DECLARE
@@ -72,9 +62,7 @@ BEGIN
         IF promoted.grouped IS NOT NULL THEN
             PERFORM @.block_jobs(promoted.grouped);
         END IF;
-        -- `ready` is sorted by due time, and workers resume scanning after the last job that they
-        -- took. A worker that has reached 10:05 would miss a job that was due at 10:00 and is only
-        -- promoted now. A new scan epoch makes the workers scan from the start.
+        -- An overdue job could lie before the marks.
         IF promoted.earliest < now_ms - {LATE_MS} THEN
             PERFORM @.advance_scan_epoch(ARRAY[promoted.queue]);
         END IF;

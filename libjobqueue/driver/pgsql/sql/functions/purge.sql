@@ -1,10 +1,4 @@
 -- SPDX-License-Identifier: MIT
---
--- Deletes done and dead jobs whose retention (job.keep_until) has ended, with their related rows.
--- maintain() calls this, and so does a push that needs the id of such a job. `seq` is a job's
--- primary key.
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
 -- Deletes the given jobs if their retention has ended. That is checked again here, because a dead
 -- job may have been retried since the caller selected it.
@@ -32,8 +26,6 @@ BEGIN
             job.has_attachments,
             job.reason
     ), reported AS (
-        -- A `journaled` job belongs to a chain, batch or graph. The table `journal` tells the code
-        -- that advances those that the dead job is gone.
         INSERT INTO @.journal (queue, kind, event, group_name, id, header)
         SELECT
             deleted.queue,
@@ -59,14 +51,13 @@ BEGIN
     INTO deleted_seqs, dead_job_queues, journaled_queues, attached_queues, attached_seqs
     FROM deleted;
 
-    -- Attachments are the saved results of a job's steps, and the signals sent to it.
     FOR i IN 1 .. coalesce(cardinality(attached_seqs), 0) LOOP
         PERFORM @.delete_attachments(attached_queues[i], attached_seqs[i]);
     END LOOP;
     -- Wake a worker to read the new rows of `journal`.
     PERFORM @.notify_queue(queue_name, now_ms, now_ms) FROM unnest(journaled_queues) AS queue_name;
     DELETE FROM @.job_detail AS detail WHERE detail.seq = ANY (deleted_seqs);
-    -- Dead jobs count towards a queue's maximum size, unless they were cancelled.
+    -- Dead jobs occupy capacity, unless they were cancelled.
     PERFORM @.free_capacity(queue_name, count(*))
     FROM unnest(dead_job_queues) AS queue_name
     GROUP BY queue_name;

@@ -1,20 +1,14 @@
 -- SPDX-License-Identifier: MIT
 --
--- Pushes one job. The driver calls push_plain() for a job without special options, and otherwise
+-- Pushes jobs. The driver calls push_plain() for a job without special options, and otherwise
 -- push_single(). The latter uses push_one(), which batches share, to insert the job.
 --
--- A waiting job has a row in `job`, and an "entry": a row in the table `ready`, `delayed` or
--- `blocked`. A due job that has a group, such as a tenant, is blocked until its limits let it run.
---
--- Among the {LIVE} (unfinished) jobs of a queue, only one can own a unique key. Another may wait
--- for the key, and then has a `predecessor`. The `result` of a push is one of:
+-- The `result` of a push is one of:
 -- - PUSH_STORED: the job was inserted.
 -- - PUSH_CONFLICT: nothing was stored, because the job owner_id owns the key.
 -- - PUSH_REPLACED: the job owner_id was overwritten. If the owner is running, the push becomes a
 --   new job that waits for the key, and owner_id is the pushed id.
 -- - EEXISTS or EFULL: the id exists, or the queue is at its capacity.
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
 -- The fast path for an undelayed job with a generated id and none of the options of push_one().
 -- To save time, it does not set the search path and planner options (ENTRY_POINT). The driver
@@ -97,16 +91,12 @@ BEGIN
 END $$;
 
 -- Stores one job and resolves conflicts. The caller updates the queue's size and wakes workers.
---   job_rank:     the priority as a sort key
---   key:          the unique key, or NULL
---   is_journaled: the job's end is reported to its flow (a chain, batch or graph of jobs)
---   is_tracked:   the job's result is kept
---   job_dedup_ms: how long the id stays taken after the job has ended
---   remaining:    the free capacity of the queue, or NULL for unlimited
---   max_wait:     what to do if another job owns the unique key:
---                   NULL  keep that job, and report a conflict
---                   0     replace that job, as in debouncing
---                   > 0   replace it, but postpone it by at most this many milliseconds in total
+--   key:        the unique key, or NULL
+--   remaining:  the free capacity of the queue, or NULL for unlimited
+--   max_wait:   what to do if another job owns the unique key:
+--                 NULL  keep that job, and report a conflict
+--                 0     replace that job, as in debouncing
+--                 > 0   replace it, but postpone it by at most this many milliseconds in total
 CREATE OR REPLACE FUNCTION @.push_one(
     job_queue text, job_id text, job_name text, job_version int, job_rank smallint, due_at bigint,
     key bytea, job_header bytea, job_body bytea, job_group bytea, is_journaled boolean,

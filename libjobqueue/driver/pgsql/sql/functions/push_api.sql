@@ -2,8 +2,6 @@
 --
 -- push(), the public function with which any SQL client can push a job in its own transaction, and
 -- the helpers that validate its arguments. doc/operations/postgresql.md documents it.
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
 -- Validates and pushes one job with a JSON payload. Returns its id, and as `result` 'stored',
 -- 'full' (the queue is at its capacity) or 'duplicate' (the id exists). An invalid argument raises

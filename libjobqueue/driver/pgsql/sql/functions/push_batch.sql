@@ -2,29 +2,21 @@
 --
 -- Pushes many jobs atomically. Normally one statement inserts them all. If an item may be refused
 -- or may replace another job, push_each() pushes them one by one instead.
---
--- Each job gets a row in `job`, and a small row in the table for its state: `delayed` if it is not
--- due yet, `blocked` if it must wait for the limits of its group (such as a tenant), or `ready`.
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
--- Returns a row for each item that was not simply stored, with a result as in push.sql.
+-- Returns a row for each item that was not simply stored.
 --
 -- Each array has one element per item. A value that all items share may be passed as an array of
 -- one element: ids = [a, b] with queues = [mail] pushes both jobs to `mail`.
 CREATE OR REPLACE FUNCTION @.push_items(
     ids text[], queues text[], names text[], versions int[],
-    -- The priorities as sort keys.
     ranks smallint[],
     -- An item is due at its time or, if that is 0, after its delay. Both are empty if unused.
     delays bigint[], times bigint[],
-    -- The unique keys, the encoded options and the payloads.
     keys bytea[], headers bytea[], bodies bytea[],
     -- NULL unless an item should replace the job that has its unique key (unique.sql).
     max_waits bigint[],
     group_names bytea[],
-    -- ITEM_JOURNALED (report the job's end to its chain or batch), ITEM_TRACKED (keep its result)
-    -- and ITEM_IGNORES_CAPACITY.
+    -- ITEM_* flags.
     flags smallint[],
     -- How long each id stays taken after its job has ended. Empty if unused.
     dedups_ms bigint[],
@@ -48,9 +40,7 @@ DECLARE
     common_flags smallint := CASE WHEN cardinality(flags) = 1 THEN flags[1] END;
 
     has_groups boolean := cardinality(group_names) > 1 OR common_group IS NOT NULL;
-    -- The inserted jobs that are due, but must wait for the limits of their group.
     seqs_to_block bigint[];
-    -- The batch's queues that have a capacity (a maximum number of jobs).
     limited_queues text[] := ARRAY(
         SELECT c.queue FROM @.capacity c WHERE c.queue = ANY (queues) AND c.value > 0);
     one_by_one boolean := limited_queues <> '{}'

@@ -1,10 +1,4 @@
 -- SPDX-License-Identifier: MIT
---
--- The slow path of a batch push (push_batch.sql). It pushes the items one by one, because each may
--- have a different result: its id or unique key may be taken, it may replace another job, or its
--- queue may have reached its capacity (maximum number of jobs).
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
 -- Returns the value of item i. An array of one element holds a value that all items share.
 CREATE OR REPLACE FUNCTION @.item_value(items anyarray, i int) RETURNS anyelement
@@ -98,15 +92,13 @@ BEGIN
         END IF;
     END LOOP;
 
-    -- Record how many jobs each of limited_queues has gained.
     INSERT INTO @.size_delta (queue, delta)
     SELECT queue, free_before - free_after AS delta
     FROM unnest(limited_queues, initially_remaining, remaining)
         AS limited(queue, free_before, free_after)
     WHERE free_before > free_after;
 
-    -- For each job that must wait for the limits of its group (such as a tenant), push_one() has
-    -- left the workers a row in `journal`. Combine these rows into one per group.
+    -- push_one() has written an arrival for each blocked job.
     PERFORM @.merge_arrivals(queue)
     FROM unnest(queues) queue
     WHERE has_groups

@@ -1,16 +1,10 @@
 -- SPDX-License-Identifier: MIT
---
--- Inserts failure hooks, the internal jobs that run the `failed` callbacks of dead jobs.
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
 -- The driver sends the hooks along with a request that may make jobs dead. Suppose that it cancels
 -- three jobs, but the second is already done. `positions` then lists the positions of the first and
 -- third in the request, and only the hooks with such a HOOK_POSITION are inserted.
 --
--- The hooks are flattened into two arrays. Each hook has HOOK_NUMBER_COUNT consecutive elements of
--- `numbers` and HOOK_STRING_COUNT of `strings`. The other HOOK_* constants are the offsets of its
--- fields.
+-- formats.h has the layout of the two arrays.
 CREATE OR REPLACE FUNCTION @.push_failure_hooks(positions int[], numbers bigint[], strings bytea[])
 RETURNS void LANGUAGE plpgsql STRICT AS $$
 BEGIN

@@ -1,12 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- Validates the JSON payload that a SQL client passes to push() (push_api.sql), so that the client
--- gets an error at once instead of a job that fails later.
+-- The payload is validated so that the client gets an error at once instead of a job that fails
+-- later.
 --
 -- In the JSON paths, `$.**` visits every value at any depth, `? (...)` filters them, and `(@)` is
 -- the value being tested. `#>> '{}'` converts a JSON scalar to text.
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
 -- Rejects payloads that a worker could not decode. The checks are expensive, so each runs only if a
 -- quick test of the JSON text shows that it could fail.

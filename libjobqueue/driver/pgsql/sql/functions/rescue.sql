@@ -1,13 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Rescues the jobs of dead workers, so that other workers can run them.
---
--- A worker keeps renewing a lease. Once that has expired, maintain() calls rescue(), which moves
--- the worker's rows from the table `reserved` to `rescued`. Workers fetch from there as they do
--- from `ready`. All of these tables identify a job by `seq`, its primary key in `job`.
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints. A
--- {LIVE} job is neither done nor dead.
+-- Rescues the jobs of dead workers by moving their entries from `reserved` to `rescued`.
 
 -- Returns when a worker's jobs may be rescued. Workers could not renew while the server was down,
 -- so nothing is rescued for one lease period after the server starts.
@@ -38,7 +31,7 @@ BEGIN
     FOR lost IN
         -- Take a reservation if its job can be locked at once, or was deleted manually. A job thus
         -- stays with its worker while the handler has an open transaction that depends on the
-        -- reservation (lock_reservation() and done() in transaction.sql).
+        -- reservation (lock_reservation() and done()).
         DELETE FROM @.reserved AS reservation
         WHERE reservation.ctid = ANY (ARRAY(
             SELECT candidate.ctid
@@ -61,8 +54,6 @@ BEGIN
         ))
         RETURNING reservation.seq, reservation.nonce
     LOOP
-        -- The nonce tells this delivery of the job from earlier ones. increment() adds 1 to a
-        -- counter that may be NULL.
         SELECT (max_stalls > 0 AND @.increment(job.stalls) >= max_stalls)
             OR EXISTS (
                 SELECT FROM unnest(owner.running_seq, owner.running_nonce) AS running(seq, nonce)
@@ -75,8 +66,6 @@ BEGIN
             AND job.state = {LIVE};
         CONTINUE WHEN NOT FOUND;
 
-        -- A delivery is added to `deliveries` and to the fencing token when it ends. has_detail
-        -- says that the job has a row in job_detail, where the history is kept.
         UPDATE @.job AS job
         SET
             rescued = true,

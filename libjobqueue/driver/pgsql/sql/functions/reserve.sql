@@ -1,12 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Reserves jobs. exchange.sql calls reserve() for each queue of a worker's fetch.
---
--- A job that can run has an entry (a row) in the table `ready`, or in `rescued` if it was taken
--- back from a worker whose lease expired. Both are sorted in delivery order: by rank, which encodes
--- the priority, then by available_at, and then by the job's primary key, seq.
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
+-- Reserves jobs from `ready` and `rescued`, which are both sorted in delivery order.
 
 -- Moves the first unlocked entries of a queue to `reserved`. Returns their jobs in delivery order
 -- (NULL if there are none), the total size of their payloads, and how many were rescued.
@@ -20,10 +14,8 @@
 CREATE OR REPLACE FUNCTION @.reserve(
     queue_name text,
     worker_key int,
-    -- A random number, which the worker must present to acknowledge these jobs.
     new_nonce bigint,
-    -- For each rank, the (available_at, seq) after which the scan resumes, so that it need not step
-    -- over deleted rows (scan_start.sql). mark_at is NULL to start at the beginning.
+    -- The mark of each rank. mark_at is NULL to start at the beginning.
     mark_at bigint[], mark_seq bigint[],
     max_jobs bigint,
     max_rescued bigint,

@@ -1,17 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Lets a worker resume its scan of the table `ready` where its last scan ended.
---
--- Taking a job leaves a deleted row in the index until vacuum runs. After 100,000 jobs, a scan from
--- the start would step over 100,000 such rows. The worker therefore sends "marks": the sort key
--- (available_at, seq) of the last job that it took (scan_start.c). It has one mark for each queue
--- and rank. A rank encodes a priority, and there are RANKS of them.
---
--- A requeued job returns to its old position, which can lie before the marks. Requeuing therefore
--- increments a counter, the queue's "epoch". Marks from an older epoch are ignored, and the scan
--- starts at the beginning. The epoch is the sum of the queue's rows in the table scan_epoch.
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
+-- scan_start.c explains marks and epochs.
 
 -- The marks of all queues arrive in flat arrays. Returns the part that belongs to one queue.
 CREATE OR REPLACE FUNCTION @.queue_marks(marks bigint[], queue_index int) RETURNS bigint[]
@@ -30,7 +19,7 @@ RETURNS TABLE (rank int, after_at bigint, after_seq bigint) LANGUAGE sql IMMUTAB
     FROM generate_series(1, {RANKS}) i
 $$;
 
--- Checks for a ready job, locked or not. The table `rescued` has those taken from dead workers.
+-- Checks for a ready job, locked or not.
 CREATE OR REPLACE FUNCTION @.has_ready(
     queue_name text, known_epoch bigint, mark_at bigint[], mark_seq bigint[]
 ) RETURNS boolean LANGUAGE plpgsql AS $$

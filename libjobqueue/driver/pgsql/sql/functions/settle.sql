@@ -1,12 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- Applies settlements, the outcomes that a worker reports for its reserved jobs: done, dead, retry,
--- requeue (return to the old position) or block (wait for a concurrency or rate limit).
+-- Applies settlements. One is accepted only if the worker still has the reservation.
 --
--- A settlement is accepted only if the worker still has the reservation: a row in `reserved`
--- with the job's primary key `seq` and the `nonce`, a random number per fetch.
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
+-- exchange() calls complete_many() for done jobs that are only deleted, and settle_many() for the
+-- rest. That passes each series to settle_series(), which calls the function for its outcome.
 
 -- Applies the outcome `op` to a series of similar jobs, so that 100 retries take no more statements
 -- than one. The jobs of a series come from one queue and one fetch. Their settlements differ only
@@ -20,16 +17,14 @@ CREATE OR REPLACE FUNCTION @.settle_series(
     drop_body boolean DEFAULT false,
     -- All outcomes: the "details", which are stored in job_detail.
     history_entries bytea[] DEFAULT NULL, results bytea[] DEFAULT NULL, errors bytea[] DEFAULT NULL,
-    -- Dead: why the jobs have died.
     dead_reason bigint DEFAULT NULL,
-    -- Retry: the time until each job's next attempt.
     delays_ms bigint[] DEFAULT NULL,
     -- Dead, retry: the jobs' counters, as the worker has computed them.
     new_failures bigint DEFAULT NULL, new_crashes bigint DEFAULT NULL,
     new_releases bigint DEFAULT NULL, new_stalls bigint DEFAULT NULL,
     new_snoozes bigint DEFAULT NULL, new_suspensions bigint DEFAULT NULL,
     new_snoozed_since bigint DEFAULT NULL, new_snoozed_for bigint DEFAULT NULL,
-    -- Retry, block: another group, such as a customer, whose limits apply from now on.
+    -- Retry, block: another group.
     new_group bytea DEFAULT NULL,
     -- Retry: the jobs wait for something such as a signal, and the delay is the timeout.
     awaits boolean DEFAULT false,
@@ -71,10 +66,8 @@ BEGIN
     -- Step 2: move the jobs to their next state.
     CASE op
     WHEN {OP_DONE} THEN
-        -- Log an event that frees the jobs' share of their limits, and lets their chains and
-        -- batches continue. This reads the jobs' rows, so it comes before they change.
+        -- This reads the jobs' rows, so it comes before they change.
         PERFORM @.journal_changes(seqs, {JOB_EVENT_DONE}, results => results);
-        -- If the queue has a maximum size, make room for new jobs.
         PERFORM @.free_capacity(queue_name, cardinality(seqs));
         IF keep_ms <= 0 THEN
             PERFORM @.delete_jobs(seqs, now_ms);
@@ -104,7 +97,7 @@ BEGIN
         settled := @.settle_block(seqs, adds_detail, new_group);
     END CASE;
 
-    -- Step 3: store the details, which are each job's history entry, error and result.
+    -- Step 3: store the details.
     IF adds_detail THEN
         PERFORM @.append_history(seqs, history_entries, errors, results);
         -- Leave no details behind for jobs that no longer exist.
@@ -115,8 +108,7 @@ BEGIN
         END IF;
     END IF;
 
-    -- Step 4: wake the clients that wait for ended jobs, and pass each job's unique key to the
-    -- duplicate that waits for it (its successor).
+    -- Step 4: wake the clients that wait for ended jobs, and pass unique keys to successors.
     IF op IN ({OP_DONE}, {OP_DEAD}) THEN
         PERFORM @.notify_jobs_ended(ended.ids, now_ms);
         IF ended.successors IS NOT NULL THEN

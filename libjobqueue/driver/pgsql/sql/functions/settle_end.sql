@@ -1,18 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- Marks jobs that a worker has run as done or dead (failed for good).
---
--- settle_series() has already ended the reservations of the jobs, whose primary keys are `seqs`.
--- adds_detail says that it will store an error, result or history entry for them in job_detail.
---
--- Both functions return:
---   settled, ids  the primary keys and ids of the jobs that still exist
---   successors    the jobs that wait for their unique keys, or NULL
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
+-- settle_series() has already ended the reservations. adds_detail says that it will write
+-- job_detail. Each function returns the seqs of the jobs that still exist (`settled`). Those that
+-- end jobs also return their ids, and their successors or NULL.
 
 -- Keeps completed jobs until expires_at. drop_body discards their payloads and their attachments
--- (the saved results of steps, and received signals).
+-- .
 CREATE OR REPLACE FUNCTION @.retain_done_jobs(
     queue_name text, seqs bigint[], adds_detail boolean, expires_at bigint, drop_body boolean,
     OUT settled bigint[], OUT ids text[], OUT successors bigint[]
@@ -28,7 +21,6 @@ BEGIN
             cancel = NULL, -- A request to cancel the job has come too late.
             rescued = false, -- It no longer matters whether an earlier worker died.
             admission = 0, -- The job stops counting against limits.
-            -- A delivery is counted when it ends. `fence` is the same count, but is never reset.
             deliveries = @.increment(deliveries),
             fence = @.increment(fence),
             has_detail = has_detail OR adds_detail
@@ -60,7 +52,7 @@ CREATE OR REPLACE FUNCTION @.settle_dead(
 DECLARE
     cancelled_count bigint;
 BEGIN
-    -- Tell the jobs' limits, chains and batches. This reads columns that the UPDATE clears.
+    -- This reads columns that the UPDATE clears.
     PERFORM @.journal_changes(seqs, {JOB_EVENT_DEAD}, dead_reason);
 
     WITH updated AS (
@@ -68,7 +60,6 @@ BEGIN
             state = {DEAD},
             died_at = now_ms,
             keep_until = CASE WHEN keep_ms > 0 THEN now_ms + keep_ms END,
-            -- `cancel` is set if someone asked to cancel the job while it was running.
             reason = CASE WHEN cancel > 0 THEN {REASON_CANCELLED} ELSE dead_reason END,
             cancel = NULL,
             rescued = false,
@@ -95,7 +86,7 @@ BEGIN
     INTO settled, ids, successors, cancelled_count
     FROM updated;
 
-    -- Dead jobs still count towards the queue's maximum size, unless they were cancelled.
+    -- Dead jobs still occupy capacity, unless they were cancelled.
     IF cancelled_count > 0 THEN
         PERFORM @.free_capacity(queue_name, cancelled_count);
     END IF;

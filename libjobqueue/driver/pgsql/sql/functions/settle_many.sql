@@ -1,12 +1,4 @@
 -- SPDX-License-Identifier: MIT
---
--- Decodes a worker's settlements, the outcomes that it reports for its reserved jobs, and passes
--- them to the functions that apply them. exchange() calls this.
---
--- A reservation is identified by the job's primary key `seq` and by `nonce`, a random number per
--- fetch. A settlement is accepted only if the worker still has the reservation.
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
 -- Applies settlements in order, and returns the reservations of the accepted ones.
 --
@@ -22,8 +14,7 @@
 --   2   71          retry      1                   retries the jobs 70 and 71
 --   3   72          dead       1                   makes job 72 dead
 --
--- A dead job's `failed` callback runs as a job of its own. hook_numbers and hook_strings describe
--- those jobs, each of which is pushed only if its settlement is accepted.
+-- A failure hook is pushed only if its settlement is accepted.
 CREATE OR REPLACE FUNCTION @.settle_many(
     worker_key int, now_ms bigint, numbers bigint[], errors bytea[], history_entries bytea[],
     results bytea[], group_names bytea[], new_headers bytea[], new_bodies bytea[],
@@ -93,7 +84,6 @@ BEGIN
                 results => series_results);
         END IF;
 
-        -- Add the accepted jobs to the result.
         IF accepted IS NOT NULL THEN
             IF hook_numbers IS NOT NULL THEN
                 -- Convert positions in the series, which ends at i, to positions in the call. If a
@@ -109,7 +99,6 @@ BEGIN
             END IF;
         END IF;
 
-        -- Begin the next series.
         series_seqs := NULL;
         series_delays := NULL;
         series_errors := NULL;
@@ -121,9 +110,7 @@ BEGIN
         PERFORM @.push_failure_hooks(accepted_positions, hook_numbers, hook_strings);
     END IF;
 
-    -- A worker resumes scanning a queue after the last job that it took, and would miss a job that
-    -- has returned to an earlier position. A new scan epoch makes it scan from the start. Jobs that
-    -- were rescued from a dead worker are in a table that is always scanned from the start.
+    -- A requeued job could lie before the marks. `rescued` is always scanned from the start.
     IF requeued IS NOT NULL THEN
         PERFORM @.advance_scan_epoch(ARRAY(
             SELECT queue FROM @.job WHERE seq = ANY (requeued) AND NOT rescued));

@@ -1,14 +1,6 @@
 -- SPDX-License-Identifier: MIT
---
--- Takes jobs back from a worker without counting a failure, for example when it stops.
---
--- settle_series() has already ended the reservations of the jobs, whose primary keys are `seqs`.
--- adds_detail says that it will store an error, result or history entry for them in job_detail.
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
--- Puts each job back at its old position in the table from which it was fetched: `ready`, or
--- `rescued` for a job that was recovered from a dead worker. Returns the jobs that still exist.
+-- Puts each job back at its old position in `ready` or `rescued`.
 CREATE OR REPLACE FUNCTION @.settle_requeue(
     queue_name text, seqs bigint[], adds_detail boolean, now_ms bigint
 ) RETURNS bigint[] LANGUAGE plpgsql AS $$
@@ -18,7 +10,6 @@ DECLARE
 BEGIN
     WITH updated AS (
         UPDATE @.job SET
-            -- A delivery is counted when it ends. `fence` is the same count, but is never reset.
             deliveries = @.increment(deliveries),
             fence = @.increment(fence),
             has_detail = has_detail OR adds_detail

@@ -1,25 +1,6 @@
 -- SPDX-License-Identifier: MIT
---
--- Schedules the next attempt of jobs that a worker has run. The caller, settle_series(), has
--- already ended their reservations.
---
--- Besides its row in `job`, a waiting job needs a row in one of three tables:
---
---   retry     group    table
---   in 30 s   any      delayed
---   now       none     ready, from which workers fetch
---   now       "acme"   blocked, until acme's concurrency and rate limits "admit" the job again
---
--- An admitted job has flags in job.admission, and counts against its group's limits. Workers keep
--- those counts from an event log, so journal_changes() must log the flags before they are cleared.
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
--- Returns the primary keys of the jobs that still exist.
---   seqs, delays_ms  each job's primary key and delay
---   adds_detail      the caller will store an error, result or history entry in job_detail
---   awaits           the jobs wait for something such as a signal, and the delay is the timeout
---   new_...          the counters, as the worker has computed them
+-- Makes the jobs delayed, ready or, if they have a group, blocked.
 CREATE OR REPLACE FUNCTION @.settle_retry(
     queue_name text, seqs bigint[], adds_detail boolean, now_ms bigint, delays_ms bigint[],
     awaits boolean, new_failures bigint, new_crashes bigint, new_releases bigint, new_stalls bigint,
@@ -53,7 +34,6 @@ BEGIN
             suspensions = new_suspensions,
             snoozed_since = new_snoozed_since,
             snoozed_for = new_snoozed_for,
-            -- A delivery is counted when it ends. `fence` is the same count, but is never reset.
             deliveries = @.increment(deliveries),
             fence = @.increment(fence),
             has_detail = has_detail OR adds_detail
@@ -88,7 +68,6 @@ BEGIN
         PERFORM @.block_jobs(changed.to_block);
     END IF;
 
-    -- Wake idle workers for the due jobs, and tell them when the first delayed job is due.
     IF changed.due_count > 0 THEN
         PERFORM @.notify_queue(queue_name, due_at => now_ms, now_ms => now_ms,
             job_count => changed.due_count);

@@ -1,12 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Repairs queues that list a job twice.
---
--- A job that can run should have exactly one "entry": a row in `ready`, or in `rescued` if it was
--- taken back from a dead worker. A second entry makes reserve() fail with a unique violation,
--- because it reserves the job twice. The driver then calls delete_stale_entries().
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
+-- A second entry for one job makes reserve() fail with a unique violation, because it reserves the
+-- job twice. The driver then calls delete_stale_entries().
 
 -- Returns whether a row of `ready` or `rescued` matches a job that is really waiting.
 CREATE OR REPLACE FUNCTION @.is_valid_entry(

@@ -1,24 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Adds jobs to the tables that represent their states, and removes them.
---
--- Every job has a row in `job`, whose primary key is `seq`. Until it ends, it also has one "entry",
--- a small row in one of five tables. Take a job that is pushed with a delay for the group "acme", a
--- customer with a concurrency limit. Its entry moves through these tables:
---
---   delayed   until it is due
---   blocked   until the limit "admits" it; a job without a group skips this
---   ready     until a worker takes it, in the order of (rank, available_at, seq)
---   reserved  while the worker has it
---   rescued   if that worker's lease expires, until another takes it
---
--- `rank` encodes the priority, and lower ranks run first. Each priority has two, such as 18 and 19.
--- The job starts with 19 and gets 18 when it is admitted, because it has already waited.
---
 -- The key of a waiting job's entry is its sort order, and not `seq` alone. To find the entry, these
 -- functions rebuild that key from the row in `job`.
---
--- ../queries/common.sql explains the schema marker, the names in braces and the planner hints.
 
 -- Returns the rank before admission: 19 for both 18 and 19. The planner inlines this function.
 CREATE OR REPLACE FUNCTION @.unadmitted_rank(rank smallint) RETURNS int
@@ -26,8 +9,7 @@ LANGUAGE sql IMMUTABLE AS $$
     SELECT rank | 1
 $$;
 
--- Makes a job delayed, blocked or ready. A "successor" waits for another job to release a unique
--- key, and is delayed even if it is due.
+-- Makes a job delayed, blocked or ready. A successor is delayed even if it is due.
 CREATE OR REPLACE FUNCTION @.add_entry(
     job_seq bigint, job_queue text, job_rank smallint, due_at bigint, body_size int, now_ms bigint,
     needs_admission boolean, successor boolean DEFAULT false
@@ -144,8 +126,6 @@ CREATE OR REPLACE FUNCTION @.queue_reservations(queue_name text)
 RETURNS TABLE (seq bigint, lease_expires_at bigint) LANGUAGE sql STABLE AS $$
     SELECT reservation.seq, holder.lease_expires_at
     FROM @.worker holder, LATERAL (
-        -- `OFFSET 0` keeps the planner from turning the subquery into a join, so it stays one index
-        -- lookup per row.
         SELECT seq
         FROM @.reserved
         WHERE worker = holder.key

@@ -2,13 +2,6 @@
 --
 -- Counts a queue's jobs by state. A job that is due or whose lease has expired counts as ready,
 -- even before maintenance has moved it.
---
--- A waiting job has a row in `job`, whose primary key is `seq`, and an entry: a row in the table of
--- its state, which is ready, delayed, blocked (waiting for a limit) or rescued (ready again after
--- its worker's lease expired).
---
--- `@.` stands for the store's schema. A name in braces is a constant or a piece of SQL from
--- ../queries/common.sql. ENTRY_POINT, for example, sets the search path and the planner's options.
 
 -- Two counts overlap with the others: `cancelled` is a part of `dead`, and `retrying` counts the
 -- jobs that wait for another attempt after a failure.
@@ -34,7 +27,6 @@ BEGIN
         SELECT {READY}, available_at FROM @.rescued WHERE queue = queue_name
         UNION ALL
         SELECT
-            -- A successor waits for another job to release their unique key, even if it is due.
             CASE WHEN is_successor OR due > now_ms THEN {DELAYED} ELSE {READY} END AS state,
             due AS available_at
         FROM @.delayed

@@ -16,11 +16,9 @@
 -- - Locks last until then, so these functions do not take a unique key or lock a worker's row.
 -- - NOTIFY, which wakes idle workers, is delivered only then. It is normally skipped if no worker
 --   is idle. Here it is not, because a worker may become idle before the commit.
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
 -- Pushes a job with the id message_id. Returns that id, and 'stored', 'duplicate' or 'full'.
--- tx_push in ../queries/application.sql describes the parameters, whose booleans are 0 or 1.
+-- tx_push describes the parameters, whose booleans are 0 or 1.
 CREATE OR REPLACE FUNCTION @.push_message(
     message_id text, queue text, name text, version bigint, priority bigint, due bigint,
     header bytea, body bytea, job_group bytea, is_journaled bigint, is_tracked bigint,
@@ -32,7 +30,7 @@ DECLARE
         queue_name => queue,
         job_name => name,
         job_version => version,
-        -- The sort key: 1 for priority 9, 3 for priority 8, and so on, as in jobq__sql_rank().
+        -- As in jobq__sql_rank().
         job_rank => 2 * ({TOP_PRIORITY} - priority) + 1,
         due => due,
         job_header => header,
@@ -55,9 +53,8 @@ BEGIN
     END;
 END $$;
 
--- Leaves `message`, an encoded request, in the table `journal`, where a worker finds it after the
--- commit. With a job_id, the request is to push that job or send it a signal. Returns job_id and
--- 'stored'.
+-- Appends a message to the journal. With a job_id, it is a deferred push or signal. Returns job_id
+-- and 'stored'.
 CREATE OR REPLACE FUNCTION @.add_message(
     queue_name text, job_id text, message bytea, OUT id text, OUT result text
 ) LANGUAGE plpgsql {ENTRY_POINT} AS $$
@@ -74,8 +71,7 @@ BEGIN
     result := 'stored';
 END $$;
 
--- Locks a reservation until the transaction ends. Returns false if the worker has lost it. The
--- job's primary key `seq` and `nonce`, a random number per fetch, identify the reservation.
+-- Locks a reservation until the transaction ends. Returns false if the worker has lost it.
 CREATE OR REPLACE FUNCTION @.lock_reservation(worker_id text, job_seq bigint, job_nonce bigint)
 RETURNS boolean LANGUAGE plpgsql AS $$
 BEGIN
@@ -108,7 +104,7 @@ BEGIN
     FROM @.job
     WHERE seq = job_seq
         AND successor IS NOT NULL;
-    -- 2. the job counts against a limit (admission), or belongs to a chain or batch (journaled).
+    -- 2. its end is written to the journal.
     PERFORM @.notify_queue(queue, due_at => now_ms, now_ms => now_ms, always => true)
     FROM @.job
     WHERE seq = job_seq

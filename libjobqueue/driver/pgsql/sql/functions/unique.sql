@@ -8,15 +8,7 @@
 --   successor, which stays delayed until the owner (its predecessor) releases the key.
 -- - Further pushes overwrite the successor.
 --
--- A job has begun its work if it is reserved, or if it has attachments: values that it has saved,
--- such as the results of its handler's steps.
---
--- A waiting job has a row in `job`, whose primary key is `seq`, and an entry: a row in the table of
--- its state, which is ready, delayed, blocked (waiting for a limit) or rescued (ready again after
--- its worker's lease expired).
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints. A
--- {LIVE} job is neither done nor dead.
+-- A job has begun its work if it is reserved, or if it has attachments.
 
 -- Applies a replacing push. `remaining` is the queue's free capacity, or NULL if it is unlimited.
 -- push_one() in push.sql describes the other parameters. `result` is one of:

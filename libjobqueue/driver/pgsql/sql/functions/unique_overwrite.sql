@@ -1,15 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- Overwrites a waiting job with a newer push that has the same unique key, as in debouncing. The
--- job keeps its id, enqueue time and history, and otherwise starts afresh.
---
--- The caller (unique.sql) has locked the job and removed its "entry", its row in a table such as
--- `ready` or `delayed`, so no worker can reserve it until it gets a new one.
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
+-- An overwritten job keeps its id, enqueue time and history, and otherwise starts afresh. The
+-- caller has locked it and removed its entry, so no worker can reserve it until it gets a new one.
 
--- Returns the job's id. The job_ parameters come from the new push. job_rank encodes its priority,
--- and job_group names the jobs with which it shares limits. is_tracked keeps its result.
+-- Returns the job's id. The job_ parameters come from the new push.
 --
 -- Unless max_wait is 0, the job is not postponed beyond that long after its first push. If that was
 -- at 10:00 and max_wait is five minutes, a push for 10:07 makes the job due at 10:05.
@@ -21,8 +15,7 @@ CREATE OR REPLACE FUNCTION @.overwrite(
 DECLARE
     job record;
 BEGIN
-    -- A ready job may hold a slot of a concurrency limit, as its column `admission` records. Report
-    -- that the slot is free, before the UPDATE clears the column.
+    -- Report the end of any admission before the UPDATE clears it.
     PERFORM @.journal_changes(ARRAY[job_seq], {JOB_EVENT_NONE});
 
     UPDATE @.job SET
@@ -55,7 +48,7 @@ BEGIN
     WHERE seq = job_seq
     RETURNING id, queue, available_at, predecessor, group_name, has_attachments INTO job;
 
-    -- Discard the old job's saved steps and signals (attachments), and its progress (`result`).
+    -- Discard the old job's attachments and its progress (`result`).
     IF job.has_attachments THEN
         PERFORM @.delete_attachments(job.queue, job_seq);
         UPDATE @.job SET has_attachments = false WHERE seq = job_seq;
@@ -64,7 +57,6 @@ BEGIN
 
     PERFORM @.add_entry(job_seq, job.queue, job_rank, job.available_at, length(job_body), now_ms,
         needs_admission => job.group_name IS NOT NULL,
-        -- A job that was waiting for another to release the key goes on waiting.
         successor => @.is_successor(job.predecessor));
     RETURN job.id;
 END $$;

@@ -1,16 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- Lets a job wait for the unique key of another.
---
--- Suppose that job 7 owns a key and is running when a push wants to replace it (unique.sql). The
--- push becomes job 8, the "successor". It stays in the table `delayed`, even if it is due, until
--- job 7 ends or releases the key. Their rows in `job` point to each other by primary key:
+-- The rows of the owner 7 and its successor 8 point to each other:
 --
 --   seq   predecessor   successor
 --   7     NULL          8
 --   8     7             NULL
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
 -- Inserts the successor of the job owner_seq, which the caller has locked. Returns false if job_id
 -- is taken.
@@ -52,7 +46,6 @@ BEGIN
         has_detail = true -- Makes the code that deletes the owner look for a successor.
     WHERE seq = owner_seq;
 
-    -- Insert the row of `delayed`. A job with a group will then also wait for the group's limits.
     PERFORM @.add_entry(new_seq, job_queue, job_rank, due_at, length(job_body), now_ms,
         needs_admission => job_group IS NOT NULL,
         successor => true);
@@ -78,7 +71,6 @@ BEGIN
             length(body) AS size,
             group_name IS NOT NULL AS has_group
     LOOP
-        -- Queue the job like any other: as ready, delayed or blocked (waiting for a limit).
         DELETE FROM @.delayed
         WHERE is_successor
             AND due = job.available_at
@@ -86,9 +78,7 @@ BEGIN
         PERFORM @.add_entry(job.seq, job.queue, job.rank, job.available_at, job.size, now_ms,
             needs_admission => job.has_group);
 
-        -- Workers read `ready` in order of due time, and resume after the last job that they took.
-        -- A successor that was due a minute ago lands before that point, so make them scan from the
-        -- start. A job with a group goes to `blocked` instead.
+        -- An overdue job could lie before the marks.
         IF job.available_at < now_ms - {LATE_MS} AND NOT job.has_group THEN
             PERFORM @.advance_scan_epoch(ARRAY[job.queue]);
         END IF;

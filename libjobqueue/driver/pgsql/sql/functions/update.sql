@@ -1,33 +1,17 @@
 -- SPDX-License-Identifier: MIT
 --
--- An operator's actions on jobs that are given by id: retry a dead job, delete a job, or run a
--- delayed job now. update.c calls update_jobs().
---
--- Each job has a row in `job`, with the primary key `seq` and the state LIVE, DONE or DEAD. A live
--- job also has an entry in a table that says where it is, such as `delayed` or `ready`. Maintenance
--- can move that entry even while the row in `job` is locked here.
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
+-- Retries dead jobs, deletes jobs, or runs delayed jobs now. Maintenance can move a job's entry
+-- even while its row in `job` is locked here.
 
--- Returns one result per id. It is 0 if the action was applied, or with dry_run would have been.
--- It is ENOTFOUND if the job is missing, is in another state, or has run since the caller read it.
--- The CASE below has the other errors.
+-- Returns one result per id. jobq_update_params describes the parameters and the results.
 CREATE OR REPLACE FUNCTION @.update_jobs(
     ids text[],
-    -- UPDATE_RETRY, UPDATE_DELETE or UPDATE_RUN_NOW.
     action bigint,
-    -- The states that a job may be in, with one bit per state.
     states bigint,
-    -- Return EPENDING for a job whose deletion the caller must prepare: one that is in a chain or
-    -- batch (journaled), or has saved steps or signals (has_attachments).
     only_plain boolean,
     dry_run boolean,
-    -- A retry discards the saved steps.
     fresh boolean,
-    -- Each job's number of deliveries when the caller read it. If that was 3 and job.fence is now
-    -- 4, the job has run again, and is left alone.
     fences bigint[],
-    -- An edit of the job that is retried or run, or NULLs.
     new_header bytea, new_body bytea, history_entry bytea
 ) RETURNS SETOF int LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
@@ -44,19 +28,14 @@ BEGIN
             CASE
                 WHEN only_plain AND (j.journaled OR j.has_attachments) THEN {EPENDING}
                 WHEN action = {UPDATE_DELETE} THEN 0
-                -- The job's retention has ended.
                 WHEN j.keep_until <= now_ms THEN {ELIMIT}
-                -- It cannot run now, because it is a "successor": it waits for a unique key.
                 WHEN j.state = {LIVE} AND @.is_successor(j.predecessor) THEN {EEXISTS}
-                -- It cannot run now, because its handler waits for something such as a signal.
                 WHEN j.state = {LIVE} AND j.awaited IS NOT NULL THEN {EINVAL}
-                -- It cannot be retried, because another job has taken its unique key.
                 WHEN j.state = {DEAD} AND @.key_has_owner(j.queue, j.unique_key) THEN {EEXISTS}
                 ELSE 0
             END AS result
         FROM unnest(seqs) WITH ORDINALITY request(seq, i),
             LATERAL (SELECT * FROM @.job WHERE seq = request.seq OFFSET 0) j
-        -- unreserved_state is the state of j: READY, DELAYED, BLOCKED, DONE or DEAD.
         WHERE (states & (1 << {unreserved_state})) <> 0
             AND coalesce(j.fence, 0) <= fences[request.i]
     LOOP

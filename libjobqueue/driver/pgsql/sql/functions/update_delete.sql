@@ -1,11 +1,4 @@
 -- SPDX-License-Identifier: MIT
---
--- Deletes waiting, dead and done jobs at an operator's request.
---
--- Every job has a row in `job`, whose primary key is `seq`. A waiting job has the state LIVE there,
--- and also has an "entry": a row in a table such as `ready` or `delayed`.
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
 -- Deletes jobs whose rows in `job` the caller has locked. A worker can still reserve such a job,
 -- because it takes only the entry. A waiting job whose entry is gone is therefore not deleted, and
@@ -50,12 +43,12 @@ RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
     now_ms bigint := @.now_ms();
 BEGIN
-    -- If a limit, chain or batch counts one of the jobs, log the event and wake a worker for it.
+    -- Wake a worker for the round.
     IF @.journal_changes(seqs, job_event) THEN
         PERFORM @.notify_queue(queue_name, due_at => now_ms, now_ms => now_ms);
     END IF;
 
-    -- If the queue has a maximum size, make room. Done and cancelled jobs have already done so.
+    -- Done and cancelled jobs occupy no capacity.
     PERFORM @.free_capacity(queue_name, CASE job_event
         WHEN {JOB_EVENT_NONE} THEN 0
         WHEN {JOB_EVENT_CLEARED} THEN cardinality(seqs)

@@ -1,11 +1,4 @@
 -- SPDX-License-Identifier: MIT
---
--- Applies what a worker reports about a job that it is still running.
---
--- A report is accepted only if the worker still has the reservation: a row in `reserved`
--- with the job's primary key `seq` and the `nonce`, a random number per fetch.
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
 -- Stores the job's progress, releases its unique key, or tells its concurrency and rate limits that
 -- it has started. Returns false if the worker has lost the reservation.
@@ -34,8 +27,6 @@ BEGIN
         UPDATE @.job SET has_detail = true WHERE seq = job_seq AND NOT has_detail;
 
     WHEN {OP_FREE_KEY} THEN
-        -- Release the job's unique key, which it owns as long as `predecessor` is NULL. If a
-        -- duplicate job (its successor) waits for the key, that job gets it.
         UPDATE @.job SET predecessor = {KEY_RELEASED}
         WHERE seq = job_seq
             AND predecessor IS NULL
@@ -45,8 +36,7 @@ BEGIN
         END IF;
 
     WHEN {OP_STARTED} THEN
-        -- The flags in job.admission say how the job counts against its limits. journal_changes()
-        -- tells the limits of the new flag. It returns false if the job has it, or has no limits.
+        -- journal_changes() returns false if the job has the flag already, or has no limits.
         IF @.journal_changes(ARRAY[job_seq], {JOB_EVENT_NONE},
             kept_flags => all_flags, added_flags => {ADMISSION_STARTED})
         THEN

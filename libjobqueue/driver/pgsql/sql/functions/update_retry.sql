@@ -1,22 +1,14 @@
 -- SPDX-License-Identifier: MIT
---
--- Gives a dead (failed or cancelled) job a new start, when an operator retries it. The caller,
--- update_jobs(), has locked the job, whose primary key is job_seq.
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
--- `fresh` deletes the job's attachments, which are its saved steps and signals, so that its handler
--- starts from the beginning.
+-- Gives a locked dead job a new start. `fresh` deletes its attachments.
 CREATE OR REPLACE FUNCTION @.retry_dead(job_seq bigint, now_ms bigint, fresh boolean) RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE
     job record;
 BEGIN
-    -- Tell the job's chain or batch, if it has one.
     PERFORM @.journal_changes(ARRAY[job_seq], {JOB_EVENT_RETRIED});
 
-    -- Unlike a failed job, a cancelled one has stopped counting towards the queue's maximum size.
-    -- Freeing -1 makes it count again.
+    -- A cancelled job occupies capacity again.
     PERFORM @.free_capacity(queue, -1)
     FROM @.job
     WHERE seq = job_seq
@@ -26,8 +18,8 @@ BEGIN
         state = {LIVE},
         available_at = now_ms,
         deadline_base = now_ms, -- Relative deadlines count from this time.
-        -- Restore the sort key and the group (such as a customer) with which the job was pushed.
-        -- Concurrency and rate limits may have changed both, and the job must pass them anew.
+        -- Restore the rank and the group with which the job was pushed. It must pass its limits
+        -- again.
         rank = @.unadmitted_rank(rank),
         group_name = {group_without_suffix},
         -- The job owns its unique key again, and no other job waits for it.
@@ -56,7 +48,6 @@ BEGIN
         UPDATE @.job SET has_attachments = false WHERE seq = job_seq;
     END IF;
 
-    -- Make the job ready or, if it has a group, let it wait for the group's limits.
     PERFORM @.add_entry(job_seq, job.queue, job.rank,
         due_at => now_ms,
         body_size => job.size,

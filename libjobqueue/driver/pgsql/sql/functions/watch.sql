@@ -13,8 +13,6 @@
 --   -6    'mail'   registered once
 --   -6    'sms'    registered once
 --   5     ''       the switch: the other two rows count only while this one exists
---
--- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
 -- Replaces the list of a worker's queues. The list expires after `ttl` milliseconds.
 CREATE OR REPLACE FUNCTION @.register_watch(queues text[], listener_key bigint, ttl bigint)

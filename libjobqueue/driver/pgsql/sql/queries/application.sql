@@ -4,8 +4,6 @@
 -- its own transaction (tx_statement.c). The casts are for clients that send every value as a
 -- string. Bytes are cast through text, so that clients which ask the server for the parameter
 -- types, such as asyncpg, accept a string.
---
--- `@.` stands for the store's schema, and a name in braces for a constant or fragment (common.sql).
 
 -- fragment: connected_database_id
 -- A text that identifies the database: the server's start time and the database's name. A push
@@ -15,14 +13,9 @@ concat((date_part('epoch'::text, pg_postmaster_start_time()) * '1000000')::bigin
     current_database())
 
 -- name: tx_push
--- Inserts a job. The result is 'stored', 'duplicate' or 'full'.
---   :due           0 for now, a time in milliseconds if positive, or a negated delay
---   :header, :body the encoded options and payload
---   :group         the name, such as a customer, under which limits count the job
---   :journaled     1 to log the job's end in the table `journal`, as a chain or batch needs
---   :tracked       1 to keep its result
---   :dedup_ms      how long its id stays in use after it ends
--- A :store_database_id of NULL skips the comparison of the databases.
+-- Inserts a job. The result is 'stored', 'duplicate' or 'full'. :due is 0 for now, a time in
+-- milliseconds if positive, or a negated delay. A :store_database_id of NULL skips the comparison
+-- of the databases.
 -- params: id, queue, name, version, priority, due, header, body, group, journaled, tracked
 -- params: dedup_ms, store_database_id
 SELECT id, result FROM @.push_message(
@@ -39,8 +32,8 @@ SELECT id, result FROM @.add_message(:queue::text, :id::text, :data::text::bytea
 WHERE coalesce(:store_database_id::text = {connected_database_id}, true);
 
 -- name: tx_done
--- Completes a job. Raises an error if the worker has lost the reservation, which :seq and :nonce
--- identify. The done job is kept for :keep_ms, and without its payload if :drop_body is 1.
+-- Completes a job. Raises an error if the worker has lost the reservation. The done job is kept for
+-- :keep_ms, and without its payload if :drop_body is 1.
 -- params: id, worker_id, seq, nonce, keep_ms, drop_body, result, history_entry
 SELECT @.done(
     :id::text, :worker_id::text, :seq::bigint, :nonce::bigint, :keep_ms::bigint, :drop_body::bigint,

@@ -1,15 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- The statements that the library runs in the application's own transaction (jobq_tx_dialect), to
--- create a flow (a chain, batch or graph of jobs) or to send a signal (a value that a job waits
--- for). Flows are stored in the key-value table `kv`.
---
--- The casts are for database clients that send every value as a string.
---
--- `@.` stands for the store's schema. common.sql explains the notation.
+-- jobq_tx_dialect describes these statements.
 
 -- name: tx_capacity_get
--- The queue's maximum number of jobs. With tx_size_get, it tells whether a new flow fits.
 -- params: queue
 SELECT @.get_capacity(:queue::text);
 
@@ -25,10 +18,7 @@ WHERE queue = :queue::text
     AND key = :key::text::bytea;
 
 -- name: tx_keys_add
--- Inserts the keys of a new flow. The caller appends one tx_keys_add_row per key.
---
--- Scans of `kv` skip ranges that are recorded as empty (key_gaps.sql), so an insert must
--- normally update those records. This one need not, because they never cover a new flow's keys.
+-- This insert need not shrink the gaps of `kv`, because they never cover a new flow's keys.
 INSERT INTO @.kv (queue, key, value) VALUES;
 
 -- name: tx_keys_add_row
@@ -44,7 +34,6 @@ ON CONFLICT (queue, key) DO UPDATE SET value = excluded.value
 WHERE existing.value = :expected::text::bytea;
 
 -- name: tx_message_add
--- Leaves a message, such as a signal, for a worker to process after the commit.
 -- params: queue, id, data
 SELECT result FROM @.add_message(:queue::text, :id::text, :data::text::bytea);
 

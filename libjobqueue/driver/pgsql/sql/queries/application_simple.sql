@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- The "simple" pushes on the application's connection (core/client/view_push.c). They return no row
--- unless they have stored the job. tx_push in application.sql then decides.
+-- unless they have stored the job. tx_push then decides.
 --
 -- They are written for a new connection, which must load every table, function, operator and cast
 -- that a statement mentions. They therefore run no stored function, and quote numbers that would
@@ -32,7 +32,7 @@ SELECT :id, :name, :version, :rank, :tracked::text::boolean, :dedup_ms, :header:
     AND (SELECT value > '0' FROM @.capacity WHERE queue = new.queue) IS NOT TRUE
 
 -- fragment: can_notify
--- As in notify() of ../functions/notify.sql.
+-- As in the stored function notify().
 pg_notification_queue_usage() < '0.5'
 
 -- name: tx_push_ready

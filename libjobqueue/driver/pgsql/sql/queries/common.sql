@@ -8,18 +8,17 @@
 --   without its prefix JOBQ_ or PG_. libjobqueue/embed-sql.sh replaces it at build time.
 -- - In this directory, "name: x" starts a query that C knows as SQL_X, and :x is a parameter.
 --
--- Statistics of queue tables are unreliable, so the queries contain planner hints:
+-- Queue tables are empty one minute and full the next, so their statistics are unreliable. Each
+-- query therefore leaves the planner only one useful plan:
 --
 -- - `OFFSET 0` keeps a subquery from becoming a join, so it stays one index lookup per row.
--- - `column + 0` rules out the indexes on that column.
+-- - `column + 0` rules out the indexes on that column. Row comparisons also exclude indexes.
 -- - `ctid = ANY (ARRAY(SELECT ctid ...))` changes exactly the rows that the subquery has found.
 
 -- job.state of a job that is neither done nor dead.
 -- constant: LIVE = 0
 
 -- A special value of job.predecessor: the job has released its unique key before finishing.
--- Normally, if job 8 waits for the unique key of job 7, its predecessor is 7, and it is called the
--- "successor". These numbers are the jobs' primary keys, job.seq.
 -- constant: KEY_RELEASED = 0
 
 -- Tells push_one() to try again after a concurrent change. Clients never see this result.
@@ -31,10 +30,8 @@
 -- The longest delay: ten years.
 -- constant: MAX_SECONDS = 315619200
 
--- A worker scans ready jobs in the order of their due times, and resumes where it left off, but at
--- least one second in the past (scan_start.c). It would thus miss a job that was due a minute ago
--- and becomes ready only now. So if a job becomes ready more than LATE_MS after its due time,
--- workers are told to scan from the start.
+-- The marks stay a second behind the clock (scan_start.c). A job that becomes ready more than this
+-- long after its due time could lie before them, and so increments the epoch.
 -- constant: LATE_MS = 800
 
 -- fragment: ENTRY_POINT
@@ -47,15 +44,11 @@ SET max_parallel_workers_per_gather = 0
 SET plan_cache_mode = force_generic_plan
 
 -- fragment: unreserved_state
--- The state that is reported for the job j at the time now_ms, unless it is reserved. job.state is
--- LIVE for every waiting job. What it waits for is shown by a second row, its "entry" in the table
--- `ready`, `delayed` or `blocked`.
+-- The state that is reported for the job j at the time now_ms, unless it is reserved.
 CASE
     -- It is DONE or DEAD.
     WHEN j.state <> {LIVE} THEN j.state
-    -- It waits for another job's unique key.
     WHEN @.is_successor(j.predecessor) THEN {DELAYED}
-    -- It waits for its due time.
     WHEN j.available_at > now_ms AND (
         SELECT true
         FROM @.delayed delayed_entry
@@ -63,7 +56,6 @@ CASE
             AND delayed_entry.due = j.available_at
             AND delayed_entry.seq = j.seq
     ) THEN {DELAYED}
-    -- It waits for a concurrency or rate limit.
     WHEN j.group_name IS NOT NULL AND EXISTS (
         SELECT FROM @.blocked_entry(j.queue, j.group_name, j.rank, j.available_at, j.seq) OFFSET 0
     ) THEN {BLOCKED}
@@ -100,9 +92,7 @@ END
 END
 
 -- fragment: lane_separator
--- Jobs wait for limits by group, such as a customer. If a limit or pause applies to only some jobs
--- of a group, those wait in a separate "lane", so that they do not hold up the others. Their
--- job.group_name is then the group, this byte (as a bytea), and a suffix (driver/common/lane.h).
+-- As a bytea.
 set_byte(' ', 0, {LANE_SEPARATOR})
 
 -- fragment: group_without_suffix

@@ -2,13 +2,11 @@
 --
 -- Session setup and transactions. Behind a pooler the search path is unknown and may contain
 -- another role's objects, so these queries qualify every function and operator.
---
--- `@.` stands for the store's schema. common.sql explains the notation.
 
 -- name: init_session
--- Returns the process id and start time of the backend (the server process), for terminate_backend.
--- Also sets a safe search path, unless there is a pooler, whose backends other clients share. A
--- pooler shows in that :expected_pid, the id reported on connecting, is not the backend's.
+-- Returns the process id and start time of the backend, for terminate_backend. Also sets a safe
+-- search path, unless there is a pooler, whose backends other clients share. A pooler shows in that
+-- :expected_pid, the id reported on connecting, is not the backend's.
 -- params: expected_pid
 SELECT
     backend.pid,

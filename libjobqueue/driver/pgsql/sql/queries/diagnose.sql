@@ -1,9 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Queries for `jobqueue doctor`, which warns of server settings and conditions that can lose jobs
--- or slow the queues down.
---
--- `@.` stands for the store's schema. common.sql explains the notation.
+-- Queries for `jobqueue doctor`.
 
 -- name: begin_diagnosis
 BEGIN;

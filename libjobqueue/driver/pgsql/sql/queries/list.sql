@@ -1,16 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Finds and lists jobs for the commands and the dashboard.
---
--- A listing has two steps, which are stored functions in ../functions/. The first finds the sort
--- keys of a page. job_info() then reads those jobs. A sort key has three parts: the rank (the
--- encoded priority), a time, and seq (the job's primary key).
---
---   :after_*      the sort key of the previous page's last job
---   :keys_only    leave out the payloads and other details
---   :omits_large  leave out only large payloads and results
---
--- `@.` stands for the store's schema. common.sql explains the notation.
+-- A listing first finds the sort keys of a page. job_info() then reads those jobs.
 
 -- name: find_jobs
 -- params: ids, queue, omits_large
@@ -23,7 +13,6 @@ SELECT * FROM @.job_info(
     now_ms => @.now_ms());
 
 -- name: list_jobs
--- Returns a page of the jobs in :state.
 -- params: state, queue, limit, after_rank, after_time, after_seq, reason, min_age, keys_only
 -- params: omits_large
 SELECT info.*
@@ -40,8 +29,6 @@ FROM @.now_ms() now_ms,
 ORDER BY key_rank, key_time, key_seq;
 
 -- name: list_blocked
--- Returns a page of the jobs that wait for a limit, sorted by their group (such as a customer).
--- :after_place is the rank within the group.
 -- params: queue, limit, after_place, after_time, after_seq, after_group, group, keys_only
 -- params: omits_large
 SELECT info.*

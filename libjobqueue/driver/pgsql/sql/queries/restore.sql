@@ -1,12 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Inserts jobs and their unprocessed events (journal entries) exactly as another store has returned
--- them, when a store is copied (restore.c). common.sql explains the notation, and ../schema.sql the
--- columns.
---
--- A job becomes a row of `job`, whose primary key is `seq`. A waiting job also gets a row in the
--- table of its state: ready, rescued (ready again after a lease expired), delayed or blocked
--- (waiting for a limit).
+-- Inserts jobs and journal entries exactly as another store has returned them.
 
 -- name: restore_jobs
 -- The parameters up to has_attachments are arrays with one element per job, and booleans are 0 or
@@ -15,8 +9,7 @@
 --   part_job   part_key   part_value
 --   1          NULL       a history entry of the first job
 --   1          NULL       its next history entry
---   2          'charge'   an attachment (a named value, such as a step's result) of the second job
---
+--   2          'charge'   an attachment of the second job
 -- params: id, name, unique_key, group_name, header, body, awaited, error, result
 -- params: deliveries, failures, crashes, releases, stalls, snoozes, snoozed_since, snoozed_for
 -- params: fence, enqueued_at, deadline_base, suspensions, state, rank, version, available_at
@@ -71,7 +64,7 @@ WITH source AS (
         CASE
             -- The job has given up its unique key.
             WHEN unique_role = {UNIQUE_NONE} AND unique_key IS NOT NULL THEN {KEY_RELEASED}
-            -- It is a "successor": it waits for the key's owner, which an earlier call restored.
+            -- An earlier call has restored the key's owner.
             WHEN unique_role = {UNIQUE_SUCCESSOR} THEN (
                 SELECT key_owner.seq
                 FROM @.job key_owner
@@ -134,7 +127,6 @@ INSERT INTO @.blocked (queue, group_name, place, available_at, seq)
 SELECT
     :queue,
     group_name,
-    -- The rank encodes the priority. Subtracting RANKS puts a job at the front of its group.
     CASE WHEN goes_first = 1 THEN rank - {RANKS} ELSE rank END AS place,
     available_at,
     seq

@@ -1,8 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Reads the version of the store's tables, and prepares their migration (schema.c).
---
--- `@.` stands for the store's schema. common.sql explains the notation.
 
 -- fragment: default_of_version_column(number)
 -- The table schema_version is empty. It stores the versions as the defaults of its columns, so that
@@ -15,8 +13,7 @@
 )
 
 -- name: get_schema_state
--- compatible_version is the oldest version whose library can still use the tables. Every function
--- and operator is qualified, because the search path is unknown behind a pooler.
+-- Every function and operator is qualified, because the search path is unknown behind a pooler.
 SELECT
     {default_of_version_column(1)} AS version,
     {default_of_version_column(2)} AS compatible_version,
