@@ -1,11 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The public functions that stop, influence or inspect a worker that has started. jobqueue/worker.h
- * and jobqueue/sys/worker.h document them.
- *
- * An "inline" worker runs handlers in its only process. Any other has child processes for that, a
- * master that supervises them, and a dispatcher that fetches jobs. The control block is the state
- * that these processes share during one run, from a start until the worker stops.
+ * The public functions that stop, influence or inspect a worker that has started.
  */
 #include <errno.h>
 #include <string.h>
@@ -19,26 +14,22 @@
 
 /* ---- called in a process that runs handlers -------------------------------------------------- */
 
-/* Whether a job was cut short, as by a timeout, so that this process must run no other. */
 bool jobq_worker_is_interrupted(const jobq_worker *worker)
 {
     return worker->interrupted;
 }
 
-/* Asks the master to replace this child after its current job. `text` is the reason. */
 void jobq_worker_retire(jobq_worker *worker, const char *text, size_t n)
 {
     if (worker->role == JOBQ_ROLE_CHILD && !jobq__worker_is_forked(worker))
         jobq__child_recycle_with_error(worker, text, n);
 }
 
-/* Whether this process is a child or a running inline worker, and not a fork made by a handler. */
 static bool runs_handlers(const jobq_worker *worker)
 {
     return !jobq__worker_is_forked(worker) && (worker->child || worker->inline_state);
 }
 
-/* Called when one of the application's database connections has become unusable. */
 void jobq_worker_abandon_connection(jobq_worker *worker)
 {
     if (!runs_handlers(worker))
@@ -52,7 +43,6 @@ void jobq_worker_abandon_connection(jobq_worker *worker)
     }
 }
 
-/* Undoes a job's changes to Unix signal handlers, timers and the signal mask. */
 void jobq_worker_reset_signals(jobq_worker *worker)
 {
     if (!runs_handlers(worker))
@@ -61,7 +51,6 @@ void jobq_worker_reset_signals(jobq_worker *worker)
     jobq__signals_reset_handlers(/* all */ true);
 }
 
-/* Lets the running job of an inline worker continue without a timeout. */
 void jobq_worker_remove_timeout(jobq_worker *worker)
 {
     if (!worker->inline_state || !worker->inline_state->current || jobq__worker_is_forked(worker))
@@ -99,10 +88,9 @@ int jobq_worker_set_alarm(jobq_worker *worker, int signal_number, int64_t delay_
     return 0;
 }
 
-/* Called when a fatal error is about to end this process. `text` becomes the job's error. */
 void jobq_worker_fatal(jobq_worker *worker, const char *text, size_t n)
 {
-    const jobq_slice masked = jobq_job_mask(&worker->job, jobq__slice(text, n)); /* hides secrets */
+    const jobq_slice masked = jobq_job_mask(&worker->job, jobq__slice(text, n));
 
     if (jobq__worker_is_forked(worker))
         return;
@@ -114,7 +102,6 @@ void jobq_worker_fatal(jobq_worker *worker, const char *text, size_t n)
 
 /* ---- callable from any process of the worker ------------------------------------------------- */
 
-/* Makes the worker stop after its running jobs. `reason` is a JOBQ__STOP_* value. */
 static void request_stop(jobq_worker *worker, uint32_t reason)
 {
     const jobq__shared *shared = &worker->shared;
@@ -161,7 +148,7 @@ void jobq_worker_stop_with_code(jobq_worker *worker, uint8_t exit_code)
     jobq_worker_stop(worker);
 }
 
-/* Makes an idle inline worker look for jobs again. It sleeps on the pipe that carries signals. */
+/* An idle inline worker sleeps on the pipe that carries signals. */
 void jobq_worker_wake(jobq_worker *worker)
 {
     if (worker->role == JOBQ_ROLE_INLINE && !jobq__worker_is_forked(worker))
@@ -212,7 +199,6 @@ int jobq_worker_count_stop_signals(const jobq_worker *worker, int signal_number)
     return (int)atomic_load(&control_block->stop_signals[signal_number]);
 }
 
-/* Whether a rolling restart has started a new worker that has taken over from this one. */
 bool jobq_worker_is_replaced(const jobq_worker *worker)
 {
     return worker->shared.control_block &&

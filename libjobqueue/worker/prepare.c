@@ -1,13 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Determines and checks a worker's options and queues before it starts. A worker can be started
- * repeatedly, and each "run" may override its options. The result is worker->run_conf, whose values
- * are in its member `s`.
- *
- * With the option processes = 0, handlers run "inline", in the calling process. Otherwise that
- * process becomes the master of child processes. A `single_job` run (jobq_worker_start_one) handles
- * one job inline.
- */
+/* SPDX-License-Identifier: MIT */
 #include "worker/prepare.h"
 
 #include "util/alloc.h"
@@ -69,11 +60,8 @@ static int set_queues(jobq_worker *worker, const char *const *queues, size_t cou
     return rc;
 }
 
-/* Adjusts the options that depend on how this process was launched. */
 static void adjust_to_launch(jobq_conf *conf)
 {
-    /* `preload` means that children inherit the loaded application by fork. A spawned child was
-     * started by exec instead, and has loaded the application itself. */
     if (jobq_worker_is_spawned())
         conf->s.preload = false;
     else if (conf->is_work_command && !jobq__conf_is_set(conf, preload))
@@ -92,8 +80,6 @@ static void inherit_connection_options(jobq_conf *conf, const jobq_conf *connect
         conf->s.job_log = connection->s.job_log;
 }
 
-/* Builds the options of this run from `overrides`, the worker's options and, for a few defaults,
- * the connection's. */
 static int set_run_conf(jobq_worker *worker, const jobq_conf *overrides)
 {
     jobq_conf_free(worker->run_conf);
@@ -119,8 +105,7 @@ static int check_max_memory(const jobq_conf *conf)
     return 0;
 }
 
-/* Selects inline mode (processes = 0) for the `memory:` store, which other processes cannot see.
- * Fails if the user has explicitly asked for child processes on that store. */
+/* Other processes cannot see the `memory:` store, so its worker must be inline. */
 static int choose_mode(jobq_worker *worker, bool single_job)
 {
     jobq__settings *settings = &worker->run_conf->s;
@@ -154,8 +139,7 @@ static void renew_identity(jobq_worker *worker)
     jobq__id_new_worker(worker->id);
 }
 
-/* Adds the last run's counters to previous_counters, before its shared memory is freed. LAST_AGE,
- * the age of the last received job, is not a sum. It is replaced if that run received a job. */
+/* LAST_AGE, the age of the last received job, is not a sum. */
 static void accumulate_counters(jobq_worker *worker)
 {
     const jobq__control_block *control_block = worker->shared.control_block;
@@ -167,20 +151,17 @@ static void accumulate_counters(jobq_worker *worker)
             worker->previous_counters[i] = atomic_load(&control_block->counters[i]);
 }
 
-/* A worker can be started again after it has stopped. This clears what the last run has left. */
 static void reset_run_state(jobq_worker *worker)
 {
     renew_identity(worker);
     accumulate_counters(worker);
     jobq__shared_free(&worker->shared);
     worker->stop_message[0] = '\0';
-    /* Keep only whether the application listens to the events "looping" and "idle". */
     worker->loop = (jobq__loop){.wants_looping = worker->loop.wants_looping,
                                 .wants_idle = worker->loop.wants_idle};
     worker->started_mono_ms = jobq__clock_mono_ms();
 }
 
-/* Sets and checks the options and queues of a new run, without starting any process. */
 int jobq__worker_prepare(jobq_worker *worker, const char *const *queues, size_t count,
                          const jobq_conf *overrides, bool single_job)
 {
@@ -188,7 +169,7 @@ int jobq__worker_prepare(jobq_worker *worker, const char *const *queues, size_t 
 
     if (worker->role == JOBQ_ROLE_CHILD || worker->inline_state)
         return jobq__error_set(JOBQ_EINVAL, "the worker is already running");
-    if (worker->interrupted) /* a job was cut short, so this process must run no other */
+    if (worker->interrupted)
         return jobq__inline_restart_error(worker);
     rc = jobq__worker_check_scope(overrides, JOBQ_SCOPE_WORKER, "run");
     if (rc >= 0)
@@ -204,9 +185,8 @@ int jobq__worker_prepare(jobq_worker *worker, const char *const *queues, size_t 
     if (rc < 0)
         return rc;
 
-    /* An `output` option for this run takes precedence over the worker's own log destination. */
     worker->sink_overridden = overrides && jobq__conf_is_set(overrides, output);
     reset_run_state(worker);
-    /* Prepare the file for readiness probes. For a spawned child, its master has done so. */
+    /* The master of a spawned child has prepared the readiness file. */
     return jobq_worker_is_spawned() ? 0 : jobq__ready_begin(worker);
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Prepares a worker for a run, which lasts from a start until the worker stops.
+ * Determines and checks the options and queues of a run, which lasts from a start until the worker
+ * stops. A worker can run repeatedly, with other options each time.
  */
 #ifndef JOBQ_WORKER_PREPARE_H
 #define JOBQ_WORKER_PREPARE_H
@@ -13,8 +14,7 @@
 int jobq__worker_prepare(jobq_worker *worker, const char *const *queues, size_t count,
                          const jobq_conf *overrides, bool single_job);
 void jobq__worker_free_queues(jobq_worker *worker);
-/* Checks that `conf`, which may be NULL, holds options of the kind `scope` (JOBQ_SCOPE_*), such as
- * a worker's. Returns 0, or JOBQ_EINVAL with a message that starts with `operation`. */
+/* `conf` may be NULL. Returns 0, or JOBQ_EINVAL with a message that starts with `operation`. */
 int jobq__worker_check_scope(const jobq_conf *conf, int scope, const char *operation);
 
 #endif

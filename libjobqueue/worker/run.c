@@ -2,11 +2,6 @@
  *
  * Convenience functions on top of jobq_worker_start, _next and _finish: the complete loop for C
  * handlers, and the start of a single job in the calling process (run_next in the bindings).
- *
- * In a pool, jobq_worker_start returns in each forked child, which then runs the loop. In the
- * master (the parent), it returns only after the pool has exited. To settle a job is to report its
- * outcome. A "handler" is the function that runs a job, whereas an "exit handler" is one that
- * exit() calls.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -27,8 +22,8 @@ enum { DEFAULT_DELAY = -1 }; /* for jobq_job_settle: the job's backoff decides *
 /* State for the exit handler, in case a job calls exit(). */
 static struct {
     jobq_worker *worker;
-    jobq_job *job;              /* NULL between jobs */
-    bool has_exit_handler;      /* on_process_exit is registered in this process */
+    jobq_job *job; /* NULL between jobs */
+    bool has_exit_handler;
     bool is_orderly_child_exit; /* a forked child has left its loop and is calling exit() */
 } current;
 
@@ -75,14 +70,13 @@ static void set_exit_error(jobq_job *job, int status)
     jobq_job_set_error(job, "exit", strlen("exit"), text, (size_t)n, NULL, 0, NULL, 0);
 }
 
-/* Records the outcome of a job whose handler called exit(), and shuts this process down. If the
- * handler has forked, and the exit is that of the new process, settling fails and the exit
+/* If the handler has forked, and the exit is that of the new process, settling fails and the exit
  * continues normally. */
 static void settle_exited_job(jobq_job *job, int status)
 {
     set_exit_error(job, status);
     note_interruption(job);
-    jobq_worker_retire(current.worker, NULL, 0); /* asks the master to replace this child */
+    jobq_worker_retire(current.worker, NULL, 0);
     if (end_attempt(job, JOBQ_OUTCOME_EXITED) < 0)
         return;
     jobq_worker_finish(current.worker);
@@ -119,7 +113,6 @@ static void register_exit_handler(jobq_worker *worker)
         current.has_exit_handler = jobq__os_on_exit(on_process_exit);
 }
 
-/* Sets the job's error from `rc`, with the library's last message if that has the same code. */
 static jobq_outcome fail_with_error_code(jobq_job *job, int rc)
 {
     struct jobq_error err;
@@ -151,7 +144,6 @@ static void flush_output(void)
         fflush(stdout);
 }
 
-/* Whether this process is a child of the pool, and not a process that a handler has forked. */
 static bool is_pool_child(const jobq_worker *worker)
 {
     return worker->role == JOBQ_ROLE_CHILD && !jobq__worker_is_forked(worker);
@@ -167,8 +159,6 @@ static void run_job(jobq_job *job, jobq_handler handler, void *user_data)
     note_interruption(job);
     current.job = NULL;
     if (is_pool_child(current.worker)) {
-        /* An alarm or a signal setting that this job has left behind must not affect the next
-         * one. */
         jobq__signals_reset_timers_and_mask();
         jobq__signals_reset_handlers(/* all */ false);
     }
@@ -210,7 +200,7 @@ int jobq_worker_run(jobq_worker *worker, const char *const *queues, size_t count
         next = jobq_worker_next(worker, &job, &event);
         if (next == JOBQ_STEP_JOB)
             run_job(job, handler, user_data);
-    } while (next > 0); /* 0 means stop, and a negative value is an error */
+    } while (next > 0);
 
     if (is_pool_child(worker) && current.has_exit_handler)
         exit_child_if_safe(worker);

@@ -9,10 +9,6 @@
  *     processes=0  the calling process                  INLINE  runs the loop
  *     processes=2  each of two forked children          CHILD   runs the loop
  *                  the calling process, after the stop  MASTER  only has the exit code
- *
- * The children are the worker's "pool". A supervisor process may run several workers, as Laravel
- * Horizon does, and knows each by the name of its pool, such as "mail". A worker reports to its
- * supervisor over a socket, the "channel".
  */
 #include "util/error.h"
 #include "worker/child/child.h"
@@ -27,14 +23,13 @@
 #include <string.h>
 #include <unistd.h>
 
-/* Rejects processes=0 for a named pool. While its job runs, an inline worker can neither report to
- * a supervisor nor act on a restart request. */
+/* While its job runs, an inline worker can neither report to a supervisor nor act on a restart
+ * request. */
 static int check_inline(const jobq_conf *conf)
 {
     char processes[JOBQ__OPTION_NAME_SIZE];
     const char *pool_name = jobq__channel_open(); /* NULL without a supervisor */
 
-    /* A supervisor of a single worker, as with `work --reload`, calls it JOBQ__UNNAMED_POOL. */
     if (pool_name && strcmp(pool_name, JOBQ__UNNAMED_POOL) != 0)
         return jobq__error_invalid(
             "processes", "%s must be at least 1 in a pool, on a store other than memory",

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Creates, configures and frees a worker, and registers its handlers. jobqueue/worker.h and
- * jobqueue/sys/worker.h document these public functions. start.c starts the worker.
+ * Creates, configures and frees a worker, and registers its handlers and listeners.
  */
 #include <jobqueue/sys/binding.h>
 #include <jobqueue/sys/pools.h>
@@ -20,16 +19,13 @@ enum { ROLE_NOT_STARTED = -1 };
 
 /* ---- creation -------------------------------------------------------------------------------- */
 
-/* A jobq_conf is a set of options, whose values are in conf->s. Its scope says what it configures,
- * such as a worker or a handler. This returns a copy of `conf`, or for NULL an empty set whose
- * option names are in snake_case. */
 static jobq_conf *copy_conf(const jobq_conf *conf, int scope)
 {
     return conf ? jobq__conf_copy(conf) : jobq_conf_new(scope, JOBQ_STYLE_SNAKE);
 }
 
-/* Records the store's counters of restart requests (the restart mark), so that any later request
- * restarts this worker. If the store is unreachable, the mark is read when the run begins. */
+/* Any later restart request applies to this worker. If the store is unreachable, the mark is read
+ * when the run begins. */
 static void read_restart_mark(jobq_worker *worker)
 {
     jobq_control params = {.action = JOBQ_CONTROL_READ, .out = &worker->queue->batch};
@@ -88,8 +84,7 @@ int jobq_worker_new(jobq_queue *queue, const jobq_conf *conf, jobq_worker **work
     return 0;
 }
 
-/* A worker that still runs jobs in this process ("inline") is finished first. In a forked process,
- * this releases only that process's copies of the memory and descriptors. */
+/* In a forked process, this releases only that process's copies of the memory and descriptors. */
 void jobq_worker_free(jobq_worker *worker)
 {
     if (!worker)
@@ -178,19 +173,16 @@ int jobq_worker_handle(jobq_worker *worker, const char *name, size_t n, int64_t 
     return 0;
 }
 
-/* Notes the queue to which the jobs of the last registered handler are pushed. */
 void jobq_worker_set_handler_queue(jobq_worker *worker, const char *queue)
 {
     worker->handlers[worker->handler_count - 1].queue = jobq__strdup(queue);
 }
 
-/* Declares whether the caller can look up handlers on demand, besides the registered ones. */
 void jobq_worker_set_resolver(jobq_worker *worker, bool has_resolver)
 {
     worker->has_resolver = has_resolver;
 }
 
-/* Declares whether the caller runs the `failed` callbacks of dead jobs. */
 void jobq_worker_set_failure_hooks(jobq_worker *worker, bool runs_hooks)
 {
     worker->runs_failure_hooks = runs_hooks;
@@ -203,7 +195,7 @@ int jobq_worker_listen(jobq_worker *worker, const char *event)
 
     if (rc < 0)
         return rc;
-    /* Bit i stands for the i-th event of the list. The check above ensures that there is one. */
+    /* The check above ensures that the list has the event. */
     while (strcmp(jobq_event_list(i), event) != 0)
         i++;
     worker->listened_events |= (uint32_t)1 << i;
@@ -211,8 +203,6 @@ int jobq_worker_listen(jobq_worker *worker, const char *event)
     return 0;
 }
 
-/* Installs the language binding's callbacks, such as the one that interrupts a job. They are
- * unrelated to the failure hooks above. */
 int jobq_worker_set_hooks(jobq_worker *worker, const jobq_worker_hooks *hooks)
 {
     int rc;

@@ -1,11 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Finds the state of a job that is running in a child (a process that runs handlers).
- *
- * A child may run several jobs at once. Each has two records at the index job->concurrency_slot:
- *
- * - its attempt, which is private to the child;
- * - its run entry (ipc/run_entry.h), which is in shared memory for the pool's other processes.
+ * Finds a running job's attempt and run entry.
  */
 #ifndef JOBQ_WORKER_CHILD_ATTEMPT_H
 #define JOBQ_WORKER_CHILD_ATTEMPT_H
@@ -13,10 +8,8 @@
 #include "util/error.h"
 #include "worker/child/child.h"
 
-/* Implements the handler's calls on its job (job_ops.c). */
 extern const jobq__job_ops jobq__child_job_ops;
 
-/* Reports how the job has ended (settle.c). Returns 0 or an error code. */
 int jobq__child_settle(jobq_job *job, jobq_outcome outcome, int64_t delay_ms);
 
 static inline int check_not_forked(const jobq_job *job)
@@ -27,7 +20,6 @@ static inline int check_not_forked(const jobq_job *job)
     return 0;
 }
 
-/* Whether this is an internal job that runs the `failed` callback of a dead job. */
 static inline bool is_failure_hook(const jobq_job *job)
 {
     return jobq__queue_is_internal(job->queue);
@@ -43,7 +35,7 @@ static inline jobq__child_attempt *attempt_of(const jobq_job *job)
     return &child_of(job)->attempts[job->concurrency_slot];
 }
 
-/* Returns the serial number of this reservation of the job, or 0 once the job has ended. */
+/* Returns 0 once the job has ended. */
 static inline uint64_t delivery_of(const jobq_job *job)
 {
     return attempt_of(job)->delivery_number;

@@ -1,15 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * The main loop of a child, the process that runs handlers. A dispatcher process fetches the jobs,
- * and passes them through shared memory (ipc/shm.h), which has a "slot" for each child and a
- * "control block" for the whole pool.
+ * The life cycle of a child:
  *
- * The language binding (PHP or Python) drives the loop, so that no library frame is on the stack
- * while a handler runs. It repeatedly calls jobq__child_next, at the end of this file. Each call
- * returns one "step": a job to run, an event for the application's listeners, or the order to stop.
- *
- * A child stops when the worker shuts down, or when it is recycled (replaced by a new process, for
- * example at its memory limit), which sets slot->retiring.
+ * 1. jobq__child_begin runs right after the fork, and gives up the master's resources.
+ * 2. The binding runs the listeners of `child.started`.
+ * 3. It calls jobq__child_next until the worker shuts down or the child is recycled.
+ * 4. It calls jobq_worker_begin_exit, the application's exit handlers, and jobq__child_finish.
  */
 #include "worker/child/child.h"
 
@@ -22,11 +18,6 @@ enum { CONNECTION_IDLE_MS = 500 }; /* after which an idle child closes a store c
 
 /* ---- events between jobs --------------------------------------------------------------------- */
 
-/* As in Laravel, the child emits the event `looping` before each job, and periodically while there
- * are none. Its listeners can veto (refuse) new jobs, for example in maintenance mode. If a
- * listener fails, the child backs off and takes no jobs either. worker->loop holds that state. */
-
-/* Tells the dispatcher whether a `looping` listener has refused new jobs or has failed. */
 static void publish_veto(const jobq_worker *worker)
 {
     jobq__slot *slot = worker->child->slot;
@@ -56,7 +47,6 @@ static bool has_loop_listeners(const jobq_worker *worker)
     return worker->loop.wants_looping || worker->loop.wants_idle;
 }
 
-/* Returns JOBQ_STEP_EVENT if the periodic `looping` event is due, otherwise 0. */
 static int next_periodic_event(jobq_worker *worker, jobq_event **event_out)
 {
     if (!has_loop_listeners(worker))
@@ -64,7 +54,6 @@ static int next_periodic_event(jobq_worker *worker, jobq_event **event_out)
     return jobq__loop_on_timer(worker, &worker->child->event, jobq__clock_mono_ms(), event_out);
 }
 
-/* Returns JOBQ_STEP_EVENT if the `idle` event is due, otherwise 0. */
 static int next_idle_event(jobq_worker *worker, jobq_event **event_out)
 {
     if (worker->child->running > 0 || !has_loop_listeners(worker))
@@ -73,10 +62,6 @@ static int next_idle_event(jobq_worker *worker, jobq_event **event_out)
 }
 
 /* ---- taking a message from the ring ---------------------------------------------------------- */
-
-/* The dispatcher sends jobs and events as messages through the ring buffer slot->jobs. It may
- * revoke (take back) a job until the child starts it. The message of a revoked job stays in the
- * ring, and the child skips it. */
 
 /* During a shutdown or pause, unstarted jobs stay in the ring until the dispatcher revokes them. */
 static bool may_start_jobs(const jobq_worker *worker)
@@ -98,7 +83,6 @@ static void release_message_without_result(const jobq_worker *worker)
         jobq__child_wake_dispatcher(worker);
 }
 
-/* Whether the message is a job that the dispatcher has not revoked. */
 static bool is_assigned_job(const jobq__slot *slot, const jobq__job_message *message)
 {
     return message->kind == JOBQ__MSG_JOB &&
@@ -113,7 +97,7 @@ static int open_message(jobq_worker *worker, const jobq__job_message *message, u
     struct jobq__child *child = worker->child;
 
     child->has_message = true;
-    child->message_has_overflow = message->body_in_overflow; /* a body outside the ring */
+    child->message_has_overflow = message->body_in_overflow;
     child->message_is_event = message->kind == JOBQ__MSG_EVENT;
     child->cursor = cursor;
 
@@ -126,8 +110,7 @@ static int open_message(jobq_worker *worker, const jobq__job_message *message, u
     return jobq__child_open_job(worker, message, job_out);
 }
 
-/* Whether the `looping` event must precede this job. An `unresolved` job needs none, because it
- * does not run yet: it is sent only to learn its handler's options (scheduler/resolve.h). */
+/* An unresolved job does not run yet. */
 static bool needs_looping_event(const jobq_worker *worker, const jobq__job_message *message)
 {
     return worker->loop.wants_looping && !message->policy.unresolved;
@@ -168,20 +151,18 @@ static int next_message(jobq_worker *worker, jobq_job **job_out, jobq_event **ev
 
 /* ---- one step -------------------------------------------------------------------------------- */
 
-/* Checks that the previous step is complete and releases its resources. */
 static int end_previous_step(jobq_worker *worker)
 {
     struct jobq__child *child = worker->child;
 
     if (jobq__worker_is_forked(worker))
         return jobq__error_set(JOBQ_EFORKED, "a process forked by a handler cannot use the worker");
-    /* Only async jobs may run alongside others. Any other job is `exclusive`. */
     if (child->running && child->exclusive)
         return jobq__error_set(JOBQ_EINVAL, "job %s must be settled before the next step",
                                worker->job.id);
-    jobq__hook_close(worker); /* in case the step ran a `failed` callback */
+    jobq__hook_close(worker);
     if (child->running == 0)
-        jobq__signals_reset_timers_and_mask(); /* such as an alarm() that a job has left */
+        jobq__signals_reset_timers_and_mask();
     if (child->has_message && child->message_is_event)
         release_message_without_result(worker);
     else
@@ -189,8 +170,6 @@ static int end_previous_step(jobq_worker *worker)
     return 0;
 }
 
-/* The dispatcher sets `dispatcher_done` at shutdown, once it has stored all job outcomes or has
- * given up on storing them. */
 static bool should_exit(const jobq_worker *worker)
 {
     return atomic_load(&worker->child->slot->exit_requested) ||
@@ -215,8 +194,7 @@ static int retry_startup(jobq_worker *worker, jobq_event **event_out)
     }
 }
 
-/* Completes the startup on the first call, and publishes whether the listeners allow jobs. Returns
- * false if the child was recycled during its startup and must stop. */
+/* Returns false if the child was recycled during its startup and must stop. */
 static bool begin_step(jobq_worker *worker)
 {
     const jobq__slot *slot = worker->child->slot;
@@ -226,7 +204,7 @@ static bool begin_step(jobq_worker *worker)
             return false;
         jobq__child_complete_startup(worker);
     }
-    jobq__loop_end_step(worker); /* records whether the previous step's listeners succeeded */
+    jobq__loop_end_step(worker);
     if (worker->loop.wants_looping) {
         publish_veto(worker);
         recycle_if_listener_keeps_failing(worker);
@@ -234,10 +212,8 @@ static bool begin_step(jobq_worker *worker)
     return true;
 }
 
-/* Returns the next job or event, or the request to stop, as a JOBQ_STEP_* value. If there is none,
- * it sleeps. A binding with an event loop, such as asyncio's, passes wait=false. It gets
- * JOBQ_STEP_WAIT instead, and calls again when the child's wakeup pipe (jobq__child_fd) is
- * readable. */
+/* A binding with an event loop, such as asyncio's, passes wait=false. It calls again when
+ * jobq__child_fd is readable. */
 static int take_job_or_event(jobq_worker *worker, bool wait, jobq_job **job_out,
                              jobq_event **event_out)
 {
@@ -256,7 +232,6 @@ static int take_job_or_event(jobq_worker *worker, bool wait, jobq_job **job_out,
         if (step != 0)
             return step;
 
-        /* There is no job to start. */
         if (should_exit(worker))
             return JOBQ_STEP_STOP;
         step = next_idle_event(worker, event_out);
@@ -281,7 +256,7 @@ int jobq__child_next(jobq_worker *worker, bool wait, jobq_job **job_out, jobq_ev
     rc = end_previous_step(worker);
     if (rc < 0)
         return rc;
-    if (worker->child->waits_on_fd) /* the previous call found no work for the event loop */
+    if (worker->child->waits_on_fd)
         jobq__child_end_fd_wait(worker);
     if (!begin_step(worker))
         return JOBQ_STEP_STOP;

@@ -1,20 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The state and functions of a child, a process that runs handlers. They are private to this
- * directory.
- *
- * A child works with two other processes: the master supervises it, and the dispatcher fetches its
- * jobs from the store. They communicate through the child's slot, an area of shared memory with two
- * ring buffers (ipc/shm.h):
- *
- *     store -> dispatcher -> job ring -> child -> result ring -> dispatcher -> store
- *
- * The child's main loop is in the PHP or Python binding. It calls jobq__child_next, which takes a
- * message from the job ring and says what to do with it: JOBQ_STEP_JOB to run a handler, for
- * example, or JOBQ_STEP_EVENT to call the application's event listeners.
- *
- * A child that reaches a limit, such as recycle_jobs=1000, is recycled: it exits after its running
- * jobs, and the master replaces it.
+ * A child process takes jobs and events from its slot, hands them to the binding, and sends the
+ * results back.
  */
 #ifndef JOBQ_WORKER_CHILD_CHILD_H
 #define JOBQ_WORKER_CHILD_CHILD_H
@@ -38,7 +25,7 @@ typedef struct {
 /* One running job. Only async handlers run several at once. Their jobs are copied into `payload`,
  * so that the ring can advance while they run. attempts[0].job points to worker->job. */
 typedef struct {
-    uint64_t delivery_number; /* identifies one reservation of a job; 0 = free */
+    uint64_t delivery_number; /* 0 = free */
     int64_t started_us;
     jobq_job *job;
     jobq__buf payload;
@@ -66,7 +53,7 @@ struct jobq__child {
 
     /* For deciding when to recycle the child: */
     int64_t started_ms;
-    jobq__memory_gauge memory;   /* its growth since the startup */
+    jobq__memory_gauge memory;
     int64_t initial_resident_kb; /* measured only with the option max_memory */
 
     /* Kept from one job to the next: */
@@ -79,9 +66,8 @@ struct jobq__child {
 
 /* ---- the life cycle, in the order of the calls (startup.c, child.c, exit.c) ------------------ */
 
-/* Turns a new fork of the master into a child. `spawn_fd` is normally -1. With the option
- * preload=false, the child executes the worker's command line to load the application afresh, and
- * `spawn_fd` is the file through which the new program finds the shared memory. */
+/* Turns a new fork of the master into a child. `spawn_fd` is -1, or with preload=false the shared
+ * memory's file: the child then executes the worker's command line. */
 void jobq__child_begin(jobq_worker *worker, uint32_t slot_index, int spawn_fd);
 /* Makes the program executed that way a child again. Returns JOBQ_ROLE_CHILD or an error code. */
 int jobq__child_join(jobq_worker *worker);
@@ -129,13 +115,12 @@ void jobq__child_restore_stdio(jobq_worker *worker);
 
 /* ---- getting a job's data into the store (store_access.c) ------------------------------------ */
 
-int jobq__child_progress(jobq_job *job); /* passes the progress to the dispatcher; returns 0 */
+int jobq__child_progress(jobq_job *job);
 /* Encodes the job's return value into child->result_data, and notes its size in `result`. A large
  * value waits until the dispatcher has stored the previous large one. */
 void jobq__child_encode_result(const jobq_worker *worker, const jobq_job *job,
                                jobq__result_message *result);
-/* Passes the job's revision (a new payload for its retry) in place of a result. If it cannot, the
- * job is requeued. */
+/* Passes the job's revision in place of a result. If it cannot, the job is requeued. */
 void jobq__child_encode_revision(const jobq_worker *worker, const jobq_job *job,
                                  jobq__result_message *result);
 /* Lends the job a store connection until jobq__child_release_store. Returns 0 or an error code. */
@@ -146,11 +131,9 @@ void jobq__child_close_connections(jobq_worker *worker, int64_t min_idle_ms);
 
 /* ---- turning a message into a job or event (job.c) ------------------------------------------- */
 
-/* Whether the job may start alongside the running ones. */
 bool jobq__child_can_start(const struct jobq__child *child, const jobq__job_message *message);
-/* Starts a job that jobq__slot_begin has claimed. Returns JOBQ_STEP_JOB or an error code. For a job
- * that runs a dead job's `failed` callback, returns JOBQ_STEP_HOOK, or 0 if the dead job could not
- * be loaded. */
+/* Starts a job that jobq__slot_begin has claimed. Returns JOBQ_STEP_JOB or an error code. For a
+ * hook job, returns JOBQ_STEP_HOOK, or 0 if its dead job could not be loaded. */
 int jobq__child_open_job(jobq_worker *worker, const jobq__job_message *message, jobq_job **job_out);
 /* Returns JOBQ_STEP_EVENT, an error code, or 0 if the event cannot be decoded. */
 int jobq__child_open_event(jobq_worker *worker, const jobq__job_message *message,

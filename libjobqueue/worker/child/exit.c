@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Ends a child (a process that runs handlers). The language binding calls jobq_worker_begin_exit,
- * runs the application's exit handlers, and then reaches jobq__child_finish.
- *
- * The master process, which supervises the child, follows this through the child's slot of the
- * shared memory, and through its exit code.
+ * Ends a child.
  */
 #include <stdio.h>
 #include <unistd.h>
@@ -13,16 +9,13 @@
 #include "worker/child/child.h"
 #include "worker/common/connections.h"
 
-/* Whether a handler was interrupted, for example by its timeout, or one of the application's
- * database connections could not be rolled back. */
 static bool may_have_open_transaction(const jobq_worker *worker)
 {
     return worker->interrupted || worker->abandoned_connection;
 }
 
-/* Tells the master that this child is about to run its exit handlers. Returns true if a job may
- * have left a transaction open. The application's network connections are then closed, so that an
- * exit handler cannot commit that transaction. */
+/* If a job may have left a transaction open, the application's connections are closed, so that an
+ * exit handler cannot commit it. */
 bool jobq_worker_begin_exit(jobq_worker *worker)
 {
     const bool roll_back = may_have_open_transaction(worker);
@@ -40,8 +33,7 @@ bool jobq_worker_begin_exit(jobq_worker *worker)
     return roll_back;
 }
 
-/* Exits with 0, with 1 if the startup never completed, or with 255 in the middle of a job. A
- * process that a handler has forked exits at once, because it must not touch the slot. */
+/* A process that a handler has forked exits at once, because it must not touch the slot. */
 _Noreturn void jobq__child_finish(jobq_worker *worker)
 {
     const jobq__slot *slot = worker->child->slot;

@@ -1,22 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Starts a job in a worker's child process: turns a message into the jobq_job that the handler
- * receives. Start at jobq__child_open_job.
+ * A job in a child process, from its message to its result.
  *
- * The child talks to two other processes through its "slot" of the shared memory:
- *
- *     dispatcher    --- job ring --->   child   --- run entries --->   master
- *     fetches jobs                                                     enforces timeouts
- *
- * The job ring is a ring buffer of messages. A payload that is too large for it is in `overflow`.
- *
- * Most jobs are "exclusive": they run alone, at index 0. Async jobs can run concurrently, and each
- * takes the first free index. If the job with the serial number 41 starts while 40 is running:
- *
- *     index   delivery_number   child->attempts (private)   run entry (shared)
- *     0       40                the jobq_job of 40          its start time and deadline
- *     1       41                the jobq_job of 41          its start time and deadline
- *     2       0 = free
+ * Most jobs are exclusive: they run alone, at index 0. Async jobs can run concurrently, and each
+ * takes the first free index (job->concurrency_slot). It selects both the child's private `attempt`
+ * and the shared run entry.
  */
 #include <string.h>
 
@@ -28,8 +16,6 @@
 #include "worker/common/hook_run.h"
 #include "worker/common/signals.h"
 
-/* A job can join running jobs only if all of them allow concurrency, and neither the child's limit
- * nor the new job's own limit has been reached. */
 bool jobq__child_can_start(const struct jobq__child *child, const jobq__job_message *message)
 {
     return child->running == 0 ||
@@ -44,7 +30,6 @@ static uint32_t allocate_attempt(struct jobq__child *child, const jobq__job_mess
 
     while (child->attempts[i].delivery_number)
         i++;
-    /* runs_used tells the other processes how many run entries they must examine. */
     if (i >= atomic_load_explicit(&child->slot->runs_used, memory_order_relaxed))
         atomic_store(&child->slot->runs_used, i + 1);
     child->exclusive = message->concurrency <= 1;
@@ -52,7 +37,6 @@ static uint32_t allocate_attempt(struct jobq__child *child, const jobq__job_mess
     return i;
 }
 
-/* Lets the dispatcher reuse the shared memory of the last message read from the job ring. */
 void jobq__child_release_message(struct jobq__child *child)
 {
     if (!child->has_message)
@@ -94,8 +78,8 @@ static jobq_job *get_or_create_job(jobq_worker *worker, uint32_t i)
     return attempt->job;
 }
 
-/* Decodes the message into the job of attempt i. Returns false if memory runs out. A concurrent job
- * gets a copy of its payload, and its message is released so that the next one can be read. */
+/* Returns false if memory runs out. A concurrent job gets a copy of its payload, and its message is
+ * released so that the next one can be read. */
 static bool fill_attempt(jobq_worker *worker, const jobq__job_message *message, uint32_t i,
                          int64_t now_ms)
 {
@@ -120,10 +104,6 @@ static bool fill_attempt(jobq_worker *worker, const jobq__job_message *message, 
     return true;
 }
 
-/* Returns what the language binding must do next (JOBQ_STEP_*), or an error code.
- *
- * The job may be a "failure hook", which runs the `failed` callback of a dead job. If that dead job
- * cannot be loaded, the result is 0. */
 int jobq__child_open_job(jobq_worker *worker, const jobq__job_message *message, jobq_job **job_out)
 {
     struct jobq__child *child = worker->child;
@@ -133,22 +113,20 @@ int jobq__child_open_job(jobq_worker *worker, const jobq__job_message *message, 
     /* These three are copied, because fill_attempt may release the message. */
     const int64_t timeout_ms = message->policy.timeout_ms;
     const uint64_t delivery_number = message->delivery_number;
-    const uint64_t dead_job_size = message->dead_job_n; /* in bytes; only for a failure hook */
+    const uint64_t dead_job_size = message->dead_job_n;
 
-    /* An `unresolved` job does not count as started. The dispatcher has sent it only to learn the
-     * options of its handler, and will send it again. */
     if (!message->policy.unresolved)
-        jobq__loop_job_started(worker); /* makes the events `looping` and `idle` due again */
+        jobq__loop_job_started(worker);
     child->attempts[i].delivery_number = delivery_number;
     child->attempts[i].started_us = now_us;
     if (child->exclusive)
-        jobq__usage_begin(&child->slot->meter, now_us); /* measures CPU time and memory */
+        jobq__usage_begin(&child->slot->meter, now_us);
 
     atomic_store(&run->started_ms, now_ms);
     atomic_store(&run->deadline_ms, timeout_ms ? now_ms + timeout_ms : 0);
     atomic_store(&run->grace_ms, message->policy.timeout_grace_ms);
     reset_signal_handlers(child, now_us);
-    jobq__child_announce_job_limit(worker); /* near recycle_jobs, requests a replacement child */
+    jobq__child_announce_job_limit(worker);
 
     if (!fill_attempt(worker, message, i, now_ms))
         return fail_out_of_memory(worker);
@@ -160,7 +138,6 @@ int jobq__child_open_job(jobq_worker *worker, const jobq__job_message *message, 
                                      : JOBQ_STEP_JOB;
 }
 
-/* The job ring also carries events for the application's listeners, such as job.retrying. */
 int jobq__child_open_event(jobq_worker *worker, const jobq__job_message *message,
                            jobq_event **event_out)
 {

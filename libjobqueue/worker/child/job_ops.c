@@ -1,21 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Implements the calls that a handler makes on its job, such as reporting progress or checking for
- * cancellation. The table at the end lists them.
- *
- * The handler runs in a child process. Most calls only access the child's "slot", the memory that
- * it shares with two other processes:
- *
- *                                 reads from the slot         writes to it
- *     the dispatcher (store I/O)  outcome, current step, log  "cancelled", "lease lost"
- *     the master (timeouts)       deadline                    interrupts
- *
- * Within the slot, each running job has a "run entry", which the next job reuses without clearing
- * it. Data is therefore tagged with its job's serial number, delivery_of(job). While job 8 runs,
- * run->log_delivery == 7 means that the log is left over from job 7. The tag is written last.
- *
- * Several functions check for two kinds of caller that do not own the entry: a job that has ended,
- * whose delivery_of() is 0, and a process that the handler has forked (jobq__worker_is_forked).
+ * Several calls check for two kinds of caller that do not own the run entry: a job that has ended,
+ * whose delivery_of() is 0, and a process that the handler has forked.
  */
 #include <string.h>
 
@@ -60,13 +46,9 @@ static void record_outcome(jobq_job *job, jobq_outcome outcome, int64_t delay_ms
     atomic_store(&run->recorded_delivery, delivery_of(job));
 }
 
-/* A handler can be divided into steps, named parts whose results are stored. This tells the
- * dispatcher about them, mainly so that it can retry the job correctly if this child dies:
- *
- *     has_reset_counters   a step was stored, which has given the job all of its tries again
- *     running_step         the step whose timeout and backoff now apply, as text for an error
- *     unstored_step        normally the same step, but empty if the store has a record of it.
- *                          Without a record, operators can see it only in the worker's status.
+/* Lets the dispatcher retry the job correctly if this child dies in a step. job->unstored_step is
+ * empty if the store has a record of the step. Otherwise operators can see the step only in the
+ * worker's status.
  */
 static void publish_step(const jobq_job *job, jobq__run *run)
 {
@@ -94,7 +76,6 @@ static void reset_timeout(jobq_job *job)
     jobq__child_wake_master(job->owner);
 }
 
-/* The dispatcher reports a lost lease or a cancellation by marking the job in the slot. */
 static bool is_lease_lost(const jobq_job *job)
 {
     const uint64_t delivery_number = delivery_of(job);
@@ -139,7 +120,7 @@ static jobq__log_ring *open_log(jobq_job *job)
     return log_of(job);
 }
 
-/* Lends the job a store connection. The store checks the lease itself when the job uses it. */
+/* The store checks the lease itself when the job uses it. */
 static int acquire_store(jobq_job *job, jobq__job_store_access *access)
 {
     if (check_not_forked(job) < 0)
@@ -147,10 +128,8 @@ static int acquire_store(jobq_job *job, jobq__job_store_access *access)
     return jobq__child_acquire_store(job, access);
 }
 
-/* `for_done` means that the handler requested a done statement: SQL that completes the job in the
- * application's own transaction. The request is published before the application can execute the
- * statement. Otherwise the dispatcher could find that the job is no longer reserved and mistake
- * that for a lost lease. */
+/* A request for a done statement is published before the application can execute it. Otherwise the
+ * dispatcher could find that the job is no longer reserved and mistake that for a lost lease. */
 static void release_store(jobq_job *job, jobq__job_store_access *access, bool for_done)
 {
     jobq__child_release_store(job);
@@ -165,8 +144,7 @@ static bool is_job_stopping(const jobq_job *job)
     return atomic_load(&worker->shared.control_block->stop) != JOBQ__SHUTDOWN_NONE;
 }
 
-/* Consumes the interrupt (a timeout or a stop) that the master has sent to this job, and tells the
- * master that it has arrived. Returns its JOBQ_INTERRUPT_* kind, or NONE if none is pending. */
+/* Consumes the interrupt that the master has sent to this job, and confirms it. */
 static int receive_interrupt(jobq_job *job)
 {
     jobq__run *run = run_of(job);
@@ -185,7 +163,6 @@ static int receive_interrupt(jobq_job *job)
     return (int)atomic_load(&run->interrupt_kind);
 }
 
-/* Returns the kind of interrupt that was sent to this job, whether or not it was consumed. */
 static int peek_interrupt(const jobq_job *job)
 {
     const jobq__run *run = run_of(job);

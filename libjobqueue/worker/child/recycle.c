@@ -1,11 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides when to recycle a child (a process that runs handlers), as Celery does with
- * max-tasks-per-child. A child that reaches a limit on memory, jobs or time sets `retiring` in its
- * slot of the shared memory, and exits after its running jobs. The dispatcher process then sends it
- * no more jobs, and the master process replaces it.
- *
- * The limits are among the worker's options, worker->run_conf->s, where 0 means no limit.
+ * Decides when to recycle a child. It then sets `retiring` in its slot, and exits after its running
+ * jobs. The dispatcher sends it no more, and the master replaces it. A limit of 0 means none.
  */
 #include <stdarg.h>
 #include <string.h>
@@ -29,7 +25,6 @@ void jobq__child_recycle(const jobq_worker *worker, const char *reason, ...)
     jobq__child_wake_master(worker);
 }
 
-/* Leaves a message in the slot that is reported as the cause if this child dies. */
 void jobq__child_set_crash_message(jobq__slot *slot, const char *text, size_t n)
 {
     if (!text)
@@ -48,9 +43,8 @@ void jobq__child_recycle_with_error(jobq_worker *worker, const char *text, size_
         jobq__child_recycle(worker, "application code left the process in an unknown state");
 }
 
-/* Tells the master that this child will be recycled soon, so that it forks the replacement now.
- * This is skipped if the option recycle_scope covers the whole pool. Recycling then serves to load
- * newly deployed code, which a replacement that starts early could miss. */
+/* Not if recycle_scope covers the whole pool. Recycling then serves to load newly deployed code,
+ * which a replacement that starts early could miss. */
 static void request_early_replacement(const jobq_worker *worker)
 {
     if (worker->run_conf->s.recycle_scope == JOBQ__RECYCLE_CHILD &&
@@ -68,7 +62,6 @@ void jobq__child_measure_initial_memory(const jobq_worker *worker)
         child->initial_resident_kb = jobq__os_resident_kb();
 }
 
-/* Recycles the child if it has grown by more than the memory limit, and returns whether it has. */
 static bool recycle_if_over_memory_limit(const jobq_worker *worker)
 {
     struct jobq__child *child = worker->child;
@@ -88,9 +81,8 @@ static bool recycle_if_over_memory_limit(const jobq_worker *worker)
     return true;
 }
 
-/* If the option recycle_scope asks for it, recycles the whole pool because this child has reached a
- * limit (master/recycle.c). Call this before jobq__child_recycle, or the master could fork a
- * replacement that takes another job. */
+/* Call this before jobq__child_recycle, or the master could fork a replacement that takes another
+ * job. */
 static void recycle_pool_if_configured(const jobq_worker *worker)
 {
     if (worker->run_conf->s.recycle_scope != JOBQ__RECYCLE_CHILD)
@@ -107,7 +99,6 @@ static void recycle_if_at_job_limit(const jobq_worker *worker)
     jobq__child_recycle(worker, "it reached the recycle_jobs limit of %lld", (long long)max);
 }
 
-/* Recycles the child if it has reached recycle_time, and returns whether it has. */
 bool jobq__child_recycle_if_at_time_limit(const jobq_worker *worker, int64_t now_ms)
 {
     const int64_t limit_ms = worker->run_conf->s.recycle_time_ms;
@@ -120,7 +111,6 @@ bool jobq__child_recycle_if_at_time_limit(const jobq_worker *worker, int64_t now
     return true;
 }
 
-/* Requests a replacement when the child enters the last quarter of recycle_jobs. */
 void jobq__child_announce_job_limit(const jobq_worker *worker)
 {
     const int64_t max = worker->run_conf->s.recycle_jobs;
@@ -129,8 +119,7 @@ void jobq__child_announce_job_limit(const jobq_worker *worker)
         request_early_replacement(worker);
 }
 
-/* Reopens stdout and stderr if a job has closed them. Recycles the child if either was closed or
- * redirected, because the output of later jobs could be lost. */
+/* The child is recycled because the output of later jobs could be lost. */
 void jobq__child_restore_stdio(jobq_worker *worker)
 {
     static const char reason[] = "a job closed or redirected standard output or standard error";
@@ -139,9 +128,8 @@ void jobq__child_restore_stdio(jobq_worker *worker)
         jobq__child_recycle_with_error(worker, reason, sizeof(reason) - 1);
 }
 
-/* Whether the process has grown halfway from its initial size to max_memory, the size at which the
- * master kills it. It is then recycled, so that a job is not killed for the memory that earlier
- * jobs have left behind. */
+/* The master kills a child at max_memory. Recycling it earlier keeps a job from being killed for
+ * the memory that earlier jobs have left behind. */
 static bool is_halfway_to_max_memory(const struct jobq__child *child, int64_t max_mb)
 {
     return max_mb &&

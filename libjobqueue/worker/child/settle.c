@@ -1,20 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Settles a job in a child process: reports how its handler has ended. The child does not write to
- * the store. It tells two other processes through its "slot" of the shared memory (ipc/slot.h): the
- * master, which enforces timeouts, and the dispatcher, which stores outcomes.
- *
- * Each job that the child receives has a serial number, its delivery_number. To settle job 7,
- * jobq__child_settle, at the end of this file:
- *
- * 1. removes the 7 from the job's "run entry" in the slot, so that the master can no longer kill
- *    the child for this job's timeout;
- * 2. decides whether the child has to exit and be replaced;
- * 3. sends the dispatcher a message, `result`, through a ring buffer;
- * 4. only then marks job 7 as ended, and frees the child's private record of it, the `attempt`.
- *
- * Run entries are reused without being cleared, so their flags hold numbers instead of booleans:
- * log_delivery = 7 means that job 7 has logged something, and means nothing for job 8.
+ * Reports how a job's handler has ended.
  */
 #include <string.h>
 #include <sys/ioctl.h>
@@ -35,9 +21,8 @@ static void release_attempt(struct jobq__child *child, jobq__child_attempt *atte
         jobq__buf_free(&attempt->payload);
 }
 
-/* Waits for n bytes in the result ring. The dispatcher frees space only after it has stored the
- * results, so this wait can last as long as a store outage. Returns NULL if the worker is exiting
- * and will store no more results. */
+/* The dispatcher frees space only after it has stored the results, so this wait can last as long as
+ * a store outage. Returns NULL if the worker is exiting and will store no more results. */
 static void *wait_for_ring_space(const jobq_worker *worker, size_t n)
 {
     jobq__slot *slot = worker->child->slot;
@@ -51,12 +36,7 @@ static void *wait_for_ring_space(const jobq_worker *worker, size_t n)
     }
 }
 
-/* Sends the dispatcher one message with this layout:
- *
- *     *result | encoded error | data, such as the return value | step detail | the job's log
- *
- * Data that is too large for the ring is left out, and passed in a separate overflow buffer. The
- * log is left out for a successful job that the store will not keep. */
+/* The log is left out for a successful job that the store will not keep. */
 static void write_result(const jobq_job *job, jobq__result_message *result)
 {
     const jobq_worker *worker = job->owner;
@@ -87,8 +67,7 @@ static void write_result(const jobq_job *job, jobq__result_message *result)
     jobq__ring_publish(&child->slot->results, n);
 }
 
-/* Recycles the child (has it exit and be replaced) if the job may have left the process in an
- * unknown state. Returns whether the child was recycled. */
+/* Returns whether the job may have left the process in an unknown state. */
 static bool recycle_if_unsafe(jobq_worker *worker, const jobq_job *job)
 {
     const struct jobq__child *child = worker->child;
@@ -123,23 +102,17 @@ static void wait_until_output_is_read(jobq__slot *slot)
     slot->output_job_id[0] = '\0';
 }
 
-/* Adds what the dispatcher needs, besides the outcome, to decide what becomes of the job. */
 static void describe_attempt(const jobq_job *job, uint64_t delivery_number,
                              jobq__result_message *result)
 {
     result->cause = job->cause;
-    /* A step is a named part of a handler whose result is stored. Storing one resets the job's
-     * count of tries, and a running step has tries of its own. */
     result->has_reset_counters = job->has_reset_counters;
     result->in_step = job->running_step != NULL;
-    /* The handler has asked for SQL that completes the job in the application's own transaction, so
-     * the job may be done already. */
     result->has_done_statement =
         atomic_load(&run_of(job)->done_statement_delivery) == delivery_number;
 }
 
-/* Adds the run time and resource usage to `result`, and counts the job. Usage is measured for the
- * whole process, so it is known only for a job that ran alone. */
+/* Usage is measured for the whole process, so it is known only for a job that ran alone. */
 static void account_for_run(const jobq_job *job, int64_t now_us, jobq__result_message *result)
 {
     const struct jobq__child *child = child_of(job);
@@ -151,8 +124,6 @@ static void account_for_run(const jobq_job *job, int64_t now_us, jobq__result_me
         atomic_fetch_add(&child->slot->jobs_run, 1);
 }
 
-/* Encodes the error and the data into the child's buffers, and sets their sizes in `result`.
- * The data is either a successful job's return value or a revision: a new payload for the retry. */
 static void encode_error_and_data(jobq_job *job, jobq_outcome outcome, jobq__result_message *result)
 {
     jobq_worker *worker = job->owner;
@@ -168,7 +139,9 @@ static void encode_error_and_data(jobq_job *job, jobq_outcome outcome, jobq__res
         jobq__child_encode_revision(worker, job, result);
 }
 
-/* The order matters; see the top of this file. */
+/* The order matters. The run entry is cleared first, so that the master can no longer kill the
+ * child for this job's timeout. Recycling is decided before the dispatcher sees the result. The
+ * delivery is marked as ended only when its result is in the ring. */
 int jobq__child_settle(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
 {
     jobq_worker *worker = job->owner;

@@ -1,11 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Turns a fork of the master (a pool's supervising process) into a child, which runs handlers:
- *
- * 1. jobq__child_begin runs right after the fork. It gives up the master's resources, and keeps the
- *    child's own area of the shared memory, its "slot".
- * 2. The language binding runs the application's listeners of the event `child.started`.
- * 3. jobq__child_complete_startup asks the dispatcher (the process that fetches jobs) for work.
+ * Turns a fork of the master into a child.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -108,12 +103,10 @@ static void initialize(jobq_worker *worker, uint32_t slot_index)
     child->started_ms = jobq__clock_mono_ms();
     for (size_t i = 0; i < JOBQ__CHILD_CONNECTIONS; i++)
         pthread_mutex_init(&child->connections[i].lock, NULL);
-    atomic_store(&child->slot->runs_used, 1); /* entries in use in its table of running jobs */
+    atomic_store(&child->slot->runs_used, 1);
     jobq__signals_child(worker->callbacks.interrupt, worker->callbacks.user_data);
 }
 
-/* With preload=false, a forked child executes the worker's command line and loads the application
- * itself. The new program calls this function to become a child of the pool again. */
 int jobq__child_join(jobq_worker *worker)
 {
     const int slot_index = jobq__spawn_attach(worker);
@@ -128,8 +121,6 @@ int jobq__child_join(jobq_worker *worker)
     return JOBQ_ROLE_CHILD;
 }
 
-/* Turns a new fork of the master into a child. `spawn_fd` is the file that holds the shared memory
- * if the child must execute the command line (preload=false), and otherwise -1. */
 void jobq__child_begin(jobq_worker *worker, uint32_t slot_index, int spawn_fd)
 {
     detach_from_master(worker, slot_index);
@@ -147,16 +138,14 @@ void jobq__child_begin(jobq_worker *worker, uint32_t slot_index, int spawn_fd)
         worker->callbacks.after_fork_child(worker->callbacks.user_data);
 }
 
-/* Records the state of the process before its first job, and tells the dispatcher that this child
- * accepts jobs. */
 void jobq__child_complete_startup(jobq_worker *worker)
 {
     struct jobq__child *child = worker->child;
     uint32_t starting = JOBQ__SLOT_STARTING;
 
     jobq__child_measure_initial_memory(worker);
-    jobq__trace_install(worker);            /* records a stack trace at a crash or kill */
-    jobq__stdio_guard_init(&worker->stdio); /* to detect a job that closes stdout or stderr */
+    jobq__trace_install(worker);
+    jobq__stdio_guard_init(&worker->stdio);
     atomic_store(&child->slot->started, 1); /* an exit is no longer a failed startup */
     atomic_store(&worker->shared.control_block->child_started, 1); /* the pool may be ready */
     /* The dispatcher sends jobs only to LIVE slots. */

@@ -1,15 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * How a job that runs in a child process gets data into the store.
- *
- * Progress reports and return values go through the child's area of shared memory (child->slot) to
- * the dispatcher process, which stores them. A child may run several jobs at once, and
- * job->concurrency_slot is a job's index among them.
- *
- * Two features need a store connection in the child itself: steps (parts of a handler whose
- * outcomes are stored) and fenced statements (SQL that takes effect only while the job is still
- * reserved). That connection is opened on first use and closed when the child is idle, so that idle
- * children occupy no server connections.
+ * Gets a running job's progress, result and steps into the store.
  */
 #include <string.h>
 
@@ -20,7 +11,7 @@ enum { RESULT_RETAINED_MAX = 65536 }; /* a larger encoding buffer is freed after
 
 /* ---- progress -------------------------------------------------------------------------------- */
 
-/* Writes the job's progress to the slot. The dispatcher polls it there, so it needs no wakeup. */
+/* The dispatcher polls the progress, so it needs no wakeup. */
 int jobq__child_progress(jobq_job *job)
 {
     const jobq_worker *worker = job->owner;
@@ -36,16 +27,7 @@ int jobq__child_progress(jobq_job *job)
 
 /* ---- results --------------------------------------------------------------------------------- */
 
-/* When a job ends, settle.c sends the dispatcher a jobq__result_message. The functions below encode
- * the data that goes with the message into child->result_data, from where settle.c copies small
- * data into the message.
- *
- * Large data goes into the slot's overflow buffer, which holds one result at a time.
- * slot->large_result_owner is the serial number (delivery_number) of the job that occupies the
- * buffer. The dispatcher resets it to 0 after storing the result. */
-
-/* Waits until the overflow buffer is free. Returns false if the worker is exiting and will store no
- * more results. */
+/* Returns false if the worker is exiting and will store no more results. */
 static bool wait_for_overflow_buffer(const jobq_worker *worker)
 {
     jobq__slot *slot = worker->child->slot;
@@ -75,12 +57,11 @@ static bool write_large_result(const jobq_worker *worker, uint64_t delivery_numb
     return true;
 }
 
-/* Notes the size and place of `data` in the message, and moves large data to the overflow buffer.
- * If the move fails, the message gets the size 0. */
+/* Large data moves to the overflow buffer. If that fails, the message gets the size 0. */
 static void attach_data(const jobq_worker *worker, jobq__result_message *message, jobq__buf *data)
 {
     message->result_n = (uint32_t)data->n;
-    if (data->n <= JOBQ__RING_RESULT_MAX) /* fits in the message */
+    if (data->n <= JOBQ__RING_RESULT_MAX)
         return;
 
     message->result_in_overflow = write_large_result(worker, message->delivery_number, data);
@@ -97,7 +78,6 @@ void jobq__child_encode_result(const jobq_worker *worker, const jobq_job *job,
     attach_data(worker, result, &worker->child->result_data);
 }
 
-/* Attaches a revision, a new payload for the job's retry, in place of a return value. */
 void jobq__child_encode_revision(const jobq_worker *worker, const jobq_job *job,
                                  jobq__result_message *result)
 {
@@ -126,7 +106,6 @@ static jobq__child_connection *lock_connection(const jobq_worker *worker, const 
     return &connections[job->concurrency_slot % count];
 }
 
-/* Fills `access` with a connection that the job may use until jobq__child_release_store. */
 int jobq__child_acquire_store(jobq_job *job, jobq__job_store_access *access)
 {
     const jobq_worker *worker = job->owner;

@@ -1,11 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * How a child (a process that runs handlers) sleeps, and how it wakes the other processes of its
- * pool: the dispatcher, which fetches its jobs, and the master, which supervises it.
- *
- * The other processes wake the child by incrementing slot->wakeup, a counter in shared memory. The
- * child reads that counter into `seen` before it looks for work, and sleeps only while the counter
- * still has that value. It therefore misses no wakeup.
+ * How a child sleeps, and how it wakes the dispatcher and the master.
  */
 #include <unistd.h>
 
@@ -37,8 +32,6 @@ void jobq__child_wake_master(const jobq_worker *worker)
         jobq__wake_master(&worker->shared);
 }
 
-/* Sleeps briefly while the dispatcher makes room in a full buffer. Returns false if it has shut
- * down. */
 bool jobq__child_wait_for_dispatcher(const jobq_worker *worker, uint32_t seen)
 {
     if (atomic_load(&worker->shared.control_block->dispatcher_done))
@@ -49,9 +42,7 @@ bool jobq__child_wait_for_dispatcher(const jobq_worker *worker, uint32_t seen)
     return true;
 }
 
-/* Sleeps until the child is woken or an event is due. As in Laravel, listeners get the event
- * `looping` before each job and periodically while idle. The two hooks let the language binding run
- * other threads meanwhile, for example by releasing Python's GIL. */
+/* The two hooks let the binding run other threads meanwhile, as by releasing Python's GIL. */
 void jobq__child_sleep_idle(jobq_worker *worker, uint32_t seen)
 {
     const jobq_worker_hooks *hooks = &worker->callbacks;
@@ -70,9 +61,6 @@ void jobq__child_sleep_idle(jobq_worker *worker, uint32_t seen)
         hooks->idle_leave(hooks->user_data);
 }
 
-/* A child that runs an event loop, such as asyncio's, cannot sleep here. It asks to be woken
- * through the slot's pipe, which that loop watches. Returns true if the child may now wait. Returns
- * false if it was woken since it read `seen`, and must look for work again. */
 bool jobq__child_begin_fd_wait(jobq_worker *worker, uint32_t seen)
 {
     jobq__slot *slot = worker->child->slot;
@@ -88,8 +76,8 @@ bool jobq__child_begin_fd_wait(jobq_worker *worker, uint32_t seen)
     return false;
 }
 
-/* Ends that wait. The pipe is drained even if `sleeping` is already AWAKE, because the waking
- * process resets that field before it writes to the pipe. */
+/* The pipe is drained even if `sleeping` is already AWAKE, because the waking process resets that
+ * field before it writes to the pipe. */
 void jobq__child_end_fd_wait(const jobq_worker *worker)
 {
     const int fd = jobq__child_fd(worker);
@@ -100,7 +88,6 @@ void jobq__child_end_fd_wait(const jobq_worker *worker)
         jobq__fd_drain(fd);
 }
 
-/* Returns the read end of the slot's wakeup pipe, for an event loop to watch, or -1. */
 int jobq__child_fd(const jobq_worker *worker)
 {
     const jobq__shared *shared = &worker->shared;

@@ -1,12 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Detaches a forked child from the application's inherited connections, because two processes on
- * one connection would receive each other's replies. Each connection is replaced by a socket whose
- * peer has closed, so its client reacts as it does to a server restart.
- *
- * Datagram and listening sockets, socket pairs, the worker's output and the addresses in the option
- * shared_sockets are left alone.
- */
+/* SPDX-License-Identifier: MIT */
 #include "worker/common/connections.h"
 
 #include <errno.h>
@@ -35,7 +27,6 @@ typedef struct {
 
 /* ---- classifying a descriptor ---------------------------------------------------------------- */
 
-/* Like format_address, for a Unix socket. */
 static bool format_unix_address(connection_info *info)
 {
     const char *path = info->peer.local.sun_path; /* at most 108 bytes, possibly unterminated */
@@ -109,7 +100,6 @@ static int open_disconnected_socket(void)
     return pair[0];
 }
 
-/* The argument of the three callbacks below, which return 0 to go on to the next descriptor. */
 typedef struct {
     const jobq_worker *worker;
     jobq__buf *addresses; /* only for append_address */
@@ -152,7 +142,6 @@ static int set_close_on_exec(void *user_data, int fd)
     return 0;
 }
 
-/* A child that is about to execute the program anew can simply let exec close the connections. */
 void jobq__connections_close_on_exec(const jobq_worker *worker)
 {
     jobq__process_each_fd(set_close_on_exec, &(scan_context){.worker = worker});
@@ -169,7 +158,6 @@ static int append_address(void *user_data, int fd)
     return 0;
 }
 
-/* Lists the connections for a message to the user, as in "10.0.0.5:6379, /run/db.sock". */
 void jobq__connections_list(const jobq_worker *worker, jobq__buf *out)
 {
     jobq__process_each_fd(append_address, &(scan_context){.worker = worker, .addresses = out});

@@ -18,7 +18,7 @@
  * replaced by a socket whose peer has closed, so its client library reacts as to a server restart.
  * Nothing is sent, so the parent's connection stays usable. */
 void jobq__connections_detach(const jobq_worker *worker);
-/* Marks the connections close-on-exec, for a child that is about to execute the program anew. */
+/* Marks the connections close-on-exec, for a child that is about to execute the program again. */
 void jobq__connections_close_on_exec(const jobq_worker *worker);
 /* Appends the addresses of the connections for a message, as in "10.0.0.5:6379, /run/db.sock". */
 void jobq__connections_list(const jobq_worker *worker, jobq__buf *out);

@@ -1,14 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Decodes the messages that a process that runs handlers gets from the scheduler, which fetches the
- * jobs. A message is either a job to run, or an event for the application's listeners, such as
- * job.retrying. An event includes the job that it is about, so both have the same format.
- *
- * That is a jobq__job_message (ipc/messages.h) followed by unterminated strings: id, queue, job
- * name, header, event name, event data and body. The fields that end in _n are their lengths, which
- * are 0 for the parts that a message lacks. A large body is in a separate `overflow` buffer
- * instead.
- */
+/* SPDX-License-Identifier: MIT */
 #include "worker/common/decode.h"
 
 #include <string.h>
@@ -23,8 +13,7 @@ static jobq_slice next_string(const char **p, size_t n)
     return string;
 }
 
-/* Moves the job's header and body into `copy`, so that they outlive the message. The body of a
- * failure hook is followed by its dead job. Returns false if memory runs out. */
+/* The body of a hook job is followed by its dead job. Returns false if memory runs out. */
 static bool copy_payload(jobq__buf *copy, jobq_job *job, size_t dead_job_n)
 {
     const size_t header_n = job->header_bytes.n, body_n = job->body.n;
@@ -39,8 +28,6 @@ static bool copy_payload(jobq__buf *copy, jobq_job *job, size_t dead_job_n)
     return true;
 }
 
-/* Fills `job`. Its header and body are copied into `copy`, or point into the message if that is
- * NULL. Returns false if memory runs out. */
 bool jobq__decode_job(const jobq__job_message *message, const char *overflow, jobq__buf *copy,
                       jobq_job *job)
 {
@@ -81,7 +68,6 @@ bool jobq__decode_job(const jobq__job_message *message, const char *overflow, jo
     return job->header_error != JOBQ_ENOMEM;
 }
 
-/* Returns JOBQ_STEP_EVENT, JOBQ_ENOMEM, or 0 if the event is malformed. */
 int jobq__decode_event(const jobq__job_message *message, jobq__buf *copy, jobq_job *job,
                        jobq_event *event)
 {
@@ -92,7 +78,7 @@ int jobq__decode_event(const jobq__job_message *message, jobq__buf *copy, jobq_j
     if (!jobq__decode_job(message, /* overflow */ NULL, copy, job))
         return JOBQ_ENOMEM;
     event->job = message->id_n ? job : NULL;
-    /* A `failed` callback runs from an internal queue. Listeners see the original queue instead. */
+    /* Listeners see the original queue of a hook job. */
     event->queue = jobq__failure_hook_source_queue(job->queue);
     if (!jobq__event_read(event, event_name, message->event_n, event_data, message->data_n))
         return 0;

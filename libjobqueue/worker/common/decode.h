@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decodes the messages sent to a process that runs handlers. Each is a job to run (from
- * scheduler/encode.c) or an event for the application's listeners (from scheduler/event_queue.c).
+ * Decodes the jobs and events (ipc/messages.h) that a process that runs handlers receives.
  */
 #ifndef JOBQ_WORKER_COMMON_DECODE_H
 #define JOBQ_WORKER_COMMON_DECODE_H

@@ -1,11 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The events that the library reports to an application's listeners, such as job.retrying. An event
- * has a name and a few fields, each a string or a number, such as attempt=3.
- *
- * Some events arise in the process that stores the outcomes of jobs, while the listeners run in a
- * child process. For that transfer, each field is encoded as a NUL-terminated key, a NUL-terminated
- * string (empty for a number) and a native double.
+ * An event's field is encoded as a NUL-terminated key, a NUL-terminated string (empty for a number)
+ * and a native double.
  */
 #include "worker/common/event.h"
 
@@ -26,11 +22,8 @@ const char *jobq_event_list(size_t i)
     return i < JOBQ_ARRAY_LENGTH(names) ? names[i] : NULL;
 }
 
-/* Applications listen either on a Queue object or on a Worker object. The last entry of `names` is
- * the Queue's only event, and the others are the Worker's.
- *
- * Returns the i-th event of the object that *of_queue (a bool) selects, or NULL after the last. The
- * signature is that of a callback for jobq__str_nearest and jobq__str_list. */
+/* Returns the i-th event of a Queue or Worker, as *of_queue (a bool) selects, or NULL after the
+ * last. The last entry of `names` is the Queue's only event. */
 static const char *event_name_at(void *of_queue, size_t i)
 {
     const size_t worker_events = JOBQ_ARRAY_LENGTH(names) - 1;
@@ -48,7 +41,6 @@ static bool is_event(const char *name, bool of_queue)
     return false;
 }
 
-/* Checks the name for which the application adds a listener. Returns 0 or JOBQ_EINVAL. */
 int jobq_event_check(const char *name, bool of_queue)
 {
     const char *owner = of_queue ? "Queue" : "Worker", *similar;
@@ -133,8 +125,6 @@ void jobq__event_write_data(jobq__buf *out, const jobq_event_field *data, size_t
     }
 }
 
-/* Encodes the fields of an event about a job's attempt. `disposition` is what the retry policy
- * decided. A NULL `disposition` or `job_error`, or a negative duration, omits those fields. */
 void jobq__event_write_attempt(jobq__buf *out, const jobq__delivery *delivery, jobq_outcome outcome,
                                const jobq__disposition *disposition, int64_t duration_ms,
                                const jobq__job_error *job_error)

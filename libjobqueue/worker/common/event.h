@@ -1,10 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * The events that the library reports to an application's listeners, such as job.retrying. An event
- * has a name and a few fields, each a string or a number, such as attempt=3.
- *
- * Some events arise in the process that fetches jobs and stores their outcomes, while the listeners
- * run in a child process. The functions here encode and decode the fields for that transfer.
+ * The events for an application's listeners, which JOBQ_EVENT_LIST names. An event has a few
+ * fields, each a string or a number, such as attempt=3. They are encoded for the way from the
+ * scheduler to the process that runs the listeners.
  */
 #ifndef JOBQ_WORKER_COMMON_EVENT_H
 #define JOBQ_WORKER_COMMON_EVENT_H
@@ -13,16 +11,15 @@
 
 struct jobq_event {
     const char *name;
-    jobq_job *job;            /* NULL if the event is not about a job */
-    jobq_slice queue;         /* NUL-terminated; empty if the event has no queue */
-    jobq__arena arena;        /* owns the strings of a decoded event */
-    jobq_event_field data[8]; /* the fields */
+    jobq_job *job;     /* NULL if the event is not about a job */
+    jobq_slice queue;  /* NUL-terminated; empty if the event has no queue */
+    jobq__arena arena; /* owns the strings of a decoded event */
+    jobq_event_field data[8];
     size_t data_count;
 };
 
-/* Encodes the fields that describe how an attempt of the job `delivery` has ended, replacing the
- * contents of `out`. `disposition` says what happens next, such as a retry after 10 seconds. A NULL
- * `disposition` or `job_error`, or a negative duration, omits the corresponding fields. */
+/* Encodes how an attempt has ended, replacing the contents of `out`. A NULL `disposition` or
+ * `job_error`, or a negative duration, omits the corresponding fields. */
 void jobq__event_write_attempt(jobq__buf *out, const jobq__delivery *delivery, jobq_outcome outcome,
                                const jobq__disposition *disposition, int64_t duration_ms,
                                const jobq__job_error *job_error);

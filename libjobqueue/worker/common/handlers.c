@@ -1,15 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Looks up handlers, and reads or sets their options.
- *
- * A handler is either registered by name and version, or supplied on demand by the application's
- * resolver callback. "Resolved options" are the options of such a handler.
- *
- * The scheduler, which fetches jobs and hands them out, needs those options before a job starts,
- * but cannot call the resolver. It therefore hands out the first job of each name as "unresolved".
- * The process that receives it calls the resolver, reports the options, and returns the job
- * unstarted. The scheduler then hands the job out again, with the options applied.
- */
+/* SPDX-License-Identifier: MIT */
 #include "worker/common/handlers.h"
 
 #include <string.h>
@@ -35,7 +24,6 @@ int jobq__worker_find_handler(const jobq_worker *worker, jobq_slice name, int32_
     return -1;
 }
 
-/* Returns the index of the first handler with this name, or -1. */
 static int find_any_version(const jobq_worker *worker, jobq_slice name)
 {
     for (size_t i = 0; i < worker->handler_count; i++)
@@ -44,9 +32,6 @@ static int find_any_version(const jobq_worker *worker, jobq_slice name)
     return -1;
 }
 
-/* Returns the index of a job's handler, or -1. A job from an internal queue is a failure hook,
- * which runs a dead job's `failed` callback. It matches any version, because the dead job may have
- * failed for having an unsupported version. */
 int jobq__worker_match_handler(const jobq_worker *worker, jobq_slice queue, jobq_slice name,
                                int32_t version)
 {
@@ -68,7 +53,7 @@ jobq_outcome jobq_worker_missing_handler_outcome(const jobq_worker *worker, jobq
                                                : JOBQ_OUTCOME_UNKNOWN_NAME;
 }
 
-/* ---- a handler's options, whose values are in conf->s ---------------------------------------- */
+/* ---- a handler's options ------------------------------------------------------------------- */
 
 const jobq_conf *jobq__worker_handler_conf(const jobq_worker *worker, int index)
 {
@@ -92,7 +77,6 @@ uint32_t jobq__worker_max_concurrency(const jobq_worker *worker)
     return max;
 }
 
-/* Returns the options of the job's handler, or NULL if it has none. */
 static const jobq_conf *conf_for(const jobq_worker *worker, const jobq_job *job)
 {
     const int index = jobq_worker_handler_index(worker, job);
@@ -123,7 +107,6 @@ bool jobq__worker_may_retry(const jobq_job *job, const jobq_exception *exception
 {
     const jobq_worker *worker = job->owner;
     const jobq_conf *handler_conf = conf_for(worker, job);
-    /* run_conf is the worker's configuration with the overrides that were passed to run(). */
     const jobq_conf *worker_conf = worker->run_conf ? worker->run_conf : worker->conf;
     const jobq_conf *dont_retry_conf =
         handler_conf && jobq__conf_is_set(handler_conf, dont_retry) ? handler_conf : worker_conf;
@@ -137,7 +120,6 @@ bool jobq__worker_may_retry(const jobq_job *job, const jobq_exception *exception
            jobq__queue_is_internal(job->queue) || is_listed(&retry_on_conf->s.retry_on, exception);
 }
 
-/* Whether the handler wants the maps in its payload decoded as objects. */
 bool jobq_worker_maps_as_objects(const jobq_worker *worker, const jobq_job *job)
 {
     const jobq_conf *conf = conf_for(worker, job);
@@ -171,9 +153,6 @@ static bool has_subprocesses(void)
     return waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) == 0;
 }
 
-/* Whether the process must be replaced after this job. A timeout or stop request that interrupts a
- * handler may leave the application's state half updated. The process is kept only if the job has
- * stopped cleanly (`cooperative`) and cannot have left a subprocess running. */
 bool jobq__worker_needs_restart(const jobq_job *job)
 {
     return jobq__job_peek_interrupt(job) != JOBQ_INTERRUPT_NONE &&
@@ -182,16 +161,13 @@ bool jobq__worker_needs_restart(const jobq_job *job)
 
 /* ---- resolved options ------------------------------------------------------------------------ */
 
-/* Declares that the resolver's handlers have options. Only then are jobs handed out as
- * unresolved. */
 void jobq_worker_expect_resolved_options(jobq_worker *worker)
 {
     worker->expects_resolved_options = true;
 }
 
-/* Saves the options of the handler that the resolver has found for the current job. Returns 0 if
- * the handler may run, 1 if the job is unresolved and must be returned unstarted, or an error
- * code. */
+/* Returns 0 if the handler may run, 1 if the job is unresolved and must be returned unstarted, or
+ * an error code. */
 int jobq_worker_set_resolved_options(jobq_worker *worker, const jobq_job *job,
                                      const jobq_conf *conf)
 {

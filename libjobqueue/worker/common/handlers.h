@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Looks up a worker's handlers and their options. A handler is the application's code for the jobs
- * of one name and version, such as version 2 of "mail.send". The library knows it by its index in
- * worker->handlers.
+ * Looks up a worker's handlers and their options, and loads the dead job for a failure hook. A
+ * handler is identified by its index in worker->handlers.
  */
 #ifndef JOBQ_WORKER_COMMON_HANDLERS_H
 #define JOBQ_WORKER_COMMON_HANDLERS_H
@@ -13,10 +12,8 @@
 
 /* Returns the index of the handler with exactly this name and version, or -1. */
 int jobq__worker_find_handler(const jobq_worker *worker, jobq_slice name, int32_t version);
-/* Returns the index of the handler for a job from `queue`, or -1.
- *
- * The version must match, except for a job from an internal queue. Such a job runs the `failed`
- * callback of another job, which may have failed precisely because its version has no handler. */
+/* Returns the index of the handler for a job from `queue`, or -1. A hook job matches any version,
+ * because its dead job may have failed precisely because its version has no handler. */
 int jobq__worker_match_handler(const jobq_worker *worker, jobq_slice queue, jobq_slice name,
                                int32_t version);
 
@@ -39,8 +36,7 @@ bool jobq__worker_needs_restart(const jobq_job *job);
 
 /* ---- describing the worker ------------------------------------------------------------------- */
 
-/* The store has a record of each running worker. These two lists in it show which jobs the worker
- * can run. */
+/* These lists are for the worker's record in the store. */
 
 /* Appends "NAME@VERSION\n" for each handler. */
 void jobq__worker_list_handlers(const jobq_worker *worker, jobq__buf *out);

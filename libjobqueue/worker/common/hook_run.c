@@ -1,14 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Loads the dead job that a handler's `failed` callback (its failure hook) receives.
- *
- * When job A dies, its callback is queued as a separate "hook job", H. Here, `job` is H, and
- * jobq__hook_open must put A into worker->dead_job before the callback runs:
- *
- * 1. A child process usually receives A from the process that fetched H, encoded after H's body.
- * 2. Otherwise A is read from the store.
- * 3. If that fails, the callback does not run, and H is tried again later.
- */
+/* SPDX-License-Identifier: MIT */
 #include "worker/common/hook_run.h"
 
 #include <string.h>
@@ -19,8 +9,7 @@
 
 enum { RETRY_MS = 1000, MAX_POSTPONEMENTS = 20 /* while the store is unreachable */ };
 
-/* Ends the hook job with the last error, because its dead job could not be loaded. The first
- * MAX_POSTPONEMENTS times, it is released without using a try. After that, the attempt fails. */
+/* Ends the hook job with the last error. A postponement uses no try. */
 static void retry_later(jobq_job *job)
 {
     const char *message = jobq_error_message(jobq_error_last());
@@ -33,8 +22,8 @@ static void retry_later(jobq_job *job)
         jobq_job_settle(job, JOBQ_OUTCOME_FAILED, /* the usual backoff */ -1);
 }
 
-/* Reads the dead job into worker->dead_job. Returns 0 or an error code. A child process that had to
- * connect for this disconnects again, so that it occupies no server connection. */
+/* A child process that had to connect for this disconnects again, so that it occupies no server
+ * connection. */
 static int load_from_store(jobq_worker *worker, const jobq_job *job)
 {
     const jobq_record hook = {.id = jobq__slice_text(job->id),
@@ -57,8 +46,6 @@ static int load_from_store(jobq_worker *worker, const jobq_job *job)
     return rc;
 }
 
-/* Returns JOBQ_STEP_HOOK, which tells the worker's loop to run the callback, or 0 if it cannot run.
- * `packed_n` is the size of the encoded dead job after the body, or 0 if there is none. */
 int jobq__hook_open(jobq_worker *worker, jobq_job *job, size_t packed_n)
 {
     const jobq_slice body = job->body;

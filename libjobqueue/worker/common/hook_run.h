@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Loads the dead job whose failure hook (the handler's `failed` callback) is about to run. The hook
- * is itself queued as a job.
+ * Loads the dead job whose failure hook is about to run.
  */
 #ifndef JOBQ_WORKER_COMMON_HOOK_RUN_H
 #define JOBQ_WORKER_COMMON_HOOK_RUN_H

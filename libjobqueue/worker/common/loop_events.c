@@ -1,22 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Emits the events of a process that runs handlers (child/child.c and inline/inline.c), and keeps
- * it from starting jobs while the application's listeners fail.
- *
- *     child.started  when the process starts; this file only repeats it after a failure
- *     looping        before each job, and periodically while idle. As in Laravel, a listener can
- *                    veto new jobs until the next `looping`, for example in maintenance mode.
- *     idle           when the process runs out of jobs
- *
- * The library does not call listeners itself. The PHP or Python binding asks it in a loop for the
- * next "step", a job or an event, so to emit an event is to return it. If a listener throws, the
- * binding calls jobq_worker_back_off. That begins two things:
- *
- * - a backoff of this process (worker->loop), which starts no job and repeats the event later;
- * - an outage of the whole worker (`app_outage` in shared memory), which reports "not ready" until
- *   the listeners succeed in any process.
- *
- * For example, the processes A and B have a `looping` listener whose database is down for 1 s:
+ * An example of an application outage. The processes A and B have a `looping` listener whose
+ * database is down for 1 s:
  *
  *     0.0 s  A fails, and backs off for 0.5 s. The outage begins, with min_end_ms at 0.5 s.
  *     0.2 s  B succeeds with cached data. That is before min_end_ms, so the outage continues.
@@ -36,15 +21,12 @@ enum { FINITE_MAX_FAILURES = 4 }; /* after which a worker with --once or the lik
 
 /* ---- emitting events ------------------------------------------------------------------------- */
 
-/* Called when the application adds a listener. */
 void jobq__loop_listen(jobq_worker *worker, const char *event)
 {
     worker->loop.wants_looping |= strcmp(event, "looping") == 0;
     worker->loop.wants_idle |= strcmp(event, "idle") == 0;
 }
 
-/* Fills `event` and returns JOBQ_STEP_EVENT, which makes the binding call the listeners. The
- * functions below pass this result on, or return 0 if their event is not due. */
 static int emit_event(jobq_event *event, const char *name, jobq_event **event_out)
 {
     event->name = name;
@@ -62,8 +44,7 @@ static int64_t poll_interval_ms(const jobq_worker *worker)
     return ms < SLEEP_MIN_MS ? SLEEP_MIN_MS : ms;
 }
 
-/* Emits `looping`. This lifts any veto or backoff, because the listeners now decide anew. During an
- * outage, the event includes its cause. */
+/* This lifts any veto or backoff, because the listeners now decide again. */
 static int emit_looping(jobq_worker *worker, jobq_event *event, int64_t now_ms,
                         jobq_event **event_out)
 {
@@ -83,7 +64,6 @@ static int emit_looping(jobq_worker *worker, jobq_event *event, int64_t now_ms,
     return JOBQ_STEP_EVENT;
 }
 
-/* Emits `looping`, unless it has already been emitted for the job that is about to start. */
 int jobq__loop_before_job(jobq_worker *worker, jobq_event *event, int64_t now_ms,
                           jobq_event **event_out)
 {
@@ -92,7 +72,6 @@ int jobq__loop_before_job(jobq_worker *worker, jobq_event *event, int64_t now_ms
     return emit_looping(worker, event, now_ms, event_out);
 }
 
-/* Emits `looping` if the polling interval or the backoff has passed. */
 int jobq__loop_on_timer(jobq_worker *worker, jobq_event *event, int64_t now_ms,
                         jobq_event **event_out)
 {
@@ -101,7 +80,6 @@ int jobq__loop_on_timer(jobq_worker *worker, jobq_event *event, int64_t now_ms,
     return emit_looping(worker, event, now_ms, event_out);
 }
 
-/* Emits `idle`, at most once between two jobs. */
 int jobq__loop_idle(jobq_worker *worker, jobq_event *event, jobq_event **event_out)
 {
     if (!worker->loop.wants_idle || worker->loop.idle_emitted || worker->loop.vetoed)
@@ -118,7 +96,6 @@ void jobq__loop_job_started(jobq_worker *worker)
     worker->loop.in_job = true;
 }
 
-/* Shortens wait_ms so that the wait ends when the next event is due. */
 int64_t jobq__loop_wait_ms(const jobq_worker *worker, int64_t now_ms, int64_t wait_ms)
 {
     const int64_t left_ms = worker->loop.next_event_ms - now_ms;
@@ -128,8 +105,8 @@ int64_t jobq__loop_wait_ms(const jobq_worker *worker, int64_t now_ms, int64_t wa
     return jobq__min(wait_ms, jobq__max(left_ms, 0));
 }
 
-/* Called by a `looping` listener to keep jobs from starting. A call from elsewhere, such as a job,
- * is ignored. During a backoff, jobs are vetoed already and must remain so. */
+/* Only a `looping` listener can veto. During a backoff, jobs are vetoed already and must remain
+ * so. */
 void jobq_worker_veto(jobq_worker *worker)
 {
     /* The start of a job clears looping_emitted. */
@@ -140,7 +117,6 @@ void jobq_worker_veto(jobq_worker *worker)
 
 /* ---- failures -------------------------------------------------------------------------------- */
 
-/* Whether the worker is meant to end by itself. */
 bool jobq__loop_is_finite(const jobq_worker *worker)
 {
     const jobq__settings *settings = &worker->run_conf->s;
@@ -148,8 +124,6 @@ bool jobq__loop_is_finite(const jobq_worker *worker)
     return settings->once || settings->stop_when_empty || settings->stop_when_empty_for_ms;
 }
 
-/* Records the start and the cause of an outage. Returns false if some process has begun one
- * already. */
 bool jobq__loop_begin_outage(jobq_worker *worker, const char *cause)
 {
     jobq__control_block *block = worker->shared.control_block;
@@ -186,9 +160,6 @@ static int64_t earliest_outage_end_ms(const jobq__loop *loop)
     return loop->next_event_ms + (loop->in_job ? BACKOFF_MAX_MS : 0);
 }
 
-/* Called when a listener has failed, or a job has found the application unable to work. Keeps this
- * process from starting jobs until a backoff has passed. Returns true if this failure has begun an
- * outage. */
 bool jobq_worker_back_off(jobq_worker *worker, const char *cause)
 {
     jobq__control_block *block = worker->shared.control_block;
@@ -216,7 +187,6 @@ bool jobq_worker_back_off(jobq_worker *worker, const char *cause)
     return jobq__loop_begin_outage(worker, cause);
 }
 
-/* Emits `child.started` again, once the backoff after its failure has passed. */
 int jobq__loop_retry_startup(jobq_worker *worker, jobq_event *event, jobq_event **event_out)
 {
     if (jobq__clock_mono_ms() < worker->loop.next_event_ms)
@@ -229,12 +199,11 @@ static void end_outage(jobq_worker *worker)
 {
     atomic_store(&worker->shared.control_block->app_outage.since_ms, 0);
     if (worker->child)
-        jobq__wake_dispatcher(&worker->shared); /* the process that fetches the children's jobs */
+        jobq__wake_dispatcher(&worker->shared);
 }
 
-/* Called each time the binding asks for the next job or event. The binding reports only failures,
- * so any listeners that ran in between have succeeded unless `backing_off` is set. A success resets
- * the backoff and may end the outage. */
+/* The binding reports only failures, so any listeners that ran since the last call have succeeded
+ * unless `backing_off` is set. */
 void jobq__loop_end_step(jobq_worker *worker)
 {
     jobq__control_block *block = worker->shared.control_block;

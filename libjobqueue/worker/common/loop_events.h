@@ -1,19 +1,18 @@
 /* SPDX-License-Identifier: MIT
  *
- * Events that the application can listen to in a process that runs handlers:
+ * The events of the loop in a process that runs handlers:
  *
- *     child.started  when the process starts
- *     looping        before each job, and periodically while idle. As in Laravel, a listener can
- *                    veto new jobs, for example in maintenance mode.
+ *     child.started  when the process starts; this module only repeats it after a failure
+ *     looping        before each job, and periodically while idle. A listener can veto new jobs
+ *                    until the next `looping`, for example in maintenance mode.
  *     idle           when the process runs out of jobs
  *
- * The library does not call listeners itself. The PHP or Python binding asks it in a loop for the
- * next "step", which is a job to run or an event to pass to the listeners.
+ * If a listener of `child.started` or `looping` fails, as when the application's database is down,
+ * the binding calls jobq_worker_back_off. A job can report such a failure too. That begins:
  *
- * A listener of `child.started` or `looping` may fail, for example because the application's
- * database is down. The process then backs off: it starts no job, and emits the event again after a
- * delay. The failure also begins an "outage", in which the whole worker reports that it is not
- * ready. A job can report such a failure too.
+ * - a backoff of this process, which starts no job and repeats the event later;
+ * - an application outage (`app_outage`), in which the whole worker reports that it is not ready,
+ *   until the listeners succeed in any process.
  */
 #ifndef JOBQ_WORKER_COMMON_LOOP_EVENTS_H
 #define JOBQ_WORKER_COMMON_LOOP_EVENTS_H

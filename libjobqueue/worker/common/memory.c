@@ -1,15 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Tracks how much a process that runs handlers has grown, so that it can be replaced at its memory
- * limit. Only private memory counts, not the pages that it shares with its parent.
- *
- * The limit is checked after every job, but measuring private memory is slow. A check therefore
- * first estimates the growth from cheap figures (page faults and resident size). It measures only
- * if the limit may have been passed, or if the last measurement is old.
- *
- * The gauge's fields checked_* describe the last check. measured_*, resident_kb and growth_kb
- * describe the last measurement.
- */
+/* SPDX-License-Identifier: MIT */
 #include "worker/common/memory.h"
 
 #include <sys/resource.h>
@@ -62,7 +51,6 @@ static bool needs_measurement(const jobq__memory_gauge *gauge, int64_t now_us, i
     return gauge->growth_kb + growth_upper_bound_kb(gauge, faults) > limit_kb;
 }
 
-/* Measures the initial size, unless there is no limit or an earlier call has done so. */
 void jobq__memory_start(jobq__memory_gauge *gauge, int64_t limit_kb)
 {
     if (!limit_kb || gauge->measured_us)
@@ -71,7 +59,6 @@ void jobq__memory_start(jobq__memory_gauge *gauge, int64_t limit_kb)
     gauge->initial_kb = jobq__os_private_kb();
 }
 
-/* Returns the growth in KB since jobq__memory_start, as of the latest measurement. */
 int64_t jobq__memory_check(jobq__memory_gauge *gauge, int64_t limit_kb)
 {
     const int64_t now_us = jobq__clock_mono_us();
@@ -88,7 +75,6 @@ int64_t jobq__memory_check(jobq__memory_gauge *gauge, int64_t limit_kb)
      * its first job thus still takes the shortcut below. */
     if (!gauge->checked_us)
         gauge->measured_us = now_us;
-    /* Far below the limit, even the estimate is skipped. */
     if (is_far_below_limit(&usage, limit_kb) &&
         now_us - gauge->measured_us < FAR_BELOW_LIMIT_MAX_AGE_US) {
         gauge->checked_us = now_us;

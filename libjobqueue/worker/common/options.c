@@ -1,7 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Checks the worker options that depend on each other.
- */
+/* SPDX-License-Identifier: MIT */
 #include "worker/common/options.h"
 
 #include <string.h>

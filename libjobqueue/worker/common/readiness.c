@@ -1,12 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Publishes whether the worker is ready: connected to its store and accepting jobs. The application
- * reads a flag in shared memory with jobq_worker_ready. An outside check, such as a Kubernetes
- * readiness probe, tests for the file in the option ready_file, which exists while the flag is set.
- *
- * The process that fetches jobs (the dispatcher, or a worker without children) updates both. The
- * supervising master process clears them if the dispatcher dies.
- */
+/* SPDX-License-Identifier: MIT */
 #include "worker/common/readiness.h"
 
 #include <errno.h>
@@ -54,7 +46,6 @@ static int prepare_file(const char *path)
     return unlink(path) < 0 && errno != ENOENT ? -1 : 0;
 }
 
-/* Called before the worker starts, so that an unusable path is reported at once. */
 int jobq__ready_begin(jobq_worker *worker)
 {
     const char *const path = worker->run_conf->s.ready_file;
@@ -75,7 +66,6 @@ int jobq__ready_begin(jobq_worker *worker)
     return 0;
 }
 
-/* Updates the flag and the file. Returns whether the flag has changed. */
 bool jobq__ready_set(jobq_worker *worker, bool ready)
 {
     if (atomic_exchange(&worker->shared.control_block->ready, ready) == (uint32_t)ready)

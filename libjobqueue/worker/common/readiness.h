@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * The flag behind jobq_worker_ready, and the ready_file that exists while it is set.
+ * Publishes whether the worker is connected and accepts jobs: in the flag behind jobq_worker_ready,
+ * in the ready_file that exists while it is set, and to systemd. The dispatcher or inline worker
+ * updates the flag and the file. The master clears them if the dispatcher dies.
  */
 #ifndef JOBQ_WORKER_COMMON_READINESS_H
 #define JOBQ_WORKER_COMMON_READINESS_H

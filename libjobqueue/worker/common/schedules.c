@@ -1,15 +1,10 @@
-/* SPDX-License-Identifier: MIT
- *
- * Keeps the schedules that a worker declares in its code, and writes them to the store. A schedule
- * is a recurring job, and is named after the job (`message`) that it pushes.
- */
+/* SPDX-License-Identifier: MIT */
 #include "worker/common/schedules.h"
 
 #include "api/schedules/manage.h"
 #include "core/client/message.h"
 #include "orchestration/schedules/change.h"
 
-/* worker->schedules is a byte buffer that serves as a growing array. */
 static const jobq__schedule *schedule_at(const jobq_worker *worker, size_t i)
 {
     return (const jobq__schedule *)(const void *)worker->schedules.p + i;
@@ -64,7 +59,6 @@ int jobq_worker_schedule(jobq_worker *worker, jobq_message *message, const jobq_
     return add_copy(worker, schedule);
 }
 
-/* Returns the i-th schedule with its queue filled in. */
 static jobq__schedule resolve_schedule(const jobq_worker *worker, size_t i)
 {
     jobq__schedule schedule = *schedule_at(worker, i);
@@ -86,8 +80,6 @@ int jobq__worker_store_schedule(const jobq_worker *worker, size_t i)
     return jobq__schedule_store(worker->queue->store, &schedule);
 }
 
-/* Like jobq__worker_store_schedule, but keeps a different stored definition if a live worker
- * declares it. Workers of two releases therefore do not keep overwriting each other. */
 int jobq__worker_restore_schedule(const jobq_worker *worker, size_t i)
 {
     const jobq__schedule schedule = resolve_schedule(worker, i);
@@ -105,9 +97,6 @@ int jobq_worker_store_schedules(jobq_worker *worker)
     return rc < 0 ? rc : 0;
 }
 
-/* Appends "NAME@HASH\n" per schedule, where HASH identifies its definition. The worker publishes
- * this list in the store. A declared schedule fires only while a live worker lists it, so removing
- * it from the code stops it. */
 void jobq__worker_list_schedules(const jobq_worker *worker, jobq__buf *out)
 {
     for (size_t i = 0; i < jobq__worker_schedule_count(worker); i++) {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Writes the schedules that an application declares in its worker's code (jobq_worker_schedule) to
- * the store, for example "push SendReport every day at 6:00".
+ * the store.
  *
  * The stored schedules follow the deployed code. A starting worker overwrites them, so a change
  * takes effect at once. A declared schedule fires only while some live worker declares it, so
@@ -12,7 +12,6 @@
 
 #include "worker/common/worker_state.h"
 
-/* Returns how many schedules the worker declares. Below, `i` is the index of one of them. */
 size_t jobq__worker_schedule_count(const jobq_worker *worker);
 jobq_slice jobq__worker_schedule_name(const jobq_worker *worker, size_t i);
 

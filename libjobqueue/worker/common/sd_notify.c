@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Notifies systemd. Each notification is one datagram to a Unix socket, which is abstract if its
- * name starts with "@". Send errors are ignored.
+ * Each notification is one datagram to a Unix socket, which is abstract if its name starts with
+ * "@". Send errors are ignored.
  */
 #include "worker/common/sd_notify.h"
 
@@ -43,7 +43,6 @@ static int64_t env_number(const char *name)
     return text && jobq__str_int(text, strlen(text), &number) && number > 0 ? number : 0;
 }
 
-/* Keep-alives are sent at half the watchdog interval, unless WATCHDOG_PID names another process. */
 void jobq__notify_begin(jobq__notifier *notifier, int64_t now_ms)
 {
     const int64_t pid = env_number("WATCHDOG_PID");
@@ -58,7 +57,6 @@ void jobq__notify_begin(jobq__notifier *notifier, int64_t now_ms)
     notifier->next_keep_alive_ms = now_ms + notifier->keep_alive_interval_ms;
 }
 
-/* Sends the notifications that are due. Returns the time of the next keep-alive, or INT64_MAX. */
 int64_t jobq__notify_report(jobq__notifier *notifier, jobq__service_state state, int64_t now_ms)
 {
     if (!notifier->socket)

@@ -8,7 +8,6 @@
 
 #include "worker/ipc/control_block.h"
 
-/* Where to send notifications, and what has been sent. */
 typedef struct {
     const char *socket;             /* $NOTIFY_SOCKET; NULL if systemd expects no notifications */
     int64_t keep_alive_interval_ms; /* half of the unit's WatchdogSec; 0 without a watchdog */
@@ -16,7 +15,6 @@ typedef struct {
     bool sent_ready, sent_stopping;
 } jobq__notifier;
 
-/* The worker's current state, which decides what is sent. */
 typedef struct {
     /* READY=1 is sent once the worker has registered in the store, and STOPPING=1 when it stops. */
     bool registered, stopping;
@@ -31,8 +29,7 @@ void jobq__notify_begin(jobq__notifier *notifier, int64_t now_ms);
  * INT64_MAX if none is planned. */
 int64_t jobq__notify_report(jobq__notifier *notifier, jobq__service_state state, int64_t now_ms);
 
-/* Calls jobq__notify_report with the state from `control_block`, the memory that the worker's
- * processes share. It never reports the worker as hung. */
+/* Calls jobq__notify_report with the control block's state. It never reports the worker as hung. */
 int64_t jobq__notify_tick(jobq__notifier *notifier, const jobq__control_block *control_block,
                           int64_t now_ms);
 

@@ -1,10 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Keeps a job's changes to signal handlers, timers and the signal mask from affecting the next job
- * in the same process. A forgotten alarm(), for example, would kill that job.
- *
- * Their state before the first job is saved as the "baseline", and is restored between jobs.
- */
+/* SPDX-License-Identifier: MIT */
 #include <jobqueue/sys/array.h>
 #include <pthread.h>
 #include <signal.h>
@@ -79,11 +73,10 @@ static bool has_baseline_mask(void)
     /* The kernel fills only a part of a sigset_t. Starting from a copy makes the rest equal. */
     sigset_t current = baseline.mask;
 
-    pthread_sigmask(SIG_SETMASK, NULL, &current); /* with NULL, this only reads the mask */
+    pthread_sigmask(SIG_SETMASK, NULL, &current);
     return memcmp(&current, &baseline.mask, sizeof(current)) == 0;
 }
 
-/* The first call saves the baseline. Later calls return the timers and the mask to it. */
 void jobq__signals_reset_timers_and_mask(void)
 {
     static const struct itimerval stopped;
@@ -112,8 +105,6 @@ static bool has_sigchld_handler(void)
            current.sa_handler != SIG_IGN;
 }
 
-/* Restores the baseline's handlers. Unless `all` is set, a SIGCHLD handler stays, because an event
- * loop such as libuv installs it only once, for its first subprocess. */
 void jobq__signals_reset_handlers(bool all)
 {
     for (size_t i = 0; baseline.saved && i < SIGNAL_COUNT; i++) {

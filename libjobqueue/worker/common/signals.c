@@ -1,16 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Signal handling for each kind of worker process:
+ * The master and an inline worker write each signal as a byte to a self-pipe. Signals that are
+ * pending together arrive in any order.
  *
- * - The master supervises a pool of children. Its signal handlers write each signal as a byte to a
- *   self-pipe, which its main loop reads. Signals that are pending together arrive in any order.
- * - An inline worker runs jobs in its own process. It uses the pipe like a master.
- * - A child runs jobs for the master. A service manager may send SIGTERM to every process of the
- *   service, but only the master should react, so a child has no-op handlers. SIG_IGN would not do,
- *   because the programs that a job executes would inherit it.
- * - The dispatcher fetches jobs for the children. It runs no jobs, and so uses SIG_IGN.
- *
- * SIGURG interrupts the running job of a child or inline worker, for example at its timeout.
+ * The dispatcher ignores the master's signals with SIG_IGN. A child has no-op handlers instead,
+ * because the programs that a job executes would inherit SIG_IGN.
  */
 #include "worker/common/signals.h"
 
@@ -123,7 +117,6 @@ static void set_handler(int signal_number, void (*handler)(int), int flags, stru
     sigaction(signal_number, &sa, old);
 }
 
-/* In these three functions, `i` is an index into `watched`. */
 static bool is_handled_in_mode(size_t i)
 {
     return watched[i].modes & installed.mode;
@@ -148,7 +141,7 @@ int jobq__signals_install(bool pool)
     if (jobq__fd_pipe(installed.pipe) != 0)
         return jobq__error_set(JOBQ_EIO, "cannot create the signal pipe: %s", strerror(errno));
     installed.mode = pool ? MASTER : INLINE;
-    jobq__signals_forget_baseline(); /* the state that an earlier worker restored between jobs */
+    jobq__signals_forget_baseline();
     atomic_store(&wakeup_pending, false);
     installed.pid = getpid();
 
@@ -168,7 +161,6 @@ int jobq__signals_install(bool pool)
     return 0;
 }
 
-/* Makes signals interrupt the jobs of an inline worker. Call jobq__signals_install first. */
 void jobq__signals_inline(void (*interrupt)(void *user_data), void *user_data)
 {
     if (installed.mode == NO_PIPE || installed.has_sigurg)
@@ -179,8 +171,6 @@ void jobq__signals_inline(void (*interrupt)(void *user_data), void *user_data)
     installed.has_sigurg = true;
 }
 
-/* Installs and unblocks the worker's handlers again before the first job, because the
- * application's `child.started` listener may have changed them. */
 void jobq__signals_reinstall(void)
 {
     const bool is_child = installed.mode == NO_PIPE;
@@ -283,7 +273,6 @@ void jobq__signals_dispatcher(void)
     pthread_sigmask(SIG_SETMASK, &installed.old_mask, NULL);
 }
 
-/* Restores all default actions, except for a SIGHUP that nohup ignores, and unblocks everything. */
 void jobq__signals_reset_for_exec(void)
 {
     struct sigaction hangup;
@@ -297,8 +286,6 @@ void jobq__signals_reset_for_exec(void)
     pthread_sigmask(SIG_SETMASK, &none, NULL);
 }
 
-/* Installs `handler` for crashes, and for the signal by which the master asks for a stack trace
- * before it kills a child. */
 void jobq__signals_handle_fatal(void (*handler)(int))
 {
     static const int signals[] = {JOBQ__TRACE_SIGNAL, SIGSEGV, SIGBUS, SIGABRT, SIGFPE, SIGILL};
@@ -322,8 +309,7 @@ int jobq__signals_fd(void)
     return installed.pipe[0];
 }
 
-/* Returns the next signal from the pipe, or 0. Skips the zero bytes that jobq__signals_wake
- * writes. */
+/* Skips the zero bytes that jobq__signals_wake writes. */
 int jobq__signals_next(void)
 {
     char byte;
@@ -336,7 +322,6 @@ int jobq__signals_next(void)
     return 0;
 }
 
-/* Wakes an inline worker's loop, from any thread. */
 void jobq__signals_wake(void)
 {
     if (installed.mode == INLINE && installed.pid == getpid() &&

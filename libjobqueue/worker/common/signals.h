@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Signal handling for each kind of worker process. In a pool, the master supervises a dispatcher,
- * which fetches jobs, and the children, which run them. An inline worker does all of this in one
- * process.
+ * Signal handling for each kind of worker process.
  *
  * Only the master or inline worker acts on signals such as SIGTERM. Its signal handlers write them
  * to a pipe, which its main loop reads. SIGURG is used to interrupt a running job, for example at
@@ -67,6 +65,6 @@ void jobq__signals_reset_timers_and_mask(void);
  * handler stays, because an event loop such as libuv installs it only once and then relies on
  * it. */
 void jobq__signals_reset_handlers(bool all);
-void jobq__signals_forget_baseline(void); /* for jobq__signals_install */
+void jobq__signals_forget_baseline(void);
 
 #endif

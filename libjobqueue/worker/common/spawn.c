@@ -1,21 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Implements the option preload=false, with which each child process of a worker loads the
- * application itself, by executing the worker's command line.
+ * exec discards memory but can keep descriptors, so the shared memory is passed in a file. For two
+ * slots, it contains:
  *
- * A child runs jobs. It talks to the master, which supervises it, and to the dispatcher, which
- * fetches its jobs, through shared memory (ipc/shm.h), and wakes them by writing to their pipes.
- * exec discards memory but can keep descriptors, so the memory is passed in a file:
- *
- * 1. The master process moves the memory into the file (jobq__spawn_prepare).
- * 2. A forked child executes the command (jobq__spawn_exec).
- * 3. The new program maps the inherited file (jobq__spawn_attach).
- *
- * A child's "slot" has its state and its ring buffers of jobs and results. For two children, the
- * file contains:
- *
- *     first page   file_header, from which step 3 learns the sizes and the pipes' descriptors
- *     mapping 1    the control block (the state of the whole worker), slot 0, slot 1
+ *     first page   file_header, from which the child learns the sizes and the pipes' descriptors
+ *     mapping 1    the control block, slot 0, slot 1
  *     mapping 2    two buffers for job bodies that are too large for a ring buffer
  *     mapping 3    two buffers for such results
  */
@@ -121,7 +110,6 @@ static bool move_to_file(int fd, file_header *header)
     return size > 0 && ftruncate(fd, size) == 0;
 }
 
-/* Step 1. Returns the file's descriptor or an error code. */
 int jobq__spawn_prepare(const jobq_worker *worker)
 {
     const jobq__shared *shared = &worker->shared;
@@ -151,8 +139,6 @@ static void set_pipe_flags(const jobq__shared *shared, uint32_t slot, int flags)
         fcntl(shared->slot_wakeups[slot][end], F_SETFD, flags);
 }
 
-/* sudo may have started the worker in a directory that its user is not allowed to enter. Already
- * being there therefore counts as success. */
 bool jobq__spawn_enter_directory(const char *directory)
 {
     char current[PATH_MAX];
@@ -161,7 +147,6 @@ bool jobq__spawn_enter_directory(const char *directory)
            (errno == EACCES && getcwd(current, sizeof(current)) && strcmp(current, directory) == 0);
 }
 
-/* Step 2. Returns only on failure, with errno set. */
 void jobq__spawn_exec(const jobq_worker *worker, int memory_fd, uint32_t slot)
 {
     const jobq__shared *shared = &worker->shared;
@@ -224,7 +209,6 @@ static int adopt_pipes(jobq__shared *shared, const int fields[FIELDS])
     return 0;
 }
 
-/* Step 3. Returns the index of this child's slot, or an error code. */
 int jobq__spawn_attach(jobq_worker *worker)
 {
     file_header header;

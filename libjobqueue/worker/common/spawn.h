@@ -1,17 +1,16 @@
 /* SPDX-License-Identifier: MIT
  *
- * Implements the option preload=false: each child (a process that runs handlers) executes the
- * worker's command line, and so loads the application itself. When that program starts its worker,
- * it joins the existing pool as a child.
+ * Implements the option preload=false: each child executes the worker's command line, and so loads
+ * the application itself. When that program starts its worker, it joins the existing pool as a
+ * child.
  */
 #ifndef JOBQ_WORKER_COMMON_SPAWN_H
 #define JOBQ_WORKER_COMMON_SPAWN_H
 
 #include "worker/common/worker_state.h"
 
-/* In the master (the supervising process), before the first fork: moves the memory that children
- * use into a file, so that they can map it again after exec. Returns the file's descriptor or an
- * error code. */
+/* In the master, before the first fork: moves the memory that children use into a file, so that
+ * they can map it again after exec. Returns the file's descriptor or an error code. */
 int jobq__spawn_prepare(const jobq_worker *worker);
 /* In a forked child: executes the command line. Returns only on failure, with errno set. */
 void jobq__spawn_exec(const jobq_worker *worker, int memory_fd, uint32_t slot);

@@ -1,10 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Restores standard output and standard error after a job has closed them.
- *
- * The guard keeps a duplicate of both descriptors (index 0 for stdout, 1 for stderr) and the
- * identity of their files. It checks that identity before it uses a duplicate, because a job may
- * have closed that too, and its number may have been reused.
+ * A duplicate's identity is checked before each use, because a job may have closed it too, and its
+ * number may have been reused.
  */
 #include "worker/common/stdio_guard.h"
 
@@ -26,8 +23,6 @@ void jobq__stdio_guard_free(const jobq__stdio_guard *guard)
             close(guard->copies[i]);
 }
 
-/* Reopens a closed stream, but leaves a redirected one alone. Returns true if neither had
- * changed. */
 bool jobq__stdio_guard_restore(const jobq__stdio_guard *guard)
 {
     bool unchanged = true;

@@ -1,11 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Records where a handler was when its process crashed or was killed for a timeout, so that the
- * job's error has a stack trace.
- *
- * A signal handler calls the `trace` callback of the language binding (PHP or Python). In a child
- * process, the callback writes directly to the child's slot of the shared memory. The frames thus
- * survive even if the callback crashes, and dispatcher/death_error.c adds them to the error.
+ * In a child, the binding's `trace` callback writes directly to the slot, so the frames survive
+ * even if the callback crashes.
  */
 #include "worker/common/trace.h"
 
@@ -30,9 +26,9 @@ const jobq_trace *jobq_worker_record_trace(jobq_worker *worker)
     return jobq__trace_of(worker);
 }
 
-/* The signal handler: saves the trace and ends the process. All signals are blocked here, so a
- * fault in the callback also ends it. The handler is installed for one use, so the signal that it
- * raises again takes its default action when this function returns. */
+/* All signals are blocked here, so a fault in the callback also ends it. The handler is installed
+ * for one use, so the signal that it raises again takes its default action when this function
+ * returns. */
 static void record_and_die(int signal_number)
 {
     const jobq__slot *slot = jobq__slot_at(&traced_worker->shared, traced_worker->slot);

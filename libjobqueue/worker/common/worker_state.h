@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
  * The process-local state of a worker. After a fork, each process has its own copy.
- *
- * A worker is either a pool (a supervising master, a dispatcher that fetches jobs, and children
- * that run handlers) or inline (a single process). The "binding" is the PHP or Python extension
- * that calls this library.
  */
 #ifndef JOBQ_WORKER_COMMON_WORKER_STATE_H
 #define JOBQ_WORKER_COMMON_WORKER_STATE_H
@@ -19,21 +15,20 @@
 #include "worker/common/stdio_guard.h"
 #include "worker/ipc/shm.h"
 
-/* A handler that the application has registered for a job name and version. */
 typedef struct {
-    char *name;    /* NUL-terminated */
-    size_t name_n; /* its length */
+    char *name; /* NUL-terminated */
+    size_t name_n;
     int32_t version;
-    jobq_conf *conf; /* handler options */
-    char *queue;     /* where its jobs are pushed, for a note in the log; may be NULL */
+    jobq_conf *conf;
+    char *queue; /* where its jobs are pushed, for a note in the log; may be NULL */
 } jobq__handler;
 
 /* A log destination that was set through the API. With NONE, the `output` option applies. */
 enum { JOBQ__SINK_NONE, JOBQ__SINK_FD, JOBQ__SINK_CALLBACK };
 
 typedef struct {
-    int kind, fd;            /* JOBQ__SINK_*; fd is a duplicate that the worker owns */
-    jobq_line_function line; /* the callback, which receives each line of the log */
+    int kind, fd; /* JOBQ__SINK_*; fd is a duplicate that the worker owns */
+    jobq_line_function line;
     void *user_data;
     void (*destroy)(void *user_data);
 } jobq__sink;
@@ -48,21 +43,19 @@ struct jobq_worker {
     jobq__handler *handlers;
     size_t handler_count;
     uint32_t listened_events; /* bit i: the event named jobq_event_list(i) has a listener */
-    jobq__buf schedules;      /* an array of its recurring jobs (common/schedules.c) */
+    jobq__buf schedules;      /* an array of jobq__schedule */
     jobq__arena schedule_strings;
 
-    /* The names of the queues that it serves. */
     char **queues;
     size_t queue_count;
     bool queues_given; /* otherwise it serves the default queue */
 
-    /* Where the worker logs. */
     jobq__sink sink;
     bool sink_overridden; /* run() was given an `output` option */
 
-    /* What the binding provides. A resolver supplies handlers for unregistered job names. */
+    /* What the binding provides. */
     jobq_worker_hooks callbacks; /* tell the binding about forks, signals and waits */
-    bool runs_failure_hooks;     /* it can run a handler's `failed` callback */
+    bool runs_failure_hooks;     /* it can run failure hooks */
     bool has_resolver;
     bool has_own_forced_stop;      /* see jobq_worker_take_over_forced_stop */
     bool expects_resolved_options; /* the resolver's handlers have options of their own */
@@ -73,24 +66,24 @@ struct jobq_worker {
     int role;                          /* JOBQ_ROLE_* once started, -1 before */
     struct jobq__inline *inline_state; /* set while an inline worker runs */
     struct jobq__child *child;         /* set in a child process */
-    uint32_t slot;                     /* child: the index of its area in the shared memory */
+    uint32_t slot;                     /* child: the index of its slot */
     int64_t fork_generation;           /* see jobq__worker_is_forked */
 
     /* The worker as a whole. */
-    jobq__shared shared; /* the memory that the worker's processes share (ipc/shm.h) */
-    pid_t master_pid;    /* pool mode only */
+    jobq__shared shared;
+    pid_t master_pid; /* pool mode only */
     int64_t started_mono_ms;
     jobq_restart_mark restart_mark; /* lets it ignore restart requests from before its start */
     char *ready_file;               /* absolute path of the file for readiness probes, or NULL */
 
     /* Only in a process that runs handlers: a child or an inline worker. */
-    jobq_job job;              /* the current job */
-    jobq_conf *resolved_conf;  /* options of the handler that the resolver found last, or NULL */
-    jobq_info *dead_job;       /* the job whose `failed` callback is running, or NULL */
-    jobq__loop loop;           /* when to emit the events `looping` (before a job) and `idle` */
+    jobq_job job;
+    jobq_conf *resolved_conf; /* options of the handler that the resolver found last, or NULL */
+    jobq_info *dead_job;      /* the job whose failure hook is running, or NULL */
+    jobq__loop loop;
     bool abandoned_connection; /* a database connection of the application is unusable */
     bool interrupted;          /* a job was interrupted, so this process must run no other */
-    jobq__stdio_guard stdio;   /* restores stdout and stderr if a job closes them */
+    jobq__stdio_guard stdio;
     /* The master flushed all C streams before the last fork. The child can thus flush them when it
      * exits, without repeating the master's output. */
     bool stdio_flushed;

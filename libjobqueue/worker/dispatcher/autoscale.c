@@ -1,12 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Varies the number of child processes between the options `processes` and `max_processes`. The
- * dispatcher (the process that fetches jobs) calls jobq__autoscale_tick in its loop.
- *
- * The pool doubles if two checks, one second apart, find all children busy and jobs waiting. It
- * shrinks by each child that has been idle for `scale_down_after`. The size is kept in shared
- * memory, where the master process reads it and forks the missing children.
- */
+/* SPDX-License-Identifier: MIT */
 #include "worker/dispatcher/autoscale.h"
 
 #include "util/str.h"
@@ -42,9 +34,8 @@ static void resize(jobq__scheduler *scheduler, int64_t size, const char *reason)
 
 /* ---- growing --------------------------------------------------------------------------------- */
 
-/* Whether the pool has all of its children and none is idle. While a new child is still booting,
- * the result is false, so that a slow boot causes no further growth. A stuck child, which fails to
- * pick up its next job, counts as busy. */
+/* While a new child is still booting, the result is false, so that a slow boot causes no further
+ * growth. A stuck child, which fails to pick up its next job, counts as busy. */
 static bool are_all_busy(const jobq__scheduler *scheduler)
 {
     int64_t started = 0;
@@ -54,8 +45,6 @@ static bool are_all_busy(const jobq__scheduler *scheduler)
     return scheduler->input.fetch.children_with_room == 0 && started >= pool_size(scheduler);
 }
 
-/* Whether this worker has fetched jobs that wait, in the dispatcher or behind a child's running
- * job. */
 static bool has_prefetched_jobs(const jobq__scheduler *scheduler)
 {
     size_t count = (size_t)scheduler->input.jobs.prefetched;
@@ -76,8 +65,7 @@ static int has_startable_job(jobq__scheduler *scheduler, jobq_slice queue)
                              .out = &scheduler->scratch};
     int rc;
 
-    /* Jobs with a rate or concurrency limit wait in the state "blocked", so the list of ready jobs
-     * would miss them. They count if their limit would let one start now. */
+    /* Blocked jobs count if their limit would let one start now. */
     if (jobq__coordination_has_runnable(scheduler, queue))
         return 1;
     jobq__batch_reset(list.out);
@@ -112,7 +100,6 @@ static bool are_jobs_waiting(jobq__scheduler *scheduler)
 static bool could_use_another_child(const jobq__scheduler *scheduler)
 {
     const jobq__policy_input *input = &scheduler->input;
-    /* A schedule, batch or limit is about to be processed. */
     const bool jobs_may_become_ready = input->fetch.round_pending;
     const bool has_child_without_work = input->fetch.children_with_room > 0 &&
                                         jobq__policy_queues_are_empty(input) &&
@@ -121,9 +108,9 @@ static bool could_use_another_child(const jobq__scheduler *scheduler)
     if (has_child_without_work)
         return false;
     if (input->fetch.vetoed)
-        return false; /* the application's `looping` listeners refuse new jobs */
+        return false;
     if (atomic_load(&scheduler->control_block->app_outage.since_ms))
-        return false; /* no job can start, as when the application's database is down */
+        return false;
     return jobq__policy_may_fetch(input) && jobq__scheduler_is_connected(scheduler);
 }
 
@@ -169,13 +156,12 @@ static bool is_surplus(const jobq__scheduler *scheduler, const jobq__child_state
     return count > pool_size(scheduler);
 }
 
-/* Asks an idle child to exit. Only this process assigns jobs, so the child cannot have received one
- * in the meantime. */
+/* Only this process assigns jobs, so the child cannot have received one in the meantime. */
 static void request_exit(jobq__scheduler *scheduler, jobq__child_state *child)
 {
     atomic_store(&child->slot->exit_requested, 1);
     jobq__slot_wake(child->slot);
-    jobq__demand_refresh(scheduler); /* recomputes how many jobs the children can take */
+    jobq__demand_refresh(scheduler);
 }
 
 static void handle_idle_timeout(jobq__scheduler *scheduler, jobq__child_state *child)

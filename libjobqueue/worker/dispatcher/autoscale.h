@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Autoscaling: the dispatcher (the process that fetches a pool's jobs) varies the number of
- * children between the options `processes` and `max_processes`. autoscale.c states the rules. The
- * current size is in shared memory, so it survives a restart of the dispatcher.
+ * Varies the number of children between the options `processes` and `max_processes`.
+ *
+ * The pool doubles if two checks, one second apart, find all children busy and jobs waiting. It
+ * shrinks by each child that has been idle for `scale_down_after`. The size is in the control
+ * block, where the master reads it, and so survives a restart of the dispatcher.
  */
 #ifndef JOBQ_WORKER_DISPATCHER_AUTOSCALE_H
 #define JOBQ_WORKER_DISPATCHER_AUTOSCALE_H

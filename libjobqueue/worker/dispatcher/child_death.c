@@ -1,14 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Ends the jobs of a child (a process that runs handlers) that has died without reporting on them.
- * This runs in the dispatcher, the process that makes a pool's store calls.
+ * Ends the jobs of a child that has died without reporting on them, and frees its slot once their
+ * outcomes are stored.
  *
- * 1. The master, the child's parent, writes the exit status to the child's slot of the shared
- *    memory, and marks the slot as dead.
- * 2. jobq__results_handle_deaths takes the unstarted jobs back. For each running job (an
- *    `inflight`), it works out an outcome from the slot, and queues it for the store with
- *    jobq__jobs_end.
- * 3. Once those outcomes are stored, it frees the slot for a new child.
+ * The facts come from the slot. The child has left its run entries there, and perhaps a fatal error
+ * and a stack trace. The master has added the exit status and the reason for a kill.
  */
 #include <string.h>
 #include <sys/wait.h>
@@ -19,13 +15,8 @@
 #include "worker/scheduler/event_queue.h"
 #include "worker/scheduler/job_table.h"
 
-/* In case it dies, a child keeps notes on each running job in a `run` entry of its slot. Later jobs
- * reuse the entry, so a note is valid only if the accompanying field *_delivery has this job's
- * number. For example, run->step_timeout_ms applies to job 7 only if run->step_delivery is 7. */
-
-/* Returns the outcome of a job that was running when its child died. kill_kind says why the master
- * killed the child, if it did. A job that was not to blame, for example when another job timed out,
- * counts as STOPPED, which does not use a try. */
+/* A job that was not to blame, for example when another job timed out, counts as STOPPED, which
+ * does not use a try. */
 static jobq_outcome classify_death(const jobq__slot *slot, uint64_t delivery_number,
                                    bool had_concurrent_jobs)
 {
@@ -56,7 +47,6 @@ static bool has_recorded_outcome(const jobq__run *run, uint64_t delivery_number)
            atomic_load(&run->recorded_outcome) < JOBQ_OUTCOMES;
 }
 
-/* Returns the outcome that the handler chose, and copies its delay and cause to the job. */
 static jobq_outcome apply_recorded_outcome(jobq__scheduler *scheduler, const jobq__slot *slot,
                                            const jobq__run *run, jobq__inflight *inflight)
 {
@@ -74,7 +64,7 @@ static jobq_outcome apply_recorded_outcome(jobq__scheduler *scheduler, const job
     return (jobq_outcome)atomic_load(&run->recorded_outcome);
 }
 
-/* Whether an error is stored with this outcome. A STOPPED job gets one only if it will be dead. */
+/* A STOPPED job gets one only if it will be dead. */
 static bool needs_error(const jobq__inflight *inflight, jobq_outcome outcome)
 {
     if (outcome == JOBQ_OUTCOME_STOPPED)
@@ -84,8 +74,6 @@ static bool needs_error(const jobq__inflight *inflight, jobq_outcome outcome)
            outcome != JOBQ_OUTCOME_SUSPENDED;
 }
 
-/* Whether the job died inside a step, a named part of its handler that has its own timeout and
- * backoff. */
 static bool died_in_step(const jobq__run *run, const jobq__inflight *inflight)
 {
     return run && atomic_load(&run->step_delivery) == inflight->delivery->number;
@@ -106,7 +94,6 @@ static void reconstruct_report(const jobq__scheduler *scheduler, const jobq__slo
         inflight->delivery->in_step = true;
         inflight->delay_ms = run->step_backoff_ms;
     }
-    /* A job that has completed a step has made progress, and so gets all of its tries back. */
     if (run && atomic_load(&run->reset_counters_delivery) == inflight->delivery->number) {
         jobq__retry_reset_counters(&inflight->delivery->counters);
         inflight->delivery->policy.has_attachments = true; /* the step's stored result */
@@ -131,8 +118,6 @@ static void end_job_after_death(jobq__scheduler *scheduler, jobq__child_state *c
         jobq__death_set_error(inflight, outcome, slot, died_in_step(run, inflight) ? run : NULL,
                               scheduler->settings->max_memory_mb);
 
-    /* A "done statement" is SQL that completes the job in the application's own transaction. If the
-     * handler has asked for one, the job may be done despite the death. */
     inflight->has_done_statement = jobq__jobs_has_done_statement(scheduler, inflight);
     /* The job's history will say that another job may have caused the crash. */
     inflight->had_concurrent_jobs = had_concurrent_jobs && outcome == JOBQ_OUTCOME_CRASHED;
@@ -142,8 +127,8 @@ static void end_job_after_death(jobq__scheduler *scheduler, jobq__child_state *c
     jobq__results_count_unsettled(child, inflight); /* keeps the slot until the outcome is stored */
 }
 
-/* Takes the unstarted jobs back, and ends the others. A job with awaits_exit has already reported
- * its outcome, which was held back until the child was gone. */
+/* A job with awaits_exit has already reported its outcome, which was held back until the child was
+ * gone. */
 static void end_jobs_of_dead_child(jobq__scheduler *scheduler, jobq__child_state *child)
 {
     size_t running = 0;
@@ -168,7 +153,6 @@ static bool are_all_outcomes_stored(const jobq__child_state *child)
     return child->assigned.count == 0 && child->unsettled == 0;
 }
 
-/* Clears a dead child's state and slot, so that the master can fork another child into it. */
 static void free_child(jobq__scheduler *scheduler, jobq__child_state *child)
 {
     const jobq__shared *shared = &scheduler->worker->shared;
@@ -183,8 +167,6 @@ static void free_child(jobq__scheduler *scheduler, jobq__child_state *child)
     jobq__slot_clear(slot);
 }
 
-/* Ends the jobs of the children that are marked as dead. A slot is freed only once their outcomes
- * are stored, which may be in a later call. */
 void jobq__results_handle_deaths(jobq__scheduler *scheduler)
 {
     bool freed = false;

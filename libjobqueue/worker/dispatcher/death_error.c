@@ -1,12 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Builds the error of a job whose process (a child) has died, for example:
- *
- *     the job exceeded its timeout of 60 s and was killed in handle() at Import.php:12
- *
- * The facts come from the child's slot of the shared memory. The child may have left a fatal error
- * and a stack trace there. Its parent, the master, adds the exit status and the reason for a kill.
- */
+/* SPDX-License-Identifier: MIT */
 #include "worker/dispatcher/death_error.h"
 
 #include <jobqueue/sys/array.h>
@@ -70,7 +62,6 @@ static bool describe_kill(const jobq__slot *slot, jobq_outcome outcome, bool is_
     return true;
 }
 
-/* Appends the place in the source code where the handler was, if that is known. */
 static void append_location(const jobq_trace *trace, char *text, size_t size)
 {
     if (trace->location[0])
@@ -95,8 +86,6 @@ static void set_error(const jobq__slot *slot, jobq__inflight *inflight,
         jobq__inflight_set_error(inflight, error);
 }
 
-/* `inflight` is the job. `run_in_step` is NULL unless it died in a step, a named part of a handler
- * with its own timeout. The error then gives that step's name and timeout. */
 void jobq__death_set_error(jobq__inflight *inflight, jobq_outcome outcome, const jobq__slot *slot,
                            const jobq__run *run_in_step, int64_t max_memory_mb)
 {

@@ -1,14 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The main loop of the dispatcher, one of a worker's three kinds of process:
- *
- *     master       forks the others, and kills the dispatcher if it misses its watchdog deadline
- *     dispatcher   fetches jobs and stores their outcomes; runs no application code, never forks
- *     children     run the handlers
- *
- * They share memory (ipc/shm.h): one "control block" for the worker's state, and a "slot" per child
- * for its jobs and results. `scheduler` is the dispatcher's object that holds the store connection
- * and the fetched jobs. If a child has just finished job A, run_iteration() does this:
+ * The dispatcher's loop. If a child has just finished job A, run_iteration() does this:
  *
  * 1. It reads A's result from the slot, and assigns the prefetched job B to the child.
  * 2. It summarizes the state in scheduler->input: one outcome to store, and room for more jobs.
@@ -47,22 +39,19 @@ typedef struct {
     int wakeup_or_death_fd;
 } dispatcher_state;
 
-/* Whether the worker itself is neither stopping nor paused. Its queues may still be paused.
- * input->control summarizes the requests to stop, restart and pause. */
+/* The worker's queues may still be paused. */
 static bool is_active(const jobq__policy_input *input)
 {
     return input->control.stop == JOBQ__SHUTDOWN_NONE && !input->control.restart &&
            !input->control.paused;
 }
 
-/* Whether to give the children jobs. If all queues are paused, that is still necessary for "hooks",
- * the internal jobs that run the `failed` callbacks of dead jobs. */
+/* Hook jobs run even if all queues are paused. */
 static bool is_assigning(const jobq__policy_input *input)
 {
     return is_active(input) && (!input->control.all_paused || input->hooks.unfinished > 0);
 }
 
-/* Brings the scheduler up to date with the clock, the other processes and operator commands. */
 static void collect_changes(dispatcher_state *dispatcher)
 {
     jobq__scheduler *scheduler = dispatcher->scheduler;
@@ -76,11 +65,10 @@ static void collect_changes(dispatcher_state *dispatcher)
     jobq__results_handle_deaths(scheduler);
     jobq__control_end_expired_pauses(scheduler);
     jobq__scheduler_update_input(scheduler);
-    jobq__demand_refresh(scheduler); /* computes how many jobs the children can take */
+    jobq__demand_refresh(scheduler);
 }
 
-/* Passes fetched jobs, and events for the application's listeners, to the children. Events go
- * first, because a job may crash its child. */
+/* Events go first, because a job may crash its child. */
 static void dispatch_to_children(jobq__scheduler *scheduler)
 {
     jobq__event_queue_deliver(scheduler);
@@ -90,7 +78,6 @@ static void dispatch_to_children(jobq__scheduler *scheduler)
     jobq__write_ahead_clear_requests(scheduler);
     scheduler->input.deadlines.children_at_ms = 0;
 
-    /* No jobs are assigned while the worker waits to retry a failed store call. */
     if (is_assigning(&scheduler->input) && !jobq__outage_is_backing_off(scheduler)) {
         jobq__assign_jobs(scheduler);
         jobq__demand_refresh(scheduler);
@@ -98,12 +85,8 @@ static void dispatch_to_children(jobq__scheduler *scheduler)
     jobq__scheduler_update_input(scheduler);
 }
 
-/* A lease renewal (the worker's heartbeat) also stores the list of running jobs, which count as
- * crashed if this worker dies. This brings the next renewal forward:
- *
- * - at once if the stored list is "stale": it names a job that has not started after all, and that
- *   would be blamed wrongly;
- * - at most once a second for other changes to the list. */
+/* Brings the next lease renewal forward, because it stores the running list. A stale list cannot
+ * wait: it names a job that has not started after all, and that a crash would blame wrongly. */
 static void schedule_running_list_update(jobq__scheduler *scheduler)
 {
     if (scheduler->jobs->running_list_is_stale ||
@@ -112,11 +95,9 @@ static void schedule_running_list_update(jobq__scheduler *scheduler)
         scheduler->input.deadlines.renew_at_ms = scheduler->now_ms;
 }
 
-/* Writes the worker's readiness and its number of assigned jobs to the control block. */
 static void publish_state(jobq__scheduler *scheduler)
 {
     const bool connected = jobq__scheduler_is_connected(scheduler);
-    /* True while no job can start because the application's event listeners keep failing. */
     const bool has_app_outage = jobq__outage_check_application(scheduler);
     const bool can_run_jobs =
         !has_app_outage && atomic_load(&scheduler->control_block->child_started);
@@ -134,10 +115,10 @@ static void publish_state(jobq__scheduler *scheduler)
                           (uint32_t)scheduler->jobs->assigned_count, memory_order_relaxed);
 }
 
-/* Returns how many "rescued" jobs, which were requeued because their worker died, the next fetch
- * may include. Suppose that a worker died with 20 jobs, one of which killed it. If this worker
- * prefetched all 20, the other 19 could be caught in a second crash. It therefore holds at most one
- * unstarted rescued job per idle child, or one if no child is idle. */
+/* Returns how many rescued jobs the next fetch may include. Suppose that a worker died with 20
+ * jobs, one of which killed it. If this worker prefetched all 20, the other 19 could be caught in a
+ * second crash. It therefore holds at most one unstarted rescued job per idle child, or one if no
+ * child is idle. */
 static int64_t max_rescued_jobs(const jobq__scheduler *scheduler)
 {
     int64_t count = jobq__max(scheduler->input.fetch.children_with_room, 1);
@@ -167,9 +148,9 @@ static bool run_iteration(dispatcher_state *dispatcher)
 
     jobq__policy_decide_actions(&scheduler->input, &actions);
     if (actions.requeue)
-        jobq__assign_revoke_all(scheduler); /* takes unstarted jobs back from the children */
+        jobq__assign_revoke_all(scheduler);
     jobq__scheduler_execute(scheduler, &actions, max_rescued_jobs(scheduler));
-    jobq__results_release(scheduler); /* frees the shared memory of the stored results */
+    jobq__results_release(scheduler);
     publish_state(scheduler);
 
     /* Without a master, the dispatcher has only a few seconds to store the last outcomes. */

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Entry point of the dispatcher, the process of a pool that fetches jobs, hands them to the
- * children, acknowledges them and renews the lease.
+ * The dispatcher process. It runs no application code and never forks.
  */
 #ifndef JOBQ_WORKER_DISPATCHER_DISPATCHER_H
 #define JOBQ_WORKER_DISPATCHER_DISPATCHER_H

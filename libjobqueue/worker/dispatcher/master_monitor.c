@@ -1,10 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Runs in the dispatcher (the process that makes a pool's store calls), and handles the death of
- * its parent, the master.
- *
- * The children, which run the handlers, die with the master. Their jobs can only be ended once
- * their slots in the shared memory are marked as dead, so the dispatcher takes over that task.
+ * The children die with the master. Their jobs can only be ended once their slots are marked as
+ * dead, so the dispatcher takes over that task.
  */
 #include "worker/dispatcher/master_monitor.h"
 
@@ -25,7 +22,6 @@ jobq__master_monitor jobq__master_monitor_start(pid_t pid, const int *log_pipes,
         .pid = pid, .log_pipes = log_pipes, .check_at_ms = now_ms + CHECK_INTERVAL_MS};
 }
 
-/* False for a zombie and for a process that does not exist. */
 static bool is_running(pid_t pid)
 {
     const char state = jobq__process_state(pid);
@@ -52,7 +48,6 @@ static void mark_dead_children(jobq__scheduler *scheduler)
     }
 }
 
-/* Begins an immediate shutdown. This process writes the log itself from now on. */
 static void stop_worker(jobq__scheduler *scheduler, const int *log_pipes)
 {
     jobq__control_block_stop(scheduler->control_block, JOBQ__SHUTDOWN_HARD, JOBQ__STOP_SIGNAL,

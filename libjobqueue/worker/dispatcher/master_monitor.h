@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Lets the dispatcher (the process that makes a pool's store calls) notice that its parent, the
- * master, has died. It then has a few seconds to store the outcomes of the jobs before it exits.
+ * Lets the dispatcher notice that the master has died.
  */
 #ifndef JOBQ_WORKER_DISPATCHER_MASTER_MONITOR_H
 #define JOBQ_WORKER_DISPATCHER_MASTER_MONITOR_H
@@ -19,7 +18,7 @@ typedef struct {
 jobq__master_monitor jobq__master_monitor_start(pid_t pid, const int *log_pipes, int64_t now_ms);
 
 /* Stops the worker if the master has died. From then on, the check is always due, and watches the
- * children (the processes that run handlers) in the master's place. */
+ * children in the master's place. */
 void jobq__master_monitor_check(jobq__master_monitor *master, jobq__scheduler *scheduler);
 
 #endif

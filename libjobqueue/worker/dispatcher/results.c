@@ -1,18 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads the results of finished jobs. This runs in the dispatcher, the process that makes the store
- * calls for a pool of children. A child runs a job and writes a result message to a ring buffer in
- * its "slot" of shared memory (ipc/slot.h). For example:
- *
- * 1. The child writes "delivery 41 has failed", followed by the error. 41 is the serial number with
- *    which the dispatcher handed it the job.
- * 2. jobq__results_read finds the dispatcher's own record of delivery 41, an `inflight`. It copies
- *    the outcome, and queues it for the store with jobq__jobs_end. The job is now "unsettled".
- * 3. A later store call saves the outcome.
- * 4. Once the child has no unsettled jobs, jobq__results_release frees its messages.
- *
- * The message must stay until step 4, because the `inflight` points into it. Also, if the
- * dispatcher dies, its replacement reads the remaining messages again and loses no outcome.
+ * Reads the children's result messages. A message stays in its ring until the outcome is stored,
+ * because the job's inflight points into it, and so that the next dispatcher can read it again.
  */
 #include "worker/dispatcher/results.h"
 
@@ -21,8 +10,7 @@
 #include "worker/scheduler/progress.h"
 #include "worker/scheduler/resolve.h"
 
-/* Returns the end time that the child reported, or the current time if that is impossible. The
- * value is untrusted, because a handler can corrupt shared memory. */
+/* The child's value is untrusted, because a handler can corrupt shared memory. */
 static int64_t clamp_end_time(const jobq__scheduler *scheduler, const jobq__inflight *inflight,
                               int64_t ended_mono_ms)
 {
@@ -31,8 +19,6 @@ static int64_t clamp_end_time(const jobq__scheduler *scheduler, const jobq__infl
     return ended_mono_ms;
 }
 
-/* A return value that is too large for the ring is in the child's overflow buffer. This points
- * inflight->result_data at it. */
 static void locate_large_result(const jobq__scheduler *scheduler, jobq__inflight *inflight,
                                 const jobq__result_message *message)
 {
@@ -47,8 +33,8 @@ static void locate_large_result(const jobq__scheduler *scheduler, jobq__inflight
     inflight->result_in_overflow = true;
 }
 
-/* Copies what the child has reported into `inflight`. The message is followed by a body of `body_n`
- * bytes. A part of it whose length (*_n) is impossible is ignored. */
+/* The message is followed by a body of `body_n` bytes. A part of it whose length (*_n) is
+ * impossible is ignored. */
 static void read_report(const jobq__scheduler *scheduler, jobq__inflight *inflight,
                         const jobq__result_message *message, size_t body_n)
 {
@@ -60,12 +46,9 @@ static void read_report(const jobq__scheduler *scheduler, jobq__inflight *inflig
     inflight->usage = message->usage;
     inflight->ended_mono_ms = clamp_end_time(scheduler, inflight, message->ended_mono_ms);
 
-    /* A handler can ask for a "done statement", SQL that completes the job in the application's own
-     * transaction. The job may then be gone from the store already. */
     inflight->has_done_statement = message->has_done_statement;
     inflight->delivery->in_step = message->in_step;
     inflight->delivery->cause = message->cause;
-    /* A job that has made progress, by saving the result of a step, gets all its tries back. */
     if (message->has_reset_counters)
         jobq__retry_reset_counters(&inflight->delivery->counters);
 
@@ -87,8 +70,6 @@ static void read_report(const jobq__scheduler *scheduler, jobq__inflight *inflig
         inflight->result_data = jobq__slice(body + message->job_error_n, message->result_n);
 }
 
-/* Applies a result message of n bytes, and ends the job unless that must wait for the child's
- * exit. */
 static void apply_result(jobq__scheduler *scheduler, jobq__child_state *child,
                          jobq__inflight *inflight, const jobq__result_message *message, size_t n)
 {
@@ -113,15 +94,12 @@ static void apply_result(jobq__scheduler *scheduler, jobq__child_state *child,
         jobq__jobs_end(scheduler, inflight, inflight->outcome);
     jobq__results_count_unsettled(child, inflight);
 
-    /* The option `rest` makes a child pause after each job. */
     if (scheduler->settings->rest_ms > 0 && inflight->ran)
         child->rest_until_ms = inflight->ended_mono_ms + scheduler->settings->rest_ms;
 }
 
-/* Returns the child's job with this delivery number, or NULL.
- *
- * The table by_number normally has it. After a dispatcher restart, however, a finished job whose
- * outcome was not yet stored can collide there with a newer job, so the list is searched too. */
+/* After a dispatcher restart, a finished job whose outcome was not yet stored can collide with a
+ * newer one in by_number, so the list is searched too. */
 static jobq__inflight *find_inflight(const jobq__child_state *child, uint64_t delivery_number)
 {
     jobq__inflight *inflight = child->by_number[delivery_number % JOBQ__SLOT_CAPACITY];
@@ -147,9 +125,6 @@ static void handle_message(jobq__scheduler *scheduler, jobq__child_state *child,
     if (!inflight || inflight->awaits_exit)
         return;
 
-    /* If the application supplies a job's handler on demand, the dispatcher does not know its
-     * options at first. The child then only looks them up and sends the job back, to be scheduled
-     * again with those options (scheduler/resolve.h). */
     if (jobq__resolve_can_requeue(inflight, (jobq_outcome)message->outcome)) {
         jobq__jobs_unassign(scheduler, inflight);
         jobq__accept_resolved(scheduler, inflight->delivery, &child->slot->resolved_policy);
@@ -175,7 +150,6 @@ void jobq__results_read(jobq__scheduler *scheduler)
         jobq__results_read_child(scheduler, &scheduler->children[i]);
 }
 
-/* Frees the ring space of each child whose results are all stored. */
 void jobq__results_release(jobq__scheduler *scheduler)
 {
     for (size_t i = 0; i < scheduler->child_count; i++) {

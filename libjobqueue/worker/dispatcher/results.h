@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Finds out how a worker's jobs have ended, even if one of its processes dies.
- *
- * A worker has three kinds of process. The children run the handlers, and write their results to
- * ring buffers in shared memory. The dispatcher fetches jobs and stores the results. The master
- * starts the others and notices when they exit. These functions run in the dispatcher.
+ * Finds out how the children's jobs have ended, even if a child or the dispatcher dies.
  */
 #ifndef JOBQ_WORKER_DISPATCHER_RESULTS_H
 #define JOBQ_WORKER_DISPATCHER_RESULTS_H
@@ -26,7 +22,7 @@ void jobq__results_handle_deaths(jobq__scheduler *scheduler);
 void jobq__results_release(jobq__scheduler *scheduler);
 
 /* Call once in a dispatcher that replaces a dead one, to take over its jobs. Results are read
- * again, running jobs continue, and unstarted jobs return to the store. See recovery.c. */
+ * again, running jobs continue, and unstarted jobs return to the store. */
 void jobq__results_recover(jobq__scheduler *scheduler);
 
 /* Counts the job as unsettled: it has finished, but its outcome is not stored yet. Its error and

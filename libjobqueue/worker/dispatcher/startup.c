@@ -1,9 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Sets up a newly forked dispatcher, the process that makes the store calls for a pool of children.
- * It closes the descriptors that it has inherited from the application, and creates the scheduler,
- * which holds the fetched jobs and the store connection.
- */
+/* SPDX-License-Identifier: MIT */
 #include "worker/dispatcher/startup.h"
 
 #include <unistd.h>
@@ -26,8 +21,7 @@ static void add_candidate(fd_search *search, int fd)
         search->lowest = fd;
 }
 
-/* Returns the lowest descriptor >= `from` that the dispatcher needs, or -1. It needs its log, its
- * own wakeup pipe, and the write ends ([1]) of the pipes that wake the other processes. */
+/* Returns the lowest descriptor >= `from` that the dispatcher needs, or -1. */
 static int next_needed_fd(const jobq_worker *worker, const int log_pipes[JOBQ__PIPE_ENDS], int from)
 {
     const jobq__shared *shared = &worker->shared;
@@ -60,8 +54,8 @@ static void close_inherited_fds(const jobq_worker *worker, const int log_pipes[J
     jobq__os_close_range(from, ~0U);
 }
 
-/* Each child has a slot of shared memory, with a ring buffer for its results. Reading starts at the
- * ring's tail, so that a restarted dispatcher sees the results that may not have been stored. */
+/* Reading starts at the ring's tail, so that a restarted dispatcher sees the results that may not
+ * have been stored. */
 static int init_children(jobq__scheduler *scheduler)
 {
     const jobq__shared *shared = &scheduler->worker->shared;
@@ -79,7 +73,6 @@ static int init_children(jobq__scheduler *scheduler)
     return 0;
 }
 
-/* `restarted` means that this process replaces a dispatcher that died, and takes over its jobs. */
 jobq__scheduler *jobq__dispatcher_set_up(jobq_worker *worker, bool restarted,
                                          const int log_pipes[JOBQ__PIPE_ENDS])
 {
@@ -91,7 +84,7 @@ jobq__scheduler *jobq__dispatcher_set_up(jobq_worker *worker, bool restarted,
         init_children(scheduler) < 0 || jobq__logger_new(worker, &scheduler->logger) < 0)
         _exit(1); /* out of memory; the master forks a new dispatcher */
 
-    jobq__logger_relay(scheduler->logger, log_pipes);  /* log through the master, its parent */
+    jobq__logger_relay(scheduler->logger, log_pipes);
     scheduler->control->skip_pause_report = restarted; /* paused queues have been logged already */
     /* Make due delayed jobs ready before the first fetch. */
     scheduler->input.deadlines.maintain_at_ms = scheduler->now_ms;

@@ -1,10 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Puts the dispatcher (the process that fetches jobs for a pool's children) to sleep between two
- * iterations of its loop, without missing a wakeup.
- *
- * A child reports a result or a new state by writing to its "slot" of shared memory. To save system
- * calls, it writes to the wakeup pipe only while dispatcher_sleeping is set. That allows a race:
+ * To save system calls, a child writes to the wakeup pipe only while dispatcher_sleeping is set.
+ * That allows a race:
  *
  * 1. The dispatcher reads child->slot, and notes what it has seen in the other fields of `child`.
  * 2. The child writes a result. The flag is not set, so it sends no wakeup.
@@ -28,8 +25,7 @@ static bool needs_death_handling(const jobq__child_state *child)
            (child->assigned.count > 0 || child->unsettled == 0);
 }
 
-/* Whether the child has started or begun to exit since step 1, or `vetoed` has changed. That flag
- * is set while an event listener of the application refuses new jobs. */
+/* Whether the child has started, begun to exit or changed its veto since step 1. */
 static bool availability_changed(const jobq__child_state *child)
 {
     const bool is_live = jobq__child_is_live(child);
@@ -55,8 +51,8 @@ static bool has_pending_work(const jobq__scheduler *scheduler, jobq__seen_reques
     return false;
 }
 
-/* Without a descriptor that reports the death of the master (the supervising process), the sleep is
- * kept short, so that the loop can look for dead processes. */
+/* Without a descriptor that reports the death of the master, the sleep is kept short, so that the
+ * loop can look for dead processes. */
 static void sleep_until_woken(jobq__scheduler *scheduler, const jobq__actions *actions,
                               int wakeup_or_death_fd)
 {
@@ -68,7 +64,7 @@ static void sleep_until_woken(jobq__scheduler *scheduler, const jobq__actions *a
 
     /* The master would otherwise take a long sleep for a hang, and kill this process. */
     jobq__scheduler_extend_watchdog(scheduler, wait_ms);
-    if (actions->wait_store) /* also wake up when the store reports a job */
+    if (actions->wait_store)
         jobq__scheduler_wait_store(scheduler, wait_ms, fd);
     else
         jobq__fd_wait(fd, wait_ms);

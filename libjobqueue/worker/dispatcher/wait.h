@@ -1,14 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Puts the dispatcher (the process that makes a pool's store calls) to sleep between two iterations
- * of its loop.
+ * Puts the dispatcher to sleep between two iterations of its loop.
  */
 #ifndef JOBQ_WORKER_DISPATCHER_WAIT_H
 #define JOBQ_WORKER_DISPATCHER_WAIT_H
 
 #include "worker/scheduler/state.h"
 
-/* The worker's requests to stop and pause (ipc/control_block.h) when the iteration began. */
+/* The worker's requests to stop and pause when the iteration began. */
 typedef struct {
     uint32_t stop, paused;
 } jobq__seen_requests;

@@ -1,11 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The loop of an inline worker, which runs one job at a time in the calling process. It serves a
- * worker with processes = 0, and the bindings' run_next(), which runs at most one (`single_job`).
- *
- * The "scheduler" is the code that fetches jobs, renews their leases and stores their outcomes. In
- * a pool it has its own process. Here it takes turns with the application: the PHP or Python
- * binding calls jobq__inline_next in a loop, and gets a "step" that says what to do. For example:
+ * The loop of an inline worker, in which the scheduler takes turns with the application. The
+ * binding calls jobq__inline_next repeatedly:
  *
  *     call  the scheduler                        the step         the binding then
  *     1     fetches job A                        JOBQ_STEP_JOB    runs A, which throws
@@ -13,9 +9,6 @@
  *     3     has B already                        JOBQ_STEP_JOB    runs B
  *     4     stores B as done, waits for a job    JOBQ_STEP_STOP   leaves the loop
  *           until SIGTERM arrives
- *
- * The scheduler stands still during a job, so the lease is first extended to cover the job's
- * timeout. scheduler->control_block says whether the worker is stopping or paused.
  */
 #include "worker/inline/inline.h"
 
@@ -38,10 +31,6 @@ enum { EXIT_MEMORY = 12 }; /* the exit code at the memory limit, as in Laravel *
 
 /* ---- the next job ---------------------------------------------------------------------------- */
 
-/* The scheduler has a jobq__inflight for each job that it has reserved. Its `record` is the job as
- * it was fetched, and its `delivery` has the handler and the options for this attempt. The job is
- * "prefetched" until it starts. */
-
 /* Makes the store calls that must precede a job's start. Returns false if the job cannot start now,
  * in which case `inflight` may no longer be valid. */
 static bool prepare_job_start(jobq__scheduler *scheduler, jobq__inflight *inflight)
@@ -54,8 +43,6 @@ static bool prepare_job_start(jobq__scheduler *scheduler, jobq__inflight *inflig
         jobq__jobs_requeue_prefetched(scheduler);
         return false;
     }
-    /* A job that is unique only until it starts must release its key now, and a rate-limited job
-     * must report its start. */
     if (!jobq__exchange_write_ahead(scheduler, inflight))
         return false;
 
@@ -64,7 +51,6 @@ static bool prepare_job_start(jobq__scheduler *scheduler, jobq__inflight *inflig
     return jobq__heartbeat_send(scheduler, lease_ms, inflight) == 0;
 }
 
-/* Fills worker->job, which the binding passes to the handler. Returns 0 or an error code. */
 static int load_job(jobq_worker *worker, const jobq__inflight *inflight,
                     const jobq_conf *handler_conf)
 {
@@ -73,7 +59,7 @@ static int load_job(jobq_worker *worker, const jobq__inflight *inflight,
 
     if (rc < 0)
         return rc;
-    /* The scheduler has already decided on the job's policy: its tries, timeout and so on. */
+    /* The scheduler has already decided on these. */
     worker->job.policy = inflight->delivery->policy;
     worker->job.counters = inflight->delivery->counters;
     worker->job.max_result = worker->queue->conf->s.max_payload;
@@ -81,7 +67,7 @@ static int load_job(jobq_worker *worker, const jobq__inflight *inflight,
 }
 
 /* Starts the first prefetched job. Returns JOBQ_STEP_JOB, an error code, or 0 if the job cannot
- * start now. Returns JOBQ_STEP_HOOK for an internal job that runs a `failed` callback. */
+ * start now. Returns JOBQ_STEP_HOOK for a hook job. */
 static int start_prefetched(jobq_worker *worker, jobq_job **job_out)
 {
     jobq__scheduler *scheduler = worker->inline_state->scheduler;
@@ -95,13 +81,10 @@ static int start_prefetched(jobq_worker *worker, jobq_job **job_out)
     if (rc < 0)
         return rc;
 
-    /* An "unresolved" job does not run yet. The binding only looks up its handler, reports that
-     * handler's options and hands the job back (requeue_resolved in job.c). */
     if (!worker->job.policy.unresolved)
         jobq__loop_job_started(worker);
     jobq__inline_start_job(worker, inflight);
     *job_out = &worker->job;
-    /* A `failed` callback needs the job that has failed, which this reads from the store. */
     if (inflight->delivery->is_hook_job)
         return jobq__hook_open(worker, &worker->job, /* packed_n */ 0);
     return JOBQ_STEP_JOB;
@@ -109,9 +92,7 @@ static int start_prefetched(jobq_worker *worker, jobq_job **job_out)
 
 /* ---- events ---------------------------------------------------------------------------------- */
 
-/* The scheduler queues events for the application's listeners, such as job.retrying, in encoded
- * form. This takes the first one and returns JOBQ_STEP_EVENT. It returns 0 if the event is lost
- * because memory ran out while encoding or decoding it. */
+/* Returns JOBQ_STEP_EVENT, or 0 if the event is lost because memory ran out. */
 static int take_queued_event(jobq_worker *worker, jobq_event **event_out)
 {
     struct jobq__inline *state = worker->inline_state;
@@ -154,19 +135,17 @@ static void stop_if_over_memory_limit(struct jobq__inline *state)
         jobq__control_block_set_exit_code(scheduler->control_block, EXIT_MEMORY);
 }
 
-/* Tells the scheduler how many jobs to fetch. This process counts as a pool with one child, which
- * takes one job at a time. */
+/* This process counts as a pool with one child, which takes one job at a time. */
 static void update_demand(jobq__policy_input *input, const jobq__loop *loop)
 {
-    /* As in Laravel, the event `looping` precedes each job, and a listener can veto new jobs. The
-     * queues then count as empty, so a worker with stop_when_empty stops. A listener that throws
-     * also sets `vetoed`, along with `backing_off`, but that must not look like empty queues. */
+    /* During a veto the queues count as empty, so a worker with stop_when_empty stops. A listener
+     * that throws also sets `vetoed`, along with `backing_off`, but that must not look like empty
+     * queues. */
     input->fetch.vetoed = loop->vetoed && !loop->backing_off;
     input->fetch.children_with_room = loop->vetoed ? 0 : 1;
     input->fetch.demand = input->fetch.children_with_room;
 }
 
-/* Tells readiness probes and systemd whether the worker can run jobs. */
 static void publish_readiness(struct jobq__inline *state)
 {
     jobq__scheduler *scheduler = state->scheduler;
@@ -184,8 +163,6 @@ static void publish_readiness(struct jobq__inline *state)
         jobq__notify_tick(&state->notifier, scheduler->control_block, scheduler->now_ms);
 }
 
-/* Handles signals and limits, and updates scheduler->input, from which scheduler/policy.c chooses
- * the next actions. */
 static void refresh_input(struct jobq__inline *state)
 {
     jobq__scheduler *scheduler = state->scheduler;
@@ -198,7 +175,6 @@ static void refresh_input(struct jobq__inline *state)
     update_demand(&scheduler->input, &scheduler->worker->loop);
 }
 
-/* Waits for actions->wait_ms, but not past the next systemd keep-alive or `looping` event. */
 static void wait_for_work(struct jobq__inline *state, const jobq__actions *actions)
 {
     jobq__scheduler *scheduler = state->scheduler;
@@ -216,8 +192,8 @@ static void wait_for_work(struct jobq__inline *state, const jobq__actions *actio
     jobq__inline_wait(scheduler, actions->wait_store, wait_ms);
 }
 
-/* Whether there is something to return to the binding. A prefetched job does not count during the
- * backoff after a failed store call, because it cannot start then. */
+/* A prefetched job does not count during the backoff after a failed store call, because it cannot
+ * start then. */
 static bool has_job_or_event(const jobq__scheduler *scheduler)
 {
     if (scheduler->jobs->prefetched.count > 0 && !jobq__outage_is_backing_off(scheduler))
@@ -225,8 +201,7 @@ static bool has_job_or_event(const jobq__scheduler *scheduler)
     return scheduler->events->first != NULL;
 }
 
-/* Decides what to do, calls the store, and waits if idle. Returns true when the worker should
- * stop. */
+/* Returns true when the worker should stop. */
 static bool run_iteration(struct jobq__inline *state)
 {
     jobq__actions actions;
@@ -234,7 +209,6 @@ static bool run_iteration(struct jobq__inline *state)
     refresh_input(state);
     publish_readiness(state);
     jobq__policy_decide_actions(&state->scheduler->input, &actions);
-    /* The one job that is fetched may be a rescued one, whose previous worker died. */
     jobq__scheduler_execute(state->scheduler, &actions, /* want_rescued */ 1);
     if (actions.finished)
         return true;
@@ -262,8 +236,6 @@ static bool is_idle(const jobq__scheduler *scheduler)
            scheduler->input.control.stop == JOBQ__SHUTDOWN_NONE;
 }
 
-/* Returns JOBQ_STEP_EVENT if one of the loop's own events is due, otherwise 0. These are `looping`,
- * before a job or on a timer, and `idle`. */
 static int next_loop_event(jobq_worker *worker, jobq_event **event_out)
 {
     struct jobq__inline *state = worker->inline_state;
@@ -279,9 +251,9 @@ static int next_loop_event(jobq_worker *worker, jobq_event **event_out)
     return step;
 }
 
-/* Applications initialize the process in a listener of `child.started`. After that listener has
- * thrown, this waits for a backoff and returns the event again, or JOBQ_STEP_STOP. Other events are
- * dropped, because their listeners must not run in an uninitialized process. */
+/* After a listener of `child.started` has thrown, this waits for a backoff and returns the event
+ * again, or JOBQ_STEP_STOP. Other events are dropped, because their listeners must not run in an
+ * uninitialized process. */
 static int retry_startup(jobq_worker *worker, jobq_event **event_out)
 {
     struct jobq__inline *state = worker->inline_state;
@@ -311,8 +283,6 @@ static int take_event_or_job(jobq_worker *worker, jobq_job **job_out, jobq_event
     return may_start_job(state) ? start_prefetched(worker, job_out) : 0;
 }
 
-/* Blocks until the binding has something to do: run a job or a `failed` callback, pass an event to
- * its listeners, or stop. Returns that as a JOBQ_STEP_* value, or an error code. */
 int jobq__inline_next(jobq_worker *worker, jobq_job **job_out, jobq_event **event_out)
 {
     struct jobq__inline *state = worker->inline_state;
@@ -332,7 +302,6 @@ int jobq__inline_next(jobq_worker *worker, jobq_job **job_out, jobq_event **even
     if (jobq__loop_startup_failed(&worker->loop))
         return retry_startup(worker, event_out);
 
-    /* An alarm or signal handler that one job has set must not affect the next job. */
     jobq__signals_reset_timers_and_mask();
     jobq__signals_reset_handlers(/* all */ false);
     for (;;) {
@@ -345,8 +314,8 @@ int jobq__inline_next(jobq_worker *worker, jobq_job **job_out, jobq_event **even
     }
 }
 
-/* Stops the scheduler and lets it store the remaining outcomes. If the application left the loop
- * without reporting its job's outcome, the job fails as if by exit(). */
+/* If the application left the loop without reporting its job's outcome, the job fails as if by
+ * exit(). */
 void jobq__inline_settle_remaining(struct jobq__inline *state)
 {
     if (state->current)

@@ -1,15 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * An inline worker runs one job at a time in the calling process, without child processes. inline.c
- * has its loop, and job.c manages the running job.
+ * An inline worker runs the scheduler and one job at a time in the calling process.
  *
- * The loop drives the "scheduler", which fetches jobs, stores their outcomes and renews the lease
- * (the worker's time-limited claim to its jobs). The loop stands still while a handler runs, so the
- * lease is first extended beyond the job's timeout. For a job without a timeout, a thread renews it
- * instead.
- *
- * No supervisor can kill the handler. At a timeout or a forced stop, a timer sends a signal, and
- * the language binding then interrupts the handler.
+ * The scheduler stands still while a handler runs, so the lease is first extended beyond the job's
+ * timeout. For a job without a timeout, a thread renews it instead. No master can kill the handler.
+ * At a timeout or a forced stop, a timer sends a signal, and the binding interrupts the handler.
  */
 #ifndef JOBQ_WORKER_INLINE_INLINE_H
 #define JOBQ_WORKER_INLINE_INLINE_H
@@ -32,17 +27,14 @@ enum { JOBQ__INLINE_MAX_INFLIGHT = 32 };
 struct jobq__inline {
     pthread_t thread; /* the thread that runs the loop */
     jobq__scheduler *scheduler;
-    /* The scheduler tracks each job that it holds in a jobq__inflight. That points to one of these
-     * for the job's id, name and counters. They are separate because a worker with child processes
-     * keeps them in shared memory, to survive a crash. */
+    /* The delivery table, which a pool keeps in shared memory. */
     jobq__delivery deliveries[JOBQ__INLINE_MAX_INFLIGHT];
 
     /* The running job */
     jobq__inflight *current; /* the scheduler's record of it; NULL between jobs */
     int64_t started_us;
     jobq__inline_timer timer; /* interrupts it */
-    /* The value of timer.timeout_at_ms when the lease was last extended. Each durable step that a
-     * handler completes restarts its timeout, and the job may then need a longer lease. */
+    /* timer.timeout_at_ms when the lease was last extended. Each step restarts the timeout. */
     int64_t deadline_at_renewal_ms;
     jobq__heartbeat *heartbeat; /* the thread that renews the lease, or NULL */
 
@@ -51,9 +43,9 @@ struct jobq__inline {
     jobq__notifier notifier;
 
     /* What a job produces and uses */
-    jobq__buf result_data;     /* its encoded result or progress */
-    jobq__memory_gauge memory; /* checks the worker's memory limit */
-    jobq__usage_meter meter;   /* measures its CPU time and peak memory */
+    jobq__buf result_data; /* its encoded result or progress */
+    jobq__memory_gauge memory;
+    jobq__usage_meter meter;
 
     /* The event that was last returned for the application's listeners */
     jobq_event event;
@@ -84,8 +76,6 @@ void jobq__inline_wait(jobq__scheduler *scheduler, bool watch_store, int64_t wai
 
 /* None of these functions waits for the worker to stop. The loop ends when it sees the request. */
 
-/* An orderly stop comes from a signal or from the application. Both lead to begin_drain. */
-
 /* Acts on the signals that have arrived: stops, pauses, resumes or logs the status. */
 void jobq__inline_handle_signals(struct jobq__inline *state);
 /* Alerts the worker to the application's request, even while a handler runs. Record the request
@@ -94,12 +84,9 @@ void jobq__inline_stop(jobq_worker *worker);
 /* Starts the grace period (the option `drain`), after which the running job is interrupted. */
 void jobq__inline_begin_drain(struct jobq__inline *state);
 
-/* The worker also stops when a job has left the process unfit to run another. */
-
-/* Requests such a stop, for example after a timeout cut a handler short. `reason` is a
- * JOBQ__STOP_* value. */
+/* Stops the worker because a job has left the process unfit to run another: by a timeout, a forced
+ * stop, exit(), a failed cleanup or a broken connection. `reason` is a JOBQ__STOP_* value. */
 void jobq__inline_stop_interrupted(const struct jobq__inline *state, uint32_t reason);
-/* Requests such a stop because a database connection of the application is no longer usable. */
 void jobq__inline_abandon_connection(jobq_worker *worker);
 
 /* ---- job.c: the running job ------------------------------------------------------------------ */

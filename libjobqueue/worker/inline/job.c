@@ -1,14 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Starts and ends a job in an inline worker, which runs handlers in the calling process.
- *
- * 1. jobq__inline_start_job sets the timer that enforces the job's timeout.
- * 2. The handler runs. Its calls on the job, such as reporting progress, go to job_ops.c.
- * 3. jobq__inline_settle passes the outcome to the scheduler, the code that fetches jobs and stores
- *    their outcomes.
- *
- * The job has two records: the handler's (`job`), and the scheduler's (state->current, also called
- * `inflight`). The latter's `delivery` has the job's id, options and counters.
+ * The running job of an inline worker: its start, its end and the handler's calls on it. `job` is
+ * the handler's record of it, and state->current the scheduler's.
  */
 #include "worker/inline/job.h"
 
@@ -21,8 +14,8 @@
 #include "worker/scheduler/job_table.h"
 #include "worker/scheduler/resolve.h"
 
-/* Returns how long to reserve a job (its lease). Nothing renews the lease while a job with a
- * timeout runs, so it covers that timeout, its grace period and a margin of one normal lease. */
+/* Nothing renews the lease while a job with a timeout runs, so it covers that timeout, its grace
+ * period and a margin of one normal lease. */
 int64_t jobq__inline_lease(const jobq__scheduler *scheduler, const jobq__policy *policy)
 {
     return policy->timeout_ms > 0
@@ -56,7 +49,6 @@ static void report_worker_ready(struct jobq__inline *state)
     jobq__notify_tick(&state->notifier, scheduler->control_block, state->started_us / 1000);
 }
 
-/* Internal runs are not logged: those that only call a `failed` hook or look up a handler. */
 static void log_job_start(const jobq__scheduler *scheduler, const jobq__delivery *delivery)
 {
     if (scheduler->settings->verbose && !delivery->is_hook_job && !delivery->policy.unresolved)
@@ -100,7 +92,6 @@ static void stop_if_unsafe(const struct jobq__inline *state, jobq_outcome outcom
 
     if (jobq__worker_is_forked(worker)) /* the handler has forked, and this is the copy */
         return;
-    /* The job has broken a database connection, or was cut short by a timeout or a forced stop. */
     worker->interrupted = worker->abandoned_connection || jobq__worker_needs_restart(&worker->job);
     if (worker->interrupted)
         jobq__inline_stop_interrupted(state, JOBQ__STOP_INTERRUPTED);
@@ -110,10 +101,7 @@ static void stop_if_unsafe(const struct jobq__inline *state, jobq_outcome outcom
         jobq__inline_stop_interrupted(state, JOBQ__STOP_CLEANUP);
 }
 
-/* An application can supply handlers on demand, so the worker may not know a job's timeout or tries
- * yet. The first job with such a name is therefore started twice. The first time, the binding only
- * looks up ("resolves") the handler. This function then returns the job to the scheduler, which
- * starts it again with the handler's options (resolved_conf). */
+/* The binding has only looked up the handler. The job starts again with that handler's options. */
 static void requeue_resolved(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     jobq__policy policy;
@@ -131,7 +119,6 @@ static void record_run_metrics(struct jobq__inline *state, jobq__inflight *infli
     jobq__jobs_count_run(state->scheduler, inflight);
 }
 
-/* Delays the next fetch by the option `rest`, a pause after each job whose handler has run. */
 static void schedule_rest(jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     const int64_t rest_ms = scheduler->settings->rest_ms;
@@ -140,8 +127,6 @@ static void schedule_rest(jobq__scheduler *scheduler, const jobq__inflight *infl
         rest_ms > 0 && inflight->ran ? scheduler->now_ms + rest_ms : 0;
 }
 
-/* Ends the running job and queues its outcome, which the scheduler's next store call writes.
- * `delay_ms` is the retry delay that the handler has asked for, or -1. */
 void jobq__inline_end_current(struct jobq__inline *state, jobq_outcome outcome, int64_t delay_ms)
 {
     jobq__scheduler *scheduler = state->scheduler;
@@ -179,30 +164,27 @@ static void attach_result(struct jobq__inline *state, jobq_job *job)
                               jobq__slice(state->result_data.p, state->result_data.n));
 }
 
-/* A handler can ask for a retry with a new payload (a "revision"), as Celery's retry() does. A
- * retried job has no result, so the revision uses that buffer. Returns false if out of memory. */
+/* A retried job has no result, so the revision uses that buffer. Returns false if out of memory. */
 static bool attach_revision(jobq__inflight *inflight, const jobq_job *job)
 {
     jobq__inflight_set_result(inflight, job->revision);
     return inflight->result_data.n > 0;
 }
 
-/* Copies the job's error, result or revision to the scheduler's record, and ends the job. */
 int jobq__inline_settle(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
 {
     jobq_worker *worker = job->owner;
     struct jobq__inline *state = worker->inline_state;
-    const int rc = check_current(job); /* fails if the job has already ended */
+    const int rc = check_current(job);
 
     if (rc < 0)
         return rc;
-    jobq__stdio_guard_restore(&worker->stdio); /* in case the handler closed stdout or stderr */
+    jobq__stdio_guard_restore(&worker->stdio);
     state->current->delivery->cause = job->cause;
     jobq__inflight_set_step_detail(state->current, job->step_detail);
     if (!jobq__job_error_is_empty(&job->job_error))
         jobq__inflight_set_error(state->current, &job->job_error);
 
-    /* A result is only worth storing if the done job is kept. */
     if (jobq__job_has_stored_result(job) && outcome == JOBQ_OUTCOME_DONE && jobq_job_is_kept(job)) {
         attach_result(state, job);
     } else if (jobq__job_revision(job, outcome).p) {
@@ -213,7 +195,6 @@ int jobq__inline_settle(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
     return 0;
 }
 
-/* Ends the running job as crashed, because the process is about to die of the error `text`. */
 void jobq__inline_fatal(jobq_worker *worker, const char *text, size_t n)
 {
     struct jobq__inline *state = worker->inline_state;

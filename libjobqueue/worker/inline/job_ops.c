@@ -1,20 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Implements the calls that a handler makes on its job, such as reporting progress, in an inline
- * worker, which runs handlers in the calling process. The table at the end lists them.
- *
- * The worker's loop cannot run during a handler, and no other process supervises it. Therefore:
- *
- * - These functions call the store themselves, through the loop's state (`scheduler`).
- * - The job's lease (reservation) is taken in advance: for its timeout and grace period, plus a
- *   margin of lease_ms. Only a job without a timeout has a thread that renews it, state->heartbeat.
- * - A timer interrupts the handler. With a timeout of 60 s, it sends a signal from second 60 on.
- *   The PHP or Python binding then calls receive_interrupt, gets TIMEOUT, and throws in the
- *   handler. A shutdown that cannot wait any longer gives STOP in the same way.
- *
- * state->current is the running job, or NULL between jobs, and state_of(job) is NULL once the
- * worker has finished. The application may still hold a job then, so the functions check both, some
- * through check_current().
+ * The loop cannot run during a handler, so the handler's calls use the store themselves. The
+ * application may still hold a job after it has ended (state->current is NULL) or the worker has
+ * finished (state_of() is NULL), so they check both.
  */
 #include "util/clock.h"
 #include "util/error.h"
@@ -34,7 +22,6 @@ static bool is_lease_lost(const jobq_job *job)
            (state->current->lost || jobq__heartbeat_lost_lease(state->heartbeat));
 }
 
-/* Renews the lease and looks for a cancellation. */
 static int extend_job(jobq_job *job)
 {
     struct jobq__inline *state = state_of(job);
@@ -56,9 +43,7 @@ static int extend_job(jobq_job *job)
     return rc;
 }
 
-/* Updates the current job's `cancel` from the store. An ordinary cancellation only sets a flag for
- * the handler. Polling continues after it, because it may become a "hard" one, which interrupts the
- * handler. */
+/* Polling continues after an ordinary cancellation, because it may become a hard one. */
 static void poll_cancellation(const struct jobq__inline *state)
 {
     if (!state->current->lost && state->current->cancel != JOBQ_CANCEL_HARD)
@@ -75,8 +60,7 @@ static bool is_job_cancelled(const jobq_job *job)
     return state->current->cancel != JOBQ_CANCEL_NONE;
 }
 
-/* Stores the job's progress. Of the store's errors, only a lost lease is reported to the
- * handler. */
+/* Of the store's errors, only a lost lease is reported to the handler. */
 static int report_progress(jobq_job *job)
 {
     struct jobq__inline *state = state_of(job);
@@ -95,7 +79,6 @@ static int report_progress(jobq_job *job)
     return rc == JOBQ_ELEASE ? jobq__job_lease_lost_error(job) : 0;
 }
 
-/* Lends the worker's store connection to the job for one operation. */
 static int acquire_store(jobq_job *job, jobq__job_store_access *access)
 {
     struct jobq__inline *state = state_of(job);
@@ -109,9 +92,6 @@ static int acquire_store(jobq_job *job, jobq__job_store_access *access)
     return 0;
 }
 
-/* Ends that operation. A done statement is SQL with which the handler completes the job in the
- * application's own transaction. If the operation has produced one, the scheduler must expect to
- * find the job already done. */
 static void release_store(jobq_job *job, jobq__job_store_access *access, bool for_done_statement)
 {
     struct jobq__inline *state = state_of(job);
@@ -132,7 +112,6 @@ static bool is_job_stopping(const jobq_job *job)
     return atomic_load(&state->scheduler->control_block->stop) != JOBQ__SHUTDOWN_NONE;
 }
 
-/* Whether a cancellation or shutdown must interrupt the handler now. A hard one does so at once. */
 static bool is_stop_due(const struct jobq__inline *state, int64_t now_ms)
 {
     return state->current->cancel == JOBQ_CANCEL_HARD ||
@@ -140,8 +119,6 @@ static bool is_stop_due(const struct jobq__inline *state, int64_t now_ms)
            (state->timer.stop_at_ms > 0 && now_ms >= state->timer.stop_at_ms);
 }
 
-/* Sets the worker's exit code. If the shutdown is not a hard one, the job has used up the time that
- * it had to finish (the option `drain`), which is counted in the statistics. */
 static void record_interruption_by_shutdown(const struct jobq__inline *state)
 {
     if (atomic_load(&state->scheduler->control_block->stop) != JOBQ__SHUTDOWN_HARD)
@@ -175,7 +152,6 @@ static int receive_interrupt(jobq_job *job)
     return kind;
 }
 
-/* Returns how the job has been interrupted so far, without consuming an interrupt. */
 static int peek_interrupt(const jobq_job *job)
 {
     struct jobq__inline *state = state_of(job);
@@ -197,10 +173,9 @@ static int peek_interrupt(const jobq_job *job)
 
 /* ---- restarting the timeout after a step ----------------------------------------------------- */
 
-/* A handler can divide its work into steps, whose results are stored. Each stored step gives the
- * job its full timeout and all of its tries again, so the timer and the lease must follow. */
+/* Each stored step gives the job its full timeout and all of its tries again, so the timer and the
+ * lease must follow. */
 
-/* Tells the scheduler how far the handler has got with its steps. */
 static void copy_step_state(jobq__delivery *delivery, const jobq_job *job)
 {
     if (job->has_reset_counters)
@@ -218,7 +193,6 @@ static bool needs_longer_lease(const struct jobq__inline *state)
            state->scheduler->settings->lease_ms / 3;
 }
 
-/* Applies the job's new timeout and tries. */
 static void reset_timeout(jobq_job *job)
 {
     struct jobq__inline *state = state_of(job);

@@ -1,11 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Creates and shuts down an inline worker, which runs handlers in the calling process. Its loop is
- * in inline.c. `single_job` is set for the bindings' run_next(), which runs at most one job.
- *
- * The worker uses the same scheduler (the code that fetches jobs and stores their outcomes) as a
- * pool of child processes. Its stop state and exit code are therefore in a `control_block` in
- * shared memory, although there is only one process here.
+ * Creates and shuts down an inline worker.
  */
 #include <signal.h>
 #include <string.h>
@@ -64,17 +59,15 @@ static void free_inline(jobq_worker *worker)
     worker->inline_state = NULL;
 }
 
-/* Starts the worker. Returns JOBQ_ROLE_INLINE or an error code. */
 int jobq__inline_begin(jobq_worker *worker, bool single_job)
 {
-    /* Without children, only the control block of a pool's shared memory is needed. */
+    /* The scheduler needs a control block, although there is only one process. */
     int rc = jobq__shared_new(&worker->shared, /* processes */ 0, /* concurrency */ 1,
                               /* max_body */ 0, /* max_result */ 0);
 
     if (rc < 0)
         return rc;
     memcpy(worker->shared.control_block->worker_id, worker->id, sizeof(worker->id));
-    /* The mark makes the worker ignore restart requests from before its start. */
     jobq__shared_mark_set(&worker->shared.control_block->restart_mark, worker->restart_mark);
     worker->inline_state = jobq__zalloc(sizeof(*worker->inline_state));
     if (!worker->inline_state)
@@ -97,7 +90,6 @@ int jobq__inline_begin(jobq_worker *worker, bool single_job)
     return JOBQ_ROLE_INLINE;
 }
 
-/* Sets and returns the error which says why this process must not run another job. */
 int jobq__inline_restart_error(const jobq_worker *worker)
 {
     if (worker->abandoned_connection)
@@ -119,7 +111,7 @@ static int run_next_result(const jobq__scheduler *scheduler, int code)
         return jobq__inline_restart_error(scheduler->worker);
     if (code == 0)
         return 0;
-    if (scheduler->input.outage.failures > 0) { /* the store is failing */
+    if (scheduler->input.outage.failures > 0) {
         jobq__error_restore(&scheduler->outage->last_error);
         return scheduler->outage->last_error.code;
     }
@@ -131,8 +123,6 @@ static int run_next_result(const jobq__scheduler *scheduler, int code)
     return code;
 }
 
-/* Stores the remaining outcomes, deregisters the worker and frees its inline state. Returns the
- * exit code, or for run_next() possibly an error code. */
 int jobq__inline_finish(jobq_worker *worker)
 {
     struct jobq__inline *state = worker->inline_state;
@@ -147,7 +137,7 @@ int jobq__inline_finish(jobq_worker *worker)
                     jobq__metrics_flush_is_due(scheduler->metrics, jobq__clock_mono_ms());
     jobq__scheduler_deregister(scheduler, flush_metrics);
     jobq__ready_set(scheduler->worker, false);
-    atomic_store(&control_block->dispatcher_done, 1); /* no more outcomes will be stored */
+    atomic_store(&control_block->dispatcher_done, 1);
 
     code = atomic_load(&control_block->exit_code);
     jobq__control_block_stop_message(control_block, worker->stop_message,

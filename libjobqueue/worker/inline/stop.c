@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Stops or pauses an inline worker, which runs handlers in the calling process. The causes are a
- * signal, a request from the application, or a job that has left the process unusable.
+ * Stops or pauses an inline worker.
  *
  * These functions only record the request, and the worker's loop (inline.c) acts on it. With the
  * option drain=30, for example:
@@ -11,13 +10,6 @@
  *                              timer.stop_at_ms gives the running job, state->current, 30 seconds
  *     a second SIGTERM         control_block->stop becomes HARD, which interrupts the job at once
  *     the job is interrupted   jobq__inline_stop_interrupted sets an exit code that reports this
- *
- * Only `stop` ends the loop. Two other flags say what follows:
- *
- * - control_block->stop_requested: if outcomes cannot be stored, the worker gives up after one
- *   lease period. Without it, as after max_jobs, the worker waits until the store is back.
- * - worker->interrupted: the application cannot run this worker again, because a job was cut short
- *   or has broken a database connection.
  */
 #include <signal.h>
 
@@ -27,7 +19,6 @@
 #include "worker/common/signals.h"
 #include "worker/inline/inline.h"
 
-/* At the first stop request, starts the time that the job has to finish (the option `drain`). */
 void jobq__inline_begin_drain(struct jobq__inline *state)
 {
     int64_t drain_ms = state->scheduler->settings->drain_ms;
@@ -66,8 +57,6 @@ static void log_status(const struct jobq__inline *state)
         jobq__logger_info(scheduler->logger, "idle; %lld job%s so far", ran, jobq__plural(ran));
 }
 
-/* Acts on the signals that have arrived since the last call. SIGUSR2 pauses the worker, and SIGCONT
- * resumes it. */
 void jobq__inline_handle_signals(struct jobq__inline *state)
 {
     int signal_number;
@@ -86,9 +75,8 @@ void jobq__inline_handle_signals(struct jobq__inline *state)
         jobq__inline_begin_drain(state);
 }
 
-/* Makes the worker notice a stop request. A caller in another thread must not change the loop's
- * state. It wakes the loop and fires the timer instead, so that the worker's thread notices the
- * request even while a handler runs. */
+/* A caller in another thread must not change the loop's state. It wakes the loop and fires the
+ * timer instead, so that the worker's thread notices the request even while a handler runs. */
 void jobq__inline_stop(jobq_worker *worker)
 {
     struct jobq__inline *state = worker->inline_state;
@@ -102,9 +90,6 @@ void jobq__inline_stop(jobq_worker *worker)
         jobq__inline_timer_set(&state->timer, JOBQ__DUE_NOW);
 }
 
-/* Stops the worker because a job may have left the application in an inconsistent state. Besides a
- * timeout or a forced stop, "interrupted" covers exit(), a failed cleanup and a broken connection.
- * `reason` is the JOBQ__STOP_* value that says which. */
 void jobq__inline_stop_interrupted(const struct jobq__inline *state, uint32_t reason)
 {
     jobq__control_block *control_block = state->scheduler->control_block;
@@ -115,7 +100,6 @@ void jobq__inline_stop_interrupted(const struct jobq__inline *state, uint32_t re
     jobq__control_block_set_interrupted(control_block); /* sets the exit code */
 }
 
-/* Stops the worker because a database connection of the application is no longer usable. */
 void jobq__inline_abandon_connection(jobq_worker *worker)
 {
     worker->interrupted = true;

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * The timer that interrupts a handler in an inline worker, which runs handlers in the calling
- * process. It is due at the job's timeout, or when a shutdown has waited long enough for the job.
- * It then sends a signal repeatedly, until the language binding has received the interrupt.
+ * The timer that interrupts a handler. It is due at the job's timeout, or when a shutdown has
+ * waited long enough for the job. It then sends a signal repeatedly, until the language binding has
+ * received the interrupt.
  *
  * Times are on the monotonic clock, and 0 means never.
  */

@@ -1,14 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Waits for work in an inline worker, which runs handlers in the calling process. The wait ends at
- * a signal, at a timeout, or when the store reports a job.
+ * Waits for work in an inline worker.
  */
 #include "worker/common/signals.h"
 #include "worker/inline/inline.h"
 #include "worker/scheduler/control.h"
 
-/* Sleeps until a signal or the timeout. The binding's callbacks let other threads use the queue
- * handle meanwhile. */
+/* The binding's callbacks let other threads use the queue handle meanwhile. */
 static void wait_without_handle(const jobq__scheduler *scheduler, int64_t wait_ms)
 {
     const jobq_worker_hooks *callbacks = &scheduler->worker->callbacks;

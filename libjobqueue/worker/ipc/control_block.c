@@ -1,11 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Records shutdown requests, the exit code and the stop reason in the control block, which is in
- * memory that all processes of a worker share.
- *
- * The shutdown level only rises: from NONE to DRAIN (running jobs finish) to HARD (they are
- * interrupted). The first stop reason and the first non-zero exit code are kept.
- */
+/* SPDX-License-Identifier: MIT */
 #include "worker/ipc/control_block.h"
 
 #include <jobqueue/sys/worker.h>
@@ -15,7 +8,6 @@
 
 #include "util/str.h"
 
-/* `number` goes into the message of the reason. Returns true if this call raised the level. */
 bool jobq__control_block_stop(jobq__control_block *control_block, uint32_t level, uint32_t reason,
                               int64_t number)
 {
@@ -50,15 +42,12 @@ bool jobq__control_block_stop_by_signal(jobq__control_block *control_block, int 
     return earlier == 0;
 }
 
-/* Begins to recycle the pool: it starts no more jobs, and exits when the running ones have
- * ended. */
 void jobq__control_block_begin_recycle(jobq__control_block *control_block)
 {
     atomic_store(&control_block->should_recycle, 1);
     atomic_fetch_or(&control_block->paused, JOBQ__PAUSED_FOR_RECYCLE);
 }
 
-/* Sets the exit code of a worker that has interrupted a job. */
 void jobq__control_block_set_interrupted(jobq__control_block *control_block)
 {
     /* The exit code is that of Ctrl-C if a second signal forced the stop and one of the signals was

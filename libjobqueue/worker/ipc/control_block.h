@@ -1,11 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The state that all processes of a worker share: shutdown, pause, readiness and counters. There
- * are no locks. The comments name the process that writes a field: the master (supervisor), the
- * dispatcher (fetches and acknowledges jobs) or a child (runs handlers).
- *
- * A worker can be configured to "recycle" its whole pool: at a limit such as recycle_time, all its
- * processes exit, so that they are started again with newly deployed code (master/recycle.c).
+ * The state that all processes of a worker share: shutdown, pause, readiness and counters.
  */
 #ifndef JOBQ_WORKER_IPC_CONTROL_BLOCK_H
 #define JOBQ_WORKER_IPC_CONTROL_BLOCK_H
@@ -19,7 +14,6 @@ enum { JOBQ__STOP_SIGNAL_LIMIT = 16 }; /* POSIX numbers HUP, INT, QUIT and TERM 
 
 /* ---- stopping and pausing -------------------------------------------------------------------- */
 
-/* The levels of a shutdown. */
 enum {
     JOBQ__SHUTDOWN_NONE,
     JOBQ__SHUTDOWN_DRAIN /* running jobs finish */,
@@ -130,7 +124,7 @@ typedef struct {
     jobq__atomic_u32 child_started; /* at least one child has completed its startup */
 
     /* Written by any process while the application cannot start jobs, for example because its
-     * database is down (common/loop_events.c). */
+     * database is down (loop_events.h). */
     struct {
         jobq__atomic_i64 since_ms;   /* when the outage began, or 0 without an outage */
         jobq__atomic_i64 min_end_ms; /* a success before this time does not end the outage */
@@ -153,7 +147,7 @@ typedef struct {
     /* Set when the worker starts. */
 
     char worker_id[JOBQ__WORKER_ID_SIZE];
-    uint32_t slot_count; /* the number of per-child areas in shared memory (shm.h) */
+    uint32_t slot_count;
 } jobq__control_block;
 
 /* ---- functions for stopping ------------------------------------------------------------------ */

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The record of a delivery, which is one reservation of a job. A pool's dispatcher (the process
- * that fetches jobs and stores their outcomes) keeps these records in shared memory, so that they
- * survive its crash. It sends each job to a child process, through that child's slot (slot.h).
+ * The dispatcher's record of a reserved job. It is in shared memory, so that the next dispatcher
+ * can continue from it after a crash.
  */
 #ifndef JOBQ_WORKER_IPC_DELIVERY_H
 #define JOBQ_WORKER_IPC_DELIVERY_H
@@ -25,34 +24,33 @@ enum {
     JOBQ__WRITE_AHEAD_RATE = 4   /* report the start to its rate limit */
 };
 
-/* One reserved job. After a crash, the next dispatcher continues from these entries. */
 typedef struct {
     /* Where the job is. */
     jobq__atomic_u32 state; /* JOBQ__DELIVERY_*; written after the other fields */
     uint32_t slot;          /* the index of its child; valid when ASSIGNED */
-    uint64_t number;        /* the serial number by which the worker's processes refer to it */
+    uint64_t number;        /* the delivery number */
 
     /* The job as it was fetched. */
-    jobq_lease_token token; /* proves to the store that the job is still reserved */
-    jobq_counters counters; /* its deliveries, failures and so on */
-    jobq__policy policy;    /* its options: tries, timeout, backoff and so on */
-    int64_t fence;          /* its fencing token, which increases with each delivery */
+    jobq_lease_token token;
+    jobq_counters counters;
+    jobq__policy policy;
+    int64_t fence;
     int64_t enqueued_at_ms;
     int64_t deadline_base_ms; /* deadlines count from here: the push, manual retry or replacement */
     int64_t delivered_at_ms, delivered_mono_ms; /* by the store's clock and the monotonic clock */
     int64_t waited_ms; /* how long the job had been ready when it was delivered */
-    int32_t version;   /* with the name, it selects the handler */
-    int32_t handler;   /* index of the registered handler, or -1 */
+    int32_t version;
+    int32_t handler; /* index of the registered handler, or -1 */
     uint8_t priority;
-    uint8_t is_hook_job; /* it runs a dead job's `failed` callback */
+    uint8_t is_hook_job;
     uint8_t write_ahead; /* JOBQ__WRITE_AHEAD_* */
     uint8_t admission;   /* JOBQ_ADMISSION_*: how it counts against rate and concurrency limits */
-    bool was_rescued;    /* its previous worker died */
+    bool was_rescued;
     bool is_coordinated; /* its outcome may affect a limit, a chain or a batch */
 
     /* Valid once the attempt has ended. */
-    bool in_step;      /* it ended inside a step, a named part of the handler */
-    jobq__cause cause; /* details of why it ended */
+    bool in_step; /* it ended inside a step */
+    jobq__cause cause;
 
     uint16_t concurrency; /* how many jobs its child may run at once; 1 = only this one */
 

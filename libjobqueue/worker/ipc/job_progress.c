@@ -1,12 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Passes a running job's progress and current step from the child process that runs it to the
- * dispatcher, the process that stores them. They go through the child's slot of the shared memory.
- * The slot has a "run entry" for each job that the child is running. `i` is the index of the job's
- * entry, and `number` is the job's serial (delivery) number.
- *
- * Either process may be killed at any time, so they cannot use a mutex. They use a seqlock: a
- * sequence number that is odd during a write, and that the reader checks before and after it
+ * Either process may be killed at any time, so progress and steps use a seqlock instead of a mutex:
+ * a sequence number that is odd during a write, and that the reader checks before and after it
  * copies.
  */
 #include "worker/ipc/job_progress.h"
@@ -14,10 +9,9 @@
 #include <stdio.h>
 #include <string.h>
 
-/* Seqlock write. `| 1` tolerates an odd sequence left by a dead child. The memory barrier orders
- * the odd sequence before the data, and the final atomic write orders the data before the even
- * sequence. A reader that copied partly written data therefore sees a changed sequence and discards
- * the copy. */
+/* `| 1` tolerates an odd sequence left by a dead child. The memory barrier orders the odd sequence
+ * before the data, and the final atomic write orders the data before the even sequence. A reader
+ * that copied partly written data therefore sees a changed sequence and discards the copy. */
 void jobq__slot_write_progress(jobq__slot *slot, uint32_t i, uint64_t number, const void *p,
                                size_t n)
 {
@@ -33,8 +27,6 @@ void jobq__slot_write_progress(jobq__slot *slot, uint32_t i, uint64_t number, co
     atomic_fetch_add(&slot->progress_updates, 1);
 }
 
-/* Seqlock read. The copy is valid only if the sequence was even (no write in progress) before it,
- * and is unchanged after it. */
 size_t jobq__slot_read_progress(const jobq__slot *slot, uint32_t i, uint64_t *number_out, void *out)
 {
     const jobq__progress_report *progress = jobq__slot_progress(slot, i);
@@ -49,8 +41,6 @@ size_t jobq__slot_read_progress(const jobq__slot *slot, uint32_t i, uint64_t *nu
     return atomic_load(&progress->sequence) == sequence ? n : 0;
 }
 
-/* Publishes the step (a named part of the handler) that the job is in, for status reports. This
- * function and the next use a seqlock in the same way as the two above. */
 void jobq__slot_write_step(jobq__run *run, jobq_running_step step)
 {
     jobq__step_report *report = &run->step_report;

@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Passes a running job's progress and current step from the child process that runs it to the
- * dispatcher, the process that stores them. They go through the child's slot of the shared memory.
- * The slot has a "run entry" for each job that the child is running. `i` is the index of the job's
- * entry, and `number` is the job's serial (delivery) number.
+ * Passes a running job's progress and current step to the dispatcher.
  */
 #ifndef JOBQ_WORKER_IPC_JOB_PROGRESS_H
 #define JOBQ_WORKER_IPC_JOB_PROGRESS_H
@@ -12,8 +9,7 @@
 
 #include "worker/ipc/slot.h"
 
-/* A running job's latest progress, written by the child and read by the dispatcher. This is a
- * seqlock: `sequence` is odd during a write, and the reader discards its copy if it changed. */
+/* A running job's latest progress. `sequence` is a seqlock. */
 enum { JOBQ__PROGRESS_SIZE = 1200 };
 typedef struct {
     jobq__atomic_u64 sequence, delivery_number;

@@ -1,13 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * The state of each job that the dispatcher (the process that fetches jobs) has sent to a child
- * process. Both change it without locks, in the child's slot of the shared memory. `number` is the
- * job's serial number, also called its delivery number.
- *
- * The slot has two arrays: `states` (assigned, running and so on) and `marks` (flags such as
- * "cancelled"). They are indexed by number % JOBQ__SLOT_CAPACITY, so later jobs reuse their
- * elements. Each element therefore names its job: it is number << bits | value.
- */
+/* SPDX-License-Identifier: MIT */
 #include "worker/ipc/job_state.h"
 
 enum { STATE_MASK = (1 << JOBQ__STATE_BITS) - 1, MARK_BITS = 3, MARK_MASK = (1 << MARK_BITS) - 1 };

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The state of each job that the dispatcher (the process that fetches jobs) has sent to a child
- * process. Both change it without locks, in the child's slot of the shared memory. `number` is the
- * job's serial number, also called its delivery number.
+ * The state of each delivery in a slot.
  */
 #ifndef JOBQ_WORKER_IPC_JOB_STATE_H
 #define JOBQ_WORKER_IPC_JOB_STATE_H
@@ -22,11 +20,8 @@ enum { JOBQ__ASSIGNED, JOBQ__RUNNING, JOBQ__ENDED, JOBQ__REVOKED };
  *   states[number % JOBQ__SLOT_CAPACITY] = number << JOBQ__STATE_BITS | state */
 enum { JOBQ__STATE_BITS = 2 };
 
-/* "Marks" are flags that the dispatcher sets on a running job. The slot's array `marks` holds them
- * in the same way, in three bits.
- * - LOST: the job's lease was lost.
- * - CANCELLED: the job was cancelled.
- * - HARD_CANCEL: it was cancelled with the option `hard`, so its handler is interrupted. */
+/* Marks are flags that the dispatcher sets on a running job whose lease was lost, or that was
+ * cancelled. The slot's array `marks` holds them in the same way, in three bits. */
 enum { JOBQ__MARK_LOST = 1, JOBQ__MARK_CANCELLED = 2, JOBQ__MARK_HARD_CANCEL = 4 };
 
 /* Builds an element of a slot's `states`. */

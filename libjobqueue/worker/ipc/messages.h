@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The messages between a pool's dispatcher (the process that fetches jobs and stores their
- * outcomes) and its children (which run handlers). They pass through ring buffers in shared memory.
- * A body or result that is too large for its ring goes into a separate overflow buffer.
- *
- * A delivery is one reservation of a job. The processes refer to it by its serial number.
+ * The messages in a slot's ring buffers.
  */
 #ifndef JOBQ_WORKER_IPC_MESSAGES_H
 #define JOBQ_WORKER_IPC_MESSAGES_H
@@ -18,30 +14,27 @@ enum { JOBQ__MSG_JOB = 1, JOBQ__MSG_EVENT = 2 };
 /* From the dispatcher to a child: a job to run, or an event for the application's listeners. The
  * struct is followed by these strings, whose lengths are in the fields named *_n:
  *
- *     id | queue | name | header | event | data | body | dead_job
- *
- * The header holds the options of the push, and the body holds the payload. */
+ *     id | queue | name | header | event | data | body | dead_job */
 typedef struct {
-    uint32_t kind;   /* JOBQ__MSG_* */
-    int32_t version; /* the job's option `version` */
+    uint32_t kind; /* JOBQ__MSG_* */
+    int32_t version;
     /* Delivery number, increasing over the worker's lifetime. 0 for events. */
     uint64_t delivery_number;
-    jobq_counters counters; /* its deliveries, failures and so on */
-    int64_t fence;          /* the job's fencing token, which increases with each delivery */
+    jobq_counters counters;
+    int64_t fence;
     int64_t enqueued_at_ms;
     int64_t deadline_base_ms; /* deadlines count from here: the push, manual retry or replacement */
     int64_t delivered_at_ms, delivered_mono_ms; /* by the store's clock and the monotonic clock */
-    jobq_lease_token token; /* proves to the store that the job is still reserved */
-    jobq__policy policy;    /* its options: tries, timeout, backoff and so on */
+    jobq_lease_token token;
+    jobq__policy policy;
     uint8_t priority;
-    uint8_t body_in_overflow; /* the body is in the slot's overflow buffer */
-    uint16_t concurrency;     /* maximum jobs in the child; 1 = exclusive */
+    uint8_t body_in_overflow;
+    uint16_t concurrency; /* maximum jobs in the child; 1 = exclusive */
 
     uint32_t id_n, queue_n, name_n, header_n;
-    uint32_t event_n, data_n; /* the lengths of an event's name and fields (common/event.c) */
+    uint32_t event_n, data_n; /* the lengths of an event's name and fields (event.h) */
     uint64_t body_n;
-    /* If this job runs the `failed` callback of a dead job: the length of that job's description
-     * (jobq__info_pack), which follows the body. */
+    /* For a hook job: the length of its dead job (jobq__info_pack). */
     uint64_t dead_job_n;
 } jobq__job_message;
 
@@ -50,28 +43,25 @@ typedef struct {
  *     job_error | result | step detail | log */
 typedef struct {
     uint64_t delivery_number;
-    uint32_t outcome;     /* jobq_outcome */
-    uint32_t job_error_n; /* length of the encoded error that follows */
-    int64_t delay_ms;     /* the requested delay before the next attempt; -1 = none */
-    int64_t ran_us;       /* handler time; -1 = it never started */
+    uint32_t outcome; /* jobq_outcome */
+    uint32_t job_error_n;
+    int64_t delay_ms; /* the requested delay before the next attempt; -1 = none */
+    int64_t ran_us;   /* handler time; -1 = it never started */
     int64_t ended_mono_ms;
-    jobq_usage usage; /* CPU time and memory */
+    jobq_usage usage;
 
     /* Length of the encoded result, which follows the error or is in the overflow buffer. */
     uint32_t result_n;
-    uint32_t log_n;      /* length of the job's log, which ends the message */
+    uint32_t log_n;
     int64_t log_dropped; /* lines that did not fit into the log */
     uint8_t result_in_overflow;
 
-    /* The handler has asked for SQL that completes the job in the application's own transaction, so
-     * the job may be done already. */
     uint8_t has_done_statement;
-    /* A step is a named part of a handler whose result is saved, so that a retry can skip it. */
     uint8_t has_reset_counters; /* a step was saved, so the job gets all its tries again */
     uint8_t in_step;            /* the attempt ended inside a step */
     uint8_t step_detail_n;      /* length of the text that describes cause.step_event */
     uint8_t after_exit; /* store the result only when the child and its subprocesses are gone */
-    jobq__cause cause;  /* details of why the attempt ended */
+    jobq__cause cause;
 } jobq__result_message;
 
 #endif

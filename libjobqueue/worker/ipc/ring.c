@@ -1,21 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
- * Lock-free ring buffer with one producer and one consumer (see ring.h). Each message has an
- * eight-byte header with its length. If a message does not fit before the end of the buffer, a
- * header with the value WRAP sends the reader back to the start.
+ * Each message has an eight-byte header with its length. If a message does not fit before the end
+ * of the buffer, a header with the value WRAP sends the reader back to the start.
  *
  * A cursor, such as `head` (the writer's) or `tail` (the reader's), counts bytes and never wraps.
  * The size is a power of two, so `cursor & (size - 1)` is its position in the buffer. With a size
  * of 64, a tail of 56 and a head of 80, 24 bytes are in use and the next write is at position 16.
- *
- * The ring is in shared memory and so holds no pointer. Its buffer starts at base + ring->offset.
  */
 #include "worker/ipc/ring.h"
 
 enum { HEADER_SIZE = 8 };
 #define WRAP UINT32_MAX /* too large for an enum */
 
-/* Returns the space that a message of n bytes takes: the header, and n rounded up to 8. */
 static uint64_t padded_size(size_t n)
 {
     return HEADER_SIZE + (((uint64_t)n + 7) & ~(uint64_t)7);

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * A lock-free ring buffer in shared memory, which carries jobs to a child process or results from
- * it. Processes may map it at different addresses, so the ring holds no pointer: the functions take
- * `base`, the start of the child's shared-memory area (its slot).
+ * A lock-free ring buffer in shared memory. Processes may map it at different addresses, so it
+ * holds no pointer: the functions take `base`, the start of the slot.
  */
 #ifndef JOBQ_WORKER_IPC_RING_H
 #define JOBQ_WORKER_IPC_RING_H

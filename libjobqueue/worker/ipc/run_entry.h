@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * What a child process publishes in shared memory about a job that it is running. The readers are
- * the master (the supervising process) and the dispatcher (which stores the jobs' outcomes).
- *
- * A delivery number identifies one reservation of a job. A step is a named part of a handler whose
- * result is saved, so that a retry can skip it.
+ * What a child publishes about a running job.
  */
 #ifndef JOBQ_WORKER_IPC_RUN_ENTRY_H
 #define JOBQ_WORKER_IPC_RUN_ENTRY_H
@@ -12,7 +8,7 @@
 #include "core/job/job.h"
 #include "worker/ipc/ring.h"
 
-enum { JOBQ__RUNNING_STEP_SIZE = 144 }; /* room for a step's name */
+enum { JOBQ__RUNNING_STEP_SIZE = 144 };
 
 /* The step that a job is running, for the worker's status report. `name` is empty if the step's
  * start is already in the store. `occurrence` tells steps with the same name apart. */

@@ -1,21 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Creates the memory that the processes of a worker share, and the pipes by which they wake each
- * other. The dispatcher process fetches jobs and sends them to child processes, which run them. The
- * master process supervises both.
- *
- * There are four mappings, all made before the first fork. For 4 children that each run one job at
- * a time, they hold:
- *
- *     control_block    the state of the whole worker, followed by 8 "slots". A slot has one child's
- *                      state, a ring buffer of jobs for it, and one of results from it.
- *     body_buffers     8 buffers, one per slot, for a job body that is too large for the ring
- *     result_buffers   the same for a result
- *     deliveries       4096 entries for reserved jobs, which thus survive a crash of the dispatcher
- *
- * A worker without children has only the control block. The buffers occupy only address space until
- * they are used.
- */
+/* SPDX-License-Identifier: MIT */
 #include "worker/ipc/shm.h"
 
 #include <errno.h>
@@ -43,8 +26,7 @@ static size_t control_block_size(void)
     return round_to_pages(sizeof(jobq__control_block));
 }
 
-/* A child runs up to `concurrency` jobs at once. Each needs a jobq__run, a progress report and a
- * log (slot.c shows the layout). The cache line leaves room to align the rings. */
+/* slot.c shows the layout. The cache line leaves room to align the rings. */
 static size_t slot_size(uint32_t concurrency)
 {
     const size_t rings = JOBQ__CACHE_LINE + JOBQ__JOB_RING_SIZE + JOBQ__RESULT_RING_SIZE;
@@ -89,7 +71,6 @@ static int open_slot_wakeups(jobq__shared *shared, uint32_t slots)
     return 0;
 }
 
-/* Creates what only a worker with children needs. */
 static int create_pool_resources(jobq__shared *shared, uint32_t processes, uint32_t concurrency,
                                  size_t max_body, size_t max_result)
 {

@@ -1,21 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Shared memory of the master (the supervising process), the dispatcher (which fetches and
- * acknowledges jobs) and the children (which run handlers), mapped before the first fork.
+ * The memory that a worker's processes share, and the pipes by which they wake each other. There
+ * are four mappings. For 4 children that each run one job at a time, they hold:
  *
- * - The control block (control_block.h) holds the state of the whole worker.
- * - A slot holds one child's state, a ring buffer of jobs for it, and one of results from it. A
- *   body or result that is too large for its ring goes into the slot's "overflow buffer".
- * - The delivery table has an entry for each "delivery", which is one reservation of a job. Slots
- *   refer to a delivery by its serial number.
+ *     control_block    the control block, followed by 8 slots
+ *     body_buffers     8 overflow buffers, one per slot, for a body that is too large for the ring
+ *     result_buffers   the same for a result
+ *     deliveries       the delivery table, with 4096 entries
  *
- * A job passes through these structures as follows:
- *
- * 1. The dispatcher reserves it, fills a jobq__delivery, and sends a jobq__job_message to a slot.
- * 2. The child publishes a jobq__run, from which the master learns the timeout, and runs the job.
- * 3. The child sends a jobq__result_message, and the dispatcher writes the outcome to the store.
- *
- * There are no locks, so any process may be killed at any time.
+ * An inline worker has only the control block. The buffers occupy only address space until they are
+ * used.
  */
 #ifndef JOBQ_WORKER_IPC_SHM_H
 #define JOBQ_WORKER_IPC_SHM_H

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Operations on a slot, the memory that one child process shares with the dispatcher process, which
- * sends it jobs. For a child that can run N jobs at once, it is laid out as follows:
+ * The layout of a slot for a child that can run N jobs at once:
  *
  *     jobq__slot               the child's state (slot.h), including run entry 0
  *     job ring                 a ring buffer from the dispatcher to the child
@@ -9,13 +8,6 @@
  *     run entries 1 to N - 1
  *     N progress reports       one for each run entry
  *     N job logs               likewise
- *
- * The "run entries" tell other processes what the child is running. Reserved jobs get serial
- * numbers. If the entries' delivery_number fields are 41, 0 and 38, then two jobs are running, job
- * 38 is the older, and entry 1 is free.
- *
- * A job body or result that is too large for its ring goes into an `overflow` buffer outside the
- * slot.
  */
 #include "worker/ipc/slot.h"
 
@@ -40,8 +32,6 @@ void jobq__slot_clear(jobq__slot *slot)
 {
     const uint32_t rings_offset =
         (sizeof(jobq__slot) + JOBQ__CACHE_LINE - 1) / JOBQ__CACHE_LINE * JOBQ__CACHE_LINE;
-    /* Zeroing begins at the field `started`. Before it come the settings, which stay the same, and
-     * two large buffers, whose pages the kernel would have to allocate if they were written. */
     const size_t preserved = offsetof(jobq__slot, started);
 
     memset((char *)slot + preserved, 0, sizeof(*slot) - preserved);
@@ -61,7 +51,7 @@ jobq__run *jobq__slot_run(const jobq__slot *slot, uint32_t i)
     return i == 0 ? &writable->run : (jobq__run *)(void *)after_rings + (i - 1);
 }
 
-/* Returns the progress report of run entry i. The reports begin where run entry N would be. */
+/* The reports begin where run entry N would be. */
 jobq__progress_report *jobq__slot_progress(const jobq__slot *slot, uint32_t i)
 {
     return (jobq__progress_report *)(void *)jobq__slot_run(slot, slot->concurrency) + i;
@@ -73,7 +63,6 @@ jobq__log_ring *jobq__slot_log(const jobq__slot *slot, uint32_t i)
     return (jobq__log_ring *)(void *)jobq__slot_progress(slot, slot->concurrency) + i;
 }
 
-/* Returns how many run entries the child has used so far. Only those need to be searched. */
 static uint32_t used_runs(const jobq__slot *slot)
 {
     const uint32_t used = atomic_load_explicit(&slot->runs_used, memory_order_acquire);
@@ -111,8 +100,7 @@ uint64_t jobq__slot_oldest(const jobq__slot *slot)
     return oldest;
 }
 
-/* Wakes the child: through its pipe if it waits in an event loop, and otherwise through the futex.
- * Of several callers, only the one that resets `sleeping` writes to the pipe. */
+/* Of several callers, only the one that resets `sleeping` writes to the pipe. */
 void jobq__slot_wake(jobq__slot *slot)
 {
     uint32_t expected = JOBQ__ASLEEP_ON_FD;
@@ -125,8 +113,6 @@ void jobq__slot_wake(jobq__slot *slot)
         jobq__os_word_wake(&slot->wakeup);
 }
 
-/* Sleeps on the futex slot->wakeup. The child reads that counter as `seen`, say 7, before it looks
- * for work. If a job arrives after it has looked, the counter is 8, and it does not sleep. */
 void jobq__slot_sleep(jobq__slot *slot, uint32_t seen, int64_t timeout_ms)
 {
     atomic_store(&slot->sleeping, JOBQ__ASLEEP);
@@ -136,7 +122,6 @@ void jobq__slot_sleep(jobq__slot *slot, uint32_t seen, int64_t timeout_ms)
     atomic_store(&slot->sleeping, JOBQ__AWAKE);
 }
 
-/* Marks the overflow buffer as free, and returns its pages to the kernel. */
 void jobq__slot_release_body(jobq__slot *slot, char *overflow)
 {
     const int64_t used = atomic_load(&slot->overflow_used);

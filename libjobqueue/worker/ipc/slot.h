@@ -1,12 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * A slot is the shared memory of one child (a process that runs handlers). Through it, the
- * dispatcher process sends jobs and receives results, and the master process supervises the child.
- * A body or result that is too large for the slot's ring buffers goes into an "overflow buffer". A
- * delivery number identifies one reservation of a job.
- *
- * There are no locks, so any process may be killed at any time. A field's comment that begins with
- * a process ("child: ...") names the writer. Fields have one writer unless stated otherwise.
+ * The shared memory of one child. A field's comment that begins with a process ("child: ...") names
+ * the writer. Fields have one writer unless stated otherwise. `number` is a delivery number.
  */
 #ifndef JOBQ_WORKER_IPC_SLOT_H
 #define JOBQ_WORKER_IPC_SLOT_H
@@ -31,15 +26,14 @@ enum { JOBQ__KILL_NONE, JOBQ__KILL_TIMEOUT, JOBQ__KILL_STOP, JOBQ__KILL_MEMORY }
 /* Buffer sizes for a child's fatal error message and a job's encoded error. */
 enum { JOBQ__FATAL_SIZE = 8192, JOBQ__RECORDED_ERROR_SIZE = 65536 };
 
-/* Values of a slot's `vetoed`. The child accepts no jobs, because a listener of the `looping` event
- * (emitted before each job, as in Laravel) has returned false or has failed. */
+/* Values of a slot's `vetoed`: a `looping` listener has returned false or has failed. */
 enum { JOBQ__VETO_REQUESTED = 1, JOBQ__VETO_FAILED };
 
 /* Values of `sleeping`. ASLEEP_ON_FD: the child runs an event loop and is woken through the slot's
  * pipe. */
 enum { JOBQ__AWAKE, JOBQ__ASLEEP, JOBQ__ASLEEP_ON_FD };
 
-/* One child's area of the shared memory. slot.c shows what follows this struct. */
+/* slot.c shows what follows this struct. */
 typedef struct {
     jobq__atomic_u32 state; /* JOBQ__SLOT_* */
     /* Set before the first fork: the maximum number of concurrent jobs, and the write end of the
@@ -73,7 +67,7 @@ typedef struct {
     /* child or master: the child will retire soon, so its replacement is forked in advance */
     jobq__atomic_u32 recycle_due;
 
-    /* A "run entry" (run_entry.h) for each running job. An async child can have several. */
+    /* A run entry for each running job. An async child can have several. */
     jobq__run run;              /* the first entry; see jobq__slot_run */
     jobq__atomic_u32 runs_used; /* child: high-water mark of the run entries */
 
@@ -94,7 +88,7 @@ typedef struct {
     char output_job_id[JOBQ_ID_SIZE];
     char retire_reason[160]; /* the child writes it before `retiring`; the master logs it */
 
-    /* An entry for each delivery that was sent to this child (job_state.h). */
+    /* An entry for each delivery that was sent to this child. */
     jobq__atomic_u64 states[JOBQ__SLOT_CAPACITY]; /* JOBQ__ASSIGNED, JOBQ__RUNNING, ... */
     jobq__atomic_u64 marks[JOBQ__SLOT_CAPACITY];  /* dispatcher: JOBQ__MARK_* */
 
@@ -111,8 +105,7 @@ typedef struct {
     jobq__usage_meter meter;           /* child: measures a job's CPU time and memory */
     jobq_usage final_usage;            /* master, before DEAD: of the job that was running */
 
-    /* Child: the options (tries, timeout, ...) of a handler that was not registered in advance. The
-     * child looks them up for the dispatcher, which schedules the job (scheduler/resolve.h). */
+    /* Child: the options of an unresolved job's handler. */
     jobq__policy resolved_policy;
 
     /* Child: the position in `jobs` after the last event that it has begun to handle. */

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Forwards the output of a worker's processes, line by line. The master (their parent) reads the
- * stdout and stderr pipes ("streams") of the children, which run jobs, and of the dispatcher, which
- * logs the results.
+ * A "stream" is the master's end of one pipe.
  *
  * Suppose that job 7 prints "sent\n50%" and ends, and the dispatcher logs "job 7 done". The two
  * texts are in different pipes, but should appear in that order. poll_streams therefore:
@@ -15,9 +13,9 @@
  *    empty, so no more of it can come.
  * 5. Forwards the deferred text, now that no backlog is left.
  *
- * Jobs have serial numbers, so a child's oldest running job shows whether job 7 has ended. That
- * number is read before each poll(). If it were read afterwards, the job could print the rest of
- * its line and end in between, and step 4 would split the line.
+ * Delivery numbers rise, so a child's oldest running job shows whether job 7 has ended. That number
+ * is read before each poll(). If it were read afterwards, the job could print the rest of its line
+ * and end in between, and step 4 would split the line.
  *
  * While the reader of an output is behind, the pipes that feed it are not read, which slows their
  * writers down. If that reader makes no progress for a second, lines are dropped instead.
@@ -39,7 +37,6 @@ static void end_stream(jobq__stream *stream)
     jobq__stream_close(stream);
 }
 
-/* Handles the n bytes that have just been read into capture->chunk. */
 static void forward_or_defer_chunk(jobq__capture *capture, jobq__stream *stream, size_t n)
 {
     if (jobq__stream_is_dispatcher(stream)) {
@@ -140,7 +137,6 @@ static int64_t read_delay_ms(const jobq__stream *stream, int64_t now_ms)
     return stream->fd < 0 ? 0 : jobq__output_wait_ms(jobq__stream_output(stream), now_ms);
 }
 
-/* Forwards the dispatcher's deferred output, unless a child still has a backlog. */
 static void forward_deferred(jobq__capture *capture, int64_t now_ms)
 {
     bool has_deferred = false;
@@ -208,11 +204,11 @@ static bool read_if_ready(jobq__capture *capture, size_t i)
         return false;
     }
     if (!jobq__stream_is_dispatcher(stream) && !stream->is_stderr)
-        jobq__stream_update_job_id(stream); /* a JSON log names the job that printed each line */
+        jobq__stream_update_job_id(stream);
     return read_stream(capture, stream, stream->oldest_job_at_poll);
 }
 
-/* Reads the dispatcher's streams and then the children's. Returns true if any data was read. */
+/* Returns true if any data was read. */
 static bool read_streams(jobq__capture *capture)
 {
     bool dispatcher_wrote = false, child_wrote = false;
@@ -229,7 +225,7 @@ static bool read_streams(jobq__capture *capture)
     return dispatcher_wrote || child_wrote;
 }
 
-/* Polls once and forwards the available output. Returns true if any data was read. */
+/* Returns true if any data was read. */
 static bool poll_streams(jobq__capture *capture, const int fds[2], int64_t wait_ms)
 {
     int64_t now_ms = jobq__clock_mono_ms();
@@ -245,7 +241,6 @@ static bool poll_streams(jobq__capture *capture, const int fds[2], int64_t wait_
     return received;
 }
 
-/* Forwards output until until_ms, or until one of `fds` (polls[0] and polls[1]) is readable. */
 void jobq__capture_wait(jobq__capture *capture, const int fds[2], int64_t until_ms)
 {
     int64_t now_ms = jobq__clock_mono_ms();
@@ -257,8 +252,7 @@ void jobq__capture_wait(jobq__capture *capture, const int fds[2], int64_t until_
     } while (now_ms < until_ms && !capture->polls[0].revents && !capture->polls[1].revents);
 }
 
-/* Forwards the remaining output at shutdown. It does not wait for end of file, because a subprocess
- * could keep a pipe open indefinitely. */
+/* Does not wait for end of file, because a subprocess could keep a pipe open indefinitely. */
 void jobq__capture_finish(jobq__capture *capture)
 {
     static const int no_fds[2] = {-1, -1};

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Output capture. Each child and the dispatcher (which logs the job results) send their stdout and
- * stderr to the master (the supervising process) through two pipes. The master writes only complete
- * lines, so that output from different processes is never mixed within a line.
+ * Each child and the dispatcher send their stdout and stderr to the master through two pipes. The
+ * master writes only complete lines, so that the output of different processes is not mixed.
  */
 #ifndef JOBQ_WORKER_LOG_CAPTURE_H
 #define JOBQ_WORKER_LOG_CAPTURE_H

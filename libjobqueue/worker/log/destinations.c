@@ -1,19 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Keeps a worker's lines of output from being cut into each other. There are three outputs, each
- * with its own buffer (jobq__output):
- *
- *     output     carries                     callers write to
- *     out        the worker's log            out
- *     err        standard error              *err_writer
- *     children   what jobs print to stdout   *children_writer
- *
- * A long line may take several writes, so each file should be written from only one buffer:
- *
- * - Two outputs can be the same file. After 2>&1, err_writer therefore points to `out`.
- * - Two processes have lines to write. The master writes what jobs print, and its child, the
- *   dispatcher, logs the jobs. The dispatcher therefore "relays" `out` and `err` through pipes to
- *   the master. If the master dies, the dispatcher writes directly again.
+ * A long line may take several writes, so each file should be written from only one buffer, and by
+ * only one process.
  */
 #include "worker/log/destinations.h"
 
@@ -39,7 +27,6 @@ void jobq__destinations_assign_writers(jobq__destinations *to)
         to->err_writer = &to->err;
 }
 
-/* Saves `out` in `direct`, and makes it write to the pipe `fd` instead. */
 static void redirect_to_pipe(jobq__output *out, jobq__output *direct, int fd)
 {
     *direct = *out;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The three places to which a worker writes lines, each with a non-blocking writer (output.h).
+ * The three outputs of a worker.
  */
 #ifndef JOBQ_WORKER_LOG_DESTINATIONS_H
 #define JOBQ_WORKER_LOG_DESTINATIONS_H
@@ -8,24 +8,22 @@
 #include "worker/log/output.h"
 
 typedef struct {
-    /* The buffered destinations of the worker's log, of stderr, and of what the child processes,
-     * which run the handlers, print to stdout. */
+    /* The worker's log, stderr, and what the children print to stdout. */
     jobq__output out, err, children;
     /* Write through these pointers, which normally point to `err` and `children`. If two
      * destinations are the same file, they must share a buffer, or their lines would be mixed.
      * After 2>&1, for example, err_writer points to `out`. */
     jobq__output *err_writer, *children_writer;
 
-    /* The process that logs the jobs (the dispatcher) sends its lines to its parent (the master).
-     * While it does, `relayed` is set and `out` and `err` are pipes. The original outputs are saved
-     * here, and are used again if the master dies. */
+    /* While the dispatcher relays its lines to the master, `out` and `err` are pipes. The original
+     * outputs are saved here, and are used again if the master dies. */
     jobq__output direct_out, direct_err;
     bool relayed;
 } jobq__destinations;
 
 /* Sets err_writer and children_writer. Call this after opening `out`, `err` and `children`. */
 void jobq__destinations_assign_writers(jobq__destinations *to);
-/* Writes what can be written without blocking. `mono_ms` is the current monotonic time. */
+/* Writes what can be written without blocking. */
 static inline void jobq__destinations_flush(jobq__destinations *to, int64_t mono_ms)
 {
     jobq__output_flush(&to->out, mono_ms);

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The internals of the log of a worker. logger.c and job_lines.c decide what to log. A formatter,
- * either text.c or json.c, builds each message in logger->line, and they write it out. The
- * interface for other modules is in logger.h.
+ * The internals of the logger, which decides what to log. A formatter, text.c or json.c, builds
+ * each message in logger->line.
  */
 #ifndef JOBQ_WORKER_LOG_FORMATTER_H
 #define JOBQ_WORKER_LOG_FORMATTER_H
@@ -18,30 +17,24 @@ enum { JOBQ__LOG_AUTO, JOBQ__LOG_JOBS, JOBQ__LOG_SUMMARY, JOBQ__LOG_JSON, JOBQ__
 
 /* What a formatter is told about a finished attempt of a job. */
 typedef struct {
-    const char *verb, *event;             /* such as "Timed out" for text, "timed_out" for JSON */
-    const jobq__delivery *delivery;       /* the job */
-    jobq_outcome outcome;                 /* how the attempt ended */
-    const jobq__disposition *disposition; /* what follows, such as a retry in 10 s */
-    int64_t duration_ms;                  /* -1 = never ran */
-    const jobq__job_error *job_error;     /* may be NULL */
-    jobq_slice step_detail;               /* describes delivery->cause.step_event; may be empty */
+    const char *verb, *event; /* such as "Timed out" for text, "timed_out" for JSON */
+    const jobq__delivery *delivery;
+    jobq_outcome outcome;
+    const jobq__disposition *disposition;
+    int64_t duration_ms;              /* -1 = never ran */
+    const jobq__job_error *job_error; /* may be NULL */
+    jobq_slice step_detail;           /* describes delivery->cause.step_event; may be empty */
     int status;      /* 0 if the store has recorded the outcome, otherwise an error code */
     bool with_trace; /* include the location and stack trace of `job_error` */
 } jobq__log_attempt;
 
 /* Each function appends a message to logger->line, without a final newline. */
 typedef struct {
-    /* The worker starts. */
     void (*starting)(jobq__logger *logger);
-    /* A job has started. */
     void (*processing)(jobq__logger *logger, const jobq__delivery *delivery);
-    /* An attempt has ended. */
     void (*ended)(jobq__logger *logger, const jobq__log_attempt *end);
-    /* Any other message. */
     void (*info)(jobq__logger *logger, const char *text);
-    /* A queue was paused or resumed. */
     void (*paused)(jobq__logger *logger, bool paused, jobq_slice queue);
-    /* The worker exits with the exit code `code`. */
     void (*stopping)(jobq__logger *logger, const char *reason, int64_t jobs_run, int code);
 } jobq__log_formatter;
 
@@ -54,7 +47,7 @@ struct jobq__logger {
     int mode; /* JOBQ__LOG_* */
     const jobq__log_formatter *formatter;
 
-    jobq__destinations to; /* where lines go */
+    jobq__destinations to;
 
     jobq__buf line; /* the message being formatted; empty between messages */
     /* The local time as text, cached for the second in which it was formatted. */

@@ -1,8 +1,5 @@
 /* SPDX-License-Identifier: MIT
  *
- * Logs the jobs that a worker runs. Each attempt gets a line with a label such as "Processed" or
- * "Timed out". A `delivery` describes the job.
- *
  * Above 100 jobs a second (or always, with output=summary), jobs that end without a problem are
  * only counted, and a summary is logged for each window of one second.
  */
@@ -33,8 +30,6 @@ static const label undoing = {"Undoing", "undoing", true};
 static const label outcome_unknown = {"Outcome unknown", "outcome_unknown", true};
 static const label result_lost = {"Result lost", "result_lost", true};
 
-/* Chooses the label of a finished attempt. `status` is 0 if the store recorded the outcome, and
- * otherwise the error code. `disposition` is what the retry policy decided. */
 static const label *label_of(jobq_outcome outcome, const jobq__disposition *disposition,
                              uint8_t step_event, int status)
 {
@@ -129,7 +124,6 @@ static void log_summary(jobq__logger *logger, const label *kind, int64_t n, int6
     jobq__logger_write_line(logger, &logger->to.out);
 }
 
-/* Logs the summaries of the current one-second window, and starts the next window. */
 void jobq__logger_end_window(jobq__logger *logger, int64_t mono_ms)
 {
     const int64_t span_ms = mono_ms - logger->window_start_ms;

@@ -106,7 +106,6 @@ static void add_seconds(jobq__buf *buf, const char *key, int64_t ms)
     jobq__buf_addf(buf, ",\"%s\":%lld.%03d", key, (long long)(ms / 1000), (int)(ms % 1000));
 }
 
-/* Formats a finished attempt. Its disposition is what happens to the job next, such as a retry. */
 static void format_end(jobq__logger *logger, const jobq__log_attempt *attempt)
 {
     const jobq__disposition *disposition = attempt->disposition;
@@ -166,8 +165,7 @@ const jobq__log_formatter jobq__log_formatter_json = {
 
 /* ---- captured output and dropped lines ------------------------------------------------------- */
 
-/* Logs one line that a child process has printed, as one "output" object or several if it is long.
- * `job_id` is empty if the job is unknown. */
+/* A long line becomes several objects. `job_id` is empty if the job is unknown. */
 void jobq__json_output(jobq__logger *logger, pid_t child, const char *job_id, const char *p,
                        size_t n)
 {
@@ -188,7 +186,6 @@ void jobq__json_output(jobq__logger *logger, pid_t child, const char *job_id, co
     } while (n > 0);
 }
 
-/* Formats the notice that lines were dropped because the log's reader was too slow. */
 void jobq__json_dropped(void *logger, jobq__buf *line, int64_t dropped)
 {
     begin_object(logger, line, "dropped");

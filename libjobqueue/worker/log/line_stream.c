@@ -1,26 +1,9 @@
-/* SPDX-License-Identifier: MIT
- *
- * Passes the output of a worker's processes to its log in whole lines, so that they do not mix.
- *
- * This runs in the master process. A "stream" is its pipe from the stdout or stderr of a child,
- * which runs jobs, or of the dispatcher, which logs their results.
- *
- * Text after the last newline, a "partial line", is held back while its job may still complete it.
- * To tell, the master reads the child's "slot" in shared memory, where jobs have rising serial
- * numbers. A child may run several jobs at once, so the oldest is taken to be the writer:
- *
- *     the child             oldest job     the master
- *     job 7 prints "50%"    7              holds the text, and sets partial_line_job = 7
- *     job 7 works on        7              finds the pipe empty, and keeps holding the text
- *     job 7 has ended       8, or 0: none  finds the pipe empty, and logs "50%" with a newline
- */
+/* SPDX-License-Identifier: MIT */
 #include "worker/log/line_stream.h"
 
 #include <string.h>
 #include <unistd.h>
 
-/* Passes complete lines to their output. In a JSON log, each line of a child's stdout is wrapped in
- * an object. */
 static void forward_lines(void *user_data, const char *lines, size_t n)
 {
     const jobq__stream *stream = user_data;
@@ -53,7 +36,6 @@ void jobq__stream_end_line(jobq__stream *stream)
     jobq__lines_end(&stream->lines, forward_lines, stream);
 }
 
-/* Whether the job that printed the stream's partial line has ended. */
 static bool has_writer_finished(const jobq__stream *stream, uint64_t oldest_job)
 {
     if (jobq__stream_is_dispatcher(stream))
@@ -64,10 +46,7 @@ static bool has_writer_finished(const jobq__stream *stream, uint64_t oldest_job)
     return atomic_load(&stream->slot->started);
 }
 
-/* Call this when the pipe is empty. Terminates a partial line once the child has exited or finished
- * the job that printed it. `oldest_job` must have been read with jobq__stream_oldest_job()
- * before the pipe was found empty. In the opposite order, the job could print the rest of the line
- * and finish between the two checks, and the line would be split. */
+/* Call this when the pipe is empty. `oldest_job` must have been read before it was found empty. */
 void jobq__stream_end_abandoned_line(jobq__stream *stream, uint64_t oldest_job)
 {
     if (stream->lines.partial.n == 0)

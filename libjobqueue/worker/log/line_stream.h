@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * A "stream" is the pipe through which a worker's master process reads the stdout or stderr of
- * another process: a child, which runs jobs, or the dispatcher, which logs their results. capture.c
- * reads the pipes, and the functions here pass the text on in whole lines.
+ * Passes the text of one captured pipe on in whole lines.
  */
 #ifndef JOBQ_WORKER_LOG_LINE_STREAM_H
 #define JOBQ_WORKER_LOG_LINE_STREAM_H
@@ -11,13 +9,13 @@
 #include "worker/log/lines.h"
 
 typedef struct {
-    int fd;               /* -1 = unused entry */
-    pid_t pid;            /* of the process that writes to it */
-    jobq__slot *slot;     /* the child's shared memory, or NULL for the dispatcher */
-    jobq__logger *logger; /* receives the lines */
-    bool is_stderr;       /* otherwise stdout */
-    bool exited;          /* the process has exited, but its subprocesses may still write */
-    uint64_t sequence;    /* creation order; a full table evicts its oldest `exited` stream */
+    int fd;           /* -1 = unused entry */
+    pid_t pid;        /* of the process that writes to it */
+    jobq__slot *slot; /* NULL for the dispatcher */
+    jobq__logger *logger;
+    bool is_stderr;
+    bool exited;       /* the process has exited, but its subprocesses may still write */
+    uint64_t sequence; /* creation order; a full table evicts its oldest `exited` stream */
 
     jobq__lines lines;         /* buffers the text after the last newline: a "partial line" */
     char job_id[JOBQ_ID_SIZE]; /* for the JSON log: the job that wrote the latest data, or "" */
@@ -47,8 +45,8 @@ static inline jobq__output *jobq__stream_output(const jobq__stream *stream)
                                               : stream->logger->to.children_writer;
 }
 
-/* Returns the serial number of the child's oldest running job, or 0 if there is none. Later jobs
- * have higher numbers. */
+/* Returns a delivery number, or 0. A child may run several jobs at once, so the oldest is taken to
+ * be the writer. */
 static inline uint64_t jobq__stream_oldest_job(const jobq__stream *stream)
 {
     if (stream->exited || jobq__stream_is_dispatcher(stream))
@@ -60,12 +58,8 @@ static inline uint64_t jobq__stream_oldest_job(const jobq__stream *stream)
 void jobq__stream_forward(jobq__stream *stream, const char *p, size_t n);
 /* Forwards the buffered rest, if any, as a line of its own. */
 void jobq__stream_end_line(jobq__stream *stream);
-/* Does so only if the job that printed it has ended. Call this when the pipe is empty, with the
- * result that jobq__stream_oldest_job() had before the pipe was found empty. */
 void jobq__stream_end_abandoned_line(jobq__stream *stream, uint64_t oldest_job);
-/* Sets job_id. Call this before each read of a child's stdout. */
 void jobq__stream_update_job_id(jobq__stream *stream);
-/* Closes the pipe, discards its buffered text, and marks the entry as unused. */
 void jobq__stream_close(jobq__stream *stream);
 
 #endif

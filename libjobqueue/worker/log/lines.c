@@ -1,8 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Splits a byte stream into lines. line_stream.c passes each process's output through it, so that
- * the output of different processes is never mixed within a line.
- */
+/* SPDX-License-Identifier: MIT */
 #include "worker/log/lines.h"
 
 #include <string.h>

@@ -1,11 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Opens a worker's log, and writes the messages about the worker itself: its start and stop,
- * pauses, errors and warnings (see doc/operations/logging.md). Each message is built in
- * logger->line and then written. job_lines.c logs the jobs.
- *
- * There are three outputs: to.out for the log, to.err for errors, warnings and notes, and
- * to.children for what handlers in child processes print to stdout.
+ * doc/operations/logging.md describes the messages.
  */
 #include "worker/log/logger.h"
 
@@ -36,7 +31,6 @@ static int find_mode(const char *output)
     return -1;
 }
 
-/* Logs to a descriptor or callback that the application has set through the API. */
 static void use_sink(jobq__logger *logger, const jobq__sink *sink)
 {
     logger->mode = JOBQ__LOG_JOBS;
@@ -46,8 +40,8 @@ static void use_sink(jobq__logger *logger, const jobq__sink *sink)
         jobq__output_init(&logger->to.out, sink->fd);
 }
 
-/* Sets the mode and logger->to.out. The option `output` is either the name of a mode, which logs to
- * stdout, or the path of a log file. */
+/* The option `output` is either the name of a mode, which logs to stdout, or the path of a log
+ * file. */
 static int open_destination(jobq__logger *logger)
 {
     /* The supervisor of several pools has no worker, and writes only to stderr. */
@@ -111,13 +105,11 @@ void jobq__logger_free(jobq__logger *logger)
     jobq__free(logger);
 }
 
-/* Other workers write to the same outputs, so lines must be written under a lock. */
 void jobq__logger_share(jobq__logger *logger)
 {
     logger->to.out.shared = logger->to.err.shared = logger->to.children.shared = true;
 }
 
-/* Sends the lines through pipes to the parent process, which writes them. */
 void jobq__logger_relay(jobq__logger *logger, const int log_pipes[JOBQ__PIPE_ENDS])
 {
     if (logger)
@@ -141,7 +133,6 @@ static void log_unknown_queue(void *user_data, const char *message)
     jobq__logger_note(user_data, "%s", message);
 }
 
-/* Logs a note for each of the worker's queues that the store does not know, as it may be a typo. */
 void jobq__logger_check_queues(jobq__logger *logger)
 {
     if (!jobq__logger_is_enabled(logger) || !logger->worker->run_conf->check_queue_names)

@@ -27,11 +27,11 @@ bool jobq__logger_is_json(const jobq__logger *logger);
 
 /* ---- lines about jobs ------------------------------------------------------------------------ */
 
-/* Logs that a job has started. A `delivery` describes one reserved job. */
+/* Logs that a job has started. */
 void jobq__logger_processing(jobq__logger *logger, const jobq__delivery *delivery);
-/* Logs a finished attempt. `disposition` is what the retry policy decided, and `status` is 0 if the
- * store recorded it or else an error code. duration_ms is -1 if the handler never ran, and
- * `job_error` may be NULL. `step_detail` is from jobq_job_step_detail, or empty. */
+/* Logs a finished attempt. `status` is 0 if the store recorded it or else an error code.
+ * duration_ms is -1 if the handler never ran, and `job_error` may be NULL. `step_detail` is from
+ * jobq_job_step_detail, or empty. */
 void jobq__logger_ended(jobq__logger *logger, const jobq__delivery *delivery, jobq_outcome outcome,
                         const jobq__disposition *disposition, int64_t duration_ms,
                         const jobq__job_error *job_error, jobq_slice step_detail, int status);
@@ -43,13 +43,11 @@ void jobq__logger_starting(jobq__logger *logger);
 /* Points out queues from the command line that the store does not list, as they may be typos.
  * Connects to the store. */
 void jobq__logger_check_queues(jobq__logger *logger);
-/* Logs that a queue was paused or resumed. */
 void jobq__logger_paused(jobq__logger *logger, bool paused, jobq_slice queue);
 /* Logs "Waiting for N running jobs" after the first stop signal, unless `running` is 0. */
 void jobq__logger_draining(jobq__logger *logger, uint32_t running);
 /* Logs why the worker exits. `code` is its exit code. */
 void jobq__logger_stopping(jobq__logger *logger, const char *reason, int64_t jobs_run, int code);
-/* Logs any other message. */
 void jobq__logger_info(jobq__logger *logger, const char *fmt, ...) JOBQ_PRINTF(2, 3);
 
 /* ---- messages on stderr ---------------------------------------------------------------------- */
@@ -64,10 +62,7 @@ void jobq__logger_exception(jobq__logger *logger, const jobq__job_error *job_err
 
 /* ---- logging from several processes ---------------------------------------------------------- */
 
-/* A worker's parent process, the master, writes the output of all its other processes, which it
- * receives through pipes. The dispatcher is the process that fetches jobs and logs them. */
-
-/* Makes the dispatcher's logger write to its pipes. */
+/* Makes the dispatcher's logger write to its pipes to the master. */
 void jobq__logger_relay(jobq__logger *logger, const int log_pipes[JOBQ__PIPE_ENDS]);
 /* Makes it write directly again, after the master has died. */
 void jobq__logger_unrelay(jobq__logger *logger, const int log_pipes[JOBQ__PIPE_ENDS]);

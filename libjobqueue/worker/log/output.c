@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * A non-blocking line writer. O_NONBLOCK cannot be set, because the open file description is shared
- * with other processes. Instead the writer polls and then writes at most PIPE_BUF bytes.
+ * O_NONBLOCK cannot be set, because the open file description is shared with other processes.
+ * Instead the writer polls and then writes at most PIPE_BUF bytes.
  *
- * Lines that do not fit into the buffer are dropped. Once there is space again, a line such as
- * "12 lines dropped" is added. The "reader" is the program at the other end of the descriptor.
+ * The "reader" is the program at the other end of the descriptor.
  */
 #include "worker/log/output.h"
 
@@ -74,7 +73,6 @@ int jobq__output_open(jobq__output *out, const char *path)
     return 0;
 }
 
-/* Reopens the path after log rotation has renamed or removed the file. */
 static void reopen_if_rotated(jobq__output *out, int64_t mono_ms)
 {
     struct stat st;
@@ -149,7 +147,6 @@ static int64_t count_lines(const char *p, size_t n)
     return lines;
 }
 
-/* Takes the n bytes that have just been written off the buffer. */
 static void consume_written(jobq__output *out, size_t n)
 {
     out->written += n;
@@ -170,8 +167,7 @@ static void compact_buffer(jobq__output *out)
     out->written = 0;
 }
 
-/* Passes each buffered line to the application's callback. Lines that are logged during the
- * callback wait for the next flush. */
+/* Lines that are logged during the callback wait for the next flush. */
 static void flush_to_callback(jobq__output *out)
 {
     jobq__buf lines = out->pending;
@@ -279,7 +275,6 @@ void jobq__output_line(jobq__output *out, const char *text, size_t n)
     jobq__buf_addc(&out->pending, '\n');
 }
 
-/* Appends complete lines that another process has printed. */
 void jobq__output_forward(jobq__output *out, const char *lines, size_t n)
 {
     if (pending_bytes(out) > FORWARD_MAX || !prepare_append(out, n)) {
@@ -289,8 +284,6 @@ void jobq__output_forward(jobq__output *out, const char *lines, size_t n)
     jobq__buf_add(&out->pending, lines, n);
 }
 
-/* Returns how long the caller should hold back further lines to let the reader catch up. Returns 0
- * if there is space, and also if the reader is gone or has stalled: lines are then dropped. */
 int64_t jobq__output_wait_ms(const jobq__output *out, int64_t mono_ms)
 {
     const int64_t wait_ms = out->last_progress_ms + MAX_STALL_MS - mono_ms;

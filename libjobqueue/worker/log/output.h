@@ -24,7 +24,7 @@ typedef struct jobq__output {
     /* The destination. `path` names a log file, which is reopened after rotation. It is NULL if the
      * caller has supplied the descriptor. */
     const char *path;
-    jobq__fd_identity identity; /* the device and inode of `fd` */
+    jobq__fd_identity identity;
     int fd;
     bool is_file; /* a regular file, so writes may exceed PIPE_BUF */
     bool shared;  /* other workers write to it too, so a pipe is locked during each line */
@@ -32,7 +32,6 @@ typedef struct jobq__output {
     jobq_line_function callback;
     void *user_data;
 
-    /* What has happened so far. */
     int64_t dropped;    /* dropped lines not yet reported */
     bool is_midline;    /* the last write did not end with a newline */
     bool is_broken;     /* the last write failed, for example on a broken pipe or a full disk */

@@ -1,8 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * A sink is a log destination that the application sets through the API instead of the `output`
- * option: a descriptor or a callback.
- */
+/* SPDX-License-Identifier: MIT */
 #include "worker/log/sink.h"
 
 #include <errno.h>
@@ -13,8 +9,6 @@
 #include "util/error.h"
 #include "worker/common/worker_state.h"
 
-/* Fails in a process that is running jobs: a child, or an "inline" worker, which has no
- * children. */
 static int check_not_running(const jobq_worker *worker)
 {
     const bool runs_handlers = worker->role == JOBQ_ROLE_CHILD || worker->inline_state != NULL;
@@ -35,7 +29,6 @@ void jobq__sink_clear(jobq_worker *worker)
         old.destroy(old.user_data);
 }
 
-/* An `output` option that is given for one run, as on the command line, overrides the sink. */
 bool jobq__sink_is_active(const jobq_worker *worker)
 {
     return worker->sink.kind != JOBQ__SINK_NONE && !worker->sink_overridden;

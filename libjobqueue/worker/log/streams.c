@@ -1,11 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Opens and closes the pipes through which the master (the supervising process) captures the stdout
- * and stderr of the processes that it forks. capture.c reads them.
- *
- * A stream is the read end of one pipe. `slot` identifies its writer: the index of a child, or
- * JOBQ__CAPTURE_DISPATCHER for the process that fetches jobs and logs their results.
- */
+/* SPDX-License-Identifier: MIT */
 #include "worker/log/streams.h"
 
 #include <errno.h>
@@ -145,7 +138,6 @@ static void register_pipe(jobq__capture *capture, int fd, pid_t pid, int64_t slo
                              .sequence = capture->next_sequence++};
 }
 
-/* Runs in the master after the fork. `pid` is negative if the fork failed. */
 void jobq__capture_register(jobq__capture *capture, const jobq__pipes *pipes, pid_t pid,
                             int64_t slot)
 {
@@ -159,7 +151,6 @@ void jobq__capture_register(jobq__capture *capture, const jobq__pipes *pipes, pi
     register_pipe(capture, pipes->ends[JOBQ__STDERR_READ], pid, slot, /* is_stderr */ true);
 }
 
-/* Runs in the new child: its stdout and stderr become the pipes. */
 void jobq__capture_redirect(jobq__capture *capture, const jobq__pipes *pipes)
 {
     jobq__streams_close_all(capture);

@@ -1,11 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The pipes through which a worker's master process reads the stdout and stderr of its other
- * processes: the children, which run jobs, and the dispatcher, which logs the results. The master
- * forwards only whole lines, so that the text of different processes is not mixed.
- *
- * streams.c opens and closes the pipes, and capture.c reads them. The rest of the worker uses
- * capture.h.
+ * The table of captured pipes.
  */
 #ifndef JOBQ_WORKER_LOG_STREAMS_H
 #define JOBQ_WORKER_LOG_STREAMS_H
@@ -21,10 +16,9 @@ enum {
     JOBQ__OUTPUTS = 3        /* where lines go: the log, stderr, and the children's stdout */
 };
 
-/* All pipes of one worker. */
 struct jobq__capture {
-    const jobq__shared *shared; /* shared memory, which shows what each child is running */
-    jobq__logger *logger;       /* owns the outputs */
+    const jobq__shared *shared;
+    jobq__logger *logger; /* owns the outputs */
 
     jobq__stream *streams;      /* one per pipe */
     struct pollfd *polls;       /* the master's own descriptors, then the streams and outputs */
@@ -34,11 +28,10 @@ struct jobq__capture {
     bool has_deferred;          /* a job's result line is held back until its output is read */
     bool warned;                /* a failure to create pipes has been logged */
 
-    size_t chunk_size;       /* bytes per read; fewer for a JSON log, which enlarges each line */
-    char chunk[JOBQ__CHUNK]; /* the buffer for read() */
+    size_t chunk_size; /* bytes per read; fewer for a JSON log, which enlarges each line */
+    char chunk[JOBQ__CHUNK];
 };
 
-/* Closes every open stream. */
 void jobq__streams_close_all(jobq__capture *capture);
 
 #endif

@@ -1,11 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Formats the worker's log lines for people; json.c is the alternative. The logger decides what to
- * log, and calls these functions through jobq__log_formatter_text. A job's `disposition` is what
- * the retry policy has decided for it.
- *
- * A `delivery` describes one reserved job. A handler may consist of steps, which are parts whose
- * results are saved. An undo is a callback that rolls a completed step back when the job fails.
+ * The log format for people.
  */
 #include <jobqueue/inspect.h>
 #include <string.h>

@@ -1,14 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Keeps the master (a worker's parent process) from forking in a tight loop when its children keep
- * dying. Two kinds of failure are counted, and each doubles its own delay before the next fork:
+ * Two kinds of failure are counted, and each doubles its own delay before the next fork. If either
+ * keeps happening, an application outage can begin.
  *
  * - A "failed start": the fork failed, or the child died before it had completed its startup.
  * - An "early exit": the child completed its startup, but died at once and without a job.
- *
- * If either keeps happening, an "outage" can begin, in which the worker reports that it is not
- * ready. A child's slot is the shared memory in which it reports its state. The dispatcher is the
- * process that fetches the jobs.
  */
 #include "worker/master/master.h"
 
@@ -68,8 +64,7 @@ void jobq__master_handle_failed_start(jobq__master *master, const char *cause)
     jobq__master_stop(master, JOBQ__SHUTDOWN_DRAIN, JOBQ__STOP_NO_CHILD);
 }
 
-/* Whether the child died unexpectedly before its first job. Such deaths are likely to repeat, and
- * would cause a tight fork loop without a backoff. */
+/* Such deaths are likely to repeat, and would cause a tight fork loop without a backoff. */
 static bool is_early_exit(const jobq__master *master, const jobq__child_process *process,
                           const jobq__slot *slot)
 {

@@ -1,12 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Runs in the master (a worker's parent process). It forks the dispatcher, the process that makes
- * the store calls, and replaces it if it dies or hangs.
- *
- * The two share memory, the control block. A working dispatcher keeps moving watchdog_deadline_ms
- * there into the future, and counts as hung when that time has passed. At shutdown it sets
- * dispatcher_done, after which its exit is expected.
- */
+/* SPDX-License-Identifier: MIT */
 #include "worker/master/dispatcher_process.h"
 
 #include <errno.h>
@@ -80,7 +72,6 @@ static bool schedule_restart(jobq__dispatcher_process *dispatcher, int status, i
     return true;
 }
 
-/* Returns false if the worker must give up. */
 bool jobq__dispatcher_reap(jobq__dispatcher_process *dispatcher, int64_t now_ms)
 {
     int status = 0;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The handle through which the master (a worker's parent process) keeps the dispatcher running.
- * That is the process that fetches jobs and stores their outcomes. All times are monotonic.
+ * The master's handle on the dispatcher, which it replaces if it dies or misses its watchdog
+ * deadline. All times are monotonic.
  */
 #ifndef JOBQ_WORKER_MASTER_DISPATCHER_PROCESS_H
 #define JOBQ_WORKER_MASTER_DISPATCHER_PROCESS_H
@@ -11,9 +11,9 @@
 /* The caller sets the first four fields, and the others start at 0. */
 typedef struct {
     jobq_worker *worker;
-    jobq__control_block *control_block; /* shared with the dispatcher */
+    jobq__control_block *control_block;
     jobq__logger *logger;
-    jobq__capture *capture; /* logs its stdout and stderr */
+    jobq__capture *capture;
 
     pid_t pid;   /* 0 = no process */
     bool killed; /* it was sent SIGKILL */

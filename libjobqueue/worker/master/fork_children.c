@@ -1,11 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Keeps a worker's pool of children, the processes that run the jobs, at its wanted size. The
- * master (their parent) calls jobq__master_fork_children in each iteration of its loop.
- *
- * Each child occupies a "slot" of shared memory, where it reports its state. The wanted size is in
- * the control block, which is also shared, because the dispatcher (the process that fetches the
- * jobs) changes it when autoscaling.
+ * Keeps the pool at its wanted size: reaps children, forks new ones, and backs off while they keep
+ * dying.
  */
 #include <errno.h>
 #include <stdio.h>
@@ -19,9 +15,6 @@
 
 enum { RECYCLE_LEAD_MS = 1000 };
 
-/* Runs in a newly forked child. With the option `preload`, the child keeps the application that the
- * master has loaded. Without it, the child executes the command again, and maps the shared memory
- * from the file spawn_fd. */
 static void become_child(jobq__master *master, uint32_t slot_index, jobq__pipes *output_pipes)
 {
     const bool preload = master->worker->run_conf->s.preload;
@@ -70,13 +63,11 @@ static int fork_child(jobq__master *master, uint32_t i)
     return JOBQ_ROLE_MASTER;
 }
 
-/* Whether the child was killed, exits after its current job, or is about to be recycled. */
 static bool is_leaving(const jobq__child_process *child, const jobq__slot *slot)
 {
     return child->killed || atomic_load(&slot->retiring) || atomic_load(&slot->recycle_due);
 }
 
-/* spare_children is 1 while all children are busy and another is needed to run event listeners. */
 static int64_t wanted_pool_size(const jobq__control_block *control_block)
 {
     return atomic_load(&control_block->pool_size) + atomic_load(&control_block->spare_children);
@@ -113,7 +104,6 @@ static bool is_slot_free(const jobq__master *master, uint32_t i)
            atomic_load(&jobq__master_slot(master, i)->state) == JOBQ__SLOT_FREE;
 }
 
-/* Returns JOBQ_ROLE_CHILD in each new child and JOBQ_ROLE_MASTER in the parent. */
 int jobq__master_fork_children(jobq__master *master)
 {
     int64_t missing = count_missing_children(master);
@@ -121,7 +111,7 @@ int jobq__master_fork_children(jobq__master *master)
     for (uint32_t i = 0; i < master->control_block->slot_count && missing > 0; i++) {
         if (atomic_load(&master->control_block->stop) != JOBQ__SHUTDOWN_NONE)
             break;
-        if (master->now_ms < master->backoff.until_ms) { /* backing off after failed starts */
+        if (master->now_ms < master->backoff.until_ms) {
             jobq__master_wake_by(master, master->backoff.until_ms);
             break;
         }
@@ -136,8 +126,6 @@ int jobq__master_fork_children(jobq__master *master)
     return JOBQ_ROLE_MASTER;
 }
 
-/* A child is recycled (replaced by a new process) at the age recycle_time. This sets recycle_due
- * shortly before, so that the replacement is forked in advance. */
 void jobq__master_replace_if_old(jobq__master *master, uint32_t i)
 {
     const int64_t max_ms = master->worker->run_conf->s.recycle_time_ms;

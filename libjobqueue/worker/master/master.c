@@ -1,17 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * The main loop of the master, the parent process of a worker pool:
- *
- *     supervisor (optional)   starts and restarts whole pools (pools/supervisor.h)
- *       master                handles signals, enforces timeouts and replaces dead processes
- *         dispatcher          makes the store calls
- *         children            run the handlers
- *
- * A pool's processes share memory: one control block, and one slot for each child. The loop returns
- * when all job outcomes are stored (`dispatcher_done`) and every process has been reaped. It sleeps
- * between iterations, until the earliest time that was passed to jobq__master_wake_by().
- *
- * `hooks` are callbacks of the PHP or Python binding.
+ * The master's loop. It returns when all job outcomes are stored (`dispatcher_done`) and every
+ * process has been reaped. It sleeps between iterations, until the earliest time that was passed to
+ * jobq__master_wake_by().
  */
 #include "worker/master/master.h"
 
@@ -93,8 +84,8 @@ static void wait_for_events(jobq__master *master)
     jobq__fd_drain(master->shared->master_wakeup[0]);
 }
 
-/* Reads the clock and resets the time of the next wakeup. If the master was suspended, the
- * dispatcher probably was too, so it must not be taken for hung. */
+/* If the master was suspended, the dispatcher probably was too, so it must not be taken for
+ * hung. */
 static void begin_iteration(jobq__master *master)
 {
     const int64_t now_ms = jobq__clock_mono_ms();
@@ -117,8 +108,7 @@ static void notify_systemd(jobq__master *master)
     jobq__master_wake_by(master, jobq__notify_report(&master->notifier, state, master->now_ms));
 }
 
-/* Calls the hook master_timer when it is due. The hook returns the delay until its next call, or a
- * negative number for never (INT64_MAX). */
+/* The hook returns the delay until its next call, or a negative number for never. */
 static void run_timer_hook(jobq__master *master)
 {
     const jobq_worker_hooks *hooks = &master->worker->callbacks;
@@ -133,7 +123,6 @@ static void run_timer_hook(jobq__master *master)
     jobq__master_wake_by(master, master->timer_at_ms);
 }
 
-/* Enforces the shutdown timeout, job timeouts, max_memory and recycle_time. */
 static void enforce_limits(jobq__master *master)
 {
     bool hard_stop;
@@ -187,7 +176,6 @@ static int create_slots(jobq__master *master)
     return master->children ? 0 : jobq__error_nomem();
 }
 
-/* Creates the logger, and the capture, which logs the stdout and stderr of the other processes. */
 static int open_log(jobq__master *master)
 {
     const int rc = jobq__logger_new(master->worker, &master->logger);
@@ -195,13 +183,11 @@ static int open_log(jobq__master *master)
     if (rc < 0)
         return rc;
     if (master->supervised)
-        jobq__logger_share(master->logger);    /* other pools write to the same output */
-    jobq__logger_check_queues(master->logger); /* points out queue names that may be typos */
+        jobq__logger_share(master->logger); /* other pools write to the same output */
+    jobq__logger_check_queues(master->logger);
     return jobq__capture_new(master->shared, master->logger, &master->capture);
 }
 
-/* Closes the store's connection, and decides whether children can inherit the loaded application
- * (`preload`). If not, they execute the command again, and map the shared memory from spawn_fd. */
 static int prepare_to_fork(jobq__master *master)
 {
     jobq_worker *worker = master->worker;
@@ -249,7 +235,6 @@ static int start_pool(jobq__master *master)
     return jobq__dispatcher_fork(&master->dispatcher, master->now_ms);
 }
 
-/* Forwards the remaining output, sets the exit code, and logs why the worker has stopped. */
 static void finish_shutdown(jobq__master *master, int *code_out)
 {
     jobq_worker *worker = master->worker;
@@ -266,9 +251,9 @@ static void finish_shutdown(jobq__master *master, int *code_out)
     jobq__logger_tick(master->logger, jobq__clock_mono_ms());
 }
 
-/* Returns in the master after shutdown, and also in each newly forked child. A child does not free
- * the master's allocations: free() would write to copy-on-write pages and so increase the child's
- * memory use. It keeps the pointers, so that leak checkers do not report that memory. */
+/* A child does not free the master's allocations: free() would write to copy-on-write pages and so
+ * increase the child's memory use. It keeps the pointers, so that leak checkers do not report that
+ * memory. */
 int jobq__master_run(jobq_worker *worker, int *code_out)
 {
     static volatile jobq__master inherited __attribute__((unused));

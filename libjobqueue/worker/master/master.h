@@ -1,12 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Private state of the master, the parent process of a pool. It forks and monitors the dispatcher
- * (which makes all store calls) and the children (which run handlers). Each child occupies one slot
- * of the shared memory (ipc/shm.h).
- *
- * The "supervisor" is an optional process above the master, which starts and restarts whole pools
- * (pools/supervisor.h). With the option `preload`, children inherit the loaded application from the
- * master. Without it, each loads the application itself.
+ * The master process, which forks and monitors the dispatcher and the children.
  */
 #ifndef JOBQ_WORKER_MASTER_MASTER_H
 #define JOBQ_WORKER_MASTER_MASTER_H
@@ -38,10 +32,10 @@ typedef struct {
 
     /* Set up before the first fork: */
     jobq_worker *worker;
-    jobq__shared *shared;               /* the shared memory */
-    jobq__control_block *control_block; /* its part that describes the whole pool */
+    jobq__shared *shared;
+    jobq__control_block *control_block;
     jobq__logger *logger;
-    jobq__capture *capture; /* logs the stdout and stderr of the other processes */
+    jobq__capture *capture;
     jobq__release release;
     jobq__notifier notifier; /* for systemd */
     /* The file from which children without `preload` map the shared memory; negative if none. */
@@ -118,8 +112,6 @@ void jobq__master_replace_if_old(jobq__master *master, uint32_t i);
 void jobq__master_reap(jobq__master *master);
 
 /* backoff.c; `cause` is for the log */
-/* Delays the next fork after one has failed or a child has died during startup. Repeated failures
- * can stop the worker. */
 void jobq__master_handle_failed_start(jobq__master *master, const char *cause);
 /* Delays the next fork if the child has died during or just after its startup. */
 void jobq__master_handle_child_exit(jobq__master *master, const jobq__child_process *process,

@@ -1,11 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Finds connections of the application that forked children could not share: a SQLite file, pipes
- * to a subprocess, or a socket. preflight.c asks before the worker forks. The search needs /proc.
- *
- * Each detect_* function returns whether it has found one. If so, it appends a description to
- * `out`. jobq__process_each_fd calls a function for each open descriptor, and returns the first
- * result that is not 0.
+ * Each detect_* function returns whether it has found a connection. If so, it appends a description
+ * to `out`.
  */
 #include "worker/master/open_connections.h"
 

@@ -7,8 +7,8 @@
 
 #include "worker/common/worker_state.h"
 
-/* Returns whether there is one, and if so appends a description to `out`. `client` names a database
- * client that the PHP or Python binding has found connected, or is empty. */
+/* Returns whether the application has a connection that forked children could not share, and if so
+ * appends a description to `out`. */
 bool jobq__open_connection_find(const jobq_worker *worker, const char *client, jobq__buf *out);
 
 #endif

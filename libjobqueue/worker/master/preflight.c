@@ -1,11 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Checks that the application's process can be forked safely, which open database connections and
- * running threads can prevent. The checks pass if /proc is not mounted.
- *
- * With the option `preload`, the application is loaded once and the children are forked from it. If
- * that is unsafe, preload=auto falls back to loading it in each child, and preload=true is an
- * error. master.c calls these checks before it forks.
+ * The checks pass if /proc is not mounted.
  */
 #include "worker/master/preflight.h"
 
@@ -17,7 +12,6 @@
 #include "worker/common/connections.h"
 #include "worker/master/open_connections.h"
 
-/* Reports an open connection: as a note with preload=auto, and as an error with preload=true. */
 static int report_connection(const jobq_worker *worker, jobq__logger *logger,
                              const char *description)
 {
@@ -54,8 +48,7 @@ static bool should_avoid_fork(const jobq_worker *worker)
            !jobq__conf_is_set(worker->run_conf, preload);
 }
 
-/* Resolves the worker's setting `preload` from true, false or auto to true or false. If this turns
- * preloading off, reason_out says why. */
+/* Resolves the setting `preload` from true, false or auto to true or false. */
 int jobq__preflight_check(jobq_worker *worker, jobq__logger *logger, char *reason_out, size_t size)
 {
     jobq__settings *settings = &worker->run_conf->s;

@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * In the master (a worker's parent process): reaps the children, which run the jobs, and the
- * dispatcher, which makes the store calls. It waits for specific pids, so that the application can
- * still reap its own subprocesses. A child's slot is the shared memory in which it reports its
- * state.
+ * The master waits for specific pids, so that the application can still reap its own subprocesses.
  */
 #include <errno.h>
 #include <signal.h>
@@ -24,7 +21,6 @@ static void kill_subprocesses_after_crash(const jobq__slot *slot, const siginfo_
         kill(-info->si_pid, SIGKILL);
 }
 
-/* Says why the child exited, preferably with its own fatal error message. */
 static void describe_exit(const jobq__slot *slot, int status, char *out, size_t size)
 {
     const size_t n = atomic_load(&slot->fatal_n);

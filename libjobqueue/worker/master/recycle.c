@@ -13,11 +13,11 @@
  *     a job or time limit is reached                   the pool is "recycled"
  *
  * Recycling also ends the pool, so that it can be started again. It uses two flags in
- * `control_block`, the memory that the processes share:
+ * the control block:
  *
  * 1. The child or master that reaches the limit sets both. JOBQ__PAUSED_FOR_RECYCLE keeps new jobs
  *    from starting, and should_recycle means "exit as soon as there are no jobs".
- * 2. When the running jobs have ended, the dispatcher, which fetches the jobs, stops the pool.
+ * 2. When the running jobs have ended, the dispatcher stops the pool.
  * 3. An export that takes an hour would hold up the queues for that long. The master therefore ends
  *    the pause once a job has run for LONG_JOB_MS. should_recycle stays set.
  */
@@ -42,7 +42,6 @@ void jobq__master_recycle_init(jobq__master *master)
     if (!is_enabled(master))
         return;
     master->recycle.may_stop_preloading = worker->run_conf->s.preload == JOBQ__PRELOAD_AUTO;
-    /* The language binding lists the source files that this process has loaded. */
     if (worker->callbacks.list_sources)
         worker->callbacks.list_sources(add_source, &master->recycle.sources);
 }
@@ -86,7 +85,6 @@ static void stop_preloading_if_outdated(jobq__master *master)
         settings->preload = false;
 }
 
-/* Prepares for forking a child. Returns false if the pool is about to exit and needs no child. */
 bool jobq__master_recycle_before_fork(jobq__master *master)
 {
     if (!is_enabled(master))
@@ -134,7 +132,6 @@ static void recycle_if_too_old(jobq__master *master)
     }
 }
 
-/* Whether child i has been running one of its jobs for LONG_JOB_MS. */
 static bool runs_long_job(const jobq__master *master, uint32_t i)
 {
     const jobq__slot *slot = jobq__master_slot(master, i);
@@ -157,7 +154,6 @@ static void resume_if_job_runs_long(jobq__master *master)
             jobq__master_set_paused(master, JOBQ__PAUSED_FOR_RECYCLE, /* paused */ false);
 }
 
-/* Called in each iteration of the master's loop. */
 void jobq__master_recycle_tick(jobq__master *master)
 {
     const jobq__control_block *control_block = master->control_block;

@@ -87,7 +87,6 @@ void jobq__master_supervise_successor(jobq__master *master)
     jobq__control_block_set_exit_code(master->control_block, code);
 }
 
-/* Begins the handover if a restart was requested, and sends a report if one is due. */
 void jobq__master_sync_with_supervisor(jobq__master *master)
 {
     const jobq__control_block *control_block = master->control_block;
@@ -97,7 +96,6 @@ void jobq__master_sync_with_supervisor(jobq__master *master)
         jobq__master_stop_for_restart(master);
     if (atomic_load(&control_block->handover_begun))
         flags |= JOBQ__REPORT_REPLACED | (may_overlap(master) ? JOBQ__REPORT_ROLLING : 0);
-    /* The pool works once it has registered itself in the store and has a child to run jobs. */
     if (atomic_load(&control_block->registered) && master->any_child_started)
         flags |= JOBQ__REPORT_WORKING;
     if (atomic_load(&control_block->stop_reason) == JOBQ__STOP_STORE_FAILURES)

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Forks the master (a worker's parent process), which has loaded the application. The new process
- * must not inherit a lock that another thread holds, or buffered output that it would write again.
- * `hooks` are callbacks of the PHP or Python binding.
+ * The new process must not inherit a lock that another thread holds, or buffered output that it
+ * would write again.
  */
 #include "worker/master/safe_fork.h"
 
@@ -47,8 +46,7 @@ static void wait_for_threads(void)
     }
 }
 
-/* Blocks signals across the fork, so that the master's handlers never run in the new process. That
- * process unblocks them after installing its own. */
+/* Blocks signals across the fork, so that the master's handlers never run in the new process. */
 pid_t jobq__safe_fork(jobq_worker *worker)
 {
     const jobq_worker_hooks *hooks = &worker->callbacks;

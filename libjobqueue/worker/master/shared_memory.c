@@ -1,8 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Creates the memory that a worker's processes share, with sizes that follow from its options. Each
- * child process has a "slot" there, with one buffer for a job's body and one for its result.
- */
+/* SPDX-License-Identifier: MIT */
 #include "worker/master/shared_memory.h"
 
 #include <string.h>

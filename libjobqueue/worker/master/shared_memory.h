@@ -7,7 +7,6 @@
 
 #include "worker/common/worker_state.h"
 
-/* Sets up worker->shared. Returns 0 or an error code. */
 int jobq__pool_memory_create(jobq_worker *worker);
 
 #endif

@@ -1,16 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Enforces the time limits of a shutdown. This runs in the master, the parent of the children that
- * run the jobs. A shutdown has these stages:
+ * Enforces the time limits of a shutdown. It has these stages:
  *
  * - Drain: no new jobs start, and the running ones finish.
  * - Hard stop, only after a second signal or the shutdown timeout (the option `drain`): the running
  *   jobs are interrupted.
- * - The dispatcher (the process that fetches and acknowledges jobs) sets `dispatcher_done` once it
- *   has stored all outcomes. The master then asks the children to exit, and kills the slow ones.
- *
- * The processes communicate through shared memory (ipc/shm.h). Its control block has the state of
- * the whole pool, and each child has a slot there.
+ * - The dispatcher sets `dispatcher_done` once it has stored all outcomes. The master then asks the
+ *   children to exit, and kills the slow ones.
  */
 #include <signal.h>
 

@@ -1,14 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * What the master (a worker's parent process) does on a signal:
+ * What the master does on a signal:
  *
  *     TERM, INT, QUIT   stop after the running jobs ("drain"); a second signal interrupts them
  *     HUP               the same, but under a supervisor it makes way for a new worker
  *     USR2, CONT        pause, resume
  *     USR1              log the status
- *
- * It passes these requests to its other processes through shared memory (the control block). A
- * supervisor is an optional process above the master, which relays the signals that it receives.
  */
 #include <signal.h>
 
@@ -46,8 +43,6 @@ static void request_stop(jobq__master *master, int signal_number, uint32_t *rout
     forward_signal(master, signal_number);
 }
 
-/* Sets or clears one JOBQ__PAUSED_* cause. If that is a change, wakes the other processes and
- * returns true. */
 bool jobq__master_set_paused(jobq__master *master, uint32_t cause, bool paused)
 {
     jobq__atomic_u32 *causes = &master->control_block->paused;

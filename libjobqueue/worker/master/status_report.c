@@ -1,19 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Logs what a worker is doing when its master (the parent process) receives SIGUSR1. There is a
- * line for the dispatcher, which fetches the jobs, and one for each running job or idle child:
+ * The status has a line for the dispatcher, and one for each running job or idle child:
  *
  *     dispatcher 411: ready, 1 job in children, 52 jobs run
  *     child 412: running SendMail ID for 2.5 s, timeout 60.0 s; 30 jobs so far
  *     child 413: idle; 22 jobs so far
- *
- * All of this is read from shared memory: the control block has the state of the whole worker, and
- * each child has a slot.
  */
 #include "util/str.h"
 #include "worker/master/master.h"
 
-/* Returns the dispatcher's record of a job that it has handed to a child, or NULL. */
 static const jobq__delivery *find_delivery(const jobq__master *master, uint32_t slot,
                                            uint64_t delivery_number)
 {
@@ -27,8 +22,7 @@ static const jobq__delivery *find_delivery(const jobq__master *master, uint32_t 
     return NULL;
 }
 
-/* `run` is one of the places in which child i notes its running jobs. Logs that job, or returns
- * false if the place is empty. */
+/* Returns false if the run entry has no job. */
 static bool log_running_job(const jobq__master *master, uint32_t i, const jobq__run *run)
 {
     const uint64_t delivery_number = atomic_load(&run->delivery_number);
@@ -72,8 +66,6 @@ static void log_child(const jobq__master *master, uint32_t i)
                           describe_child_without_job(slot), jobs_run, jobq__plural(jobs_run));
 }
 
-/* Whether the children report that the application is down, or the pool has connected to the store
- * but no child has completed its startup. */
 static bool children_cannot_start_jobs(const jobq__control_block *control_block)
 {
     return atomic_load(&control_block->app_outage.since_ms) ||

@@ -1,21 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * In the master (the supervising process): enforces the timeouts of the children's jobs. For a
- * worker without children, see inline/timer.h.
- *
- * The master interrupts a job with SIGURG when:
- * - its timeout has expired;
- * - the worker shuts down without waiting for jobs (`hard_stop`); or
- * - it was cancelled with the option `hard` (`hard_cancelled`).
- *
- * The signal is repeated until the child confirms that the handler has received the interrupt. The
- * child is killed if that takes longer than min(1 s, timeout_grace), or if the handler is still
- * running timeout_grace later. It is killed without an interrupt if it exceeds max_memory.
- *
- * Each child has a slot, an area of shared memory, with one `run` entry per running job. A job gets
- * a serial "delivery number" when it is sent to a child (0 = no job). Interrupts are recorded by
- * that number: if job 7 was interrupted and the entry now holds job 8, interrupt_sent_to is still
- * 7, so job 8 does not count as interrupted.
+ * Enforces timeouts, hard stops and hard cancels as timeout.h describes. A child that exceeds
+ * max_memory is killed without an interrupt.
  */
 #include "worker/master/timeout.h"
 
@@ -49,7 +35,6 @@ void jobq__timeout_read(const jobq__slot *slot, const jobq__run *run, jobq__time
         out->running_delivery = 0;
 }
 
-/* How long the child has to confirm an interrupt. */
 static int64_t confirmation_limit_ms(const jobq__timeout_input *input)
 {
     return jobq__min(JOBQ__INTERRUPT_LIMIT_MS, input->grace_ms);
@@ -69,7 +54,6 @@ static void decide_first_interrupt(const jobq__timeout_input *input, int64_t now
     }
 }
 
-/* For a job that was interrupted and is still running: waits, repeats the signal, or kills. */
 static void decide_after_interrupt(const jobq__timeout_input *input, int64_t now_ms,
                                    jobq__timeout_decision *out)
 {
@@ -87,7 +71,6 @@ static void decide_after_interrupt(const jobq__timeout_input *input, int64_t now
     out->next_ms = kill_at_ms;
 }
 
-/* Decides what to do about one job now, and when to look at the job again (out->next_ms). */
 void jobq__timeout_decide(const jobq__timeout_input *input, int64_t now_ms, bool hard_stop,
                           jobq__timeout_decision *out)
 {
@@ -111,8 +94,8 @@ static void interrupt_child(const jobq__master *master, uint32_t child, jobq__ru
     kill(master->children[child].pid, SIGURG);
 }
 
-/* Signals the child to record its stack trace and kill itself (common/trace.c). If it has not done
- * so after TRACE_LIMIT_MS, the master kills it. */
+/* Signals the child to record its stack trace and kill itself (trace.h). If it has not done so
+ * after TRACE_LIMIT_MS, the master kills it. */
 static void kill_with_trace(jobq__master *master, uint32_t child)
 {
     jobq__child_process *process = &master->children[child];
@@ -189,7 +172,7 @@ static void enforce_max_memory(jobq__master *master, uint32_t child)
         kill_for_job(master, child, run, oldest_delivery, JOBQ__KILL_MEMORY);
 }
 
-/* Checks every running job of child i. Killing the child for one job also ends its other jobs. */
+/* Killing the child for one job also ends its other jobs. */
 void jobq__master_enforce_timeouts(jobq__master *master, uint32_t i, bool hard_stop)
 {
     jobq__slot *slot = jobq__master_slot(master, i);

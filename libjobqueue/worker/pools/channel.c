@@ -1,14 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * A worker's side of the socket to its supervisor. The supervisor keeps one worker process running
- * for each named pool, such as "mail". In the life of that process:
- *
- *     open         finds the socket and the pool's name in an environment variable
- *     join         sends the first report, once the application has loaded
- *     report       repeats it when the state changes, and once a second
- *     next_signal  receives a signal that the supervisor passes on, as one byte
- *     leave        may send a last report, which asks not to be restarted
- */
+/* SPDX-License-Identifier: MIT */
 #include "worker/pools/channel.h"
 
 #include <fcntl.h>
@@ -52,8 +42,6 @@ static const char *parse_environment(int64_t fields[FIELDS])
     return rest + 1;
 }
 
-/* The instance is a part of the worker id. All processes of a pool get the same one, so that a
- * paused worker stays paused after a restart. */
 void jobq__channel_adopt_instance(void)
 {
     int64_t fields[FIELDS];
@@ -62,8 +50,7 @@ void jobq__channel_adopt_instance(void)
         jobq__id_set_instance((uint32_t)fields[FIELD_INSTANCE]);
 }
 
-/* Returns the name of this process's pool, or NULL if its parent is not a supervisor. The first
- * call moves the variable's contents into `channel`. */
+/* The first call moves the variable's contents into `channel`. */
 const char *jobq__channel_open(void)
 {
     int64_t fields[FIELDS];
@@ -107,19 +94,17 @@ int jobq__channel_send(const char *keyword, const char *text, size_t n)
     return send_line(keyword, text, n, /* send_flags */ 0) ? 0 : unreachable_error();
 }
 
-/* Returns the flags that tell the supervisor about the worker's options. */
 static int option_flags(const jobq__settings *settings)
 {
     int flags = 0;
 
     if (settings->stop_when_empty || settings->stop_when_empty_for_ms || settings->once)
-        flags |= JOBQ__REPORT_FINITE; /* the worker ends by design, and must not be restarted */
+        flags |= JOBQ__REPORT_FINITE;
     if (settings->processes == 0)
-        flags |= JOBQ__REPORT_INLINE; /* the worker runs jobs itself, without child processes */
+        flags |= JOBQ__REPORT_INLINE;
     return flags;
 }
 
-/* `send_flags` are those of send(). */
 static bool send_report(const jobq_worker *worker, int state_flags, int send_flags)
 {
     const int flags = JOBQ__REPORT_STARTED | state_flags | option_flags(&worker->run_conf->s);
@@ -129,7 +114,6 @@ static bool send_report(const jobq_worker *worker, int state_flags, int send_fla
     return send_line("report", text, (size_t)n, send_flags);
 }
 
-/* Tells the supervisor that the application has loaded and the worker is starting. */
 int jobq__channel_join(const jobq_worker *worker)
 {
     jobq__os_kill_on_parent_exit();
@@ -148,8 +132,7 @@ bool jobq_worker_is_supervised(void)
     return jobq__channel_open() != NULL;
 }
 
-/* If an operator has stopped the worker, tells the supervisor not to start it again (FINITE).
- * WORKING keeps the supervisor from taking the exit for a failed startup. */
+/* WORKING keeps the supervisor from taking the exit for a failed startup. */
 void jobq__channel_leave(const jobq_worker *worker)
 {
     const jobq__control_block *control_block = worker->shared.control_block;

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The channel between the supervisor, which starts and restarts one worker process per pool
- * (supervisor.h), and such a process. It is a socket pair, which an environment variable names.
- * The functions here are the worker's side.
+ * The channel between the supervisor and a worker process. It is a socket pair, which an
+ * environment variable names. The functions here are the worker's side.
  *
  * The supervisor sends signal numbers as bytes, because a real signal could kill an application
  * that is still loading. The process sends these lines:

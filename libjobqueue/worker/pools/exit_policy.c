@@ -1,17 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides what the supervisor (the top process of the `work` command) does when the process of a
- * pool, a worker with its own queues and options, has exited. The main rules are:
+ * The main rules for the exit of a pool's process are:
  *
  * - A normal exit, or one for a restart request, starts the pool again.
  * - A failure during the command's startup stops all pools.
  * - A later failure starts the pool again after 1, 2, 4 and then 8 seconds.
- *
- * A decision has two parts. What follows for the pool is written to it: pool->start_at_ms is when
- * its next process starts. What follows for the whole command is returned (jobq__exit_decision).
- *
- * If no pools are configured, the single worker is the "unnamed" pool. The "service manager" is
- * whatever has started the command, such as systemd.
  */
 #include "worker/pools/exit_policy.h"
 
@@ -32,7 +25,6 @@ static bool ends_command(const jobq__exit_context *context, const jobq__pool *po
     return jobq__pool_is_unnamed(pool) && !context->has_processes;
 }
 
-/* Stops all pools because of a problem with one, and makes the command exit with `code`. */
 static jobq__exit_decision fail_command(const jobq__exit_context *context, const jobq__pool *pool,
                                         const char *problem, const char *cause, int code)
 {
@@ -41,7 +33,6 @@ static jobq__exit_decision fail_command(const jobq__exit_context *context, const
     return (jobq__exit_decision){.stop_all_pools = true, .exit_code = code};
 }
 
-/* Logs that a pool's process has failed or could not be started, and decides what follows. */
 jobq__exit_decision jobq__pool_failed(const jobq__exit_context *context, jobq__pool *pool,
                                       const char *cause, int code)
 {
@@ -77,7 +68,6 @@ static int code_after_restart(const jobq__exit_context *context, const jobq__poo
     return jobq__pool_process_may_have_worked(process) && !context->is_reload_mode ? code : 0;
 }
 
-/* Decides whether and when a pool whose current process has exited starts again. */
 jobq__exit_decision jobq__pool_exited(const jobq__exit_context *context, jobq__pool *pool,
                                       const jobq__pool_process *process, int code)
 {

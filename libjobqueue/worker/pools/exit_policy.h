@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides what the supervisor (the top process of the `work` command) does when a pool's process
- * has exited or could not be started.
+ * Decides what the supervisor does when a pool's process has exited or could not be started.
  */
 #ifndef JOBQ_WORKER_POOLS_EXIT_POLICY_H
 #define JOBQ_WORKER_POOLS_EXIT_POLICY_H

@@ -1,19 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Adds, removes and restarts the supervisor's pools. A pool is a worker with its own queues and
- * options, for which the supervisor keeps one process running.
- *
- * `pools` is an array of fixed size. This file only sets when a pool's next process is due, and
- * supervisor.c starts it:
+ * This file only sets when a pool's next process is due, and supervisor.c starts it:
  *
  *     name       current    start_at_ms
  *     "mail"     a process  NOT_SCHEDULED  running
  *     "reports"  NULL       in 2 s         waiting, for example after a crash
  *     "import"   NULL       NOT_SCHEDULED  ended for good
  *     ""                                   an unused entry
- *
- * If a deployment changes the configured `names` to "mail video", jobq__pool_table_add adds
- * "video", and jobq__pool_table_retain removes "reports" and "import".
  *
  * Processes are stopped with SIGHUP, which tells a worker to finish its running jobs and exit.
  */
@@ -24,7 +17,6 @@
 #include "util/rng.h"
 #include "util/str.h"
 
-/* Detaches the current process, which is left to finish, and sets when the next one starts. */
 void jobq__pool_reset(jobq__pool *pool, int64_t start_at_ms)
 {
     if (pool->current)
@@ -51,7 +43,7 @@ void jobq__pool_table_add(jobq__pool *pools, const char *names, int64_t now_ms,
         jobq__pool *unused = find_pool(pools, "");
 
         jobq__format(added.name, sizeof(added.name), "%.*s", (int)n, names);
-        if (jobq__pool_is_unnamed(&added)) /* no pools are configured */
+        if (jobq__pool_is_unnamed(&added))
             jobq__format(added.label, sizeof(added.label), "the worker");
         else
             jobq__format(added.label, sizeof(added.label), "pool \"%s\"", added.name);
@@ -61,7 +53,6 @@ void jobq__pool_table_add(jobq__pool *pools, const char *names, int64_t now_ms,
     }
 }
 
-/* Stops and forgets the pools that are not in `names`. */
 void jobq__pool_table_retain(jobq__pool *pools, const char *names, jobq__logger *logger)
 {
     for (jobq__pool *pool = pools; pool < pools + JOBQ__POOLS_MAX; pool++) {
@@ -76,7 +67,6 @@ void jobq__pool_table_retain(jobq__pool *pools, const char *names, jobq__logger 
     }
 }
 
-/* Restarts the running pools, and makes the waiting ones start now. */
 void jobq__pool_table_restart(jobq__pool *pools, int64_t now_ms)
 {
     for (jobq__pool *pool = pools; pool < pools + JOBQ__POOLS_MAX; pool++) {

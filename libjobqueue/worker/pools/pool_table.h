@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The supervisor's records of its pools. A pool is a worker with its own queues and options, for
- * which the supervisor keeps one process running. The table `pools` is an array of JOBQ__POOLS_MAX
- * entries, and `names` is a list separated by spaces.
+ * The supervisor's records of its pools, and the rules for when each starts again. `pools` is an
+ * array of JOBQ__POOLS_MAX entries, and `names` is a list separated by spaces.
  */
 #ifndef JOBQ_WORKER_POOLS_POOL_TABLE_H
 #define JOBQ_WORKER_POOLS_POOL_TABLE_H

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides whether this process runs a worker or becomes a supervisor (supervisor.h), which starts
- * workers by executing its own command line again. Named pools (jobq_pools_start) and --reload
- * (jobq_pools_watch) need one from the start.
+ * Named pools (jobq_pools_start) and --reload (jobq_pools_watch) need a supervisor from the start.
  *
  * All processes have the same command line, and so reach the same call. It returns
  * JOBQ_POOLS_SELECTED for "run the worker here", or JOBQ_POOLS_ENDED for "exit". With the pools
@@ -14,8 +12,8 @@
  *       worker for "video"     jobq__channel_open() is "video"   SELECTED, index 1
  *         its spawned child    jobq_worker_is_spawned()          SELECTED, index 1
  *
- * The "channel" is a worker's socket to its supervisor. A child is "spawned" with preload=false:
- * instead of only being forked, it too executes the command line.
+ * A child is "spawned" with preload=false: instead of only being forked, it too executes the
+ * command line.
  */
 #include "worker/pools/pools.h"
 
@@ -35,7 +33,7 @@ enum { LIST_SIZE = JOBQ__POOLS_MAX * JOBQ__POOL_NAME_SIZE };
 /* Tells the children of a pool with preload=false which pool they belong to. */
 static const char pool_variable[] = "JOBQUEUE_POOL";
 static bool runs_named_pool;
-static bool is_reload_mode; /* --reload: a supervisor watches the files that this process loads */
+static bool is_reload_mode;
 
 static int check_name(const char *name)
 {
@@ -65,7 +63,6 @@ static size_t count_distinct(const char *const *names, size_t count)
     return distinct;
 }
 
-/* Validates the definition of one pool. Returns 0 or an error code. */
 int jobq_pool_check(const char *name, const char *const *queues, size_t count,
                     const jobq_conf *conf)
 {

@@ -1,8 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Starts a new worker for the supervisor of several pools, by forking and executing this process's
- * own command line again (util/os/launch.h). The new worker thus loads the application afresh.
- */
+/* SPDX-License-Identifier: MIT */
 #include "worker/pools/spawn_worker.h"
 
 #include <errno.h>
@@ -100,7 +96,6 @@ static pid_t fork_and_execute(launch_params *launch)
     return error ? -1 : pid;
 }
 
-/* `fd` is the worker's socket to the supervisor. `variable` ("NAME=value") tells it about that. */
 pid_t jobq__spawn_worker(const char *directory, char *variable, int fd)
 {
     launch_params launch = {.directory = directory,

@@ -1,15 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * The supervisor (supervisor.h) runs one worker process for each configured pool. This file starts
- * such a process and talks to it over a socket pair (channel.h). For example:
- *
- * 1. The supervisor starts the process for the pool "mail", which loads the application.
- * 2. The worker sends the line "report 1", where 1 is its state (JOBQ__REPORT_STARTED).
- * 3. To stop the worker, the supervisor writes the number of SIGTERM to the socket, and wakes the
- *    worker with a harmless SIGCHLD.
- *
- * Signals travel as bytes because a real one could kill an application that is still loading.
- */
+/* SPDX-License-Identifier: MIT */
 #include "worker/pools/subprocess.h"
 
 #include <errno.h>
@@ -44,7 +33,6 @@ int jobq__subprocess_start(jobq__subprocess *process, const char *pool, const ch
     if (jobq__os_socket_pair(ends) != 0)
         return jobq__error_set(JOBQ_EIO, "cannot create a socket pair: %s", strerror(errno));
     process->fd = ends[0];
-    /* An environment variable for the new process. `instance` becomes part of its worker id. */
     jobq__format(variable, sizeof(variable), JOBQ__CHANNEL_VARIABLE "=%d %d %u %s", ends[1],
                  (int)getpid(), (unsigned)process->instance, pool);
     if (paused)
@@ -76,15 +64,14 @@ static void read_report(jobq__subprocess *process, const char *text)
 
 static void handle_message(jobq__subprocess *process, const char *keyword, char *text)
 {
-    if (strcmp(keyword, "file") == 0 && process->files) /* a source file for --reload to watch */
+    if (strcmp(keyword, "file") == 0 && process->files)
         jobq__watch_list_add(process->files, text);
-    else if (strcmp(keyword, "pools") == 0) /* the pool names in the application's configuration */
+    else if (strcmp(keyword, "pools") == 0)
         jobq__format(process->configured_pools, sizeof(process->configured_pools), "%s", text);
     else if (strcmp(keyword, "report") == 0)
         read_report(process, text);
 }
 
-/* Handles the lines that have arrived. Each has the form "KEYWORD TEXT". */
 void jobq__subprocess_read(jobq__subprocess *process)
 {
     char line[JOBQ__CHANNEL_LINE_SIZE];
@@ -117,9 +104,7 @@ static void kill_with_descendants(jobq__subprocess *process)
     kill(process->pid, SIGKILL); /* it may not have created its process group yet */
 }
 
-/* Passes a signal on. A process that is to stop or restart while still loading is killed instead.
- *
- * The kill cannot hit a running job. A worker sends its first report, then reads the socket, and
+/* The kill cannot hit a running job. A worker sends its first report, then reads the socket, and
  * only then takes jobs. This function writes the signal before it looks for a report, so a worker
  * that finishes loading just before the kill finds the signal and takes no job. */
 void jobq__subprocess_signal(jobq__subprocess *process, int signal_number)

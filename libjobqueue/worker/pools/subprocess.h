@@ -1,11 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The supervisor's handle on one worker process. An application can configure several "pools",
- * which are workers with their own queues and options. The supervisor (supervisor.h) keeps a
- * process running for each.
- *
- * The two talk over a socket pair (channel.h). The supervisor passes signals on. The process first
- * loads the application, and then sends reports of its state.
+ * The supervisor's handle on one worker process, and its side of the channel (channel.h).
  */
 #ifndef JOBQ_WORKER_POOLS_SUBPROCESS_H
 #define JOBQ_WORKER_POOLS_SUBPROCESS_H

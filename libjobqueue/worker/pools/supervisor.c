@@ -1,12 +1,5 @@
 /* SPDX-License-Identifier: MIT
  *
- * The supervisor keeps one worker process running for each pool (a set of queues and options), much
- * as Horizon or supervisord would. It is the top process of the `work` command, and runs no jobs
- * itself; supervisor.h says when it is used.
- *
- * A pool outlives its processes. Each process reports its state over a socket (channel.h), and the
- * supervisor reacts.
- *
  * After a restart request, the command exits at the first moment when no job runs, because only the
  * service manager also applies a changed environment or wrapper script. New processes take the jobs
  * until then:
@@ -51,8 +44,8 @@ struct jobq__supervisor {
     int64_t pool_list_sender; /* the `number` of the process that sent the current list of pools */
 
     jobq__logger *logger;
-    jobq__notifier notifier;      /* for systemd */
-    const jobq__release *release; /* notices a deployment into a new directory */
+    jobq__notifier notifier; /* for systemd */
+    const jobq__release *release;
     int64_t now_ms;
     bool paused; /* by SIGUSR2; new processes start paused too */
 
@@ -101,7 +94,6 @@ static void restart_all(jobq__supervisor *supervisor)
     jobq__pool_table_restart(supervisor->pools, supervisor->now_ms);
 }
 
-/* SIGUSR2 pauses the pools, and SIGCONT resumes them. */
 void jobq__supervisor_handle_signal(jobq__supervisor *supervisor, int signal_number)
 {
     if (jobq__is_stop_signal(signal_number)) {
@@ -160,12 +152,11 @@ static void adopt_pool_list(jobq__supervisor *supervisor, const jobq__pool_proce
                          /* is_first_startup */ false);
 }
 
-/* Reads what the process has reported since the last call, and acts on it. */
 static void handle_reports(jobq__supervisor *supervisor, jobq__pool_process *process)
 {
     jobq__subprocess *subprocess = &process->subprocess;
 
-    jobq__subprocess_read(subprocess); /* updates the fields that the process reports */
+    jobq__subprocess_read(subprocess);
     adopt_pool_list(supervisor, process);
     if (!process->pool) /* it was replaced, or its pool was removed */
         return;

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Watches source files for changes. It polls with stat(), because inotify misses changes on
- * network mounts and some container volumes.
+ * Polls with stat(), because inotify misses changes on network mounts and some container volumes.
  */
 #include "worker/pools/watch.h"
 
@@ -108,8 +107,7 @@ void jobq__watch_list_add_tree(jobq__watch_list *list, const char *path)
         add_contents(list, path);
 }
 
-/* Returns the first path that has changed since the last call, or NULL. It visits all files, so
- * that the next call does not report the same changes. */
+/* Visits all files, so that the next call does not report the same changes. */
 const char *jobq__watch_list_poll(jobq__watch_list *list)
 {
     const char *changed = NULL;
