@@ -1,14 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides whether each job that the worker has just fetched may start. The entry point is
- * jobq__accept_job, near the end. It adds an `inflight` to the worker's table of jobs:
- *
- *     inflight->record     the job as the store has returned it
- *     inflight->delivery   the worker's copy of its name, counters and so on, which can be in
- *                          shared memory, and its "policy": the effective options, such as tries
- *
- * A job that may start stays in the table until it runs. Any other is "ended" at once, which only
- * means that this worker is finished with it. Its `disposition` says what to write to the store:
+ * The entry point is jobq__accept_job, near the end. A job that must not start is ended at once:
  *
  *     the job                       disposition
  *     has expired                   dead
@@ -18,9 +10,8 @@
  * Setting `decided` makes a disposition final. Otherwise it is chosen later from the outcome and
  * the policy, as after a run.
  *
- * If no handler is registered for a job's name, the application's resolver callback may supply one,
- * with options of its own. The job is then checked twice: first with the worker's options (its
- * policy is "unresolved"), and again in jobq__accept_resolved when the resolver has answered.
+ * An unresolved job is checked twice: first with the worker's options, and again in
+ * jobq__accept_resolved.
  */
 #include "worker/scheduler/accept.h"
 
@@ -49,9 +40,8 @@ static uint16_t copy_string(char *out, size_t size, jobq_slice string)
     return (uint16_t)n;
 }
 
-/* A handler that saves its progress (a "step") gets all of its tries again. A run that crashes
- * cannot store that reset of the counters, so it is made up for here. The watchdog is extended so
- * that the query does not make the worker look hung. */
+/* A stored step resets the job's counters. A run that crashes cannot store that reset, so it is
+ * made up for here. */
 static void discount_old_crashes(jobq__scheduler *scheduler, const jobq_record *record,
                                  jobq_counters *counters)
 {
@@ -69,15 +59,14 @@ static void fill_delivery(jobq__scheduler *scheduler, jobq__delivery *delivery,
     delivery->counters = record->counters;
     if (record->counters.crashes > 0)
         discount_old_crashes(scheduler, record, &delivery->counters);
-    delivery->was_rescued = record->was_rescued; /* requeued because its worker died */
-    delivery->fence = record->fence;             /* numbers the job's deliveries, from 1 */
+    delivery->was_rescued = record->was_rescued;
+    delivery->fence = record->fence;
     delivery->enqueued_at_ms = record->enqueued_at_ms;
     delivery->deadline_base_ms = record->deadline_base_ms;
     delivery->version = record->version;
-    /* A hook job is an internal job that runs the `failed` callback of a dead job. */
     delivery->is_hook_job = jobq__queue_is_internal(record->queue);
     delivery->priority = record->priority;
-    delivery->admission = record->admission; /* how the job counts against limits */
+    delivery->admission = record->admission;
     /* Other jobs may wait for this one: in its group, or in its chain or batch (`journaled`). */
     delivery->is_coordinated = record->group.p || record->journaled;
     delivery->delivered_at_ms = jobq__scheduler_store_now(scheduler);
@@ -114,7 +103,6 @@ static void postpone_newer_format(jobq__scheduler *scheduler, jobq__inflight *in
                                      "the job was written by a newer version of the library");
 }
 
-/* Ends a job that has failed passes_start_checks. */
 static void reject_job(jobq__scheduler *scheduler, jobq__inflight *inflight,
                        const jobq__start_rejection *rejection)
 {
@@ -130,8 +118,6 @@ static void reject_job(jobq__scheduler *scheduler, jobq__inflight *inflight,
     jobq__jobs_end(scheduler, inflight, rejection->outcome);
 }
 
-/* Returns the job to the store, where it waits until its concurrency limit, rate limit or pause
- * allows it to run. */
 static void block_job(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     inflight->decided = true;
@@ -157,14 +143,12 @@ static bool must_ask_resolver_first(const jobq__inflight *inflight, int reason)
     return policy->unresolved && reason != JOBQ__REASON_EXPIRED && !crash_loop;
 }
 
-/* Returns whether the job passes the checks before a start, and fills `rejection` if it does not.
- * `header_error` is 0 or the error code from decoding its header. */
+/* `header_error` is 0 or the error code from decoding its header. */
 static bool passes_start_checks(const jobq__inflight *inflight, int header_error,
                                 jobq__start_rejection *rejection)
 {
     const jobq__delivery *delivery = inflight->delivery;
 
-    /* The job's chain or batch, if it has one, must not have stopped. */
     if (!jobq__member_may_start(inflight->record->flow_check, &delivery->policy,
                                 &delivery->counters, rejection))
         return false;
@@ -172,14 +156,9 @@ static bool passes_start_checks(const jobq__inflight *inflight, int header_error
     if (jobq__start_check(&delivery->policy, &delivery->counters, delivery->delivered_at_ms,
                           inflight->cancel, header_error, rejection))
         return true;
-    /* A job that would be marked dead passes for now if its handler may allow more attempts. */
     return rejection->decided && must_ask_resolver_first(inflight, rejection->disposition.reason);
 }
 
-/* Ends the job if it must not be passed to a handler.
- *
- * A "suspect" is a job that may have killed a worker. A worker takes only one at a time, so that
- * the next crash does not count against the innocent ones. */
 static void end_unless_startable(jobq__scheduler *scheduler, jobq__inflight *inflight,
                                  int header_error)
 {
@@ -188,7 +167,7 @@ static void end_unless_startable(jobq__scheduler *scheduler, jobq__inflight *inf
 
     if (!passes_start_checks(inflight, header_error, &rejection))
         reject_job(scheduler, inflight, &rejection);
-    else if (delivery->handler < 0 && !scheduler->worker->has_resolver) /* no handler */
+    else if (delivery->handler < 0 && !scheduler->worker->has_resolver)
         jobq__jobs_end(scheduler, inflight,
                        jobq_worker_missing_handler_outcome(scheduler->worker, name_of(delivery)));
     else if (delivery->is_hook_job && !scheduler->worker->runs_failure_hooks)
@@ -216,8 +195,6 @@ static void count_received(jobq__scheduler *scheduler, const jobq__delivery *del
                                  delivery->enqueued_at_ms, delivery->delivered_at_ms);
 }
 
-/* Sets the job's policy to the handler's `policy` plus the options with which the job was pushed,
- * and ends the job if it must not start under that policy. */
 static void apply_policy_and_check(jobq__scheduler *scheduler, jobq__inflight *inflight,
                                    const jobq__policy *policy)
 {
@@ -234,9 +211,7 @@ static void apply_policy_and_check(jobq__scheduler *scheduler, jobq__inflight *i
     if (delivery->is_hook_job)
         jobq__hooks_set_policy(scheduler, &delivery->policy);
 
-    /* Some starts must be recorded in the store before the handler runs. A final attempt, for
-     * example, could otherwise be repeated after a crash. That depends on the handler's options, so
-     * an unresolved policy requests no such write yet. */
+    /* The write-ahead depends on the handler's options. */
     delivery->write_ahead =
         policy->unresolved ? 0 : jobq__write_ahead_flags(delivery, record->was_rescued);
     end_unless_startable(scheduler, inflight, header_error);
@@ -255,7 +230,6 @@ static void get_handler_policy(const jobq__scheduler *scheduler, const char *nam
         return;
     }
     jobq__policy_init(out, worker->run_conf, conf, NULL, 0);
-    /* The policy is provisional if the resolver may yet supply a handler with its own options. */
     out->unresolved = !conf && worker->has_resolver && worker->expects_resolved_options;
 }
 
@@ -291,7 +265,6 @@ jobq__inflight *jobq__accept_job(jobq__scheduler *scheduler, const jobq_record *
     return inflight;
 }
 
-/* Caches the resolver's answer for a job name, and checks the waiting jobs of that name again. */
 void jobq__accept_resolved(jobq__scheduler *scheduler, const jobq__delivery *delivery,
                            const jobq__policy *policy)
 {

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Enters the jobs that a worker has fetched from the store ("records") into its table of jobs in
- * flight, and ends those that must not start.
+ * Enters fetched jobs in the job table, and ends those that must not start.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_ACCEPT_H
 #define JOBQ_WORKER_SCHEDULER_ACCEPT_H
@@ -13,9 +12,8 @@
  * table is full, which the fetch size normally prevents. */
 jobq__inflight *jobq__accept_job(jobq__scheduler *scheduler, const jobq_record *record,
                                  jobq__fetch_batch *fetch);
-/* Call when the application has looked up the handler for a job at run time (resolve.h). Caches the
- * handler's `policy` (tries, timeout and so on), and applies it to the prefetched jobs with the
- * same name. */
+/* Call when the resolver has answered. Caches the handler's `policy`, and applies it to the
+ * prefetched jobs with the same name. */
 void jobq__accept_resolved(jobq__scheduler *scheduler, const jobq__delivery *delivery,
                            const jobq__policy *policy);
 

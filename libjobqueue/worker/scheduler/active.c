@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Keeps a worker with very many queues fast, by letting it ignore the idle ones. The queues that it
- * does fetch from are called active. With up to 64 queues, all are always active. With more, the
- * worker "watches" them (is_watching). Before each fetch, jobq__active_select takes these steps:
+ * jobq__active_select takes these steps:
  *
  * 1. Ask the store which queues have work. The answer is one flag in watch.has_work for each name
  *    in watch.queues.
@@ -10,18 +8,6 @@
  *    already selected some, such as the queues of jobs that have just ended.
  * 3. Make the selected and the paused queues active, and all others inactive.
  * 4. List the names of the active queues for the fetch.
- *
- * Step 1 reuses the previous answer, until reuse_until_ms, in two cases:
- *
- * - The store was slow to answer. An answer that took 5 ms serves for the next 50 ms, or until a
- *   fetch has emptied the active queues.
- * - An idle worker has received the answer with its wake-up (is_from_wait). It serves one fetch.
- *
- * Each queue has an internal "hook queue", whose jobs run the `failed` callbacks of dead jobs. A
- * paused queue is not fetched from. It stays active so that its hook queue and its timers are still
- * served.
- *
- * A queue is identified by its index in scheduler->queues. active->indexes lists the active ones.
  */
 #include "worker/scheduler/active.h"
 
@@ -96,7 +82,6 @@ static size_t find_flag(const bool *flags, bool value, size_t start, size_t coun
     return found ? (size_t)(found - flags) : count;
 }
 
-/* Returns the index of the queue for a watched name, or SIZE_MAX. */
 size_t jobq__active_find(const jobq__scheduler *scheduler, jobq_slice name)
 {
     const jobq__active *active = scheduler->active;
@@ -135,8 +120,7 @@ static void build_fetch_lists(jobq__scheduler *scheduler)
     }
 }
 
-/* Makes the selected queues active, clears the selection, and rebuilds the lists for a fetch. A
- * fetch needs at least one queue, so the first unpaused one is activated if there is no other. */
+/* Also clears the selection. */
 static void activate_selected(jobq__scheduler *scheduler)
 {
     jobq__active *active = scheduler->active;
@@ -179,13 +163,11 @@ static uint64_t hash_names(const jobq_slice *names, size_t count)
     return hash;
 }
 
-/* Makes the next fetch ask the store which queues have work. */
 static void discard_answer(jobq__active *active)
 {
     active->reuse_until_ms = 0;
 }
 
-/* Builds the sorted list of names to ask the store about: all hook queues and unpaused queues. */
 static void build_watch(jobq__scheduler *scheduler)
 {
     jobq__active *active = scheduler->active;
@@ -201,7 +183,6 @@ static void build_watch(jobq__scheduler *scheduler)
     qsort(names, watch->count, sizeof(*names), jobq__compare_slices);
     watch->hash = hash_names(names, watch->count); /* lets the driver recognize an unchanged list */
 
-    /* Map each position in the sorted list back to the index of its queue. */
     for (size_t i = 0; i < scheduler->worker->queue_count; i++) {
         active->watch_to_queue[jobq__watch_find(watch, active->all_hook_queues[i])] = i;
         if (!active->paused[i])
@@ -210,7 +191,6 @@ static void build_watch(jobq__scheduler *scheduler)
     discard_answer(active);
 }
 
-/* Call at startup and when the pauses change. `paused` has one flag per queue, and is borrowed. */
 void jobq__active_set_pauses(jobq__scheduler *scheduler, const bool *paused)
 {
     jobq__active *active = scheduler->active;
@@ -218,7 +198,6 @@ void jobq__active_set_pauses(jobq__scheduler *scheduler, const bool *paused)
     active->paused = paused;
     if (active->is_watching)
         build_watch(scheduler);
-    /* Paused queues are always active. So are all queues of a worker that has too few to watch. */
     for (size_t i = 0; i < scheduler->worker->queue_count; i++)
         active->selected[i] = paused[i] || !active->is_watching;
     activate_selected(scheduler);
@@ -266,7 +245,6 @@ static int ask_store(jobq__scheduler *scheduler, bool allow_reuse)
         return 0;
     }
 
-    /* Keep the worker's parent process from taking a slow answer for a hung process. */
     jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
     rc = jobq__store_watch(scheduler->store, watch);
     duration_ms = jobq__clock_mono_ms() - start_ms;
@@ -286,8 +264,6 @@ static void select_queues_with_work(jobq__active *active)
         active->selected[active->watch_to_queue[position]] = true;
 }
 
-/* Takes the four steps at the top of this file. `is_fetch` is false if the worker is only about to
- * poll the status of its queues, or to fetch from the hook queues. */
 int jobq__active_select(jobq__scheduler *scheduler, bool is_fetch)
 {
     jobq__active *active = scheduler->active;
@@ -304,8 +280,6 @@ int jobq__active_select(jobq__scheduler *scheduler, bool is_fetch)
     return 0;
 }
 
-/* Discards the store's answer after a fetch that has emptied the active queues. An answer that came
- * from jobq__active_wait is discarded after any fetch. */
 void jobq__active_record_fetch(jobq__scheduler *scheduler, size_t fetched)
 {
     jobq__active *active = scheduler->active;
@@ -318,8 +292,8 @@ void jobq__active_record_fetch(jobq__scheduler *scheduler, size_t fetched)
         scheduler->input.fetch.store_empty = false;
 }
 
-/* Blocks until a queue has work, and returns as jobq__store_wait does. If the wait also reports
- * which queues have work (watch.is_due), the next fetch uses that answer instead of asking. */
+/* If the wait also reports which queues have work (watch.is_due), the next fetch uses that answer
+ * instead of asking. */
 int jobq__active_wait(jobq__scheduler *scheduler, jobq_wait params)
 {
     jobq__active *active = scheduler->active;

@@ -11,9 +11,8 @@
  *     1       tenant-1   has jobs  yes            yes           yes
  *     2       tenant-2   paused    yes            no            yes
  *
- * Each queue has an internal "hook queue", whose jobs run the `failed` callbacks of its dead jobs.
- * A paused queue stays active so that those still run. A fetch needs at least one queue, so if all
- * are idle, the first unpaused one is active anyway.
+ * A paused queue stays active so that its hook queue and its timers are still served. A fetch needs
+ * at least one queue, so if all are idle, the first unpaused one is active anyway.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_ACTIVE_H
 #define JOBQ_WORKER_SCHEDULER_ACTIVE_H
@@ -48,9 +47,7 @@ typedef struct jobq__active {
     bool is_reused;         /* the current fetch relies on an earlier answer */
     bool is_from_wait;      /* the answer came with a wake-up */
 
-    /* A timer that was set while the store's clock was a day ahead makes its queue look idle for a
-     * day. Only active queues have their timers repaired, so each second one more queue is
-     * activated, round robin. */
+    /* See select_round_robin. */
     size_t rotation;    /* the next such queue, modulo the number of queues */
     int64_t rotated_ms; /* when `rotation` last advanced */
 } jobq__active;

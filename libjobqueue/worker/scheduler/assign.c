@@ -1,24 +1,19 @@
 /* SPDX-License-Identifier: MIT
  *
- * Passes fetched jobs to the child processes. The dispatcher, the process that fetches jobs, calls
- * jobq__assign_jobs (at the end of this file) in each iteration of its loop.
- *
- * A child runs either one "exclusive" job or several async jobs at a time. More can be queued in
- * it, so that it need not wait for the dispatcher between jobs. With five exclusive jobs:
+ * Jobs can be queued in a child, so that it need not wait for the dispatcher between jobs. With
+ * five exclusive jobs:
  *
  *     child 1's `assigned`   A (running), B (queued)
  *     child 2's `assigned`   C (running), D (queued)
  *     jobs->prefetched       E (not sent yet)
  *
- * - Assigning: when C ends, E goes to child 2, which has the least load. It travels through shared
- *   memory (child->slot), in a ring buffer or, for a large payload, an overflow buffer.
+ * - Assigning: when C ends, E goes to child 2, which has the least load.
  * - Revoking: if A is slow or child 2 runs out of jobs, B is taken back and assigned again.
  * - The prefetch timeout: if A and C both run long, B, D and E return to the store.
  *
- * Some jobs need a "write-ahead" (write_ahead.h). If E has tries=1, the store must first record its
- * start, or it could run again after a crash. Once a child is free, the write is requested. Until
- * it is done, E stays in jobs->prefetched with has_room_in_child set, and each iteration counts it
- * in child->planned, so that no other job takes its place.
+ * If E needs a write-ahead, that is requested once a child is free. Until it is done, E stays in
+ * jobs->prefetched with has_room_in_child set, and each iteration counts it in child->planned, so
+ * that no other job takes its place.
  */
 #include "worker/scheduler/assign.h"
 
@@ -27,7 +22,6 @@
 #include "worker/scheduler/job_table.h"
 #include "worker/scheduler/write_ahead.h"
 
-/* Makes the dispatcher run its next iteration no later than at_ms. */
 static void wake_dispatcher_by(jobq__scheduler *scheduler, int64_t at_ms)
 {
     if (scheduler->input.deadlines.children_at_ms == 0 ||
@@ -37,8 +31,7 @@ static void wake_dispatcher_by(jobq__scheduler *scheduler, int64_t at_ms)
 
 /* ---- assigning ------------------------------------------------------------------------------- */
 
-/* Returns a new delivery number, by which the dispatcher and the child refer to a job. It also
- * indexes the child's table of jobs, so numbers whose entry is in use are skipped. */
+/* Skips the numbers whose entry in by_number is in use. */
 static uint64_t take_delivery_number(jobq__scheduler *scheduler, const jobq__child_state *child)
 {
     uint64_t number;
@@ -151,9 +144,8 @@ static bool assign(jobq__scheduler *scheduler, jobq__inflight *inflight)
     return false;
 }
 
-/* An exclusive job needs an empty child, but children that keep receiving async jobs may never be
- * empty. One child therefore "drains": it receives no new jobs. This function chooses the child
- * that is draining already, or else the one with the fewest async jobs. */
+/* Chooses the child that is draining already (demand.h), or else the one with the fewest async
+ * jobs. */
 static void drain_one_child(jobq__scheduler *scheduler)
 {
     /* The exclusive job may wait too long and be returned to the store. The child keeps draining
@@ -231,8 +223,6 @@ static void withdraw_starts_of_waiting_jobs(jobq__scheduler *scheduler)
 
 /* ---- revoking -------------------------------------------------------------------------------- */
 
-/* After a crash of the dispatcher: takes back the jobs that are listed as assigned to the child,
- * although they never reached it or were already revoked. */
 void jobq__assign_clear_stale(jobq__scheduler *scheduler, jobq__child_state *child)
 {
     jobq__inflight *next;
@@ -284,8 +274,8 @@ static void revoke_from_slow_or_unavailable(jobq__scheduler *scheduler)
 }
 
 /* Revokes half of the queued jobs of the child that has the most, so that assign_prefetched can
- * give them to an idle child. saturated_for_ms is how long a child has been fully occupied. At 0,
- * the child is just starting a job, and keeps its queued ones. */
+ * give them to an idle child. If saturated_for_ms is 0, the child is just starting a job, and keeps
+ * its queued ones. */
 static void rebalance_to_idle_child(jobq__scheduler *scheduler)
 {
     jobq__child_state *busiest = NULL;

@@ -1,11 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Distributes jobs from a worker's dispatcher, the process that fetches them, to the child
- * processes that run them.
- *
- * A fetched job waits in the dispatcher's list of prefetched jobs until it is assigned (sent) to a
- * child. It may wait there too, behind a running job. Until it starts, the dispatcher can "revoke"
- * it: take it back into that list, for example to give it to an idle child.
+ * Distributes the prefetched jobs among the children. Until a job starts, the dispatcher can
+ * "revoke" it: make it prefetched again, for example to give it to an idle child.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_ASSIGN_H
 #define JOBQ_WORKER_SCHEDULER_ASSIGN_H

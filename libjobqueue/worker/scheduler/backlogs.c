@@ -1,15 +1,5 @@
 /* SPDX-License-Identifier: MIT
  *
- * Periodically records the backlog (the number of unfinished jobs) of the worker's queues in the
- * metrics. This file decides which queues to sample and when; core/metrics.h takes the samples.
- *
- * A worker with very many queues treats only those with ready jobs as active (active.h). The others
- * can still have delayed jobs, but sampling all of them would be slow. Every ten seconds, the
- * worker therefore selects:
- * - all active queues,
- * - the queues that had a backlog in their last sample,
- * - two more queues, round robin.
- *
  * A sample is a store query, which delays the handing out of jobs. A worker with child processes
  * therefore queries only one queue per "tick", an iteration of its loop. If the samples of the
  * queues mail and sms are both due:
@@ -26,7 +16,6 @@
 
 enum { SELECT_INTERVAL_MS = 10000, ROUND_ROBIN_QUEUES = 2, SOON_MS = 1000 };
 
-/* Fills state->queues, and makes their sampling due at once. */
 static void select_queues(jobq__scheduler *scheduler)
 {
     jobq__backlogs *state = scheduler->backlogs;
@@ -54,12 +43,11 @@ static void select_queues(jobq__scheduler *scheduler)
  * that has not been sampled yet. */
 static bool is_selection_due(const jobq__backlogs *state, int64_t now_ms)
 {
-    if (state->next_selection_ms == 0) /* nothing has been selected yet */
+    if (state->next_selection_ms == 0)
         return true;
     return now_ms >= state->next_selection_ms && now_ms < state->sample_at_ms;
 }
 
-/* Takes no samples while the store is failing or the worker is stopping. */
 void jobq__backlogs_tick(jobq__scheduler *scheduler)
 {
     jobq__backlogs *state = scheduler->backlogs;

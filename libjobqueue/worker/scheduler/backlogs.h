@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Periodically records the backlog (the number of unfinished jobs) of the worker's queues in the
- * metrics.
+ * Periodically records the backlog of the worker's queues in the metrics.
  *
  * A worker may serve thousands of mostly empty queues, and counting the jobs of all would be slow.
  * Every ten seconds, it therefore selects the queues to sample: those from which it currently
@@ -20,9 +19,7 @@ typedef struct jobq__backlogs {
     size_t rotation;           /* advances with each selection, so every queue gets a turn */
 } jobq__backlogs;
 
-/* Takes the samples that are due. Call it in each iteration of the scheduler's loop. That loop also
- * supplies the child processes with jobs, so a worker with children samples at most one queue per
- * call. */
+/* Takes the samples that are due. Call it in each iteration of the scheduler's loop. */
 void jobq__backlogs_tick(jobq__scheduler *scheduler);
 
 #endif

@@ -1,18 +1,11 @@
-/* SPDX-License-Identifier: MIT
- *
- * Cancels jobs that this worker has already fetched ("in-flight" jobs). Such a job is either still
- * waiting in this process (PREFETCHED), or was passed to the process that runs its handler
- * (ASSIGNED). A job that has not started ends at once, and the handler of a running one is
- * notified.
- */
+/* SPDX-License-Identifier: MIT */
 #include "worker/scheduler/cancellation.h"
 
 #include "worker/scheduler/job_table.h"
 #include "worker/scheduler/members.h"
 
-/* Cancels a job that was sent to a child process. If it has not started, it is taken back and
- * ended. Otherwise it is flagged in the child's shared memory (`slot`), where its handler can
- * notice the request. For a "hard" cancellation, the master process also interrupts the handler. */
+/* A job that has started is marked in the slot, where its handler can notice the request. For a
+ * hard cancel, the master also interrupts the handler (master/timeout.c). */
 static void cancel_assigned(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     const uint64_t number = inflight->delivery->number;
@@ -45,8 +38,6 @@ static void cancel_job(jobq__scheduler *scheduler, jobq__inflight *inflight, uin
         cancel_assigned(scheduler, inflight);
 }
 
-/* `reserved` has the store's records of this worker's jobs, each with its cancel request, if
- * any. */
 void jobq__cancellation_apply(jobq__scheduler *scheduler, const jobq_batch *reserved)
 {
     for (const jobq_record *record = reserved->first; record; record = record->next) {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Cancels jobs that this worker has already fetched.
+ * Stops fetched jobs that are cancelled, or whose flow has stopped.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_CANCELLATION_H
 #define JOBQ_WORKER_SCHEDULER_CANCELLATION_H

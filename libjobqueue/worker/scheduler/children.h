@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * A worker has one dispatcher process, which fetches jobs and stores their results, and child
- * processes, which run the handlers. This is what the dispatcher knows about one child.
- *
- * The two communicate through the child's `slot` in shared memory, which has one ring buffer for
- * jobs and one for results. They refer to a job by a serial number, its delivery number.
+ * What the dispatcher knows about one child.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_CHILDREN_H
 #define JOBQ_WORKER_SCHEDULER_CHILDREN_H
@@ -29,22 +25,20 @@ typedef struct jobq__child_state {
     /* How long the child has been running as many jobs as it can; 0 if it has room for another. */
     int64_t saturated_for_ms;
 
-    /* A child is stuck if it has room for a job but leaves the next one unread for too long, for
-     * example because an event listener blocks. Its unstarted jobs then go to other children. */
+    /* See track_stuck in demand.c. */
     uint64_t job_read_position; /* how far it had read the job ring at the last check */
     int64_t unread_since_ms;    /* since when it could have read further */
     int64_t last_stuck_for_ms;  /* how long it was last stuck; it is allowed more time after that */
     bool stuck;
 
     /* Whether it gets jobs. demand.c sets these in each iteration of the dispatcher's loop. */
-    bool vetoed;       /* a listener of the application refuses jobs, as in maintenance mode */
+    bool vetoed;       /* a `looping` listener refuses jobs */
     bool accepts_jobs; /* it is live, and not stuck, vetoed or on standby */
     bool standby;      /* it was started to replace another child, which has not exited yet */
 
     /* The remaining fields are for assign.c, and are valid for one iteration of that loop.
      *
-     * Some jobs, such as those with tries=1, can be sent only after the store has recorded their
-     * start (write_ahead.h). Until then they are "planned": the child keeps room for them.
+     * A job is "planned" while the child keeps room for it during its write-ahead.
      * planned_concurrency is how many jobs the first of them allows the child to run at once. */
     size_t planned, planned_concurrency;
     bool buffers_full; /* a job did not fit, so no more are tried */

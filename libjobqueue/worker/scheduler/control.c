@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Notices and reads an operator's requests to pause, restart or stop the worker, or to cancel jobs.
- *
- * Each request increments a counter in the store, the "control version". The store returns it with
- * every fetch and lease renewal, so noticing a request usually costs no extra call. The worker
- * keeps three copies of it. After a request has raised it from 7 to 8:
+ * The worker keeps three copies of the control version. After a request has raised it from 7 to 8:
  *
  *                                            seen_version   applied_version   cancels_version
  *     1. a fetch returns the version         8              7                 7
@@ -13,8 +9,6 @@
  *
  * The worker's loop calls jobq__control_read for steps 2 and 3. While a handler blocks that loop,
  * jobq__control_poll_cancellations does step 3 alone, which is why it has its own copy.
- *
- * Each store call first extends the watchdog, so that the process is not killed as hung.
  */
 #include "worker/scheduler/control.h"
 
@@ -56,7 +50,6 @@ static int64_t next_read_ms(const jobq__scheduler *scheduler)
 {
     const jobq__control *control = scheduler->control;
 
-    /* The store has woken the idle worker because of a request, or nothing has been read yet. */
     if (control->change_reported || control->applied_version < 0)
         return JOBQ__DUE_NOW;
     if (control->seen_version == control->applied_version)
@@ -71,11 +64,9 @@ bool jobq__control_is_due(const jobq__scheduler *scheduler)
     return at_ms > 0 && scheduler->now_ms >= at_ms;
 }
 
-/* Sets two timers in scheduler->input, from which the loop chooses its next action: when to read
- * new requests, and when to ask for the version if no other call has returned it. 0 means never. */
 void jobq__control_update_input(jobq__scheduler *scheduler)
 {
-    /* A paused worker does not run `failed` callbacks ("hooks") either. */
+    /* A paused worker runs no hook jobs either. */
     if (scheduler->pauses->is_worker_paused)
         scheduler->input.hooks.should_fetch = scheduler->input.hooks.pending = false;
     scheduler->input.control.read_at_ms = next_read_ms(scheduler);
@@ -87,7 +78,6 @@ void jobq__control_update_input(jobq__scheduler *scheduler)
 static void apply_pauses(jobq__scheduler *scheduler)
 {
     jobq__control *control = scheduler->control;
-    /* A process that replaces a crashed one must not report the same pauses again. */
     const bool should_report = !control->skip_pause_report;
     const jobq__pause_reports reports = {.worker = should_report && !control->single_job,
                                          .queues = should_report};
@@ -96,8 +86,6 @@ static void apply_pauses(jobq__scheduler *scheduler)
     jobq__pause_state_apply(scheduler, reports);
 }
 
-/* Ends the pauses that have expired. No request announces that, so the loop calls this
- * regularly. */
 void jobq__control_end_expired_pauses(jobq__scheduler *scheduler)
 {
     if (scheduler->input.control.pause_end_ms &&
@@ -105,9 +93,8 @@ void jobq__control_end_expired_pauses(jobq__scheduler *scheduler)
         apply_pauses(scheduler);
 }
 
-/* `reply`, from fetch_requests, shows only the restart requests for all workers. A "targeted" one
- * names this worker or one of its queues. Finding it takes another query, whose result is cached
- * until the control version changes. */
+/* `reply` shows only the restart requests for all workers. Finding a targeted one takes another
+ * query, whose result is cached until the control version changes. */
 static int apply_restart_requests(jobq__scheduler *scheduler, const jobq_control *reply)
 {
     jobq__control *control = scheduler->control;
@@ -124,8 +111,7 @@ static int apply_restart_requests(jobq__scheduler *scheduler, const jobq_control
     return 0;
 }
 
-/* Begins a graceful shutdown if an operator has asked this worker or its host to stop. The store
- * lists such requests among the pauses. */
+/* The store lists stop requests among the pauses. */
 static void apply_stop_request(jobq__scheduler *scheduler)
 {
     if (!scheduler->pauses->requests.must_stop || scheduler->control->single_job)
@@ -163,8 +149,6 @@ static int fetch_requests(jobq__scheduler *scheduler, jobq_control *reply)
     return jobq__store_control(scheduler->store, reply);
 }
 
-/* Reads and applies all kinds of requests. Store errors go to outage.c, which decides on a
- * retry. */
 int jobq__control_read(jobq__scheduler *scheduler)
 {
     jobq__control *control = scheduler->control;
@@ -195,8 +179,7 @@ int jobq__control_read(jobq__scheduler *scheduler)
     return rc < 0 ? jobq__outage_record_failure(scheduler, rc) : 0;
 }
 
-/* Looks for cancel requests while a handler runs in this process and so blocks the main loop. Store
- * errors are ignored, because the main loop handles outages. */
+/* Store errors are ignored, because the main loop handles outages. */
 void jobq__control_poll_cancellations(jobq__scheduler *scheduler)
 {
     jobq__control *control = scheduler->control;

@@ -2,9 +2,8 @@
  *
  * Makes a worker obey an operator's requests to pause, restart or stop, and to cancel jobs.
  *
- * Each request increments a counter in the store, the "control version". The store returns it with
- * every fetch and lease renewal, so noticing a request usually costs no extra call. The worker
- * reads the requests themselves only when that version has changed.
+ * The worker reads the requests only when the control version, which every exchange and renewal
+ * returns, has changed.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_CONTROL_H
 #define JOBQ_WORKER_SCHEDULER_CONTROL_H
@@ -31,15 +30,14 @@ typedef struct jobq__control {
     jobq_batch batch; /* memory for the store's replies */
 } jobq__control;
 
-/* Sets up scheduler->control. Returns 0 or JOBQ_ENOMEM. */
+/* Returns 0 or JOBQ_ENOMEM. */
 int jobq__control_init(jobq__scheduler *scheduler);
 void jobq__control_free(jobq__scheduler *scheduler);
 
 /* Call with the control version of each reply from the store. */
 void jobq__control_record_version(jobq__scheduler *scheduler, int64_t version);
 
-/* Sets two timers of the worker's main loop in scheduler->input: when to read new requests, and
- * when to ask for the version if no other call has returned it. */
+/* Sets input.control.read_at_ms and poll_at_ms. */
 void jobq__control_update_input(jobq__scheduler *scheduler);
 
 /* Whether it is time to call jobq__control_read for new requests. */
@@ -51,8 +49,8 @@ int jobq__control_read(jobq__scheduler *scheduler);
 /* No request announces that a timed pause is over, so the main loop calls this regularly. */
 void jobq__control_end_expired_pauses(jobq__scheduler *scheduler);
 
-/* Looks for cancel requests while a handler blocks the main loop, as it does in a worker without
- * child processes. It may be called often, because it limits its own store calls. */
+/* Looks for cancel requests while a handler blocks an inline worker's loop. It may be called often,
+ * because it limits its own store calls. */
 void jobq__control_poll_cancellations(jobq__scheduler *scheduler);
 
 #endif

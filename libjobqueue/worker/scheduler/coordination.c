@@ -1,23 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Keeps track of which of the worker's queues need a "round": one run of the coordinator, the code
- * that applies limits, fires schedules and advances chains and batches. rounds.c runs them.
- *
- * A job that is subject to a limit is "blocked" until a round "admits" it, which makes it ready.
- * The worker learns of such jobs from an "exchange", the store call that acknowledges and fetches
- * jobs, and that also reports each queue's status.
- *
- * Suppose that a worker serves the queue "high" before "low", and that "high" has a limit:
- *
- * 1. The saved status of "high" shows "runnable" jobs: blocked ones that the limit now allows.
- * 2. Before an exchange, this file removes "low" from it, whose jobs would overtake them.
- * 3. The exchange asks "high" for 4 jobs and gets none, because none is ready yet.
- * 4. After it, this file saves the new status, and the "demand": how many jobs to admit.
- * 5. A round admits jobs, and the next exchange fetches them.
- *
- * state->reports and state->demands hold the statuses and demands of one exchange, in the order of
- * exchange->queues. Step 4 saves them in state->queues, which has the order of scheduler->queues.
- */
+/* SPDX-License-Identifier: MIT */
 #include "worker/scheduler/coordination.h"
 
 #include "driver/common/common.h"
@@ -89,7 +70,6 @@ static void request_round(const jobq__scheduler *scheduler, jobq__coordinated_qu
 
 /* ---- before an exchange ---------------------------------------------------------------------- */
 
-/* Whether the queue has jobs that only await a round, and its rounds are not failing. */
 static bool has_runnable(const jobq__coordinated_queue *queue)
 {
     return queue && queue->failures == 0 && queue->status.flags & JOBQ_QUEUE_HAS_RUNNABLE;
@@ -100,9 +80,8 @@ bool jobq__coordination_has_runnable(jobq__scheduler *scheduler, jobq_slice name
     return has_runnable(find_queue(scheduler, name));
 }
 
-/* Whether a fetch must leave out the queues after this one (step 2 above). No round can start while
- * another process has the queue's lock, its "claim". That process may be frozen, so the later
- * queues wait only for a claim that expires soon. */
+/* No round can start while another process has the queue's claim. That process may be frozen, so
+ * the later queues wait only for a claim that expires soon. */
 static bool holds_up_later_queues(jobq__scheduler *scheduler, jobq_slice name)
 {
     const jobq__coordinated_queue *queue = find_queue(scheduler, name);
@@ -124,8 +103,7 @@ static bool omit_held_up_queues(jobq__scheduler *scheduler, jobq_exchange *excha
     return false;
 }
 
-/* Makes the exchange report the status of queues. A fetch (exchange->want > 0) reports on the
- * queues that it reads, unless it fetches "hooks", the internal jobs that run `failed` callbacks.
+/* A fetch reports on the queues that it reads, unless those are hook queues.
  *
  * A busy worker may not fetch for minutes, and so at poll_at_ms (0 = never) some status becomes too
  * old. The worker then "polls": it reads the statuses in an exchange that fetches nothing. */
@@ -164,8 +142,6 @@ static bool may_unblock_urgent_job(const jobq__coordinated_queue *queue, const j
            !jobq__group_is_user_defined(job->group);
 }
 
-/* Schedules a round if the write that was just made for a job (its "settlement") concerns the
- * coordinator, for example because it makes room under a limit or advances a batch. */
 void jobq__coordination_record_settlement(jobq__scheduler *scheduler,
                                           const jobq__inflight *inflight,
                                           const jobq_settlement *settlement)
@@ -176,16 +152,14 @@ void jobq__coordination_record_settlement(jobq__scheduler *scheduler,
     if (!queue)
         return;
 
-    /* The store has logged this job's outcome for the coordinator without waking another worker.
-     * This worker must therefore run the next round, even if the exchange did not report the
-     * queue's status. */
+    /* The store has journaled this job's outcome without waking another worker. This worker must
+     * therefore run the next round, even if the exchange did not report the queue's status. */
     jobq__active_add(scheduler, (size_t)(queue - scheduler->coordination->queues));
     request_round(scheduler, queue);
     if (may_unblock_urgent_job(queue, inflight->record))
         scheduler->coordination->expects_urgent_job = true;
 }
 
-/* Saves what the exchange has shown about exchange->queues[position]. */
 static void record_queue(jobq__scheduler *scheduler, const jobq_exchange *exchange, size_t position)
 {
     jobq__coordinated_queue *queue = find_queue(scheduler, exchange->queues[position]);
@@ -196,7 +170,6 @@ static void record_queue(jobq__scheduler *scheduler, const jobq_exchange *exchan
         return;
     if (exchange->want > 0) {
         queue->demand = measured->demand;
-        /* While jobs of priority 5 fill the fetches, admitting a less urgent one is useless. */
         queue->min_priority = measured->min_priority;
     }
     if (report->reported || exchange->want == 0)
@@ -213,8 +186,6 @@ static void record_queue(jobq__scheduler *scheduler, const jobq_exchange *exchan
     }
 }
 
-/* Saves the status and the demand of each queue after an exchange. Returns true if the fetch left
- * out queues that are no longer held up, so that the caller should fetch again. */
 bool jobq__coordination_record_exchange(jobq__scheduler *scheduler, const jobq_exchange *exchange)
 {
     jobq__coordination *state = scheduler->coordination;
@@ -235,7 +206,6 @@ bool jobq__coordination_record_exchange(jobq__scheduler *scheduler, const jobq_e
  * - has_jobs_to_block: the worker has fetched some, and blocks them in a second exchange.
  * - must_block_ready_jobs: it blocks the rest in batches, one before each round. */
 
-/* Whether a ready job must be blocked instead of running. */
 bool jobq__coordination_must_block(jobq__scheduler *scheduler, const jobq_record *record)
 {
     const jobq__coordinated_queue *queue = find_queue(scheduler, record->queue);
@@ -243,7 +213,6 @@ bool jobq__coordination_must_block(jobq__scheduler *scheduler, const jobq_record
     return queue && jobq__job_must_block(record, queue->status.flags);
 }
 
-/* Requests a call of jobq__coordination_block_ready_jobs before the queue's next round. */
 void jobq__coordination_request_blocking(jobq__scheduler *scheduler, jobq_slice name)
 {
     jobq__coordinated_queue *queue = find_queue(scheduler, name);
@@ -252,9 +221,7 @@ void jobq__coordination_request_blocking(jobq__scheduler *scheduler, jobq_slice 
         queue->must_block_ready_jobs = true;
 }
 
-/* Blocks one batch of the ready jobs of scheduler->queues[i]. Returns 0 or an error code. It must
- * reserve the jobs to block them, so after an error the worker has to ask the store which jobs it
- * still has (reconcile.h). */
+/* Blocking reserves the jobs, so the worker must reconcile after an error. */
 int jobq__coordination_block_ready_jobs(jobq__scheduler *scheduler, size_t i)
 {
     jobq__coordinated_queue *queue = &scheduler->coordination->queues[i];

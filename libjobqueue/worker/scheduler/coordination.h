@@ -1,13 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Keeps track of which of the worker's queues need a round. A round is one run of the coordinator,
- * the code that applies limits, fires schedules and advances chains and batches. rounds.c runs
- * them.
+ * Keeps track of which of the worker's queues need a round. rounds.c runs them. For example:
  *
- * A job that is subject to a limit waits in the state "blocked" until a round admits it, that is,
- * makes it ready. For example:
- *
- * 1. An exchange (the store call that acknowledges and fetches jobs) asks for 4 jobs and gets none.
+ * 1. An exchange asks for 4 jobs and gets none.
  * 2. Its reply has a "status" for each queue. That says when the next round is due, and whether the
  *    queue has "runnable" jobs: blocked ones that their limits now allow. Suppose that it has.
  * 3. This module saves the status, and the worker's "demand": how many jobs it could use.
@@ -60,8 +55,7 @@ typedef struct jobq__coordination {
      * to 0. */
     int64_t last_fetch_ms;
 
-    /* The next round must not be put off. For example, urgent exports run one at a time, and one
-     * has just ended. The next should be admitted before the prefetched jobs start. */
+    /* The next round must not be put off; see may_unblock_urgent_job. */
     bool expects_urgent_job;
 
     /* The results of the current exchange. The arrays are parallel to exchange->queues. */
@@ -71,7 +65,7 @@ typedef struct jobq__coordination {
     bool omitted_queues;    /* jobq__coordination_prepare left queues out of the latest fetch */
 } jobq__coordination;
 
-/* Allocates the arrays of scheduler->coordination. Returns 0 or JOBQ_ENOMEM. */
+/* Returns 0 or JOBQ_ENOMEM. */
 int jobq__coordination_init(jobq__scheduler *scheduler);
 void jobq__coordination_free(jobq__scheduler *scheduler);
 
@@ -85,9 +79,9 @@ void jobq__coordination_prepare(jobq__scheduler *scheduler, jobq_exchange *excha
 
 /* ---- after an exchange ----------------------------------------------------------------------- */
 
-/* A settlement is the exchange's write for one job, such as "done". This schedules a round if that
- * makes room under a limit or advances a batch, for example. Call it for each settlement that the
- * store has answered, before jobq__coordination_record_exchange. */
+/* Schedules a round if the settlement makes room under a limit or advances a batch, for example.
+ * Call it for each settlement that the store has answered, before
+ * jobq__coordination_record_exchange. */
 void jobq__coordination_record_settlement(jobq__scheduler *scheduler,
                                           const jobq__inflight *inflight,
                                           const jobq_settlement *settlement);

@@ -1,18 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Keeps a job that kills workers from taking other jobs with it.
- *
- * Suppose that job A kills the whole worker while job B is running too. Both are "rescued"
- * (requeued), and both are charged with a crash. If they kept running together, B would reach
- * max_crashes through no fault of its own. Such "suspects" are therefore run apart. accept.c asks
- * this file about each fetched job (jobq__inflight) that has crashed before.
+ * Suppose that job A kills the whole worker while job B is running too. Both are rescued, and both
+ * are charged with a crash. If they kept running together, B would reach max_crashes through no
+ * fault of its own. Such "suspects" are therefore run apart.
  */
 #include "worker/scheduler/crash_suspects.h"
 
 #include "util/rng.h"
 
-/* Returns the job's number of crashes if it is a suspect, and otherwise 0. A suspect has just been
- * rescued, or has `stalls`, which counts consecutive deliveries that were cut short. */
 static int64_t crashes_if_suspect(const jobq__inflight *inflight)
 {
     const jobq_counters *counters = &inflight->delivery->counters;
@@ -48,7 +43,7 @@ void jobq__suspect_postpone(jobq__scheduler *scheduler, jobq__inflight *inflight
 {
     enum { MAX_DELAY_MS = 2000 };
 
-    inflight->decided = true; /* bypasses the retry policy */
+    inflight->decided = true;
     inflight->disposition =
         (jobq__disposition){.op = JOBQ_OP_RETRY,
                             .delay_ms = (int64_t)(jobq__rng_unit() * MAX_DELAY_MS),

@@ -8,9 +8,7 @@
 
 #include "worker/scheduler/job_table.h"
 
-/* Whether a fetched job must not run here now, because this worker has another suspect. */
 bool jobq__suspect_must_wait(const jobq__job_table *jobs, const jobq__inflight *inflight);
-/* Returns such a job to the store, with a random delay of up to two seconds. */
 void jobq__suspect_postpone(jobq__scheduler *scheduler, jobq__inflight *inflight);
 
 #endif

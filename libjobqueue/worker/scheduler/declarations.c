@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Stores the schedules that the application declares in its worker's code, in repeated passes over
- * all of them. Suppose that a deployment moves the daily "report" from 6:00 to 7:00:
+ * The schedules are stored in repeated passes over all of them. Suppose that a deployment moves the
+ * daily "report" from 6:00 to 7:00:
  *
  * 1. A new worker's first pass overwrites the stored schedule, so 7:00 takes effect at once.
  * 2. An old worker's later passes leave 7:00 alone, because a live worker declares it.
@@ -21,8 +21,7 @@
 #include "worker/common/schedules.h"
 #include "worker/scheduler/outage.h"
 
-/* The time between passes. The option `sleep` can lengthen it, but it never exceeds the time
- * between lease renewals, which is a third of the lease. */
+/* Never exceeds the time between lease renewals. */
 static int64_t pass_interval_ms(const jobq__scheduler *scheduler)
 {
     return jobq__min(scheduler->input.lease_ms / 3,
@@ -90,7 +89,7 @@ static void store_schedules(jobq__scheduler *scheduler)
             return;
         jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
         if (!store_schedule(scheduler, state->next))
-            break; /* the store is unreachable */
+            break;
     }
     state->next = 0;
     state->first_pass_done = true;

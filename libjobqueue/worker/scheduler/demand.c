@@ -1,9 +1,5 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides whether a child process can take a job (jobq__demand_accepts), and how many jobs the
- * worker wants, its "demand" (jobq__demand_refresh). This runs in the loop of the dispatcher, the
- * process that fetches jobs and assigns them to the children.
- *
  * A child runs either one exclusive job or several async jobs, up to their concurrency. Further
  * jobs can be queued in a full child, or wait in the dispatcher. How many may wait in all is the
  * prefetch allowance, prefetch_count (prefetch.h). For example, with an allowance of 8:
@@ -13,10 +9,7 @@
  *     B       exclusive    1            3          2                  0
  *     C       async       10            7          0                  3
  *
- * The children want 4 jobs, and B's queued jobs leave 6 of the allowance, so the demand is 10. It
- * goes into scheduler->input.fetch, from which policy.c decides on the next fetch.
- *
- * Each child publishes its state in shared memory, child->slot.
+ * The children want 4 jobs, and B's queued jobs leave 6 of the allowance, so the demand is 10.
  */
 #include "worker/scheduler/demand.h"
 
@@ -30,11 +23,6 @@ enum { STUCK_MS = 100 };
 
 /* ---- the load of a child --------------------------------------------------------------------- */
 
-/* Some jobs need a "write-ahead", a store write just before their start (write_ahead.h). For
- * example, the start of a job with tries=1 is recorded, so that it cannot run twice. During that
- * write, the job is `planned`: it is not assigned yet, but a child keeps room for it. */
-
-/* Returns how many jobs the child can run at once, which depends on the jobs that it has. */
 size_t jobq__demand_concurrency(const jobq__child_state *child)
 {
     if (child->assigned.first)
@@ -47,7 +35,6 @@ size_t jobq__demand_load(const jobq__child_state *child)
     return child->assigned.count + child->planned;
 }
 
-/* Returns how many jobs are queued in the child, that is, wait behind its running jobs. */
 size_t jobq__demand_queued(const jobq__child_state *child)
 {
     const size_t child_concurrency = jobq__demand_concurrency(child);
@@ -56,7 +43,6 @@ size_t jobq__demand_queued(const jobq__child_state *child)
                                                      : 0;
 }
 
-/* Whether the child has been full for so long that a job queued in it is unlikely to start soon. */
 bool jobq__demand_is_slow(const jobq__scheduler *scheduler, const jobq__child_state *child)
 {
     return child->saturated_for_ms >= jobq__prefetch_window_ms(&scheduler->prefetch);
@@ -64,8 +50,6 @@ bool jobq__demand_is_slow(const jobq__scheduler *scheduler, const jobq__child_st
 
 /* ---- whether a child can take a job ---------------------------------------------------------- */
 
-/* An exclusive job needs an empty child, and a steady supply of async jobs would never leave one.
- * One child is then drained: it gets no more async jobs for a while. */
 bool jobq__demand_is_draining(const jobq__scheduler *scheduler, const jobq__child_state *child)
 {
     return scheduler->demand->draining == child &&
@@ -89,8 +73,7 @@ static size_t max_queued(const jobq__scheduler *scheduler)
     return (size_t)((scheduler->demand->prefetch_count + shares - 1) / shares); /* rounds up */
 }
 
-/* Whether the job's handler is not known yet (resolve.h). A child does not run such a job. It only
- * looks up the handler and sends the job back. */
+/* A child does not run such a job, but sends it back. */
 static bool needs_handler_lookup(const jobq__inflight *inflight)
 {
     return inflight->delivery->policy.unresolved;
@@ -121,7 +104,6 @@ static bool can_queue(const jobq__scheduler *scheduler, const jobq__child_state 
            jobq__demand_load(child) < child_concurrency + max_queued(scheduler);
 }
 
-/* Whether the child can take the job, either to start it now or to queue it. */
 bool jobq__demand_accepts(const jobq__scheduler *scheduler, const jobq__child_state *child,
                           const jobq__inflight *inflight)
 {
@@ -137,7 +119,6 @@ bool jobq__demand_accepts(const jobq__scheduler *scheduler, const jobq__child_st
 
 /* ---- reading the children's state ------------------------------------------------------------ */
 
-/* Hook jobs, the internal jobs that run `failed` callbacks, are not logged. */
 static void log_start_once(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     if (inflight->start_logged || inflight->delivery->is_hook_job)
@@ -156,9 +137,7 @@ static void track_running_job(jobq__scheduler *scheduler, jobq__inflight *inflig
         log_start_once(scheduler, inflight);
 }
 
-/* Reads the child's running jobs from shared memory, where each has a jobq__run with its serial
- * number. If the child is full, sets saturated_for_ms to how long it has been so, which is the age
- * of its youngest job. */
+/* A full child has been saturated since its youngest job started. */
 static void scan_running_jobs(jobq__scheduler *scheduler, jobq__child_state *child)
 {
     const uint32_t used = atomic_load_explicit(&child->slot->runs_used, memory_order_acquire);
@@ -213,8 +192,6 @@ static bool track_stuck(const jobq__scheduler *scheduler, jobq__child_state *chi
     return scheduler->now_ms - child->unread_since_ms >= STUCK_MS + 2 * child->last_stuck_for_ms;
 }
 
-/* Recomputes the child's state for this iteration. A child is `vetoed` if the application's
- * listener for the `looping` event, which fires before each job, has returned false or failed. */
 static void refresh_child(jobq__scheduler *scheduler, jobq__child_state *child)
 {
     const bool is_live = jobq__child_is_live(child);
@@ -230,8 +207,6 @@ static void refresh_child(jobq__scheduler *scheduler, jobq__child_state *child)
         scan_running_jobs(scheduler, child);
 }
 
-/* A replacement child starts before the child that it replaces has exited, so more than pool_size
- * children can be ready for jobs. This puts the surplus on standby, where they receive none. */
 static void set_standbys(jobq__scheduler *scheduler)
 {
     const size_t pool_size = atomic_load(&scheduler->control_block->pool_size);
@@ -245,7 +220,6 @@ static void set_standbys(jobq__scheduler *scheduler)
 
 /* ---- the demand of the whole worker ---------------------------------------------------------- */
 
-/* Records the earliest end of a child's pause between jobs (the option `rest`). */
 static void keep_earliest_rest_end(jobq__scheduler *scheduler, const jobq__child_state *child)
 {
     jobq__policy_input *input = &scheduler->input;
@@ -284,8 +258,6 @@ static bool postpones_prefetch(const jobq__scheduler *scheduler, int64_t wanted_
     return spare_jobs > prefetch_left / 2;
 }
 
-/* After returning prefetched jobs that waited too long, the worker briefly fetches nothing for
- * children that have jobs. It would otherwise take the returned jobs before other workers can. */
 static bool yields_to_other_workers(const jobq__scheduler *scheduler,
                                     const jobq__child_state *child)
 {
@@ -318,9 +290,9 @@ static void compute_demand(jobq__scheduler *scheduler)
         input->fetch.demand += prefetch_left;
 }
 
-/* Whether the application's `looping` listeners have refused new jobs in every child. The queues
- * then count as empty, which may stop the worker. A listener that has merely failed must not have
- * that effect, so at least one must have returned false (JOBQ__VETO_REQUESTED). */
+/* During a veto in every child, the queues count as empty, which may stop the worker. A listener
+ * that has merely failed must not have that effect, so at least one must have returned false
+ * (JOBQ__VETO_REQUESTED). */
 static bool is_vetoed(const jobq__scheduler *scheduler)
 {
     size_t refusing = 0, willing = 0;

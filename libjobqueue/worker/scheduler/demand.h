@@ -1,11 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Computes a worker's demand: how many jobs it should fetch, and which child process can take one.
- *
- * A worker fetches jobs in one process and assigns them to child processes, which run them. A child
- * runs either one ordinary ("exclusive") job, or several async jobs at once. So that the children
- * need not wait for the store, the worker also prefetches jobs that cannot start yet (prefetch.h).
- * For example, with 3 idle children and an allowance of 8 prefetched jobs, the demand is 11.
+ * Computes how many jobs the dispatcher should fetch (its "demand"), and which child can take one.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_DEMAND_H
 #define JOBQ_WORKER_SCHEDULER_DEMAND_H
@@ -45,15 +40,13 @@ bool jobq__child_is_live(const jobq__child_state *child);
 /* Returns how many jobs the child can run at once: the option async_concurrency if its current jobs
  * are async, and otherwise 1. */
 size_t jobq__demand_concurrency(const jobq__child_state *child);
-/* Returns the number of the child's jobs, running or waiting. That includes jobs that it will
- * receive as soon as their start has been recorded in the store (write_ahead.h). */
+/* Returns the number of the child's jobs: running, queued or planned. */
 size_t jobq__demand_load(const jobq__child_state *child);
 /* Returns how many jobs wait in the child behind the running ones. */
 size_t jobq__demand_queued(const jobq__child_state *child);
 /* Whether the child has been full for so long (30 ms plus two round trips to the store) that a
  * further job would probably not start soon. No more jobs are queued in such a child. */
 bool jobq__demand_is_slow(const jobq__scheduler *scheduler, const jobq__child_state *child);
-/* Whether the child is being emptied for an exclusive job; see `draining` above. */
 bool jobq__demand_is_draining(const jobq__scheduler *scheduler, const jobq__child_state *child);
 
 #endif

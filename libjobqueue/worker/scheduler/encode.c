@@ -1,16 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Sends a fetched job to the child process that runs it, through a ring buffer in the child's
- * shared memory (its "slot", see ipc/shm.h). common/decode.c reads the message, which is:
- *
- *     jobq__job_message | id | queue | name | header | payload
- *
- * The payload is the job's body. A job that runs a `failed` callback also carries the dead job
- * there. A large payload goes into the child's separate overflow buffer instead of the ring.
- *
- * A job (`inflight`) has two parts. Its `record` is the store's reply, with the header and body.
- * Its `delivery` has the metadata, in shared memory that survives a crash of this process.
- */
+/* SPDX-License-Identifier: MIT */
 #include "worker/scheduler/encode.h"
 
 #include <string.h>
@@ -22,8 +10,6 @@ static char *put(char *p, const void *bytes, size_t n)
     return p + n;
 }
 
-/* Fills the fixed part of a message. The fields that end in _n are the lengths of the strings that
- * follow it. A job has no `record` if the process that fetched it has crashed since. */
 void jobq__message_fill(jobq__job_message *message, const jobq__inflight *inflight)
 {
     const jobq__delivery *delivery = inflight->delivery;
@@ -81,8 +67,6 @@ static size_t size_in_ring(const jobq__inflight *inflight)
            record->header.n + (jobq__message_is_large(inflight) ? 0 : payload_size(inflight));
 }
 
-/* Sends a job to the child. Returns false if the ring is full, or if the job needs the overflow
- * buffer and another job still occupies it. */
 bool jobq__message_write(jobq__scheduler *scheduler, jobq__child_state *child,
                          const jobq__inflight *inflight)
 {

@@ -1,12 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Sends a job that the worker has fetched (`inflight`) to the child process that will run it. The
- * job is written to the child's ring buffer in shared memory (ipc/shm.h) as this message:
- *
- *     jobq__job_message (numbers, options, lengths) | id | queue | name | header | body
- *
- * A body that is too large for the ring goes into the child's overflow buffer, which holds one body
- * at a time. common/decode.c reads the message.
+ * Writes a job to a child's ring buffer, as a message of ipc/messages.h.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_ENCODE_H
 #define JOBQ_WORKER_SCHEDULER_ENCODE_H
@@ -27,7 +21,6 @@ bool jobq__message_is_large(const jobq__inflight *inflight);
 
 /* event_queue.c uses these to describe the job in an event such as job.crashed. */
 
-/* Fills the struct with which a message starts. */
 void jobq__message_fill(jobq__job_message *message, const jobq__inflight *inflight);
 /* Writes the job's id, queue, name and header at `p`, with the lengths that are in `message`.
  * Returns the position after them. */

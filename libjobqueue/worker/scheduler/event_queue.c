@@ -1,17 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Carries events such as job.crashed to the application's listeners.
- *
- * These events arise in the dispatcher, the process that fetches jobs, whose state is `scheduler`.
- * It runs no application code, so one of the child processes that run jobs must call the listeners.
- * For example, when child 1 crashes during a job:
- *
- * 1. jobq__event_queue_add_for_job encodes job.crashed, and appends it to scheduler->events.
- * 2. jobq__event_queue_deliver chooses a child that will read it soon. Child 2 is busy with a long
- *    job, so it takes the idle child 3. Without such a child, the event stays queued.
- * 3. The event is copied to the ring buffer in shared memory that also carries child 3's jobs
- *    (slot->jobs). The dispatcher writes at the ring's `head`, and the child reads at its `tail`.
- */
+/* SPDX-License-Identifier: MIT */
 #include "worker/scheduler/event_queue.h"
 
 #include <string.h>
@@ -24,7 +11,6 @@ enum { EVENTS_MAX = 256 };
 /* A child that has been fully busy for this long (saturated_for_ms) will not read an event soon. */
 enum { LONG_JOB_MS = 100 };
 
-/* Bit i of listened_events stands for the event jobq_event_list(i). */
 static bool has_listener(const jobq_worker *worker, const char *event)
 {
     const char *name;
@@ -56,7 +42,6 @@ static jobq__buf *append_event(jobq__scheduler *scheduler, const char *event)
     return &pending->bytes;
 }
 
-/* Appends the job's id, queue, name and header, whose sizes are in `message`. */
 static void add_job_strings(jobq__buf *bytes, const jobq__job_message *message,
                             const jobq__inflight *inflight)
 {
@@ -69,9 +54,7 @@ static void add_job_strings(jobq__buf *bytes, const jobq__job_message *message,
     bytes->n = (size_t)(end - bytes->p);
 }
 
-/* Queues an event about `inflight`, a job that this worker has fetched. The event is encoded like a
- * job: a jobq__job_message with all sizes, then the job's strings, the event's name and data, and
- * the job's body. A body that is too large for the ring is left out. */
+/* A body that is too large for the ring is left out. */
 void jobq__event_queue_add_for_job(jobq__scheduler *scheduler, const char *event,
                                    const jobq__inflight *inflight, int64_t duration_ms,
                                    const jobq__job_error *job_error)
@@ -102,7 +85,6 @@ void jobq__event_queue_add_for_job(jobq__scheduler *scheduler, const char *event
     jobq__buf_free(&data);
 }
 
-/* Queues an event that concerns no job. */
 void jobq__event_queue_add(jobq__scheduler *scheduler, const char *event, jobq_slice queue,
                            const jobq_event_field *data, size_t n)
 {
@@ -123,16 +105,11 @@ void jobq__event_queue_add(jobq__scheduler *scheduler, const char *event, jobq_s
     jobq__buf_free(&fields);
 }
 
-/* A live child either accepts jobs, or has one of these reasons not to:
- * - stuck: it is not starting the job that it was given;
- * - vetoed: a listener in the application has refused new jobs;
- * - standby: the worker has more children than it needs. */
 static bool is_alive(const jobq__child_state *child)
 {
     return child->accepts_jobs || child->stuck || child->vetoed || child->standby;
 }
 
-/* Returns the child that received the last event, if it has yet to read that event, or NULL. */
 static jobq__child_state *child_with_unread_event(const jobq__event_queue *events)
 {
     jobq__child_state *last_recipient = events->last_recipient;
@@ -169,8 +146,7 @@ static jobq__child_state *idle_standby_child(jobq__scheduler *scheduler)
     return NULL;
 }
 
-/* Returns the child for the next event, or NULL if the event must wait. A child that has an unread
- * event also gets the next one, so that events stay in order. */
+/* Returns NULL if the event must wait. */
 static jobq__child_state *choose_child(jobq__scheduler *scheduler)
 {
     jobq__child_state *child = child_with_unread_event(scheduler->events);
@@ -190,8 +166,6 @@ static bool any_awaits_exit(const jobq__inflight_list *list)
     return false;
 }
 
-/* Whether an event is queued or may soon be. The latter applies while a child is exiting because of
- * a job (awaits_exit), since that job's events are queued only after the exit. */
 bool jobq__event_queue_pending(const jobq__scheduler *scheduler)
 {
     if (!scheduler->children || !scheduler->worker->listened_events)
@@ -206,7 +180,6 @@ bool jobq__event_queue_pending(const jobq__scheduler *scheduler)
     return scheduler->events->first || any_awaits_exit(&scheduler->jobs->ended);
 }
 
-/* Removes the oldest event. */
 void jobq__event_queue_drop(jobq__scheduler *scheduler)
 {
     jobq__pending_event *pending = scheduler->events->first;
@@ -219,7 +192,7 @@ void jobq__event_queue_drop(jobq__scheduler *scheduler)
     jobq__free(pending);
 }
 
-/* Copies an event into the child's ring. Returns false if the ring is full. */
+/* Returns false if the ring is full. */
 static bool send_event(jobq__scheduler *scheduler, jobq__child_state *child, const jobq__buf *bytes)
 {
     void *p = jobq__ring_reserve(&child->slot->jobs, jobq__slot_base(child->slot), bytes->n);

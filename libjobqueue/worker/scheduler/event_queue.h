@@ -1,13 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Carries events such as job.crashed and queue.paused to the application's listeners.
- *
- * These events arise in the dispatcher, the process that fetches jobs, which runs no application
- * code. Each event therefore waits in this queue until it can be sent to one of the child
- * processes, through the ring buffer that also carries that child's jobs. Events are delivered in
- * order and at most once.
- *
- * The functions take the dispatcher's state, `scheduler`. The queue is scheduler->events.
+ * Carries the scheduler's events, such as job.crashed and queue.paused, to the application's
+ * listeners. The dispatcher runs no application code, so each event waits here until it can be sent
+ * to a child, through the ring that also carries that child's jobs. An inline worker reads the
+ * queue itself. Events are delivered in order and at most once.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_EVENT_QUEUE_H
 #define JOBQ_WORKER_SCHEDULER_EVENT_QUEUE_H
@@ -33,9 +29,10 @@ typedef struct jobq__event_queue {
 
 /* ---- adding events --------------------------------------------------------------------------- */
 
-/* An event is discarded if it has no listener or the queue is full. */
+/* An event is discarded if JOBQ_EVENT_LIST does not name it, it has no listener, or the queue is
+ * full. */
 
-/* Queues an event about `inflight`, a job that this worker has reserved. */
+/* Queues an event about an ended job, with the fields of jobq__event_write_attempt. */
 void jobq__event_queue_add_for_job(jobq__scheduler *scheduler, const char *event,
                                    const jobq__inflight *inflight, int64_t duration_ms,
                                    const jobq__job_error *job_error);

@@ -1,10 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Makes the worker's main store call, the exchange. To save round trips, this one call both stores
- * the outcomes of ended jobs ("settles" them) and fetches new jobs. Start at settle_and_fetch.
- *
- * The job table (scheduler->jobs) has an `inflight` entry for each job that the worker has
- * reserved. Suppose that A has ended, B is running, and the worker wants two more jobs:
+ * Start at settle_and_fetch. Suppose that A has ended, B is running, and the worker wants two more
+ * jobs:
  *
  *   request                      reply   effect on the job table
  *   settlement: A is done        ok      A is removed
@@ -15,19 +12,7 @@
  * reserved without the worker knowing it. The worker therefore "reconciles": it compares its table
  * with the store's list of its jobs, and requeues those two.
  *
- * A fetch reads either the ordinary queues or the hook queues, whose jobs run the `failed`
- * callbacks of dead jobs. It takes at most `want_rescued` jobs that were recovered ("rescued") from
- * a dead worker, because such a job may kill this worker too.
- *
- * Other modules add to the request and read their part of the reply:
- *
- *   progress      the progress and logs of running jobs
- *   write_ahead   writes that must precede a job's start, such as releasing its unique key
- *   weights       the order of the queues, if they share the worker in fixed proportions
- *   coordination  asks whether a queue needs a "round" of work on limits, schedules or batches
- *
- * What the reply shows, such as that the queues are empty, is noted in scheduler->input, from which
- * the worker's main loop chooses its next action.
+ * A fetch reads either the ordinary queues or the hook queues
  */
 #include "worker/scheduler/exchange.h"
 
@@ -56,7 +41,6 @@
 
 enum { SETTLE_BYTES = 4 << 20 /* result bytes per exchange; one job may exceed it */ };
 
-/* The scheduler chooses between the hook queues and the ordinary ones before each exchange. */
 static bool uses_hook_queues(const jobq__scheduler *scheduler)
 {
     return scheduler->input.hooks.is_fetching;
@@ -87,8 +71,8 @@ static bool build_settlements(jobq__scheduler *scheduler, size_t *count_out)
             break;
         if (!jobq__settlement_prepare(scheduler, inflight, &scheduler->settlements->items[n]))
             break;
-        /* A dead job is stored together with the job that runs its `failed` callback. If memory ran
-         * out while that was built, both wait for a later exchange. */
+        /* A dead job is stored together with its hook job. If memory ran out while that was built,
+         * both wait for a later exchange. */
         if (jobq__hooks_is_needed(scheduler, inflight) &&
             !scheduler->settlements->items[n].failure_hook)
             break;
@@ -133,13 +117,12 @@ static bool complete_settlements(jobq__scheduler *scheduler, size_t n)
     return made_jobs_ready;
 }
 
-/* Enters the fetched jobs in the job table, and returns their number. */
 static size_t accept_all(jobq__scheduler *scheduler, jobq__fetch_batch *fetch)
 {
     size_t n = 0;
 
-    jobq__members_check_fetched(scheduler, fetch); /* finds jobs of stopped chains and batches */
-    fetch->ref_count++;                            /* keeps the batch alive during the loop */
+    jobq__members_check_fetched(scheduler, fetch);
+    fetch->ref_count++; /* keeps the batch alive during the loop */
     for (const jobq_record *record = fetch->batch.first; record; record = record->next, n++) {
         const jobq__inflight *inflight = jobq__accept_job(scheduler, record, fetch);
 
@@ -158,9 +141,7 @@ static size_t accept_all(jobq__scheduler *scheduler, jobq__fetch_batch *fetch)
 
 /* ---- building the request -------------------------------------------------------------------- */
 
-/* A worker with very many queues ignores the idle ones (active.h). This selects the queues for the
- * next exchange. The queues of ended jobs are included, because settling a job can create work
- * there. Returns 0 or an error code. */
+/* The queues of ended jobs stay active, because settling a job can create work there. */
 static int select_queues(jobq__scheduler *scheduler, int64_t want)
 {
     /* Even without fetching, an exchange regularly asks whether limits or schedules are due. */
@@ -199,7 +180,6 @@ static void add_writes(jobq__scheduler *scheduler, jobq_exchange *exchange, int6
     exchange->settle_count = jobq__progress_add_writes(scheduler, exchange->settle_count);
 }
 
-/* Requests up to `want` jobs, of which `want_rescued` may be rescued ones. */
 static void add_fetch(jobq__scheduler *scheduler, jobq_exchange *exchange, size_t want,
                       int64_t want_rescued)
 {
@@ -215,7 +195,7 @@ static void add_fetch(jobq__scheduler *scheduler, jobq_exchange *exchange, size_
     exchange->want_bytes = JOBQ__PREFETCH_BYTES;
     /* A fetch skips jobs that another transaction has locked, so an empty result does not prove
      * that the queues are empty. Finding out may cost a query. It is needed only if an empty result
-     * could make the worker exit, or stop looking for a `failed` callback. */
+     * could make the worker exit, or stop looking for a hook job. */
     exchange->want_ready_jobs_locked =
         scheduler->input.limits.stop_when_empty ||
         scheduler->input.limits.stop_when_empty_for_ms > 0 ||
@@ -225,7 +205,7 @@ static void add_fetch(jobq__scheduler *scheduler, jobq_exchange *exchange, size_
 static void build_request(jobq__scheduler *scheduler, jobq_exchange *exchange, int64_t want,
                           int64_t want_rescued)
 {
-    const size_t room = scheduler->jobs->unused.count; /* free entries in the job table */
+    const size_t room = scheduler->jobs->unused.count;
 
     *exchange = (jobq_exchange){.worker = scheduler->id,
                                 .lease_ms = scheduler->settings->lease_ms,
@@ -257,7 +237,6 @@ static int call_store(jobq__scheduler *scheduler, jobq_exchange *exchange)
     const int64_t start_ms = jobq__clock_mono_ms();
     int rc;
 
-    /* Keep the supervisor from taking a slow call for a hung process. */
     jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
     rc = jobq__store_exchange(scheduler->store, exchange);
     if (rc != 0)
@@ -268,7 +247,6 @@ static int call_store(jobq__scheduler *scheduler, jobq_exchange *exchange)
 
 /* ---- after a failed call --------------------------------------------------------------------- */
 
-/* Marks the ended jobs whose settlement the store may have applied without confirming it. */
 static void mark_maybe_settled(jobq__scheduler *scheduler, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
@@ -279,8 +257,6 @@ static void mark_maybe_settled(jobq__scheduler *scheduler, size_t count)
     }
 }
 
-/* Starts the outage backoff, completes the settlements that the store did confirm, and marks those
- * that it may have applied. Returns rc. */
 static int handle_failure(jobq__scheduler *scheduler, jobq_exchange *exchange,
                           jobq__fetch_batch *fetch, int rc)
 {
@@ -302,10 +278,9 @@ static int handle_failure(jobq__scheduler *scheduler, jobq_exchange *exchange,
 
 /* ---- after a successful call ----------------------------------------------------------------- */
 
-/* Delayed jobs become ready only when a worker runs "maintenance", and a worker learns from its
- * fetches when to do so. If it has not fetched for a while, because every child process was busy,
- * it may have missed that time. Returns whether the reply shows this, and maintenance may run
- * now. */
+/* A worker learns from its fetches when maintenance is due. If it has not fetched for a while,
+ * because every child process was busy, it may have missed that time. Returns whether the reply
+ * shows this, and maintenance may run now. */
 static bool reveals_overdue_jobs(const jobq__scheduler *scheduler, const jobq_exchange *exchange)
 {
     const bool is_known_to_be_due = scheduler->input.deadlines.maintain_at_ms > 0 &&
@@ -354,13 +329,11 @@ static void plan_next_fetch(jobq__scheduler *scheduler, const jobq_exchange *exc
     jobq__active_record_fetch(scheduler, fetched);
     if (more_queues)
         jobq__scheduler_request_fetch(scheduler);
-    /* With stop_when_empty, stay a little longer if other workers may return jobs. */
     jobq__peers_delay_empty_exit(scheduler, fetched, /* idle */ jobq__jobs_count(scheduler) == 0);
     jobq__reconcile_request_if_idle(scheduler);
 }
 
-/* Completes the settled jobs, accepts the fetched ones, and decides what to do next.
- * `includes_postponed` says that this call also resent any settlements that had met a lock. */
+/* `includes_postponed` says that this call also resent any settlements that had met a lock. */
 static void handle_success(jobq__scheduler *scheduler, jobq_exchange *exchange,
                            jobq__fetch_batch *fetch, bool includes_postponed)
 {
@@ -368,7 +341,6 @@ static void handle_success(jobq__scheduler *scheduler, jobq_exchange *exchange,
     bool made_jobs_ready, more_queues;
 
     jobq__outage_record_success(scheduler, exchange->now_ms);
-    /* A new version means that an operator has requested a pause, restart or cancellation. */
     jobq__control_record_version(scheduler, exchange->control_version);
 
     made_jobs_ready = complete_settlements(scheduler, exchange->settle_count);
@@ -403,7 +375,6 @@ static void handle_success(jobq__scheduler *scheduler, jobq_exchange *exchange,
 static int settle_and_fetch(jobq__scheduler *scheduler, int64_t want, int64_t want_rescued)
 {
     jobq__fetch_batch *fetch = jobq__jobs_acquire_batch(scheduler);
-    /* Settlements that met a database lock are postponed until resend_at_ms. */
     const bool includes_postponed = scheduler->now_ms >= scheduler->input.deadlines.resend_at_ms;
     jobq_exchange exchange;
     int rc;
@@ -434,10 +405,7 @@ int jobq__exchange_run(jobq__scheduler *scheduler, int64_t want, int64_t want_re
                   : settle_and_fetch(scheduler, want, want_rescued);
 }
 
-/* Some jobs may start only after the store has released their unique key, or recorded the start for
- * their rate limit. A worker without child processes calls this just before the handler, to make
- * those writes with one exchange each. Returns true if the job may start, and false if a write
- * failed or the job was ended meanwhile. */
+/* Each write takes one exchange. */
 bool jobq__exchange_write_ahead(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     const bool reports_start =

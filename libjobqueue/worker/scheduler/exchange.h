@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The "exchange" is a worker's main call to the store. To save round trips, this one call:
+ * The exchange is a worker's main call to the store. To save round trips, this one call:
  *
  * - acknowledges the jobs that have ended;
  * - stores the progress of running jobs;
@@ -16,13 +16,13 @@
 /* Makes one exchange, which fetches up to `want` jobs. With 0, it only writes. Returns 0 or an
  * error code.
  *
- * At most `want_rescued` of the jobs may be "rescued" ones, which were requeued because their
- * worker died. Such a job may kill this worker too, so the caller takes few of them at a time. */
+ * At most `want_rescued` of the jobs may be rescued ones. Such a job may kill this worker too, so
+ * the caller takes few of them at a time. */
 int jobq__exchange_run(jobq__scheduler *scheduler, int64_t want, int64_t want_rescued);
 
-/* A worker that runs jobs in its own process calls this just before a handler. It makes the writes
- * that cannot wait until the handler returns: it releases the key of a job that is unique only
- * until it starts, and reports the start to the job's rate limit. Most jobs need neither.
+/* An inline worker calls this just before a handler. It makes the writes that cannot wait until the
+ * handler returns: it releases the key of a job that is unique only until it starts, and reports
+ * the start to the job's rate limit. Most jobs need neither.
  *
  * Returns true if the job may start. Returns false if a write has failed or the job was ended
  * meanwhile; `inflight` may then no longer be valid. */

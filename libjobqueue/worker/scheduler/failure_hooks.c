@@ -1,22 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Schedules failure hooks. A hook is an internal job that runs the `failed` callback of a dead job,
- * one that has failed for good. The life of a hook is:
- *
- * 1. The store write that marks a job dead also inserts its hook, into a separate hook queue.
- * 2. Ordinary fetches leave the hook queues out, so the worker fetches from ("polls") them now.
- * 3. The hook runs much like any other job (hook_job.c).
- * 4. If it fails, it is retried after a delay. After three tries it is logged and discarded.
- *
- * The caller is the scheduler, the worker's loop that fetches jobs and stores their outcomes. This
- * file does not fetch hooks itself, but sets flags for that loop in scheduler->input.hooks:
- *
- *     should_fetch  poll the hook queues now
- *     expected      do not exit: a job is about to become dead, but its hook is not inserted yet
- *     pending       do not exit: this worker has inserted a hook, which may not have run yet
- *
- * An `inflight` is a job or hook that this worker has reserved. After it has run, its `disposition`
- * says what to store (done, retry, dead and so on), and its `status` is the result of that write.
+ * This file does not fetch hooks itself, but sets the flags in scheduler->input.hooks.
  */
 #include "worker/scheduler/failure_hooks.h"
 
@@ -30,8 +14,7 @@
 #include "worker/scheduler/job_table.h"
 
 enum {
-    /* A delayed job becomes ready only when the store's periodic maintenance "promotes" it. */
-    PROMOTION_MS = 500,      /* how long that is expected to take, once a retry is due */
+    PROMOTION_MS = 500,      /* how long maintenance is expected to take to promote a due retry */
     PROMOTION_MAX_MS = 5000, /* how much longer the worker waits for it at most */
 
     POLL_AGAIN_MS = 200, /* the delay after a poll that may have missed a hook */
@@ -67,8 +50,6 @@ void jobq__hooks_free(jobq__scheduler *scheduler)
     jobq__free(scheduler->hooks->watched);
 }
 
-/* Returns the queues on which an idle worker waits: the *count queues of `served`, followed by all
- * hook queues. Updates *count. */
 const jobq_slice *jobq__hooks_watch(jobq__scheduler *scheduler, const jobq_slice *served,
                                     size_t *count)
 {
@@ -83,14 +64,11 @@ const jobq_slice *jobq__hooks_watch(jobq__scheduler *scheduler, const jobq_slice
 
 /* ---- inserting hooks ------------------------------------------------------------------------- */
 
-/* Whether a handler is registered for the job (its index is not -1), or the application has a
- * resolver, a callback that finds handlers on demand. */
 static bool has_handler(const jobq__scheduler *scheduler, const jobq__delivery *delivery)
 {
     return delivery->handler >= 0 || scheduler->worker->has_resolver;
 }
 
-/* Whether the write of this job's outcome must also insert a hook. */
 bool jobq__hooks_is_needed(const jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     if (inflight->delivery->is_hook_job || inflight->disposition.op != JOBQ_OP_DEAD ||
@@ -98,7 +76,7 @@ bool jobq__hooks_is_needed(const jobq__scheduler *scheduler, const jobq__infligh
         return false;
     if (scheduler->worker->runs_failure_hooks)
         return true;
-    /* This program runs no `failed` callbacks. But a job for which it has no handler may belong to
+    /* This program runs no failure hooks. But a job for which it has no handler may belong to
      * another program, which does. */
     return !has_handler(scheduler, inflight->delivery);
 }
@@ -109,8 +87,8 @@ static bool may_be_stored(const jobq__inflight *inflight)
     return inflight->status == 0 || inflight->status == JOBQ_EUNKNOWN;
 }
 
-/* Requests a poll if storing the job's outcome has inserted a hook. A busy worker delays it, so
- * that one poll fetches the hooks of many jobs that die in a row. */
+/* A busy worker delays the poll, so that one poll fetches the hooks of many jobs that die in a
+ * row. */
 void jobq__hooks_poll_if_inserted(jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     const int64_t poll_at_ms = scheduler->hooks->polled_ms + BUSY_POLL_MS;
@@ -127,10 +105,7 @@ void jobq__hooks_poll_if_inserted(jobq__scheduler *scheduler, const jobq__inflig
 
 /* ---- polling --------------------------------------------------------------------------------- */
 
-/* Two timers in scheduler->hooks trigger a later poll: retry_due_ms for the retry of a hook, and
- * poll_again_ms for a poll that is postponed or repeated. A timer is 0 while it is not set.
- *
- * For example, a hook fails and is to be retried after one second:
+/* For example, a hook fails and is to be retried after one second:
  *
  *     0.0 s  expect_retry sets is_awaiting_retry, and sets retry_due_ms to 1.5 s.
  *     1.5 s  The worker polls. Normally the hook has been promoted, and the wait ends.
@@ -149,8 +124,7 @@ static void expect_retry(jobq__scheduler *scheduler, int64_t delay_ms)
     scheduler->hooks->is_awaiting_retry = true;
 }
 
-/* Called when this process replaces one that crashed. The crashed process may have been waiting for
- * a hook or its retry, so this one polls now and again after the longest retry delay. */
+/* Polls now, and again after the longest retry delay. */
 void jobq__hooks_recover(jobq__scheduler *scheduler)
 {
     scheduler->input.hooks.should_fetch = scheduler->input.hooks.pending = true;
@@ -175,8 +149,6 @@ static void continue_or_end_retry_wait(jobq__scheduler *scheduler, bool is_maint
         state->is_awaiting_retry = false;
 }
 
-/* Decides whether and when to poll again. `exchange` is the store call of the poll that has just
- * ended, which asked for exchange->want hooks and got `fetched`. */
 void jobq__hooks_record_poll(jobq__scheduler *scheduler, const jobq_exchange *exchange,
                              size_t fetched)
 {
@@ -207,8 +179,6 @@ static bool will_need_hook(jobq__scheduler *scheduler, jobq__inflight *inflight)
     return jobq__hooks_is_needed(scheduler, inflight);
 }
 
-/* Some outcomes are stored only once the job's child process has exited (awaits_exit). Returns
- * whether one of those jobs will get a hook. */
 static bool expects_hook_after_exit(jobq__scheduler *scheduler)
 {
     if (scheduler->jobs->ran_count <= 0) /* none of the worker's current jobs has run yet */
@@ -278,9 +248,9 @@ static void expect_and_log_retry(jobq__scheduler *scheduler, const jobq__infligh
         jobq__hooks_log_retry(scheduler, inflight);
 }
 
-/* Handles the store's reply to a hook's own outcome. If the write was rejected or has requeued the
- * hook, the hook may be ready again, so the queues are polled. A hook that is done but has a
- * `reason` for failing was discarded by jobq__hooks_adjust_disposition. */
+/* If the write was rejected or has requeued the hook, the hook may be ready again, so the queues
+ * are polled. A hook that is done but has a `reason` for failing was discarded by
+ * jobq__hooks_adjust_disposition. */
 void jobq__hooks_complete(jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     if (!may_be_stored(inflight) || inflight->disposition.op == JOBQ_OP_REQUEUE)

@@ -1,14 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Gets a handler's `failed` callback run after its job has failed for good (is "dead"), even if the
- * worker crashes in between. The store write that marks the job dead also inserts a "hook", an
- * internal job that runs the callback. Each queue has a separate hook queue for these.
+ * Gets a dead job's failure hook run, even if the worker crashes in between. The write that marks
+ * the job dead also inserts a hook job ("hook" below), into the hook queue of its queue.
  *
  * A hook is reserved and run like other jobs, but is excluded from statistics and never becomes a
  * dead job. It is logged and discarded after three tries, or if no worker has a handler in time.
- *
- * The caller is the scheduler, the part of a worker that fetches jobs and stores their outcomes. An
- * `inflight` is a job or hook that it has reserved. The sections follow the life of a hook.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_FAILURE_HOOKS_H
 #define JOBQ_WORKER_SCHEDULER_FAILURE_HOOKS_H
@@ -30,7 +26,7 @@ typedef struct jobq__hooks {
     int64_t retry_due_ms, poll_again_ms, give_up_ms;
 } jobq__hooks;
 
-/* Allocates the arrays of scheduler->hooks. Returns 0 or an error code. */
+/* Returns 0 or an error code. */
 int jobq__hooks_init(jobq__scheduler *scheduler);
 void jobq__hooks_free(jobq__scheduler *scheduler);
 
@@ -50,8 +46,7 @@ void jobq__hooks_poll_if_inserted(jobq__scheduler *scheduler, const jobq__inflig
 /* Call before the scheduler chooses its next action. Sets scheduler->input.hooks, which says when
  * to poll, and whether the worker should wait for a hook before it exits. */
 void jobq__hooks_update_input(jobq__scheduler *scheduler);
-/* Call after a poll, the store request `exchange`, has returned `fetched` hooks. Decides whether
- * and when to poll again. */
+/* Call after a poll has returned `fetched` hooks. Decides whether and when to poll again. */
 void jobq__hooks_record_poll(jobq__scheduler *scheduler, const jobq_exchange *exchange,
                              size_t fetched);
 /* Returns the queues on which an idle worker waits for work: the *count ordinary queues in

@@ -1,19 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Sends the worker's heartbeat, which the store calls a "renewal". The first one registers the
- * worker. Each renewal:
- *
- * - extends the lease, the time for which the worker may keep its jobs;
- * - lists the running jobs, which count as crashed if the lease expires;
- * - carries the status that operators see: memory, child processes and running jobs.
- *
- * Normally child processes run the handlers, a master supervises them, and a dispatcher process
- * runs this code. With a lease of 30 seconds, it renews every 10. It reads the state of the other
- * processes from shared memory: child->slot for each child, and control_block for the whole worker.
- *
- * An "inline" worker runs handlers in its only process. It also renews before each job, for long
- * enough to cover the job's timeout. That job is passed as `current`, which is otherwise NULL.
- */
+/* SPDX-License-Identifier: MIT */
 #include "worker/scheduler/heartbeat.h"
 
 #include <string.h>
@@ -38,7 +23,6 @@ enum {
     MAX_CHILDREN = 1024         /* the maximum of the option `processes` */
 };
 
-/* Prepares the strings for the worker's record. */
 void jobq__heartbeat_init(jobq__scheduler *scheduler)
 {
     if (gethostname(scheduler->heartbeat->host, sizeof(scheduler->heartbeat->host) - 1) != 0)
@@ -92,8 +76,6 @@ static int64_t start_in_store_time(const jobq__scheduler *scheduler, const jobq_
     return delivery->delivered_at_ms + (started_ms - delivery->delivered_mono_ms);
 }
 
-/* Adds a job to the status, unless it is an internal one that runs a `failed` callback. `step` is
- * the named part of its handler that is running, if any. */
 static void add_running_job(const jobq__scheduler *scheduler, jobq__worker_status *status,
                             const jobq__delivery *delivery, int64_t started_ms, int64_t pid,
                             jobq_running_step step)
@@ -109,8 +91,8 @@ static void add_running_job(const jobq__scheduler *scheduler, jobq__worker_statu
                            .started_at_ms = start_in_store_time(scheduler, delivery, started_ms)};
 }
 
-/* Adds the child's running jobs to the status. Their steps are copied out of shared memory into
- * `step_buffers`, which has an element for each of status->jobs. */
+/* The jobs' steps are copied out of shared memory into `step_buffers`, which has an element for
+ * each of status->jobs. */
 static void add_jobs_of_child(const jobq__scheduler *scheduler, jobq__worker_status *status,
                               const jobq__child_state *child, jobq__step_report *step_buffers)
 {
@@ -129,7 +111,6 @@ static void add_jobs_of_child(const jobq__scheduler *scheduler, jobq__worker_sta
     }
 }
 
-/* The master updates master_alive_ms in each iteration of its loop. */
 static bool is_master_unresponsive(const jobq__scheduler *scheduler)
 {
     const bool has_master = scheduler->child_count > 0;
@@ -171,8 +152,6 @@ static jobq_slice encode_status(jobq__scheduler *scheduler, const jobq__inflight
 
 /* ---- renewing -------------------------------------------------------------------------------- */
 
-/* The worker's lease expired and its jobs were requeued for other workers, so it can no longer
- * acknowledge any of them. */
 static void mark_all_jobs_lost(jobq__scheduler *scheduler)
 {
     jobq__logger_error(scheduler->logger,
@@ -183,8 +162,7 @@ static void mark_all_jobs_lost(jobq__scheduler *scheduler)
             jobq__jobs_lose_lease(scheduler, &scheduler->jobs->entries[i]);
 }
 
-/* A failed store call starts an "outage", in which the worker backs off (outage.h). What a
- * successful renewal then means depends on which calls have failed:
+/* What a successful renewal means in an outage depends on which calls have failed:
  *
  *     only renewals      The outage is over.
  *     other calls        Fetches may still time out, so the outage continues. `renewals_succeed`
@@ -214,8 +192,6 @@ static void record_successful_renewal(jobq__scheduler *scheduler, int64_t store_
     }
 }
 
-/* Adds the running jobs to the renewal. write_ahead.c keeps track of those that children run, and
- * lists them in its own buffer. */
 static void list_running_jobs(jobq__scheduler *scheduler, const jobq__inflight *current,
                               jobq_renewal *renewal)
 {
@@ -240,7 +216,6 @@ static void describe_worker(jobq__scheduler *scheduler, const jobq__inflight *cu
     renewal->processes = atomic_load(&scheduler->control_block->pool_size);
 }
 
-/* Notes that the store's record of this worker is up to date. */
 static void mark_as_sent(jobq__scheduler *scheduler)
 {
     scheduler->registered = true;
@@ -255,8 +230,6 @@ static void schedule_next_renewal(jobq__scheduler *scheduler)
         scheduler->now_ms + jobq__max(scheduler->input.lease_ms / RENEWALS_PER_LEASE, 1);
 }
 
-/* Renews the lease for lease_ms. Returns 0, JOBQ_ELEASE if the store had no lease for the worker
- * and has started a new one, or the store's error. */
 int jobq__heartbeat_send(jobq__scheduler *scheduler, int64_t lease_ms,
                          const jobq__inflight *current)
 {
@@ -267,7 +240,6 @@ int jobq__heartbeat_send(jobq__scheduler *scheduler, int64_t lease_ms,
     list_running_jobs(scheduler, current, &renewal);
     describe_worker(scheduler, current, &renewal);
 
-    /* The call may block, which the master must not mistake for a hung dispatcher. */
     jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
     rc = jobq__store_renew(scheduler->store, &renewal);
     if (rc < 0 && rc != JOBQ_ELEASE) {
@@ -281,8 +253,6 @@ int jobq__heartbeat_send(jobq__scheduler *scheduler, int64_t lease_ms,
         schedule_next_renewal(scheduler);
 
     if (rc == 0) {
-        /* The reply reveals new pause, restart and cancel requests, and whether the store and the
-         * worker disagree on the number of reserved jobs. */
         jobq__control_record_version(scheduler, renewal.control_version);
         jobq__reconcile_compare_counts(scheduler, renewal.reserved);
     } else if (rc == JOBQ_ELEASE && was_registered) {

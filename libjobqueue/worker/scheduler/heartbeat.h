@@ -1,15 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Tells the store that this worker is alive.
- *
- * A worker holds its jobs under a lease. If the lease expires, the worker counts as dead and other
- * workers get the jobs. The scheduler, the worker's loop that fetches jobs, therefore sends a
- * heartbeat three times per lease period. The first one registers the worker. Each renews the
- * lease, and updates what operators see of the worker.
- *
- * An "inline" worker runs handlers in its own process, so its scheduler cannot send heartbeats
- * during a job. If the job has no timeout, a thread sends them instead (core/heartbeat_thread.c).
- * Otherwise a heartbeat before the job extends the lease beyond the timeout.
+ * Sends the worker's heartbeat (a renewal), three times per lease period. The first one registers
+ * the worker. Each extends the lease, stores the running list, and carries the status that
+ * operators see.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_HEARTBEAT_H
 #define JOBQ_WORKER_SCHEDULER_HEARTBEAT_H
@@ -27,7 +20,6 @@ typedef struct jobq__heartbeat_state {
     int64_t sent_ms; /* when a heartbeat last reached the store */
 } jobq__heartbeat_state;
 
-/* Fills in the host, handlers, schedules and queues of scheduler->heartbeat. */
 void jobq__heartbeat_init(jobq__scheduler *scheduler);
 void jobq__heartbeat_free(jobq__scheduler *scheduler);
 

@@ -1,15 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * A hook is an internal job that runs the `failed` callback of a dead job, one that has failed for
- * good. It differs from other jobs in three ways:
- *
- * - It has a fixed retry policy.
- * - The worker loads the dead job for it, which the callback receives.
- * - It never becomes dead itself. After its last try, it is logged and discarded.
- *
- * A jobq__inflight is a job that this worker has reserved. After it has run, its `disposition` says
- * what to store: done, retry, dead and so on.
- */
+/* SPDX-License-Identifier: MIT */
 #include "worker/scheduler/hook_job.h"
 
 #include "api/admin/dead_job.h"
@@ -27,7 +16,6 @@ static int64_t longer_timeout(int64_t job_ms, int64_t worker_ms)
     return worker_ms == 0 ? 0 : jobq__max(job_ms, worker_ms);
 }
 
-/* Turns `policy`, which has the options of the dead job, into the retry policy of its hook. */
 void jobq__hooks_set_policy(const jobq__scheduler *scheduler, jobq__policy *policy)
 {
     /* A short timeout that suits the job may not suffice for reporting its failure. */
@@ -36,7 +24,7 @@ void jobq__hooks_set_policy(const jobq__scheduler *scheduler, jobq__policy *poli
     *policy = (jobq__policy){
         .tries = TRIES,
         .tries_given = true,
-        .unresolved = policy->unresolved, /* the handler's options are yet to be looked up */
+        .unresolved = policy->unresolved,
         .timeout_ms = timeout_ms,
         .timeout_grace_ms = policy->timeout_grace_ms,
         .unknown_handler_timeout_ms = policy->unknown_handler_timeout_ms,
@@ -63,9 +51,8 @@ static int load_dead_job(jobq__scheduler *scheduler, jobq__inflight *hook, size_
     return 0;
 }
 
-/* Reads the dead jobs of the fetched hooks, so that child processes need no store connection for
- * that. It stops at JOBQ__PREFETCH_BYTES, and at the first error so that an outage costs only one
- * timeout. The children load the remaining jobs themselves. */
+/* Stops at JOBQ__PREFETCH_BYTES, and at the first error so that an outage costs only one timeout.
+ * The children load the remaining jobs themselves. */
 void jobq__hooks_load_dead_jobs(jobq__scheduler *scheduler)
 {
     size_t total_bytes = 0;
@@ -87,8 +74,7 @@ void jobq__hooks_load_dead_jobs(jobq__scheduler *scheduler)
     }
 }
 
-/* A hook that would become a dead job is completed instead, and the store keeps no record of it.
- * disposition.reason still says why it failed, which distinguishes it from a successful hook. */
+/* disposition.reason still says why it failed, which distinguishes it from a successful hook. */
 void jobq__hooks_adjust_disposition(jobq__inflight *inflight)
 {
     if (!inflight->delivery->is_hook_job || inflight->disposition.op != JOBQ_OP_DEAD)

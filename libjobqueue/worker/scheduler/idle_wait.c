@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
  * Lets an idle worker sleep until the store has something for it.
- *
- * The store also wakes the worker when a "round" is due: a run of the code that fires schedules,
- * advances batches and makes jobs ready when their limits allow it.
  */
 #include "util/os/fd.h"
 #include "worker/scheduler/active.h"
@@ -39,9 +36,6 @@ static void sleep_before_fetch(jobq__scheduler *scheduler, int64_t timeout_ms, i
     jobq__scheduler_request_fetch(scheduler);
 }
 
-/* Waits until a job is ready, wake_fd is readable, or the store has a new pause, restart or cancel
- * request. Each request changes a counter in the store, the control version. seen_version is its
- * last known value, or -1 until the store has reported one. */
 void jobq__scheduler_wait_store(jobq__scheduler *scheduler, int64_t timeout_ms, int wake_fd)
 {
     jobq_wait params = {.timeout_ms = timeout_ms,
@@ -58,11 +52,10 @@ void jobq__scheduler_wait_store(jobq__scheduler *scheduler, int64_t timeout_ms, 
 
     params.poll_ms =
         scheduler->settings->sleep_ms > POLL_MIN_MS ? scheduler->settings->sleep_ms : POLL_MIN_MS;
-    jobq__scheduler_extend_watchdog(scheduler, timeout_ms); /* or the wait would count as a hang */
-    if (scheduler->active->is_watching) { /* the worker has very many queues (active.h) */
+    jobq__scheduler_extend_watchdog(scheduler, timeout_ms);
+    if (scheduler->active->is_watching) {
         rc = jobq__active_wait(scheduler, params);
     } else {
-        /* Also wait on the internal queues whose jobs run `failed` callbacks. */
         params.queue_count = scheduler->active->queue_count;
         params.queues =
             jobq__hooks_watch(scheduler, scheduler->active->queues, &params.queue_count);

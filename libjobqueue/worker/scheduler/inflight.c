@@ -1,8 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Helpers for in-flight jobs, which this worker has reserved and not yet acknowledged. They link
- * such jobs into lists, and keep a job's error, result and log until those are stored.
- */
+/* SPDX-License-Identifier: MIT */
 #include "worker/scheduler/inflight.h"
 
 #include "core/job/revision.h"
@@ -10,7 +6,6 @@
 
 /* ---- doubly linked lists --------------------------------------------------------------------- */
 
-/* Appends the job if `next` is NULL. */
 void jobq__inflight_list_insert_before(jobq__inflight_list *list, jobq__inflight *next,
                                        jobq__inflight *inflight)
 {
@@ -53,11 +48,6 @@ void jobq__inflight_list_remove(jobq__inflight_list *list, jobq__inflight *infli
 
 /* ---- the outcome of a job -------------------------------------------------------------------- */
 
-/* The slices job_error and result_data may point into shared memory, where a child process has
- * written them. The setters below make a copy on the heap instead. They point the slice at it, and
- * keep it in own_job_error or own_result so that it can be freed. If the copy cannot be allocated,
- * the slice is empty. */
-
 void jobq__inflight_set_error(jobq__inflight *inflight, const jobq__job_error *job_error)
 {
     jobq__buf buf = {0};
@@ -82,8 +72,6 @@ void jobq__inflight_set_result(jobq__inflight *inflight, jobq_slice encoded)
     inflight->result_data = jobq__slice(inflight->own_result, inflight->own_result ? encoded.n : 0);
 }
 
-/* A revision is a change that the handler requests for the job's retry, such as a new payload. A
- * job that is retried has no result, so the two share result_data. */
 jobq_slice jobq__inflight_revision(const jobq__inflight *inflight)
 {
     return jobq__outcome_takes_revision(inflight->outcome) ? inflight->result_data
@@ -98,7 +86,6 @@ void jobq__inflight_set_step_detail(jobq__inflight *inflight, jobq_slice text)
     inflight->step_detail = jobq__slice(copy, copy ? text.n : 0);
 }
 
-/* Keeps a copy of the lines that the job has logged. */
 void jobq__inflight_set_log(jobq__inflight *inflight, jobq__job_log log)
 {
     const char *copy = log.text.n ? jobq__memdup(log.text.p, log.text.n) : NULL;
@@ -107,7 +94,6 @@ void jobq__inflight_set_log(jobq__inflight *inflight, jobq__job_log log)
     inflight->log = (jobq__job_log){{copy, copy ? log.text.n : 0}, log.dropped};
 }
 
-/* Decodes the job's error into `arena`. The result is empty if the job has none. */
 jobq__job_error jobq__inflight_error(const jobq__inflight *inflight, jobq__arena *arena)
 {
     jobq__job_error job_error = {0};

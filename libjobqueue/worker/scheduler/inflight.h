@@ -4,9 +4,6 @@
  *
  *   fetch --> PREFETCHED --assign--> ASSIGNED --result or crash--> ENDED --settled--> FREE
  *
- * The worker's dispatcher process fetches jobs and assigns them to child processes, which run the
- * handlers. It then "settles" each job: it writes the outcome to the store.
- *
  * An assigned job that has not started can be taken back, and is then PREFETCHED again. A job that
  * is requeued, expired or without a handler goes from PREFETCHED directly to ENDED.
  */
@@ -36,7 +33,7 @@ typedef struct jobq__inflight {
     jobq__delivery *delivery; /* its id, name and counters; in shared memory, to survive a crash */
     /* The job as fetched, with its payload. NULL if it was inherited from a crashed dispatcher. */
     const jobq_record *record;
-    /* If this job runs a `failed` callback: the encoded job that died, or empty if not loaded. */
+    /* For a hook job: its encoded dead job, or empty if not loaded. */
     jobq_slice dead_job;
     jobq__fetch_batch *fetch;           /* owns `record` and `dead_job` */
     struct jobq__inflight *next, *prev; /* in the list of its phase (job_table.h) */
@@ -67,15 +64,14 @@ typedef struct jobq__inflight {
 
     jobq_slice step_detail; /* describes delivery->cause.step_event; owns its text */
 
-    jobq_outcome outcome; /* such as done, failed or timed out */
-    int64_t delay_ms;     /* the retry delay that the handler asked for, or -1 */
-    int64_t ran_us;       /* how long the handler ran, or -1 if it did not */
+    jobq_outcome outcome;
+    int64_t delay_ms; /* the retry delay that the handler asked for, or -1 */
+    int64_t ran_us;   /* how long the handler ran, or -1 if it did not */
     int64_t ended_mono_ms;
-    jobq_usage usage;         /* the resources that the handler used */
+    jobq_usage usage;
     bool ran;                 /* the attempt counts towards the option max_jobs */
     bool had_concurrent_jobs; /* its child crashed, but another job in it may be the cause */
-    /* The handler has asked for SQL that completes the job in the application's own transaction, so
-     * the job may be gone from the store already. */
+    /* The job may be gone from the store already. */
     bool has_done_statement;
     /* The job's child is exiting. The job stays ASSIGNED until that exit, so that a retry cannot
      * meet this attempt's locks or transactions. */
@@ -130,9 +126,8 @@ jobq__job_error jobq__inflight_error(const jobq__inflight *inflight, jobq__arena
 /* Whether the job ended because this worker has no handler for it. */
 bool jobq__inflight_lacks_handler(const jobq__inflight *inflight);
 
-/* A handler can request a change to the job for its retry, such as a new payload. This "revision"
- * (core/job/revision.h) takes the place of the result in result_data. Returns it in encoded form,
- * or an empty slice if there is none. */
+/* Returns the encoded revision, or an empty slice. A job that is retried has no result, so the two
+ * share result_data. */
 jobq_slice jobq__inflight_revision(const jobq__inflight *inflight);
 
 #endif

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Keeps the table of the jobs that this worker has reserved. In a worker with child processes, it
- * belongs to the dispatcher, the process that fetches jobs. A job's entry, `inflight`, normally
- * goes through these phases, each of which has a linked list:
+ * Each phase has a linked list:
  *
  *     event                     function            new phase    list
  *     the job is fetched        jobq__jobs_add      PREFETCHED   jobs->prefetched
@@ -12,10 +10,7 @@
  *
  * The table is lost if the dispatcher crashes. What its replacement needs is therefore in shared
  * memory, inflight->delivery. That includes a coarser form of the phase (`state`) and the index of
- * the job's child (`slot`). Jobs and results travel through other shared memory, child->slot.
- *
- * The worker also reports a "running list" to the store. If the whole worker dies, the jobs on that
- * list count as crashed, so a job that has ended or will not start must be taken off it.
+ * the job's child (`slot`).
  */
 #include "worker/scheduler/job_table.h"
 
@@ -75,14 +70,12 @@ jobq__inflight *jobq__jobs_find(jobq__scheduler *scheduler, jobq_lease_token tok
     return NULL;
 }
 
-/* Returns the child to which the job is assigned, or NULL in a worker without children. */
+/* Returns NULL in an inline worker. */
 static jobq__child_state *child_of(const jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     return scheduler->children ? &scheduler->children[inflight->delivery->slot] : NULL;
 }
 
-/* A job gets a serial number when it is sent to a child, which reports the result under that
- * number. Returns the job's place in the table that maps these numbers back to jobs. */
 static jobq__inflight **place_by_number(jobq__child_state *child, const jobq__inflight *inflight)
 {
     return &child->by_number[inflight->delivery->number % JOBQ__SLOT_CAPACITY];
@@ -90,7 +83,6 @@ static jobq__inflight **place_by_number(jobq__child_state *child, const jobq__in
 
 /* ---- adding and assigning jobs --------------------------------------------------------------- */
 
-/* Returns a cleared entry to fill in and pass to jobq__jobs_add, or NULL if the table is full. */
 jobq__inflight *jobq__jobs_allocate(jobq__scheduler *scheduler)
 {
     jobq__inflight *inflight = scheduler->jobs->unused.first;
@@ -112,8 +104,7 @@ jobq__inflight *jobq__jobs_allocate(jobq__scheduler *scheduler)
     return inflight;
 }
 
-/* A hook job runs the `failed` callback of a dead job. Hook jobs run before other jobs, in the
- * order in which they were fetched. */
+/* Hook jobs run before other jobs, in the order in which they were fetched. */
 static void insert_hook(jobq__inflight_list *prefetched, jobq__inflight *hook)
 {
     jobq__inflight *next = prefetched->first;
@@ -161,7 +152,6 @@ static void remove_from_child(jobq__scheduler *scheduler, jobq__inflight *inflig
         *place_by_number(child, inflight) = NULL;
 }
 
-/* Makes an assigned job that has not started the first of the prefetched jobs again. */
 void jobq__jobs_unassign(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     remove_from_child(scheduler, inflight);
@@ -171,7 +161,6 @@ void jobq__jobs_unassign(jobq__scheduler *scheduler, jobq__inflight *inflight)
     atomic_store(&inflight->delivery->state, JOBQ__DELIVERY_PREFETCHED);
 }
 
-/* Takes a job back from its child, unless the child has already started it. */
 void jobq__jobs_revoke(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     if (jobq__slot_revoke(child_of(scheduler, inflight)->slot, inflight->delivery->number))
@@ -199,8 +188,7 @@ static void leave_phase(jobq__scheduler *scheduler, jobq__inflight *inflight)
             scheduler->children[inflight->delivery->slot].unsettled--;
     }
 
-    /* The progress of running jobs is written periodically (progress_dirty). If the last report has
-     * missed that write, it is stored together with the outcome instead (final_progress_dirty). */
+    /* Progress that has missed the periodic write is stored with the outcome. */
     if (inflight->progress_dirty) {
         inflight->progress_dirty = false;
         inflight->final_progress_dirty = true;
@@ -218,15 +206,12 @@ void jobq__jobs_end(jobq__scheduler *scheduler, jobq__inflight *inflight, jobq_o
     jobq__inflight_list_append(&scheduler->jobs->ended, inflight);
 }
 
-/* Ends all prefetched jobs as unstarted. Storing that outcome returns them to their queues. */
 void jobq__jobs_requeue_prefetched(jobq__scheduler *scheduler)
 {
     while (scheduler->jobs->prefetched.first)
         jobq__jobs_end(scheduler, scheduler->jobs->prefetched.first, JOBQ_OUTCOME_UNSTARTED);
 }
 
-/* Handles a job that is no longer reserved for this worker. An unstarted one is dropped. A running
- * one is flagged, so that its handler can notice. */
 void jobq__jobs_lose_lease(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     jobq__child_state *child = child_of(scheduler, inflight);
@@ -246,8 +231,8 @@ void jobq__jobs_lose_lease(jobq__scheduler *scheduler, jobq__inflight *inflight)
 
 /* ---- freeing an entry ------------------------------------------------------------------------ */
 
-/* Lets the child reuse its overflow buffer, which holds one large result. Call this before freeing
- * the delivery: in the other order, a crash in between would leave the buffer occupied forever. */
+/* Call this before freeing the delivery: in the other order, a crash in between would leave the
+ * buffer occupied forever. */
 void jobq__jobs_release_result_buffer(const jobq__scheduler *scheduler,
                                       const jobq__inflight *inflight)
 {
@@ -264,18 +249,17 @@ static void release_memory(jobq__scheduler *scheduler, jobq__inflight *inflight)
         jobq__jobs_unref_batch(scheduler, inflight->fetch);
     if (inflight->result_in_overflow)
         jobq__jobs_release_result_buffer(scheduler, inflight);
-    jobq__free(inflight->own_result); /* own_* are copies of what was in the child's slot */
+    jobq__free(inflight->own_result);
     jobq__inflight_set_log(inflight, (jobq__job_log){0}); /* frees the log */
     jobq__inflight_set_step_detail(inflight, jobq__slice(NULL, 0));
     jobq__free(inflight->own_job_error);
     inflight->own_result = inflight->own_job_error = NULL;
 }
 
-/* Frees the job's entry, in any phase. This does not write to the store. */
 void jobq__jobs_drop(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     leave_phase(scheduler, inflight);
-    if (inflight->postponed) /* a database lock has delayed its settlement */
+    if (inflight->postponed)
         scheduler->jobs->postponed_count--;
     if (inflight->delivery->is_hook_job)
         scheduler->jobs->hook_count--;
@@ -307,9 +291,8 @@ void jobq__jobs_count_run(jobq__scheduler *scheduler, jobq__inflight *inflight)
     scheduler->jobs->ran_count++;
 }
 
-/* Applies the retry policy, once, and saves its decision (done, retry, dead, ...) in
- * inflight->disposition. If this worker has no handler for the job, the store may be asked whether
- * another worker has one. */
+/* If this worker has no handler for the job, the store may be asked whether another worker has
+ * one. */
 void jobq__jobs_decide(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     const jobq__delivery *delivery = inflight->delivery;
@@ -333,15 +316,13 @@ void jobq__jobs_decide(jobq__scheduler *scheduler, jobq__inflight *inflight)
     inflight->decided = true;
 }
 
-/* Takes a job that will not start after all off the running list. A heartbeat tells the store. */
 void jobq__jobs_unmark_running(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     scheduler->jobs->running_list_is_stale |= inflight->is_in_running_list;
     inflight->is_in_running_list = false;
 }
 
-/* Whether the handler has asked for a done statement, which is SQL that completes the job in the
- * application's own transaction. While the job runs, only its child's shared memory shows that. */
+/* While the job runs, only its run entry shows the request. */
 bool jobq__jobs_has_done_statement(const jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     const jobq__child_state *child = child_of(scheduler, inflight);
@@ -351,8 +332,6 @@ bool jobq__jobs_has_done_statement(const jobq__scheduler *scheduler, const jobq_
     if (!slot)
         return inflight->has_done_statement;
 
-    /* A child may run several jobs at once, each with a "run" entry in the slot. A handler that
-     * asks for the statement writes its job's delivery number there. */
     run_count = atomic_load_explicit(&slot->runs_used, memory_order_acquire);
     for (uint32_t i = 0; i < run_count && i < scheduler->worker->shared.concurrency; i++)
         if (atomic_load(&jobq__slot_run(slot, i)->done_statement_delivery) ==
@@ -363,9 +342,6 @@ bool jobq__jobs_has_done_statement(const jobq__scheduler *scheduler, const jobq_
 
 /* ---- fetch batches --------------------------------------------------------------------------- */
 
-/* The jobs of one fetch have their payloads in one reference-counted batch, inflight->fetch. */
-
-/* Returns an empty batch, reusing a released one if possible, or NULL if memory runs out. */
 jobq__fetch_batch *jobq__jobs_acquire_batch(jobq__scheduler *scheduler)
 {
     jobq__fetch_batch *fetch = scheduler->jobs->free_batches;

@@ -1,13 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The table of a worker's in-flight jobs: those that it has reserved, and whose outcome it has not
- * stored yet. It belongs to the scheduler, the part of the worker that fetches jobs and hands them
- * to the child processes that run them. Each entry (a jobq__inflight) passes through these phases:
- *
- *     FREE         the entry is unused
- *     PREFETCHED   the job is reserved, and waits in this table
- *     ASSIGNED     it was sent to a child, or runs in this process if there are no children
- *     ENDED        its outcome is known; once that is stored, the entry is FREE again
+ * The table of the jobs that this worker has reserved, and whose outcome it has not stored yet.
+ * inflight.h shows their phases.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_JOB_TABLE_H
 #define JOBQ_WORKER_SCHEDULER_JOB_TABLE_H
@@ -22,16 +16,14 @@ typedef struct jobq__job_table {
     /* The entries by phase. Those in phase ASSIGNED are in a list of their child. */
     jobq__inflight_list unused, prefetched, ended;
 
-    size_t assigned_count;       /* jobs in phase ASSIGNED */
+    size_t assigned_count;
     size_t postponed_count;      /* ended jobs that cannot be stored yet (postponed.h) */
     int64_t ran_count;           /* jobs whose handler has run; see jobq__jobs_count_run */
-    int64_t hook_count;          /* internal jobs that run a dead job's `failed` callback */
+    int64_t hook_count;          /* hook jobs, in any phase */
     size_t progress_dirty_count; /* running jobs with unwritten progress */
 
     jobq__fetch_batch *free_batches; /* kept for reuse by jobq__jobs_acquire_batch */
 
-    /* A heartbeat gives the store the "running list" of the jobs that have started. If the worker
-     * dies, those jobs count as crashed. */
     bool running_list_changed; /* since the last heartbeat */
     /* A job on the stored list will not start after all. A heartbeat is needed now, so that the job
      * cannot be blamed for a crash. */
@@ -40,9 +32,7 @@ typedef struct jobq__job_table {
 
 /* ---- the table ------------------------------------------------------------------------------- */
 
-/* Creates n entries. Each borrows one of `deliveries`. A delivery is the part of an entry that a
- * pool keeps in shared memory, where it survives a crash of this process. Returns 0 or
- * JOBQ_ENOMEM. */
+/* Creates n entries. Each borrows one of `deliveries`. Returns 0 or JOBQ_ENOMEM. */
 int jobq__jobs_init(jobq__scheduler *scheduler, jobq__delivery *deliveries, size_t n);
 void jobq__jobs_free(jobq__scheduler *scheduler);
 size_t jobq__jobs_count(const jobq__scheduler *scheduler); /* in any phase but FREE */
@@ -75,16 +65,15 @@ void jobq__jobs_drop(jobq__scheduler *scheduler, jobq__inflight *inflight);
 
 /* Records that the job has run, for the options max_jobs and `once`, which stop the worker. */
 void jobq__jobs_count_run(jobq__scheduler *scheduler, jobq__inflight *inflight);
-/* Decides from the retry policy whether an ended job is done, retried, dead and so on, and saves
- * that in inflight->disposition. Further calls keep the first decision. */
+/* Sets an ended job's disposition from the retry policy. Further calls keep the first decision. */
 void jobq__jobs_decide(jobq__scheduler *scheduler, jobq__inflight *inflight);
 /* Lets the job's child reuse its buffer for a large result, which this job has occupied. */
 void jobq__jobs_release_result_buffer(const jobq__scheduler *scheduler,
                                       const jobq__inflight *inflight);
 /* Removes a job that will not start after all from the running list. */
 void jobq__jobs_unmark_running(jobq__scheduler *scheduler, jobq__inflight *inflight);
-/* Whether the handler has asked for a done statement: SQL that completes the job in the
- * application's own transaction. Such a job can disappear from the store while it runs. */
+/* Whether the handler has asked for a done statement. Such a job can disappear from the store while
+ * it runs. */
 bool jobq__jobs_has_done_statement(const jobq__scheduler *scheduler,
                                    const jobq__inflight *inflight);
 

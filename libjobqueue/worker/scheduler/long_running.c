@@ -1,18 +1,8 @@
-/* SPDX-License-Identifier: MIT
- *
- * Treats a job specially once it has run for a while, in two ways that would be wasted on short
- * jobs:
- *
- * - The worker's next heartbeat lists it as running.
- * - It gets its own copy of its data. The jobs of one fetch share a block of memory (a batch), all
- *   of which one long job would otherwise keep allocated.
- */
+/* SPDX-License-Identifier: MIT */
 #include "worker/scheduler/long_running.h"
 
 #include "worker/scheduler/job_table.h"
 
-/* is_in_running_list reports the job as started, so that it counts as crashed if the worker dies.
- * is_long_running also makes the heartbeat describe it for operators. */
 static void report_in_heartbeat(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     if (inflight->is_in_running_list && inflight->is_long_running)

@@ -10,8 +10,8 @@
 
 enum { JOBQ__LONG_RUNNING_MS = 1000 };
 
-/* Adds the job to the worker's heartbeats, and copies it out of the memory that it shares with the
- * other jobs of its fetch. It may be called repeatedly. */
+/* Call, perhaps repeatedly, for a job that has run for JOBQ__LONG_RUNNING_MS. Adds it to the
+ * heartbeats and copies it out of its fetch batch, both of which would be wasted on short jobs. */
 void jobq__mark_long_running(jobq__scheduler *scheduler, jobq__inflight *inflight);
 
 #endif

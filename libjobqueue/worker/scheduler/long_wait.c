@@ -1,12 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Logs a warning and emits the event queue.long_wait when a queue's next job has waited for longer
- * than the option `long_wait`, which is called the period here.
- *
- * The scheduler calls jobq__long_wait_tick in each iteration of its loop. Several times per period,
- * that starts a pass over the worker's queues, and measures the age of the first job in each. All
- * workers of a queue see the same wait, so the store keeps the time of the last report, and only
- * the worker that updates this time reports.
+ * The option `long_wait` is called the period here. Several times per period, a pass over the
+ * worker's queues measures the age of the first job in each.
  */
 #include "worker/scheduler/long_wait.h"
 
@@ -43,8 +38,7 @@ void jobq__long_wait_free(jobq__scheduler *scheduler)
 
 /* ---- reporting ------------------------------------------------------------------------------- */
 
-/* Whether the last report, whose time is stored under `key`, is at least interval_ms old.
- * txn->last_read_ms is the store's current time. An unreadable time, or one in the future, counts
+/* txn->last_read_ms is the store's current time. An unreadable time, or one in the future, counts
  * as no report. */
 static bool is_report_due(jobq__txn *txn, jobq_slice key, int64_t interval_ms)
 {
@@ -54,7 +48,6 @@ static bool is_report_due(jobq__txn *txn, jobq_slice key, int64_t interval_ms)
     return reported_ms > txn->last_read_ms || reported_ms <= txn->last_read_ms - interval_ms;
 }
 
-/* Writes the store's current time under `key`, with a checksum ("sealed"). */
 static void put_report_time(jobq__txn *txn, jobq_slice key)
 {
     jobq__encode_int(jobq__txn_encoder(txn), txn->last_read_ms);
@@ -149,7 +142,7 @@ static void update_spare_child_request(jobq__scheduler *scheduler)
 }
 
 /* Suppresses reports for a queue while it is paused, and for one period afterwards, so that its
- * jobs have time to start. A listener that refuses new jobs (`vetoed`) counts as a pause. */
+ * jobs have time to start. A veto counts as a pause. */
 static void silence_paused_queues(jobq__scheduler *scheduler)
 {
     const jobq__policy_input *input = &scheduler->input;

@@ -26,12 +26,11 @@ typedef struct jobq__long_wait {
     int64_t pass_started_ms;
     size_t unchecked_queues; /* 0 between passes */
 
-    /* When an event began to wait for a free child process, or 0. Listeners run in the children,
-     * which may all be busy. After a second, a spare child is started for the event. */
+    /* When an event began to wait for a free child, or 0. */
     int64_t undelivered_since_ms;
 } jobq__long_wait;
 
-/* Sets up scheduler->long_wait. Returns 0 or JOBQ_ENOMEM. */
+/* Returns 0 or JOBQ_ENOMEM. */
 int jobq__long_wait_init(jobq__scheduler *scheduler);
 void jobq__long_wait_free(jobq__scheduler *scheduler);
 

@@ -1,14 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Schedules and runs the store's maintenance, which makes due delayed jobs ready ("promotes" them)
- * and requeues the jobs of workers whose lease has expired ("rescues" them).
- *
  * After an outage of the store, the leases of healthy workers have expired too. A rescue is
  * therefore "deferred" until those workers have had time to renew them (core/rescue.h).
- *
- * These functions write their results to scheduler->input, from which the worker's main loop
- * chooses its next action (policy.c). They extend the watchdog before each store call, so that the
- * supervising process does not kill this one as hung.
  */
 #include "worker/scheduler/maintenance.h"
 
@@ -47,17 +40,14 @@ static int64_t due_time_for_idle_worker(const jobq__scheduler *scheduler, int64_
     return jobq__max(next_due_ms, scheduler->maintenance->yield_until_ms);
 }
 
-/* Whether a fetch has left out a queue that the worker serves. It may have asked for jobs from only
- * some queues, from none, or from the internal queues of failure hooks (`failed` callbacks). */
 static bool has_skipped_queues(const jobq__scheduler *scheduler, const jobq_exchange *exchange)
 {
     return scheduler->input.hooks.is_fetching || exchange->want == 0 ||
            exchange->queue_count < scheduler->pauses->unpaused_queue_count;
 }
 
-/* Called after an exchange, the store call that acknowledges and fetches jobs. Its reply says when
- * maintenance is next due, but may overlook a skipped queue or a deferred rescue. Such an
- * incomplete reply may bring maintenance forward, but must not postpone it. */
+/* The reply may overlook a skipped queue or a deferred rescue. Such an incomplete reply may bring
+ * maintenance forward, but must not postpone it. */
 void jobq__maintenance_reschedule(jobq__scheduler *scheduler, const jobq_exchange *exchange)
 {
     const int64_t planned_ms = scheduler->input.deadlines.maintain_at_ms;
@@ -95,12 +85,10 @@ static int decide_rescue(jobq__scheduler *scheduler, bool *allowed)
     return rc;
 }
 
-/* Makes the worker look for the jobs that maintenance has made ready. */
 static void request_new_jobs(jobq__scheduler *scheduler)
 {
     scheduler->active->reuse_until_ms = 0; /* drop the cached list of queues that have work */
     jobq__scheduler_request_fetch(scheduler);
-    /* Failure hooks have separate queues. If a hook was waiting for a retry, poll those too. */
     if (scheduler->hooks->is_awaiting_retry)
         scheduler->input.hooks.should_fetch = true;
 }
@@ -122,13 +110,10 @@ static void schedule_after_run(jobq__scheduler *scheduler, const jobq_maintenanc
         scheduler->input.deadlines.maintain_at_ms = rescue_check_ms;
 }
 
-/* Runs maintenance once and schedules the next run. Returns the number of jobs handled, which is 0
- * after an error. */
+/* Also schedules the next run. Returns 0 after an error. */
 size_t jobq__maintenance_run(jobq__scheduler *scheduler)
 {
     jobq__crash_entry crash_entry = {0};
-    /* A rescued job that was known to be running counts as crashed. Any other has only "stalled",
-     * which uses no try until it has happened stalls_per_crash times in a row. */
     jobq_maintenance params = {.limit = MAX_JOBS_PER_RUN,
                                .stalls_per_crash = JOBQ__STALLS_PER_CRASH};
     int rc = decide_rescue(scheduler, &params.allow_rescue);

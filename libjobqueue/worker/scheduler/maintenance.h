@@ -14,8 +14,7 @@ typedef struct jobq__maintenance {
 } jobq__maintenance;
 
 size_t jobq__maintenance_run(jobq__scheduler *scheduler); /* returns the number of jobs handled */
-/* Schedules the next run. Call it after an exchange (the store call that fetches jobs), whose reply
- * says when maintenance will next have work. */
+/* Call after an exchange, whose reply says when maintenance will next have work. */
 void jobq__maintenance_reschedule(jobq__scheduler *scheduler, const jobq_exchange *exchange);
 
 #endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Keeps this worker from starting jobs whose flow (a chain, batch or graph of jobs) has been
- * cancelled or stopped by a failure. The jobs of a flow are called its members.
+ * Keeps this worker from starting members of a flow that has stopped.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_MEMBERS_H
 #define JOBQ_WORKER_SCHEDULER_MEMBERS_H

@@ -1,23 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Tracks a worker's outages, of which there are two kinds:
- *
- * - The store fails. The scheduler's modules report the result of each store call here. A failure
- *   is logged, counted and emitted as the event store.error, and delays further calls by a backoff.
- * - The application cannot start jobs, for example because its own database is down.
- *
- * A worker keeps its jobs by renewing a lease in the store. If the lease expires, other workers
- * "rescue" (requeue) those jobs. But while the store is down, healthy workers cannot renew either,
- * so an outage also suspends rescues (core/rescue.h). With a lease of 30 seconds:
+ * While the store is down, healthy workers cannot renew their leases, so an outage also suspends
+ * rescues (core/rescue.h). With a lease of 30 seconds:
  *
  *      0 s  A call fails. `failures`, the number of failed calls in a row, becomes 1.
  *     40 s  The last of several retries fails. By now every worker's lease has expired.
  *     42 s  A call succeeds. `failures` returns to 0, and store.recovered is emitted.
  *     70 s  Healthy workers have had a lease period to renew, so this one may rescue jobs again.
- *
- * policy.c decides from scheduler->input when the worker retries or stops. It stops the worker when
- * outage.failures there reaches limits.max_reserve_failures. The rest of the state, such as the
- * last error, is in scheduler->outage.
  */
 #include "worker/scheduler/outage.h"
 
@@ -129,7 +118,6 @@ static void suspend_rescues(jobq__scheduler *scheduler)
     scheduler->input.limits.rescue_delays_exit = false;
 }
 
-/* Starts or continues an outage after a store call has failed with `rc`, and returns `rc`. */
 int jobq__outage_record_failure(jobq__scheduler *scheduler, int rc)
 {
     const int64_t call_started_ms = scheduler->now_ms; /* last updated before the call */
@@ -142,8 +130,7 @@ int jobq__outage_record_failure(jobq__scheduler *scheduler, int rc)
     if (input->outage.failures == 1)
         scheduler->outage->since_ms = scheduler->now_ms;
     scheduler->outage->last_failure_ms = scheduler->now_ms;
-    /* If nothing but lease renewals has failed, a successful renewal ends the outage. Assume that
-     * this was another kind of call; heartbeat.c corrects the flag after a renewal. */
+    /* heartbeat.c corrects this after a renewal. */
     scheduler->outage->renewals_only = false;
 
     suspend_rescues(scheduler);
@@ -158,9 +145,7 @@ int jobq__outage_record_failure(jobq__scheduler *scheduler, int rc)
     return rc;
 }
 
-/* Notes that the store has answered, with `store_ms` as its time. This does not end an outage.
- *
- * An outage can also pass unnoticed between two successful calls. If they are more than max_gap_ms
+/* An outage can pass unnoticed between two successful calls. If they are more than max_gap_ms
  * apart, rescues therefore wait until the store has been seen up for a while:
  * - Half a lease is enough for a healthy worker, which renews after each third of its lease.
  * - The upper bound is for very long leases. With a lease of an hour, this worker could otherwise
@@ -177,7 +162,6 @@ void jobq__outage_record_contact(jobq__scheduler *scheduler, int64_t store_ms)
     jobq__rescue_record_contact(&scheduler->worker->queue->rescue, max_gap_ms);
 }
 
-/* Notes a successful store call, and ends the outage if there is one. */
 void jobq__outage_record_success(jobq__scheduler *scheduler, int64_t store_ms)
 {
     jobq__outage_record_contact(scheduler, store_ms);
@@ -208,8 +192,6 @@ static int64_t cannot_start_since_ms(const jobq__scheduler *scheduler)
     return since_ms ? jobq__max(since_ms, scheduler->outage->last_failure_ms) : 0;
 }
 
-/* Returns whether the application has an outage, and logs its start and end. The processes that
- * run jobs report the outage in the control block, in shared memory (common/loop_events.c). */
 bool jobq__outage_check_application(jobq__scheduler *scheduler)
 {
     jobq__control_block *block = scheduler->control_block;

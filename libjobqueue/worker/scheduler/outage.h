@@ -1,13 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Tracks outages for the scheduler, the part of a worker that fetches jobs and stores their
- * outcomes. There are two kinds:
- *
- * - Calls to the store (the database or Redis server) fail. They are retried after a backoff.
- * - The application cannot start jobs because its event listeners keep failing, for example while
- *   its own database is down (common/loop_events.c).
- *
- * policy.c uses what is recorded here to decide when the worker retries or gives up.
+ * Tracks outages of the store, whose failed calls are retried after a backoff, and of the
+ * application (loop_events.h). policy.c decides from them when the worker retries or gives up.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_OUTAGE_H
 #define JOBQ_WORKER_SCHEDULER_OUTAGE_H
@@ -21,8 +15,7 @@ enum { JOBQ__EXIT_BAD_CONFIGURATION = 2 };
 typedef struct jobq__outage {
     /* The first and the latest failed call of the most recent store outage. */
     int64_t since_ms, last_failure_ms;
-    /* Since when all errors have been fatal ones, such as a rejected password. A failover can cause
-     * those briefly, so the worker gives up only once they have lasted as long as its lease. */
+    /* Since when all errors have been fatal ones; see stop_on_fatal_error. */
     int64_t fatal_since_ms;
     bool renewals_only;  /* only lease renewals failed, so a successful one ends the outage */
     bool ever_connected; /* if not, a fatal error stops the worker at once, as misconfigured */

@@ -1,18 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Applies an operator's pauses to a worker. When a queue is paused, the worker stops fetching from
- * it, and returns its unstarted jobs to the store. Running jobs continue. If the whole worker is
- * paused, all its queues count as paused.
- *
- * Suppose that an operator pauses "mail", the worker's queue number 1, until 12:05:
- *
- * 1. jobq__pause_state_load copies the request: queue_paused_until_ms[1] becomes 12:05. Such a
- *    value is a time on the store's clock, 0 for "until resumed", or JOBQ__NOT_PAUSED. For a pause
- *    of the whole worker, it is in requests.paused_until_ms.
- * 2. jobq__pause_state_apply compares that with the clock, and sets paused[1]. It requeues the mail
- *    jobs that wait in this process ("prefetched") or in a child process ("assigned").
- * 3. It also sets a deadline in scheduler->input, which drives the worker's main loop. The loop
- *    thus calls it again at 12:05, and it clears paused[1].
+ * When a queue is paused, the worker stops fetching from it, and returns its unstarted jobs to the
+ * store. Running jobs continue. If the whole worker is paused, all its queues count as paused.
  */
 #include "worker/scheduler/pause_state.h"
 
@@ -25,7 +14,6 @@
 #include "worker/scheduler/event_queue.h"
 #include "worker/scheduler/job_table.h"
 
-/* Recomputes which queues are served (not paused) after pauses->paused has changed. */
 static void update_served_queues(jobq__scheduler *scheduler)
 {
     jobq__pause_state *pauses = scheduler->pauses;
@@ -37,9 +25,8 @@ static void update_served_queues(jobq__scheduler *scheduler)
     jobq__active_set_pauses(scheduler, pauses->paused);
     scheduler->input.control.all_paused =
         pauses->unpaused_queue_count == 0 && scheduler->worker->queue_count > 0;
-    /* Maintenance makes delayed jobs ready and recovers the jobs of dead workers. The worker
-     * normally learns from its fetches when that is due, but it stops fetching once all queues are
-     * paused. So maintenance runs now, and each run schedules the next. */
+    /* The worker normally learns from its fetches when maintenance is due, but it stops fetching
+     * once all queues are paused. So maintenance runs now, and each run schedules the next. */
     if (scheduler->input.control.all_paused && was_serving)
         scheduler->input.deadlines.maintain_at_ms = scheduler->now_ms;
 }
@@ -66,8 +53,6 @@ void jobq__pause_state_free(jobq__pause_state *pauses)
     jobq__free(pauses->paused);
 }
 
-/* Copies what concerns this worker from `stored`, the store's list of all pauses. A worker with the
- * option `force` ignores a global pause. */
 void jobq__pause_state_load(jobq__scheduler *scheduler, const jobq_pause *stored)
 {
     jobq__pause_state *pauses = scheduler->pauses;
@@ -81,7 +66,6 @@ void jobq__pause_state_load(jobq__scheduler *scheduler, const jobq_pause *stored
 
 /* ---- giving back the jobs of paused queues --------------------------------------------------- */
 
-/* Whether a pause applies to a job that this worker has fetched. */
 static bool is_job_paused(const jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     const jobq_slice queue = jobq__slice(inflight->delivery->queue, inflight->delivery->queue_n);
@@ -92,8 +76,8 @@ static bool is_job_paused(const jobq__scheduler *scheduler, const jobq__inflight
     return scheduler->pauses->is_worker_paused;
 }
 
-/* Moves the paused jobs that child processes have not started back to the prefetched jobs. Each
- * goes to the front of that list, so starting with the last one preserves their order. */
+/* Each job goes to the front of the prefetched ones, so starting with the last preserves their
+ * order. */
 static void take_back_paused_jobs(jobq__scheduler *scheduler)
 {
     jobq__inflight *inflight, *previous;
@@ -106,7 +90,6 @@ static void take_back_paused_jobs(jobq__scheduler *scheduler)
         }
 }
 
-/* Returns the paused jobs that have not started to the store. */
 static void requeue_paused_jobs(jobq__scheduler *scheduler)
 {
     jobq__inflight *inflight, *next;
@@ -198,11 +181,10 @@ static pause_change update_worker_pause(jobq__scheduler *scheduler, bool should_
         jobq__logger_note(scheduler->logger, "an operator's pause of this worker or its host %s",
                           paused ? "has begun" : "has ended");
     pauses->is_worker_paused = paused;
-    scheduler->input.hooks.should_fetch = !paused; /* on resuming, look for `failed` callbacks */
+    scheduler->input.hooks.should_fetch = !paused;
     return change;
 }
 
-/* Applies the pauses that have begun or ended by now. `reports` says which kinds to log. */
 void jobq__pause_state_apply(jobq__scheduler *scheduler, jobq__pause_reports reports)
 {
     const pause_change worker_change = update_worker_pause(scheduler, reports.worker);
@@ -240,9 +222,6 @@ static size_t append_queue_names(const jobq__scheduler *scheduler, jobq__buf *te
     return n;
 }
 
-/* Formats a suffix such as " (paused: mail; vetoed: default)" for the message that the worker stops
- * because its queues are empty. The listed queues may still have jobs. Queues are "vetoed" while a
- * listener of the application's `looping` event forbids new jobs. */
 void jobq__pause_state_describe(const jobq__scheduler *scheduler, char *out, size_t size)
 {
     jobq__buf text = {0};

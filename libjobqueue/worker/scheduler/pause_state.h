@@ -12,7 +12,7 @@
 typedef struct jobq__pause_state {
     jobq__worker_requests requests; /* to pause or stop this worker or its host */
 
-    bool is_worker_paused; /* all queues then count as paused, and no `failed` callback runs */
+    bool is_worker_paused; /* all queues then count as paused, and no hook job runs */
     /* Per queue: the end of its own pause on the store's clock, 0 (until resumed) or
      * JOBQ__NOT_PAUSED. */
     int64_t *queue_paused_until_ms;
@@ -25,7 +25,7 @@ typedef struct {
     bool worker, queues;
 } jobq__pause_reports;
 
-/* Sets up scheduler->pauses, with nothing paused. Returns 0 or JOBQ_ENOMEM. */
+/* Returns 0 or JOBQ_ENOMEM. */
 int jobq__pause_state_init(jobq__scheduler *scheduler);
 void jobq__pause_state_free(jobq__pause_state *pauses);
 
@@ -35,8 +35,8 @@ void jobq__pause_state_load(jobq__scheduler *scheduler, const jobq_pause *stored
  * scheduler->input.control.pause_end_ms, when the next one expires. */
 void jobq__pause_state_apply(jobq__scheduler *scheduler, jobq__pause_reports reports);
 
-/* Formats a suffix such as " (paused: mail)" for the message that the worker stops for lack of
- * jobs. It also lists queues as "vetoed" if a listener in the application forbids new jobs. */
+/* Formats a suffix such as " (paused: mail; vetoed: default)" for the message that the worker stops
+ * for lack of jobs. */
 void jobq__pause_state_describe(const jobq__scheduler *scheduler, char *out, size_t size);
 
 #endif

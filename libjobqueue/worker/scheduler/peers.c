@@ -1,9 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Reads the records of the other live workers from the store, to answer two questions:
- * - Does another worker have a handler for a job that this one cannot run?
- * - Before this worker exits with stop_when_empty, might another one return jobs to the queues?
- */
+/* SPDX-License-Identifier: MIT */
 #include "worker/scheduler/peers.h"
 
 #include "core/job/failure_hook.h"
@@ -25,8 +20,7 @@ static void refresh_peers(jobq__scheduler *scheduler)
 
 bool jobq__peers_have_handler(jobq__scheduler *scheduler, const jobq__delivery *delivery)
 {
-    /* A job that runs a `failed` callback is in an internal queue, which workers do not list. Use
-     * the dead job's queue for it. */
+    /* Workers do not list their hook queues. */
     const jobq_slice queue =
         jobq__failure_hook_source_queue(jobq__slice(delivery->queue, delivery->queue_n));
     bool found = false;
@@ -56,9 +50,9 @@ static bool peer_may_return_jobs(jobq__scheduler *scheduler)
     return false;
 }
 
-/* Called after each fetch. The queues may look empty only because another worker has prefetched the
- * remaining jobs. Before this worker exits because its queues are empty, it waits once for twice
- * the prefetch timeout (after which a worker returns its unstarted jobs) and fetches again. */
+/* The queues may look empty only because another worker has prefetched the remaining jobs. Before
+ * this worker exits because its queues are empty, it waits once for twice the prefetch timeout
+ * (after which a worker returns its unstarted jobs) and fetches again. */
 void jobq__peers_delay_empty_exit(jobq__scheduler *scheduler, size_t fetched, bool idle)
 {
     jobq__policy_input *input = &scheduler->input;

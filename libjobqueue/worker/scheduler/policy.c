@@ -1,17 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides what a worker's scheduler, the loop that fetches jobs for its child processes, does next:
- * which store calls to make, whether to stop, and how long to sleep. This is a pure function
- * of a snapshot of the worker's state.
- *
- * A job passes through three counts of input->jobs. It is `prefetched` when the worker has reserved
- * it, `assigned` once it was sent to a child, and `unsettled` from its end until its outcome is
- * stored. One store call, an "exchange", both stores outcomes and fetches new jobs.
- *
  * The entry point is jobq__policy_decide_actions, near the end. After some shared predicates, the
  * sections answer its questions in order: whether to stop, what to fetch, what to poll for, whether
- * a stopping worker can exit, and how long to sleep. policy.h describes each field of the input and
- * output.
+ * a stopping worker can exit, and how long to sleep.
  */
 #include "worker/scheduler/policy.h"
 
@@ -66,23 +57,17 @@ bool jobq__policy_queues_are_empty(const jobq__policy_input *input)
     return input->fetch.store_empty && !input->fetch.may_have_jobs;
 }
 
-/* Whether a fetch could return a job or a hook. A hook is an internal job that runs the `failed`
- * callback of a dead job, and waits in a separate queue. */
 static bool may_find_work(const jobq__policy_input *input)
 {
-    if (input->fetch.vetoed) /* the application's `looping` listeners refuse new jobs */
+    if (input->fetch.vetoed)
         return false;
-    if (input->hooks.should_fetch) /* the store may have hooks */
+    if (input->hooks.should_fetch)
         return true;
-    if (input->control.all_paused) /* all of the worker's queues */
+    if (input->control.all_paused)
         return false;
     return !jobq__policy_queues_are_empty(input);
 }
 
-/* Whether the worker is about to do one of three things that can make jobs available:
- * - read a new control request (an operator's pause, resume, restart or cancel);
- * - run a "round" of the coordinator, which fires schedules, advances batches and applies limits;
- * - run maintenance, which makes delayed jobs ready when they are due. */
 static bool may_get_work_soon(const jobq__policy_input *input)
 {
     return input->control.read_at_ms != 0 || input->fetch.round_pending ||
@@ -97,8 +82,7 @@ static bool has_nothing_to_do(const jobq__policy_input *input)
     return has_no_jobs(input) && !may_find_work(input) && !may_get_work_soon(input);
 }
 
-/* A worker that has reached its job limit (the option `once` or `max_jobs`) first handles the
- * failure hooks and events of its jobs. It does not wait for them during a store outage. */
+/* Only a worker that has reached its job limit asks this. */
 static bool waits_for_hooks(const jobq__policy_input *input)
 {
     return !in_outage(input) &&
@@ -178,8 +162,7 @@ static bool ignores_stop_conditions(const jobq__policy_input *input)
            !over_max_failures(input);
 }
 
-/* Sets out->stop_reason if the worker should begin to shut down. The conditions are tested in order
- * of precedence. stop_number is the count or the number of seconds for the log message. */
+/* The conditions are tested in order of precedence. */
 static void decide_stop(const jobq__policy_input *input, jobq__actions *out)
 {
     if (is_stopping(input))
@@ -198,7 +181,6 @@ static void decide_stop(const jobq__policy_input *input, jobq__actions *out)
         out->stop_reason = JOBQ__STOP_MAX_TIME;
         out->stop_number = (input->now_ms - input->limits.started_ms) / 1000;
     } else if (input->limits.recycle_reason && input->jobs.assigned == 0) {
-        /* A child has reached a limit at which the whole worker is replaced. */
         out->stop_reason = input->limits.recycle_reason;
     } else if (ran_out_of_jobs(input)) {
         out->stop_reason = JOBQ__STOP_EMPTY;
@@ -240,7 +222,7 @@ static int64_t unmet_demand(const jobq__policy_input *input)
 {
     const int64_t unmet = input->fetch.demand - input->jobs.prefetched;
 
-    if (input->fetch.no_room) /* the worker's table of jobs is full */
+    if (input->fetch.no_room)
         return 0;
     return unmet > 0 ? unmet : 0;
 }
@@ -255,7 +237,7 @@ static int64_t jobs_to_fetch(const jobq__policy_input *input)
 {
     int64_t max = remaining_jobs(input);
     int64_t want = unmet_demand(input);
-    const bool is_resting = input->now_ms < input->fetch.rest_until_ms; /* the option `rest` */
+    const bool is_resting = input->now_ms < input->fetch.rest_until_ms;
 
     if (!jobq__policy_may_fetch(input) || is_resting)
         return 0;
@@ -271,15 +253,12 @@ static int64_t hooks_to_fetch(const jobq__policy_input *input)
     return want < HOOKS_PER_FETCH ? want : HOOKS_PER_FETCH;
 }
 
-/* Whether there are outcomes to store now. One that met a database lock is postponed for a
- * while. */
 static bool has_due_settlements(const jobq__policy_input *input)
 {
     return input->jobs.unsettled > input->jobs.postponed ||
            (input->jobs.postponed > 0 && input->now_ms >= input->deadlines.resend_at_ms);
 }
 
-/* Whether there is progress to store, or a job whose start must be stored before it may run. */
 static bool has_due_job_updates(const jobq__policy_input *input)
 {
     return input->jobs.pending_starts > 0 || is_due(input, input->deadlines.progress_at_ms);
@@ -366,8 +345,6 @@ static bool should_read_control(const jobq__policy_input *input, bool calls_stor
 
 /* ---- when a stopping worker exits ------------------------------------------------------------ */
 
-/* Whether the store may still have jobs reserved for this worker. in_doubt means that a failed
- * call may have reserved jobs of which the worker does not know. */
 static bool has_reservations(const jobq__policy_input *input)
 {
     return input->jobs.prefetched > 0 || input->jobs.unsettled > 0 || input->outage.in_doubt;
@@ -381,7 +358,6 @@ static bool may_abandon_results(const jobq__policy_input *input)
     return input->control.stop_requested || input->limits.max_reserve_failures > 0;
 }
 
-/* Whether the worker can store outcomes, which an outage or a database lock prevents. */
 static bool can_settle(const jobq__policy_input *input)
 {
     return !in_outage(input) && input->jobs.postponed == 0;
@@ -427,7 +403,6 @@ static bool has_action(const jobq__actions *out)
            out->coordinate || out->give_up || out->finished || out->stop_reason;
 }
 
-/* Limits the wait to the time when the next store call is due. */
 static void wake_for_store_calls(const jobq__policy_input *input, int64_t *wait)
 {
     if (may_renew(input))
@@ -468,7 +443,6 @@ static void wake_for_exit(const jobq__policy_input *input, int64_t *wait)
         wake_by(wait, input, idle_since_ms + input->lease_ms);
 }
 
-/* Limits the wait to the next time-based stop condition or the end of a pause. */
 static void wake_for_stop_conditions(const jobq__policy_input *input, int64_t *wait)
 {
     if (is_stopping(input))
@@ -515,7 +489,6 @@ void jobq__policy_decide_actions(const jobq__policy_input *input, jobq__actions 
     out->maintain =
         !is_stopping(input) && is_due(input, input->deadlines.maintain_at_ms) && !backing_off;
     out->flush_metrics = is_due(input, input->deadlines.metrics_at_ms) && !backing_off;
-    /* A stopping or paused worker gives its unstarted jobs back to the store. */
     out->requeue = (is_stopping(input) || input->control.paused) &&
                    (input->jobs.prefetched > 0 || input->jobs.assigned > 0);
 
@@ -527,7 +500,6 @@ void jobq__policy_decide_actions(const jobq__policy_input *input, jobq__actions 
     decide_wait(input, out);
 }
 
-/* `unit` is a random number from 0 to 1, which takes off up to half of the delay. */
 int64_t jobq__outage_backoff_ms(int64_t failures, double unit)
 {
     const int64_t longest_ms = failures <= 1 ? BACKOFF_FIRST_MS : BACKOFF_MAX_MS;

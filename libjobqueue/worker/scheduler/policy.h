@@ -1,13 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides what a worker's scheduler does next. The scheduler is the loop that reserves jobs in the
- * store (the database), assigns them to child processes, and "settles" them: stores their outcomes.
- * It holds its jobs under one lease, which it must keep renewing.
+ * Decides what the scheduler does next.
  *
- * In each iteration, the scheduler updates a jobq__policy_input, calls jobq__policy_decide_actions,
- * and executes the resulting jobq__actions. For example, if the children have room for three more
- * jobs and the queues may have some, the actions are `exchange` with a `want` of 3. The decision is
- * a pure function, so it can be tested without a store or a clock.
+ * For example, if the children have room for three more jobs and the queues may have some, the
+ * actions are `exchange` with a `want` of 3. The decision is a pure function, so it can be tested
+ * without a store or a clock.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_POLICY_H
 #define JOBQ_WORKER_SCHEDULER_POLICY_H
@@ -41,7 +38,7 @@ typedef struct {
         bool rescue_delays_exit; /* stay to requeue a dead worker's jobs (core/rescue.h) */
     } limits;
 
-    /* This worker's jobs, counted by policy_input.c before each decision. */
+    /* This worker's jobs, counted before each decision. */
     struct {
         int64_t prefetched;      /* reserved, but not sent to a child */
         int64_t pending_starts;  /* may not run until their start is stored (write_ahead.h) */
@@ -76,9 +73,8 @@ typedef struct {
         bool rescue_deferred;
     } outage;
 
-    /* A "hook" is an internal job, in a separate queue, that runs the `failed` callback of a dead
-     * job (failure_hooks.h). Hooks do not count towards `once` and max_jobs. A worker that reaches
-     * such a limit first runs the hooks of its jobs, and sends their events to the listeners. */
+    /* Hook jobs do not count towards `once` and max_jobs. A worker that reaches such a limit first
+     * runs the hooks of its jobs, and sends their events to the listeners. */
     struct {
         bool should_fetch;   /* the hook queues may contain jobs */
         bool pending;        /* this worker has pushed a hook that may not have run yet */
@@ -94,7 +90,7 @@ typedef struct {
         uint32_t stop;         /* the stage of the shutdown: JOBQ__SHUTDOWN_* */
         bool stop_requested;   /* by a signal or by stop(), as opposed to a time or job limit */
         int64_t idle_since_ms; /* since when a stopping worker's children have had no jobs */
-        bool restart;          /* a restart was requested */
+        bool restart;
 
         bool paused; /* by a signal, or because the worker is about to be replaced */
         /* The pauses that an operator has requested through the store: */
@@ -114,8 +110,6 @@ typedef struct {
         int64_t metrics_at_ms;  /* when to write the buffered metrics */
         int64_t backlogs_at_ms; /* when to measure the lengths of the queues */
         int64_t resend_at_ms;   /* when to try again to settle jobs.postponed */
-        /* When to run the next "round" of background work, which fires schedules, advances batches
-         * and applies rate and concurrency limits (rounds.h). */
         int64_t round_at_ms;
         int64_t status_at_ms;   /* when to ask the store whether a round is due */
         int64_t children_at_ms; /* when to wake up to assign jobs or to autoscale */
@@ -125,15 +119,15 @@ typedef struct {
 /* The actions to execute now. Several may be set. */
 typedef struct {
     /* Store calls: */
-    bool renew;         /* renew the worker's lease */
-    bool control;       /* read the pause, restart and cancel requests */
-    bool maintain;      /* make due jobs ready, and requeue those of dead workers */
-    bool exchange;      /* settle ended jobs and reserve new ones, in one call */
-    bool flush_metrics; /* write the buffered metrics */
-    bool coordinate;    /* run the rounds that are due */
-    int64_t want;       /* the most jobs that the exchange may reserve */
-    bool hooks;         /* the exchange reserves hooks instead of ordinary jobs */
-    bool requeue;       /* return all unstarted jobs to the store */
+    bool renew;    /* renew the worker's lease */
+    bool control;  /* read the pause, restart and cancel requests */
+    bool maintain; /* make due jobs ready, and requeue those of dead workers */
+    bool exchange; /* settle ended jobs and reserve new ones, in one call */
+    bool flush_metrics;
+    bool coordinate; /* run the rounds that are due */
+    int64_t want;    /* the most jobs that the exchange may reserve */
+    bool hooks;      /* the exchange reserves hooks instead of ordinary jobs */
+    bool requeue;    /* return all unstarted jobs to the store */
 
     /* Stopping: */
     uint32_t stop_reason; /* begin to shut down with this JOBQ__STOP_*; 0 = continue */
@@ -147,7 +141,6 @@ typedef struct {
     int64_t wait_ms; /* maximum wait; 0 = do not wait */
 } jobq__actions;
 
-/* Overwrites *out with the actions for this state. */
 void jobq__policy_decide_actions(const jobq__policy_input *input, jobq__actions *out);
 /* Whether the last fetch exhausted the queues and no fetch has been requested since. */
 bool jobq__policy_queues_are_empty(const jobq__policy_input *input);

@@ -1,18 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Takes a snapshot of the worker's state, scheduler->input, in each iteration of the loop that
- * fetches jobs. policy.c then chooses the next actions from that snapshot alone. policy.h describes
- * each field.
- *
- * The snapshot counts the worker's jobs by their stage:
- *
- *     prefetched   reserved in the store, but not sent to a child process yet
- *     assigned     sent to a child process, which runs it
- *     unsettled    in the list jobs->ended, until its outcome is stored
- *
- * Suppose that three jobs are unsettled during an outage. A has succeeded. B has failed, and its
- * write was put off because its row was locked. C never started, and is only being given back. Then
- * `postponed` is 1 (B), and `unsaved_results`, the outcomes that an exit would lose, is 2 (A, B).
+ * Takes the snapshot from which policy.c chooses the next actions.
  */
 #include "worker/scheduler/control.h"
 #include "worker/scheduler/event_queue.h"
@@ -24,10 +12,7 @@
 #include "worker/scheduler/scheduler.h"
 #include "worker/scheduler/write_ahead.h"
 
-/* Whether the worker has no jobs and can expect none. Of the flags in input->fetch:
- * - vetoed: the application's `looping` listeners refuse new jobs.
- * - ready_jobs_locked: the queues only look empty, because the last fetch skipped locked rows.
- * - round_pending: a schedule, batch or limit may be about to make jobs ready. */
+/* Whether the worker has no jobs and can expect none. */
 static bool is_idle(const jobq__policy_input *input)
 {
     const bool none_ready =
@@ -38,7 +23,7 @@ static bool is_idle(const jobq__policy_input *input)
            input->jobs.unsettled == 0 && !input->fetch.round_pending;
 }
 
-/* Counts the unsaved results. */
+/* Counts the outcomes that an exit would lose. An unstarted job is only being given back. */
 static int64_t count_results(const jobq__scheduler *scheduler)
 {
     int64_t n = 0;
@@ -53,8 +38,6 @@ static void recheck_empty_queues_if_due(jobq__scheduler *scheduler)
 {
     jobq__policy_input *input = &scheduler->input;
 
-    /* A worker with stop_when_empty delays its exit if another worker may yet return jobs to the
-     * queues. When that delay ends, it fetches once more. */
     if (input->limits.confirm_empty_at_ms > 0 &&
         input->now_ms >= input->limits.confirm_empty_at_ms) {
         input->limits.confirm_empty_at_ms = 0;
@@ -62,8 +45,6 @@ static void recheck_empty_queues_if_due(jobq__scheduler *scheduler)
     }
 }
 
-/* Copies the stop and pause state from the control block, the memory that all processes of the
- * worker share. */
 static void read_control_block(jobq__scheduler *scheduler)
 {
     jobq__policy_input *input = &scheduler->input;
@@ -71,8 +52,7 @@ static void read_control_block(jobq__scheduler *scheduler)
     input->control.stop = atomic_load(&scheduler->control_block->stop);
     input->control.stop_requested = atomic_load(&scheduler->control_block->stop_requested) != 0;
     input->control.paused = atomic_load(&scheduler->control_block->paused) != 0;
-    /* A child has reached its job or time limit, and the option recycle_scope says to replace all
-     * processes with it. The scope "command" stops the worker as a restart request does. */
+    /* The scope "command" stops the worker as a restart request does. */
     if (atomic_load(&scheduler->control_block->should_recycle))
         input->limits.recycle_reason = scheduler->settings->recycle_scope == JOBQ__RECYCLE_COMMAND
                                            ? JOBQ__STOP_RESTART
@@ -93,8 +73,6 @@ static void count_unsettled_jobs(jobq__scheduler *scheduler)
     input->fetch.no_room = input->jobs.postponed > 0 && scheduler->jobs->unused.count == 0;
 }
 
-/* Records since when the queues have been empty, and since when a stopping worker has had no jobs
- * in its child processes. A time is 0 while its condition does not hold. */
 static void update_idle_times(jobq__policy_input *input)
 {
     if (!is_idle(input))
@@ -113,7 +91,7 @@ void jobq__scheduler_update_input(jobq__scheduler *scheduler)
 
     input->now_ms = scheduler->now_ms;
     recheck_empty_queues_if_due(scheduler);
-    jobq__hooks_update_input(scheduler); /* the `failed` callbacks of dead jobs */
+    jobq__hooks_update_input(scheduler);
     read_control_block(scheduler);
 
     /* A job that has run moves from ran_count to jobs_run when its outcome is stored. */
@@ -121,14 +99,12 @@ void jobq__scheduler_update_input(jobq__scheduler *scheduler)
         atomic_load(&scheduler->control_block->jobs_run) + scheduler->jobs->ran_count;
     input->jobs.assigned = (int64_t)scheduler->jobs->assigned_count;
     input->jobs.prefetched = (int64_t)scheduler->jobs->prefetched.count;
-    /* These jobs may not run until the store has recorded their start. */
     input->jobs.pending_starts = (int64_t)scheduler->write_ahead->waiting_jobs;
 
-    /* What else the worker has to do, and when. */
     input->hooks.events_pending = jobq__event_queue_pending(scheduler);
-    input->outage.in_doubt = scheduler->reconcile->needed; /* a store reply was lost */
-    jobq__control_update_input(scheduler); /* the pause, restart and cancel requests in the store */
-    jobq__rounds_update_input(scheduler);  /* schedules, batches and limits */
+    input->outage.in_doubt = scheduler->reconcile->needed;
+    jobq__control_update_input(scheduler);
+    jobq__rounds_update_input(scheduler);
     jobq__progress_set_deadline(scheduler);
     input->deadlines.metrics_at_ms =
         jobq__metrics_next_flush(scheduler->metrics, scheduler->now_ms);

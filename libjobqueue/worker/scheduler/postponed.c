@@ -1,13 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Handles ended jobs whose outcome cannot be stored yet, usually because another transaction has
- * locked the job's row. The worker does not wait for the lock. It keeps the job reserved, and
- * repeats the write (the "settlement") after a growing delay.
- *
- * In a worker with child processes, this code runs in the dispatcher, the process that fetches and
- * settles jobs. Suppose that a job has failed in child 2 and is to be retried in 30 s. That report
- * normally stays in the child's shared memory (its "slot") until it is stored. Meanwhile, child 2
- * cannot reuse the memory or be replaced. A lock may last long, so the report is moved:
+ * Suppose that a job has failed in child 2 and is to be retried in 30 s. That report normally stays
+ * in the child's slot until it is stored. Meanwhile, child 2 cannot reuse the memory or be
+ * replaced. A lock may last long, so the report is moved:
  *
  *   what                      where to                                  if the dispatcher crashes
  *   the error and result      `inflight`, the job's entry on the heap   they are lost
@@ -42,9 +37,8 @@ static void save_outcome_in_delivery(const jobq__inflight *inflight)
 {
     jobq__delivery *delivery = inflight->delivery;
 
-    /* The handler may have asked for a retry with a new payload (a revision). A crash would lose
-     * that payload, so the job is saved as STOPPED: a new dispatcher requeues it as after a
-     * shutdown, and the attempt is repeated. */
+    /* A crash would lose a revision, so such a job is saved as STOPPED: a new dispatcher requeues
+     * it as after a shutdown, and the attempt is repeated. */
     delivery->postponed.outcome =
         jobq__inflight_revision(inflight).n > 0 ? JOBQ_OUTCOME_STOPPED : inflight->outcome;
     delivery->postponed.delay_ms = inflight->delay_ms;
@@ -53,8 +47,7 @@ static void save_outcome_in_delivery(const jobq__inflight *inflight)
     atomic_store(&delivery->state, JOBQ__DELIVERY_POSTPONED);
 }
 
-/* Frees the job's part of the slot, and the child's overflow buffer if a large result is there.
- * `unsettled` counts the ended jobs in the slot. If memory runs out, the job stays there. */
+/* If memory runs out, the result stays in the slot. */
 static void move_result_out_of_child(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     if (!copy_unless_owned(&inflight->job_error, &inflight->own_job_error) ||
@@ -68,7 +61,7 @@ static void move_result_out_of_child(jobq__scheduler *scheduler, jobq__inflight 
     inflight->result_in_overflow = inflight->counted_in_child = false;
 }
 
-/* Marks an ended job as postponed. It may be marked repeatedly. */
+/* A job may be added repeatedly. */
 void jobq__postponed_add(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     if (!inflight->postponed)
@@ -78,13 +71,11 @@ void jobq__postponed_add(jobq__scheduler *scheduler, jobq__inflight *inflight)
         move_result_out_of_child(scheduler, inflight);
 }
 
-/* Whether the next store call should include the job's settlement. */
 bool jobq__settlement_is_due(const jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     return !inflight->postponed || scheduler->now_ms >= scheduler->input.deadlines.resend_at_ms;
 }
 
-/* Doubles the delay, which all postponed settlements share, and starts it anew. */
 void jobq__postponed_back_off(jobq__scheduler *scheduler)
 {
     int64_t *delay_ms = &scheduler->postponed->resend_delay_ms;
@@ -95,7 +86,6 @@ void jobq__postponed_back_off(jobq__scheduler *scheduler)
     scheduler->input.deadlines.resend_at_ms = scheduler->now_ms + *delay_ms;
 }
 
-/* Sets when to send the postponed settlements again. `resent` says that they were just tried. */
 void jobq__postponed_schedule_resend(jobq__scheduler *scheduler, bool resent)
 {
     if (scheduler->jobs->postponed_count == 0) {
@@ -106,7 +96,6 @@ void jobq__postponed_schedule_resend(jobq__scheduler *scheduler, bool resent)
     }
 }
 
-/* Postpones a job whose row is locked, and logs a lock that lasts. */
 void jobq__postponed_add_locked(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     jobq__postponed_add(scheduler, inflight);

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * If another transaction has locked a job, the write of its outcome (its "settlement") fails. The
- * worker then postpones it: the job stays reserved, and the settlement is sent again after a delay
- * that all postponed jobs share.
+ * If another transaction has locked a job, its settlement fails. The worker then postpones it: the
+ * job stays reserved, and the settlement is sent again after a delay that all postponed jobs share.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_POSTPONED_H
 #define JOBQ_WORKER_SCHEDULER_POSTPONED_H
@@ -24,7 +23,7 @@ void jobq__postponed_add_locked(jobq__scheduler *scheduler, jobq__inflight *infl
 /* Whether to send the job's settlement now. That is false only during the delay of a postponed
  * one. */
 bool jobq__settlement_is_due(const jobq__scheduler *scheduler, const jobq__inflight *inflight);
-/* Doubles the delay and starts it anew. */
+/* Doubles the delay and starts it again. */
 void jobq__postponed_back_off(jobq__scheduler *scheduler);
 /* Call after handling the store's replies. Resets the delay if no job is postponed any more.
  * Otherwise backs off if the postponed settlements were just tried (`resent`). */

@@ -1,12 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides how many jobs a worker may reserve before a child process is free to run them, and how
- * long they may wait. demand.c turns that count into the size of a fetch. assign.c enforces the
- * timeout, by returning the jobs to the store for other workers.
+ * demand.c turns the allowance into the size of a fetch. assign.c enforces the timeout, by
+ * returning the jobs to the store for other workers.
  *
- * By default, a worker prefetches about 30 ms of work. It counts the jobs that it finishes in
- * windows of that length, and may prefetch as many. With four busy children, that is about 120 jobs
- * if each takes 1 ms, 12 if each takes 10 ms, and none if each takes a second.
+ * By default, a worker prefetches about 30 ms of work. With four busy children, that is about 120
+ * jobs if each takes 1 ms, 12 if each takes 10 ms, and none if each takes a second.
  */
 #include "worker/scheduler/prefetch.h"
 #include "driver/driver.h"
@@ -54,7 +52,7 @@ static void advance_window(jobq__prefetch *prefetch, int64_t now_ms)
     prefetch->window_start_ms = now_ms;
 }
 
-/* Counts a finished job. One that took a whole window is too slow to justify prefetching. */
+/* A job that took a whole window is too slow to justify prefetching. */
 void jobq__prefetch_record_job(jobq__prefetch *prefetch, int64_t now_ms, int64_t duration_ms)
 {
     advance_window(prefetch, now_ms);

@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Stores the progress (such as "40 of 100") and the logs of running jobs, so that operators can see
- * them. A report takes this path, where `inflight` is the worker's record of a reserved job:
+ * A report takes this path:
  *
- * 1. The child process that runs the job writes the report to its "slot" of shared memory.
+ * 1. The child process that runs the job writes the report to its slot.
  * 2. jobq__progress_poll copies it to inflight->progress, and sets progress_dirty.
  * 3. At most once a second, jobq__progress_add_writes adds the dirty progress to the next
- *    "exchange", the store call that acknowledges and fetches jobs.
+ *    exchange.
  * 4. jobq__progress_handle_reply handles the reply, and clears progress_dirty.
  *
  * If the job ends before step 3, it gets the flag final_progress_dirty instead. Its progress is
@@ -32,7 +31,6 @@ static void set_dirty(jobq__scheduler *scheduler, jobq__inflight *inflight)
     inflight->progress_dirty = true;
 }
 
-/* Saves the job's encoded progress report (n bytes at p) for the next write. */
 void jobq__progress_record(jobq__scheduler *scheduler, jobq__inflight *inflight, const void *p,
                            size_t n)
 {
@@ -50,8 +48,6 @@ static void clear_dirty(jobq__scheduler *scheduler, jobq__inflight *inflight)
     inflight->progress_dirty = false;
 }
 
-/* A child may run several jobs at once, each with a "run" entry in its slot. Returns how many
- * entries to read. */
 static uint32_t count_runs(const jobq__scheduler *scheduler, const jobq__child_state *child)
 {
     const uint32_t used = atomic_load_explicit(&child->slot->runs_used, memory_order_acquire);
@@ -86,8 +82,7 @@ static void copy_reports(jobq__scheduler *scheduler, const jobq__child_state *ch
     }
 }
 
-/* Copies the new logs and progress reports of the child's jobs. A report that the child is still
- * writing is picked up by the next call. */
+/* A report that the child is still writing is picked up by the next call. */
 void jobq__progress_poll(jobq__scheduler *scheduler, jobq__child_state *child)
 {
     const uint32_t updates = atomic_load(&child->slot->progress_updates);
@@ -112,8 +107,6 @@ static bool prepare_progress(jobq__scheduler *scheduler, jobq__inflight *infligh
     return inflight->progress.n > 0;
 }
 
-/* If a write is due, appends the dirty progress to the next exchange's list of writes
- * (scheduler->settlements), which has n entries so far. Returns the new number of entries. */
 size_t jobq__progress_add_writes(jobq__scheduler *scheduler, size_t n)
 {
     if (scheduler->jobs->progress_dirty_count == 0 ||
@@ -137,8 +130,7 @@ void jobq__progress_handle_reply(jobq__scheduler *scheduler, jobq__inflight *inf
     if (result != JOBQ_ELEASE)
         return;
     jobq__scheduler_count(scheduler, JOBQ__COUNT_LEASE_REJECTED, 1);
-    /* The job is no longer reserved. That is expected if the handler has completed it in the
-     * application's own transaction, with a "done statement". */
+    /* That is expected after a done statement. */
     if (!jobq__jobs_has_done_statement(scheduler, inflight))
         jobq__jobs_lose_lease(scheduler, inflight);
 }
@@ -148,12 +140,7 @@ static bool has_unsaved_progress(const jobq__inflight *inflight)
     return inflight->final_progress_dirty && inflight->progress.n > 0;
 }
 
-/* Called before the exchange that stores the outcomes of ended jobs. It first brings the log inside
- * each job's progress up to date (running_log.h).
- *
- * It then stores the last progress of the jobs that will be retried, because the next attempt may
- * depend on it. This is a separate call whose errors are ignored, so that a full store still
- * accepts the retries. */
+/* This also brings the log inside each ended job's progress up to date. */
 void jobq__progress_store_before_retries(jobq__scheduler *scheduler)
 {
     jobq_exchange exchange = {.worker = scheduler->id,
@@ -169,7 +156,7 @@ void jobq__progress_store_before_retries(jobq__scheduler *scheduler)
             jobq__running_log_finish(scheduler, inflight);
         if (!has_unsaved_progress(inflight) || !jobq__settlement_is_due(scheduler, inflight))
             continue;
-        jobq__jobs_decide(scheduler, inflight); /* the retry policy sets `disposition` */
+        jobq__jobs_decide(scheduler, inflight);
         if (inflight->disposition.op == JOBQ_OP_RETRY)
             jobq__settlement_set_update(scheduler, exchange.settle_count++, inflight,
                                         JOBQ_OP_PROGRESS);
@@ -188,8 +175,6 @@ void jobq__progress_store_before_retries(jobq__scheduler *scheduler)
             exchange.settle[i].result == JOBQ_EBUSY;
 }
 
-/* In a worker without children: stores the running job's progress if a write is due. Returns
- * JOBQ_ELEASE if the job is no longer reserved, and otherwise 0, even after an error. */
 int jobq__progress_flush(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     jobq_exchange exchange = {.worker = scheduler->id,
@@ -210,14 +195,12 @@ int jobq__progress_flush(jobq__scheduler *scheduler, jobq__inflight *inflight)
     jobq__batch_reset(&scheduler->scratch);
     if (jobq__store_exchange(scheduler->store, &exchange) < 0)
         return 0;
-    /* Every reply also shows whether there is a new pause, restart or cancel request. */
     jobq__control_record_version(scheduler, exchange.control_version);
     jobq__progress_handle_reply(scheduler, inflight, scheduler->settlements->items[0].result);
     return scheduler->settlements->items[0].result == JOBQ_ELEASE ? JOBQ_ELEASE : 0;
 }
 
-/* Tells the scheduler's loop when progress must next be written. 0 means never, so a real deadline
- * is at least JOBQ__DUE_NOW (1). */
+/* 0 means never, so a real deadline is at least JOBQ__DUE_NOW. */
 void jobq__progress_set_deadline(jobq__scheduler *scheduler)
 {
     jobq__policy_input *input = &scheduler->input;

@@ -4,9 +4,7 @@
  * value with its latest report (such as "40 of 100") and its log so far.
  *
  * The worker collects progress in memory, and writes it at most once a second. The writes normally
- * join the store call that reports the outcomes of other jobs.
- *
- * `inflight` is the worker's record of one reserved job.
+ * join the next exchange.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_PROGRESS_H
 #define JOBQ_WORKER_SCHEDULER_PROGRESS_H
@@ -39,8 +37,8 @@ void jobq__progress_handle_reply(jobq__scheduler *scheduler, jobq__inflight *inf
 
 /* ---- writing in a separate store call -------------------------------------------------------- */
 
-/* In a worker without child processes: stores the running job's progress if a write is due. Returns
- * JOBQ_ELEASE if the job is no longer reserved, and otherwise 0, even after an error. */
+/* In an inline worker: stores the running job's progress if a write is due. Returns JOBQ_ELEASE if
+ * the job is no longer reserved, and otherwise 0, even after an error. */
 int jobq__progress_flush(jobq__scheduler *scheduler, jobq__inflight *inflight);
 /* Stores the last progress of the ended jobs that will run again, because the next run may depend
  * on it. An error is ignored, so that a full store still accepts the retries. */

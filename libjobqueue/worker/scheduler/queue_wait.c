@@ -1,7 +1,5 @@
 /* SPDX-License-Identifier: MIT
  *
- * Measures how long a queue's next job has been waiting, for the warning in long_wait.c.
- *
  * Only the wait for a free worker counts, and not the time for which a concurrency or rate limit
  * holds a job back. A job under such a limit is in the state "blocked" during both waits: it
  * becomes ready only when the limit allows it and a worker asks for jobs.
@@ -95,8 +93,6 @@ static int64_t longest_prefetched_wait_ms(const jobq__scheduler *scheduler, jobq
     return wait_ms;
 }
 
-/* Returns the longest wait among the queue's first ready job, its first blocked job and the jobs
- * that this worker has prefetched from it, or an error code. */
 int64_t jobq__queue_wait_measure_ms(jobq__scheduler *scheduler, jobq_slice queue,
                                     int64_t *runnable_since_ms)
 {

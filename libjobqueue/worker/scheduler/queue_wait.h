@@ -8,9 +8,7 @@
 
 #include "worker/scheduler/state.h"
 
-/* Returns the wait, 0 if no job waits, or an error code. *runnable_since_ms is the time at which
- * the queue's limits began to allow another job. This function updates it, and the caller keeps one
- * for each queue, starting at 0. */
+/* Returns the wait, 0 if no job waits, or an error code. */
 int64_t jobq__queue_wait_measure_ms(jobq__scheduler *scheduler, jobq_slice queue,
                                     int64_t *runnable_since_ms);
 

@@ -1,15 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Brings a worker's table of jobs back in line with the store. If a connection breaks before the
- * reply arrives, the worker cannot tell whether the store has executed the call. The worker then
- * sets reconcile->needed, and jobq__reconcile_run lists the jobs that the store has reserved for
- * this worker. The two sides can differ in three ways:
- *
- * - Only the store has a job: the reply to a fetch was lost. The job is requeued.
- * - Only the worker has an unfinished job: the worker has lost the job's lease.
- * - Only the worker has a finished job: the acknowledgement (settlement) may have been executed,
- *   although its reply was lost. The job is reported with an unknown status, and freed.
- */
+/* SPDX-License-Identifier: MIT */
 #include "worker/scheduler/reconcile.h"
 
 #include "core/job/settlement.h"
@@ -52,14 +41,12 @@ static int requeue_unknown_jobs(jobq__scheduler *scheduler, const jobq_batch *re
     if (rc < 0)
         return jobq__outage_record_failure(scheduler, rc);
 
-    /* The jobs are ready again. Jobs that run `failed` callbacks are polled for separately. */
     jobq__scheduler_request_fetch(scheduler);
     scheduler->input.hooks.should_fetch = true;
     jobq__scheduler_count(scheduler, JOBQ__COUNT_REQUEUED, (int64_t)exchange.settle_count);
     return (int)exchange.settle_count;
 }
 
-/* Handles the worker's jobs that are missing from `reserved`, the store's list. */
 static void handle_unreserved_jobs(jobq__scheduler *scheduler, const jobq_batch *reserved)
 {
     for (size_t i = 0; i < scheduler->jobs->capacity; i++) {
@@ -69,8 +56,7 @@ static void handle_unreserved_jobs(jobq__scheduler *scheduler, const jobq_batch 
             contains(reserved, inflight->delivery->token))
             continue;
         if (inflight->phase != JOBQ__INFLIGHT_ENDED) {
-            /* A handler can ask for a "done statement", SQL that completes the job in the
-             * application's own transaction. Such a job is expected to vanish while it runs. */
+            /* A job with a done statement is expected to vanish while it runs. */
             if (!jobq__jobs_has_done_statement(scheduler, inflight))
                 jobq__jobs_lose_lease(scheduler, inflight);
         } else if (inflight->maybe_settled) { /* its acknowledgement got no reply */
@@ -106,8 +92,6 @@ void jobq__reconcile_run(jobq__scheduler *scheduler)
     scheduler->reconcile->count_mismatches = 0;
 }
 
-/* Each lease renewal reports how many jobs the store has reserved for this worker. Requests a
- * reconciliation if the worker's own count differs twice in a row. */
 void jobq__reconcile_compare_counts(jobq__scheduler *scheduler, int64_t reserved)
 {
     const size_t local = jobq__jobs_count(scheduler);
@@ -118,10 +102,6 @@ void jobq__reconcile_compare_counts(jobq__scheduler *scheduler, int64_t reserved
         scheduler->reconcile->needed = true;
 }
 
-/* A fetch that timed out here may still be executed by the store later, even after the
- * reconciliation that followed the timeout. It then reserves jobs that this worker does not know
- * of. The failed fetch therefore also sets `needed_when_idle`, which requests a second
- * reconciliation once the worker has no jobs, before it treats the queues as empty. */
 void jobq__reconcile_request_if_idle(jobq__scheduler *scheduler)
 {
     if (!scheduler->reconcile->needed_when_idle || jobq__jobs_count(scheduler) > 0)

@@ -1,9 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Reports finished jobs in the counters, the metrics, the log and events, once the store has
- * replied to their settlement (acknowledgement). A job's `disposition` is what the retry policy
- * decided, and its `status` is 0 if the store recorded that.
- */
+/* SPDX-License-Identifier: MIT */
 #include "worker/scheduler/report.h"
 
 #include "driver/common/lane.h"
@@ -16,7 +11,6 @@ static bool is_failure(jobq_outcome outcome)
            outcome == JOBQ_OUTCOME_CLEANUP_FAILED;
 }
 
-/* Adds an attempt whose outcome was stored to the metrics. */
 static void add_to_metrics(jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     const jobq__delivery *delivery = inflight->delivery;
@@ -59,7 +53,6 @@ static void add_to_metrics(jobq__scheduler *scheduler, const jobq__inflight *inf
                                 &inflight->disposition);
 }
 
-/* Adds an attempt whose outcome was stored to the metrics and the worker's own counters. */
 static void count_outcome(jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     int counter = jobq__outcome_counter[inflight->outcome]; /* negative if it has none */
@@ -134,8 +127,7 @@ static bool is_silent(const jobq__inflight *inflight)
     return inflight->outcome == JOBQ_OUTCOME_UNSTARTED && inflight->disposition.op != JOBQ_OP_DEAD;
 }
 
-/* Counts the job's outcome, or the failure to store it. JOBQ_EUNKNOWN means that the reply was
- * lost, so that neither is certain. */
+/* With JOBQ_EUNKNOWN, the reply was lost, so the outcome is neither known to be stored nor lost. */
 static void count_settlement(jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     if (inflight->status == 0)

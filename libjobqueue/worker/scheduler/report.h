@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Reports finished jobs in the counters, the metrics, the log and events, once the store has
- * replied to their settlement (acknowledgement).
+ * replied to their settlement.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_REPORT_H
 #define JOBQ_WORKER_SCHEDULER_REPORT_H

@@ -1,8 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Caches the options of handlers that come from the resolver, the application's callback for job
- * names without a registered handler. resolve.h explains how the options are obtained.
- */
+/* SPDX-License-Identifier: MIT */
 #include "worker/scheduler/resolve.h"
 
 #include <string.h>
@@ -41,8 +37,6 @@ void jobq__resolve_insert(jobq__scheduler *scheduler, const jobq__delivery *deli
     entry->policy = *policy;
 }
 
-/* Whether the job came back unstarted only because its handler had to be looked up first, and can
- * now wait for its real start in this worker. */
 bool jobq__resolve_can_requeue(const jobq__inflight *inflight, jobq_outcome outcome)
 {
     return inflight->delivery->policy.unresolved && outcome == JOBQ_OUTCOME_UNSTARTED &&

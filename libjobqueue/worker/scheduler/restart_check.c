@@ -1,16 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides whether an operator has asked this worker to restart. The store records two kinds of
- * restart requests:
+ * The store records two kinds of restart requests:
  *
  * - A request for all workers increments the counter `generation`.
- * - A "targeted" request, for certain queues or worker names, is stored with the current "control
- *   version", a counter that every request increments.
+ * - A "targeted" request, for certain queues or worker names, is stored with the current control
+ *   version.
  *
- * A "mark" records both counters at one moment. The worker restarts for any request after the mark
- * at which it started. If that is (generation 2, version 40), it restarts for generation 3, or for
- * a request for one of its queues with version 41. Marks are kept in the control block, the memory
- * that all of the worker's processes share.
+ * The worker restarts for any request after the restart mark at which it started. If that is
+ * (generation 2, version 40), it restarts for generation 3, or for a request for one of its queues
+ * with version 41.
  */
 #include "worker/scheduler/restart_check.h"
 
@@ -48,8 +46,6 @@ static int64_t find_targeted_restart(jobq__scheduler *scheduler, int64_t start_v
                                 jobq__slice_text(name ? name : ""));
 }
 
-/* Sets input.control.restart if the worker must restart. Returns the result of
- * find_targeted_restart, which the caller may pass as `cached` until the next request. */
 int64_t jobq__restart_check(jobq__scheduler *scheduler, const jobq_control *current,
                             const int64_t *cached)
 {

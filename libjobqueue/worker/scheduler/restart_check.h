@@ -7,13 +7,8 @@
 
 #include "worker/scheduler/state.h"
 
-/* Sets scheduler->input.control.restart if a restart has been requested since the worker started.
- * `current` has the store's counters of requests.
- *
- * Returns an error code, or the control version (control.h) of the latest request that names this
- * worker or one of its queues, which is 0 if there is none. If the store has had no request of any
- * kind since the last call, pass that call's result as `cached` to save a query. Otherwise pass
- * NULL. */
+/* Sets input.control.restart if the worker must restart. Returns the result of
+ * find_targeted_restart, which the caller may pass as `cached` until the next request. */
 int64_t jobq__restart_check(jobq__scheduler *scheduler, const jobq_control *current,
                             const int64_t *cached);
 

@@ -1,8 +1,5 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides when this worker runs a round for each of its queues. A round is one run of the
- * coordinator, the code that applies limits, fires schedules and advances chains and batches.
- *
  * Each fetch returns the status of the queues that it reads, from which the next round follows:
  *
  *     queue->status shows                                      next round
@@ -11,10 +8,6 @@
  *     a timer in 20 s, such as a schedule's next run           in 20 s
  *     a timer in an hour                                       60 s after the last ("periodic")
  *     nothing                                                  never, unless the queue is paused
- *
- * The worker's loop calls jobq__rounds_update_input to learn when to wake up, and then
- * jobq__rounds_run_due. Both visit only the "active" queues. Normally all queues are active, but a
- * worker with very many ignores the idle ones (active.h).
  *
  * There are two clocks. Names with `store`, and the times in queue->status, use the store's. Names
  * with `mono`, scheduler->now_ms and the worker's deadlines use the local monotonic clock.
@@ -70,7 +63,6 @@ static bool leaves_rounds_to_other(const jobq__scheduler *scheduler, size_t i)
            !scheduler->pauses->paused[i] && !jobq__policy_exits_when_empty(&scheduler->input);
 }
 
-/* Whether a round would have something to do, such as to fire a timer or unblock wanted jobs. */
 static bool has_pending_work(const jobq__scheduler *scheduler, size_t i, int64_t store_now_ms)
 {
     const jobq__coordinated_queue *queue = &scheduler->coordination->queues[i];
@@ -108,7 +100,7 @@ static int64_t timer_round_at(const jobq__coordinated_queue *queue, bool is_paus
 
 /* Returns the store time of the queue's next round: `store_now_ms` if it is due, a later time, or
  * NEVER. Even pending work waits while this worker backs off after a failed round, and while
- * another process has the queue's lock (its "claim"). */
+ * another process has the queue's claim. */
 static int64_t next_round_at(const jobq__scheduler *scheduler, size_t i, int64_t store_now_ms)
 {
     const jobq__coordinated_queue *queue = &scheduler->coordination->queues[i];
@@ -131,8 +123,6 @@ static bool is_round_due(const jobq__scheduler *scheduler, size_t i, int64_t sto
     return next_round_at(scheduler, i, store_now_ms) == store_now_ms;
 }
 
-/* Whether passing the fetched jobs to child processes is more urgent than running a round. It is
- * not if the round may unblock a job of a higher priority (expects_urgent_job). */
 bool jobq__rounds_yields_to_jobs(const jobq__scheduler *scheduler)
 {
     return scheduler->children && scheduler->input.control.stop == JOBQ__SHUTDOWN_NONE &&
@@ -162,9 +152,6 @@ static int64_t status_poll_at(const jobq__scheduler *scheduler, size_t i)
     return jobq__max(reported_ms, active_ms) + STATUS_POLL_MS;
 }
 
-/* Fills the input from which policy.c chooses the worker's next action: when the next round and the
- * next status poll are due, and whether a worker that stops on empty queues must first
- * wait for a round. */
 void jobq__rounds_update_input(jobq__scheduler *scheduler)
 {
     jobq__policy_input *input = &scheduler->input;
@@ -188,7 +175,6 @@ void jobq__rounds_update_input(jobq__scheduler *scheduler)
     }
 }
 
-/* Selects the queues that need a round to stay active, even if they have no job to fetch. */
 void jobq__rounds_keep_active(jobq__scheduler *scheduler)
 {
     const int64_t store_now_ms = jobq__scheduler_store_now(scheduler);
@@ -203,7 +189,6 @@ void jobq__rounds_keep_active(jobq__scheduler *scheduler)
     }
 }
 
-/* Runs one round for each active queue whose round is due. */
 void jobq__rounds_run_due(jobq__scheduler *scheduler)
 {
     int periodic_rounds = 0;

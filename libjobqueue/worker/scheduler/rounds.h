@@ -1,11 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides when this worker runs a round for each of its queues. A round is one run of the
- * coordinator, the code that applies limits, fires schedules and advances chains and batches
- * (doc/internals/coordination.md).
- *
- * Each fetch reports the status of its queues, which says whether they need a round
- * (coordination.h). A queue that uses none of these features never needs one.
+ * Runs the coordinator's rounds for this worker's queues when their status (coordination.h) calls
+ * for one. A queue without limits, schedules or flows never needs any.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_ROUNDS_H
 #define JOBQ_WORKER_SCHEDULER_ROUNDS_H
@@ -20,8 +16,7 @@ void jobq__rounds_run_due(jobq__scheduler *scheduler);
 /* Whether passing the fetched jobs to child processes is more urgent than running a round. If so, a
  * queue's next round waits for twice as long as its last one took. */
 bool jobq__rounds_yields_to_jobs(const jobq__scheduler *scheduler);
-/* A worker with very many queues ignores the idle ones (active.h). This keeps it from ignoring
- * those that need a round. */
+/* Keeps the queues that need a round active (active.h). */
 void jobq__rounds_keep_active(jobq__scheduler *scheduler);
 
 #endif

@@ -1,20 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Runs one round for a queue, and acts on the result. A round is one run of the coordinator, the
- * code that applies limits, fires schedules and advances chains and batches.
- *
  * Jobs under a limit reach a worker through fetches and rounds in turn. Suppose that a worker
  * serves "high" before "low", and that "high" has a concurrency limit of 3 and ten new jobs:
  *
- * 1. The ten jobs are "blocked", so no fetch returns them. Because the limit has room, the status
- *    of "high" says that it has "runnable" jobs.
+ * 1. The ten jobs are blocked, so no fetch returns them. Because the limit has room, the status of
+ *    "high" says that it has "runnable" jobs.
  * 2. A fetch finds "high" empty, and notes in queue->demand how many jobs the worker could use.
  *    It leaves out "low", whose jobs would overtake the runnable ones.
- * 3. A round "admits" as many jobs as the demand and the limit allow, say 3. They are now ready.
+ * 3. A round admits as many jobs as the demand and the limit allow, say 3. They are now ready.
  * 4. The next fetch takes those 3. No job is runnable any more, so it includes "low" again.
- *
- * This file does step 3 and requests step 4. If the round fails, the worker tries again later. Its
- * other queues continue meanwhile.
  */
 #include "worker/scheduler/run_round.h"
 
@@ -28,7 +22,6 @@
 /* The assumed length of another process's claim, until a status reports the real one. */
 enum { CLAIM_RETRY_MS = 50 };
 
-/* Logs that a round has skipped runs of the schedule `name`. */
 static void log_skipped_runs(void *user_data, jobq_slice name, const char *text)
 {
     jobq__scheduler *scheduler = user_data;
@@ -104,24 +97,22 @@ static void prepare_next_fetch(jobq__scheduler *scheduler, jobq__coordinated_que
     requeue_less_urgent_jobs(scheduler, round->queue, round->admitted_priority);
 }
 
-/* Saves the queue's status after a committed round. */
 static void record_round(const jobq__scheduler *scheduler, jobq__coordinated_queue *queue,
                          const jobq__round_params *round)
 {
     queue->status = round->status;
-    /* Jobs that were pushed before their limit was set are still ready. rounds.c blocks some of
-     * them before each round, so rounds must continue until none is left. */
+    /* Jobs that were pushed before their limit was set are still ready. Some of them are blocked
+     * before each round, so rounds must continue until none is left. */
     if (queue->must_block_ready_jobs)
         queue->status.due_at_ms = round->now_ms;
     queue->last_round_store_ms = round->now_ms;
-    /* This distance should only shrink. If it grows, rounds.c knows that the clock was set back. */
+    /* This distance should only shrink. If it grows, the clock was set back. */
     queue->timer_distance_ms =
         round->status.due_at_ms > round->now_ms ? round->status.due_at_ms - round->now_ms : 0;
     queue->reported_ms = scheduler->now_ms;
     queue->failures = 0;
 }
 
-/* Runs a round for scheduler->queues[i]. Returns false if it fails. */
 bool jobq__run_round(jobq__scheduler *scheduler, size_t i, size_t demand)
 {
     jobq__coordinated_queue *queue = &scheduler->coordination->queues[i];

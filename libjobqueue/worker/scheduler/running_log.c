@@ -1,25 +1,16 @@
 /* SPDX-License-Identifier: MIT
  *
- * Lets operators see a job's log while the job runs.
- *
- * The store has no separate field for that log. It shares one encoded value with the job's
- * progress, as in {40 of 100, log: "Reading users.csv"}. With `inflight` as the worker's record of
- * the job, the log takes this path:
- *
- * 1. The child process that runs the job writes it to shared memory (child->slot).
- * 2. jobq__running_log_read copies it to inflight->log.
- * 3. jobq__running_log_embed puts it into inflight->progress, which progress.c stores periodically.
- * 4. When the attempt ends, the log goes into the job's history, so jobq__running_log_finish
- *    removes it from the progress.
+ * The store has no separate field for a running job's log. It shares one encoded value with the
+ * job's progress, as in {40 of 100, log: "Reading users.csv"}. When the attempt ends, the log goes
+ * into the job's history, and is removed from the progress.
  */
 #include "worker/scheduler/running_log.h"
 
 #include "core/job/result.h"
 #include "worker/scheduler/job_table.h"
 
-/* A handler may ask for a "done statement", SQL that completes the job in the handler's own
- * transaction. Under REPEATABLE READ, that statement fails if the worker has written a log to the
- * job's row during the transaction. Such a job's log is therefore not stored while it runs. */
+/* Under REPEATABLE READ, a done statement fails if the worker has written a log to the job's row
+ * during the transaction. Such a job's log is therefore not stored while it runs. */
 static bool may_store_running_log(const jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     if (scheduler->running_log->is_disabled)
@@ -43,7 +34,7 @@ jobq__inflight *jobq__running_log_read(jobq__scheduler *scheduler, const jobq__c
                                        uint32_t i, bool child_died)
 {
     const jobq__run *run = jobq__slot_run(child->slot, i);
-    const uint64_t owner = atomic_load(&run->log_delivery); /* the serial number of the job */
+    const uint64_t owner = atomic_load(&run->log_delivery);
     jobq__inflight *inflight = jobq__child_find_assigned(child, owner);
     char text[JOBQ__JOB_LOG_MAX];
     jobq__job_log log;
@@ -73,7 +64,7 @@ static bool load_latest_progress(jobq__scheduler *scheduler, const jobq__infligh
                                  jobq_batch *batch, jobq__stored_result *out)
 {
     const jobq__delivery *delivery = inflight->delivery;
-    const bool was_delivered_before = delivery->fence > 1; /* the fence grows per delivery */
+    const bool was_delivered_before = delivery->fence > 1;
     jobq_slice encoded = jobq__slice(inflight->progress.p, inflight->progress.n);
 
     if (encoded.n == 0 && was_delivered_before) {
@@ -105,8 +96,8 @@ bool jobq__running_log_embed(jobq__scheduler *scheduler, jobq__inflight *infligh
     return inflight->progress.n > 0;
 }
 
-/* A suspended job, which waits to be continued in a later run, keeps its log in the progress.
- * final_progress_dirty makes the worker store the changed progress with the outcome. */
+/* A suspended job keeps its log in the progress. final_progress_dirty makes the worker store the
+ * changed progress with the outcome. */
 void jobq__running_log_finish(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     omit_running_logs_after_conflict(scheduler, inflight);

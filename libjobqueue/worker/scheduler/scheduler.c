@@ -1,21 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Executes one iteration of the worker's loop (scheduler.h). policy.c has chosen what to do by
- * setting fields of a jobq__actions. jobq__scheduler_execute, at the end, does it in this order:
- *
- *     stop_reason     begin a graceful shutdown
- *     requeue         give back the jobs that were fetched but not started
- *     renew           send a heartbeat, which renews the worker's lease
- *     control         read an operator's pause, restart and cancel requests
- *     maintain        make due jobs ready, and requeue those of dead workers
- *     coordinate      run "rounds" of the coordinator, which applies limits, fires schedules and
- *                     advances batches
- *     exchange        settle (acknowledge) ended jobs and fetch new ones, in one store call
- *     flush_metrics   write the buffered metrics
- *     give_up         discard the outcomes that could not be stored before the lease expired
- *
- * A busy worker usually needs only `exchange`. If a store call fails, the worker backs off
- * (outage.c), and skips the remaining calls.
+ * A busy worker usually needs only the action `exchange`. If a store call fails, the worker backs
+ * off, and skips the remaining calls.
  */
 #include "worker/scheduler/scheduler.h"
 
@@ -69,13 +55,11 @@ static void warn_about_eviction(jobq__scheduler *scheduler)
                              report.findings->advice);
 }
 
-/* Sends a heartbeat. The first one registers the worker in the store. Heartbeats are regular, so
- * they also trigger two polls. */
+/* Heartbeats are regular, so they also trigger two polls. */
 static void send_heartbeat_and_request_polls(jobq__scheduler *scheduler)
 {
     const bool was_registered = scheduler->registered;
 
-    /* Poll for "hooks", the internal jobs that run the `failed` callbacks of dead jobs. */
     if (jobq__heartbeat_send(scheduler, scheduler->settings->lease_ms, /* current */ NULL) == 0)
         scheduler->input.hooks.should_fetch |= was_registered;
     /* A worker with very many queues checks its idle ones only when it fetches (active.c). */
@@ -85,12 +69,10 @@ static void send_heartbeat_and_request_polls(jobq__scheduler *scheduler)
         warn_about_eviction(scheduler);
 }
 
-/* Stores the outcomes of ended jobs, fetches up to actions->want new ones, and acts on what the
- * store has reported. At most `want_rescued` of the jobs are ones recovered from dead workers. */
 static void settle_and_fetch(jobq__scheduler *scheduler, const jobq__actions *actions,
                              int64_t want_rescued)
 {
-    scheduler->input.hooks.is_fetching = actions->hooks; /* hooks instead of ordinary jobs */
+    scheduler->input.hooks.is_fetching = actions->hooks;
     jobq__exchange_run(scheduler, actions->want, want_rescued);
     /* The fetch may have returned a job that must wait for a limit. A second exchange gives that
      * job back now. Otherwise the coordinator would not see it, and would let later jobs go
@@ -105,8 +87,8 @@ static void settle_and_fetch(jobq__scheduler *scheduler, const jobq__actions *ac
         jobq__rounds_run_due(scheduler);
 }
 
-/* Whether an ended job has a slot that other jobs may be waiting for. A queue with runnable jobs
- * can supply this worker without that slot. */
+/* Whether an ended job has a concurrency slot that other jobs may be waiting for. A queue with
+ * runnable jobs can supply this worker without that slot. */
 static bool has_slots_to_free(jobq__scheduler *scheduler)
 {
     for (const jobq__inflight *job = scheduler->jobs->ended.first; job; job = job->next) {
@@ -132,7 +114,6 @@ static void free_slots_and_run_rounds(jobq__scheduler *scheduler)
 static void call_store(jobq__scheduler *scheduler, const jobq__actions *actions,
                        int64_t want_rescued)
 {
-    /* After a call with an unknown outcome, ask the store which jobs this worker has. */
     if (scheduler->reconcile->needed && !jobq__outage_is_backing_off(scheduler))
         jobq__reconcile_run(scheduler);
     if (actions->control && !jobq__outage_is_backing_off(scheduler))
@@ -145,7 +126,7 @@ static void call_store(jobq__scheduler *scheduler, const jobq__actions *actions,
         settle_and_fetch(scheduler, actions, want_rescued);
     if (actions->flush_metrics && !jobq__outage_is_backing_off(scheduler))
         jobq__report_flush_metrics(scheduler);
-    jobq__backlogs_tick(scheduler); /* samples the sizes of the queues for the metrics */
+    jobq__backlogs_tick(scheduler);
 }
 
 static int choose_exit_code(const jobq__scheduler *scheduler, const jobq__actions *actions)
@@ -154,7 +135,6 @@ static int choose_exit_code(const jobq__scheduler *scheduler, const jobq__action
                                                              : actions->exit_code;
 }
 
-/* Tells all processes of the worker to finish their jobs and exit. */
 static void begin_shutdown(jobq__scheduler *scheduler, const jobq__actions *actions, int exit_code)
 {
     uint32_t reason = actions->stop_reason;
@@ -168,7 +148,7 @@ static void begin_shutdown(jobq__scheduler *scheduler, const jobq__actions *acti
                                    sizeof(scheduler->control_block->stop_detail));
     jobq__control_block_stop(scheduler->control_block, JOBQ__SHUTDOWN_DRAIN, reason,
                              actions->stop_number);
-    if (scheduler->children) /* a worker without child processes has no master process */
+    if (scheduler->children) /* an inline worker has no master */
         jobq__wake_master(&scheduler->worker->shared);
 }
 
@@ -184,7 +164,6 @@ static void apply_stop(jobq__scheduler *scheduler, const jobq__actions *actions)
         begin_shutdown(scheduler, actions, exit_code);
 }
 
-/* `want_rescued` is how many of the fetched jobs may have been recovered from dead workers. */
 void jobq__scheduler_execute(jobq__scheduler *scheduler, const jobq__actions *actions,
                              int64_t want_rescued)
 {
@@ -197,7 +176,7 @@ void jobq__scheduler_execute(jobq__scheduler *scheduler, const jobq__actions *ac
     if (scheduler->registered && jobq__declarations_store(scheduler))
         call_store(scheduler, actions, want_rescued);
     if (jobq__scheduler_is_connected(scheduler))
-        jobq__long_wait_tick(scheduler); /* reports queues whose jobs have waited too long */
+        jobq__long_wait_tick(scheduler);
     if (actions->give_up) {
         apply_stop(scheduler, actions);
         jobq__settlement_abandon_all(scheduler);

@@ -1,20 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * The scheduler is the part of a worker that talks to the store: it fetches jobs, tracks them while
- * they run, and acknowledges them. (Cron schedules are in orchestration/schedules/.)
+ * The scheduler fetches a worker's jobs, tracks them while they run, and settles them. The
+ * dispatcher and the inline worker drive it with the same loop:
  *
- * In a worker with child processes, it runs in the "dispatcher", the process that hands jobs to the
- * children. A worker without children runs it itself. Both use this loop:
- *
- * 1. jobq__scheduler_update_input describes the current state in scheduler->input (policy_input.c).
- * 2. jobq__policy_decide_actions (policy.h) turns that into actions, such as "send a heartbeat" or
- *    "fetch 5 jobs".
- * 3. jobq__scheduler_execute performs the actions (scheduler.c).
- * 4. jobq__scheduler_wait_store sleeps if there is nothing to do (idle_wait.c).
- *
- * To follow a job through this directory, read exchange.h (it is fetched), accept.h (checked),
- * assign.h (given to a child) and settlement.h (acknowledged). All modules share state.h, and have
- * no circular dependencies.
+ * 1. jobq__scheduler_update_input describes the current state in scheduler->input.
+ * 2. jobq__policy_decide_actions turns that into actions, such as "fetch 5 jobs".
+ * 3. jobq__scheduler_execute performs the actions.
+ * 4. jobq__scheduler_wait_store sleeps if there is nothing to do.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_SCHEDULER_H
 #define JOBQ_WORKER_SCHEDULER_SCHEDULER_H
@@ -41,7 +33,7 @@ void jobq__scheduler_free(jobq__scheduler *scheduler);
  * The caller sets those. */
 void jobq__scheduler_update_input(jobq__scheduler *scheduler);
 /* Performs the actions, except for waiting. Of the jobs that it fetches, at most `want_rescued` are
- * ones that were recovered from a dead worker.
+ * rescued ones.
  *
  * actions->requeue returns the unstarted jobs to the store, for example at shutdown. A dispatcher
  * must take them back from its children before this call. */

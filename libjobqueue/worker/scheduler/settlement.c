@@ -1,17 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Builds the "settlement" of an ended job, the store write that acks or nacks it, and handles the
- * reply. `inflight` is the worker's record of the job. For a job that throws on its first try:
+ * For a job that throws on its first try:
  *
  * 1. inflight->outcome says what happened: it failed.
  * 2. jobq__settlement_prepare has the retry policy set inflight->disposition, which says what to
  *    do: retry in 30 s. It builds the settlement from that and the details, such as the error.
- * 3. exchange.c sends the settlements of several jobs in an "exchange", the store call that also
- *    fetches jobs. It puts the reply for this job into inflight->status.
+ * 3. exchange.c sends the settlements of several jobs in an exchange. It puts the reply for this
+ *    job into inflight->status.
  * 4. jobq__settlement_complete logs the failure and frees `inflight`.
- *
- * The same list of writes also carries "updates" of jobs that have not ended, such as their
- * progress. The end of this file builds those.
  */
 #include "worker/scheduler/settlement.h"
 
@@ -63,7 +59,6 @@ static void set_missing_handler_error(jobq__inflight *inflight)
             "no worker had a handler for this job version within unknown_handler_timeout");
 }
 
-/* Collects what is stored about the attempt. ran_us is negative if the handler never started. */
 static jobq__ended_delivery describe_attempt(const jobq__scheduler *scheduler,
                                              const jobq__inflight *inflight)
 {
@@ -96,29 +91,25 @@ static jobq__ended_delivery describe_attempt(const jobq__scheduler *scheduler,
         .class_only = scheduler->settings->errors == JOBQ__ERRORS_CLASS};
 }
 
-/* Builds the settlement in *out. Returns false if the job must wait for a later exchange. */
 bool jobq__settlement_prepare(jobq__scheduler *scheduler, jobq__inflight *inflight,
                               jobq_settlement *out)
 {
     const jobq__delivery *delivery = inflight->delivery;
-    /* A job with stored steps (attachments) may have to "undo" them, as by refunding a charge. The
-     * check below then changes its disposition, so that it runs again before it becomes dead. */
+    /* A job with pending undos runs again before it becomes dead. */
     const bool may_have_steps = delivery->policy.has_attachments || delivery->in_step;
     jobq__ended_delivery ended;
 
-    jobq__jobs_decide(scheduler, inflight); /* sets the disposition */
+    jobq__jobs_decide(scheduler, inflight);
     if (jobq__undos_need_review(&inflight->disposition, delivery->cause, may_have_steps) &&
         !jobq__undo_check_before_settling(scheduler, inflight))
         return false;
-    /* A hook job is an internal job that runs the `failed` callback of a dead job. It must not
-     * become dead itself, so it counts as done even if it has failed for good. */
     jobq__hooks_adjust_disposition(inflight);
     set_missing_handler_error(inflight);
 
     ended = describe_attempt(scheduler, inflight);
     jobq__settlement_build(&ended, &inflight->disposition, &scheduler->arena, &scheduler->buf, out);
-    /* Leave out the details if the store has rejected them (settlement_error.c), or if they
-     * are those of a finished hook job, of which no record is kept. */
+    /* Leave out the details if the store has rejected them, or if they are those of a finished hook
+     * job, of which no record is kept. */
     if (inflight->omit_details || (inflight->delivery->is_hook_job && out->op == JOBQ_OP_DONE))
         out->history = out->error = jobq__slice(NULL, 0);
     return true;
@@ -126,8 +117,6 @@ bool jobq__settlement_prepare(jobq__scheduler *scheduler, jobq__inflight *inflig
 
 /* ---- handling the reply ---------------------------------------------------------------------- */
 
-/* Logs and counts the outcome of an application's job. If the job is now dead, this also has the
- * worker fetch the hook job for its `failed` callback. */
 static void report_and_follow_up(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     inflight->outcome = jobq__outcome_to_report(inflight->outcome, &inflight->disposition);
@@ -152,8 +141,6 @@ void jobq__settlement_complete(jobq__scheduler *scheduler, jobq__inflight *infli
     jobq__jobs_drop(scheduler, inflight);
 }
 
-/* Reports and frees the ended jobs without storing their outcomes, as if the connection had failed.
- * A stopping worker does this when it gives up on the store. */
 void jobq__settlement_abandon_all(jobq__scheduler *scheduler)
 {
     scheduler->settlements->abandoned = true;

@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Stores the outcomes of a worker's ended jobs. A settlement is the store write that makes a job
- * done, dead or ready again, like an ack or nack. Settlements are sent together in an "exchange",
- * the store call that also fetches new jobs (exchange.c). A jobq__inflight is the worker's record
- * of a job that it has reserved.
+ * Builds the settlements of ended jobs for an exchange, and handles the store's replies.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_SETTLEMENT_H
 #define JOBQ_WORKER_SCHEDULER_SETTLEMENT_H
@@ -21,7 +18,7 @@ typedef struct jobq__settlements {
 
 /* ---- start and shutdown ---------------------------------------------------------------------- */
 
-/* Allocates the arrays of scheduler->settlements for `capacity` jobs. Returns 0 or JOBQ_ENOMEM. */
+/* Returns 0 or JOBQ_ENOMEM. */
 int jobq__settlements_init(jobq__scheduler *scheduler, size_t capacity);
 /* For a stopping worker that gives up on the store: reports the ended jobs and frees them, without
  * storing their outcomes. */
@@ -32,8 +29,8 @@ void jobq__settlements_free(jobq__scheduler *scheduler);
 
 /* Builds the job's settlement in `out`, whose strings are valid until the exchange is complete.
  *
- * For some jobs it must first ask the store whether they have work to undo, such as a charge to
- * refund. If that fails, it postpones the settlement and returns false. */
+ * For some jobs it must first ask the store whether they have pending undos. If that fails, it
+ * postpones the settlement and returns false. */
 bool jobq__settlement_prepare(jobq__scheduler *scheduler, jobq__inflight *inflight,
                               jobq_settlement *out);
 

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides what to do when the store refuses a settlement, the write of an ended job's outcome. The
- * store's answer is in inflight->status:
+ * The store's answer is in inflight->status:
  *
  * - JOBQ_EBUSY: another transaction has locked the job. The settlement is sent again later.
  * - JOBQ_EINVAL: the store rejected a value, for example because it is too large. The settlement is
@@ -16,9 +15,8 @@
 #include "core/job/settlement.h"
 #include "worker/scheduler/postponed.h"
 
-/* A revision is a new payload for the job's retry. If the store has rejected it, the job fails for
- * good, because the retry must not run with the old payload. Returns true in that case, and the
- * next settlement stores the failure. */
+/* The job fails for good, because its retry must not run with the old payload. The next settlement
+ * stores that failure. */
 static bool fail_if_revision_rejected(jobq__inflight *inflight)
 {
     if (inflight->status != JOBQ_EINVAL || jobq__inflight_revision(inflight).n == 0)
@@ -44,9 +42,8 @@ static bool resend_without_details(jobq__scheduler *scheduler, jobq__inflight *i
     return true;
 }
 
-/* Whether the application has already completed the job. A handler can get an SQL statement for
- * that (jobq_job_done_statement), and commit it together with its own writes. The store then
- * answers the worker's settlement with JOBQ_ELEASE, just as if the lease had expired. */
+/* After a done statement, the store answers the worker's settlement with JOBQ_ELEASE, just as if
+ * the lease had expired. */
 static bool is_done_by_statement(const jobq__inflight *inflight)
 {
     if (!inflight->has_done_statement || inflight->status != JOBQ_ELEASE)
@@ -76,7 +73,6 @@ static void mark_done(jobq__scheduler *scheduler, jobq__inflight *inflight)
         (jobq__disposition){.op = JOBQ_OP_DONE, .counters = inflight->delivery->counters};
 }
 
-/* Returns true if the settlement will be sent again. */
 bool jobq__settlement_handle_error(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     if (inflight->status == JOBQ_EBUSY) {

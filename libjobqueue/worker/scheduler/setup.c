@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Creates and frees the scheduler, the part of a worker that fetches jobs and stores their
- * outcomes. It consists of the modules in this directory, and state.h says what each is for.
+ * Creates and frees the scheduler.
  */
 #include "api/limits/declared.h"
 #include "util/alloc.h"
@@ -93,7 +92,6 @@ static jobq__scheduler *allocate(void)
     return &all->common;
 }
 
-/* Copies the length of the lease, and the options that make the worker stop by itself. */
 static void set_limits(jobq__scheduler *scheduler)
 {
     const jobq__settings *settings = scheduler->settings;
@@ -145,7 +143,6 @@ static int init_modules(jobq__scheduler *scheduler, jobq__delivery *deliveries, 
     return jobq__jobs_init(scheduler, deliveries, capacity);
 }
 
-/* The scheduler can hold `n` jobs. `deliveries` has room for the state of each. */
 int jobq__scheduler_new(jobq_worker *worker, jobq__delivery *deliveries, size_t n,
                         jobq__scheduler **scheduler_out)
 {

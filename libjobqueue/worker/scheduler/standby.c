@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Keeps a worker from using more child processes than its pool size.
- *
- * When a child is due to be replaced (recycled), its replacement starts before it exits. For a
- * while there are then too many children. The surplus is put on standby, and receives no jobs.
+ * A recycled child's replacement starts before it exits, so for a while there are more than
+ * pool_size children. The surplus is put on standby, and receives no jobs.
  */
 #include "worker/scheduler/standby.h"
 

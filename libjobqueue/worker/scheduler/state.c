@@ -1,8 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * The scheduler's clocks, watchdog, counters and log rate limit. The watchdog is a deadline after
- * which the supervising process kills this one as hung. It is extended before each blocking call.
- */
+/* SPDX-License-Identifier: MIT */
 #include "worker/scheduler/state.h"
 
 #include <jobqueue/sys/array.h>
@@ -13,7 +9,6 @@
 
 enum { LOG_INTERVAL_MS = 60000, WATCHDOG_MARGIN_MS = 20000, LOG_KEY_NAME_MAX = 48 };
 
-/* Estimates the store's clock from its last reported time and the monotonic time since then. */
 int64_t jobq__scheduler_store_now(const jobq__scheduler *scheduler)
 {
     return scheduler->store_ms + (scheduler->now_ms - scheduler->store_mono_ms);
@@ -54,8 +49,7 @@ void jobq__scheduler_record_fetch(jobq__scheduler *scheduler, bool exhausted,
     scheduler->input.fetch.may_have_jobs = false;
 }
 
-/* Returns true at most once a minute for each topic and name, and remembers that it did. A new pair
- * replaces the oldest entry of recent_logs. */
+/* A new pair replaces the oldest entry of recent_logs. */
 bool jobq__scheduler_should_log(jobq__scheduler *scheduler, const char *topic, jobq_slice name)
 {
     size_t oldest = 0;

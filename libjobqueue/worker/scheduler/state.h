@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The state that the scheduler's modules share. The scheduler is the part of a worker that fetches
- * jobs from the store, hands them to child processes and stores their outcomes (scheduler.h).
- *
- * It runs a loop: the modules describe the current situation in `input`, policy.c chooses the next
- * actions from that, such as to fetch or to sleep, and the scheduler executes them.
+ * The state that the scheduler's modules share, and its clocks, watchdog and counters.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_STATE_H
 #define JOBQ_WORKER_SCHEDULER_STATE_H
@@ -17,45 +13,45 @@
 typedef struct {
     jobq_worker *worker;
     jobq__store *store;
-    jobq__control_block *control_block; /* shared by all processes of the worker */
+    jobq__control_block *control_block;
     jobq__logger *logger;
     const jobq__settings *settings;
     jobq__metrics_buffer *metrics;      /* not written to the store yet */
     jobq_slice id;                      /* of the worker */
     jobq_slice *queues;                 /* including paused queues */
     bool registered;                    /* the worker has a record in the store */
-    struct jobq__child_state *children; /* NULL if the worker runs handlers itself */
+    struct jobq__child_state *children; /* NULL in an inline worker */
     size_t child_count;
 
     int64_t now_ms;                  /* monotonic, cached; refreshed in each loop iteration */
     int64_t store_ms, store_mono_ms; /* store time, and the monotonic time when it was read */
     jobq__policy_input input;        /* for policy.c; each module updates its own fields */
-    jobq__prefetch prefetch;         /* how many jobs to fetch before a child is free */
+    jobq__prefetch prefetch;
 
     /* Each module's own state, which its header defines. */
-    struct jobq__active *active;             /* which of very many queues are worth fetching from */
-    struct jobq__backlogs *backlogs;         /* records queue sizes in the metrics */
-    struct jobq__control *control;           /* pause, restart and cancel requests */
-    struct jobq__coordination *coordination; /* when to apply limits, schedules and batches */
-    struct jobq__declarations *declarations; /* stores declared schedules and limits */
-    struct jobq__demand *demand;             /* how many jobs the children can accept */
-    struct jobq__event_queue *events;        /* events for the application's listeners */
-    struct jobq__heartbeat_state *heartbeat; /* renews the worker's lease */
-    struct jobq__hooks *hooks;               /* fetches the `failed` callbacks of dead jobs */
-    struct jobq__job_table *jobs;            /* the jobs that this worker has reserved */
-    struct jobq__long_wait *long_wait;       /* warns when jobs wait for too long */
-    struct jobq__maintenance *maintenance;   /* when to requeue due and orphaned jobs */
-    struct jobq__outage *outage;             /* backs off after failed store calls */
-    struct jobq__pause_state *pauses;        /* which queues are paused */
-    struct jobq__peers *peers;               /* what is known about other workers */
-    struct jobq__postponed *postponed;       /* when to resend outcomes that met a lock */
-    struct jobq__progress *progress;         /* stores the progress of running jobs */
-    struct jobq__reconcile *reconcile;       /* rechecks reservations after a lost reply */
-    struct jobq__resolve_cache *resolved;    /* options of handlers that are found at run time */
-    struct jobq__running_log *running_log;   /* stores the logs of running jobs */
-    struct jobq__settlements *settlements;   /* stores the outcomes of ended jobs */
-    struct jobq__weights *weights;           /* shares the worker among its queues */
-    struct jobq__write_ahead *write_ahead;   /* writes that must precede a job's start */
+    struct jobq__active *active;
+    struct jobq__backlogs *backlogs;
+    struct jobq__control *control;
+    struct jobq__coordination *coordination;
+    struct jobq__declarations *declarations;
+    struct jobq__demand *demand;
+    struct jobq__event_queue *events;
+    struct jobq__heartbeat_state *heartbeat;
+    struct jobq__hooks *hooks;
+    struct jobq__job_table *jobs;
+    struct jobq__long_wait *long_wait;
+    struct jobq__maintenance *maintenance;
+    struct jobq__outage *outage;
+    struct jobq__pause_state *pauses;
+    struct jobq__peers *peers;
+    struct jobq__postponed *postponed;
+    struct jobq__progress *progress;
+    struct jobq__reconcile *reconcile;
+    struct jobq__resolve_cache *resolved;
+    struct jobq__running_log *running_log;
+    struct jobq__settlements *settlements;
+    struct jobq__weights *weights;
+    struct jobq__write_ahead *write_ahead;
 
     /* Temporary memory. The arena is reset before each batch of outcomes is encoded. */
     jobq__arena arena;
@@ -75,7 +71,7 @@ int64_t jobq__scheduler_store_now(const jobq__scheduler *scheduler);
 /* Saves the time that the store has just reported, and refreshes now_ms. */
 void jobq__scheduler_set_clock(jobq__scheduler *scheduler, int64_t store_ms);
 /* Extends the watchdog deadline by enough time for one store call plus wait_ms. Call this before
- * blocking, or the supervising master process kills this process as hung. */
+ * blocking, or the master kills this process as hung. */
 void jobq__scheduler_extend_watchdog(jobq__scheduler *scheduler, int64_t wait_ms);
 
 /* ---- telling policy.c when to fetch ---------------------------------------------------------- */
@@ -83,9 +79,9 @@ void jobq__scheduler_extend_watchdog(jobq__scheduler *scheduler, int64_t wait_ms
 /* Call when jobs may have become ready. The policy then fetches, even if the last fetch found the
  * queues empty. */
 void jobq__scheduler_request_fetch(jobq__scheduler *scheduler);
-/* Call after fetching jobs (but not `failed` callbacks). It clears the request above. `exhausted`
- * means that the queues had no more jobs to give, and `ready_jobs_locked` that the fetch got none
- * because another transaction had locked them. */
+/* Call after fetching jobs (but not hook jobs). It clears the request above. `exhausted` means that
+ * the queues had no more jobs to give, and `ready_jobs_locked` that the fetch got none because
+ * another transaction had locked them. */
 void jobq__scheduler_record_fetch(jobq__scheduler *scheduler, bool exhausted,
                                   bool ready_jobs_locked);
 

@@ -1,14 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Checks whether an ended job has work to undo.
- *
- * A handler may consist of steps, and a step may have an "undo" that compensates it, as in a saga.
- * If a job has charged a card and is then cancelled, it must run once more to refund the charge,
- * instead of becoming dead at once.
- *
- * settlement.c calls this before and after the settlement, the store write of the job's outcome.
- * The job's `disposition` says what that write does: complete it, retry it, make it dead and so on.
- */
+/* SPDX-License-Identifier: MIT */
 #include "worker/scheduler/undo_check.h"
 
 #include "orchestration/steps/request_undo.h"

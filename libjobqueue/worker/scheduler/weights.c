@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Implements the option `weights`: with weights of 3 and 1, a busy worker takes three jobs from its
- * first queue for each job from the second.
+ * With weights of 3 and 1, a busy worker takes three jobs from its first queue for each job from
+ * the second.
  *
  * The method is weighted fair queuing. A queue's usage is the number of jobs fetched from it,
  * divided by its weight, and the worker tries to keep all usages equal. exchange.c calls this file
- * around each exchange (the store call that acknowledges finished jobs and fetches new ones):
+ * around each exchange:
  *
  * 1. jobq__weights_prepare sorts the queues by usage, lowest first. The store takes jobs from a
  *    later queue only if the earlier ones run out.
@@ -37,7 +37,6 @@ static int64_t usage_per_job(const jobq__scheduler *scheduler, size_t queue)
     return usage_unit / weight_of(scheduler, queue);
 }
 
-/* Weights do not apply to a fetch from the internal queues of `failed` callbacks. */
 static bool is_weighted_fetch(const jobq__scheduler *scheduler, const jobq_exchange *exchange)
 {
     return scheduler->settings->weights.count > 0 && exchange->want > 0 &&
@@ -64,8 +63,8 @@ void jobq__weights_init(jobq__scheduler *scheduler)
 
 /* ---- choosing -------------------------------------------------------------------------------- */
 
-/* Takes back the usage of a job that this write (`settlement`) returns to the store unstarted. That
- * is done before the store has answered, because the same exchange may fetch the job again. */
+/* Takes back the usage of a job that this settlement returns to the store unstarted. That is done
+ * before the store has answered, because the same exchange may fetch the job again. */
 static void subtract_returned_job(jobq__scheduler *scheduler, const jobq_settlement *settlement)
 {
     if (settlement->op != JOBQ_OP_REQUEUE && settlement->op != JOBQ_OP_BLOCK)

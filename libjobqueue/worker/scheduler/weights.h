@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Implements the option `weights`, which shares a worker among its queues in fixed proportions.
- * exchange.c calls these functions before and after each fetch, and weights.c explains the method.
- * They have no effect in a worker without weights.
+ * These functions have no effect in a worker without weights.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_WEIGHTS_H
 #define JOBQ_WORKER_SCHEDULER_WEIGHTS_H
@@ -19,9 +18,8 @@ typedef struct jobq__weights {
 } jobq__weights;
 
 void jobq__weights_init(jobq__scheduler *scheduler);
-/* Sets the queues of an exchange (the store call that acknowledges and fetches jobs), and may lower
- * the number of jobs that it asks for. Afterwards, the caller may drop queues from the end of the
- * list or fetch nothing. */
+/* Sets the queues of an exchange, and may lower the number of jobs that it asks for. Afterwards,
+ * the caller may drop queues from the end of the list or fetch nothing. */
 void jobq__weights_prepare(jobq__scheduler *scheduler, jobq_exchange *exchange);
 /* Charges the queues for the jobs of a successful exchange. */
 void jobq__weights_record_exchange(jobq__scheduler *scheduler, const jobq_exchange *exchange);

@@ -1,25 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Holds a fetched job back until the store has recorded that it starts. Most jobs do not need this.
- *
- * The store keeps a "running list" for each worker. If the worker dies, the listed jobs count as
- * crashed, and its other jobs are requeued without using a try. A job with tries=1 must therefore
- * be listed before it starts, or it could run twice.
- *
- * That is one of three writes that a job may need before it starts (JOBQ__WRITE_AHEAD_*):
- * - START adds the job to the running list.
- * - KEY releases the unique key of a job that is unique only until it starts.
- * - RATE reports the start to the job's rate limit.
- *
- * A fetched job is a jobq__inflight. It moves through three lists: `prefetched` while it waits,
- * `assigned` once a child process has it, and `ended` until its outcome is stored.
- *
- * The writes are part of an "exchange", the store call that stores outcomes and fetches jobs.
  * Suppose that job A is running and listed, and that the prefetched job B needs START and KEY:
  *
  *                                    START                    KEY (or RATE)
  *     1. assign.c finds room for B   has_room_in_child        writes_wanted
- *     2. the next exchange sends     the whole list: A, B     a "settlement", an update of B alone
+ *     2. the next exchange sends     the whole list: A, B     an update of B alone
  *     3. the store confirms          is_in_running_list       writes_done
  *
  * Steps 1 and 3 set these fields of B. After step 3, B can be assigned.
@@ -32,8 +17,8 @@
 
 /* ---- which writes a job needs ---------------------------------------------------------------- */
 
-/* `rescued` means that the job's previous worker died. The job may have been the cause, so it is
- * listed to make sure that another crash counts. */
+/* A rescued job may have killed its worker, so it is listed to make sure that another crash
+ * counts. */
 uint8_t jobq__write_ahead_flags(const jobq__delivery *delivery, bool rescued)
 {
     uint8_t flags = 0;
@@ -57,8 +42,6 @@ static bool is_start_missing(const jobq__inflight *inflight)
     return must_be_listed(inflight) && !inflight->is_in_running_list;
 }
 
-/* Whether a job that needs START must be fetched again, because a store call has failed since its
- * fetch. During the outage, the store may have given the job to another worker. */
 bool jobq__write_ahead_must_refetch(const jobq__scheduler *scheduler,
                                     const jobq__inflight *inflight)
 {
@@ -72,8 +55,6 @@ uint8_t jobq__write_ahead_missing_key_or_rate(const jobq__inflight *inflight)
            (uint8_t)~inflight->writes_done;
 }
 
-/* Notes that a child has room for the job, and requests the writes that it still needs. Returns
- * true if there are any, so that the job must wait for the next exchange. */
 bool jobq__write_ahead_request(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     inflight->has_room_in_child = true;
@@ -100,7 +81,7 @@ void jobq__write_ahead_clear_requests(jobq__scheduler *scheduler)
 /* ---- the running list ------------------------------------------------------------------------ */
 
 typedef struct {
-    jobq_lease_token *tokens; /* each identifies the reservation of one job */
+    jobq_lease_token *tokens;
     size_t count;
 } running_list;
 
@@ -109,7 +90,6 @@ static void add_job(running_list *list, const jobq__inflight *inflight)
     list->tokens[list->count++] = inflight->delivery->token;
 }
 
-/* A listed job leaves the list if this worker has lost its reservation. */
 static bool stays_listed(const jobq__inflight *inflight)
 {
     return inflight->is_in_running_list && !inflight->lost;
@@ -130,7 +110,6 @@ static void add_listed_jobs(running_list *list, const jobq__inflight_list *infli
             add_job(list, inflight);
 }
 
-/* Adds the listed jobs that are about to start or are running. */
 static void add_unfinished_jobs(running_list *list, const jobq__scheduler *scheduler)
 {
     add_listed_jobs(list, &scheduler->jobs->prefetched);
@@ -138,8 +117,6 @@ static void add_unfinished_jobs(running_list *list, const jobq__scheduler *sched
         add_listed_jobs(list, &scheduler->children[i].assigned);
 }
 
-/* Builds the list in write_ahead->running_tokens, and returns its length. This is for the
- * heartbeat, which also stores the list. */
 size_t jobq__write_ahead_list_running(jobq__scheduler *scheduler)
 {
     running_list list = {.tokens = scheduler->write_ahead->running_tokens};
@@ -159,8 +136,7 @@ static bool is_start_requested(const jobq__inflight *inflight)
     return inflight->has_room_in_child && is_start_missing(inflight);
 }
 
-/* Adds the requested starts to the exchange. The store replaces the whole running list, so the jobs
- * that are listed already are sent again. */
+/* The store replaces the whole running list, so the jobs that are listed already are sent again. */
 void jobq__write_ahead_attach(jobq__scheduler *scheduler, jobq_exchange *exchange)
 {
     running_list list = {.tokens = scheduler->write_ahead->running_tokens};
@@ -187,7 +163,6 @@ void jobq__write_ahead_attach(jobq__scheduler *scheduler, jobq_exchange *exchang
     exchange->running_count = has_new_job ? list.count : 0; /* 0 leaves the stored list as it is */
 }
 
-/* Marks the jobs that jobq__write_ahead_attach has added as listed, if the list was stored. */
 void jobq__write_ahead_complete(jobq__scheduler *scheduler, const jobq_exchange *exchange)
 {
     if (exchange->running_count == 0)
@@ -207,8 +182,7 @@ void jobq__write_ahead_complete(jobq__scheduler *scheduler, const jobq_exchange 
 
 /* ---- the KEY and RATE writes ----------------------------------------------------------------- */
 
-/* Appends the writes that precede the starts of jobs to the n settlements so far, and returns the
- * new count. Each job gets one write, so a job that needs two waits for another exchange. */
+/* Each job gets one write, so a job that needs two waits for another exchange. */
 size_t jobq__write_ahead_add_writes(jobq__scheduler *scheduler, size_t n)
 {
     for (jobq__inflight *inflight = scheduler->jobs->prefetched.first;
@@ -220,8 +194,8 @@ size_t jobq__write_ahead_add_writes(jobq__scheduler *scheduler, size_t n)
     return n;
 }
 
-/* Step 3 for KEY and RATE. JOBQ_ELEASE means that this worker no longer has the job. After any
- * other error, it gives the job back to the queue. */
+/* JOBQ_ELEASE means that this worker no longer has the job. After any other error, it gives the job
+ * back to the queue. */
 void jobq__write_ahead_handle_reply(jobq__scheduler *scheduler, jobq__inflight *inflight,
                                     const jobq_settlement *write)
 {

@@ -11,7 +11,7 @@
  * requeued without using a try. A job with tries=1 must therefore be listed before it starts, or it
  * could run twice. But if it were listed while it still waited behind other jobs, a crash would
  * fail it although it never ran. So the writes are requested only once a child process has room for
- * the job. They are sent with the next "exchange", the call that stores outcomes and fetches jobs.
+ * the job. They are sent with the next exchange.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_WRITE_AHEAD_H
 #define JOBQ_WORKER_SCHEDULER_WRITE_AHEAD_H
@@ -26,8 +26,7 @@ typedef struct jobq__write_ahead {
 
 /* ---- which writes a job needs ---------------------------------------------------------------- */
 
-/* Returns the JOBQ__WRITE_AHEAD_* flags for a job that has just been fetched. `rescued` means that
- * its previous worker died. */
+/* Returns the JOBQ__WRITE_AHEAD_* flags for a job that has just been fetched. */
 uint8_t jobq__write_ahead_flags(const jobq__delivery *delivery, bool rescued);
 /* Whether the job needs START, and a store call has failed since its fetch. During the outage, the
  * store may have given the job to another worker, so starting it here could run it twice. */
