@@ -85,13 +85,6 @@ int jobq__sqlite_error(sqlite_store *store, const char *activity)
         activity);
 }
 
-int jobq__sqlite_file_error(int code, int flags, int native, const sqlite_store *store,
-                            const char *problem)
-{
-    return jobq__error_set_driver(code, flags, "sqlite", native, "sqlite: %s: %s", store->path,
-                                  problem);
-}
-
 int jobq__sqlite_file_replaced_error(sqlite_store *store, int native)
 {
     store->broken = true;

@@ -44,6 +44,13 @@ static const sqlite_file_system file_systems[] = {
     {"Btrfs", NULL, 0x9123683e, JOBQ_DIAGNOSE_OK},
     {"ZFS", NULL, 0x2fc12fc1, JOBQ_DIAGNOSE_OK}};
 
+int jobq__sqlite_file_error(int code, int flags, int native, const sqlite_store *store,
+                            const char *problem)
+{
+    return jobq__error_set_driver(code, flags, "sqlite", native, "sqlite: %s: %s", store->path,
+                                  problem);
+}
+
 const sqlite_file_system *jobq__sqlite_file_system(const sqlite_store *store)
 {
     static const sqlite_file_system other = {NULL, NULL, 0, JOBQ_DIAGNOSE_OK};

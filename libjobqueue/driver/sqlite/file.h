@@ -14,6 +14,9 @@ typedef struct {
     uint32_t magic;            /* the type as statfs() reports it */
     int severity; /* as `jobqueue doctor` reports it; at "problem", the store does not open */
 } sqlite_file_system;
+/* Reports "sqlite: PATH: problem". `native` is an SQLite result code or an errno value. */
+int jobq__sqlite_file_error(int code, int flags, int native, const sqlite_store *store,
+                            const char *problem);
 /* Returns the file system of the database's directory, or NULL with errno set. An unknown type is
  * accepted, and has no name. */
 const sqlite_file_system *jobq__sqlite_file_system(const sqlite_store *store);

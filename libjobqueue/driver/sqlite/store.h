@@ -88,13 +88,10 @@ static inline int64_t jobq__sqlite_clock_ms(const sqlite_store *store)
     return jobq__clock_wall_ms() + store->clock_offset_ms;
 }
 
-/* ---- errors: each function sets the last error and returns its code -------------------------- */
+/* ---- error.c: each function sets the last error and returns its code ------------------------- */
 
 /* Translates the connection's last error. `activity` is a phrase such as "pushing a job". */
 int jobq__sqlite_error(sqlite_store *store, const char *activity);
-/* Reports "sqlite: PATH: problem". `native` is an SQLite result code or an errno value. */
-int jobq__sqlite_file_error(int code, int flags, int native, const sqlite_store *store,
-                            const char *problem);
 /* Reports that the file was deleted or replaced, and marks the connection as broken. */
 int jobq__sqlite_file_replaced_error(sqlite_store *store, int native);
 int jobq__sqlite_constraint_error(void); /* an insert violated an index that is not the driver's */

@@ -14,7 +14,7 @@
 
 #include "driver/sqlite/store.h"
 
-/* ---- fork.c, call.c -------------------------------------------------------------------------- */
+/* ---- connect.c ------------------------------------------------------------------------------- */
 
 void jobq__sqlite_register(sqlite_store *store);   /* so that a fork closes its connection */
 void jobq__sqlite_unregister(sqlite_store *store); /* also disconnects */
@@ -22,6 +22,9 @@ void jobq__sqlite_unregister(sqlite_store *store); /* also disconnects */
  * succeeds, the operation ends with leave, which returns `rc`. */
 int jobq__sqlite_enter(sqlite_store *store);
 int jobq__sqlite_leave(sqlite_store *store, int rc);
+/* For an operation that is one transaction: enter and begin, then end it and leave. */
+int jobq__sqlite_enter_transaction(sqlite_store *store);
+int jobq__sqlite_leave_transaction(sqlite_store *store, int rc);
 
 /* ---- transaction.c --------------------------------------------------------------------------- */
 
@@ -34,17 +37,9 @@ int jobq__sqlite_begin_schema(sqlite_store *store); /* when there may be no tabl
 int jobq__sqlite_begin_low_latency(sqlite_store *store, bool sync);
 /* Commits, or rolls back if `rc` is an error. Returns the final result. */
 int jobq__sqlite_end_transaction(sqlite_store *store, int rc);
-/* For an operation that is one transaction: enter and begin, then end it and leave. */
-int jobq__sqlite_enter_transaction(sqlite_store *store);
-int jobq__sqlite_leave_transaction(sqlite_store *store, int rc);
 /* Sets PRAGMA synchronous to FULL or NORMAL. */
 int jobq__sqlite_set_sync(sqlite_store *store, bool full);
 
-/* ---- slow_lock.c ----------------------------------------------------------------------------- */
-
-void jobq__sqlite_on_lock_failed(sqlite_store *store, int64_t requested_us);
-int jobq__sqlite_on_lock_acquired(sqlite_store *store, int64_t requested_us); /* after BEGIN */
-int jobq__sqlite_before_lock_release(sqlite_store *store);                    /* before COMMIT */
 /* After a long wait for the write lock, rescues are suspended for a moment so that workers can
  * renew their leases. Returns how much longer that lasts, or 0. */
 int64_t jobq__sqlite_rescue_suspended_ms(const sqlite_store *store);
