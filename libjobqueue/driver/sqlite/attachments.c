@@ -11,28 +11,6 @@ typedef struct {
     bool awaits_key; /* it awaited a key when this call began */
 } job_row;
 
-static int set_has_attachments(sqlite_store *store, int64_t seq, bool value)
-{
-    return jobq__sqlite_execute(store, SQL_SET_HAS_ATTACHMENTS, ARGS(INTEGER(seq), INTEGER(value)));
-}
-
-int jobq__sqlite_delete_attachments(sqlite_store *store, int64_t seq)
-{
-    const int rc = jobq__sqlite_execute(store, SQL_DELETE_ATTACHMENTS, ARGS(INTEGER(seq)));
-
-    return rc ? rc : set_has_attachments(store, seq, false);
-}
-
-int jobq__sqlite_delete_attachments_and_execute(sqlite_store *store, const char *sql, int64_t seq)
-{
-    int rc = jobq__sqlite_execute(store, sql, ARGS(INTEGER(seq)));
-
-    if (rc < 0 || sqlite3_changes(store->db) > 0)
-        return rc;
-    rc = jobq__sqlite_delete_attachments(store, seq);
-    return rc ? rc : jobq__sqlite_execute(store, sql, ARGS(INTEGER(seq)));
-}
-
 /* Fills *job. Sets params->result instead if the job is missing, is not reserved by the calling
  * worker, or is done and therefore cannot be written. */
 static int find_job(sqlite_store *store, jobq_attachments *params, job_row *job)
@@ -90,7 +68,7 @@ static int write_attachments(sqlite_store *store, const jobq_attachments *params
      * row was deleted by hand. */
     if (!job->has_attachments) {
         rc = jobq__sqlite_execute(store, SQL_DELETE_ATTACHMENTS, ARGS(INTEGER(job->seq)));
-        rc = rc ? rc : set_has_attachments(store, job->seq, true);
+        rc = rc ? rc : jobq__sqlite_set_has_attachments(store, job->seq, true);
         job->has_attachments = true;
     }
     for (size_t i = 0; i < params->write_count && rc == 0; i++) {

@@ -1,9 +1,14 @@
-/* SPDX-License-Identifier: MIT */
+/* SPDX-License-Identifier: MIT
+ *
+ * Queue ids, and the changes to a job's rows that several operations share.
+ */
 #include <string.h>
 
+#include "driver/sqlite/sql/queries/attachments.sql.inc"
 #include "driver/sqlite/sql/queries/delete_job.sql.inc"
 #include "driver/sqlite/sql/queries/entries.sql.inc"
 #include "driver/sqlite/sql/queries/history.sql.inc"
+#include "driver/sqlite/sql/queries/push.sql.inc"
 #include "driver/sqlite/sql/queries/queue_id.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
@@ -46,6 +51,26 @@ int jobq__sqlite_queue_id(sqlite_store *store, jobq_slice name, bool create, int
     if (rc == 0 && *id_out)
         cache_queue_id(store, name, *id_out);
     return rc;
+}
+
+int jobq__sqlite_insert_job(sqlite_store *store, const jobq_push *item, int64_t queue,
+                            int64_t due_ms, int64_t now_ms, int key_state)
+{
+    sqlite_rows rows = jobq__sqlite_query(
+        store, SQL_INSERT_JOB,
+        ARGS(INTEGER(queue), INTEGER(jobq__sql_rank(item->priority)), INTEGER(item->version),
+             INTEGER(due_ms), INTEGER(now_ms), STRING(item->id), STRING(item->name),
+             STRING(item->unique), BLOB(item->header), BLOB(item->body), INTEGER(key_state),
+             STRING(item->group), INTEGER(item->journaled), INTEGER(item->tracked),
+             INTEGER(item->dedup_ms)));
+    int code;
+
+    if (!rows.stmt)
+        return jobq__error_code();
+    code = sqlite3_step(rows.stmt);
+    if (code != SQLITE_DONE && code != SQLITE_CONSTRAINT_UNIQUE)
+        return jobq__sqlite_end_query(&rows, jobq__sqlite_error(store, "pushing a job"));
+    return jobq__sqlite_end_query(&rows, code == SQLITE_DONE);
 }
 
 int jobq__sqlite_add_index_entry(sqlite_store *store, int64_t seq, sqlite_entry entry)
@@ -100,6 +125,28 @@ int jobq__sqlite_add_history(sqlite_store *store, int64_t seq, jobq_slice entry)
 int jobq__sqlite_release_unique_key(sqlite_store *store, int64_t seq)
 {
     return jobq__sqlite_execute(store, SQL_RELEASE_KEY, ARGS(INTEGER(seq)));
+}
+
+int jobq__sqlite_set_has_attachments(sqlite_store *store, int64_t seq, bool value)
+{
+    return jobq__sqlite_execute(store, SQL_SET_HAS_ATTACHMENTS, ARGS(INTEGER(seq), INTEGER(value)));
+}
+
+int jobq__sqlite_delete_attachments(sqlite_store *store, int64_t seq)
+{
+    const int rc = jobq__sqlite_execute(store, SQL_DELETE_ATTACHMENTS, ARGS(INTEGER(seq)));
+
+    return rc ? rc : jobq__sqlite_set_has_attachments(store, seq, false);
+}
+
+int jobq__sqlite_delete_attachments_and_execute(sqlite_store *store, const char *sql, int64_t seq)
+{
+    int rc = jobq__sqlite_execute(store, sql, ARGS(INTEGER(seq)));
+
+    if (rc < 0 || sqlite3_changes(store->db) > 0)
+        return rc;
+    rc = jobq__sqlite_delete_attachments(store, seq);
+    return rc ? rc : jobq__sqlite_execute(store, sql, ARGS(INTEGER(seq)));
 }
 
 /* Deletes the job only if it has no unique key and no rows in other tables. A job whose end must be

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The changes to a job that several operations share. They run in the caller's transaction.
+ * Changes to jobs. They run in the caller's transaction.
  */
 #ifndef JOBQ_DRIVER_SQLITE_JOB_H
 #define JOBQ_DRIVER_SQLITE_JOB_H
@@ -32,19 +32,23 @@ int jobq__sqlite_delete_job(sqlite_store *store, int64_t seq, jobq_job_event eve
  * is SQL_KEY_OWNED, or SQL_KEY_AWAITED for a successor. */
 int jobq__sqlite_insert_job(sqlite_store *store, const jobq_push *item, int64_t queue,
                             int64_t due_ms, int64_t now_ms, int key_state);
-/* Pushes the job that runs a failure hook. Does nothing for NULL. */
-int jobq__sqlite_add_failure_hook(sqlite_store *store, const jobq_push *hook, int64_t now_ms);
-int jobq__sqlite_push_all(sqlite_store *store, jobq_push *items, size_t count, int64_t now_ms);
 
-int jobq__sqlite_replace(sqlite_store *store, jobq_push *item, int64_t queue, int64_t due_ms,
-                         int64_t now_ms);
-
+int jobq__sqlite_set_has_attachments(sqlite_store *store, int64_t seq, bool value);
 /* The job's row must still exist. */
 int jobq__sqlite_delete_attachments(sqlite_store *store, int64_t seq);
 /* Deletes any attachments of the job `seq`, and runs `sql` on the job. `sql` must match only a job
  * without attachments. It is tried first, so most jobs need just one statement. */
 int jobq__sqlite_delete_attachments_and_execute(sqlite_store *store, const char *sql, int64_t seq);
 
+/* ---- push.c, unique.c, admin/capacity.c ------------------------------------------------------ */
+
+int jobq__sqlite_push_all(sqlite_store *store, jobq_push *items, size_t count, int64_t now_ms);
+/* Pushes the job that runs a failure hook. Does nothing for NULL. */
+int jobq__sqlite_add_failure_hook(sqlite_store *store, const jobq_push *hook, int64_t now_ms);
+/* Handles an INSERT that has failed because the job's id or unique key is in use, and sets
+ * item->result. Sets *can_retry_out if the conflict is gone. */
+int jobq__sqlite_resolve_push_conflict(sqlite_store *store, jobq_push *item, int64_t queue,
+                                       int64_t due_ms, int64_t now_ms, bool *can_retry_out);
 /* Takes one unit of the queue's capacity. If the queue is full and `force` is not set, returns
  * JOBQ_EFULL without setting the last error. Call it before the job gets its index entry, or the
  * job would be counted twice. */

@@ -3,7 +3,6 @@
  * Maintenance in bounded batches: promotes due jobs, rescues jobs, and deletes expired jobs and
  * unused queues. It takes the write lock only if there is work to do.
  */
-#include "driver/sqlite/rescue.h"
 #include "driver/sqlite/sql/queries/maintain.sql.inc"
 #include "driver/sqlite/sql/queries/rescue.sql.inc"
 #include "driver/sqlite/sqlite.h"

@@ -6,7 +6,6 @@
  * Consecutive jobs of a bulk push get consecutive primary keys. Their index entries are collected
  * as a range and inserted by one statement.
  */
-#include "driver/sqlite/push_conflict.h"
 #include "driver/sqlite/sql/queries/push.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
@@ -107,26 +106,6 @@ static int index_or_reject_job(sqlite_store *store, jobq_push *item, int64_t que
 }
 
 /* ---- jobs ------------------------------------------------------------------------------------ */
-
-int jobq__sqlite_insert_job(sqlite_store *store, const jobq_push *item, int64_t queue,
-                            int64_t due_ms, int64_t now_ms, int key_state)
-{
-    sqlite_rows rows = jobq__sqlite_query(
-        store, SQL_INSERT_JOB,
-        ARGS(INTEGER(queue), INTEGER(jobq__sql_rank(item->priority)), INTEGER(item->version),
-             INTEGER(due_ms), INTEGER(now_ms), STRING(item->id), STRING(item->name),
-             STRING(item->unique), BLOB(item->header), BLOB(item->body), INTEGER(key_state),
-             STRING(item->group), INTEGER(item->journaled), INTEGER(item->tracked),
-             INTEGER(item->dedup_ms)));
-    int code;
-
-    if (!rows.stmt)
-        return jobq__error_code();
-    code = sqlite3_step(rows.stmt);
-    if (code != SQLITE_DONE && code != SQLITE_CONSTRAINT_UNIQUE)
-        return jobq__sqlite_end_query(&rows, jobq__sqlite_error(store, "pushing a job"));
-    return jobq__sqlite_end_query(&rows, code == SQLITE_DONE);
-}
 
 static int64_t due_time(const jobq_push *item, int64_t now_ms)
 {

@@ -3,8 +3,8 @@
  * Rescues the jobs of dead workers. A rescue runs in the transaction of maintenance, counts its
  * jobs in params->handled, and stops when that reaches params->limit.
  */
-#include "driver/sqlite/rescue.h"
 #include "driver/sqlite/sql/queries/rescue.sql.inc"
+#include "driver/sqlite/sqlite.h"
 #include "util/alloc.h"
 #include "util/buf.h"
 

@@ -1,17 +1,16 @@
 /* SPDX-License-Identifier: MIT
  *
- * Pushes that replace a job with the same unique key.
+ * Handles a push whose id or unique key is in use.
  *
- * An owner that is merely waiting is overwritten. That is not possible if it is reserved or has
- * attachments. The push then creates or overwrites the successor. A trigger passes the key on when
- * the owner releases it.
- *
- * In both cases item->result becomes JOBQ_PUSH_REPLACED, and item->key_owner is the id of the job
- * that now has the pushed payload, even if that is the successor.
+ * A replacing push overwrites an owner that is merely waiting. If the owner is reserved or has
+ * attachments, the push creates or overwrites its successor instead. A trigger passes the key on
+ * when the owner releases it. In both cases, item->key_owner is the id of the job that now has the
+ * pushed payload.
  */
 #include <stdio.h>
 
 #include "driver/sqlite/sql/queries/delete_job.sql.inc"
+#include "driver/sqlite/sql/queries/push.sql.inc"
 #include "driver/sqlite/sql/queries/unique.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
@@ -21,6 +20,10 @@ typedef struct {
     bool is_successor, is_reserved, has_attachments;
     char id[JOBQ_ID_SIZE];
 } existing_job;
+
+typedef enum { ID_UNUSED, ID_IN_USE, ID_FREED } id_status;
+
+/* ---- replacing a job ------------------------------------------------------------------------- */
 
 /* Finds the key's successor, or else its owner. The caller's insert has just violated a unique
  * index, so finding neither is an error. */
@@ -107,8 +110,8 @@ static int add_successor(sqlite_store *store, jobq_push *item, int64_t queue, in
     return 0;
 }
 
-int jobq__sqlite_replace(sqlite_store *store, jobq_push *item, int64_t queue, int64_t due_ms,
-                         int64_t now_ms)
+static int replace_job(sqlite_store *store, jobq_push *item, int64_t queue, int64_t due_ms,
+                       int64_t now_ms)
 {
     existing_job job = {0};
     const int rc = find_job_to_replace(store, item, queue, &job);
@@ -119,4 +122,58 @@ int jobq__sqlite_replace(sqlite_store *store, jobq_push *item, int64_t queue, in
     if (job.is_reserved || (job.has_attachments && !job.is_successor))
         return add_successor(store, item, queue, due_ms, now_ms);
     return replace_waiting(store, item, &job, due_ms, now_ms);
+}
+
+/* ---- conflicts ------------------------------------------------------------------------------- */
+
+/* A done or dead job keeps its id until its retention ends. This deletes such a job if it has
+ * expired, so that a push can reuse the id without waiting for the periodic cleanup. */
+static int free_id_if_expired(sqlite_store *store, jobq_slice id, int64_t now_ms,
+                              id_status *status_out)
+{
+    enum { SEQ, IS_EXPIRED, COLUMNS };
+    int64_t job[COLUMNS];
+    const int found =
+        jobq__sqlite_select(store, SQL_FIND_ID, ARGS(STRING(id), INTEGER(now_ms)), job, COLUMNS);
+
+    *status_out = found > 0 ? ID_IN_USE : ID_UNUSED;
+    if (found < 0)
+        return found;
+    if (!found || !job[IS_EXPIRED])
+        return 0;
+    *status_out = ID_FREED;
+    return jobq__sqlite_delete_job(store, job[SEQ], JOBQ_JOB_EVENT_DEAD_DELETED, NO_DATA);
+}
+
+/* If the key has no owner, the insert has violated some other index, which is an error. */
+static int report_key_owner(sqlite_store *store, jobq_push *item, int64_t queue)
+{
+    sqlite_rows rows =
+        jobq__sqlite_query(store, SQL_FIND_KEY_OWNER, ARGS(INTEGER(queue), STRING(item->unique)));
+    const int rc = jobq__sqlite_next(&rows);
+
+    if (rc <= 0)
+        return jobq__sqlite_end_query(&rows, rc ? rc : jobq__sqlite_constraint_error());
+    item->result = JOBQ_PUSH_CONFLICT;
+    sqlite3_snprintf(sizeof(item->key_owner), item->key_owner, "%s",
+                     sqlite3_column_text(rows.stmt, 0));
+    return jobq__sqlite_end_query(&rows, 0);
+}
+
+int jobq__sqlite_resolve_push_conflict(sqlite_store *store, jobq_push *item, int64_t queue,
+                                       int64_t due_ms, int64_t now_ms, bool *can_retry_out)
+{
+    id_status status;
+    const int rc = free_id_if_expired(store, item->id, now_ms, &status);
+
+    if (rc < 0 || status != ID_UNUSED) {
+        item->result = JOBQ_EEXISTS; /* a second attempt overwrites this */
+        *can_retry_out = status == ID_FREED;
+        return rc;
+    }
+
+    /* No job has the id, so the conflict is about the unique key. */
+    if (item->on_duplicate == JOBQ_DUPLICATE_REPLACE)
+        return replace_job(store, item, queue, due_ms, now_ms);
+    return report_key_owner(store, item, queue);
 }

@@ -49,4 +49,13 @@ int jobq__sqlite_next_due(sqlite_store *store, bool include_leases, int64_t exce
 int jobq__sqlite_poll(sqlite_store *store, const jobq_slice *queues, size_t count,
                       bool include_coordinator, int64_t *due_out, int64_t *control_version_out);
 
+/* ---- rescue.c -------------------------------------------------------------------------------- */
+
+int jobq__sqlite_rescue_expired_workers(sqlite_store *store, jobq_maintenance *params);
+
+/* A reserved job is "ownerless" if its worker's record is missing, so that no lease can expire.
+ * Returns 1 and the primary key of such a job, 0 if there is none, or an error. */
+int jobq__sqlite_find_ownerless_job(sqlite_store *store, int64_t *seq_out);
+int jobq__sqlite_rescue_ownerless_jobs(sqlite_store *store, jobq_maintenance *params);
+
 #endif
