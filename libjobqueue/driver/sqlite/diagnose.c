@@ -12,7 +12,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "driver/sqlite/sql/queries/diagnose.sql.inc"
+#include "driver/sqlite/sql/queries/connect.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
 enum {

@@ -5,11 +5,8 @@
 #include <string.h>
 
 #include "driver/sqlite/sql/queries/attachments.sql.inc"
-#include "driver/sqlite/sql/queries/delete_job.sql.inc"
-#include "driver/sqlite/sql/queries/entries.sql.inc"
-#include "driver/sqlite/sql/queries/history.sql.inc"
+#include "driver/sqlite/sql/queries/job.sql.inc"
 #include "driver/sqlite/sql/queries/push.sql.inc"
-#include "driver/sqlite/sql/queries/queue_id.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
 static void cache_queue_id(sqlite_store *store, jobq_slice name, int64_t id)

@@ -4,7 +4,6 @@
  */
 #include "driver/sqlite/sql/queries/admission.sql.inc"
 #include "driver/sqlite/sql/queries/journal.sql.inc"
-#include "driver/sqlite/sql/queries/report_change.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
 /* ---- changing jobs --------------------------------------------------------------------------- */

@@ -2,7 +2,7 @@
  *
  * Peeks at blocked and admitted jobs without a lock, and moves them between lanes.
  */
-#include "driver/sqlite/sql/queries/entries.sql.inc"
+#include "driver/sqlite/sql/queries/job.sql.inc"
 #include "driver/sqlite/sql/queries/lanes.sql.inc"
 #include "driver/sqlite/sqlite.h"
 

@@ -4,9 +4,6 @@
  */
 #include "driver/sqlite/sql/queries/find.sql.inc"
 #include "driver/sqlite/sql/queries/list.sql.inc"
-#include "driver/sqlite/sql/queries/list_dead.sql.inc"
-#include "driver/sqlite/sql/queries/list_ready.sql.inc"
-#include "driver/sqlite/sql/queries/retrying.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
 int jobq__sqlite_find(void *store, jobq_find_params *params)

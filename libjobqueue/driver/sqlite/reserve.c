@@ -12,7 +12,6 @@
  * The two tables are merged, so the worker gets A B D E. The entries taken are always the first of
  * their table, so one INSERT and one DELETE per table move them all.
  */
-#include "driver/sqlite/sql/queries/repair.sql.inc"
 #include "driver/sqlite/sql/queries/reserve.sql.inc"
 #include "driver/sqlite/sqlite.h"
 #include "util/rng.h"

@@ -3,8 +3,7 @@
  * Inserts jobs and journal entries that were read from another store.
  */
 #include "driver/sqlite/sql/queries/attachments.sql.inc"
-#include "driver/sqlite/sql/queries/entries.sql.inc"
-#include "driver/sqlite/sql/queries/job_details.sql.inc"
+#include "driver/sqlite/sql/queries/job.sql.inc"
 #include "driver/sqlite/sql/queries/restore.sql.inc"
 #include "driver/sqlite/sqlite.h"
 

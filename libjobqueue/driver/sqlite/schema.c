@@ -9,11 +9,8 @@
 #include <string.h>
 
 #include "driver/common/schema.h"
-#include "driver/sqlite/sql/queries/application_batches.sql.inc"
-#include "driver/sqlite/sql/queries/application_connection.sql.inc"
-#include "driver/sqlite/sql/queries/application_messages.sql.inc"
-#include "driver/sqlite/sql/queries/planner_statistics.sql.inc"
 #include "driver/sqlite/sql/queries/schema.sql.inc"
+#include "driver/sqlite/sql/queries/tx_statement.sql.inc"
 #include "driver/sqlite/sqlite.h"
 #include "util/alloc.h"
 

@@ -10,7 +10,7 @@
  *     BLOCK        waits for a limit             blocked                     ends
  *     DEAD         has failed permanently        none                        ends
  */
-#include "driver/sqlite/sql/queries/job_details.sql.inc"
+#include "driver/sqlite/sql/queries/job.sql.inc"
 #include "driver/sqlite/sql/queries/settle.sql.inc"
 #include "driver/sqlite/sqlite.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include <stdio.h>
 
-#include "driver/sqlite/sql/queries/history.sql.inc"
+#include "driver/sqlite/sql/queries/job.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
 typedef struct {

@@ -2,7 +2,6 @@
  *
  * Counts jobs and lists queue names.
  */
-#include "driver/sqlite/sql/queries/backlog.sql.inc"
 #include "driver/sqlite/sql/queries/stats.sql.inc"
 #include "driver/sqlite/sqlite.h"
 

@@ -3,7 +3,7 @@
  * Builds the statements that push or complete a job in the application's own transaction.
  */
 #include "driver/sql/sql.h"
-#include "driver/sqlite/sql/queries/application.sql.inc"
+#include "driver/sqlite/sql/queries/tx_statement.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
 static int build_push(jobq_tx_params *params, const jobq_push *item)

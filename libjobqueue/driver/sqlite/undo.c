@@ -8,7 +8,6 @@
  * . Undoing a label runs its statements, newest first.
  */
 #include "driver/sqlite/sql/queries/undo.sql.inc"
-#include "driver/sqlite/sql/queries/undo_triggers.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
 static int run_script(sqlite_store *store, const char *script)

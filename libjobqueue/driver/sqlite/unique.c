@@ -9,7 +9,7 @@
  */
 #include <stdio.h>
 
-#include "driver/sqlite/sql/queries/delete_job.sql.inc"
+#include "driver/sqlite/sql/queries/job.sql.inc"
 #include "driver/sqlite/sql/queries/push.sql.inc"
 #include "driver/sqlite/sql/queries/unique.sql.inc"
 #include "driver/sqlite/sqlite.h"

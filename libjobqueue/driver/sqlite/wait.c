@@ -5,7 +5,6 @@
  */
 #include "driver/common/watch.h"
 #include "driver/sqlite/sql/queries/wait.sql.inc"
-#include "driver/sqlite/sql/queries/watch.sql.inc"
 #include "driver/sqlite/sqlite.h"
 #include "util/os/fd.h"
 

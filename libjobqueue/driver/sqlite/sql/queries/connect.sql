@@ -49,3 +49,6 @@ SELECT 1 FROM jobqueue_queue LIMIT 1;
 -- name: count_application_tables
 SELECT count(*) FROM sqlite_master
 WHERE type = 'table' AND name NOT GLOB 'jobqueue_*' AND name NOT GLOB 'sqlite_*';
+
+-- name: get_journal_mode
+PRAGMA journal_mode;
