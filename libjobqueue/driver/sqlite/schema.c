@@ -9,8 +9,8 @@
 #include <string.h>
 
 #include "driver/common/schema.h"
+#include "driver/sqlite/sql/queries/jobs/tx_statement.sql.inc"
 #include "driver/sqlite/sql/queries/schema.sql.inc"
-#include "driver/sqlite/sql/queries/tx_statement.sql.inc"
 #include "driver/sqlite/sqlite.h"
 #include "util/alloc.h"
 

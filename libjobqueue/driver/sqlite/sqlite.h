@@ -8,14 +8,14 @@
 #ifndef JOBQ_DRIVER_SQLITE_H
 #define JOBQ_DRIVER_SQLITE_H
 
-#include "driver/sqlite/file.h"
-#include "driver/sqlite/job.h"
-#include "driver/sqlite/journal.h"
+#include "driver/sqlite/client/file.h"
+#include "driver/sqlite/client/statement.h"
+#include "driver/sqlite/client/transaction.h"
+#include "driver/sqlite/coordinator/journal.h"
+#include "driver/sqlite/jobs/job.h"
+#include "driver/sqlite/jobs/worker.h"
 #include "driver/sqlite/sql/queries/common.sql.inc"
-#include "driver/sqlite/statement.h"
 #include "driver/sqlite/store.h"
-#include "driver/sqlite/transaction.h"
-#include "driver/sqlite/worker.h"
 
 extern const jobq_driver jobq__sqlite_driver, jobq__sqlite_memory_driver;
 
