@@ -1,18 +1,20 @@
 /* SPDX-License-Identifier: MIT
  *
- * Initialises a jobq_job and implements its accessors. Calls about the lease and the timeout go to
- * the job's owner.
+ * Initialises a jobq_job, implements its accessors and sets its error. Calls about the lease and
+ * the timeout go to the job's owner.
  */
 #include "core/job/job.h"
+
+#include <stdio.h>
+#include <string.h>
 
 #include <jobqueue/steps.h>
 #include <jobqueue/sys/binding.h>
 #include <jobqueue/sys/worker.h>
-#include <stdio.h>
-#include <string.h>
 
 #include "core/job/failure_hook.h"
 #include "core/job/secrets.h"
+#include "payload/arguments.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
@@ -225,6 +227,27 @@ int jobq__job_lease_lost_error(const jobq_job *job)
                                    "the lease of job %s was lost", job->id);
 }
 
+int jobq__job_check_open(const jobq_job *job, int code)
+{
+    if (job->lease_lost)
+        return jobq__error_set_subject(
+            JOBQ_ELEASE, job->id, strlen(job->id),
+            "the lease of job \"%s\" is lost; it could not be settled (%s)", job->id,
+            jobq_outcome_name(job->outcome));
+    if (job->settled)
+        return jobq__error_set(code, "job \"%s\" is already settled (%s)", job->id,
+                               jobq_outcome_name(job->outcome));
+    return 0;
+}
+
+int jobq__job_check_reserved(const jobq_job *job)
+{
+    if (job && job->ops)
+        return jobq__job_check_open(job, JOBQ_ELEASE);
+    jobq__error_set(JOBQ_EINVAL, "a job that is attached to an event is read-only");
+    return JOBQ_EINVAL;
+}
+
 static int check_renewable(jobq_job *job)
 {
     jobq__error_clear();
@@ -275,6 +298,23 @@ int jobq_job_interrupted(jobq_job *job)
     return kind;
 }
 
+int jobq__job_peek_interrupt(const jobq_job *job)
+{
+    return job && job->ops && job->ops->peek_interrupt ? job->ops->peek_interrupt(job)
+                                                       : JOBQ_INTERRUPT_NONE;
+}
+
+/* A handler that has caught its timeout or stop request must not go on writing to the store. It
+ * gets the same error code as one that has lost its lease. */
+int jobq__job_check_uninterrupted(const jobq_job *job)
+{
+    if (jobq__job_peek_interrupt(job) == JOBQ_INTERRUPT_NONE)
+        return 0;
+    return jobq__error_set_subject(
+        JOBQ_ELEASE, job->id, strlen(job->id),
+        "job \"%s\" has timed out or was stopped and cannot start a statement or step", job->id);
+}
+
 void jobq_job_set_cooperative(jobq_job *job)
 {
     if (job)
@@ -295,4 +335,89 @@ void jobq__job_reset_tries_and_timeout(jobq_job *job)
     jobq__retry_reset_counters(&job->counters);
     job->has_reset_counters = true;
     jobq_job_reset_timeout(job);
+}
+
+/* ---- the error, and what it hides ------------------------------------------------------------ */
+
+/* An exception's message or stack trace can quote a password, which would then be stored and shown
+ * in the dashboard. Two kinds of values are therefore replaced with "***": the secrets that this
+ * process has decrypted since the attempt began (job->secrets_epoch; see secrets.h), and the values
+ * of the payload that were marked as sensitive. */
+
+jobq_slice jobq_job_mask(jobq_job *job, jobq_slice text)
+{
+    return job ? jobq__secrets_mask(job->secrets_epoch, text, &job->arena) : text;
+}
+
+bool jobq_job_add_hidden_value(jobq_job *job, jobq_slice value)
+{
+    /* Masking a short value such as "en" would make every stack trace unreadable. The upper bounds
+     * exist because the process remembers only the most recent values to mask (secrets.h). A large
+     * payload must not make it forget a password that was decrypted earlier. */
+    enum { MIN_BYTES = 4, MAX_BYTES = 8192, MAX_VALUES = 256 };
+
+    if (!job || job->hidden_value_count == MAX_VALUES)
+        return false;
+    if (value.n < MIN_BYTES || value.n > MAX_BYTES)
+        return true;
+    job->hidden_value_count++;
+    return jobq_secret_register(value.p, value.n) == 0;
+}
+
+static bool add_hidden_value(void *job, jobq_slice value)
+{
+    return jobq_job_add_hidden_value(job, value);
+}
+
+void jobq__job_add_sensitive_values(jobq_job *job)
+{
+    jobq__payload_visit_sensitive(&job->header, job->body, add_hidden_value, job);
+}
+
+void jobq_job_hide_messages(jobq_job *job)
+{
+    if (job)
+        job->hides_messages = true;
+}
+
+jobq_slice jobq_job_mask_message(jobq_job *job, jobq_slice message)
+{
+    return job && job->hides_messages ? jobq__slice_text("(hidden)") : jobq_job_mask(job, message);
+}
+
+/* Returns a copy with unprintable bytes escaped, truncated to `max` bytes. */
+static jobq_slice copy_sanitized(jobq__arena *arena, jobq_slice raw, size_t max)
+{
+    static const char fallback[] = "the error could not be stored.";
+    size_t size = raw.n < max / 4 ? raw.n * 4 : max; /* an escaped byte, \xNN, takes four */
+    char *out;
+
+    if (!raw.p)
+        return (jobq_slice){0};
+    out = jobq__arena_alloc(arena, size + 1);
+    if (!out)
+        return jobq__slice(fallback, sizeof(fallback) - 1);
+    return jobq__slice(out, jobq__job_error_sanitize(out, size, raw));
+}
+
+jobq__job_error jobq__job_error_copy(const jobq_job *job, jobq__arena *arena, jobq__job_error error)
+{
+    /* Masking comes first, because a truncated or escaped secret would not be recognized. */
+    error.message = jobq__secrets_mask(job->secrets_epoch, error.message, arena);
+    error.trace = jobq__secrets_mask(job->secrets_epoch, error.trace, arena);
+    return (jobq__job_error){copy_sanitized(arena, error.class_name, JOBQ__JOB_ERROR_CLASS_MAX),
+                             copy_sanitized(arena, error.message, JOBQ__JOB_ERROR_MESSAGE_MAX),
+                             copy_sanitized(arena, error.where, JOBQ__JOB_ERROR_WHERE_MAX),
+                             copy_sanitized(arena, error.trace, JOBQ__JOB_ERROR_TRACE_MAX)};
+}
+
+void jobq_job_set_error(jobq_job *job, const char *class_name, size_t class_n, const char *message,
+                        size_t message_n, const char *where, size_t where_n, const char *trace,
+                        size_t trace_n)
+{
+    const jobq__job_error error = {
+        {class_name, class_n}, {message, message_n}, {where, where_n}, {trace, trace_n}};
+
+    jobq__arena_reset(&job->job_error_arena);
+    job->job_error = jobq__job_error_copy(job, &job->job_error_arena, error);
 }

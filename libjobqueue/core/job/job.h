@@ -8,13 +8,13 @@
 #include <jobqueue/inspect.h>
 #include <jobqueue/job.h>
 
-#include "core/job/handler_ops.h"
 #include "core/job/job_error.h"
 #include "core/job/owner.h"
 #include "core/job/result.h"
 #include "core/job/retry.h"
 #include "core/job/revision.h"
 #include "driver/driver.h"
+#include "util/buf.h"
 
 /* Before each run, jobq__job_reset zeroes everything but the owner and the reusable memory. */
 struct jobq_job {
@@ -206,10 +206,6 @@ static inline bool jobq__job_has_stored_result(const jobq_job *job)
     return job->has_progress_or_result || job->policy.in_flow;
 }
 
-/* Corrects *outcome and the job's error before the job is settled, if a failure was forced or a
- * framework has reported the real cause, such as a timeout. */
-void jobq__job_apply_cause(jobq_job *job, jobq_outcome *outcome);
-
 /* Returns the job's revision, which is absent if it does not apply to this outcome. */
 static inline jobq_slice jobq__job_revision(const jobq_job *job, jobq_outcome outcome)
 {
@@ -220,5 +216,24 @@ static inline jobq_slice jobq__job_revision(const jobq_job *job, jobq_outcome ou
  * `out` has no error or history entry, and points to the job's id and queue. */
 void jobq__job_settlement(const jobq_job *job, const jobq__disposition *disposition,
                           jobq_settlement *out);
+
+/* ---- results and store access ---------------------------------------------------------------- */
+
+int64_t jobq__job_max_result(const jobq_job *job); /* in bytes */
+
+/* Encodes the latest progress and, optionally, the result. Call this only if one of them was set.
+ * `out` is empty if there is nothing to store or memory ran out. */
+void jobq__job_encode_result(const jobq_job *job, bool with_result, jobq__buf *out);
+
+/* Borrows the store from the job's owner, and empties job->scratch. Returns 0 or an error code. */
+int jobq__job_acquire_store(jobq_job *job, jobq__job_store_access *access);
+
+/* Gives the store back, and returns `rc`, the result of the operation. `for_done` tells the owner
+ * that the handler has asked for SQL that completes the job in the application's transaction, so
+ * the job may disappear from the store. */
+int jobq__job_release_store(jobq_job *job, jobq__job_store_access *access, bool for_done, int rc);
+
+/* Reads the stored job, with its error and history, into job->scratch. Returns NULL on errors. */
+const jobq_record *jobq__job_find_record(jobq_job *job);
 
 #endif
