@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-#include "core/job/backoff.h"
+#include "core/job/retry.h"
 #include "util/rng.h"
 #include "util/str.h"
 

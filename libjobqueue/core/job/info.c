@@ -5,17 +5,22 @@
  */
 #include "core/job/info.h"
 
-#include <jobqueue/sys/array.h>
+#include <stdio.h>
 #include <string.h>
 
+#include <jobqueue/sys/array.h>
+
+#include "config/conf_table.h"
 #include "config/validate.h"
 #include "core/job/job_error.h"
 #include "core/job/retry.h"
 #include "driver/common/common.h"
 #include "driver/common/lane.h"
+#include "payload/arguments.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
+#include "util/str.h"
 
 /* ---- allocation ------------------------------------------------------------------------------ */
 
@@ -316,5 +321,293 @@ bool jobq_info_attempt(const jobq_info *info, size_t i, jobq_attempt *attempt_ou
                                   .log_dropped = entry.log.dropped,
                                   .usage = entry.usage,
                                   .shared = entry.had_concurrent_jobs};
+    return true;
+}
+
+/* ---- the payload ----------------------------------------------------------------------------- */
+
+/* A snapshot can lack the body in two ways: a listing omits a large one, and a summary has only the
+ * arguments. */
+
+const void *jobq_info_body(const jobq_info *info, size_t *n_out, int *format_out)
+{
+    if (n_out)
+        *n_out = info->record->body.n;
+    if (format_out)
+        *format_out = jobq__info_header(info)->format;
+    return info->record->body.p;
+}
+
+int jobq_info_check(const jobq_info *info)
+{
+    const jobq_record *record = info->record;
+    jobq__arena arena = {0};
+    jobq__header header;
+    int rc;
+
+    jobq__error_clear();
+    if (info->deleted)
+        return jobq__error_set(JOBQ_EPAYLOAD,
+                               "the payload is unavailable because the job was deleted");
+    if (record->omitted_bytes > 0)
+        return jobq__error_set(JOBQ_EPAYLOAD, "the job was listed without its payload");
+    if (jobq_info_number(info, JOBQ_INFO_STATE) == JOBQ_DONE && record->body.n == 0)
+        return jobq__error_set(JOBQ_EPAYLOAD, "the job is done, and its payload was not kept");
+    /* The cached header is not used, because it does not keep the message of a decoding error. */
+    rc = jobq__header_read(record->header, &arena, &header);
+    jobq__arena_free(&arena);
+    if (rc == 0)
+        return jobq_payload_check(header.format, record->body.p, record->body.n);
+    if (rc == JOBQ_ENOMEM)
+        return rc;
+    return jobq__error_set(JOBQ_EPAYLOAD, "%s", jobq_error_message(jobq_error_last()));
+}
+
+/* Returns a copy of the bytes that `info` owns, or a NULL slice if out of memory. Frees the
+ * buffer. */
+static jobq_slice move_to_info(jobq_info *info, jobq__buf *bytes)
+{
+    const jobq_slice copy =
+        bytes->failed ? jobq__slice(NULL, 0) : jobq__arena_slice(&info->arena, bytes->p, bytes->n);
+
+    jobq__buf_free(bytes);
+    return copy.p ? copy : (jobq_slice){0};
+}
+
+/* Only the header says which parts of the body are sensitive, so none may be shown without it. */
+static jobq_slice body_if_header_is_valid(const jobq_info *info)
+{
+    jobq__info_header(info); /* sets `header` and `header_is_valid` */
+    return info->header_is_valid ? info->record->body : (jobq_slice){0};
+}
+
+const void *jobq_info_visible_body(const jobq_info *const_info, size_t *n_out, int *format_out)
+{
+    jobq_info *info = (jobq_info *)const_info;
+    const jobq_slice body = body_if_header_is_valid(info);
+    const bool is_redacted = info->header.sensitive.n > 0 && body.n > 0;
+    jobq__buf redacted = {0};
+
+    if (!is_redacted) {
+        info->visible_body = body;
+    } else if (!info->visible_body.p) {
+        jobq__payload_redact(&info->header, body, &redacted);
+        info->visible_body = move_to_info(info, &redacted);
+    }
+    if (n_out)
+        *n_out = info->visible_body.n;
+    if (format_out)
+        *format_out = is_redacted ? JOBQ_FORMAT_MSGPACK : info->header.format;
+    return info->visible_body.p;
+}
+
+/* Returns the bytes from which to extract the job's arguments, and the header that describes them:
+ * a summary's MessagePack map with a default header, or else the job's own body and header. */
+static jobq_slice find_arguments(const jobq_info *info, const jobq__header **header_out)
+{
+    static const jobq__header plain = {.format = JOBQ_FORMAT_MSGPACK};
+    const jobq_slice of_summary = info->record->arguments;
+
+    *header_out = of_summary.p ? &plain : &info->header;
+    return of_summary.p ? of_summary : body_if_header_is_valid(info);
+}
+
+const void *jobq_info_arguments(const jobq_info *const_info, size_t *n_out)
+{
+    jobq_info *info = (jobq_info *)const_info;
+
+    if (!info->arguments.p) {
+        const jobq__header *header;
+        const jobq_slice payload = find_arguments(info, &header);
+        struct jobq_error saved;
+        jobq__buf map = {0};
+
+        jobq__error_save(&saved); /* a bad payload must not replace the thread's last error */
+        jobq__arguments_encode(header, payload, JOBQ__ARGUMENTS_MAX, &map);
+        info->arguments = move_to_info(info, &map);
+        if (jobq_payload_check(JOBQ_FORMAT_MSGPACK, info->arguments.p, info->arguments.n) < 0)
+            info->arguments = jobq__slice_text("\x80"); /* the empty map */
+        jobq__error_restore(&saved);
+    }
+    *n_out = info->arguments.n;
+    return info->arguments.p;
+}
+
+bool jobq__info_has_argument(const jobq_info *info, const char *selector)
+{
+    const jobq__header *header;
+    const jobq_slice payload = find_arguments(info, &header);
+    bool matches;
+
+    return jobq__arguments_match(header, payload, jobq__slice_text(selector), &matches) == 0 &&
+           matches;
+}
+
+bool jobq__info_needs_body(const jobq_info *info, const char *selector)
+{
+    jobq_slice copy;
+
+    if (info->record->omitted_bytes == 0)
+        return false;
+    /* The header of a job with a large body usually has an abridged copy of the arguments. */
+    copy = jobq__info_header(info)->arguments;
+    return !copy.p || (selector && jobq__arguments_need_payload(copy, selector));
+}
+
+void jobq__info_copy_arguments(jobq_info *info, const jobq_info *summary)
+{
+    size_t n;
+    const void *map = jobq_info_arguments(summary, &n);
+
+    info->arguments = jobq__arena_slice(&info->arena, map, n);
+}
+
+bool jobq__info_has_envelope(const jobq_info *info)
+{
+    const jobq_slice body = body_if_header_is_valid(info);
+
+    return jobq__payload_has_envelope(&info->header, body);
+}
+
+/* ---- the options, as text -------------------------------------------------------------------- */
+
+/* One enumerator per plain option of payload/header.h, so that PLAIN_OPTIONS is their number. */
+#define INTEGER_INDEX(key, option, member) INDEX_OF_##option,
+#define STRING_INDEX(key, option) INDEX_OF_##option,
+enum { JOBQ__HEADER_INTEGERS(INTEGER_INDEX) JOBQ__HEADER_STRINGS(STRING_INDEX) PLAIN_OPTIONS };
+enum { OPTIONS_MAX = PLAIN_OPTIONS + 8 /* the others in build_options */ };
+enum { OPTION_VALUE_SIZE = 512 };
+
+struct jobq__info_option {
+    const char *name, *value;
+    char buffer[OPTION_VALUE_SIZE]; /* holds a value that had to be formatted */
+};
+
+/* Formats milliseconds as seconds without trailing zeros: 1500 becomes "1.5". */
+static size_t format_seconds(char *out, size_t size, int64_t ms)
+{
+    return (size_t)jobq__format(out, size, "%.15g", (double)ms / 1000);
+}
+
+/* Appends an option, and returns the buffer of OPTION_VALUE_SIZE bytes for its value. */
+static char *add_option(jobq_info *info, const char *name)
+{
+    jobq__info_option *option = &info->options[info->option_count++];
+
+    option->name = name;
+    option->value = option->buffer;
+    return option->buffer;
+}
+
+/* Returns the word for the value of an enumerated option. Returns NULL for another type of option,
+ * or for a value that a later version has added. */
+static const char *find_keyword(const jobq__option *option, int64_t value)
+{
+    if (option->type != JOBQ__TYPE_ENUM)
+        return NULL;
+    for (int i = 0; option->keywords[i]; i++)
+        if (i == value)
+            return option->keywords[i];
+    return NULL;
+}
+
+static void add_integer_option(jobq_info *info, const char *name, int64_t value)
+{
+    const jobq__option *option = jobq__conf_find_option(name);
+    const char *keyword = find_keyword(option, value);
+    char *out = add_option(info, name);
+
+    if (option->type == JOBQ__TYPE_SECONDS)
+        format_seconds(out, OPTION_VALUE_SIZE, value);
+    else if (option->type == JOBQ__TYPE_BOOL)
+        snprintf(out, OPTION_VALUE_SIZE, "%s", value ? "true" : "false");
+    else if (keyword)
+        snprintf(out, OPTION_VALUE_SIZE, "%s", keyword);
+    else
+        snprintf(out, OPTION_VALUE_SIZE, "%lld", (long long)value);
+}
+
+/* The tags are left out, because jobq_info_tag reports them. */
+static void add_string_option(jobq_info *info, const char *name, const char *value)
+{
+    if (value && strcmp(name, "tags") != 0)
+        info->options[info->option_count++] = (jobq__info_option){.name = name, .value = value};
+}
+
+static void add_plain_options(jobq_info *info, const jobq__header *header)
+{
+#define ADD_INTEGER(key, option, member) \
+    if (header->has_##option)            \
+        add_integer_option(info, #option, header->member);
+#define ADD_STRING(key, option) add_string_option(info, #option, header->option.p);
+
+    JOBQ__HEADER_INTEGERS(ADD_INTEGER)
+    JOBQ__HEADER_STRINGS(ADD_STRING)
+}
+
+/* Formats a duration as "90", and a Unix time as "@1700000000". */
+static void add_deadline_option(jobq_info *info, const char *name, int64_t ms, bool relative)
+{
+    char *out = add_option(info, name);
+
+    if (!relative)
+        *out++ = '@';
+    format_seconds(out, OPTION_VALUE_SIZE - 1, ms);
+}
+
+static void add_backoff_option(jobq_info *info, const jobq__header *header)
+{
+    enum { DELAY_TEXT_MAX = 32 };
+    const int count = header->backoff_exponential ? 2 /* base and cap */ : header->backoff_count;
+    char *out = add_option(info, "backoff");
+    size_t used = 0;
+
+    if (header->backoff_exponential)
+        used = (size_t)snprintf(out, OPTION_VALUE_SIZE, "exponential:");
+    for (int i = 0; i < count && used + DELAY_TEXT_MAX < OPTION_VALUE_SIZE; i++) {
+        if (i)
+            out[used++] = ',';
+        used += format_seconds(out + used, OPTION_VALUE_SIZE - used, header->backoff_ms[i]);
+    }
+}
+
+static void build_options(jobq_info *info)
+{
+    const jobq__header *header = jobq__info_header(info);
+
+    if (info->options)
+        return;
+    info->options = jobq__arena_alloc(&info->arena, OPTIONS_MAX * sizeof(*info->options));
+    if (!info->options)
+        return;
+
+    add_plain_options(info, header);
+    if (header->has_backoff)
+        add_backoff_option(info, header);
+    if (header->has_retry_until)
+        add_deadline_option(info, "retry_until", header->retry_until_ms,
+                            header->retry_until_relative);
+    if (header->has_expires)
+        add_deadline_option(info, "expires", header->expires_ms, header->expires_relative);
+    if (header->drop_expired)
+        snprintf(add_option(info, "on_expire"), OPTION_VALUE_SIZE, "drop");
+    if (header->until_started)
+        snprintf(add_option(info, "unique_scope"), OPTION_VALUE_SIZE, "until_started");
+    if (info->record->dedup_ms) {
+        snprintf(add_option(info, "idempotent"), OPTION_VALUE_SIZE, "true");
+        format_seconds(add_option(info, "idempotent_for"), OPTION_VALUE_SIZE,
+                       info->record->dedup_ms);
+    }
+    if (info->record->tracked)
+        snprintf(add_option(info, "track"), OPTION_VALUE_SIZE, "true");
+}
+
+bool jobq_info_option(const jobq_info *info, size_t i, const char **name, const char **value)
+{
+    build_options((jobq_info *)info);
+    if (i >= info->option_count)
+        return false;
+    *name = info->options[i].name;
+    *value = info->options[i].value;
     return true;
 }

@@ -20,9 +20,81 @@
  */
 #include "core/job/retry.h"
 
-#include "core/job/backoff.h"
-
 enum { INTERRUPTED_STEP = 1 }; /* as the value of `stalls`; see above */
+
+enum { BASE, CAP }; /* the two entries of list_ms in an exponential backoff */
+
+enum { SNOOZE_HANDOVER_MS = 1000 }; /* the delay if another worker has the handler */
+
+/* The delays of a job for which no worker has a handler: 10 s, doubling up to one minute. */
+static const jobq__backoff snooze_backoff = {.exponential = true, .list_ms = {10000, 60000}};
+
+/* ---- backoff --------------------------------------------------------------------------------- */
+
+/* Compares before it doubles, so that the delay cannot overflow. */
+static int64_t exponential_delay(int64_t base_ms, int64_t cap_ms, int64_t doublings)
+{
+    for (; doublings > 0 && base_ms < cap_ms; doublings--)
+        base_ms = base_ms > cap_ms / 2 ? cap_ms : base_ms * 2;
+    return base_ms < cap_ms ? base_ms : cap_ms;
+}
+
+int64_t jobq__backoff_ms(const jobq__backoff *backoff, int64_t failures)
+{
+    const int64_t index = failures < 1 ? 0 : failures - 1;
+
+    if (backoff->exponential)
+        return exponential_delay(backoff->list_ms[BASE], backoff->list_ms[CAP], index);
+    if (backoff->count == 0)
+        return 0;
+    return backoff->list_ms[index < backoff->count ? index : backoff->count - 1];
+}
+
+int64_t jobq__backoff_add_jitter(int64_t delay_ms, double jitter, double random)
+{
+    return delay_ms + (int64_t)((double)delay_ms * jitter * random);
+}
+
+/* ---- jobs without a handler ------------------------------------------------------------------ */
+
+/* During a deployment, new code can push a job that the old workers do not know. The job is
+ * "snoozed": postponed without using a try. It becomes dead once it has waited for
+ * unknown_handler_timeout.
+ *
+ * That timeout is paused while another live worker has the handler. Two of the job's counters
+ * measure it: snoozed_since_ms is when the timeout was last started or resumed, or 0 while it is
+ * paused, and snoozed_for_ms is how much of it had elapsed before. */
+
+/* Updates out->counters. */
+static void snooze_job(const jobq__policy *policy, const jobq__attempt_end *end, int64_t now_ms,
+                       jobq__disposition *out)
+{
+    jobq_counters *counters = &out->counters;
+    const int64_t elapsed = counters->snoozed_for_ms +
+                            (counters->snoozed_since_ms ? now_ms - counters->snoozed_since_ms : 0);
+
+    if (end->handler_exists_elsewhere) {
+        /* Pause the timeout, and remember how much of it has elapsed. */
+        counters->snoozed_since_ms = 0;
+        counters->snoozed_for_ms = elapsed > 1 ? elapsed : 1; /* 0 would mean "not snoozed" */
+        out->op = JOBQ_OP_RETRY;
+        out->delay_ms = SNOOZE_HANDOVER_MS;
+        return;
+    }
+    if (policy->unknown_handler_timeout_ms >= 0 && elapsed >= policy->unknown_handler_timeout_ms) {
+        const int reason = end->outcome == JOBQ_OUTCOME_UNKNOWN_NAME
+                               ? JOBQ__REASON_UNKNOWN_NAME
+                               : JOBQ__REASON_UNSUPPORTED_VERSION;
+
+        jobq__disposition_set_dead(policy, reason, out);
+        return;
+    }
+    if (counters->snoozed_since_ms == 0)
+        counters->snoozed_since_ms = now_ms;
+    out->op = JOBQ_OP_RETRY;
+    out->delay_ms = jobq__backoff_ms(&snooze_backoff, counters->snoozes + 1);
+    counters->snoozes++;
+}
 
 /* ---- outcomes and counters ------------------------------------------------------------------- */
 
@@ -273,7 +345,7 @@ static void decide_permanent_failure(decision *d)
 
 static void decide_missing_handler(decision *d)
 {
-    jobq__retry_snooze(d->policy, d->end, d->now_ms, d->out);
+    snooze_job(d->policy, d->end, d->now_ms, d->out);
 }
 
 static void (*const deciders[JOBQ_OUTCOMES])(decision *d) = {

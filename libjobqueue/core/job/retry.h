@@ -7,6 +7,7 @@
 #ifndef JOBQ_CORE_JOB_RETRY_H
 #define JOBQ_CORE_JOB_RETRY_H
 
+#include "config/settings.h"
 #include "core/job/disposition.h"
 #include "core/job/start_check.h"
 
@@ -62,8 +63,13 @@ void jobq__retry_decide(const jobq__policy *policy, const jobq_counters *counter
                         const jobq__attempt_end *end, int64_t now_ms, double random,
                         jobq__disposition *out);
 
-/* The part of that decision for a job without a handler. Updates out->counters. */
-void jobq__retry_snooze(const jobq__policy *policy, const jobq__attempt_end *end, int64_t now_ms,
-                        jobq__disposition *out);
+/* ---- backoff --------------------------------------------------------------------------------- */
+
+/* Returns the delay after the given number of failures (at least 1), without jitter. The backoff is
+ * either exponential, or a list whose last entry repeats. */
+int64_t jobq__backoff_ms(const jobq__backoff *backoff, int64_t failures);
+/* Lengthens a delay by up to the fraction `jitter`, so that jobs that failed together are not
+ * retried together. `random` is in [0, 1). */
+int64_t jobq__backoff_add_jitter(int64_t delay_ms, double jitter, double random);
 
 #endif

@@ -20,42 +20,6 @@
 #include "core/job/revision.h"
 #include "driver/driver.h"
 
-/* ---- before the attempt ---------------------------------------------------------------------- */
-
-/* A cancelled or undecodable job gets only an outcome, from which the caller derives the
- * disposition as usual. For a job that is expired or out of tries, the disposition is known, and
- * out->decided is set. */
-bool jobq__start_check(const jobq__policy *policy, const jobq_counters *counters, int64_t now_ms,
-                       bool cancelled, int decode_error, jobq__start_rejection *out)
-{
-    int reason = JOBQ__REASON_NONE;
-    const int verdict = jobq__retry_may_start(policy, counters, now_ms, &reason);
-
-    if (!cancelled && decode_error == 0 && verdict == JOBQ__START_RUN)
-        return true;
-
-    *out = (jobq__start_rejection){.outcome = JOBQ_OUTCOME_UNSTARTED};
-    if (cancelled) {
-        out->outcome = JOBQ_OUTCOME_STOPPED; /* the retry policy makes a cancelled job dead */
-    } else if (decode_error == JOBQ_ENOMEM) {
-        out->outcome = JOBQ_OUTCOME_UNSTARTED; /* the job is not at fault, so it is requeued */
-    } else if (decode_error == JOBQ_EUNSUPPORTED) {
-        out->outcome = JOBQ_OUTCOME_UNSUPPORTED_VERSION;
-    } else if (decode_error != 0) {
-        out->outcome = JOBQ_OUTCOME_UNDECODABLE;
-        out->error = jobq_error_message(jobq_error_last());
-    } else {
-        jobq__retry_reject(policy, counters, verdict, reason, &out->disposition);
-        out->decided = true;
-        /* A crashed process could not store an error, so a fixed text takes its place. */
-        out->error = reason == JOBQ__REASON_CRASHED ? JOBQ__LOST_TEXT : NULL;
-        out->result_error = verdict == JOBQ__START_DROP ? JOBQ__DROPPED_TEXT : NULL;
-    }
-    return false;
-}
-
-/* ---- after the attempt ----------------------------------------------------------------------- */
-
 static jobq_slice copy_to_arena(jobq__arena *arena, const jobq__buf *buf)
 {
     return buf->failed ? jobq__slice(NULL, 0) : jobq__arena_slice(arena, buf->p, buf->n);

@@ -1,27 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Checks whether a fetched job may start, and builds its "settlement": the store write that applies
- * a disposition and stores the result, the error and the history entry.
+ * Builds the settlement that ends a delivery. It applies a disposition and stores the result, the
+ * error and the history entry.
  */
 #ifndef JOBQ_CORE_JOB_SETTLEMENT_H
 #define JOBQ_CORE_JOB_SETTLEMENT_H
 
 #include "core/job/job_error.h"
 #include "core/job/retry.h"
-
-/* Why a fetched job must not be started, and how its delivery ends instead. */
-typedef struct {
-    jobq_outcome outcome;
-    bool decided; /* `disposition` is set; otherwise pass `outcome` to jobq__retry_decide */
-    jobq__disposition disposition;
-    const char *error;        /* the job's error message, or NULL */
-    const char *result_error; /* tells waiting clients why there is no result, or NULL */
-} jobq__start_rejection;
-
-/* Returns true if the job may start, and otherwise fills *out. `now_ms` is on the store's clock.
- * `decode_error` is 0 or the code from decoding the job, which must be this thread's last error. */
-bool jobq__start_check(const jobq__policy *policy, const jobq_counters *counters, int64_t now_ms,
-                       bool cancelled, int decode_error, jobq__start_rejection *out);
+#include "core/job/start_check.h"
 
 /* A delivery that has ended. Times are on the store's clock. */
 typedef struct {

@@ -6,6 +6,7 @@
 #include "core/job/start_check.h"
 
 #include "core/job/retry.h"
+#include "util/error.h"
 
 bool jobq__job_was_attempted(const jobq_counters *counters)
 {
@@ -63,6 +64,38 @@ void jobq__retry_reject(const jobq__policy *policy, const jobq_counters *counter
     out->op = JOBQ_OP_DONE;
     if (policy->tracked || policy->dedup_ms > 0)
         jobq__disposition_set_done(policy, out); /* sets the retention */
+}
+
+/* A cancelled or undecodable job gets only an outcome, from which the caller derives the
+ * disposition as usual. For a job that is expired or out of tries, the disposition is known, and
+ * out->decided is set. */
+bool jobq__start_check(const jobq__policy *policy, const jobq_counters *counters, int64_t now_ms,
+                       bool cancelled, int decode_error, jobq__start_rejection *out)
+{
+    int reason = JOBQ__REASON_NONE;
+    const int verdict = jobq__retry_may_start(policy, counters, now_ms, &reason);
+
+    if (!cancelled && decode_error == 0 && verdict == JOBQ__START_RUN)
+        return true;
+
+    *out = (jobq__start_rejection){.outcome = JOBQ_OUTCOME_UNSTARTED};
+    if (cancelled) {
+        out->outcome = JOBQ_OUTCOME_STOPPED; /* the retry policy makes a cancelled job dead */
+    } else if (decode_error == JOBQ_ENOMEM) {
+        out->outcome = JOBQ_OUTCOME_UNSTARTED; /* the job is not at fault, so it is requeued */
+    } else if (decode_error == JOBQ_EUNSUPPORTED) {
+        out->outcome = JOBQ_OUTCOME_UNSUPPORTED_VERSION;
+    } else if (decode_error != 0) {
+        out->outcome = JOBQ_OUTCOME_UNDECODABLE;
+        out->error = jobq_error_message(jobq_error_last());
+    } else {
+        jobq__retry_reject(policy, counters, verdict, reason, &out->disposition);
+        out->decided = true;
+        /* A crashed process could not store an error, so a fixed text takes its place. */
+        out->error = reason == JOBQ__REASON_CRASHED ? JOBQ__LOST_TEXT : NULL;
+        out->result_error = verdict == JOBQ__START_DROP ? JOBQ__DROPPED_TEXT : NULL;
+    }
+    return false;
 }
 
 bool jobq__retry_frees_key(const jobq__policy *policy, const jobq_counters *counters)

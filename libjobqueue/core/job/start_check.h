@@ -23,6 +23,20 @@ int jobq__retry_may_start(const jobq__policy *policy, const jobq_counters *count
 void jobq__retry_reject(const jobq__policy *policy, const jobq_counters *counters, int start,
                         int reason, jobq__disposition *out);
 
+/* Why a fetched job must not be started, and how its delivery ends instead. */
+typedef struct {
+    jobq_outcome outcome;
+    bool decided; /* `disposition` is set; otherwise pass `outcome` to jobq__retry_decide */
+    jobq__disposition disposition;
+    const char *error;        /* the job's error message, or NULL */
+    const char *result_error; /* tells waiting clients why there is no result, or NULL */
+} jobq__start_rejection;
+
+/* Returns true if the job may start, and otherwise fills *out. `now_ms` is on the store's clock.
+ * `decode_error` is 0 or the code from decoding the job, which must be this thread's last error. */
+bool jobq__start_check(const jobq__policy *policy, const jobq_counters *counters, int64_t now_ms,
+                       bool cancelled, int decode_error, jobq__start_rejection *out);
+
 /* Returns true if the unique key must be released before this start: the job has
  * unique_scope=until_started, and its counters show no earlier attempt. An attempt interrupted by a
  * shutdown leaves no count, so the key may be released twice, which is harmless. */

@@ -12,7 +12,7 @@
 
 #include <string.h>
 
-#include "core/job/backoff.h"
+#include "core/job/retry.h"
 #include "harness/harness.h"
 
 enum { NOW = 1000000 };
