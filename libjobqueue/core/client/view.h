@@ -19,9 +19,6 @@ jobq_queue *jobq__queue_for_shared_rows(jobq_queue *queue);
  * otherwise an error code. */
 int jobq__view_check_database(jobq_queue *view);
 
-/* Whether two paths are equal or lead to one file. This is how SQLite databases are compared. */
-bool jobq__is_same_file(const char *a, const char *b);
-
 /* A compare-and-swap in the key-value data of the queue named `queue`. If two transactions create a
  * batch or chain with the same application-chosen id, this lets only one of them claim the id.
  *
