@@ -17,8 +17,8 @@
 #include <jobqueue/sys/array.h>
 #include <string.h>
 
-#include "core/backlog_sampler.h"
-#include "core/history_writer.h"
+#include "core/backlog.h"
+#include "core/history.h"
 #include "core/job/job_error.h"
 #include "util/alloc.h"
 #include "util/clock.h"

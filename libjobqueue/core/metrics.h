@@ -12,8 +12,20 @@
 
 #include "core/activity.h"
 #include "core/job/retry.h"
-#include "core/metrics_format.h"
 #include "driver/driver.h"
+
+/* ---- the stored form ------------------------------------------------------------------------- */
+
+/* The metrics of one queue in one minute. */
+typedef struct {
+    jobq_slice queue;
+    jobq_metrics metrics;
+} jobq__metrics_cell;
+
+/* In the store, a jobq_metrics is a flat list of this many counters. */
+enum { JOBQ__METRIC_COUNTERS = 2 + JOBQ_METRICS + 2 * JOBQ_RUN_BUCKETS };
+/* Returns the field at position `number` of that list, or NULL beyond its end. */
+int64_t *jobq__metrics_counter(jobq_metrics *metrics, size_t number);
 
 /* ---- the buffer ------------------------------------------------------------------------------ */
 

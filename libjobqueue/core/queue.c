@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The life cycle and accessors of a queue handle.
+ * The queue handle: its life cycle, accessors and counters.
  */
 #include "core/queue.h"
 
@@ -227,4 +227,129 @@ void jobq_queue_set_deletion_listener(jobq_queue *queue, jobq_deletion_listener 
 bool jobq_queue_has_deletion_listener(const jobq_queue *queue)
 {
     return queue->deletion_listener != NULL;
+}
+
+/* ---- counters -------------------------------------------------------------------------------- */
+
+#define ROW(constant, name) name,
+const char *const jobq__counter_names[JOBQ__COUNTERS] = {JOBQ__COUNTER_LIST(ROW)};
+#undef ROW
+
+const int jobq__outcome_counter[JOBQ_OUTCOMES] = {
+    [JOBQ_OUTCOME_DONE] = JOBQ__COUNT_DONE,
+    [JOBQ_OUTCOME_FAILED] = JOBQ__COUNT_FAILED,
+    [JOBQ_OUTCOME_EXITED] = JOBQ__COUNT_FAILED,
+    [JOBQ_OUTCOME_TIMED_OUT] = JOBQ__COUNT_TIMED_OUT,
+    [JOBQ_OUTCOME_CRASHED] = JOBQ__COUNT_CRASHED,
+    [JOBQ_OUTCOME_LEASE_LOST] = -1,
+    [JOBQ_OUTCOME_RELEASED] = JOBQ__COUNT_RELEASED,
+    [JOBQ_OUTCOME_THROTTLED] = JOBQ__COUNT_RELEASED,
+    [JOBQ_OUTCOME_CLEANUP_FAILED] = JOBQ__COUNT_CLEANUP_FAILED,
+    [JOBQ_OUTCOME_STOPPED] = -1, /* cut short by a shutdown, which the worker counts itself */
+    [JOBQ_OUTCOME_FAILED_BY_HANDLER] = JOBQ__COUNT_FAILED,
+    [JOBQ_OUTCOME_NOT_RETRYABLE] = JOBQ__COUNT_FAILED,
+    [JOBQ_OUTCOME_UNDECODABLE] = JOBQ__COUNT_FAILED,
+    [JOBQ_OUTCOME_UNKNOWN_NAME] = -1,
+    [JOBQ_OUTCOME_UNSUPPORTED_VERSION] = -1,
+    [JOBQ_OUTCOME_UNSTARTED] = -1,
+    [JOBQ_OUTCOME_SUSPENDED] = -1,
+};
+
+int jobq__count_if_failed(jobq_queue *queue, int rc)
+{
+    if (jobq__queue_error_is_ambiguous(rc) || rc == JOBQ_ECONNECT || rc == JOBQ_EBUSY)
+        queue->counters[JOBQ__COUNT_STORE_FAILURES]++;
+    else if (rc == JOBQ_ELEASE)
+        queue->counters[JOBQ__COUNT_LEASE_REJECTED]++;
+    return rc;
+}
+
+bool jobq__queue_error_is_ambiguous(int rc)
+{
+    return rc == JOBQ_EUNKNOWN || rc == JOBQ_EIO || rc == JOBQ_ETIMEOUT || rc == JOBQ_EPROTO;
+}
+
+int64_t jobq_queue_counter(const jobq_queue *queue, size_t i, const char **name_out)
+{
+    if (name_out)
+        *name_out = i < JOBQ__COUNTERS ? jobq__counter_names[i] : NULL;
+    return queue && i < JOBQ__COUNTERS ? queue->counters[i] : 0;
+}
+
+/* ---- switching to another store -------------------------------------------------------------- */
+
+/* Swaps the contents of two handles, so that `queue`, the pointer that the application holds, leads
+ * to another store. Returns `replacement`, which now has the previous contents. */
+static jobq_queue *swap_contents(jobq_queue *queue, jobq_queue *replacement)
+{
+    const jobq_queue previous = *queue;
+
+    *queue = *replacement;
+    *replacement = previous;
+    /* The listener belongs to the application, whichever store it uses. */
+    jobq_queue_set_deletion_listener(queue, previous.deletion_listener,
+                                     previous.deletion_listener_data);
+    return replacement;
+}
+
+static int switch_to_memory(jobq_queue *queue)
+{
+    jobq_queue *memory = NULL, *original;
+    /* The options are added afterwards, because a store rejects those of other drivers. */
+    int rc = jobq_queue_new("memory:", NULL, &memory);
+
+    if (rc >= 0)
+        rc = jobq_conf_merge(memory->conf, queue->conf);
+    if (rc < 0) {
+        jobq_queue_free(memory);
+        return rc;
+    }
+    original = swap_contents(queue, memory);
+    queue->saved_original = original;
+    return 0;
+}
+
+static void switch_to_original(jobq_queue *queue)
+{
+    jobq_queue *original = queue->saved_original;
+
+    queue->saved_original = NULL;
+    jobq_queue_free(swap_contents(queue, original));
+}
+
+/* The memory store is the only one that processes cannot share. */
+static bool uses_memory_store(const jobq_queue *queue)
+{
+    return !(jobq__store_driver(queue->store)->features & JOBQ_FEATURE_SHARED);
+}
+
+int jobq_queue_use_memory(jobq_queue *queue, bool enable)
+{
+    if (enable)
+        return uses_memory_store(queue) ? 0 : switch_to_memory(queue);
+    if (queue->saved_original)
+        switch_to_original(queue);
+    return 0;
+}
+
+int jobq_queue_select(jobq_queue *queue, const char *connection)
+{
+    jobq_queue *selected = NULL;
+    int rc;
+
+    jobq__error_clear();
+    if (!queue || !connection)
+        return jobq__error_set(JOBQ_EINVAL, "queue and connection must not be NULL");
+    if (!queue->base_conf)
+        return jobq__error_set(JOBQ_EINVAL,
+                               "cannot select another connection: the application created its "
+                               "queue with its own connection, %s; create it without a DSN",
+                               jobq_queue_dsn(queue));
+    rc = jobq_queue_new(connection, queue->base_conf, &selected);
+    if (rc < 0)
+        return rc;
+    selected->base_conf = queue->base_conf;
+    queue->base_conf = NULL;
+    jobq_queue_free(swap_contents(queue, selected));
+    return 0;
 }
