@@ -19,7 +19,7 @@ enum { RENEWALS_PER_LEASE = 3, RETRY_MS = 1000, NS_PER_MS = 1000000, NS_PER_S = 
 
 typedef struct {
     jobq__heartbeat_list *list;
-    jobq_queue *connection;
+    jobq__store *store; /* a connection of its own */
     pthread_t id;
 } renewal_thread;
 
@@ -81,7 +81,7 @@ static void renew(const renewal_thread *thread, jobq__heartbeat *heartbeat)
 
     heartbeat->renewing = true;
     pthread_mutex_unlock(&list->lock);
-    rc = jobq__store_renew(thread->connection->store, &renewal);
+    rc = jobq__store_renew(thread->store, &renewal);
     pthread_mutex_lock(&list->lock);
     heartbeat->renewing = false;
     atomic_store(&heartbeat->lost_lease, rc == JOBQ_ELEASE);
@@ -107,8 +107,17 @@ static void *renew_until_stopped(void *argument)
             wait_for_change(list, wait_ms);
     }
     pthread_mutex_unlock(&list->lock);
-    jobq_queue_free(thread->connection);
+    jobq__store_free(thread->store);
     return NULL;
+}
+
+static int clone_store(const jobq_queue *queue, jobq__store **store_out)
+{
+    jobq_conf *conf = jobq__conf_copy(queue->conf); /* jobq__store_clone rewrites it */
+    const int rc = conf ? jobq__store_clone(queue->store, conf, store_out) : jobq__error_nomem();
+
+    jobq_conf_free(conf);
+    return rc;
 }
 
 /* The caller holds the list's lock. */
@@ -120,7 +129,7 @@ static int start_thread(jobq__heartbeat_list *list, const jobq_queue *queue)
     if (!thread)
         return jobq__error_nomem();
     thread->list = list;
-    rc = jobq_queue_clone(queue, &thread->connection);
+    rc = clone_store(queue, &thread->store);
     if (rc < 0) {
         jobq__free(thread);
         return rc;
@@ -130,7 +139,7 @@ static int start_thread(jobq__heartbeat_list *list, const jobq_queue *queue)
         list->thread = thread;
         return 0;
     }
-    jobq_queue_free(thread->connection);
+    jobq__store_free(thread->store);
     jobq__free(thread);
     return jobq__error_set(JOBQ_ENOMEM, "cannot start a thread to renew the lease: %s",
                            strerror(rc));
