@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * A request for 3 jobs from the queues mail and sms might return:
+ * Decodes the jobs that an exchange has reserved. A request for 3 jobs from the queues mail and sms
+ * might return:
  *
  *     row   summary                       queue      rank   available_at
  *     0     how each queue was scanned
@@ -8,8 +9,7 @@
  *     2                                   1 (mail)   19     10:00
  *     3                                   2 (sms)    19     10:02
  *
- * This advances the marks: the next scan of mail starts at 10:05 in rank 3, and at 10:00 in rank
- * 19.
+ * The marks then advance: the next scan of mail starts at 10:05 in rank 3 and 10:00 in rank 19.
  */
 #include "driver/pgsql/pgsql.h"
 

@@ -4,10 +4,10 @@
 --
 -- Conventions for all SQL files of this driver:
 --   * Times are milliseconds since 1970 on the server's clock.
---   * Queries need the planner hints that queries/common.sql explains. * Every logged table has a
---   primary key, which logical replication requires. * No table needs initial rows, so the store
---   survives TRUNCATE and schema-only restores. * CHECK constraints reject only values that would
---   make queries overflow, or keep the driver
+--   * Queries need the planner hints that queries/common.sql explains.
+--   * Every logged table has a primary key, which logical replication requires.
+--   * No table needs initial rows, so the store survives TRUNCATE and schema-only restores.
+--   * CHECK constraints reject only values that would make queries overflow, or keep the driver
 --     from finding a row again. The store layer sanitizes the others.
 
 -- Always empty. The versions are the columns' defaults, so that a schema-only dump has them.

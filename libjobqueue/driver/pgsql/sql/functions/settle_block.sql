@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 
--- There are two cases:
+-- Makes the jobs wait for an admission. There are two cases:
 -- - new_group is NULL. A job stays in its group. If it was admitted, it has already waited for its
 --   turn. It keeps its flags here, so that block_jobs() puts it at the front of the group.
 -- - Otherwise it moves to new_group. It loses its flags first, and so does not go to the front.

@@ -4,8 +4,7 @@
 -- job_detail. Each function returns the seqs of the jobs that still exist (`settled`). Those that
 -- end jobs also return their ids, and their successors or NULL.
 
--- Keeps completed jobs until expires_at. drop_body discards their payloads and their attachments
--- .
+-- Keeps completed jobs until expires_at. drop_body discards their payloads and their attachments.
 CREATE OR REPLACE FUNCTION @.retain_done_jobs(
     queue_name text, seqs bigint[], adds_detail boolean, expires_at bigint, drop_body boolean,
     OUT settled bigint[], OUT ids text[], OUT successors bigint[]
