@@ -18,6 +18,11 @@ enum {
     PG_MAX_WAKEUPS = 32     /* pgsql_wakeup timers that can run at once */
 };
 
+enum { PG_MAX_CHECK_INTERVAL_US = 30000000 }; /* a wait queries the store at least this often */
+
+/* Where one listener is enough, each reacts this much later than the one before it. */
+enum { PG_DELAY_PER_POSITION_US = 25000 };
+
 /* ---- the state of a connection --------------------------------------------------------------- */
 
 /* An entry in the cache of prepared statements. */
@@ -117,18 +122,22 @@ extern const jobq_driver jobq__pgsql_driver;
  * succeeds, the operation ends with leave, which returns `rc`. */
 int jobq__pgsql_enter(pgsql_store *store);
 int jobq__pgsql_leave(pgsql_store *store, int rc);
+/* For an operation that is a single query, these are jobq__pgsql_run and
+ * jobq__pgsql_run_integers between enter and leave. Free the rows with jobq__pgsql_free_rows. */
+int jobq__pgsql_call(pgsql_store *store, const char *sql, pgsql_params *args,
+                     pgsql_lost_reply lost_reply, pgsql_rows *rows_out);
+int jobq__pgsql_call_integers(pgsql_store *store, const char *sql, pgsql_params *args,
+                              pgsql_lost_reply lost_reply, int64_t *values, int count);
 /* Gives the current operation another read_timeout_ms from now. */
 void jobq__pgsql_restart_deadline(pgsql_store *store);
 /* Closes the connection, and forgets its prepared statements, notifications and marks. */
 void jobq__pgsql_disconnect(pgsql_store *store);
-/* Opens store->conn, trying each host in turn. */
-int jobq__pgsql_dial(pgsql_store *store);
 /* Whether a DSN may pass this option on to libpq. */
 bool jobq__pgsql_accepts_option(const char *name);
 /* Common libpq options, for spelling suggestions. Ends with NULL. */
 extern const char *const jobq__pgsql_client_options[];
 
-/* ---- template.c, schema.c -------------------------------------------------------------------- */
+/* ---- the schema ------------------------------------------------------------------------------ */
 
 /* Inserts the schema's names into SQL. Free the result with jobq__free. NULL: out of memory. */
 char *jobq__pgsql_expand(const pgsql_store *store, const char *sql);
@@ -140,7 +149,7 @@ int jobq__pgsql_check_schema(pgsql_store *store, bool may_migrate);
 /* Creates or upgrades the schema, and restores missing functions and the view. */
 int jobq__pgsql_migrate(pgsql_store *store);
 
-/* ---- wait.c, wait_check.c, wakeup.c ---------------------------------------------------------- */
+/* ---- waits, wakeups and watches -------------------------------------------------------------- */
 
 /* Remembers whether an exchange left its queues empty, and when they next have work, such as a
  * delayed job. The next wait can then sleep without a query. */
@@ -163,6 +172,12 @@ int64_t jobq__pgsql_wakeup_next_us(const pgsql_store *store);
 /* Moves the due wakeups of these queues into a parameter, for an exchange to acknowledge. */
 void jobq__pgsql_take_due_wakeups(pgsql_store *store, pgsql_params *args, const jobq_slice *queues,
                                   size_t count);
+
+/* `watch` may be NULL. */
+
+bool jobq__pgsql_must_register_watch(const pgsql_store *store, const jobq_watch *watch);
+/* Registers the watch if necessary, and finds its queues that have work. `watch` may be NULL. */
+int jobq__pgsql_refresh_watch(pgsql_store *store, jobq_watch *watch);
 
 /* ---- the operations of jobq_driver ----------------------------------------------------------- */
 

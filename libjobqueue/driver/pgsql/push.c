@@ -278,3 +278,28 @@ int jobq__pgsql_push(void *store, jobq_push *items, size_t count)
         rc = count == 1 ? push_single(store, items) : push_batch(store, items, count);
     return jobq__pgsql_leave(store, rc);
 }
+
+/* ---- failure hooks --------------------------------------------------------------------------- */
+
+/* The query that fails or cancels a job also pushes its failure hook, so that a crash cannot lose
+ * it. */
+
+/* In the order of PG_HOOK_*. */
+void jobq__pgsql_append_hook_numbers(pgsql_params *args, int64_t position, const jobq_push *hook)
+{
+    jobq__pgsql_append_int(args, position);
+    jobq__pgsql_append_int(args, hook->version);
+    jobq__pgsql_append_int(args, jobq__sql_rank(hook->priority));
+    jobq__pgsql_append_int(args, jobq__pgsql_encode_due(hook));
+}
+
+void jobq__pgsql_append_hook_strings(pgsql_params *args, const jobq_push *hook)
+{
+    const jobq_slice strings[PG_HOOK_STRING_COUNT] = {
+        [PG_HOOK_ID] = hook->id,      [PG_HOOK_QUEUE] = hook->queue,   [PG_HOOK_NAME] = hook->name,
+        [PG_HOOK_KEY] = hook->unique, [PG_HOOK_HEADER] = hook->header, [PG_HOOK_BODY] = hook->body,
+    };
+
+    for (size_t i = 0; i < PG_HOOK_STRING_COUNT; i++)
+        jobq__pgsql_append_slice(args, strings[i]);
+}

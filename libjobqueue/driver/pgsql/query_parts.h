@@ -17,20 +17,18 @@ void jobq__pgsql_add_push_batch(pgsql_params *args, const jobq_push *items, size
 /* Sets the result of each item from the rows of push_items(). */
 void jobq__pgsql_read_push_batch(const PGresult *res, jobq_push *items, size_t count);
 
-/* ---- an exchange (lease.c, settle*.c, reserve.c) --------------------------------------------- */
+/* ---- an exchange (lease.c, settle.c, reserve.c) ---------------------------------------------- */
 
 void jobq__pgsql_add_running(pgsql_params *args, const jobq_lease_token *running, size_t count);
 /* Includes their failure hooks. */
 void jobq__pgsql_add_settlements(pgsql_params *args, const jobq_exchange *exchange);
-/* Whether the server can apply two consecutive settlements together. */
-bool jobq__pgsql_are_same_series(const jobq_settlement *a, const jobq_settlement *b);
 /* Reads the reserved jobs into exchange->out, and from the summary how each queue was scanned. */
 int jobq__pgsql_read_reserved(pgsql_store *store, PGresult *res, pgsql_array *summary,
                               jobq_exchange *exchange, size_t queue_count, int64_t nonce);
 /* Sets the result of each settlement from the rest of the summary, so it must be called last. */
 int jobq__pgsql_read_settled(pgsql_array *summary, jobq_exchange *exchange);
 
-/* ---- failure hooks (failure_hooks.c) --------------------------------------------------------- */
+/* ---- failure hooks (push.c) ------------------------------------------------------------------ */
 
 /* A query that fails or cancels jobs takes their hooks as two flat arrays, one of numbers and one
  * of strings. */
@@ -39,19 +37,11 @@ int jobq__pgsql_read_settled(pgsql_array *summary, jobq_exchange *exchange);
  * the hook belongs to, counting from 1. */
 void jobq__pgsql_append_hook_numbers(pgsql_params *args, int64_t position, const jobq_push *hook);
 void jobq__pgsql_append_hook_strings(pgsql_params *args, const jobq_push *hook);
-/* Adds both arrays, with the hooks of these cancelled jobs. */
-void jobq__pgsql_add_failure_hooks(pgsql_params *args, const jobq_cancel_params *jobs,
-                                   size_t count);
 
-/* ---- the coordinator (journal.c, kv_commit.c) ------------------------------------------------ */
+/* ---- the coordinator (kv.c) ------------------------------------------------------------------ */
 
 /* Consumes three elements. */
 jobq_queue_status jobq__pgsql_read_status(pgsql_array *summary);
-/* Reads an entry from a row of the stored function kv_read(). Returns false if out of memory. */
-bool jobq__pgsql_read_entry(const PGresult *res, int row, jobq_batch *out,
-                            jobq_journal_entry *entry);
-/* Adds the parameters that identify the entries which the commit deletes. */
-void jobq__pgsql_add_deleted_entries(pgsql_params *args, const jobq_kv_commit *commit);
 /* Adds two parameters: the keys and the values. */
 void jobq__pgsql_add_writes(pgsql_params *args, const jobq_kv *writes, size_t count);
 

@@ -13,13 +13,60 @@
  *             strings   NULL
  */
 #include <stddef.h>
+#include <stdlib.h>
 
 #include "driver/pgsql/pgsql.h"
+#include "util/alloc.h"
 
 typedef struct {
     const jobq_settlement *items;
     size_t count, short_count;
 } settlement_list;
+
+typedef struct {
+    int64_t seq, nonce;
+    bool matched;
+} accepted_token;
+
+/* ---- series ---------------------------------------------------------------------------------- */
+
+/* Returns false for the settlements that the server applies one at a time: those that leave the job
+ * reserved, such as progress, and a retry that replaces the payload. */
+static bool may_share_series(const jobq_settlement *settlement)
+{
+    const int op = settlement->op;
+
+    return op == JOBQ_OP_DONE || (op == JOBQ_OP_RETRY && !settlement->body.p) ||
+           op == JOBQ_OP_DEAD || op == JOBQ_OP_REQUEUE || op == JOBQ_OP_BLOCK;
+}
+
+static bool have_same_options(const jobq_settlement *a, const jobq_settlement *b)
+{
+    return a->reason == b->reason && a->keep_ms == b->keep_ms &&
+           a->keep_tombstone == b->keep_tombstone && a->awaits == b->awaits &&
+           jobq__sql_has_details(a) == jobq__sql_has_details(b);
+}
+
+/* Settlements of a series may differ only in their job, delay, error, history entry, result and
+ * failure-hook job. The server takes all other fields from the last one. */
+static bool are_same_series(const jobq_settlement *a, const jobq_settlement *b)
+{
+    const bool has_counters = a->op == JOBQ_OP_RETRY || a->op == JOBQ_OP_DEAD;
+
+    if (a->op != b->op || !may_share_series(a) || !may_share_series(b))
+        return false;
+    /* The jobs must have been reserved together, from one queue. */
+    if (jobq__sql_token_nonce(a->token) != jobq__sql_token_nonce(b->token) ||
+        !jobq__slice_equal(a->queue, b->queue))
+        return false;
+    if (a->op == JOBQ_OP_BLOCK && !jobq__slice_equal(a->group, b->group))
+        return false;
+    if (has_counters && !jobq__sql_same_counters(&a->counters, &b->counters))
+        return false;
+    return have_same_options(a, b);
+}
+
+/* ---- encoding -------------------------------------------------------------------------------- */
 
 static bool only_deletes(const jobq_settlement *settlement)
 {
@@ -92,8 +139,7 @@ static bool ends_series(const settlement_list *list, size_t index)
 
     while (next < list->count && is_short(list, next))
         next++;
-    return next == list->count ||
-           !jobq__pgsql_are_same_series(&list->items[index], &list->items[next]);
+    return next == list->count || !are_same_series(&list->items[index], &list->items[next]);
 }
 
 static void append_numbers(pgsql_params *args, const jobq_settlement *settlement, bool is_last)
@@ -176,4 +222,57 @@ void jobq__pgsql_add_settlements(pgsql_params *args, const jobq_exchange *exchan
     add_slice_field(args, &list, offsetof(jobq_settlement, header));
     add_slice_field(args, &list, offsetof(jobq_settlement, body));
     add_settlement_hooks(args, &list);
+}
+
+/* ---- results --------------------------------------------------------------------------------- */
+
+/* The server returns the tokens of the accepted settlements, in no particular order. */
+
+static int compare_seq(const void *a, const void *b)
+{
+    const accepted_token *left = a, *right = b;
+
+    return left->seq < right->seq ? -1 : left->seq > right->seq;
+}
+
+/* Returns whether `accepted`, which is sorted by seq, has an unmatched copy of the token, and marks
+ * that copy as matched. A job can have several settlements, for example progress and then its
+ * completion, and each needs its own copy. */
+static bool consume_token(jobq_lease_token token, accepted_token *accepted, size_t count)
+{
+    const accepted_token key = {.seq = jobq__sql_token_seq(token)};
+    accepted_token *found = bsearch(&key, accepted, count, sizeof(*accepted), compare_seq);
+
+    if (!found)
+        return false;
+    /* bsearch may return any of the job's tokens, so go back to the first. */
+    while (found > accepted && found[-1].seq == key.seq)
+        found--;
+    for (; found < accepted + count && found->seq == key.seq; found++)
+        if (!found->matched && found->nonce == jobq__sql_token_nonce(token)) {
+            found->matched = true;
+            return true;
+        }
+    return false;
+}
+
+/* The unread part of `summary` lists the accepted tokens: all their seqs, and then all their
+ * nonces. */
+int jobq__pgsql_read_settled(pgsql_array *summary, jobq_exchange *exchange)
+{
+    const size_t count = summary->count / 2;
+    accepted_token *accepted = jobq__alloc(count ? count * sizeof(*accepted) : 1);
+
+    if (!accepted)
+        return jobq__error_nomem();
+    for (size_t i = 0; i < count; i++)
+        accepted[i] = (accepted_token){.seq = jobq__pgsql_array_int(summary)};
+    for (size_t i = 0; i < count; i++)
+        accepted[i].nonce = jobq__pgsql_array_int(summary);
+    qsort(accepted, count, sizeof(*accepted), compare_seq);
+    for (size_t i = 0; i < exchange->settle_count; i++)
+        exchange->settle[i].result =
+            consume_token(exchange->settle[i].token, accepted, count) ? 0 : JOBQ_ELEASE;
+    jobq__free(accepted);
+    return 0;
 }

@@ -18,7 +18,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "driver/pgsql/wait.h"
+#include "driver/pgsql/pgsql.h"
 #include "util/clock.h"
 
 enum { MIN_DELAY_US = 20000 };

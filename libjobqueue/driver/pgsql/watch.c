@@ -3,8 +3,8 @@
  * Watches, for a worker with so many queues that sending them with every query would be slow. The
  * list is registered once for many waits, and one query finds the queues that have work.
  */
+#include "driver/pgsql/pgsql.h"
 #include "driver/pgsql/sql/queries/worker.sql.inc"
-#include "driver/pgsql/wait.h"
 #include "util/clock.h"
 
 enum { WATCH_TTL_MS = 600000 }; /* a registration is renewed after half of this lifetime */

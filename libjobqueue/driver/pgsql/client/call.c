@@ -6,8 +6,10 @@
  * A statement is repeated after a deadlock or serialization failure.
  */
 #include <errno.h>
+#include <jobqueue/sys/array.h>
 #include <poll.h>
 #include <stdio.h>
+#include <string.h>
 #include <time.h>
 
 #include "driver/pgsql/pgsql.h"
@@ -19,6 +21,62 @@
 enum { MAX_ATTEMPTS = 10, BACKOFF_STEP_NS = 2000000 };
 enum { TRY_AGAIN = 1 };     /* a return value besides 0 and the negative error codes */
 enum { BINARY_FORMAT = 1 }; /* libpq's code for binary parameters and results */
+
+/* ---- the markers in SQL files ---------------------------------------------------------------- */
+
+/* Replaces the markers in the driver's SQL files. `@.name` becomes the qualified name of one of the
+ * store's objects: "schema".jobqueue_name. {SCHEMA} becomes the quoted name of the schema, and
+ * {CHANNEL} the store's notification channel. Constants are replaced earlier, by embed-sql.sh. */
+
+static bool starts_with(const char *sql, const char *name)
+{
+    return strncmp(sql, name, strlen(name)) == 0;
+}
+
+/* Appends the value of the placeholder at `sql`, or else one character. Returns the bytes read. */
+static size_t expand_one(const pgsql_store *store, const char *sql, jobq__buf *out)
+{
+    const struct {
+        const char *name, *value;
+    } strings[] = {
+        {"{SCHEMA}", store->schema},
+        {"{CHANNEL}", store->channel},
+    };
+
+    if (starts_with(sql, "@.")) {
+        jobq__buf_addf(out, "%s.jobqueue_", store->schema);
+        return strlen("@.");
+    }
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(strings); i++) {
+        if (starts_with(sql, strings[i].name)) {
+            jobq__buf_adds(out, strings[i].value);
+            return strlen(strings[i].name);
+        }
+    }
+    jobq__buf_addc(out, *sql);
+    return 1;
+}
+
+char *jobq__pgsql_expand(const pgsql_store *store, const char *sql)
+{
+    jobq__buf expanded = {0};
+    char *copy;
+
+    while (*sql) {
+        const size_t literal = strcspn(sql, "@{");
+
+        jobq__buf_add(&expanded, sql, literal);
+        sql += literal;
+        if (*sql)
+            sql += expand_one(store, sql, &expanded);
+    }
+    jobq__buf_addc(&expanded, '\0');
+    copy = expanded.failed ? NULL : jobq__memdup(expanded.p, expanded.n);
+    jobq__buf_free(&expanded);
+    if (!copy)
+        jobq__error_nomem();
+    return copy;
+}
 
 /* ---- waiting for the socket ------------------------------------------------------------------ */
 
@@ -296,46 +354,13 @@ int jobq__pgsql_run(pgsql_store *store, const char *sql, pgsql_params *args,
     return rc;
 }
 
-/* Copies the first `count` columns of the first row, or zeros if there is no row. Returns 0. */
-static int read_integers_and_free(PGresult *res, int64_t *values, int count)
-{
-    for (int i = 0; i < count; i++)
-        values[i] = PQntuples(res) > 0 ? jobq__pgsql_integer(res, 0, i) : 0;
-    PQclear(res);
-    return 0;
-}
-
 int jobq__pgsql_run_integers(pgsql_store *store, const char *sql, pgsql_params *args,
                              pgsql_lost_reply lost_reply, int64_t *values, int count)
 {
     PGresult *res = NULL;
     const int rc = jobq__pgsql_run(store, sql, args, lost_reply, &res);
 
-    return rc ? rc : read_integers_and_free(res, values, count);
-}
-
-int jobq__pgsql_call(pgsql_store *store, const char *sql, pgsql_params *args,
-                     pgsql_lost_reply lost_reply, pgsql_rows *rows_out)
-{
-    int rc = jobq__pgsql_enter(store);
-
-    *rows_out = jobq__pgsql_rows(NULL);
-    if (rc < 0) {
-        if (args)
-            jobq__buf_free(&args->bytes);
-        return rc;
-    }
-    rc = jobq__pgsql_run(store, sql, args, lost_reply, &rows_out->res);
-    return jobq__pgsql_leave(store, rc);
-}
-
-int jobq__pgsql_call_integers(pgsql_store *store, const char *sql, pgsql_params *args,
-                              pgsql_lost_reply lost_reply, int64_t *values, int count)
-{
-    pgsql_rows rows;
-    const int rc = jobq__pgsql_call(store, sql, args, lost_reply, &rows);
-
-    return rc ? rc : read_integers_and_free(rows.res, values, count);
+    return rc ? rc : jobq__pgsql_read_integers_and_free(res, values, count);
 }
 
 int jobq__pgsql_command(pgsql_store *store, const char *sql)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Executes queries with a deadline (call.c), and turns their failures into jobqueue's errors
- * (error.c). The functions that return an int return 0 or a negative error code.
+ * Executes queries with a deadline and turns their failures into jobqueue's errors (error.c).
+ * The functions that return an int return 0 or a negative error code.
  */
 #ifndef JOBQ_DRIVER_PGSQL_CALL_H
 #define JOBQ_DRIVER_PGSQL_CALL_H
@@ -25,12 +25,6 @@ int jobq__pgsql_run(pgsql_store *store, const char *sql, pgsql_params *args,
 /* Like jobq__pgsql_run, but reads the first `count` columns of the first row as integers. */
 int jobq__pgsql_run_integers(pgsql_store *store, const char *sql, pgsql_params *args,
                              pgsql_lost_reply lost_reply, int64_t *values, int count);
-/* For an operation that is a single query, these also enter and leave: they connect if necessary,
- * set the deadline, and close a broken connection. Free the rows with jobq__pgsql_free_rows. */
-int jobq__pgsql_call(pgsql_store *store, const char *sql, pgsql_params *args,
-                     pgsql_lost_reply lost_reply, pgsql_rows *rows_out);
-int jobq__pgsql_call_integers(pgsql_store *store, const char *sql, pgsql_params *args,
-                              pgsql_lost_reply lost_reply, int64_t *values, int count);
 /* Executes statements that have no parameters or result, such as migrations and LISTEN. */
 int jobq__pgsql_command(pgsql_store *store, const char *sql);
 

@@ -14,8 +14,6 @@ typedef struct {
     char host[256], port[8];
 } pgsql_endpoint;
 
-/* Whether the DSN lists another host to fail over to. */
-bool jobq__pgsql_has_multiple_hosts(const jobq_driver_config *config);
 /* Returns how many hosts the driver must try separately, which is at least 1. */
 size_t jobq__pgsql_count_hosts(const jobq_driver_config *config);
 /* Finds the host and port at a position of the host list. */

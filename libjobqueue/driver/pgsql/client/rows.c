@@ -37,6 +37,14 @@ int64_t jobq__pgsql_integer(const PGresult *res, int row, int column)
                         (size_t)PQgetlength(res, row, column));
 }
 
+int jobq__pgsql_read_integers_and_free(PGresult *res, int64_t *values, int count)
+{
+    for (int i = 0; i < count; i++)
+        values[i] = PQntuples(res) > 0 ? jobq__pgsql_integer(res, 0, i) : 0;
+    PQclear(res);
+    return 0;
+}
+
 bool jobq__pgsql_copy(const PGresult *res, int row, int column, jobq_batch *out, jobq_slice *to)
 {
     *to = jobq__slice(NULL, 0);

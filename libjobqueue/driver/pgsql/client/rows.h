@@ -11,6 +11,8 @@
 
 /* Reads an integer or boolean. NULL is returned as 0. */
 int64_t jobq__pgsql_integer(const PGresult *res, int row, int column);
+/* Copies the first `count` columns of the first row, or zeros if there is no row. Returns 0. */
+int jobq__pgsql_read_integers_and_free(PGresult *res, int64_t *values, int count);
 /* Copies a value into memory that `out` owns, and points *to at it. SQL NULL becomes a NULL slice.
  * Returns false if out of memory. */
 bool jobq__pgsql_copy(const PGresult *res, int row, int column, jobq_batch *out, jobq_slice *to);

@@ -2,7 +2,7 @@
 --
 -- Constants and fragments for the driver's other SQL files, which use this notation:
 --
--- - `@.job` is the table or function jobqueue_job in the store's schema. template.c replaces it at
+-- - `@.job` is the table or function jobqueue_job in the store's schema. The driver replaces it at
 --   run time, like {SCHEMA} and {CHANNEL}.
 -- - Any other name in braces is a constant or fragment from this file, or a constant of a C header
 --   without its prefix JOBQ_ or PG_. libjobqueue/embed-sql.sh replaces it at build time.
