@@ -54,7 +54,6 @@ final class CommandLine
         if ($tokens !== null) {
             $this->parse($tokens);
         } else {
-            // The call comes from code, such as Artisan::call(), so there is no command line to parse.
             /** @var list<scalar> $arguments */
             $arguments = (array) $input->getArgument('arguments');
             $this->words = array_map(strval(...), $arguments);
@@ -100,13 +99,11 @@ final class CommandLine
         return is_string($name) ? $name : null;
     }
 
-    /** Returns the name under which the framework would have this command. */
     public function frameworkName(): string
     {
         return self::frameworkNameOf($this->command());
     }
 
-    /** Returns the input for the command frameworkName(). */
     public function frameworkInput(): InputInterface
     {
         $words = self::withoutFirst($this->command(), $this->words);
@@ -121,7 +118,6 @@ final class CommandLine
         return $input;
     }
 
-    /** Runs the extension's command, and returns its exit status. */
     public function run(Queue $store, OutputInterface $output): int
     {
         // Hints that suggest another command begin with this text, so it includes the selected store.
@@ -134,7 +130,7 @@ final class CommandLine
             return Console::run($argv, $worker);
         }
 
-        // The caller captures the output. Given a third argument, Console::run() fills it instead of printing.
+        // Given a third argument, Console::run() fills it instead of printing.
         $status = Console::run($argv, $worker, $text);
         $output->write((string) $text, options: OutputInterface::OUTPUT_RAW);
 
@@ -151,7 +147,7 @@ final class CommandLine
             return 0;
         }
 
-        // Capture the extension's help in $help, and add the store option to it. Help needs no real store.
+        // Help needs no real store.
         $argv = [$this->program, 'help', ...(array) $subject, ...array_intersect($this->words, ['--json'])];
         $status = Console::run($argv, new Worker(new Queue('memory:')), $help);
         $storeHelp = sprintf(

@@ -13,8 +13,7 @@ use JobQueue\UndoFailed;
 /**
  * Runs the steps of one job without a jobqueue worker, for example on a synchronous connection or in a test.
  *
- * A worker stores the result of each step, a named part of the job, and retries it if it fails. Here each step is
- * simply called, and only the undos (the functions that reverse the steps) are remembered. See doc/guides/steps.md.
+ * Each step is simply called, and only the undos are remembered.
  *
  * @internal
  */
@@ -68,7 +67,6 @@ class InPlaceSteps
         }
     }
 
-    /** Makes the steps so far permanent. */
     public function commit(): void
     {
         $this->undos = [];

@@ -21,8 +21,7 @@ use Monolog\Logger;
 use Monolog\LogRecord;
 
 /**
- * A Monolog handler that copies a channel's records to the log of the running job, which the dashboard shows. Each
- * adapter's JobLog adds it to the channels.
+ * A Monolog handler that copies a channel's records to the log of the running job, which the dashboard shows.
  *
  * The copy must not show what the application redacts. It therefore uses the level, processors and formatter of the
  * channel's first other handler that accepts the record.
@@ -40,9 +39,7 @@ final class JobLogHandler extends AbstractProcessingHandler
      */
     private static ?object $lastCopiedDatetime = null;
 
-    /**
-     * The attempt whose log last got the notice about missing lines: the job's id and its delivery number (`fence`).
-     */
+    /** The id and fence of the attempt whose log last got the notice about missing lines. */
     private string $notifiedAttempt = '';
 
     /** @param \Closure(LogRecord): ?Job $jobOf */

@@ -8,7 +8,7 @@ namespace JobQueue\Shared;
 use JobQueue\Step;
 
 /**
- * The Step object that the application's undo receives. An undo is the function that reverses a step of a job.
+ * The Step object that the application's undo receives.
  *
  * The extension's own Step has the step's result as it was stored, for example serialized. This wrapper has the value
  * that the application returned, and passes everything else on.

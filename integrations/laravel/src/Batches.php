@@ -11,15 +11,13 @@ use Illuminate\Contracts\Foundation\Application;
 use JobQueue\Internal\QueueInternals;
 
 /**
- * Laravel's batch repository, extended to tell the store (the database that holds the jobs) about cancelled batches.
+ * Laravel's batch repository, extended to tell the store about cancelled batches.
  *
  * A job of a cancelled batch usually returns at once and counts as done, so retrying it would lose it. jobqueue's
  * command line cannot read Laravel's table. This class therefore stores a "refusal" for each cancelled batch: the
  * message with which the store refuses to retry its jobs. Deleting or pruning the batch removes the refusal.
  *
  * The class is not final, so that tests can mock it.
- *
- * Overridden methods end in ...$arguments, because Laravel adds parameters in minor releases.
  *
  * @internal
  */
@@ -30,7 +28,6 @@ class Batches extends DatabaseBatchRepository
         parent::__construct($stock->factory, $stock->connection, $stock->table);
     }
 
-    /** Why a job of this cancelled batch is not retried, and the remedy. */
     public static function refusal(string $batchId): string
     {
         return 'its batch is cancelled; dispatch a new batch or, if the jobs do not check for that, run ' .
@@ -65,7 +62,6 @@ class Batches extends DatabaseBatchRepository
         return $this->pruneWithRefusals($before, fn() => parent::pruneCancelled($before, ...$arguments));
     }
 
-    /** Calls $prune, removes the refusals of the batches that it has deleted, and returns its count. */
     private function pruneWithRefusals(\DateTimeInterface $before, \Closure $prune): int
     {
         // Laravel returns only a count, so this query runs before and after $prune to find out which batches are gone.

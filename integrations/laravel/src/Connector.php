@@ -55,16 +55,14 @@ final class Connector implements ConnectorInterface
         );
     }
 
-    /** Whether the store is derived from one of the application's connections to PostgreSQL or MySQL. */
     private function usesDatabaseServer(#[\SensitiveParameter] string $dsn, #[\SensitiveParameter] array $config): bool
     {
         return $this->store->databaseOf($config) !== null && Str::startsWith($dsn, ['postgresql:', 'mysql:']);
     }
 
     /**
-     * Returns the options for the extension's JobQueue\Queue: the setting `options`, plus a default for each one that
-     * neither it nor the DSN sets. The defaults imitate Laravel's own drivers, which limit neither crashes nor payload
-     * size, keep no database connection between requests, and wait 60 seconds for SQLite's write lock, as PDO does.
+     * The defaults imitate Laravel's own drivers, which limit neither crashes nor payload size, keep no database
+     * connection between requests, and wait 60 seconds for SQLite's write lock, as PDO does.
      */
     private function nativeOptions(#[\SensitiveParameter] string $dsn, #[\SensitiveParameter] array $config): array
     {

@@ -16,8 +16,7 @@ use Symfony\Component\Console\Input\InputInterface;
 use Symfony\Component\Console\Output\OutputInterface;
 
 /**
- * `artisan jobqueue COMMAND`: runs a command of the C library, such as `status`, on the store (the database or Redis
- * server) of a queue connection.
+ * `artisan jobqueue COMMAND`: runs a command of the C library on a connection's store.
  *
  * @internal
  */
@@ -84,7 +83,6 @@ final class ConsoleCommand extends Command
 
     private function runOnStore(CommandLine $line): int
     {
-        // storeName() is the value of --connection. Queue::of() returns null for a connection with another driver.
         $default = config('queue.default');
         $connection = $line->storeName() ?? (Queue::of($this->laravel, $default) ? $default : Settings::CONNECTION);
         $driver = Queue::of($this->laravel, $connection);

@@ -17,8 +17,8 @@ use JobQueue\ActionIncomplete;
 use JobQueue\NotFound;
 
 /**
- * Copies queue:pause, queue:resume and queue:restart to the store, the database that holds the jobs. Laravel keeps them
- * in its cache, which the process that fetches jobs for jobqueue:work cannot read.
+ * Copies queue:pause, queue:resume and queue:restart to the store. Laravel keeps them in its cache, which a pool's
+ * dispatcher cannot read.
  *
  * @internal
  */
@@ -70,10 +70,7 @@ final class ControlForwarder
         }
     }
 
-    /**
-     * Passes queue:restart on to this application's jobqueue:work processes (pools). Their child processes read
-     * Laravel's flag only between jobs, and all of them may be busy.
-     */
+    /** A pool's children read Laravel's flag only between jobs, and all of them may be busy. */
     public static function restartPools(Queue $driver): void
     {
         foreach (array_unique(array_column($driver->native()->workers(), 'name')) as $name) {

@@ -96,10 +96,7 @@ final class DashboardController
         return $request->getRealMethod() === 'POST';
     }
 
-    /**
-     * In the `local` environment, developers need no gate, but only on their own machine. If a request in that
-     * environment seems to come from elsewhere, this returns a sentence that says why. Otherwise it returns null.
-     */
+    /** In `local`, developers need no gate, but only on their own machine. Returns why this is another one. */
     private function remoteReasonInDevelopment(Request $request): ?string
     {
         if ($this->app->environment('local') && extension_loaded('jobqueue')) {
@@ -162,9 +159,6 @@ final class DashboardController
         return [$request->getBaseUrl() . $prefix, rtrim("/$path?{$request->server('QUERY_STRING')}", '?')];
     }
 
-    /**
-     * Returns the name under which a change is recorded: the user's email address, or else their id. A guest has "".
-     */
     private static function userName(Request $request): string
     {
         $user = $request->user();

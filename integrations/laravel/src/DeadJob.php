@@ -12,9 +12,9 @@ use JobQueue\JobInfo;
 use JobQueue\RecordedException;
 
 /**
- * A job that jobqueue itself has marked as dead (permanently failed or cancelled), in the form of a job of Laravel.
- * PoolWorker lets Laravel fail it without running it, so that failed() is called and its batch and locks are updated.
- * A cancelled job only releases its unique lock.
+ * A job that jobqueue itself has marked as dead, in the form of a job of Laravel. PoolWorker lets Laravel fail it
+ * without running it, so that failed() is called and its batch and locks are updated. A cancelled job only releases its
+ * unique lock.
  *
  * @internal
  */
@@ -48,9 +48,9 @@ final class DeadJob extends Base implements JobContract
      */
     public static function wasFailedByLaravel(JobInfo $info): bool
     {
-        // Laravel's fail() normally leaves the reason `failed_by_handler`. It also runs when a step (a part of a job
-        // with its own tries; see HasSteps) times out, crashes or exits on its last try. The store then has another
-        // reason, and one of these words in place of the exception's class.
+        // Laravel's fail() normally leaves the reason `failed_by_handler`. It also runs when a step times out, crashes
+        // or exits on its last try. The store then has another reason, and one of these words in place of the
+        // exception's class.
         $stepWasInterrupted = in_array($info->lastError['class'] ?? null, ['timed_out', 'crashed', 'exited'], true);
         if ($info->reason === 'failed_by_handler' || $stepWasInterrupted) {
             return true;
@@ -65,8 +65,8 @@ final class DeadJob extends Base implements JobContract
         }
 
         // Laravel fails a job with an exception, so the attempt normally has that exception's class. The class can be
-        // missing if the job was running its undos, the functions that reverse its steps (see Job::checkUndos()). The
-        // reason is then `undo_failed` if one of them failed, or `not_retryable` if the job did not reach one.
+        // missing if the job was running its undos (see Job::checkUndos()). The reason is then `undo_failed` if one of
+        // them failed, or `not_retryable` if the job did not reach one.
         return $lastAttempt['class'] || in_array($info->reason, ['undo_failed', 'not_retryable'], true);
     }
 

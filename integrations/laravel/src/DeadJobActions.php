@@ -16,9 +16,7 @@ use JobQueue\State;
 /**
  * Retries and deletes the failed jobs of one queue connection, for commands such as queue:retry and queue:forget.
  *
- * A job that has failed permanently can exist twice: as a row in Laravel's failed_jobs, and as a "dead" job in the
- * store, the database that holds the jobs. A retry prefers the dead job, which has the job's history and the results of
- * its finished steps (see HasSteps).
+ * A retry prefers the dead job to its row in failed_jobs, because it has the history and the steps' results.
  *
  * @internal
  */
@@ -49,10 +47,9 @@ final class DeadJobActions
         ?\Closure $hasRecord = null,
     ): ?string {
         $fields = json_decode($payload, true);
-        // A payload from failed_jobs names the dead job that it was copied from.
         $id = $fields[Job::DEAD_ID_FIELD] ?? null;
-        // failingId is the job whose failed() or JobFailed listeners are running. If they retry it, it may not be dead
-        // yet, so a copy is pushed. A job with steps is exempt, because the copy would lack its progress.
+        // A job that its own failed() or a JobFailed listener retries may not be dead yet, so a copy is pushed. A job
+        // with steps is exempt, because the copy would lack its progress.
         $reusesStoredJob =
             $id && ($id !== $this->driver->failingId || Job::hasSteps($fields['data']['commandName'] ?? null));
         if ($reusesStoredJob) {

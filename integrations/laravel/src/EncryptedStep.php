@@ -11,9 +11,7 @@ use JobQueue\Step;
 /**
  * Encrypts what the steps of a ShouldBeEncrypted job store. Laravel encrypts only the job itself.
  *
- * A step (see HasSteps) stores its result, and may call checkpoint() to store a cursor: a position, such as the last
- * processed id, from which it continues after a failure. encrypt() and decrypt() convert such values with the
- * application's key. The step's function receives an instance of this class, so that it sees only plain cursors.
+ * The step's function receives an instance of this class, so that it sees only plain cursors.
  *
  * @internal
  */

@@ -12,15 +12,10 @@ use Illuminate\Support\Arr;
 use JobQueue\ActionIncomplete;
 
 /**
- * Laravel's failed-job driver `database-uuids`, extended to keep failed_jobs consistent with jobqueue's store.
+ * Laravel's failed-job driver `database-uuids`, extended to keep failed_jobs consistent with the store.
  *
- * A failed job is both a row in failed_jobs and a "dead" job in the store, which has its history and steps. Deleting
- * the row deletes the dead job, and a retried job deletes its row before it runs.
- *
- * The store refuses to delete a job with "pending undos": steps that may still have to be reversed, such as a charge
- * that needs a refund. Such a job also keeps its row, and the deletion throws ActionIncomplete.
- *
- * Overridden methods end in ...$arguments, because Laravel adds parameters in minor releases.
+ * Deleting a row deletes its dead job, and a retried job deletes its row before it runs. A job with pending undos
+ * cannot be deleted. It keeps its row, and the deletion throws ActionIncomplete.
  *
  * @internal
  */

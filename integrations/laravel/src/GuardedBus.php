@@ -9,7 +9,7 @@ use Illuminate\Contracts\Bus\Dispatcher;
 
 /**
  * Decorates Laravel's command bus for one job, in order to run code between the job's middleware and its handle().
- * Laravel has no hook there: it only calls the bus's dispatchNow(). GuardedCallQueuedHandler installs this class.
+ * Laravel has no hook there: it only calls the bus's dispatchNow().
  *
  * @internal
  */
@@ -39,8 +39,7 @@ final class GuardedBus
     }
 
     /**
-     * Calls handle(), and rolls back the transactions that it leaves open. If the job suspends itself, for example with
-     * HasSteps::sleep(), this returns null, and the middleware sees a job that has returned after a release().
+     * If the job is suspended, this returns null, and the middleware sees a job that has returned after a release().
      */
     private function callHandle(array $arguments): mixed
     {
@@ -49,7 +48,6 @@ final class GuardedBus
         return $this->transactions->aroundHandle(fn() => $this->job->untilSuspended($handle));
     }
 
-    /** A result is stored only for a child job, whose parent waits for it in HasSteps::call(). */
     private function keepResultForParent(mixed $result): void
     {
         $isChild = $this->job->native()->flowId !== null;

@@ -15,17 +15,12 @@ use Illuminate\Queue\InteractsWithQueue;
 use JobQueue\Internal\Arguments;
 
 /**
- * Extends Laravel's CallQueuedHandler, which unserializes the application's job ($command), runs it through its
- * middleware, and then continues its chain or batch. The overrides add these features:
+ * Laravel's CallQueuedHandler, with these additions:
  *
  * - Transactions: a job that leaves one open does not count as successful.
- * - Steps (see HasSteps): these are parts of handle() whose results are stored, so that a job can pause and resume in a
- *   later run. Missing models, middleware and locks must not discard or block such a half-finished job. A step can have
- *   an "undo", a callback that reverses it, such as a refund for a charge.
+ * - Steps: missing models, middleware and locks must not discard or block a half-finished job.
  * - Privacy: sensitive arguments are masked, and those of an encrypted chain are hidden.
  * - Moved jobs: a chain follows a job that an operator has moved to another queue.
- *
- * Each override passes on ...$arguments, in case a later version of Laravel adds parameters.
  *
  * @internal
  */
@@ -54,8 +49,8 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
     }
 
     /**
-     * Unserializes the job. Unlike in Laravel, a missing model does not fail a job that has completed steps, because
-     * one of its own steps may have deleted the model.
+     * Unlike in Laravel, a missing model does not fail a job that has completed steps, because one of its own steps may
+     * have deleted the model.
      */
     private function restoreCommand(array $data, array $arguments): mixed
     {
@@ -79,15 +74,12 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
 
     protected function dispatchThroughMiddleware(JobContract $job, $command, ...$arguments)
     {
-        // If an earlier run was killed, its WithoutOverlapping locks would keep the job from finishing its steps.
         $locks = Job::hasSteps($command) ? new OverlapLocks($command, $this->job->getJobId()) : null;
         $locks?->releaseAbandoned();
 
         // After the last middleware, Laravel calls handle() through $this->dispatcher.
         $this->dispatcher = new GuardedBus($this->bus, $this->transactions, $this->job, $locks);
 
-        // If a middleware skipped a job that has done half of its steps, Laravel would take the job for successful.
-        // This pipeline postpones or fails such a job instead. It is null for a job without stored steps or middleware.
         $pipeline = ResumedJobPipeline::of($this->job, $command);
         $result = $pipeline
             ? $pipeline->run($this->dispatchWithoutMiddleware(...))
@@ -127,8 +119,8 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
     }
 
     /**
-     * Dispatches the next job of the chain. If this job is encrypted, the rest of its chain was encrypted with it, so
-     * the dashboard must not show the next job's arguments either.
+     * If this job is encrypted, the rest of its chain was encrypted with it, so the dashboard must not show the next
+     * job's arguments either.
      */
     protected function ensureNextJobInChainIsDispatched($command, ...$arguments)
     {

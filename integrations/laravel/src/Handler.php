@@ -9,8 +9,7 @@ use JobQueue\Job as Native;
 use JobQueue\JobInfo;
 
 /**
- * The handler that JobQueue\Worker calls for every Laravel job: __invoke() runs it, and failed() reports its permanent
- * failure.
+ * The handler that JobQueue\Worker calls for every Laravel job.
  *
  * @internal
  */

@@ -86,10 +86,9 @@ trait HasSteps
     ): mixed {
         $takesStep = (new \ReflectionFunction($function(...)))->getNumberOfRequiredParameters() > 0;
         $run = static fn(Step $step) => StepValue::pack($takesStep ? $function($step) : $function());
-        // The undo finds the step's result in Step::$result, so that has to be unpacked too.
         $undo = UndoStep::wrap($undo, static fn($result) => StepValue::unpack($name, $result));
 
-        $runner = StepRunner::of($this); // null without a jobqueue worker
+        $runner = StepRunner::of($this);
         $packed = $runner
             ? $runner->step($name, $run, $tries, $backoff, $timeout, $undo)
             : InPlaceSteps::of($this->job)->step($name, $run, $undo);

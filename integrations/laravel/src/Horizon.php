@@ -20,8 +20,7 @@ use JobQueue\Internal\QueueInternals;
  * Keeps deployment scripts and health checks that call Horizon's commands working after a switch to jobqueue, whose
  * worker pools correspond to Horizon's supervisors.
  *
- * The setting `replaces` switches existing connections, such as "redis", to jobqueue. What happens depends on how many
- * of Horizon's supervisors have such a connection:
+ * What happens depends on how many of Horizon's supervisors have a replaced connection:
  *
  * - All: Horizon is replaced. Its commands act on the pools, or fail and name the command to use instead.
  * - Some: `artisan horizon` fails, because it cannot run those. Other commands warn that they do not cover the pools.
@@ -108,7 +107,6 @@ final class Horizon
         $artisan->command($name, $fail)->purpose($message)->ignoreValidationErrors();
     }
 
-    /** Runs jobqueue:start in place of `artisan horizon`, and warns of Horizon's queues that no pool serves. */
     private function start(Command $command): int
     {
         $environment = $command->option('environment') ?? $this->app->environment();
@@ -163,10 +161,7 @@ final class Horizon
         return $states;
     }
 
-    /**
-     * Restarts the pools after horizon:terminate. Horizon's own command still runs, because it must stop Horizon in the
-     * deployment that switches.
-     */
+    /** Horizon's own command still runs, because it must stop Horizon in the deployment that switches. */
     private function restartAfterTerminate(CommandFinished $event): void
     {
         if ($event->command === 'horizon:terminate') {

@@ -15,11 +15,7 @@ use JobQueue\Step;
 use JobQueue\UndoFailed;
 
 /**
- * Runs the steps of a job (see HasSteps) without a jobqueue worker, for example on the sync connection.
- *
- * A step is a named part of handle(), and may have an undo that reverses it. Suppose that the step "charge" succeeds
- * and "ship" throws. The parent class remembers the undo of "charge", a refund, and throws a StepException for "ship".
- * If handle() does not catch that, end() runs the refund.
+ * Runs the steps of a job without a jobqueue worker, for example on the sync connection.
  *
  * @internal
  */
@@ -78,7 +74,6 @@ final class InPlaceSteps extends Base
     {
         $results = $errors = [];
         foreach ($jobs as $key => $job) {
-            // A child can also be given by its name, but then there is no object to run here.
             if (!is_object($job)) {
                 throw new \LogicException("Step [$name]: a named job needs a worker of a jobqueue connection.");
             }

@@ -11,10 +11,9 @@ use JobQueue\State;
 
 /**
  * The counting and listing methods of Laravel's queue drivers. The lists need Laravel 13.
- * native() returns the extension's JobQueue\Queue; `minutes: 0` skips its per-minute metrics.
+ * `minutes: 0` skips the per-minute metrics.
  *
- * Laravel's "pending" covers two of jobqueue's states: ready, and blocked by a concurrency or rate limit. The backlog
- * is the sum of the pending, delayed and reserved jobs.
+ * Laravel's "pending" covers two of jobqueue's states: ready, and blocked by a concurrency or rate limit.
  *
  * @internal
  */
@@ -103,7 +102,6 @@ trait InspectsJobs
         return $this->inspect($this->native()->queues(), State::Reserved);
     }
 
-    /** Yields the jobs that Laravel has pushed, reading one page at a time. */
     private function laravelJobs(string $queue, State $state): \Generator
     {
         $options = ['limit' => 1000];

@@ -28,33 +28,19 @@ use JobQueue\UncommittedTransaction;
 use JobQueue\UndoFailed;
 
 /**
- * Laravel's job object for a job that a worker has reserved, like RedisJob for the redis driver. It wraps the C
- * extension's job ($native), which writes to the store: the database that holds the jobs.
- *
- * A plain job takes this path:
+ * Laravel's job object for a job that a worker has reserved, like RedisJob for the redis driver.
  *
  * 1. fire() runs it, through fireGuarded().
  * 2. Laravel or the job calls delete(), release() or fail(). If the job has a database transaction open, the call takes
  *    effect only after that has ended.
- * 3. settle() stores the first of these outcomes, and ignores later ones. A job that has failed permanently or was
- *    cancelled can stay in the store as a "dead" job, which an operator can retry.
+ * 3. settle() stores the first of these outcomes, and ignores later ones.
  *
- * A job with steps (see HasSteps and StepRunner), such as "charge the card, sleep for a day, ship", differs:
- *
- * - The result of each step is stored, so that the next run of handle() skips the step.
- * - A step that has to wait "suspends" the job. That ends this run, but uses no attempt. To Laravel the job looks
- *   released, and it ignores release(), delete() and fail().
- * - A step can have an "undo", such as a refund. If the job gives up, as by fail(), it is suspended, runs its undos
- *   in later runs, and fails only after the last one.
- *
- * Overridden methods end in ...$arguments, because Laravel adds parameters in minor releases.
+ * A suspended job looks released to Laravel, and ignores release(), delete() and fail(). A job that gives up with
+ * pending undos is suspended, runs them in later runs, and fails only after the last one.
  */
 final class Job extends Base implements JobContract
 {
-    /**
-     * A failed job can have both a row in failed_jobs and a dead job. This field of the row's payload then holds the
-     * dead job's id, so that queue:retry finds it.
-     */
+    /** The field of a payload in failed_jobs that holds the dead job's id, so that queue:retry finds it. */
     public const DEAD_ID_FIELD = 'jobqueueDeadId';
 
     /** The field beside it that holds the queue in which the job failed. The dead job may be moved later. */
@@ -97,7 +83,6 @@ final class Job extends Base implements JobContract
     /** True from the start of the job until endRun(). */
     private bool $running = false;
 
-    /** Whether settle() has sent an outcome to the store. */
     private bool $settled = false;
 
     /** Remembers a suspension, because isSuspended() does not ask the extension once the job is settled. */
@@ -118,11 +103,7 @@ final class Job extends Base implements JobContract
     /** Null until the job uses a step. */
     private ?StepTimer $stepTimer = null;
 
-    /**
-     * Wraps a reserved job. $inPool is true under jobqueue:work (PoolWorker), and false under queue:work.
-     *
-     * @internal
-     */
+    /** @internal $inPool is true under jobqueue:work, and false under queue:work. */
     public function __construct(
         Container $container,
         private readonly Queue $driver,
@@ -152,7 +133,6 @@ final class Job extends Base implements JobContract
 
     // ---- Running ----------------------------------------------------------------------------------------------------
 
-    /** Runs the job, with its log captured and, if tracing is on, inside a span. */
     public function fire(...$arguments)
     {
         $this->onFire?->__invoke($this);
@@ -250,10 +230,7 @@ final class Job extends Base implements JobContract
         }
     }
 
-    /**
-     * Replaces Laravel's CallQueuedHandler with a subclass that supports steps and checks for open transactions. An
-     * application that binds its own CallQueuedHandler keeps it.
-     */
+    /** An application that binds its own CallQueuedHandler keeps it. */
     protected function resolve($class, ...$arguments)
     {
         return $class === CallQueuedHandler::class && !$this->container->bound($class)
@@ -289,7 +266,6 @@ final class Job extends Base implements JobContract
         }
     }
 
-    /** Stores the end of a job that has succeeded or has failed permanently. */
     private function settleAsFinished(): void
     {
         $error = $this->failure?->error;
@@ -330,7 +306,6 @@ final class Job extends Base implements JobContract
         }
         $this->settled = true; // If the store is down, the job is delivered again. It must not be failed as well.
         try {
-            // Tell the extension how to record this run: as no attempt at all, or as one that timed out.
             if ($this->isCausedByEarlierAttempt($error)) {
                 JobInternals::markNotAttempted($this->native);
             } elseif ($error instanceof TimeoutExceededException) {
@@ -343,7 +318,6 @@ final class Job extends Base implements JobContract
         }
     }
 
-    /** Whether an outcome is stored, or is waiting for the end of a transaction. */
     private function hasOutcome(): bool
     {
         return $this->settled || $this->deferredOutcome;
@@ -513,7 +487,7 @@ final class Job extends Base implements JobContract
             $failure->addLastError(); // "Attempted too many times" would not tell that the last attempt crashed.
         }
         if (!$this->fired && !$this->failed) {
-            $this->deleteStaleFailedRow(); // For a job that has run, fireGuarded() has done this.
+            $this->deleteStaleFailedRow();
         }
         try {
             $failure->record(fn() => parent::fail($e, ...$arguments));
@@ -591,8 +565,7 @@ final class Job extends Base implements JobContract
     }
 
     /**
-     * Returns the deadline as a Unix time, or null if there is none. Undos have no deadline. A job that an operator has
-     * retried gets a new one from RetryDeadline, because that in its payload may be long past.
+     * Returns the deadline as a Unix time, or null if there is none. Undos have no deadline.
      *
      * @internal
      */
@@ -624,7 +597,7 @@ final class Job extends Base implements JobContract
      */
     public function deliveriesBeforeRetry(): int
     {
-        // `fence` counts all reservations ("deliveries") of the job, and `deliveries` only those since that retry.
+        // `fence` counts all deliveries of the job, and `deliveries` only those since that retry.
         return $this->native->fence - $this->native->deliveries;
     }
 
@@ -642,7 +615,7 @@ final class Job extends Base implements JobContract
         if (!$this->failed || !$this->decodedPayload) {
             return (string) Payload::envelopeOf($this->native);
         }
-        $namedArguments = $this->native->payload['$arguments'] ?? []; // The "$" is part of the key; see Payload.
+        $namedArguments = $this->native->payload['$arguments'] ?? [];
         $fields = $this->decodedPayload + [Payload::ARGUMENTS_FIELD => $namedArguments];
         if ($this->needsDeadJob()) {
             $fields[self::DEAD_ID_FIELD] = $this->native->id;
@@ -666,11 +639,7 @@ final class Job extends Base implements JobContract
 
     // ---- Jobs with steps --------------------------------------------------------------------------------------------
 
-    /**
-     * Whether an object or class uses the trait HasSteps, which is recognized by its method assignJobId().
-     *
-     * @internal
-     */
+    /** @internal Whether an object or class uses the trait HasSteps. */
     public static function hasSteps(mixed $command): bool
     {
         return (is_object($command) || (is_string($command) && class_exists($command))) &&

@@ -69,16 +69,9 @@ final class JobArguments
     /** toPlainValue() as a closure, which is created only once. */
     private static ?\Closure $converter = null;
 
-    /**
-     * True while GuardedCallQueuedHandler dispatches a job that follows an encrypted one in a chain. Queue then stores
-     * no arguments for it.
-     */
+    /** True while a job that follows an encrypted one in a chain is dispatched. It gets no arguments. */
     public static bool $continuesHiddenChain = false;
 
-    /**
-     * Returns the job's arguments by name. The extension's Arguments::of($source, $namesToOmit, $converter) keeps the
-     * values that are simple enough to show, and calls toPlainValue() for objects that it does not know.
-     */
     public static function of(object $job): array
     {
         self::$converter ??= self::toPlainValue(...);
@@ -140,7 +133,7 @@ final class JobArguments
         return $asOneArgument ?: self::ofObject($object);
     }
 
-    /** Returns the recipient and the notification's properties. Laravel queues a separate job for each recipient. */
+    /** Laravel queues a separate job for each recipient. */
     private static function ofNotification(SendQueuedNotifications $job): array
     {
         $notifiable = $job->notifiables->first();

@@ -12,10 +12,7 @@ use Monolog\Logger;
 use Monolog\LogRecord;
 
 /**
- * Copies what a job logs to its own log in the store, which the dashboard shows.
- *
- * When the first job starts, this class adds a JobLogHandler to the default channel and to those in the setting
- * `job_log_channels`. For each record, that handler asks jobOf() which job is running.
+ * Copies what a job logs on the default channel, and on those in `job_log_channels`, to its log in the store.
  *
  * @internal
  */
@@ -24,7 +21,6 @@ final class JobLog
     /** @var \WeakReference<Job>|null */
     private ?\WeakReference $job = null;
 
-    /** Job::fire() calls this before it runs the job. */
     public function begin(Job $job): void
     {
         if (!$this->job) {
@@ -33,7 +29,6 @@ final class JobLog
         $this->job = \WeakReference::create($job);
     }
 
-    /** Returns the job whose log receives the record, if any. */
     private function jobOf(LogRecord $record): ?Native
     {
         $job = $this->job?->get();
@@ -49,7 +44,7 @@ final class JobLog
         return $job->native();
     }
 
-    /** Adds the handler to a channel. Laravel calls this when it creates a channel whose `tap` lists this class. */
+    /** Laravel calls this when it creates a channel whose `tap` lists this class. */
     public function __invoke(object $channel, string $name): void
     {
         $logger = $channel->getLogger();

@@ -24,8 +24,8 @@ use JobQueue\Laravel\Attributes\Unique;
 
 /**
  * Reads the options that an application declares on a job, listener, mailable, notification or broadcast event: its
- * priority, group (such as a tenant, from `messageGroup`), tags, and the attributes Unique and Debounce. Queue adds
- * them to the payload at each dispatch. For a job with #[Priority(5)] that holds the model of user 42, it adds:
+ * priority, group (such as a tenant, from `messageGroup`), tags, and the attributes Unique and Debounce. A job with
+ * #[Priority(5)] that holds the model of user 42 gets these payload fields:
  *
  *     ['tags' => ['App\Models\User:42'], 'jobqueue' => ['priority' => 5]]
  *
@@ -126,8 +126,7 @@ final class JobOptions
     }
 
     /**
-     * Returns the job's tags: "batch:ID" if it is in a batch, and those from the application's tags() methods. If the
-     * application declares none, each of the job's models becomes a tag, as in Horizon.
+     * If the application declares no tags, each of the job's models becomes a tag, as in Horizon.
      *
      * @return list<string>
      */
@@ -148,7 +147,7 @@ final class JobOptions
         return $batchId ? "batch:$batchId" : '';
     }
 
-    /** Calls tags() on the subject and on a listener's events. A model is skipped: its tags() may be a relation. */
+    /** A model is skipped: its tags() may be a relation. */
     private function applicationTags(array $events): array
     {
         $tags = $this->declaredTags($this->subject, $this->methodArguments);
@@ -273,7 +272,6 @@ final class JobOptions
         return false;
     }
 
-    /** Converts a tag, group or key to a string. A model becomes "Class:key". */
     public static function text(mixed $value): string
     {
         return match (true) {

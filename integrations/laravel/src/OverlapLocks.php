@@ -9,7 +9,7 @@ use Illuminate\Queue\Middleware\WithoutOverlapping;
 use Illuminate\Support\Facades\Cache;
 
 /**
- * Lets a job with steps (see HasSteps) recover its own WithoutOverlapping locks after its process was killed.
+ * Lets a job with steps recover its own WithoutOverlapping locks after its process was killed.
  *
  * The killed process leaves the locks taken, so the job could neither retry its step nor undo the earlier ones. A lock
  * does not say which job holds it, so a cache entry records the owner while handle() runs. If the job finds its own id

@@ -31,7 +31,6 @@ final class Payload
      */
     public const ARGUMENTS_FIELD = 'jobqueueArguments';
 
-    /** @var array<string, bool> by class name; filled by inspectAndCacheClass() */
     private static array $confidentialClasses = [];
 
     /**
@@ -91,7 +90,6 @@ final class Payload
         return is_array($job->payload) ? $job->payload['connection'] ?? null : null;
     }
 
-    /** Whether the job is a copy of an earlier one that an operator has asked to run again. */
     public static function isRerun(Native|JobInfo $job): bool
     {
         return isset($job->context['$rerun_of']);
@@ -128,7 +126,6 @@ final class Payload
      */
     private static function hasConfidentialObject(string $command): bool
     {
-        // Finds the class names in text such as O:8:"App\Mail":1:{...}.
         preg_match_all('/O:\d+:"\K[^"]+/', $command, $matches);
         foreach ($matches[0] as $class) {
             if (self::$confidentialClasses[$class] ?? self::inspectAndCacheClass($class)) {

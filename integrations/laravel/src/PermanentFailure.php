@@ -12,8 +12,7 @@ use JobQueue\JobUndone;
 use JobQueue\RecordedException;
 
 /**
- * The failure of a job that will not be retried. Job creates it, and it controls what Laravel's failed-job driver (the
- * service `queue.failer`, normally the table failed_jobs) records.
+ * The failure of a job that will not be retried. It controls what Laravel's failed-job driver records.
  *
  * If the job was cancelled while it ran, Laravel is not told of the failure, which would cancel the job's batch.
  *
@@ -23,7 +22,7 @@ final class PermanentFailure
 {
     public readonly bool $isCancellation;
 
-    /** The job as the store, the database that holds the jobs, has it. Null if it could not be read. */
+    /** Null if the job could not be read from the store. */
     private readonly ?JobInfo $info;
 
     private bool $usesFailedJobTable = false;
@@ -36,7 +35,6 @@ final class PermanentFailure
     ) {
         // The store is asked because $native->isCancelled() may be a second behind.
         $this->info = rescue(fn() => $driver->native()->find($native->id));
-        // JobUndone ends a job that has reversed its steps (see HasSteps), and tells why it did.
         $this->isCancellation =
             $error instanceof JobUndone ? $error->reason === 'cancelled' : (bool) $this->info?->cancel;
     }
@@ -96,7 +94,7 @@ final class PermanentFailure
         $e = $this->error;
         $cause = $last['message'] ?? $last['outcome'];
         (new \ReflectionProperty($e, 'message'))->setValue($e, "{$e->getMessage()} Last error: $cause");
-        // A worker whose reservation (lease) expired has stored no error, so lastError is that of an older attempt.
+        // A worker whose lease expired has stored no error, so lastError is that of an older attempt.
         RecordedException::applyTrace($e, $last['outcome'] === 'lease_lost' ? null : $info->lastError);
     }
 }

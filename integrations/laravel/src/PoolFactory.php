@@ -39,7 +39,6 @@ final class PoolFactory
             ->on('queue.long_wait', $this->raiseLongWait(...));
     }
 
-    /** Returns the options of JobQueue\Worker: $poolOptions, the connection's settings, and queue:work's options. */
     private function nativeOptions(array $poolOptions, WorkerOptions $options): array
     {
         $settings = Arr::mapWithKeys(
@@ -60,11 +59,8 @@ final class PoolFactory
                         fn(int $seconds) => min($seconds, $this->driver->retryAfter),
                         self::CRASH_BACKOFF,
                     ),
-                    // From this attempt on, the worker records each start in the store before it runs the job.
-                    // Otherwise, killing the whole worker could leave the attempt uncounted, and a job with --tries=1
-                    // would run twice. A job with its own tries overrides this number.
+                    // A job with its own tries overrides this.
                     'recordStartsFrom' => Queue::finalAttempt($options->maxTries),
-                    // --max-jobs and --max-time apply to the pool as a whole.
                     'recycleJobs' => max((int) $options->maxJobs, 0),
                     'recycleTime' => max((float) $options->maxTime, 0),
                     'recycleScope' => 'pool',

@@ -26,19 +26,13 @@ use JobQueue\Worker as NativeWorker;
 /**
  * Laravel's worker, driven by the extension's process pool (JobQueue\Worker) instead of by daemon().
  *
- * The process that calls runPool() becomes the master. It forks and supervises the children, which run the jobs.
- * Each child has its own copy of this object and runs the parts of daemon()'s loop from the pool's callbacks.
- * Laravel alone decides whether a job is retried or failed; the pool only delivers jobs and counts attempts.
- *
- * The master fetches the jobs from the store, the database that holds them. A child goes through startChild(), then
- * prepareForJob() and handleJob() for each job, and finally stopChild().
+ * Each child has its own copy of this object and runs the parts of daemon()'s loop from the pool's callbacks:
+ * startChild(), then prepareForJob() and handleJob() for each job, and finally stopChild().
  *
  * A timeout reaches Laravel in one of two ways: at once in interruptJob() or, if the child had to be killed before any
  * PHP code could run, at the job's next delivery in reportEarlierTimeout().
  *
- * "Native" objects are the extension's. Overridden methods take ...$arguments because their parameters differ between
- * Laravel versions. The class has dynamic properties because only Laravel 13 declares jobsProcessed and
- * lastJobProcessedAt.
+ * The class has dynamic properties because only Laravel 13 declares jobsProcessed and lastJobProcessedAt.
  *
  * @internal
  */
@@ -54,7 +48,6 @@ final class PoolWorker extends Worker
 
     private NativeWorker $pool;
 
-    /** Briefly remembers the flags that queue:restart and queue:pause set in Laravel's cache. */
     private ControlFlags $flags;
 
     private string $connectionName;
@@ -116,9 +109,8 @@ final class PoolWorker extends Worker
     {
         $this->checkRequirements();
 
-        // One handler serves all jobs that Laravel has pushed, whose names have a common prefix. The pool emits
-        // 'looping' before each job, and starts none if the listener returns false. It emits 'idle' when a child runs
-        // out of jobs.
+        // The pool emits 'looping' before each job, and starts none if the listener returns false. It emits 'idle' when
+        // a child runs out of jobs.
         $handler = new Handler($this->handleJob(...), $this->handleDeadJob(...));
         $this->pool = (new PoolFactory($this->app, $this->events, $this->driver))
             ->create($poolOptions, $this->workerOptions)
@@ -201,7 +193,7 @@ final class PoolWorker extends Worker
         return $mayTakeJob;
     }
 
-    /** Runs one job through Laravel's worker. Returns its result, for a parent job that waits for it. */
+    /** Returns the job's result, for a parent job that waits for it. */
     private function handleJob(NativeJob $native): mixed
     {
         JobInternals::onInterrupt($native, $this->interruptJob(...));
@@ -284,11 +276,7 @@ final class PoolWorker extends Worker
         }
     }
 
-    /**
-     * Returns the exit status and WorkerStopReason value if this child's own state requires it to stop, or else null.
-     *
-     * @return array{int, ?string}|null
-     */
+    /** @return array{int, ?string}|null the exit status and WorkerStopReason value */
     private function findOwnReasonToExit(): ?array
     {
         $options = $this->workerOptions;
@@ -358,10 +346,7 @@ final class PoolWorker extends Worker
         return $this->flags->remember('restart', fn() => parent::queueShouldRestart($lastRestart, ...$arguments));
     }
 
-    /**
-     * Has Laravel pop from a fake, empty connection, so that it raises its usual events and checks for pauses. Returns
-     * false if all queues are paused.
-     */
+    /** Returns false if all queues are paused. */
     private function simulatePop(): bool
     {
         $this->prefetchPauseFlags();
@@ -389,8 +374,8 @@ final class PoolWorker extends Worker
 
     /**
      * Called by Laravel 12. queue:pause records a pause both in Laravel's cache and in the store. `jobqueue resume`
-     * clears only the store, so the flag in the cache counts only if the store agrees. The master also stops fetching
-     * from a paused queue, but this check lets a child notice the pause sooner.
+     * clears only the store, so the flag in the cache counts only if the store agrees. The dispatcher also stops
+     * fetching from a paused queue, but this check lets a child notice the pause sooner.
      */
     protected function queuePaused($connectionName, $queue, ...$arguments)
     {
@@ -530,12 +515,7 @@ final class PoolWorker extends Worker
         return $job->timeoutError ?? parent::timeoutExceededException($job, ...$arguments);
     }
 
-    /**
-     * A job that times out inside a blocking call is killed before any PHP code can run. Laravel learns of that timeout
-     * here, at the next delivery.
-     *
-     * @throws TimeoutExceededException if the timeout has failed the job
-     */
+    /** @throws TimeoutExceededException if the previous attempt's timeout has failed the job */
     private function reportEarlierTimeout(Job $job): void
     {
         $native = $job->native();
@@ -543,7 +523,6 @@ final class PoolWorker extends Worker
             return;
         }
         $info = $this->driver->native()->find($native->id);
-        // claim() returns true if the last attempt was such a timeout, and does so only once for that attempt.
         if (!$info || !UnreportedTimeout::claim($info, $this->cache)) {
             return;
         }
@@ -558,7 +537,7 @@ final class PoolWorker extends Worker
     private function replayTimeout(Job $job): void
     {
         $this->interruptibleJob = null; // Makes kill() do nothing.
-        $job->standsForPreviousAttempt = true; // Makes attempts() return the number of the attempt that timed out.
+        $job->standsForPreviousAttempt = true;
         rescue(fn() => $this->runTimeoutHandler($job));
         $this->interruptibleJob = $job;
         $job->standsForPreviousAttempt = false;

@@ -27,8 +27,7 @@ use JobQueue\Queue as Native;
 use JobQueue\Shared\ConfiguredLimits;
 
 /**
- * Laravel's queue driver for jobqueue. It wraps the extension's JobQueue\Queue, native(), which is connected to the
- * store: the database or Redis server that holds the jobs.
+ * Laravel's queue driver for jobqueue. It wraps the extension's JobQueue\Queue, native().
  *
  * A dispatch goes through these methods:
  *
@@ -36,18 +35,8 @@ use JobQueue\Shared\ConfiguredLimits;
  * 2. message() turns that payload into the arguments of the extension's push(). Payload describes the stored form.
  * 3. pushMessage() pushes the job.
  *
- * As with Laravel's database driver, a transaction that is rolled back should leave no job behind. How that works
- * depends on where the store is:
- *
- * - In the application's database: send() pushes through the application's connection, and so joins its transaction.
- * - In a substitute for that database, which cannot join the transaction: deferIfNeeded() holds the push back until the
- *   commit. The substitute is a separate file if the database is SQLite, and memory in tests.
- * - In memory because a test has set the DSN "memory:" itself: send() pushes at once, and a rollback removes the job.
- * - Elsewhere, such as in Redis: the job is pushed at once, unless Laravel's after_commit applies.
- *
- * A job with steps (see HasSteps) stores its progress, and can wait for child jobs and for messages (signals).
- *
- * Overridden methods end in ...$arguments, because Laravel may add optional parameters in a minor release.
+ * If the store belongs to the application's database, a rollback leaves no job behind (see SharedDatabase). On any
+ * other store the job is pushed at once, unless Laravel's after_commit applies.
  */
 final class Queue extends Base implements QueueContract, ClearableQueue
 {
@@ -79,9 +68,8 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     public ?string $failingId = null;
 
     /**
-     * A job's "named arguments" are plain copies of its properties, for the dashboard and for filters. These are those
-     * of the job that was last passed to createPayload(), so read them right after that call. Laravel lets the method
-     * return only JSON, and passing the arguments through that would make a push 2% slower.
+     * The named arguments of the job that was last passed to createPayload(), so read them right after that call.
+     * Laravel lets the method return only JSON, and passing the arguments through that would make a push 2% slower.
      */
     private array $lastNamedArguments = [];
 
@@ -227,7 +215,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         $isHidden = JobArguments::$continuesHiddenChain || Job::isEncrypted($fields);
         $fields += (new JobOptions($job, $this->container->make(Store::class)))->payloadFields();
         if ($isHidden) {
-            $fields[Payload::ARGUMENTS_FIELD] = false; // False hides the arguments.
+            $fields[Payload::ARGUMENTS_FIELD] = false;
         }
         $this->lastNamedArguments = $isHidden ? [] : JobArguments::of($job);
 
@@ -244,7 +232,6 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     public function message(string $payload, mixed $queue, int|float $delay, ?array $named = null): array
     {
         $fields = json_decode($payload, true);
-        // Add the named arguments of a job object, unless the payload already has them or hides them.
         if (isset($fields['data']['commandName']) && !isset($fields[Payload::ARGUMENTS_FIELD])) {
             $fields += $named === null ? SerializedJob::recoveredFields($fields) : [Payload::ARGUMENTS_FIELD => $named];
         }
@@ -259,7 +246,6 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             'queue' => $this->getQueue($queue),
             'delay' => max($delay, $options['delay'] ?? 0) ?: null,
             'tries' => 0, // Unlimited: only Laravel may give up on a job.
-            // The first attempt that is recorded before it starts, or 0 for none. finalAttempt() explains why.
             'recordStartsFrom' => match (true) {
                 !empty($fields['retryUntil']) => 0, // Laravel ignores the tries of such a job.
                 isset($fields['maxTries']) => self::finalAttempt($fields['maxTries']),
@@ -323,8 +309,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
 
     /**
      * Schedules $write for after the application's commit and returns true, or returns false if the caller has to write
-     * now. A store in memory or in a separate SQLite file cannot join the transaction of the database that it stands
-     * for. Deferring the write keeps a transaction that is rolled back from leaving a job behind.
+     * now.
      */
     private function deferIfNeeded(\Closure $write): bool
     {
@@ -476,7 +461,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         $queue = $this->getQueue($queue);
         $this->declareLimits();
         $job = $this->native()->reserve($queue, $this->retryAfter);
-        $job?->keepAlive(); // Keeps renewing the reservation while the job runs.
+        $job?->keepAlive();
 
         return $job ? new Job($this->container, $this, $job) : null;
     }
@@ -611,7 +596,6 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     public function signal(string $id, string $name, mixed $value = null, ?string $key = null): bool
     {
         $native = $this->native();
-        // This looks up the job, and encrypts the value if the job is encrypted.
         [$value, $isJobActive] = $this->signalPreparer()->prepare(
             $native,
             $this->sharedConnection($native),
@@ -656,7 +640,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         $fields = json_decode($payload, true);
         if ($parentIsEncrypted && !Job::isEncrypted($fields)) {
             $fields['data']['command'] = encrypt($fields['data']['command']);
-            $fields[Payload::ARGUMENTS_FIELD] = false; // False hides the arguments.
+            $fields[Payload::ARGUMENTS_FIELD] = false;
             $payload = json_encode($fields, JSON_UNESCAPED_UNICODE);
         }
         $message = $this->message($payload, $queue, delay: 0, named: $this->lastNamedArguments);

@@ -9,8 +9,8 @@ use Illuminate\Support\Testing\Fakes\QueueFake as Base;
 use PHPUnit\Framework\Assert;
 
 /**
- * Extends Queue::fake() to record signals, the messages that Queue::signal() sends to a waiting job. Laravel's class
- * accepts no macros. Call these methods through the Queue facade.
+ * Extends Queue::fake() to record signals. Laravel's class accepts no macros. Call these methods through the Queue
+ * facade.
  */
 final class QueueFake extends Base
 {

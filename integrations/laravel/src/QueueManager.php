@@ -11,7 +11,7 @@ use JobQueue\Internal\QueueInternals;
 /**
  * Laravel's queue manager, with two additions:
  *
- * - Queue::signal(), which sends a value to a waiting job, explains the problem on a driver that has no such method.
+ * - Queue::signal() explains the problem on a driver that has no such method.
  * - A queue that was paused with queue:pause counts as resumed once `jobqueue resume` has ended the pause.
  *
  * The class is not final, so that tests can mock it.

@@ -13,14 +13,14 @@ use Illuminate\Queue\Middleware\SkipIfBatchCancelled;
 use Illuminate\Support\Facades\Cache;
 
 /**
- * Runs the middleware of a job that continues after it has completed some of its steps (see HasSteps).
+ * Runs the middleware of a job that continues after it has completed some of its steps.
  *
  * A middleware skips a job when it returns without calling, releasing or failing it. Laravel would take the
  * half-finished job for successful. This class handles a skip as follows:
  *
  * 1. The skip may only mean that a lock is taken, so the job is postponed, without using an attempt.
  * 2. After an hour, or at once for Skip and SkipIfBatchCancelled, the skip counts as permanent and the job fails.
- * 3. If the job then runs again to undo its steps, for example to refund a charge, it bypasses that middleware.
+ * 3. If the job then runs again to undo its steps, it bypasses that middleware.
  *
  * @internal
  */
@@ -50,7 +50,7 @@ final class ResumedJobPipeline
     /** Returns null if the job has no middleware or no stored steps. */
     public static function of(Job $job, object $command): ?self
     {
-        $isFirstDelivery = $job->native()->fence === 1; // `fence` counts how often workers have taken the job.
+        $isFirstDelivery = $job->native()->fence === 1;
         if ($isFirstDelivery || !Job::hasSteps($command instanceof CallQueuedListener ? $command->class : $command)) {
             return null;
         }
@@ -66,7 +66,6 @@ final class ResumedJobPipeline
             fn($middleware) => fn($command, $next) => $this->callMiddleware($middleware, $command, $next),
             $this->middleware,
         );
-        // Until handle() starts, this tells the job that a release() or delete() comes from a middleware.
         $this->job->middlewareInProgress = $this;
         try {
             return self::send($this->command, $pipes, function ($command) use ($handle) {
@@ -82,13 +81,11 @@ final class ResumedJobPipeline
         }
     }
 
-    /** Whether the hour has not passed yet. Job::release() also asks this, when a middleware releases the job. */
     public function mayPostpone(): bool
     {
         return $this->waitedSeconds() < self::PERMANENT_AFTER_SECONDS;
     }
 
-    /** Calls one middleware, and handles a skip. */
     private function callMiddleware(mixed $middleware, object $command, \Closure $next): mixed
     {
         $hasCalledNext = false;
@@ -104,7 +101,6 @@ final class ResumedJobPipeline
         $name = is_string($middleware) ? $middleware : get_debug_type($middleware);
         $skipsPermanently = in_array($name, [Skip::class, SkipIfBatchCancelled::class], true);
         if (!$skipsPermanently && $this->mayPostpone()) {
-            // The delay grows with the time that the job has waited.
             $this->job->postpone(min($this->waitedSeconds() / 4, self::MAX_DELAY_SECONDS));
         } elseif ($this->job->native()->isUndoing()) {
             $this->hasBypassed = true;

@@ -67,7 +67,7 @@ final class RetryCommand extends Base
     private function retry(object $row): bool
     {
         $this->laravel['events']->dispatch(new JobRetryRequested($row));
-        $driver = Queue::of($this->laravel, $row->connection); // null for other queue drivers
+        $driver = Queue::of($this->laravel, $row->connection);
         $failer = $this->laravel['queue.failer'];
         if (!$driver) {
             $this->retryJob($row);

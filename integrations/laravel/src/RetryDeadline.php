@@ -38,8 +38,7 @@ final class RetryDeadline
     /** Returns the Unix time that applies, given the one in the payload, or null if there is no deadline any more. */
     public function current(mixed $deadline): mixed
     {
-        // deliveriesBeforeRetry() is how often workers had taken the job when an operator last retried it, or 0 without
-        // such a retry. Each retry thus gets a deadline of its own.
+        // Each retry by an operator gets a deadline of its own.
         $key = "jobqueue:retry-until:{$this->native->id}:{$this->job->deliveriesBeforeRetry()}";
         if (!$this->isStale($deadline, $key)) {
             return $deadline;
@@ -56,16 +55,15 @@ final class RetryDeadline
     }
 
     /**
-     * Whether the job must run even after its deadline, because one of its steps (see HasSteps) has failed, may have
-     * been interrupted, or may still have to be reversed.
+     * Whether the job must run even after its deadline, because one of its steps has failed, may have been interrupted,
+     * or may still have to be reversed.
      */
     public function mayNeedCleanup(): bool
     {
         if (!Job::hasSteps($this->job->payload()['data']['commandName'] ?? null)) {
             return false;
         }
-        // A worker has died while it had the job, perhaps in a step. That counts as a crash if it had reported the job
-        // as running, and otherwise as a stall.
+        // A worker has died while it had the job, perhaps in a step.
         if ($this->native->stalls + $this->native->crashes > 0) {
             return true;
         }
@@ -91,7 +89,6 @@ final class RetryDeadline
         return $this->container->make('cache.store')->has($cacheKey) || $this->wasCancelledWhileWaiting();
     }
 
-    /** Whether the job was cancelled before any worker had taken it. */
     private function wasCancelledWhileWaiting(): bool
     {
         $first = $this->driver->native()->find($this->native->id)->history[0] ?? null;

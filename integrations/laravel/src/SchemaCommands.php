@@ -14,8 +14,8 @@ use Illuminate\Database\SQLiteConnection;
 use JobQueue\Laravel\Fallback\Fallback;
 
 /**
- * Makes Artisan's database commands cover jobqueue's tables (the "store") if they belong to the application's database.
- * Unlike Laravel's table `jobs`, they are not created by a migration of the application.
+ * Makes Artisan's database commands cover jobqueue's tables if they belong to the application's database. Unlike
+ * Laravel's table `jobs`, they are not created by a migration of the application.
  *
  * - migrate also creates or upgrades the tables.
  * - migrate:reset and migrate:refresh delete the jobs outside production. WipeCommand does so for db:wipe.
@@ -58,7 +58,6 @@ final class SchemaCommands
         }
     }
 
-    /** Returns the PostgreSQL schema that the DSN names, or the default one. */
     private static function schemaInDsn(#[\SensitiveParameter] string $dsn): string
     {
         $query = explode('?', $dsn, 2)[1] ?? '';
@@ -67,7 +66,7 @@ final class SchemaCommands
         return $parameters['schema'] ?? 'jobqueue';
     }
 
-    /** Deletes all rows of jobqueue's tables in a schema. The store works without any initial rows. */
+    /** The store works without any initial rows. */
     private static function emptyTables(Connection $db, string $schema): void
     {
         $verb = $db instanceof PostgresConnection ? 'TRUNCATE' : 'DELETE FROM';

@@ -11,8 +11,7 @@ use Illuminate\Database\Eloquent\Relations\Relation;
 use Illuminate\Support\Arr;
 
 /**
- * Reads a job that exists only in serialized form, such as a deleted job or one that is given to pushRaw(). As in
- * Laravel's payload, a "command" is a job object after serialize().
+ * Reads a job that exists only in serialized form, such as a deleted job or one that is given to pushRaw().
  *
  * A plain unserialize() would load the job's models, which may be gone. parse() therefore allows no classes, so that
  * PHP returns "incomplete" objects with only a class name and properties. restore() then builds the real objects from

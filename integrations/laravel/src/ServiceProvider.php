@@ -109,14 +109,12 @@ final class ServiceProvider extends Base
         );
     }
 
-    /** Passes the events of Laravel's worker on to the classes that need them. */
     private function listenToWorkers(): void
     {
         $this->app->singleton(TransactionGuard::class);
         $this->app->make(TransactionGuard::class)->listen();
 
-        // A job with steps (see HasSteps) can also run on another driver, such as sync. If it gives up there,
-        // InPlaceSteps::end() reverses its steps.
+        // A job with steps can also run on another driver, such as sync.
         $this->app['events']->listen(function (JobExceptionOccurred $event): void {
             if ($event->job instanceof Job) {
                 $event->job->thrown = $event->exception; // release() stores it, but does not get it from Laravel.
@@ -148,7 +146,6 @@ final class ServiceProvider extends Base
 
     public function boot(): void
     {
-        // Makes queue:pause, queue:resume and queue:restart reach jobqueue's workers.
         (new ControlForwarder($this->app))->listen();
 
         // A job that fails on "redis-old" is recorded under "redis", which exists with and without this package.

@@ -25,9 +25,7 @@ final class Settings
     /** The suffix under which a connection in `replaces` remains available. */
     public const OLD = '-old';
 
-    /**
-     * The keys of a queue connection. Like the tables below, it maps each key to a type that checkKeys() knows.
-     */
+    /** Like the tables below, this maps each key to a type that checkKeys() knows. */
     private const CONNECTION_KEYS = [
         'driver' => 'a string',
         'store' => 'a string',
@@ -126,7 +124,6 @@ final class Settings
         $this->app['config']['queue.connections'] = $connections;
     }
 
-    /** Returns what a replaced connection keeps: its default queue, `after_commit` and other packages' settings. */
     private static function settingsToKeep(#[\SensitiveParameter] array $connection): array
     {
         return array_filter(Arr::only($connection, ['queue', 'after_commit'])) + self::foreignSettings($connection);

@@ -25,7 +25,7 @@ use PHPUnit\Framework\TestCase;
  *     DB::transaction(fn() => SendInvoice::dispatch(Order::create($data)));
  *
  * A setting such as 'store' => 'database:main' ties the jobs to a connection, whose name the methods get as $database.
- * Queue chooses a method by where the store, which holds the jobs, really is:
+ * Queue chooses a method by where the store really is:
  *
  *     the store is                                  method              the job is
  *     in that database                              connection()        inserted inside the transaction
@@ -34,8 +34,6 @@ use PHPUnit\Framework\TestCase;
  *     in memory, because the DSN is "memory:"       undoOnRollback()    pushed at once, and removed by a rollback
  *
  * The class also keeps the application's SQLite transactions from failing when workers write to the same file.
- *
- * Native is the PHP extension's own connection to the store, and Store reads the store's configuration.
  *
  * @internal
  */

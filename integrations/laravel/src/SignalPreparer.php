@@ -13,8 +13,7 @@ use JobQueue\Queue as Native;
 use JobQueue\State;
 
 /**
- * Looks up the job to which Queue::signal() sends a signal, a message that the job receives from HasSteps::waitFor().
- * The signal's value must be encrypted if the job is.
+ * Looks up the job to which Queue::signal() sends a signal. The signal's value must be encrypted if the job is.
  *
  * An application may dispatch a job and signal it in the same transaction. The job cannot be read before the commit, so
  * this class remembers until then whether it is encrypted.
@@ -33,8 +32,7 @@ final class SignalPreparer
     }
 
     /**
-     * @param Native $store the extension's connection to the database that holds the jobs
-     * @param Connection|null $db the application's connection to the same database, if it has one
+     * @param Connection|null $db the application's connection to the store's database, if it has one
      * @return array{mixed, bool} the value to send, and whether the job is unfinished (assumed if it cannot be read)
      */
     public function prepare(Native $store, ?Connection $db, string $id, mixed $value): array
@@ -53,8 +51,8 @@ final class SignalPreparer
     }
 
     /**
-     * A signal's value is encrypted if its job is. If a lock keeps the job from being read, the value is encrypted to
-     * be safe, since waitFor() can decrypt it in any job.
+     * If a lock keeps the job from being read, the value is encrypted to be safe, since waitFor() can decrypt it in any
+     * job.
      */
     private function mustEncryptSignal(string $id, ?JobInfo $job, mixed $value, bool $isSqliteLocked): bool
     {

@@ -51,7 +51,6 @@ final class StartCommand extends Command
         }
     }
 
-    /** Checks a pool's connection and its limits, and returns the pool's settings with --drain and the defaults. */
     private function resolvePool(array $pool, string $name): array
     {
         $connection = $pool['connection'];
@@ -73,7 +72,6 @@ final class StartCommand extends Command
         return Arr::except($pool, 'connection') + Queue::of($this->laravel, $pool['connection'])->workerOptions();
     }
 
-    /** Runs jobqueue:work for one pool, with its settings as options, and returns the exit status. */
     private function work(string $name, Collection $pools): int
     {
         $pool = $pools[$name];

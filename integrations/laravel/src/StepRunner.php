@@ -18,9 +18,8 @@ use JobQueue\Step;
 /**
  * Runs the steps of a job in a jobqueue worker, on behalf of the trait HasSteps.
  *
- * A step is a named part of handle() whose result is stored, so that a later run skips it. Its undo is a function that
- * reverses it. The extension stores and retries steps. This class adds what comes from Laravel: the job's retry
- * settings, encryption, error reports and the check for open database transactions.
+ * The extension stores and retries steps. This class adds what comes from Laravel: the job's retry settings,
+ * encryption, error reports and the check for open database transactions.
  *
  * @internal
  */
@@ -35,10 +34,7 @@ final class StepRunner
         private readonly StepTimer $timer,
     ) {}
 
-    /**
-     * Returns the runner for $command, an application's job with the trait HasSteps. Returns null if no
-     * jobqueue worker runs it, in which case its steps are called without being stored.
-     */
+    /** Returns null if no jobqueue worker runs the job, whose steps then run in place. */
     public static function of(object $command): ?self
     {
         $class = $command::class;
@@ -118,8 +114,7 @@ final class StepRunner
     }
 
     /**
-     * Implements HasSteps::callAll(), a step that dispatches child jobs and waits for their results. The undo gets the
-     * job's retry settings.
+     * The undo gets the job's retry settings.
      *
      * @param array<array> $children results of child()
      */
@@ -155,8 +150,8 @@ final class StepRunner
     }
 
     /**
-     * Derives the tries of a step that sets none from the job's settings. As in Laravel, a deadline (the time from the
-     * job's retryUntil()) replaces `tries`. After the deadline, a step gets one try.
+     * Derives the tries of a step that sets none from the job's settings. As in Laravel, a deadline replaces `tries`.
+     * After the deadline, a step gets one try.
      *
      * @return array{tries: int, isPastDeadline: bool} 0 tries means unlimited
      */
@@ -181,14 +176,12 @@ final class StepRunner
         );
     }
 
-    /** Adds encryption, the timeout, the check for transactions and error reports to a step's function or undo. */
     private function wrapStep(
         \Closure $function,
         int|float|null $timeout = null,
         bool $isPastDeadline = false,
     ): \Closure {
         if (Job::isEncrypted($this->job->payload())) {
-            // The EncryptedStep object encrypts the progress that the step saves, and encrypt() its result.
             $function = static fn(Step $step) => EncryptedStep::encrypt($function(new EncryptedStep($step)));
         }
 
@@ -211,16 +204,12 @@ final class StepRunner
                 throw $e;
             } finally {
                 $this->timer->endStep();
-                // Applies a release() or fail() that the step has called inside a transaction.
                 $this->job->endRunIfOutcomeIsDeferred();
             }
         };
     }
 
-    /**
-     * Runs before a step starts, and before its progress or result is stored. It throws if a transaction is open, and
-     * otherwise restarts the timeout.
-     */
+    /** Runs before a step starts, and before its progress or result is stored. */
     private static function atStepBoundary(string $step, TransactionGuard $transactions, StepTimer $timer): void
     {
         if ($transactions->isOpen()) {

@@ -6,7 +6,7 @@ declare(strict_types=1);
 namespace JobQueue\Laravel;
 
 /**
- * Tracks whether a step of a job (see HasSteps) is executing, and gives each step a fresh timeout.
+ * Tracks whether a step is executing, and gives each step a fresh timeout.
  *
  * queue:work sets one alarm (SIGALRM) for the whole job. This class restarts that alarm, so that a job with a timeout
  * of 60 seconds can run three steps of 50 seconds each. Under jobqueue:work, the extension does that itself.
@@ -48,7 +48,6 @@ final class StepTimer
         $this->restartAlarm();
     }
 
-    /** Starts the timeout again: the executing step's own, or else the job's. */
     public function restartAlarm(): void
     {
         if (!$this->inPool && function_exists('pcntl_alarm') && is_callable(pcntl_signal_get_handler(SIGALRM))) {

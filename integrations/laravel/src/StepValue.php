@@ -17,7 +17,7 @@ use Illuminate\Support\Collection;
 use JobQueue\Shared\UnstoredResult;
 
 /**
- * Converts the result of a step or a child job (see HasSteps) to and from the form in which it is stored:
+ * Converts the result of a step or a child job to and from the form in which it is stored:
  *
  *     a scalar, or an array of them    the value itself, which stays readable
  *     a value with objects             [SERIALIZED => base64 of serialize()]
@@ -40,7 +40,8 @@ final class StepValue
 
     /**
      * An instance is a placeholder for an object that cannot be serialized, such as an HTTP response. It holds the
-     * class and the constructor's arguments, from which restore() builds the object again.
+     * class and the constructor's arguments, from which restore() builds the object again. Stored results thus contain
+     * the name of this class, which must not change.
      */
     private function __construct(private readonly string $class, private readonly array $arguments) {}
 
@@ -88,7 +89,6 @@ final class StepValue
             : !is_object($value);
     }
 
-    /** Applies $convert to each value in nested arrays and collections. */
     private static function map(mixed $value, \Closure $convert): mixed
     {
         return match (true) {

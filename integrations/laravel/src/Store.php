@@ -14,7 +14,7 @@ use JobQueue\Internal\QueueInternals;
 use JobQueue\Shared\MysqlSettings;
 
 /**
- * Builds the DSN (connection string) of the store, the database or Redis server that holds the jobs.
+ * Builds the DSN of the store.
  *
  * A queue connection has either the setting `dsn`, or a `store` such as "redis:cache" that names a connection in
  * config/database.php.
@@ -54,7 +54,6 @@ final class Store
         return null;
     }
 
-    /** Returns the store's DSN for the settings of a queue connection. */
     public function dsn(#[\SensitiveParameter] array $config): string
     {
         if (!empty($config['dsn'])) {
@@ -112,7 +111,6 @@ final class Store
         );
     }
 
-    /** Whether the store of a queue connection has the same database, schema and table prefix as $db has now. */
     private function storeBelongsTo(Connection $db, #[\SensitiveParameter] array $queueConfig): bool
     {
         $name = $this->databaseOf($queueConfig);

@@ -9,7 +9,8 @@ use Illuminate\Process\FakeProcessResult;
 
 /**
  * What a step returns in place of the result of Process::run(), which cannot be serialized (see StepValue). It skips
- * its parent's constructor, which would change the line endings of the output.
+ * its parent's constructor, which would change the line endings of the output. Stored results contain the name of this
+ * class.
  *
  * @internal
  */

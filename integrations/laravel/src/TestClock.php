@@ -25,7 +25,6 @@ final class TestClock
     /** Whether a test had set that time. */
     private bool $hadTestTime = false;
 
-    /** Advances the clock of a store in memory by as much as travel() has advanced Laravel's. */
     public function sync(Native $store): void
     {
         $now = (float) Carbon::now()->format('U.u');

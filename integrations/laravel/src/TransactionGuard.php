@@ -61,7 +61,6 @@ final class TransactionGuard
 
     public function __construct(private readonly Application $app) {}
 
-    /** Registers the listeners that check for open transactions after each event of a worker. */
     public function listen(): void
     {
         $this->listenOnJobQueue([Events\WorkerStarting::class, Events\Looping::class], $this->workerStarted(...));
@@ -111,7 +110,6 @@ final class TransactionGuard
         $this->inWorker = true;
     }
 
-    /** Remembers the open transactions as outer ones. It does nothing inside a worker's loop. */
     public function noteOuterTransactions(): void
     {
         if (!$this->inWorker) {
@@ -176,7 +174,7 @@ final class TransactionGuard
         return $names ? new UncommittedTransaction(implode(', ', array_unique($names))) : null;
     }
 
-    /** Like rollBack(), but sends the error to the exception handler. Use it where there is no job to fail. */
+    /** For places where there is no job to fail. */
     public function rollBackAndReport(): void
     {
         $error = $this->rollBack();
@@ -211,7 +209,6 @@ final class TransactionGuard
                 $pdo->getAttribute(\PDO::ATTR_CONNECTION_STATUS) !== 'Bad connection.');
     }
 
-    /** With autocommit off, begins the transaction in which queue:work will insert into failed_jobs. */
     private function beginFailedJobsTransaction(): void
     {
         if (str_starts_with((string) $this->app['config']['queue.failed.driver'], 'database')) {
@@ -285,7 +282,6 @@ final class TransactionGuard
         return array_filter(array_map(self::explicitDepth(...), $this->connections()));
     }
 
-    /** The number of nested explicit transactions. */
     private static function explicitDepth(Connection $connection): int
     {
         $level = $connection->transactionLevel();

@@ -16,7 +16,7 @@ use Illuminate\Support\Arr;
  *
  * The key consists of:
  *
- * - the job's class, its uniqueId() and its group (a label such as "customer-7");
+ * - the job's class, its uniqueId() and its group;
  * - the recipient and channel, or a listener's method, because Laravel queues a separate job for each;
  * - the tenant, because tenants can have the same uniqueId().
  *

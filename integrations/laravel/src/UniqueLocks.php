@@ -19,8 +19,6 @@ use JobQueue\JobInfo;
  * A lock does not say which job holds it. A cache entry therefore records that a cancelled job has released its lock,
  * so that deleting the job later does not release that of a newer dispatch.
  *
- * $fields is Laravel's decoded payload.
- *
  * @internal
  */
 final class UniqueLocks

@@ -29,9 +29,9 @@ final class UnreportedTimeout
             return false;
         }
 
-        // If this run suspends itself to wait (see HasSteps), it adds nothing to the history, and the next delivery
-        // finds the same timeout. A marker in the cache prevents a second report. The marker identifies the attempt by
-        // its end time, because queue:retry resets the attempt numbers.
+        // If this run is suspended, it adds nothing to the history, and the next delivery finds the same timeout. A
+        // marker in the cache prevents a second report. The marker identifies the attempt by its end time, because
+        // queue:retry resets the attempt numbers.
         $marker = "jobqueue:timeout:$info->id:{$previous['ended']->format('Uv')}";
 
         return (bool) $cache->add($marker, true, self::TIMEOUT_MARKER_SECONDS);

@@ -99,7 +99,6 @@ final class WorkCommand extends Base
         return $this->runInPool($driver, $queue);
     }
 
-    /** A developer's PHP may lack the extension. Laravel's own worker then runs the jobs, or queue:listen to reload. */
     private function runWithoutExtension($connection, $queue, array $arguments)
     {
         $this->convertDurations();
@@ -227,7 +226,6 @@ final class WorkCommand extends Base
         }
     }
 
-    /** Prints a job's status line through StatusLineOutput, which is faster than Laravel's output. */
     protected function writeOutputForCli(JobContract $job, $status, ...$arguments)
     {
         $this->statusLines ??= new StatusLineOutput($this->input, $this->output);

@@ -68,7 +68,6 @@ final class Fallback
         );
     }
 
-    /** Whether the extension would keep this connection's jobs in a database of the application. */
     private function wouldUseApplicationDatabase(#[\SensitiveParameter] array $config): bool
     {
         // A test may override the location with "memory:", but its transactions should behave as in production.

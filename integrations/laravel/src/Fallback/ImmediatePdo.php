@@ -6,7 +6,7 @@ declare(strict_types=1);
 namespace JobQueue\Laravel\Fallback;
 
 /**
- * The connection to the SQLite file that holds the jobs when a developer's PHP lacks the extension.
+ * The connection to the fallback's SQLite file.
  *
  * It takes the write lock when a transaction begins. A transaction that reads first would fail with "database is
  * locked" instead of waiting for another writer. Laravel applies its setting transaction_mode only since PHP 8.4.
