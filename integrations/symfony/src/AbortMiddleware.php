@@ -11,11 +11,7 @@ use Symfony\Component\Messenger\Middleware\StackInterface;
 use Symfony\Component\Messenger\Stamp\ConsumedByWorkerStamp;
 
 /**
- * A timeout, exit() or a crash ends the process before Messenger can record a failure. The next delivery fails here
- * instead of being handled, so that Messenger's retry strategy, failure transport and listeners apply.
- *
- * Transport::receive() finds such an attempt in the job's history, and puts its error into
- * JobStamp::$previousAttemptError.
+ * Fails the delivery that reports an abort, instead of handling it (see EarlierAttempts).
  *
  * @internal
  */

@@ -43,7 +43,6 @@ final class CompilerPass implements CompilerPassInterface
 
     private function replaceErrorListener(ContainerBuilder $container): void
     {
-        // ErrorDetails does the work of this listener, but masks secrets in the error.
         $listener = 'messenger.failure.add_error_details_stamp_listener';
         if ($container->hasDefinition($listener)) {
             $container->getDefinition($listener)->setClass(ErrorDetails::class);
@@ -62,10 +61,6 @@ final class CompilerPass implements CompilerPassInterface
             ->addTag('kernel.event_subscriber');
     }
 
-    /**
-     * Gives each bus the bundle's middleware, and a HandlerTracker. That lets the handlers of a message be called one
-     * at a time, so that one which suspends itself to wait does not end Messenger's loop over the others.
-     */
     private function extendBuses(ContainerBuilder $container): void
     {
         foreach (array_keys($container->findTaggedServiceIds('messenger.bus')) as $bus) {
@@ -86,33 +81,27 @@ final class CompilerPass implements CompilerPassInterface
     }
 
     /**
-     * Returns the middleware of a bus with that of the bundle added. Several of them serve the service Steps, with
-     * which a handler stores its progress, suspends itself and continues later.
-     *
      * @param list<array{id: string}> $middleware
      * @return list<array{id: string}>
      */
     private static function addMiddleware(array $middleware): array
     {
-        // Refuses DispatchAfterCurrentBusStamp inside a step, where the message could get lost.
         $dispatchAt = self::positionOf('dispatch_after_current_bus', $middleware) ?? 0;
         array_splice($middleware, $dispatchAt, 0, [['id' => 'jobqueue.deferred_dispatch_guard']]);
 
-        // Keeps the bus from sending a message that Steps::call() stores itself.
         $sendAt = self::positionOf('send_message', $middleware) ?? 0;
         array_splice($middleware, $sendAt, 0, [['id' => 'jobqueue.child_middleware']]);
 
-        // Makes a suspended handler look like a normal return to the application's middleware.
         $handleAt = self::positionOf('handle_message', $middleware);
         if ($handleAt !== null) {
             array_splice($middleware, $handleAt, 0, [['id' => 'jobqueue.suspension_boundary']]);
         }
 
         return [
-            ['id' => 'jobqueue.tracing_middleware'], // opens an OpenTelemetry span
-            ['id' => 'jobqueue.abort_middleware'], // reports the previous attempt's crash or timeout to Messenger
-            ['id' => 'jobqueue.step_middleware'], // returns a suspended message to the store
-            ['id' => 'jobqueue.transaction_guard'], // rolls back transactions that a handler has left open
+            ['id' => 'jobqueue.tracing_middleware'],
+            ['id' => 'jobqueue.abort_middleware'],
+            ['id' => 'jobqueue.step_middleware'],
+            ['id' => 'jobqueue.transaction_guard'],
             ...$middleware,
         ];
     }
@@ -129,7 +118,6 @@ final class CompilerPass implements CompilerPassInterface
         return array_key_first(array_intersect($ids, [$name, "messenger.middleware.$name"]));
     }
 
-    /** Whether any handler collects several messages before it acknowledges them. Workers then do not prefetch. */
     private static function hasBatchHandlers(ContainerBuilder $container): bool
     {
         return (bool) array_filter(
@@ -140,7 +128,6 @@ final class CompilerPass implements CompilerPassInterface
         );
     }
 
-    /** Tells the service Transports which transports exist, and which failure transport each has. */
     private function addTransports(ContainerBuilder $container): void
     {
         /** @var list<array{alias?: string, is_failure_transport?: bool}> $tags */
@@ -172,12 +159,8 @@ final class CompilerPass implements CompilerPassInterface
     }
 
     /**
-     * Registers three services for each Doctrine connection:
-     *
-     * - A SchemaFilter, which hides jobqueue's tables from migrations.
-     * - A TransactionObserver, which follows commits and rollbacks.
-     * - A copy that is never opened, from which StoreConnections reads the configured parameters. It lacks the
-     *   application's wrapperClass, which may switch to another database.
+     * Also registers a copy of each connection that is never opened, from which StoreConnections reads the configured
+     * parameters. It lacks the application's wrapperClass, which may switch to another database.
      */
     private function addConnections(ContainerBuilder $container): void
     {

@@ -46,7 +46,7 @@ final class Configuration
     }
 
     /**
-     * A pool is a set of worker processes. Its keys match the options of jobqueue:work, which WorkCommand describes.
+     * The keys match the options of jobqueue:work, which WorkCommand describes.
      *
      * @param NodeBuilder<*> $pool
      */
@@ -76,8 +76,7 @@ final class Configuration
     }
 
     /**
-     * A limit caps the concurrency or rate of a transport's messages across all workers. The keys group, name, tag and
-     * arg select the messages. Except for `transport`, the keys are arguments of Queue::limit().
+     * Except for `transport`, the keys are arguments of Queue::limit().
      *
      * @param NodeBuilder<*> $limit
      */

@@ -16,8 +16,7 @@ use Symfony\Component\Console\Output\ConsoleOutputInterface;
 use Symfony\Component\Console\Output\OutputInterface;
 
 /**
- * `bin/console jobqueue COMMAND`: runs a command of the standalone jobqueue program, such as `status` or `retry`, on
- * the store (database or Redis server) of a transport. The PHP extension parses and executes the command.
+ * `bin/console jobqueue COMMAND`: runs a command of the C library on a transport's store.
  *
  * @internal
  */

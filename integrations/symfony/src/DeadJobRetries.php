@@ -13,7 +13,7 @@ use Symfony\Component\Console\Event\ConsoleTerminateEvent;
 use Symfony\Component\Console\Style\SymfonyStyle;
 
 /**
- * Returns dead (permanently failed) jobs to their queues for messenger:failed:retry.
+ * Returns dead jobs to their queues for messenger:failed:retry.
  *
  * Jobs that cannot be retried are collected and reported when the command ends. Throwing at once would keep it from
  * retrying the other messages.
@@ -61,7 +61,6 @@ final class DeadJobRetries
         $this->logger->error('Message {id} was not retried: {error}', ['id' => $id, 'error' => $reason]);
     }
 
-    /** Prints the skipped jobs at the end of messenger:failed:retry, and makes the command fail if there are any. */
     public function __invoke(ConsoleTerminateEvent $event): void
     {
         $skipped = $this->skipped;

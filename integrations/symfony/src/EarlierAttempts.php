@@ -19,10 +19,9 @@ use Symfony\Component\Messenger\Stamp\RedeliveryStamp;
  * Messenger's own transports store a new envelope for each retry, with stamps for the retry count and the last error.
  * jobqueue keeps the original envelope, so this class rebuilds those stamps from the job's counters and history.
  *
- * Messenger cannot see an attempt fail if its process ends, as at a timeout. The delivery after such an "abort" only
- * reports it: AbortMiddleware throws instead of calling the handlers, so that Messenger's retry strategy applies. That
- * delivery replaces the job's lastError, but adds neither a failure nor a history entry. Each row shows what a delivery
- * finds, the retry count that Messenger gets, and what happens then:
+ * The delivery after an abort only reports it: AbortMiddleware throws instead of calling the handlers, so that
+ * Messenger's retry strategy applies. That delivery replaces the job's lastError, but adds neither a failure nor a
+ * history entry. Each row shows what a delivery finds, the retry count that Messenger gets, and what happens then:
  *
  *     delivery  failures  history    lastError                retry count  outcome
  *     1         0         empty      none                     0            the handler times out

@@ -20,8 +20,6 @@ use Symfony\Contracts\Service\ServiceProviderInterface;
  *     a jobqueue transport that has the      is copied to "failed", because that setting shows that workers are meant
  *     setting failure_transport itself       to consume "failed"
  *
- * A Transport's `storeKey` identifies its connection to its store.
- *
  * @internal
  */
 final class FailureRouting
@@ -94,7 +92,6 @@ final class FailureRouting
         return $sources;
     }
 
-    /** Returns the name of the failure transport of the transport $name, or null if it has none. */
     private function failureNameOf(string $name): ?string
     {
         if (!$this->failureTransports?->has($name)) {

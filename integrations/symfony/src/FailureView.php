@@ -20,17 +20,13 @@ use Symfony\Component\Messenger\Transport\TransportInterface;
 /**
  * A jobqueue transport that is configured as a failure transport, for the commands messenger:failed:*.
  *
- * jobqueue keeps a permanently failed message in its original queue, as a "dead" job. This class therefore stores no
- * copy, and lists the dead jobs of the transports that it serves.
+ * It stores no copy, and lists the dead jobs of the transports that it serves.
  *
  * It also has an ordinary queue, $own, which receives a copy of a failed message in two cases:
  *
  * - The message comes from a transport that is not jobqueue's, so it has no dead job.
  * - This transport has a failure_transport of its own. Workers are then meant to consume it, and they cannot receive
  *   dead jobs.
- *
- * An envelope's JobStamp tells its state: `dead` means that it was loaded from a dead job, and `deadJobError` means
- * that it has just failed for good, so that ack() will keep the job instead of deleting it.
  *
  * @internal
  */
@@ -60,7 +56,6 @@ final class FailureView implements
      */
     public function __construct(private readonly Transport $own, private readonly \Closure $sources) {}
 
-    /** Stores a copy of a failed message, unless its job is dead already or is about to become dead. */
     public function send(Envelope $envelope, mixed ...$arguments): Envelope
     {
         $stamp = $envelope->last(JobStamp::class);

@@ -11,8 +11,7 @@ use Monolog\Logger;
 use Symfony\Component\Messenger\Event\WorkerMessageReceivedEvent;
 
 /**
- * Copies what a handler logs to the log of its job, which the dashboard shows. It adds a JobLogHandler to Monolog's
- * default channel and to those in the setting `job_log_channels`, and keeps track of the running job.
+ * Copies what a handler logs on the default channel, and on those in `job_log_channels`, to the log of its job.
  *
  * @internal
  */

@@ -105,11 +105,7 @@ final class JobOptions implements StampInterface
         return $attributes;
     }
 
-    /**
-     * Returns these options, overridden by those that $other sets, and with the tags of both.
-     *
-     * @param \Closure(string): string $expand fills in the placeholders in a string of $other
-     */
+    /** @param \Closure(string): string $expand fills in the placeholders in a string of $other */
     private function mergedWith(self $other, \Closure $expand): self
     {
         return new self(
@@ -122,11 +118,7 @@ final class JobOptions implements StampInterface
         );
     }
 
-    /**
-     * Replaces each "{name}" in the text by that property of the message.
-     *
-     * @param class-string $class the class with the attribute, whose properties may be private
-     */
+    /** @param class-string $class the class with the attribute, whose properties may be private */
     private static function fillIn(string $text, object $message, string $class): string
     {
         return (string) preg_replace_callback(

@@ -91,7 +91,7 @@ final class JobQueueSymfonyBundle extends AbstractBundle
             ->args([service('jobqueue.connections')])
             ->set('jobqueue.abort_middleware', AbortMiddleware::class);
 
-        // Steps: parts of a handler whose results are stored, so that a retry does not repeat them.
+        // Steps.
         $services
             ->set(Steps::class)
             ->args([
@@ -142,7 +142,6 @@ final class JobQueueSymfonyBundle extends AbstractBundle
             ->set('jobqueue.deferred_dispatch_guard', DeferredDispatchGuard::class)
             ->args([service('jobqueue.current_message')]);
 
-        // The helper for the application's tests.
         $services
             ->set(MessageRunner::class)
             ->public()
@@ -153,7 +152,6 @@ final class JobQueueSymfonyBundle extends AbstractBundle
                 service('jobqueue.fallback')->nullOnInvalid(),
             ]);
 
-        // Concurrency and rate limits.
         $services
             ->set('jobqueue.limits', Limits::class)
             ->args([service('jobqueue.transports'), $config['limits']])
@@ -261,7 +259,6 @@ final class JobQueueSymfonyBundle extends AbstractBundle
                 ->set('jobqueue.fallback_consumer', Consumer::class)
                 ->args([service('event_dispatcher')]);
         }
-        // These services need Doctrine DBAL.
         if (interface_exists(Middleware::class)) {
             $container
                 ->services()

@@ -23,9 +23,6 @@ use Symfony\Component\Messenger\Stamp\NonSendableStampInterface;
  * 3. OutcomeListener clears $errorBeingRetried. If there was no retry, it sets $deadJobError, unless a copy in the
  *    failure transport replaces the job.
  * 4. Messenger calls Transport::reject(). A job that was not retried is kept if it has $deadJobError, or else deleted.
- *
- * After a crash or a timeout that kills the process, none of this happens. At the next delivery, Transport::receive()
- * therefore sets $previousAttemptError. AbortMiddleware throws that instead of calling the handlers, which leads to 1.
  */
 final class JobStamp implements NonSendableStampInterface
 {
@@ -34,7 +31,7 @@ final class JobStamp implements NonSendableStampInterface
     /** @internal whether the outcome is decided, so that ack() and reject() have nothing left to do */
     public bool $settled = false;
 
-    /** @internal the error with which the job stays in the store as "dead", to be inspected and retried */
+    /** @internal the error with which the job becomes dead */
     public ?\Throwable $deadJobError = null;
 
     /** @internal the error of this attempt, whether or not a retry follows; null if it has not failed */
@@ -60,15 +57,12 @@ final class JobStamp implements NonSendableStampInterface
     /** @internal tells HandlerTracker to answer Messenger's next lookup of handlers with only the next one */
     public bool $takesOneHandler = false;
 
-    // ---- Steps: parts of a handler whose results are stored, so that a later run skips them -------------------------
+    // ---- Steps ------------------------------------------------------------------------------------------------------
 
     /** @internal the name of the handler that has used a step in this run */
     public ?string $stepHandler = null;
 
-    /**
-     * @internal whether that handler has reached a step with an undo, a function that reverses the step if the job
-     *     gives up or is cancelled. Steps::commit() makes the earlier steps final, and resets this.
-     */
+    /** @internal whether that handler has reached a step with an undo since the last Steps::commit() */
     public bool $hasUndos = false;
 
     /** @internal what Steps::fail() has thrown. It is kept so that the job fails even if the handler catches it. */

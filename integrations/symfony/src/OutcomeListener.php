@@ -23,13 +23,7 @@ use Symfony\Component\Messenger\Stamp\SentToFailureTransportStamp;
  *
  * Messenger retries or fails a message by sending a copy and rejecting the original. jobqueue keeps the same job
  * instead, with its id and history. These listeners run around Messenger's own, and note on the JobStamp what the
- * Transport has to do:
- *
- * - `attemptError`: the attempt is recorded as failed, even if the job is then deleted.
- * - `errorBeingRetried`: send() returns the job to its queue instead of creating a new one.
- * - `deadJobError`: reject() keeps the job as a dead (permanently failed) job instead of deleting it.
- *
- * A stamp is `settled` once the outcome is decided, so that the Transport has nothing left to do.
+ * Transport has to do.
  *
  * @internal
  */
@@ -82,7 +76,6 @@ final class OutcomeListener implements EventSubscriberInterface
         $event->getEnvelope()->last(JobStamp::class)?->transport->ack($event->getEnvelope());
     }
 
-    /** Notes the error on the stamp, and saves which handlers have succeeded, before Messenger decides on a retry. */
     public function beforeRetry(WorkerMessageFailedEvent $event): void
     {
         $stamp = $event->getEnvelope()->last(JobStamp::class);
@@ -90,7 +83,7 @@ final class OutcomeListener implements EventSubscriberInterface
             return;
         }
         $stamp->attemptError = $event->getThrowable();
-        $stamp->errorBeingRetried = $stamp->attemptError; // until afterRetry()
+        $stamp->errorBeingRetried = $stamp->attemptError;
         $this->resetRetryCountAfterStep($event, $stamp);
         $this->saveSucceededHandlers($event, $stamp);
     }
@@ -128,8 +121,8 @@ final class OutcomeListener implements EventSubscriberInterface
     }
 
     /**
-     * A handler can save its progress in steps (see Steps). Each finished step gives the job all of its tries again by
-     * setting its failures to 0. Messenger has its own count, which must then start again too.
+     * Each finished step gives the job all of its tries again by setting its failures to 0. Messenger has its own
+     * count, which must then start again too.
      */
     private function resetRetryCountAfterStep(WorkerMessageFailedEvent $event, JobStamp $stamp): void
     {
@@ -139,15 +132,12 @@ final class OutcomeListener implements EventSubscriberInterface
         }
     }
 
-    /**
-     * If a message has two handlers and only one fails, a retry must skip the other. The handlers that have succeeded
-     * are saved as the text of the job's progress, where Transport::receive() finds them.
-     */
+    /** If a message has two handlers and only one fails, a retry must skip the other. */
     private function saveSucceededHandlers(WorkerMessageFailedEvent $event, JobStamp $stamp): void
     {
         try {
             $succeeded = ProgressNote::of($event->getEnvelope());
-            // `fence` counts deliveries. An earlier delivery may have saved a list, which even an empty one replaces.
+            // An earlier delivery may have saved a list, which even an empty one replaces.
             $wasDeliveredBefore = $stamp->job?->fence > 1;
             if ($succeeded !== '' || $wasDeliveredBefore) {
                 $stamp->job?->progress(0, $succeeded);
@@ -162,13 +152,12 @@ final class OutcomeListener implements EventSubscriberInterface
         }
     }
 
-    /** `endsCancelled` covers a cancellation that this run has completed, which the store does not show yet. */
     private static function isCancelled(JobStamp $stamp): bool
     {
         return $stamp->endsCancelled || $stamp->transport->jobs->isCancelled($stamp->id);
     }
 
-    /** Whether the job has steps, a parent, or signals (values that were sent to it). True if the store is down. */
+    /** Whether the job has steps, a parent or signals. True if the store is down. */
     private static function hasStateThatCopyLacks(JobStamp $stamp): bool
     {
         if (!$stamp->job) {

@@ -57,7 +57,7 @@ final class PayloadBuilder
 
     /**
      * Returns the push option that hides the serialized message from operators, if the message or a stored stamp has a
-     * #[\SensitiveParameter]. Otherwise it returns no option.
+     * #[\SensitiveParameter].
      *
      * @return array{sensitive?: list<string>}
      */

@@ -14,7 +14,7 @@ use Symfony\Component\Messenger\Stamp\HandledStamp;
  * have succeeded, which a retry skips.
  *
  * Messenger keeps them in stamps, but jobqueue normally retries a job without rewriting its envelope. They therefore go
- * into the job's progress note, a short text that is stored with it. Both parts are optional:
+ * into the job's progress note. Both parts are optional:
  *
  *     Error code: 503
  *     Handled by:
@@ -32,8 +32,8 @@ final class ProgressNote
     {
         $code = $envelope->last(ErrorDetailsStamp::class)?->getExceptionCode();
         $stamp = $envelope->last(JobStamp::class);
-        // `stepHandler` names the handler that uses the service Steps. It must run again if it has called
-        // Steps::fail(), or if it has undos (functions that reverse its steps), which can run only inside it.
+        // The handler with steps must run again if it has called Steps::fail(), or if it has undos, which can run only
+        // inside it.
         $unfinished = $stamp?->hasUndos || $stamp?->explicitFailure ? [(string) $stamp->stepHandler] : [];
         $handlers = array_diff(self::succeededHandlers($envelope), $unfinished);
 

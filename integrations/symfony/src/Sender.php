@@ -17,8 +17,8 @@ use Symfony\Component\Messenger\Exception\TransportException;
 /**
  * Pushes the jobs of a Transport, and decides how a push relates to Doctrine's open transactions:
  *
- * - If the store (jobqueue's tables) is in Doctrine's database, the push is a part of the transaction. It goes through
- *   a "view", the Queue object that Queue::using() returns for a connection.
+ * - If the store is in Doctrine's database, the push is a part of the transaction. It goes through a "view", the Queue
+ *   object that Queue::using() returns for a connection.
  * - Otherwise it happens at once or, with the option after_commit, after the commit.
  * - Tests may use a store in memory instead of the database. The push then happens at once, and a rollback undoes it.
  *
@@ -101,7 +101,6 @@ final class Sender
         return $id;
     }
 
-    /** Sends a signal (a value that a job can wait for), in the store's open transaction if there is one. */
     public function signal(string $id, string $name, mixed $value, ?string $key): bool
     {
         $send = fn() => ($this->view() ?? $this->store)->signal($id, $name, $value, key: $key);
@@ -109,7 +108,6 @@ final class Sender
         return $this->emulatesDatabase ? $this->undoOnRollback($send) : $send();
     }
 
-    /** Returns whether a push waits for the commit of Doctrine's open transactions. */
     public function waitsForCommit(): bool
     {
         return $this->afterCommit && !$this->view();
@@ -127,7 +125,6 @@ final class Sender
         }
         $platform = $db->getDatabasePlatform();
         $schema = $platform instanceof PostgreSQLPlatform ? "\"$this->schema\"." : '';
-        // A blocked job is due, but has to wait, for example for a concurrency limit.
         $sql =
             $platform instanceof AbstractMySQLPlatform
                 ? self::MYSQL_COUNT
@@ -138,10 +135,7 @@ final class Sender
         return (int) $rows[0][0];
     }
 
-    /**
-     * Returns a view of the store that uses Doctrine's connection to its database, or null if there is no such
-     * connection.
-     */
+    /** Returns null if Doctrine has no connection to the store's database. */
     public function view(): ?Queue
     {
         $db = $this->connections->find($this->store, $this->connectionName);
@@ -166,7 +160,6 @@ final class Sender
      */
     private function undoOnRollback(\Closure $write): mixed
     {
-        // The store records the following writes under this label, until the label is reset to 0.
         $label = ++self::$lastLabel;
         QueueInternals::labelWrites($this->store, $label);
         $this->connections->onRollback(fn() => QueueInternals::undoWrites($this->store, $label));

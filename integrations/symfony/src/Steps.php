@@ -101,7 +101,6 @@ final class Steps
                 ->step($name, $call, $undo ? self::withOptionalStepArgument($undo) : null);
         }
 
-        // pack() serializes the objects in a result so that it can be stored, and unpack() restores them.
         $serializer = $this->current->jobStamp()->transport->stepValues();
         $callAndPack = static fn(Step $step) => $serializer->pack($call($step));
         $unpack = static fn(mixed $result) => $serializer->unpack($name, $result);
@@ -109,8 +108,6 @@ final class Steps
         $hasBackoff = $backoff !== null;
         $run = $this->withRetryRules($callAndPack, $tries, $hasBackoff);
         $runUndo = $undo ? $this->withRetryRules($this->declareUndo($undo, $unpack), $tries, $hasBackoff) : null;
-        // After a timeout or crash, there is no exception to ask Messenger's retry strategy about. The job then uses
-        // these fixed values.
         [$defaultTries, $defaultBackoff] = $this->retries->forInterruptions($this->current->jobEnvelope());
 
         /** @var T */
@@ -150,7 +147,6 @@ final class Steps
      */
     public function fail(string|\Throwable $reason): never
     {
-        // The exception is remembered, so that it can be thrown again if the handler catches it and goes on.
         $runState = $this->current->runsInPlace() ? $this->current->inPlaceSteps() : $this->current->jobStamp();
 
         $runState->explicitFailure ??= is_string($reason)
@@ -245,7 +241,6 @@ final class Steps
         $runUndo = $undoTries = $undoBackoff = null;
         if ($undo) {
             $runUndo = $this->withRetryRules($this->declareUndo($undo, $unpack));
-            // As in step(), these values apply if the undo times out or crashes.
             [$undoTries, $undoBackoff] = $this->retries->forInterruptions($this->current->jobEnvelope());
         }
         try {
@@ -272,7 +267,6 @@ final class Steps
         return $this->signals->send($message, $name, $value, $key);
     }
 
-    /** Returns a closure that passes its Step on if $function has a required parameter. */
     private static function withOptionalStepArgument(callable $function): \Closure
     {
         $takesStep = (new \ReflectionFunction($function(...)))->getNumberOfRequiredParameters() > 0;
@@ -280,10 +274,6 @@ final class Steps
         return static fn(Step $step) => $takesStep ? $function($step) : $function();
     }
 
-    /**
-     * Returns $undo, wrapped to get the step's unserialized result. Also sets `hasUndos`, so that if the handler fails,
-     * StepMiddleware asks the store whether the message was cancelled and must be undone.
-     */
     private function declareUndo(callable $undo, \Closure $unpack): \Closure
     {
         $this->current->jobStamp()->hasUndos = true;
@@ -291,7 +281,6 @@ final class Steps
         return UndoStep::wrap($undo, $unpack);
     }
 
-    /** Applies Messenger's retry rules to a step's function or undo. See StepRetries::decide(). */
     private function withRetryRules(\Closure $function, ?int $tries = null, bool $hasBackoff = false): \Closure
     {
         return function (Step $step) use ($function, $tries, $hasBackoff): mixed {

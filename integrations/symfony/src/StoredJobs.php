@@ -15,7 +15,7 @@ use Symfony\Component\Messenger\Exception\TransportException;
 
 /**
  * Looks up, lists, requeues and removes the jobs of a transport's queue without reserving them, for commands such as
- * messenger:stats and messenger:failed:retry. A dead job is one that has failed for good or was cancelled.
+ * messenger:stats and messenger:failed:retry.
  *
  * @internal
  */
@@ -27,11 +27,9 @@ final class StoredJobs
 
     public function stats(): Stats
     {
-        // Only the current counts are needed, and no minutes of history.
         return Transport::translateErrors(fn() => $this->store->stats($this->queue, minutes: 0));
     }
 
-    /** Returns the job with this id if it is in this transport's queue. */
     public function find(mixed $id): ?JobInfo
     {
         try {

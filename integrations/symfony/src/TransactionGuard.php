@@ -80,7 +80,6 @@ final class TransactionGuard implements MiddlewareInterface, EventSubscriberInte
         }
     }
 
-    /** Keeps the database server from closing the connections of an idle worker. */
     public function keepAlive(): void
     {
         if ($this->active) {
@@ -103,8 +102,8 @@ final class TransactionGuard implements MiddlewareInterface, EventSubscriberInte
 
     /**
      * Rolls back after Messenger has copied a failed message to the failure transport. If that transport is a Doctrine
-     * table and a transaction was open, the rollback discards the copy, and the message would be lost. Setting
-     * JobStamp::$deadJobError makes the jobqueue transport keep the original as a failed job instead of deleting it.
+     * table and a transaction was open, the rollback discards the copy, and the message would be lost. The original is
+     * then kept as a dead job.
      */
     public function afterFailureTransport(WorkerMessageFailedEvent $event): void
     {
@@ -159,7 +158,6 @@ final class TransactionGuard implements MiddlewareInterface, EventSubscriberInte
             : $e;
     }
 
-    /** Rolls back after the handlers have returned, and fails the message if they had left a transaction open. */
     private function failIfUncommitted(): void
     {
         $leftOpen = self::begunByApplication($this->rollBackAndReset(clear: false));

@@ -38,12 +38,11 @@ use Symfony\Component\Messenger\Transport\SetupableTransportInterface;
 use Symfony\Component\Messenger\Transport\TransportInterface;
 
 /**
- * A Messenger transport for one queue of a store (the database that holds the queues). Each message is one job, whose
- * payload PayloadBuilder describes.
+ * A Messenger transport for one queue of a store. Each message is one job, whose payload PayloadBuilder describes.
  *
  * Messenger does not tell a transport how an attempt went. So each received envelope has a JobStamp, on which the
- * bundle's listeners note that. This class reads the stamp to "settle" the job, that is, to store its outcome. After
- * any failure the stamp has `attemptError`, and two more fields decide what follows:
+ * bundle's listeners note that. This class reads the stamp to settle the job. After any failure the stamp has
+ * `attemptError`, and two more fields decide what follows:
  *
  *     the message                        Messenger calls    the stamp has       the job
  *     succeeds                           ack()                                  is removed
@@ -53,11 +52,7 @@ use Symfony\Component\Messenger\Transport\TransportInterface;
  *
  * A retry is thus the same job, unlike on Messenger's own transports. send() settles it, and reject() does nothing.
  *
- * Messenger cannot see an attempt fail if a timeout or exit() ends its process. The next delivery then calls no
- * handler, and only fails with the stamp's `previousAttemptError`, so that Messenger's retry strategy applies.
- *
- * Every method throws TransportException if the store fails. A forked process can keep using the object. The unused
- * `...$arguments` keep the methods compatible if Symfony adds parameters to its interfaces.
+ * Every method throws TransportException if the store fails. A forked process can keep using the object.
  */
 final class Transport implements
     TransportInterface,
@@ -104,7 +99,6 @@ final class Transport implements
     public function send(Envelope $envelope, mixed ...$arguments): Envelope
     {
         $stamp = $envelope->last(JobStamp::class);
-        // While Messenger's retry listener runs, `errorBeingRetried` holds the error of the attempt.
         if ($stamp?->errorBeingRetried && $stamp->transport === $this && $stamp->job) {
             $this->retryJob($stamp, $stamp->job, $envelope);
 
@@ -139,7 +133,7 @@ final class Transport implements
         $hasNegativeDelay = ($envelope->last(DelayStamp::class)?->getDelay() ?? 0) < 0;
         $options['priority'] ??= $hasNegativeDelay ? 1 : null;
 
-        // An independent push joins no transaction. A failure copy must not roll back, because its original is deleted.
+        // A failure copy must not roll back, because its original is deleted.
         return self::translateErrors(
             fn() => $this->sender->push(self::PREFIX . $class, $payload, $options, independent: $isFailureCopy),
         );
@@ -179,8 +173,7 @@ final class Transport implements
     /** Returns the job to its queue. Unlike a copy, it keeps its id, history, unique key and place in its group. */
     private function retryJob(JobStamp $stamp, Job $job, Envelope $envelope): void
     {
-        // If the attempt has changed the message or its stamps, the retry gets the changed version. But a handler that
-        // uses the service Steps has stored partial results, which fit only the original message.
+        // The stored results of steps fit only the original message.
         $usesSteps = $stamp->stepHandler !== null;
         if (!$stamp->settled && !$usesSteps) {
             $this->reviser->reviseIfChanged($job, $envelope, $this->decode($job));
@@ -221,7 +214,7 @@ final class Transport implements
     {
         try {
             $envelope = $this->decode($job);
-            Arguments::maskSensitive($job, $envelope); // hides the message's secrets in the job's stored error and log
+            Arguments::maskSensitive($job, $envelope);
             $stamp = new JobStamp($this, $job->id, $job);
             $envelope = $envelope->with($stamp);
         } catch (\Throwable $e) {
@@ -236,9 +229,7 @@ final class Transport implements
             return null;
         }
 
-        // A retry normally reuses the stored envelope. Restore the retry count, the last error and the
-        // handlers that have succeeded from the job's record.
-        $wasDeliveredBefore = $job->fence > 1; // `fence` counts all deliveries of the job.
+        $wasDeliveredBefore = $job->fence > 1;
         if ($wasDeliveredBefore || $job->failures || $job->crashes) {
             $info = $wasDeliveredBefore ? $this->jobs->find($job->id) : null;
             $stamp->previousAttemptError = EarlierAttempts::unreportedAbort($job, $info, $this->maxCrashes);
@@ -270,14 +261,13 @@ final class Transport implements
         });
     }
 
-    /** Ends a job that this process has received: as a dead job with $failure, and otherwise as finished. */
     private static function finishReserved(JobStamp $stamp, Job $job, Envelope $envelope, ?\Throwable $failure): void
     {
         if ($failure !== null) {
             // If the handler had asked Steps to undo its work, that happened before Messenger saw the failure.
             $job->fail($failure, undo: false);
         } elseif ($job->flowId !== null) {
-            // A job with a flowId is a child: another message has sent it with Steps::call(), and waits for its result.
+            // A job with a flowId is a child.
             ChildResult::store($stamp, $job, $envelope, self::causeOf($stamp->attemptError));
         } else {
             // A failed message can be deleted too, for example after it was copied to a failure transport.
@@ -300,10 +290,7 @@ final class Transport implements
         $this->settle($stamp, static fn() => $stamp->job?->release($delay, $error));
     }
 
-    /**
-     * @internal Releases a job whose handler has to wait, for example for a child or a rate limit ($throttled).
-     *     The handlers that have succeeded are saved as the text of the job's progress, and the next run skips them.
-     */
+    /** @internal Releases a job whose handler has to wait, for example for a child or a rate limit ($throttled). */
     public function suspend(JobStamp $stamp, Envelope $envelope, ?Throttled $throttled): void
     {
         $this->settle($stamp, static function () use ($stamp, $envelope, $throttled): void {
@@ -377,7 +364,6 @@ final class Transport implements
         }
         $stats = $this->jobs->stats();
 
-        // A blocked job is due, and only waits for a limit.
         return $stats->ready + $stats->blocked;
     }
 
@@ -446,19 +432,16 @@ final class Transport implements
         return [self::PREFIX . $class, $payload, 'queue' => $this->queue, 'tries' => 0] + $options;
     }
 
-    /** @internal Sends a value that the job $id can wait for. Joins an open transaction on the store's database. */
     public function signal(string $id, string $name, mixed $value, ?string $key): bool
     {
         return $this->sender->signal($id, $name, $value, $key);
     }
 
-    /** @internal Returns whether messages and signals wait for the commit of Doctrine's open transactions. */
     public function waitsForCommit(): bool
     {
         return $this->sender->waitsForCommit();
     }
 
-    /** @internal Returns the converter between the results of steps or children and their stored form. */
     public function stepValues(): StepValues
     {
         return new StepValues($this->serializer);
@@ -471,7 +454,6 @@ final class Transport implements
         return [explode("\0", $envelope->getMessage()::class)[0], $this->payloads->build($envelope)];
     }
 
-    /** Returns the envelope that is stored in the job's payload, with the job's id. Throws if it cannot be decoded. */
     private function decode(Job|JobInfo $job): Envelope
     {
         $payload = $job->payload;

@@ -11,9 +11,9 @@ use Symfony\Component\Messenger\Exception\InvalidArgumentException;
  * Splits what follows "jobqueue:" into the DSN of a store and options. It also understands the DSNs and options of
  * Messenger's Doctrine and Redis transports.
  *
- * The store is the database or Redis server that holds the jobs. TransportFactory first removes the transport's own
- * options with take(). It then passes what remains to the extension, as storeDsn() and storeOptions(). Both are
- * sorted by name, because they are also compared to find the transports that share a store.
+ * TransportFactory first removes the transport's own options with take(). It then passes what remains to the extension,
+ * as storeDsn() and storeOptions(). Both are sorted by name, because they are also compared to find the transports that
+ * share a store.
  *
  * @internal
  */
@@ -108,13 +108,11 @@ final class TransportDsn
         return $value;
     }
 
-    /** Whether the store is derived from a Doctrine connection to PostgreSQL or MySQL. */
     public function usesDoctrineServer(): bool
     {
         return $this->connectionName !== null && !str_starts_with($this->address, 'sqlite:');
     }
 
-    /** Returns the DSN of the store, with the parameters that remain. */
     public function storeDsn(): string
     {
         ksort($this->parameters);

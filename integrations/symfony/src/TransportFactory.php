@@ -21,10 +21,6 @@ use Symfony\Component\Messenger\Transport\TransportFactoryInterface;
  * Creates a transport from `jobqueue:` followed by the DSN of a store, such as `jobqueue:redis://localhost`, or by
  * `doctrine://` and the name of a Doctrine connection.
  *
- * The store is the database or Redis server that holds the jobs. The result is normally a Transport. A failure
- * transport becomes a FailureView, which lists the failed jobs in the store. In development there is a $fallback: if
- * the PHP extension is not loaded, a FileTransport saves the messages as files.
- *
  * @implements TransportFactoryInterface<Transport|FailureView|FileTransport>
  *
  * @internal
@@ -49,7 +45,6 @@ final class TransportFactory implements TransportFactoryInterface
      */
     private array $memoryStores = [];
 
-    /** @var array<string, ?string> see setSignedSerializers() */
     private array $signedSerializers = [];
 
     public function __construct(
@@ -62,7 +57,7 @@ final class TransportFactory implements TransportFactoryInterface
     /**
      * @internal
      * @param array<string, ?string> $classes by transport, the class of the serializer that Symfony's
-     *     SigningSerializer wraps, or null if unknown. PayloadBuilder needs it to tell the format of a message.
+     *     SigningSerializer wraps, or null if unknown.
      */
     public function setSignedSerializers(array $classes): void
     {
@@ -116,7 +111,6 @@ final class TransportFactory implements TransportFactoryInterface
             $this->fallback?->addDestination($name ?? 'default', $serializer, $transport);
         }
 
-        // add() registers the transport and returns it, or its FailureView if it is a failure transport.
         return $this->transports && $name !== null ? $this->transports->add($name, $transport) : $transport;
     }
 
@@ -155,7 +149,6 @@ final class TransportFactory implements TransportFactoryInterface
         // Transports with the same $storeKey can share a connection and worker processes. They may differ in the
         // three options above, which is why $storeOptions lacks them.
         $storeKey = hash('sha256', serialize([$dsn->storeDsn(), $storeOptions]));
-        // Transports with the same $location see the same jobs, even if their other options differ.
         $location = hash('sha256', serialize([$dsn->storeDsn(), $storeOptions['prefix'] ?? null, $schema]));
         $inMemory = str_starts_with($dsn->storeDsn(), 'memory:');
         if ($inMemory) {
@@ -227,7 +220,6 @@ final class TransportFactory implements TransportFactoryInterface
         return $tracing;
     }
 
-    /** Removes a numeric option from $dsn and returns it, or null if it is not set. */
     private static function takeNumber(
         #[\SensitiveParameter] TransportDsn $dsn,
         string $name,
@@ -244,7 +236,6 @@ final class TransportFactory implements TransportFactoryInterface
         return $value === null ? null : (float) $value;
     }
 
-    /** Removes a boolean option from $dsn and returns it, or null if it is not set. */
     private static function takeFlag(#[\SensitiveParameter] TransportDsn $dsn, string $name): ?bool
     {
         $value = $dsn->take($name);

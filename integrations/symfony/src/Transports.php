@@ -15,8 +15,7 @@ use Symfony\Contracts\Service\ServiceProviderInterface;
 /**
  * Finds the application's jobqueue transports among all of Messenger's.
  *
- * A transport "of another kind" is not jobqueue's, such as Doctrine's. A store is the database or Redis server that
- * holds the jobs of a jobqueue transport.
+ * A transport "of another kind" is not jobqueue's, such as Doctrine's.
  *
  * @internal
  */
@@ -35,7 +34,7 @@ final class Transports
     /** @var array<string, object> the transports of any kind that find() has loaded, by name */
     private array $loaded = [];
 
-    /** @var array<string, FailureView> by name, the jobqueue failure transports, which list the failed jobs */
+    /** @var array<string, FailureView> by name */
     private array $failureViews = [];
 
     /**
@@ -128,7 +127,6 @@ final class Transports
             );
     }
 
-    /** Returns the first jobqueue transport of the configuration. */
     public function first(): Transport
     {
         TransportFactory::requireExtension();

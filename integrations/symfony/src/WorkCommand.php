@@ -30,11 +30,6 @@ use Symfony\Component\Messenger\Transport\Receiver\KeepaliveReceiverInterface;
 /**
  * `bin/console jobqueue:work`: the counterpart of messenger:consume that handles messages in pools of forked processes.
  *
- * A pool is a master process and its children, which consume the queues of one store (database or Redis server). The
- * command checks its options, lets PoolPlanner choose the pools, and passes each to PoolRunner.
- *
- * A transport that is not jobqueue's, such as the Scheduler's, gets a separate "polling" pool (see PollStore).
- *
  * @internal
  */
 #[AsCommand('jobqueue:work', 'Consume messages in a pool of supervised processes')]
@@ -241,11 +236,7 @@ final class WorkCommand extends Command implements SignalableCommandInterface
         }
     }
 
-    /**
-     * Calls $run, under a file watcher if $reload is set, and returns the exit status.
-     *
-     * @param \Closure(): int $run
-     */
+    /** @param \Closure(): int $run */
     private function runToEnd(\Closure $run, bool $reload): int
     {
         try {

@@ -81,10 +81,7 @@ final class CommitCallbacks extends AbstractConnectionMiddleware
         $this->runRollbackCallbacks();
     }
 
-    /**
-     * Executes the statement, and tracks savepoints. Doctrine tells a middleware about nested transactions only through
-     * these statements.
-     */
+    /** Doctrine tells a middleware about nested transactions only through these statements. */
     public function exec(string $sql, mixed ...$arguments): int
     {
         $rows = (int) parent::exec($sql, ...$arguments);
@@ -103,7 +100,6 @@ final class CommitCallbacks extends AbstractConnectionMiddleware
         return $rows;
     }
 
-    /** Removes and runs the rollback callbacks from the index $first on, the latest first. */
     private function runRollbackCallbacks(int $first = 0): void
     {
         foreach (array_reverse(array_splice($this->rollbackCallbacks, $first)) as $callback) {

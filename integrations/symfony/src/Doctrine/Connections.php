@@ -29,8 +29,7 @@ final class Connections
 
     /**
      * @param ManagerRegistry|null $registry null if the application does not use Doctrine
-     * @param array<string, TransactionObserver> $observers by connection name. This middleware sees each transaction
-     *     begin and end, and its $current is set in between.
+     * @param array<string, TransactionObserver> $observers by connection name
      */
     public function __construct(private readonly ?ManagerRegistry $registry, private readonly array $observers = []) {}
 
@@ -123,7 +122,6 @@ final class Connections
         return true;
     }
 
-    /** Remembers the connection's auto-commit mode at the first call, and restores it at later ones. */
     private function restoreAutoCommit(string $name, Connection $db): void
     {
         $this->initialAutoCommit[$name] ??= $db->isAutoCommit();

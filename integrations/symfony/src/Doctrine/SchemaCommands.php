@@ -13,9 +13,9 @@ use Symfony\Component\Console\Event\ConsoleCommandEvent;
 /**
  * Keeps jobqueue's PostgreSQL schema out of the results of doctrine:migrations:diff and doctrine:schema:update.
  *
- * These commands compare the database with a target that Doctrine generates from the entities. jobqueue's tables (the
- * "store") are in a schema of their own. SchemaFilter hides the tables, but cannot hide that schema, so every generated
- * migration would create it in down(). This listener adds the schema to the target, so that both sides are equal.
+ * These commands compare the database with a target that Doctrine generates from the entities. jobqueue's tables are in
+ * a schema of their own. SchemaFilter hides the tables, but cannot hide that schema, so every generated migration would
+ * create it in down(). This listener adds the schema to the target, so that both sides are equal.
  *
  * @internal
  */

@@ -17,15 +17,12 @@ use Symfony\Component\Messenger\Exception\TransportException;
 /**
  * Lets a transport use Doctrine's databases, and send messages inside or after their transactions.
  *
- * A store is where jobqueue keeps its jobs, here a set of tables. A Queue object is a client of one store.
- *
  * @internal
  */
 final class StoreConnections
 {
     /**
-     * @param array<string, TransactionObserver> $observers by connection name. During a transaction, an observer's
-     *     $current is a WeakReference to the CommitCallbacks that run when it ends.
+     * @param array<string, TransactionObserver> $observers by connection name
      * @param array<string, \Closure(): Connection> $configured by name, a copy of each connection that is never opened.
      *     It keeps the configured parameters when the application points the original at a tenant's database.
      */

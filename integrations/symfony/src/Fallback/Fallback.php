@@ -46,8 +46,6 @@ final class Fallback
     }
 
     /**
-     * Returns the replacement for a jobqueue transport.
-     *
      * @param bool $inMemory whether the DSN is "memory:", so that the messages must not outlast the kernel
      * @param bool $afterCommit whether sending waits for the commit of Doctrine's open transactions
      */
@@ -91,17 +89,14 @@ final class Fallback
         }
     }
 
-    /**
-     * Returns whether PHPUnit is running. Each test must start without messages, so it does not use the shared files.
-     */
+    /** Each test must start without messages, so it does not use the shared files. */
     private static function isInTest(): bool
     {
         return class_exists(TestCase::class, autoload: false);
     }
 
     /**
-     * Creates the directory if necessary, and returns its path. Only the process that creates it warns about the
-     * missing extension, so that not every request does.
+     * Only the process that creates the directory warns about the missing extension, so that not every request does.
      */
     private function createDirectory(): string
     {

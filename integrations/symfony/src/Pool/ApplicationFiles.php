@@ -40,8 +40,7 @@ final class ApplicationFiles
     }
 
     /**
-     * Returns whether the files of Symfony's compiled container still exist. It needs them to load each service on
-     * first use, but clearing the cache or deleting a release removes them.
+     * The container loads each service from a file on first use. Clearing the cache or deleting a release removes them.
      */
     public function containerExists(): bool
     {

@@ -84,7 +84,6 @@ final class Batch
         $this->releaseAllPending($timedOut ? $running : [], new JobTimeout(AttemptAbortedException::TIMED_OUT));
     }
 
-    /** Handles further messages until the handlers hold none, no more arrive, or a limit is reached. */
     private function collect(Job $job): void
     {
         $start = microtime(true);
@@ -105,8 +104,8 @@ final class Batch
     }
 
     /**
-     * Returns whether another message may join the batch. A crash counts against every message in a batch, so one bad
-     * message could make all fail permanently. Nothing is therefore added after a message that has crashed repeatedly.
+     * A crash counts against every message in a batch, so one bad message could make all fail permanently. Nothing is
+     * therefore added after a message that has crashed repeatedly.
      */
     private function canGrow(Job $job): bool
     {

@@ -19,10 +19,7 @@ use Symfony\Component\Messenger\EventListener\StopWorkerOnRestartSignalListener;
  * Drives Messenger's worker in one child process of jobqueue:work.
  *
  * The extension's NativeWorker owns the loop. It calls start() once, and then beforeNextJob() and handleMessageJob()
- * for each job. These advance Messenger's worker by one iteration of its own loop, a "turn" (see SteppedWorker).
- *
- * For a transport that is not jobqueue's, the class Poller replaces handleMessageJob(). It uses beginJob(), runTurn()
- * and backOff().
+ * for each job.
  *
  * @internal
  */
@@ -100,7 +97,7 @@ final class ChildProcess
         return !$this->messenger->stopped;
     }
 
-    /** Handles the job's message. Returns the handler's result if another message waits for it in Steps::call(). */
+    /** Returns the handler's result if a parent waits for it. */
     public function handleMessageJob(Job $job): mixed
     {
         $this->beginJob($job);
@@ -113,7 +110,6 @@ final class ChildProcess
             if (!$envelope) {
                 return null;
             }
-            // When Messenger acknowledges or rejects the message, the transport sets this stamp's `settled`.
             $stamp = Transport::stampOf($envelope);
             $isDecoded = true;
             $stamp->workerStoresResult = true; // NativeWorker stores what this method returns.
@@ -143,7 +139,6 @@ final class ChildProcess
         }
     }
 
-    /** Resets the state of the previous job, and prepares for an interruption of this one. */
     public function beginJob(Job $job): void
     {
         JobInternals::onInterrupt($job, $this->releaseBatchAndKill(...));
@@ -151,7 +146,6 @@ final class ChildProcess
         $this->messenger->beginJob();
     }
 
-    /** Runs a turn of Messenger's worker, and stops or restarts the whole pool if that worker stops. */
     public function runTurn(\Closure $turn): void
     {
         $turn();

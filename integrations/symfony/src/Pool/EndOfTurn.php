@@ -6,8 +6,8 @@ declare(strict_types=1);
 namespace JobQueue\Symfony\Pool;
 
 /**
- * Thrown by Inbox to leave the loop of Messenger's Worker::run() after one iteration, a "turn". Unlike Worker::stop(),
- * it dispatches no WorkerStoppedEvent, so the worker can continue later. SteppedWorker catches it.
+ * Thrown by Inbox to leave the loop of Messenger's Worker::run(). Unlike Worker::stop(), it dispatches no
+ * WorkerStoppedEvent, so the worker can continue later. SteppedWorker catches it.
  *
  * @internal
  */

@@ -11,9 +11,6 @@ use Symfony\Component\Messenger\Transport\Receiver\ReceiverInterface;
 /**
  * Stands in for a transport in the Messenger worker that runs in a child process of jobqueue:work.
  *
- * SteppedWorker runs that worker one loop iteration (a turn) at a time, and sets $source before each. The first get()
- * returns the messages from $source. The second throws EndOfTurn, which returns control to SteppedWorker.
- *
  * Outcomes go to the real transport, except for a message whose retry could not be sent: the transport would delete the
  * only copy.
  *
@@ -21,10 +18,7 @@ use Symfony\Component\Messenger\Transport\Receiver\ReceiverInterface;
  */
 final class Inbox implements ReceiverInterface
 {
-    /**
-     * @var (\Closure(ReceiverInterface): iterable<Envelope>)|null gives the result of the next get(); null ends the
-     *     turn (see SteppedWorker)
-     */
+    /** @var (\Closure(ReceiverInterface): iterable<Envelope>)|null supplies the next get(); null ends the turn */
     public ?\Closure $source = null;
 
     public function __construct(

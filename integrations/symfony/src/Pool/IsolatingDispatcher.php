@@ -22,8 +22,7 @@ use Symfony\Component\Messenger\EventListener\SendFailedMessageToFailureTranspor
  * Under messenger:consume, an exception in a listener ends the worker. Here it is logged, and affects neither the other
  * listeners nor other messages.
  *
- * ChildProcess has SteppedWorker run Messenger's loop one iteration (a turn) at a time. Both classes
- * read the public properties to learn what has happened in the turn.
+ * The public properties tell what has happened in the turn.
  *
  * @internal
  */
@@ -104,7 +103,7 @@ final class IsolatingDispatcher implements EventDispatcherInterface
      */
     private function preventMessageLoss(WorkerMessageFailedEvent $event, mixed $listener, \Throwable $e): void
     {
-        $stamp = $event->getEnvelope()->last(JobStamp::class); // Null unless the message is from a jobqueue transport.
+        $stamp = $event->getEnvelope()->last(JobStamp::class);
         if ($listener instanceof SendFailedMessageForRetryListener) {
             if ($stamp?->settled) {
                 return; // The retry was stored before the listener threw.
@@ -117,7 +116,7 @@ final class IsolatingDispatcher implements EventDispatcherInterface
         }
 
         if ($stamp && $hasFailedForGood) {
-            $stamp->deadJobError = $event->getThrowable(); // Makes the transport keep the message as a failed job.
+            $stamp->deadJobError = $event->getThrowable();
         } else {
             $this->keepForRedelivery($event, $e);
         }

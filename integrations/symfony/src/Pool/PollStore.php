@@ -9,7 +9,7 @@ use JobQueue\Queue;
 use Symfony\Component\Filesystem\Filesystem;
 
 /**
- * Lets jobqueue:work consume a transport that is not jobqueue's, such as the Scheduler's.
+ * The store of a polling pool.
  *
  * The process pool can only run jobs. This class gives it a temporary SQLite queue with a single job, which polls that
  * transport and then releases itself to run again (see Poller). The transport thus gets the pool's timeout,
@@ -40,9 +40,7 @@ final class PollStore
         $this->queue->push(self::NAME);
     }
 
-    /**
-     * Deletes the temporary queue. Does nothing in a forked child, because its parent process still needs the queue.
-     */
+    /** Does nothing in a forked child, because its parent process still needs the queue. */
     public function remove(): void
     {
         if ($this->ownerPid === posix_getpid()) {

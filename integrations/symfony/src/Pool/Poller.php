@@ -11,10 +11,7 @@ use Psr\Log\LoggerInterface;
 use Symfony\Component\Messenger\Exception\MessageDecodingFailedException;
 
 /**
- * Consumes a transport that is not jobqueue's, such as the Scheduler's, in a child process of jobqueue:work.
- *
- * The process pool can only run jobs, so it gets a private queue with a single job (see PollStore). This class is that
- * job's handler. It lets Messenger's worker poll the transport once, and then returns the job to the queue.
+ * The handler of a polling pool's only job (see PollStore).
  *
  * @internal
  */
@@ -33,7 +30,7 @@ final class Poller
         $this->child->beginJob($job);
         $this->poll($job);
 
-        return null; // A poll has no result.
+        return null;
     }
 
     /**
@@ -52,7 +49,7 @@ final class Poller
         } catch (\Throwable $e) {
             $concernsMessage = $this->messenger->hasBegunMessage() || $e instanceof MessageDecodingFailedException;
             if (!$concernsMessage) {
-                // The transport may be down, for example. This logs the error and delays the child's next poll.
+                // The transport may be down, for example.
                 $this->child->backOff($e);
                 if ($this->settings->stopWhenEmpty) {
                     $this->native->stop(1); // the exit status

@@ -15,18 +15,10 @@ use Psr\Log\LoggerInterface;
 use Symfony\Component\Messenger\Exception\TransportException;
 
 /**
- * Runs Messenger's worker in a pool of processes, which the extension's NativeWorker manages.
+ * Runs Messenger's worker in a pool of processes. Each child has its own copy of this object.
  *
- * The process that calls run() becomes the master. It forks and supervises the children, each of which has its own copy
- * of this object. Messenger decides whether a failed message is retried. NativeWorker redelivers a message only if
- * its process ended, or if Messenger could not finish it, for example because the store was down when it sent the
- * retry.
- *
- * There are two kinds of pool:
- *
- * - Normally, each job is one message from a jobqueue transport. ChildProcess handles it.
- * - A polling pool consumes one transport that is not jobqueue's, and $transports is empty. It has a private store
- *   (database of jobs) with a single job. Its handler, Poller, polls the transport once and requeues the job.
+ * Messenger decides whether a failed message is retried. NativeWorker redelivers a message only if its process ended,
+ * or if Messenger could not finish it, for example because the store was down when it sent the retry.
  *
  * @internal
  */
@@ -42,7 +34,6 @@ final class Pool
 
     private readonly ChildProcess $child;
 
-    /** Handles each job in a child. */
     private readonly \Closure $handler;
 
     private ?PollStore $pollStore = null;
@@ -171,10 +162,7 @@ final class Pool
         $this->logger->critical('The process handling message {id} ({name}) crashed.', self::logContext($event));
     }
 
-    /**
-     * Logs a timeout as an error. If Messenger retries the message, it logs only a warning, which
-     * Symfony's default logger hides.
-     */
+    /** If Messenger retries the message, it logs only a warning, which Symfony's default logger hides. */
     private function logTimeout(Event $event): void
     {
         $this->logger->error(

@@ -12,9 +12,6 @@ use Symfony\Component\Console\Exception\InvalidArgumentException;
 /**
  * Decides which pools jobqueue:work starts, and with which settings.
  *
- * A pool is a master process and its children, which consume the queues of one store (database or Redis server). A
- * transport that is not jobqueue's, such as the Scheduler's, gets a separate "polling" pool.
- *
  * @internal
  */
 final class PoolPlanner
@@ -27,8 +24,6 @@ final class PoolPlanner
     ) {}
 
     /**
-     * Returns the pools for --all, or one for the named transports, or else those of the configuration.
-     *
      * @param list<string> $receivers
      * @param list<string> $excludeReceivers
      * @return array<string, array{transports: non-empty-list<string>}> by name
@@ -142,7 +137,6 @@ final class PoolPlanner
             array_map(static fn(PoolSettings $part) => $part->with(['recycleScope' => 'pool']), $pollingPools);
     }
 
-    /** Returns the queue of a jobqueue transport, or the one that a polling pool uses for any other transport. */
     private function queueOf(string $transport): string
     {
         return $this->transports->find($transport)->queue ?? PollStore::NAME;
@@ -150,6 +144,6 @@ final class PoolPlanner
 
     public function isPollingPool(PoolSettings $pool): bool
     {
-        return $this->transports->find($pool->transports[0]) === null; // find() returns only jobqueue's transports
+        return $this->transports->find($pool->transports[0]) === null;
     }
 }

@@ -25,8 +25,6 @@ use Symfony\Contracts\Service\ServiceProviderInterface;
  * Sets up Messenger's worker for jobqueue:work, with the bus, listeners and rate limiters that messenger:consume would
  * give it, and runs it in a pool of forked processes.
  *
- * A "polling" pool is one for a transport that is not jobqueue's, such as the Scheduler's.
- *
  * @internal
  */
 final class PoolRunner
@@ -58,7 +56,6 @@ final class PoolRunner
      */
     public function run(SymfonyStyle $io, PoolSettings $settings, array $options): int
     {
-        // If a child can be killed during a query, DisconnectCheck makes PostgreSQL cancel that query.
         $this->mode->killsChildren = $settings->timeout > 0 || $settings->drain > 0;
         if ($this->hasBatchHandlers) {
             // Messenger's Acknowledger throws when it is destroyed without ack() or nack(). As an argument in a stack

@@ -10,8 +10,7 @@ use Symfony\Component\Console\Exception\InvalidOptionException;
 /**
  * The settings of one pool: the options of jobqueue:work, and the keys of a pool in the configuration.
  *
- * A pool is a master process and the children that handle its messages. WorkCommand describes each option. Durations
- * are in seconds, and a limit of 0 is unlimited.
+ * WorkCommand describes each option. Durations are in seconds, and a limit of 0 is unlimited.
  *
  * @internal
  */
@@ -23,7 +22,7 @@ final class PoolSettings
      * @param string|int $memoryLimit the growth in bytes after which a child is replaced between messages
      * @param int $maxMemory the megabytes at which a running handler is killed
      * @param 'pool'|'command' $recycleScope whether $limit and $timeLimit restart this pool or end the whole command
-     * @param bool $polls whether the pool consumes a transport that is not jobqueue's (see PollStore)
+     * @param bool $polls whether this is a polling pool
      */
     public function __construct(
         public readonly array $transports,

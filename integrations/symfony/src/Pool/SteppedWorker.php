@@ -14,14 +14,12 @@ use Symfony\Component\Messenger\Worker;
 use Symfony\Component\RateLimiter\RateLimiterFactoryInterface;
 
 /**
- * Runs Messenger's own worker one loop iteration (a turn) at a time, because in a child process of jobqueue:work the
- * extension owns the main loop. The worker reads from an Inbox in place of each transport.
+ * Runs Messenger's own worker one turn at a time, because in a child process of jobqueue:work the extension owns the
+ * main loop. The worker reads from an Inbox in place of each transport.
  *
  * Messenger has no public method that handles one message. A copy of its private ones would differ from
  * messenger:consume in its events, retries and rate limits with every release. Each turn therefore calls Worker::run()
  * again, and ends when the worker polls an Inbox for the second time, which throws EndOfTurn.
- *
- * Once the worker has started, IsolatingDispatcher catches the exceptions of event listeners.
  *
  * @internal
  */
@@ -111,7 +109,6 @@ final class SteppedWorker
         return $this->events->received;
     }
 
-    /** Returns and forgets the exception of a WorkerRunningEvent listener. */
     public function takeRunningListenerError(): ?\Throwable
     {
         $error = $this->events->runningListenerError;
@@ -168,19 +165,12 @@ final class SteppedWorker
         }
     }
 
-    /**
-     * If a listener of WorkerMessageReceivedEvent throws, the bus fails the message with that exception instead of
-     * calling its handlers. The exception must not fail the next message too.
-     */
+    /** The exception of a WorkerMessageReceivedEvent listener must not fail the next message too. */
     private function forgetListenerFailure(): void
     {
         $this->bus->failure = null;
     }
 
-    /**
-     * Messenger retries a message by sending a copy. If that send fails, the dispatcher records the error, and lists
-     * the message so that Inbox does not acknowledge it. This returns the error, and clears both for the next turn.
-     */
     private function takeRetryError(): ?\Throwable
     {
         $error = $this->events->retryError;

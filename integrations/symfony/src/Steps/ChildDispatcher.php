@@ -16,8 +16,7 @@ use Symfony\Component\Messenger\Stamp\ReceivedStamp;
 use Symfony\Component\Messenger\Transport\Sender\SendersLocatorInterface;
 
 /**
- * Passes child messages through the bus. A child is a message that a handler (its parent) sends with Steps::call(), to
- * wait for its result.
+ * Passes child messages through the bus.
  *
  * @internal
  */
@@ -38,8 +37,6 @@ final class ChildDispatcher
     public function route(string $stepName, Envelope $child): array
     {
         $parent = $this->current->jobEnvelope();
-        // The middleware adds the application's stamps, as for any dispatch. ChildMiddleware returns the envelope
-        // instead of sending it.
         $child = $this->dispatch($child->with(new ChildStamp()));
         $names = $this->routesOf($child);
         $transport = count($names) === 1 ? $this->transports->find($names[0]) : null;

@@ -10,7 +10,7 @@ use Symfony\Component\Messenger\Middleware\MiddlewareInterface;
 use Symfony\Component\Messenger\Middleware\StackInterface;
 
 /**
- * Keeps the bus from sending a child message, which a handler passes to Steps::call() to wait for its result.
+ * Keeps the bus from sending a child message.
  *
  * The child goes through the bus only to get the stamps of the application's middleware. Steps::call() then stores it
  * once, whereas the bus would send it again each time that the parent's handler runs.

@@ -12,8 +12,7 @@ use Symfony\Component\Messenger\Envelope;
 use Symfony\Component\Messenger\Stamp\HandledStamp;
 
 /**
- * Stores the outcome of a child message: one that another handler has sent with Steps::call(), and whose result that
- * handler is waiting for.
+ * Stores the outcome of a child message.
  *
  * @internal
  */

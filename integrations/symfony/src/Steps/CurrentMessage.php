@@ -15,9 +15,6 @@ use Symfony\Component\Messenger\Stamp\ConsumedByWorkerStamp;
 /**
  * Tells the service Steps which message is being handled. Handlers receive no envelope, so middleware notes it here.
  *
- * Steps stores the results of a handler's parts (steps) with the message's job. A message without a job, as on sync://,
- * runs its steps "in place": they are simply called, and nothing is stored.
- *
  * @internal
  */
 final class CurrentMessage
@@ -39,7 +36,6 @@ final class CurrentMessage
 
     public function __construct(private readonly bool $isDevelopment) {}
 
-    /** Whether steps are simply called, because no worker can store them. */
     public function runsInPlace(): bool
     {
         // In dev and test, a message from another transport, such as in-memory://, is no error.
@@ -63,7 +59,6 @@ final class CurrentMessage
         return $steps->explicitFailure ? throw $steps->explicitFailure : $steps;
     }
 
-    /** Returns the stamp that holds the message's job, its transport and the state of this run. */
     public function jobStamp(): JobStamp
     {
         return Transport::stampOf($this->jobEnvelope());

@@ -21,18 +21,16 @@ use Symfony\Component\Messenger\Middleware\StackMiddleware;
 /**
  * Calls the handlers of one received message one at a time, for SuspensionBoundary.
  *
- * Suppose that OrderPlaced has the handlers Fulfil and Notify. Fulfil uses the service Steps to charge a card, sleep
- * for a day and ship. Steps::sleep() "suspends" it by unwinding the stack, which would end Messenger's loop over the
- * handlers and skip Notify. This class therefore calls the middleware handle_message once per handler. HandlerTracker,
- * the bus's locator of handlers, supplies one each time, and keeps its position in the message's JobStamp:
+ * Suppose that OrderPlaced has the handlers Fulfil and Notify. Steps::sleep() suspends Fulfil by unwinding the stack,
+ * which would end Messenger's loop over the handlers and skip Notify. This class therefore calls the middleware
+ * handle_message once per handler. HandlerTracker, the bus's locator of handlers, supplies one each time, and keeps its
+ * position in the message's JobStamp:
  *
  *     call  handler  nextHandlers  outcome
  *     1     Fulfil   [Notify]      is suspended until tomorrow
  *     2     Notify   []            returns
  *
- * Only one handler may use steps, and Steps records its name in the stamp's `stepHandler`. That handler gives up if it
- * throws what givesUp() accepts, or if it calls Steps::fail(), which sets `explicitFailure`. Its completed steps are
- * then undone, here by a refund, before Messenger learns of the failure.
+ * If the handler with steps gives up, its undos run before Messenger learns of the failure.
  *
  * @internal
  */
@@ -73,7 +71,6 @@ final class HandlerSequence
     /** Runs one handler until it returns, throws or is suspended. */
     private function callNextHandler(Envelope $envelope): Envelope
     {
-        // This makes HandlerTracker give handle_message only the next handler.
         $this->stamp->takesOneHandler = true;
         try {
             // With an empty stack, handle_message returns here instead of calling the next middleware.

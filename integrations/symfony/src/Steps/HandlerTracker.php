@@ -10,11 +10,7 @@ use Symfony\Component\Messenger\Envelope;
 use Symfony\Component\Messenger\Handler\HandlersLocatorInterface;
 
 /**
- * Decorates a bus's locator of handlers, so that the handlers of a message can be called one at a time.
- *
- * Messenger calls all handlers in one loop. A handler that pauses with Steps::sleep() unwinds the stack, which would
- * end that loop and skip the others. The class HandlerSequence therefore runs the loop once per handler, and
- * sets `takesOneHandler` on the JobStamp each time. This class then returns only the next handler.
+ * Decorates a bus's locator of handlers, so that HandlerSequence can call them one at a time.
  *
  * @internal
  */

@@ -15,10 +15,10 @@ use Symfony\Component\Messenger\Exception\LogicException;
 use Symfony\Component\Messenger\Stamp\TransportMessageIdStamp;
 
 /**
- * Implements Steps::signal(): sends a named value to a message whose handler waits for it with Steps::waitFor().
+ * Implements Steps::signal().
  *
- * The message is a job in a store (a database), which one or more transports use. Its id does not tell which store, so
- * they are tried in turn. A store's answer depends on whether the signal has an idempotency key:
+ * A message's id does not tell its store, so the stores are tried in turn. A store's answer depends on whether the
+ * signal has an idempotency key:
  *
  *     the job is         without a key     with a key
  *     unfinished         true (accepted)   true (accepted)
@@ -38,7 +38,6 @@ final class SignalSender
         private readonly bool $isDevelopment,
     ) {}
 
-    /** Returns false if the message has already ended. With a $key, a repetition of the signal is ignored. */
     public function send(string|Envelope $message, string $name, mixed $value = null, ?string $key = null): bool
     {
         $transports = array_filter(array_map($this->transports->find(...), $this->transports->names()));
@@ -67,7 +66,7 @@ final class SignalSender
     }
 
     /**
-     * Picks one transport for each store (database). A store waits for Doctrine's commit if any of its transports does.
+     * Picks one transport for each store. A store waits for Doctrine's commit if any of its transports does.
      *
      * @param array<Transport> $transports
      * @return array{array<Transport>, array<Transport>} those that send at once, and those that wait for the commit

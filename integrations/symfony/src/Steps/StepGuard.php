@@ -9,8 +9,7 @@ use JobQueue\Symfony\Doctrine\Connections;
 use JobQueue\Symfony\JobStamp;
 
 /**
- * Rejects the uses of the service Steps that would give wrong results. A step is a part of a handler whose result is
- * stored with the job, so that a retry skips it. StepMiddleware makes the extension call this class for each step.
+ * Rejects the uses of the service Steps that would give wrong results. The extension calls it for each step.
  *
  * @internal
  */
@@ -46,7 +45,7 @@ final class StepGuard
         if ($handler->getBatchHandler() !== null) {
             throw self::stepError($step, 'a batch handler cannot use steps');
         }
-        $stamp->stepHandler ??= $handler->getName(); // remembers the first handler that uses a step
+        $stamp->stepHandler ??= $handler->getName();
         if ($stamp->stepHandler !== $handler->getName()) {
             throw self::stepError(
                 $step,

@@ -28,17 +28,16 @@ use Symfony\Component\Messenger\Stamp\NoAutoAckStamp;
 /**
  * Lets a message handler pause and continue later.
  *
- * With the service Steps, a handler can charge a card, sleep for a day and then ship an order. The result of each such
- * step is stored with the message's job. A step can also have an undo, such as a refund. If shipping fails for good,
- * the handler runs three times, each time from the top:
+ * Suppose that a handler charges a card, with a refund as the undo, sleeps for a day and then ships. If shipping fails
+ * for good, the handler runs three times, each time from the top:
  *
  *     run  the handler                                    this middleware
  *     1    charges, and stops at the sleep                returns the job to the store for a day
  *     2    skips both stored steps, and fails to ship     returns the job to the store, for the undo
  *     3    reaches the charge, whose undo runs instead    throws, so that Messenger only now sees a failure
  *
- * A job that stops in this way is "suspended", which uses no retry. No exception arrives here: the inner middleware
- * SuspensionBoundary returns normally, and Job::isSuspended() is true. A cancelled job runs its undos in the same way.
+ * No exception arrives here for a suspension: the inner middleware SuspensionBoundary returns normally, and
+ * Job::isSuspended() is true. A cancelled job runs its undos in the same way.
  *
  * Messenger's worker reports every message as handled or failed, unless a batch handler has taken it. This class
  * therefore presents itself as the batch handler of a suspended message. It has nothing to flush.
@@ -70,8 +69,6 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
         if (!$isNewDelivery) {
             return $stack->next()->handle($envelope, $stack);
         }
-        // A failure transport delivers a copy of the failed message. The stored steps belong to the original job, so
-        // the original is retried instead of the copy.
         $dead = $envelope->last(DeadJobStamp::class);
         if ($dead) {
             $this->retries->retryOriginal($dead);
@@ -172,7 +169,7 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
             // This run has reached a step with an undo. Job::isCancelled() may be a second old, so ask the store.
             $isCancelled = $stamp->transport->jobs->isCancelled($job->id);
         } else {
-            // Only an earlier delivery can have left undos. `fence` counts the deliveries.
+            // Only an earlier delivery can have left undos.
             $isCancelled = $job->fence > 1 && $job->isCancelled();
         }
 

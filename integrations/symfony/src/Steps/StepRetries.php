@@ -23,7 +23,7 @@ use Symfony\Component\Messenger\Stamp\ReceivedStamp;
 use Symfony\Component\Messenger\Stamp\RedeliveryStamp;
 
 /**
- * Applies a transport's retry strategy to steps. A step is a named part of a handler with its own retries (see Steps).
+ * Applies a transport's retry strategy to steps.
  *
  * The jobqueue extension retries a step without involving Messenger, and knows only the options `tries` and `backoff`.
  * This class translates the strategy for it. With max_retries: 2, delay: 1000, multiplier: 2 and no jitter:

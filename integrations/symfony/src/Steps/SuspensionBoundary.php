@@ -14,9 +14,8 @@ use Symfony\Component\Messenger\Middleware\StackInterface;
 /**
  * Lets one handler of a message pause without affecting the middleware and the message's other handlers.
  *
- * With the service Steps, a handler can charge a card, sleep for a day and then ship an order. Steps::sleep()
- * "suspends" the handler: it unwinds the stack like an exception, but skips catch blocks, in which middleware restores
- * its state. This middleware therefore comes right before handle_message, and turns a suspension into a normal return.
+ * A suspension unwinds the stack like an exception, but skips catch blocks, in which middleware restores its state.
+ * This middleware therefore comes right before handle_message, and turns a suspension into a normal return.
  *
  * If a worker has received the message as a job, HandlerSequence calls its handlers, and then the rest of the stack
  * runs without handle_message. Any other message, as on sync://, cannot be suspended and simply goes down the stack.
@@ -31,8 +30,7 @@ final class SuspensionBoundary implements MiddlewareInterface
     {
         $stamp = $envelope->last(JobStamp::class);
 
-        // Tell Steps which message it is working for. Calls nest if a handler dispatches another message synchronously,
-        // so the state of the outer message is restored below.
+        // Calls nest if a handler dispatches another message synchronously.
         $outerEnvelope = $this->current->innermostEnvelope;
         $this->current->innermostEnvelope = $envelope;
         $outerSteps = $this->current->stepsWithoutJob;
@@ -64,11 +62,8 @@ final class SuspensionBoundary implements MiddlewareInterface
     }
 
     /**
-     * Calls the rest of the stack, which includes the handlers only for a message without a job.
-     *
-     * Such a handler's steps are kept in memory, in `stepsWithoutJob`, which is null until it uses Steps. If it gives
-     * up, its completed steps must be undone, for example by a refund.
-     * That happens here, because without a job no later run could do it.
+     * The rest of the stack includes the handlers only for a message without a job. If such a handler gives up, its
+     * undos run here, because there is no later run.
      */
     private function callRemainingStack(Envelope $envelope, StackInterface $stack): Envelope
     {

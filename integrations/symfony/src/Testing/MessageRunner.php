@@ -31,7 +31,6 @@ final class MessageRunner
     {
         $transports = [];
         foreach ($this->transports->consumable() as $name) {
-            // If PHP lacks the extension, the fallback provides file-based transports instead.
             $transports[$name] = $this->transports->find($name) ?? ($this->fallback->transports[$name] ?? null);
         }
         $stop = static function (WorkerRunningEvent $event): void {
