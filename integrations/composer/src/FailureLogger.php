@@ -11,7 +11,7 @@ use Psr\Log\LoggerInterface;
 use Psr\Log\LogLevel;
 
 /**
- * Logs each failed attempt, and each job that has failed permanently (is dead). Payloads are not logged.
+ * Logs each failed attempt, and each dead job. Payloads are not logged.
  *
  * Records have the level "error", with these exceptions:
  *
@@ -119,7 +119,7 @@ final class FailureLogger
     }
 
     /**
-     * Writes one record. It replaces control characters, so that an error message cannot forge log lines.
+     * Replaces control characters, so that an error message cannot forge log lines.
      *
      * @param array<string, mixed> $context
      */

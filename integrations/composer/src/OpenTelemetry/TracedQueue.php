@@ -20,8 +20,8 @@ use OpenTelemetry\API\Trace\SpanKind;
 use OpenTelemetry\API\Trace\TracerProviderInterface;
 
 /**
- * Wraps the methods of a Queue that push jobs or flows (chains, batches and graphs of jobs). Each call creates a
- * producer span, and stores its W3C trace context with each job unless the job's context has a traceparent.
+ * Wraps the methods of a Queue that push jobs or flows. Each call creates a producer span, and stores its W3C trace
+ * context with each job unless the job's context has a traceparent.
  *
  * The methods take the arguments of the Queue's methods. Options must be passed by name.
  */
@@ -179,8 +179,6 @@ final class TracedQueue implements QueueInterface
     }
 
     /**
-     * Calls $create in a span, and returns the flow's id. The jobs and the callback jobs get the trace context.
-     *
      * @param iterable<mixed> $jobs
      * @param array<mixed> $options
      */
@@ -221,8 +219,6 @@ final class TracedQueue implements QueueInterface
     }
 
     /**
-     * Yields each job with the trace context added, and counts the jobs in an attribute of $span.
-     *
      * @param iterable<mixed> $jobs
      * @return \Generator<mixed>
      */

@@ -22,7 +22,6 @@ use OpenTelemetry\Context\ScopeInterface;
 /** Runs each attempt in a consumer span that continues the trace of the push. */
 final class WorkerTracing
 {
-    /** The span of the running attempt. */
     private ?SpanInterface $span = null;
     private ?ScopeInterface $scope = null;
 
@@ -101,7 +100,6 @@ final class WorkerTracing
         $job->defer($this->end(...));
     }
 
-    /** Starts and activates the attempt's span, as a child of the span in which the job was pushed. */
     private function start(Job $job, int $attempt): SpanInterface
     {
         // A job that was pushed without a trace must not join a span that happens to be active here. The rest of the
@@ -124,10 +122,7 @@ final class WorkerTracing
         return $span;
     }
 
-    /**
-     * Notes that the attempt has ended, and adds its exception to the span. job.suspended has an exception if the job
-     * is waiting to retry a failed Job::step().
-     */
+    /** job.suspended has an exception if the job is waiting to retry a failed step. */
     private function recordOutcome(Event $event): void
     {
         $this->isOutcomeReported = true;

@@ -1,7 +1,6 @@
 <?php
 
 // SPDX-License-Identifier: MIT
-// The PHPUnit trait for testing code that pushes or handles jobs.
 
 declare(strict_types=1);
 
@@ -25,8 +24,6 @@ use PHPUnit\Framework\Attributes\Before;
  * of waiting, Queue::wait() calls runPendingJobs(). A rollback undoes the pushes, flows and signals
  * that went through Queue::using().
  *
- * A flow is a chain, batch or graph of jobs, which are its members. A dead job has failed permanently.
- *
  * Without the PHP extension jobqueue, pushes are only recorded, and a test that needs more is skipped.
  *
  * Methods with a $job parameter select pushed jobs. $job is a job name, the name of a job class, or
@@ -39,9 +36,7 @@ trait InteractsWithJobs
     /** Replaces the queue if the extension is not loaded, and is null otherwise. */
     private ?PushRecorder $pushRecorder = null;
     private ?JobRunner $jobRunner = null;
-    /** Remembers the pushed jobs for the assertions, if the extension is loaded. */
     private ?PushLog $jobPushLog = null;
-    /** Imitates rollbacks for a queue in memory. Its check() removes the jobs that were rolled back. */
     private ?MemoryTransactions $jobTransactions = null;
 
     /** Returns the test's queue. */
@@ -79,7 +74,6 @@ trait InteractsWithJobs
         $this->redirectJobQueuesTo($queue);
         $queue->migrate(); // Creates the tables now, before a transaction of the test can block that.
 
-        // Empties the store. withoutUndo also deletes the jobs that would first have to reverse their finished steps.
         foreach ($queue->queues() as $name) {
             $queue->clear($name, withoutUndo: true);
         }
@@ -126,7 +120,6 @@ trait InteractsWithJobs
         }
         $attempts = 0;
         $this->snapshotCommittedJobs();
-        // Each iteration runs one job, and yields the number of attempts so far.
         foreach ($this->jobRunner()->run($throw) as $attempts) {
             $this->snapshotCommittedJobs();
             if ($attempts > $limit) {
@@ -250,7 +243,6 @@ trait InteractsWithJobs
         $this->jobPushLog = null;
     }
 
-    /** Makes every Queue object act as $queue, with the wait() and the rollbacks that this trait describes. */
     private function redirectJobQueuesTo(Queue $queue): void
     {
         QueueInternals::replaceAll($queue, $this->runPendingJobs(...), $this->jobTransactions);

@@ -1,7 +1,6 @@
 <?php
 
 // SPDX-License-Identifier: MIT
-// The exception for a job that fails in a test without throwing.
 
 declare(strict_types=1);
 

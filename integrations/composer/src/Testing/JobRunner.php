@@ -63,7 +63,6 @@ final class JobRunner
         }
     }
 
-    /** Throws the handler's exception, or JobFailed, if the job of the last runNext() has failed. */
     private function throwIfFailed(): void
     {
         if ($this->started === null) {
@@ -85,8 +84,8 @@ final class JobRunner
     }
 
     /**
-     * Updates $seenDeliveries for all delayed and dead (permanently failed) jobs. Returns the first one that has been
-     * reserved since it was last seen, or null.
+     * Updates $seenDeliveries for all delayed and dead jobs. Returns the first one that has been reserved since it was
+     * last seen, or null.
      *
      * This detects a job that the worker reserved but could not start, for example because it has no handler. No event
      * reports such a job.

@@ -62,8 +62,8 @@ final class PushLog
     private function findPushedJob(Event $push): JobInfo|Event
     {
         assert(is_string($push->data['id']));
-        // find() misses a member of a flow (a chain, batch or graph) that waits for other members. If the flow exists,
-        // the event's description of that member is used instead.
+        // find() misses a member of a flow that waits for other members. If the flow exists, the event's description of
+        // that member is used instead.
         $member = $push->data['info'] ?? null;
 
         return $this->queue->find($push->data['id']) ??

@@ -1,7 +1,6 @@
 <?php
 
 // SPDX-License-Identifier: MIT
-// Records the pushes of a test in a PHP without the extension.
 
 declare(strict_types=1);
 
@@ -138,11 +137,7 @@ final class PushRecorder
         return $bound;
     }
 
-    /**
-     * Records the jobs of a batch, chain or graph (a flow), and returns its id.
-     *
-     * @param array<string, mixed> $arguments
-     */
+    /** @param array<string, mixed> $arguments */
     private function createFlow(Queue $queue, array $arguments): string
     {
         $id = is_string($arguments['id']) ? $arguments['id'] : bin2hex(random_bytes(16));
@@ -188,7 +183,6 @@ final class PushRecorder
             $arguments += $withoutNulls(self::declaredBy($arguments['job']));
         }
         $job = self::createJobInfo($arguments);
-        // The option `guard` makes the push depend on data in Redis.
         if (isset($arguments['guard'])) {
             self::skip('A guard');
         }
