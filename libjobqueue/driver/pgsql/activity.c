@@ -3,7 +3,7 @@
  * The operations on the activity log.
  */
 #include "driver/pgsql/pgsql.h"
-#include "driver/pgsql/sql/queries/activity.sql.inc"
+#include "driver/pgsql/sql/queries/admin.sql.inc"
 
 enum { NUMBERS_PER_ENTRY = JOBQ_ACTIVITY_SUMS + 4 }; /* also the kind, time, weight and peak */
 

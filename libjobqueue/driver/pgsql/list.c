@@ -5,7 +5,7 @@
 #include <jobqueue/inspect.h>
 
 #include "driver/pgsql/pgsql.h"
-#include "driver/pgsql/sql/queries/list.sql.inc"
+#include "driver/pgsql/sql/queries/admin.sql.inc"
 
 int jobq__pgsql_find(void *store, jobq_find_params *params)
 {

@@ -3,7 +3,7 @@
  * Job counts, queue names and the server's clock.
  */
 #include "driver/pgsql/pgsql.h"
-#include "driver/pgsql/sql/queries/stats.sql.inc"
+#include "driver/pgsql/sql/queries/admin.sql.inc"
 
 int jobq__pgsql_counts(void *store, jobq_slice queue, jobq_counts *counts_out)
 {

@@ -17,8 +17,6 @@
 
 #include "driver/pgsql/pgsql.h"
 #include "driver/pgsql/sql/queries/application.sql.inc"
-#include "driver/pgsql/sql/queries/application_flow.sql.inc"
-#include "driver/pgsql/sql/queries/application_simple.sql.inc"
 #include "driver/sql/sql.h"
 #include "util/alloc.h"
 #include "util/str.h"

@@ -1,5 +1,267 @@
 -- SPDX-License-Identifier: MIT
 --
+-- kv_read() and kv_commit(), with which a round begins and ends.
+
+-- ---- gaps ---------------------------------------------------------------------------------------
+
+-- The coordinator often deletes the first keys of a range. While an old snapshot is open, vacuum
+-- cannot remove their rows, and every scan has to step over them. A scan that was slow therefore
+-- records a gap:
+--
+-- 1. The keys t0001 to t9000 are deleted. A scan from "t" is slow, and records the gap [t, t9001).
+-- 2. The next scan from "t" seeks directly to t9001.
+-- 3. The key t5000 is written again, so the gap shrinks to [t, t5000).
+--
+-- The gaps are the arrays gap_starts and gap_ends in `state`, the queue's row of the table
+-- `coordinator`. To change them, the caller takes the queue's lock and saves that row.
+--
+-- A producer adds keys without the queue's lock, for example to create a batch. A gap that was
+-- recorded over its uncommitted key would hide that key. An advisory lock prevents this: producers
+-- share it (has_key_in_gap()), and find_key_gaps() needs it exclusively.
+
+-- Returns the state with a gap at the start of each range whose first key was slow to find.
+CREATE OR REPLACE FUNCTION @.find_key_gaps(
+    INOUT state @.coordinator, range_starts bytea[], range_ends bytea[]
+) LANGUAGE plpgsql AS $$
+DECLARE
+    max_gaps CONSTANT int := 8;
+    started timestamptz;
+    gap_end bytea;
+    slot int;
+BEGIN
+    FOR i IN 1 .. cardinality(range_starts) LOOP
+        started := clock_timestamp();
+        -- This search only measures the time.
+        PERFORM @.first_key(state, range_starts[i], range_ends[i]);
+        CONTINUE WHEN NOT @.were_scans_slow(started, scan_count => 1);
+
+        -- A producer may commit a key just after that search, so the search is repeated under the
+        -- advisory lock. Only under READ COMMITTED would the second search see that key.
+        CONTINUE WHEN current_setting('transaction_isolation') <> 'read committed';
+        CONTINUE WHEN NOT pg_try_advisory_xact_lock(hashtextextended('@.kv ' || state.queue, 0));
+        gap_end := coalesce(@.first_key(state, range_starts[i], range_ends[i]), range_ends[i]);
+
+        -- Replace the range's gap or append one. If the list is full, replace the last gap.
+        slot := array_position(state.gap_starts, range_starts[i]);
+        IF slot IS NULL THEN
+            slot := least(coalesce(cardinality(state.gap_starts), 0) + 1, max_gaps);
+        END IF;
+        state.gap_starts := state.gap_starts[:slot - 1] || range_starts[i]
+            || state.gap_starts[slot + 1:];
+        state.gap_ends := state.gap_ends[:slot - 1] || gap_end || state.gap_ends[slot + 1:];
+    END LOOP;
+END $$;
+
+-- Returns the first key of a range, or NULL if it has none.
+CREATE OR REPLACE FUNCTION @.first_key(state @.coordinator, range_start bytea, range_end bytea)
+RETURNS bytea LANGUAGE plpgsql AS $$
+BEGIN
+    range_start := @.skip_key_gap(state, range_start);
+    RETURN (
+        SELECT kv.key
+        FROM @.kv AS kv
+        WHERE kv.queue = state.queue
+            AND kv.key >= range_start
+            AND kv.key < range_end
+        ORDER BY kv.key
+        LIMIT 1
+    );
+END $$;
+
+-- Returns the end of the gap that starts at this key, or the key itself if there is no such gap.
+CREATE OR REPLACE FUNCTION @.skip_key_gap(state @.coordinator, first_key bytea) RETURNS bytea
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT greatest(first_key, state.gap_ends[array_position(state.gap_starts, first_key)])
+$$;
+
+-- Returns the new state.gap_ends for a write of these keys: each gap now ends at the first key that
+-- is written inside it. A NULL value deletes its key, which affects no gap.
+CREATE OR REPLACE FUNCTION @.shrink_key_gaps(state @.coordinator, keys bytea[], new_values bytea[])
+RETURNS bytea[] LANGUAGE plpgsql AS $$
+BEGIN
+    RETURN ARRAY(
+        SELECT least(
+            gap.gap_end,
+            (
+                SELECT written.key
+                FROM unnest(keys, new_values) AS written(key, value)
+                WHERE written.value IS NOT NULL
+                    AND written.key >= gap.gap_start
+                ORDER BY written.key
+                LIMIT 1
+            )
+        )
+        FROM unnest(state.gap_starts, state.gap_ends) AS gap(gap_start, gap_end)
+    );
+END $$;
+
+-- Returns whether one of the keys may lie in a gap, so that their writer must take the queue's lock
+-- and shrink it. Above READ COMMITTED the latest gaps may be invisible, so the answer is always
+-- true. Also takes a shared lock that prevents new gaps until the transaction ends.
+CREATE OR REPLACE FUNCTION @.has_key_in_gap(queue_name text, keys bytea[]) RETURNS boolean
+LANGUAGE plpgsql AS $$
+BEGIN
+    PERFORM pg_advisory_xact_lock_shared(hashtextextended('@.kv ' || queue_name, 0));
+    RETURN current_setting('transaction_isolation') <> 'read committed'
+        OR EXISTS (
+            SELECT
+            FROM @.get_coordinator(queue_name) AS state,
+                unnest(state.gap_starts, state.gap_ends) AS gap(gap_start, gap_end),
+                unnest(keys) AS new_key
+            WHERE new_key >= gap.gap_start
+                AND new_key < gap.gap_end
+        );
+END $$;
+
+-- ---- reading ----------------------------------------------------------------------------------
+-- Begins a round by taking the claim with the token new_claim. If that is 0, it only reads.
+--
+-- To save round trips, one result has several kinds of rows:
+--
+--   part        one row per        numbers                          name       data
+--   KV_SUMMARY  call               is_busy, now, next round, flags
+--   KV_KEY      keys[i], if found  i                                           its value
+--   KV_RANGE    key in range i     i                                the key    its value
+--   KV_ARRIVAL  arrival            its integer fields               its group
+--   KV_ENTRY    other event        its integer fields               its group  its data
+--
+-- The summary comes first. If is_busy is 1, the claim was refused and no rows follow.
+CREATE OR REPLACE FUNCTION @.kv_read(
+    queue_name text, new_claim bigint, claim_ms bigint, by_force boolean, keys bytea[],
+    -- Range i asks for up to range_limits[i] keys, from its start to just before its end.
+    range_starts bytea[], range_ends bytea[], range_limits bigint[],
+    -- How much of the journal to read. max_bytes also applies to each range.
+    max_entries bigint, max_arrivals bigint, arrivals_after bytea, max_bytes bigint
+) RETURNS TABLE (part int, numbers bigint[], name bytea, data bytea, id text, header bytea)
+LANGUAGE plpgsql {ENTRY_POINT} AS $$
+DECLARE
+    state @.coordinator;
+    is_busy boolean;
+    first_key bytea;
+BEGIN
+    IF new_claim <> 0 THEN
+        state := @.take_claim(queue_name, new_claim, claim_ms, by_force, range_starts, range_ends);
+    ELSE
+        SELECT * INTO state FROM @.get_coordinator(queue_name);
+    END IF;
+    is_busy := new_claim <> 0 AND state.claim IS DISTINCT FROM new_claim;
+    part := {KV_SUMMARY};
+    numbers := ARRAY[is_busy::int, @.now_ms(), state.wake_at, state.flags];
+    RETURN NEXT;
+    IF is_busy THEN
+        RETURN;
+    END IF;
+
+    RETURN QUERY
+    SELECT
+        {KV_KEY} AS part,
+        ARRAY[wanted.ordinal] AS numbers,
+        NULL::bytea AS name,
+        stored.value AS data,
+        NULL::text AS id,
+        NULL::bytea AS header
+    FROM unnest(keys) WITH ORDINALITY AS wanted(key, ordinal),
+        LATERAL (
+            SELECT *
+            FROM @.kv AS kv
+            WHERE kv.queue = queue_name
+                AND kv.key = wanted.key
+            OFFSET 0
+        ) AS stored;
+
+    -- Read each range up to its limit and max_bytes, and one key more. A key that does not fit is
+    -- returned as NULL, which tells the caller that the range continues. With the keys a, b, c, d
+    -- and a limit of 2, the rows are a, b and NULL.
+    FOR i IN 1 .. cardinality(range_limits) LOOP
+        first_key := @.skip_key_gap(state, range_starts[i]);
+        RETURN QUERY
+        SELECT
+            {KV_RANGE} AS part,
+            ARRAY[i::bigint] AS numbers,
+            CASE WHEN in_range.fits THEN in_range.key END AS name,
+            CASE WHEN in_range.fits THEN in_range.value END AS data,
+            NULL::text AS id,
+            NULL::bytea AS header
+        FROM (
+            SELECT
+                stored.key,
+                stored.value,
+                row_number() OVER so_far <= range_limits[i]
+                    -- The bytes before this key. The first key fits whatever its size.
+                    AND sum(stored.size) OVER so_far - stored.size < greatest(max_bytes, 1) AS fits
+            FROM (
+                SELECT kv.key, kv.value, length(kv.key) + length(kv.value) AS size
+                FROM @.kv AS kv
+                WHERE kv.queue = queue_name
+                    AND kv.key >= first_key
+                    AND kv.key < range_ends[i]
+                ORDER BY kv.key
+                LIMIT range_limits[i] + 1
+            ) AS stored
+            WINDOW so_far AS (ORDER BY stored.key ROWS UNBOUNDED PRECEDING)
+        ) AS in_range;
+    END LOOP;
+
+    -- Read the journal twice, each time up to max_bytes: first the events other than arrivals, and
+    -- then the arrivals. These are paged by group, from after the group arrivals_after. One
+    -- customer's million new jobs thus delay neither the other events nor other customers.
+    RETURN QUERY
+    SELECT
+        CASE WHEN pass.arrivals THEN {KV_ARRIVAL} ELSE {KV_ENTRY} END AS part,
+        ARRAY[
+            entry.txid, entry.seq, entry.kind, entry.old_admission, entry.new_admission,
+            entry.event, entry.reason, entry.job_count, entry.mark
+        ] AS numbers,
+        entry.group_name AS name,
+        entry.data,
+        entry.id,
+        entry.header
+    FROM (VALUES (false, max_entries), (true, max_arrivals)) AS pass(arrivals, max_rows),
+        LATERAL (
+            SELECT
+                entry.*,
+                sum(coalesce(length(entry.header), 0) + coalesce(length(entry.data), 0))
+                    OVER (ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING) AS bytes_before
+            FROM @.read_journal(state, pass.arrivals, coalesce(arrivals_after, ''), pass.max_rows)
+                AS entry
+        ) AS entry
+    WHERE pass.max_rows > 0
+        AND coalesce(entry.bytes_before, 0) < greatest(max_bytes, 1);
+END $$;
+
+-- Takes the claim for claim_ms, unless another one is still valid and by_force is false.
+-- range_starts and range_ends are the ranges of keys that the caller will read.
+--
+-- Returns the queue's state afterwards, or NULL if it could not be locked. The claim was taken if
+-- state.claim equals new_claim.
+CREATE OR REPLACE FUNCTION @.take_claim(
+    queue_name text, new_claim bigint, claim_ms bigint, by_force boolean,
+    range_starts bytea[], range_ends bytea[], OUT state @.coordinator
+) LANGUAGE plpgsql AS $$
+BEGIN
+    state := @.try_lock_coordinator(queue_name);
+    IF state IS NULL OR (state.claimed_until > @.now_ms() AND NOT by_force) THEN
+        RETURN;
+    END IF;
+    -- A claim need not be durable, because losing it only makes the round's commit fail.
+    SET LOCAL synchronous_commit = off;
+    -- An earlier round could not make some jobs ready, because their rows were locked, and took
+    -- them for deleted. New arrivals tell the coordinator that they are still waiting.
+    IF state.recount_at <= @.now_ms() THEN
+        PERFORM @.recount_blocked(queue_name, job_group)
+        FROM unnest(state.recount_groups) AS job_group
+        GROUP BY job_group;
+        state.recount_at := NULL;
+        state.recount_groups := NULL;
+    END IF;
+    state := @.find_key_gaps(state, range_starts, range_ends);
+    state.claim := new_claim;
+    state.claimed_until := @.now_ms() + claim_ms;
+    PERFORM @.save_coordinator(state);
+END $$;
+
+-- ---- committing ---------------------------------------------------------------------------------
+
 -- A gap in `kv` or `blocked` would hide a new row inside it, so the commit must shrink it.
 
 -- own_claim is the token that the round gave kv_read(). It is 0 outside a round, for example when a

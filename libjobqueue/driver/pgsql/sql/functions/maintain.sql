@@ -112,3 +112,138 @@ BEGIN
         )
     );
 END $$;
+
+-- Makes due jobs ready, or blocked if they have a group, and returns their number.
+CREATE OR REPLACE FUNCTION @.promote_delayed(max_jobs bigint, due_mark bigint, now_ms bigint)
+RETURNS bigint LANGUAGE plpgsql AS $$
+DECLARE
+    promoted record;
+    total bigint := 0;
+BEGIN
+    FOR promoted IN
+        WITH moved AS (
+            DELETE FROM @.delayed AS delayed
+            WHERE delayed.ctid = ANY (ARRAY(
+                SELECT candidate.ctid
+                FROM @.delayed AS candidate
+                WHERE NOT candidate.is_successor
+                    AND candidate.due > due_mark
+                    AND candidate.due <= now_ms
+                    -- Take the entry if it has no group, if its job can be locked at once, or if
+                    -- its job was deleted manually. block_jobs() needs the lock below. Waiting for
+                    -- it there could deadlock with a cancellation that has locked the job and waits
+                    -- for this entry.
+                    AND (
+                        NOT candidate.has_group
+                        OR (
+                            SELECT true
+                            FROM @.job AS job
+                            WHERE job.seq = candidate.seq
+                            FOR NO KEY UPDATE SKIP LOCKED
+                        )
+                        OR NOT EXISTS (
+                            SELECT FROM @.job AS job WHERE job.seq = candidate.seq OFFSET 0
+                        )
+                    )
+                ORDER BY candidate.due, candidate.seq
+                LIMIT max_jobs
+                FOR UPDATE SKIP LOCKED
+            ))
+            RETURNING
+                delayed.queue,
+                delayed.rank,
+                delayed.due,
+                delayed.seq,
+                delayed.size,
+                delayed.has_group
+        ), inserted AS (
+            INSERT INTO @.ready (queue, rank, available_at, seq, size)
+            SELECT moved.queue, moved.rank, moved.due AS available_at, moved.seq, moved.size
+            FROM moved
+            WHERE NOT moved.has_group
+            ON CONFLICT DO NOTHING
+        )
+        SELECT
+            moved.queue,
+            count(*) AS job_count,
+            min(moved.due) FILTER (WHERE NOT moved.has_group) AS earliest,
+            array_agg(moved.seq) FILTER (WHERE moved.has_group) AS grouped
+        FROM moved
+        GROUP BY moved.queue
+        ORDER BY moved.queue
+    LOOP
+        IF promoted.grouped IS NOT NULL THEN
+            PERFORM @.block_jobs(promoted.grouped);
+        END IF;
+        -- An overdue job could lie before the marks.
+        IF promoted.earliest < now_ms - {LATE_MS} THEN
+            PERFORM @.advance_scan_epoch(ARRAY[promoted.queue]);
+        END IF;
+        PERFORM @.notify_queue(promoted.queue, now_ms, now_ms, promoted.job_count);
+        total := total + promoted.job_count;
+    END LOOP;
+    RETURN total;
+END $$;
+
+-- Deletes the given jobs if their retention has ended. That is checked again here, because a dead
+-- job may have been retried since the caller selected it.
+CREATE OR REPLACE FUNCTION @.purge_expired(seqs bigint[], now_ms bigint) RETURNS void
+LANGUAGE plpgsql AS $$
+DECLARE
+    deleted_seqs bigint[];
+    dead_job_queues text[];
+    journaled_queues text[];
+    attached_queues text[];
+    attached_seqs bigint[];
+BEGIN
+    WITH deleted AS (
+        DELETE FROM @.job AS job
+        WHERE job.seq = ANY (seqs)
+            AND coalesce(job.keep_until <= now_ms, false)
+        RETURNING
+            job.seq,
+            job.queue,
+            job.state,
+            job.journaled,
+            job.group_name,
+            job.id,
+            job.header,
+            job.has_attachments,
+            job.reason
+    ), reported AS (
+        INSERT INTO @.journal (queue, kind, event, group_name, id, header)
+        SELECT
+            deleted.queue,
+            {JOURNAL_CHANGE} AS kind,
+            {JOB_EVENT_DEAD_DELETED} AS event,
+            deleted.group_name,
+            deleted.id,
+            deleted.header
+        FROM deleted
+        WHERE deleted.journaled
+            AND deleted.state = {DEAD}
+        RETURNING queue
+    )
+    SELECT
+        array_agg(deleted.seq) AS deleted_seqs,
+        array_agg(deleted.queue) FILTER (
+            WHERE deleted.state = {DEAD}
+            AND deleted.reason <> {REASON_CANCELLED}
+        ) AS dead_job_queues,
+        ARRAY(SELECT DISTINCT reported.queue FROM reported) AS journaled_queues,
+        array_agg(deleted.queue) FILTER (WHERE deleted.has_attachments) AS attached_queues,
+        array_agg(deleted.seq) FILTER (WHERE deleted.has_attachments) AS attached_seqs
+    INTO deleted_seqs, dead_job_queues, journaled_queues, attached_queues, attached_seqs
+    FROM deleted;
+
+    FOR i IN 1 .. coalesce(cardinality(attached_seqs), 0) LOOP
+        PERFORM @.delete_attachments(attached_queues[i], attached_seqs[i]);
+    END LOOP;
+    -- Wake a worker to read the new rows of `journal`.
+    PERFORM @.notify_queue(queue_name, now_ms, now_ms) FROM unnest(journaled_queues) AS queue_name;
+    DELETE FROM @.job_detail AS detail WHERE detail.seq = ANY (deleted_seqs);
+    -- Dead jobs occupy capacity, unless they were cancelled.
+    PERFORM @.free_capacity(queue_name, count(*))
+    FROM unnest(dead_job_queues) AS queue_name
+    GROUP BY queue_name;
+END $$;

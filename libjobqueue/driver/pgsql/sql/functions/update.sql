@@ -121,3 +121,119 @@ BEGIN
         PERFORM @.append_history(ARRAY[job_seq], ARRAY[history_entry]);
     END IF;
 END $$;
+
+-- Gives a locked dead job a new start. `fresh` deletes its attachments.
+CREATE OR REPLACE FUNCTION @.retry_dead(job_seq bigint, now_ms bigint, fresh boolean) RETURNS void
+LANGUAGE plpgsql AS $$
+DECLARE
+    job record;
+BEGIN
+    PERFORM @.journal_changes(ARRAY[job_seq], {JOB_EVENT_RETRIED});
+
+    -- A cancelled job occupies capacity again.
+    PERFORM @.free_capacity(queue, -1)
+    FROM @.job
+    WHERE seq = job_seq
+        AND reason = {REASON_CANCELLED};
+
+    UPDATE @.job j SET
+        state = {LIVE},
+        available_at = now_ms,
+        deadline_base = now_ms, -- Relative deadlines count from this time.
+        -- Restore the rank and the group with which the job was pushed. It must pass its limits
+        -- again.
+        rank = @.unadmitted_rank(rank),
+        group_name = {group_without_suffix},
+        -- The job owns its unique key again, and no other job waits for it.
+        predecessor = NULL,
+        successor = NULL,
+        -- Reset all that its attempts and its end have left.
+        reason = 0,
+        died_at = NULL,
+        keep_until = NULL,
+        rescued = false,
+        deliveries = NULL,
+        failures = NULL,
+        crashes = NULL,
+        releases = NULL,
+        stalls = NULL,
+        snoozes = NULL,
+        suspensions = NULL,
+        snoozed_since = NULL,
+        snoozed_for = NULL,
+        awaited = NULL
+    WHERE seq = job_seq
+    RETURNING queue, rank, length(body) AS size, group_name, has_attachments INTO job;
+
+    IF fresh AND job.has_attachments THEN
+        PERFORM @.delete_attachments(job.queue, job_seq);
+        UPDATE @.job SET has_attachments = false WHERE seq = job_seq;
+    END IF;
+
+    PERFORM @.add_entry(job_seq, job.queue, job.rank,
+        due_at => now_ms,
+        body_size => job.size,
+        now_ms => now_ms,
+        needs_admission => job.group_name IS NOT NULL);
+    PERFORM @.notify_queue(job.queue, due_at => now_ms, now_ms => now_ms);
+END $$;
+
+-- ---- deleting -----------------------------------------------------------------------------------
+
+-- Deletes jobs whose rows in `job` the caller has locked. A worker can still reserve such a job,
+-- because it takes only the entry. A waiting job whose entry is gone is therefore not deleted, and
+-- is returned in `kept`.
+CREATE OR REPLACE FUNCTION @.delete_unreserved(seqs bigint[], OUT kept bigint[])
+LANGUAGE plpgsql AS $$
+DECLARE
+    batch record;
+    deletable bigint[];
+    job_event int;
+BEGIN
+    FOR batch IN
+        SELECT queue, state, array_agg(seq) AS seqs
+        FROM @.job
+        WHERE seq = ANY (seqs)
+        GROUP BY queue, state
+    LOOP
+        CASE batch.state
+        WHEN {LIVE} THEN
+            deletable := @.remove_entries(VARIADIC batch.seqs);
+            job_event := {JOB_EVENT_CLEARED};
+        WHEN {DEAD} THEN
+            deletable := batch.seqs;
+            job_event := {JOB_EVENT_DEAD_DELETED};
+        ELSE
+            deletable := batch.seqs;
+            job_event := {JOB_EVENT_NONE};
+        END CASE;
+
+        kept := kept || ARRAY(SELECT unnest(batch.seqs) EXCEPT SELECT unnest(deletable));
+        PERFORM @.discard_jobs(batch.queue, deletable, job_event);
+    END LOOP;
+END $$;
+
+-- Deletes jobs of one queue and does the bookkeeping. The caller has removed their entries. All
+-- jobs have the same state, which job_event tells:
+-- - JOB_EVENT_CLEARED: waiting
+-- - JOB_EVENT_DEAD_DELETED: dead
+-- - JOB_EVENT_NONE: done
+CREATE OR REPLACE FUNCTION @.discard_jobs(queue_name text, seqs bigint[], job_event int)
+RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+    now_ms bigint := @.now_ms();
+BEGIN
+    -- Wake a worker for the round.
+    IF @.journal_changes(seqs, job_event) THEN
+        PERFORM @.notify_queue(queue_name, due_at => now_ms, now_ms => now_ms);
+    END IF;
+
+    -- Done and cancelled jobs occupy no capacity.
+    PERFORM @.free_capacity(queue_name, CASE job_event
+        WHEN {JOB_EVENT_NONE} THEN 0
+        WHEN {JOB_EVENT_CLEARED} THEN cardinality(seqs)
+        ELSE (SELECT count(*) FROM @.job WHERE seq = ANY (seqs) AND reason <> {REASON_CANCELLED})
+    END);
+
+    PERFORM @.delete_jobs(seqs, now_ms);
+END $$;

@@ -55,3 +55,128 @@ SELECT
     -- For error messages: "shop on 10.0.0.5:5432".
     concat(current_database(), ' on ', coalesce(host(inet_server_addr()), 'localhost'), ':',
         current_setting('port')) AS name;
+
+-- ---- simple pushes ------------------------------------------------------------------------------
+
+-- The "simple" pushes on the application's connection (core/client/view.c). They return no row
+-- unless they have stored the job. tx_push then decides.
+--
+-- They are written for a new connection, which must load every table, function, operator and cast
+-- that a statement mentions. They therefore run no stored function, and quote numbers that would
+-- need a cast. `IS TRUE` keeps the planner from loading a comparison's operator families.
+
+-- fragment: has_compatible_schema
+to_regclass('@.compatible_{COMPATIBLE_VERSION}') IS NOT NULL
+
+-- name: tx_has_schema
+SELECT 1 WHERE {has_compatible_schema};
+
+-- fragment: now_ms
+floor(date_part('epoch'::text, clock_timestamp()) * '1000')::bigint
+
+-- fragment: insert_job(available_at)
+-- The statement continues with a subquery `new`, which has the queue and the times.
+INSERT INTO @.job (
+    id, name, version, rank, tracked, dedup_ms, header, body, queue, enqueued_at, available_at
+)
+SELECT :id, :name, :version, :rank, :tracked::text::boolean, :dedup_ms, :header::text::bytea,
+    :body::text::bytea, new.queue, new.now_ms, {available_at}
+
+-- fragment: may_insert
+:store_database_id::text = {connected_database_id}
+    AND {has_compatible_schema}
+    AND (SELECT value > '0' FROM @.capacity WHERE queue = new.queue) IS NOT TRUE
+
+-- fragment: can_notify
+-- As in the stored function notify().
+pg_notification_queue_usage() < '0.5'
+
+-- name: tx_push_ready
+-- Its wakeup chooses no listener (wakeup.c), which would cost a quarter more.
+-- params: id, name, version, rank, tracked, dedup_ms, header, body, queue, store_database_id, size
+WITH job AS (
+    {insert_job(new.now_ms)}
+    FROM (SELECT :queue::text AS queue, {now_ms} AS now_ms) new
+    WHERE {may_insert}
+    ON CONFLICT DO NOTHING
+    RETURNING queue, rank, available_at, seq
+)
+INSERT INTO @.ready (queue, rank, available_at, seq, size)
+SELECT queue, rank, available_at, seq, :size FROM job
+RETURNING CASE WHEN {can_notify} THEN
+    pg_notify('{CHANNEL}', concat({NOTIFY_WAKEUP}, '0 ', seq, ' ', queue))
+END IS NULL;
+
+-- name: tx_push_delayed
+-- The job is due at :at or, if that is NULL, after :delay. It is declined if it is due already.
+-- params: id, name, version, rank, tracked, dedup_ms, header, body, queue, at, delay
+-- params: store_database_id, size
+WITH job AS (
+    {insert_job(new.due)}
+    FROM (
+        SELECT :queue::text AS queue, now_ms, coalesce(:at::bigint, now_ms + :delay::bigint) AS due
+        FROM (SELECT {now_ms} AS now_ms) clock
+    ) new
+    WHERE (new.due > new.now_ms) IS TRUE AND {may_insert}
+    ON CONFLICT DO NOTHING
+    RETURNING queue, rank, available_at, seq
+)
+INSERT INTO @.delayed (queue, rank, due, seq, size)
+SELECT queue, rank, available_at, seq, :size FROM job
+RETURNING CASE WHEN {can_notify} THEN
+    pg_notify('{CHANNEL}', concat({NOTIFY_DELAYED}, queue))
+END IS NULL;
+
+-- ---- flows and signals --------------------------------------------------------------------------
+
+-- jobq_tx_dialect describes these statements.
+
+-- name: tx_capacity_get
+-- params: queue
+SELECT @.get_capacity(:queue::text);
+
+-- name: tx_size_get
+-- params: queue
+SELECT @.count_jobs(:queue::text);
+
+-- name: tx_key_get
+-- params: queue, key
+SELECT encode(value, 'hex')
+FROM @.kv
+WHERE queue = :queue::text
+    AND key = :key::text::bytea;
+
+-- name: tx_keys_add
+-- This insert need not shrink the gaps of `kv`, because they never cover a new flow's keys.
+INSERT INTO @.kv (queue, key, value) VALUES;
+
+-- name: tx_keys_add_row
+-- params: queue, key, value
+(:queue::text, :key::text::bytea, :value::text::bytea);
+
+-- name: tx_key_swap
+-- Compare-and-swap: writes the key if it is missing or still has the expected value.
+-- params: queue, key, value, expected
+INSERT INTO @.kv AS existing (queue, key, value)
+VALUES (:queue::text, :key::text::bytea, :value::text::bytea)
+ON CONFLICT (queue, key) DO UPDATE SET value = excluded.value
+WHERE existing.value = :expected::text::bytea;
+
+-- name: tx_message_add
+-- params: queue, id, data
+SELECT result FROM @.add_message(:queue::text, :id::text, :data::text::bytea);
+
+-- name: tx_job_queue_get
+-- Finds the queue of a job that is not done. A unique job that was pushed in a transaction is only
+-- a message in `journal` until a worker creates it. Both parameters are the job's id.
+-- params: id, message_id
+SELECT queue, CASE WHEN state = {DEAD} THEN 1 ELSE 0 END AS is_dead
+FROM @.job
+WHERE id = :id::text
+    AND state <> {DONE}
+UNION ALL
+SELECT queue, 0 AS is_dead
+FROM @.journal
+WHERE kind = {JOURNAL_MESSAGE}
+    AND id = :message_id::text
+LIMIT 1;
