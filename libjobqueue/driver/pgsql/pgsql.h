@@ -5,10 +5,10 @@
 #ifndef JOBQ_DRIVER_PGSQL_H
 #define JOBQ_DRIVER_PGSQL_H
 
-#include "driver/pgsql/client/call.h"
+#include "driver/pgsql/client/statement.h"
 #include "driver/pgsql/formats.h"
+#include "driver/pgsql/jobs/scan_start.h"
 #include "driver/pgsql/query_parts.h"
-#include "driver/pgsql/scan_start.h"
 #include "util/error.h"
 
 enum {

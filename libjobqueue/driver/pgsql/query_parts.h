@@ -6,7 +6,7 @@
 #ifndef JOBQ_DRIVER_PGSQL_QUERY_PARTS_H
 #define JOBQ_DRIVER_PGSQL_QUERY_PARTS_H
 
-#include "driver/pgsql/client/call.h"
+#include "driver/pgsql/client/statement.h"
 
 /* ---- new jobs (push.c) ----------------------------------------------------------------------- */
 

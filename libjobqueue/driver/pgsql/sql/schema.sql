@@ -208,7 +208,7 @@ CREATE TABLE @.worker (
 -- Connections that want a NOTIFY when a queue gets a job, or when a certain job ends.
 CREATE UNLOGGED TABLE @.listener (
     -- Identifies the connection. A worker with many queues keeps its rows under a negative key, and
-    -- switches them all on and off with one more row (functions/watch.sql has an example).
+    -- switches them all on and off with one more row (admin/watch.sql has an example).
     key bigint NOT NULL,
     expires_at bigint NOT NULL,
     -- The worker's last fetch returned jobs, or it has missed a wakeup. Others are woken first.
@@ -245,7 +245,7 @@ CREATE TABLE @.pause (queue text COLLATE "C" PRIMARY KEY, until bigint NOT NULL,
 CREATE TABLE @.capacity (queue text COLLATE "C" PRIMARY KEY, value bigint NOT NULL);
 
 -- The size of a queue that has a capacity is the sum of its rows here: a push of 3 jobs inserts +3,
--- for example. A single counter would make pushes wait for each other (functions/capacity.sql).
+-- for example. A single counter would make pushes wait for each other (admin/capacity.sql).
 CREATE UNLOGGED TABLE @.size_delta (
     queue text COLLATE "C" NOT NULL,
     delta bigint NOT NULL CHECK (delta BETWEEN -1::bigint << 47 AND 1::bigint << 47),

@@ -16,7 +16,7 @@
 #include <jobqueue/sys/array.h>
 
 #include "driver/pgsql/pgsql.h"
-#include "driver/pgsql/sql/queries/application.sql.inc"
+#include "driver/pgsql/sql/queries/tx_statement.sql.inc"
 #include "driver/sql/sql.h"
 #include "util/alloc.h"
 #include "util/str.h"

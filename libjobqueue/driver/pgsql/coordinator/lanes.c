@@ -3,7 +3,7 @@
  * Reads the first jobs of some lanes.
  */
 #include "driver/pgsql/pgsql.h"
-#include "driver/pgsql/sql/queries/kv.sql.inc"
+#include "driver/pgsql/sql/queries/coordinator.sql.inc"
 
 int jobq__pgsql_peek(void *store, jobq_peek *peek)
 {

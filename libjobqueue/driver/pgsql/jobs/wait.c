@@ -26,8 +26,8 @@
 
 #include "driver/common/watch.h"
 #include "driver/pgsql/pgsql.h"
-#include "driver/pgsql/sql/queries/connect.sql.inc"
-#include "driver/pgsql/sql/queries/worker.sql.inc"
+#include "driver/pgsql/sql/queries/client.sql.inc"
+#include "driver/pgsql/sql/queries/jobs.sql.inc"
 #include "util/clock.h"
 #include "util/hash.h"
 #include "util/os/platform.h"

@@ -3,7 +3,7 @@
  * Settles finished jobs and reserves new ones with one call of the stored function exchange().
  */
 #include "driver/pgsql/pgsql.h"
-#include "driver/pgsql/sql/queries/worker.sql.inc"
+#include "driver/pgsql/sql/queries/jobs.sql.inc"
 #include "util/clock.h"
 #include "util/rng.h"
 

@@ -3,7 +3,7 @@
  * Promotes, rescues and purges jobs in bounded batches.
  */
 #include "driver/pgsql/pgsql.h"
-#include "driver/pgsql/sql/queries/worker.sql.inc"
+#include "driver/pgsql/sql/queries/jobs.sql.inc"
 #include "util/clock.h"
 
 enum { OWNERLESS_CHECK_INTERVAL_US = 5000000 };

@@ -10,7 +10,7 @@
 
 #include "driver/pgsql/client/dsn.h"
 #include "driver/pgsql/pgsql.h"
-#include "driver/pgsql/sql/queries/connect.sql.inc"
+#include "driver/pgsql/sql/queries/client.sql.inc"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/os/platform.h"

@@ -4,7 +4,7 @@
  * list is registered once for many waits, and one query finds the queues that have work.
  */
 #include "driver/pgsql/pgsql.h"
-#include "driver/pgsql/sql/queries/worker.sql.inc"
+#include "driver/pgsql/sql/queries/jobs.sql.inc"
 #include "util/clock.h"
 
 enum { WATCH_TTL_MS = 600000 }; /* a registration is renewed after half of this lifetime */

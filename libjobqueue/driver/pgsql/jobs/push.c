@@ -7,7 +7,7 @@
 #include <stdio.h>
 
 #include "driver/pgsql/pgsql.h"
-#include "driver/pgsql/sql/queries/worker.sql.inc"
+#include "driver/pgsql/sql/queries/jobs.sql.inc"
 
 /* The columns of a result. COLUMN_ITEM is the position in the batch, counting from 1. */
 enum { COLUMN_RESULT, COLUMN_OWNER_ID, COLUMN_ITEM };

@@ -5,7 +5,7 @@
 #ifndef JOBQ_DRIVER_PGSQL_SCAN_START_H
 #define JOBQ_DRIVER_PGSQL_SCAN_START_H
 
-#include "driver/pgsql/client/call.h"
+#include "driver/pgsql/client/statement.h"
 #include "driver/pgsql/formats.h"
 
 /* How an exchange looks for the jobs of a queue. */

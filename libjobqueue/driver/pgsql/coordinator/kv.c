@@ -4,7 +4,7 @@
  * one array per field.
  */
 #include "driver/pgsql/pgsql.h"
-#include "driver/pgsql/sql/queries/kv.sql.inc"
+#include "driver/pgsql/sql/queries/coordinator.sql.inc"
 
 /* The parts of jobq_journal_entry.position: the id of the transaction that wrote the entry, and its
  * sequence number. */

@@ -3,7 +3,7 @@
  * Worker records: renewal, deregistration and listing.
  */
 #include "driver/pgsql/pgsql.h"
-#include "driver/pgsql/sql/queries/worker.sql.inc"
+#include "driver/pgsql/sql/queries/jobs.sql.inc"
 
 void jobq__pgsql_add_running(pgsql_params *args, const jobq_lease_token *running, size_t count)
 {

@@ -3,8 +3,8 @@
  * Executes queries with a deadline and turns their failures into jobqueue's errors (error.c).
  * The functions that return an int return 0 or a negative error code.
  */
-#ifndef JOBQ_DRIVER_PGSQL_CALL_H
-#define JOBQ_DRIVER_PGSQL_CALL_H
+#ifndef JOBQ_DRIVER_PGSQL_STATEMENT_H
+#define JOBQ_DRIVER_PGSQL_STATEMENT_H
 
 #include "driver/pgsql/client/params.h"
 #include "driver/pgsql/client/rows.h"

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "driver/pgsql/pgsql.h"
-#include "driver/pgsql/sql/queries/connect.sql.inc"
+#include "driver/pgsql/sql/queries/client.sql.inc"
 #include "driver/pgsql/sql/queries/diagnose.sql.inc"
 
 /* Reaching one of these thresholds produces a finding. */

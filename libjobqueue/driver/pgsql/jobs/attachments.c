@@ -3,7 +3,7 @@
  * Changes and reads a job's attachments.
  */
 #include "driver/pgsql/pgsql.h"
-#include "driver/pgsql/sql/queries/worker.sql.inc"
+#include "driver/pgsql/sql/queries/jobs.sql.inc"
 
 enum { COLUMN_RESULT, COLUMN_NOW, COLUMN_KEY, COLUMN_VALUE };
 
