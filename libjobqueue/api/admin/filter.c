@@ -1,16 +1,209 @@
 /* SPDX-License-Identifier: MIT
  *
- * Tests whether a job matches a filter.
+ * Validates a filter, and tests whether a job matches it. CONTRIBUTING.md lists the steps for
+ * adding a field.
  */
 #include "api/admin/filter.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
+
+#include <jobqueue/filter.h>
+#include <jobqueue/sys/array.h>
 
 #include "api/admin/search.h"
 #include "config/clean.h"
 #include "core/job/id.h"
 #include "core/job/info.h"
+#include "core/job/retry.h"
 #include "payload/arguments.h"
+#include "util/error.h"
+#include "util/hash.h"
+#include "util/str.h"
+
+enum { MAX_SEARCH_BYTES = 256 };
+
+/* ---- failure keys ---------------------------------------------------------------------------- */
+
+/* A key must not depend on the locale. */
+
+/* Includes the NUL byte, which separates the string from the next one. */
+static uint64_t hash_string(uint64_t hash, const char *string)
+{
+    return string ? jobq__hash64(hash, string, strlen(string) + 1) : jobq__hash64(hash, "", 1);
+}
+
+/* The hyphen keeps a UUID in one word. */
+static bool is_word_character(char c)
+{
+    return c == '-' || jobq__is_digit(c) || (jobq__to_lower(c) >= 'a' && jobq__to_lower(c) <= 'z');
+}
+
+/* Whether a status code may follow this word, as in "HTTP 404". Case is ignored. */
+static bool introduces_status(const char *word, size_t n)
+{
+    static const char *const words[] = {"http", "status", "code", "error"};
+
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(words); i++)
+        if (strlen(words[i]) == n && jobq__str_icontains(word, n, words[i]))
+            return true;
+    return false;
+}
+
+/* Whether the word has three digits, and is not part of a URL or a version number. It must not be
+ * the first word of its message, because the character before it is read. */
+static bool looks_like_status(const char *word, size_t n)
+{
+    return n == 3 && strspn(word, "0123456789") == n && word[-1] != '/' && word[-1] != '.';
+}
+
+/* Hashes an error message, with "0" in place of each word that contains a digit. "User 17 not
+ * found" and "User 42 not found" therefore have the same hash. Status codes are kept, so "HTTP 404"
+ * and "HTTP 500" differ. */
+static uint64_t hash_message(uint64_t hash, const char *message)
+{
+    bool expects_status = false; /* stays set across the version in "HTTP/1.1 404" */
+
+    while (*message) {
+        bool is_variable = false;
+        size_t n = 0;
+
+        for (; is_word_character(message[n]); n++)
+            is_variable |= jobq__is_digit(message[n]);
+        if (expects_status && looks_like_status(message, n))
+            is_variable = false;
+        if (n > 0 && !is_variable)
+            expects_status = introduces_status(message, n);
+        if (n == 0) /* a character between words */
+            n = 1;
+        hash = is_variable ? jobq__hash64(hash, "0", 1) : jobq__hash64(hash, message, n);
+        message += n;
+    }
+    return hash;
+}
+
+void jobq_info_failure_key(const jobq_info *job, char key_out[JOBQ_FAILURE_KEY_SIZE])
+{
+    const char *name = jobq_display_name(jobq_info_text(job, JOBQ_INFO_NAME, NULL));
+    const char *class_name, *message;
+    uint64_t hash = hash_string(JOBQ__HASH64_START, name);
+
+    if (jobq_info_error(job, &class_name, &message, NULL, NULL))
+        hash = hash_message(hash_string(hash, class_name), message ? message : "");
+    else
+        hash = hash_string(hash, jobq_info_text(job, JOBQ_INFO_REASON, NULL));
+    snprintf(key_out, JOBQ_FAILURE_KEY_SIZE, "%016" PRIx64, hash);
+}
+
+/* ---- parsing --------------------------------------------------------------------------------- */
+
+/* "any" gives 0, which selects all reasons. */
+static int parse_reason(const char *name, uint8_t *reason_out)
+{
+    int reason = jobq__reason_parse(name);
+
+    if (!reason && strcmp(name, "any") != 0)
+        return jobq__error_invalid(
+            "reason",
+            "reason must be attempts_exhausted, timed_out, crashed, deadline_passed, expired, "
+            "undecodable, unknown_name, unsupported_version, failed_by_handler, not_retryable, "
+            "cancelled, released_too_often, undo_failed or any, got \"%.64s\"",
+            name);
+    *reason_out = (uint8_t)reason;
+    return 0;
+}
+
+/* "retrying" is not a stored state. It selects all waiting jobs, each of which is then tested. */
+static int parse_states(const char *name, unsigned *states_out)
+{
+    jobq_state state;
+
+    if (strcmp(name, "any") == 0)
+        *states_out = JOBQ_ANY_STATE;
+    else if (strcmp(name, "waiting") == 0 || strcmp(name, "retrying") == 0)
+        *states_out = JOBQ__ANY_WAITING;
+    else if (jobq_state_parse(name, &state) == 0)
+        *states_out = JOBQ_STATE_BIT(state);
+    else
+        return jobq__error_invalid("state",
+                                   "state must be ready, delayed, blocked, running, done, dead, "
+                                   "waiting, retrying or any, got \"%.64s\"",
+                                   name);
+    return 0;
+}
+
+static int check_numbers(const jobq_filter *f)
+{
+    const char *age_field = f->older_than_ms < 0 ? "older_than" : "newer_than";
+
+    if (f->older_than_ms < 0 || f->newer_than_ms < 0)
+        return jobq__error_invalid(age_field, "%s must be 0 or more seconds", age_field);
+    if (f->larger_than < 0)
+        return jobq__error_invalid(
+            "larger_than", "larger_than must be 0 or more bytes, got %" PRId64, f->larger_than);
+    return 0;
+}
+
+/* An empty string is usually a variable that was not set, and must not select every job. */
+static int check_not_empty(const char *field_name, const char *value)
+{
+    return value && !*value ? jobq__error_invalid(field_name, "%s must not be empty", field_name)
+                            : 0;
+}
+
+static int check_strings(const jobq_filter *f)
+{
+    if (f->search && (!*f->search || strlen(f->search) > MAX_SEARCH_BYTES))
+        return jobq__error_invalid("search", "search must have 1 to %d bytes, got %zu",
+                                   MAX_SEARCH_BYTES, strlen(f->search));
+    if (check_not_empty("tag", f->tag) < 0 || check_not_empty("worker", f->worker) < 0)
+        return JOBQ_EINVAL;
+    if (f->arg && jobq__check_argument_selector(f->arg) < 0)
+        return JOBQ_EINVAL;
+    if (f->group && jobq__check_group(f->group, strlen(f->group)) < 0)
+        return jobq__error_invalid("group", "group must be " JOBQ__GROUP_FORMAT ", got \"%.140s\"",
+                                   f->group);
+    if (f->queue && jobq__check_queue(f->queue, strlen(f->queue)) < 0)
+        return JOBQ_EINVAL;
+    return f->name ? jobq__check_name(f->name, strlen(f->name)) : 0;
+}
+
+/* Narrows the selection to dead jobs, because only those have a `reason` and a `key`. Cancelled
+ * jobs are dead too, but are left out unless the reason is "cancelled" or "any". */
+static int restrict_to_dead(jobq__selection *s)
+{
+    const jobq_filter *f = &s->filter;
+    const char *field_name = f->key ? "key" : "reason";
+
+    if (!(s->states & JOBQ__ONLY_DEAD))
+        return jobq__error_invalid(field_name, "%s applies only to dead jobs", field_name);
+    s->states = JOBQ__ONLY_DEAD;
+    s->reason = JOBQ_REASON_ANY_FAILURE;
+    return f->reason ? parse_reason(f->reason, &s->reason) : 0;
+}
+
+int jobq__selection_parse(const jobq_filter *filter, unsigned default_states, jobq__selection *out)
+{
+    const jobq_filter *f = &out->filter;
+
+    jobq__error_clear();
+    *out = (jobq__selection){.states = default_states};
+    if (filter && filter->size != sizeof(*f))
+        return jobq__error_set(JOBQ_EINVAL,
+                               "filter: size must be sizeof(jobq_filter) = %zu, got %zu",
+                               sizeof(*f), filter->size);
+    if (filter)
+        out->filter = *filter;
+    if (check_numbers(f) < 0 || check_strings(f) < 0 ||
+        (f->state && parse_states(f->state, &out->states) < 0))
+        return JOBQ_EINVAL;
+    if (f->reason || f->key || out->states == JOBQ__ONLY_DEAD)
+        return restrict_to_dead(out);
+    return 0;
+}
+
+/* ---- what a filter needs --------------------------------------------------------------------- */
 
 bool jobq__filter_selects_retries(const jobq_filter *f)
 {
@@ -23,6 +216,14 @@ bool jobq__filter_tests_jobs(const jobq_filter *f)
            f->newer_than_ms || f->before_ms || f->since_ms || f->worker || f->larger_than ||
            jobq__filter_selects_retries(f);
 }
+
+bool jobq__filter_tests_details(const jobq_filter *f)
+{
+    return f->tag || f->arg || f->key || f->search || f->worker || f->larger_than ||
+           jobq__filter_selects_retries(f);
+}
+
+/* ---- testing a job --------------------------------------------------------------------------- */
 
 static bool has_name(const jobq_info *job, const char *name)
 {

@@ -55,6 +55,9 @@ bool jobq__filter_selects_retries(const jobq_filter *filter);
 /* Whether the filter has a condition that the store cannot apply, so that each job must be read and
  * tested. The store can only select by queue, state and reason. */
 bool jobq__filter_tests_jobs(const jobq_filter *filter);
+/* Whether the filter tests a job's options, payload, error or history. The cheapest kind of page
+ * (keys_only) leaves those out. */
+bool jobq__filter_tests_details(const jobq_filter *filter);
 
 /* ---- testing a job --------------------------------------------------------------------------- */
 

@@ -11,14 +11,6 @@
 
 /* ---- listing --------------------------------------------------------------------------------- */
 
-/* Returns 0 or an error code. */
-int jobq__history_open(jobq_queue *queue, const char *name, jobq__history_reader *reader_out);
-/* Appends a summary to `out` as the record of a done job. `cursor` is its place in a listing, and
- * `scratch` is a reusable buffer. Returns false if out of memory. */
-bool jobq__summary_add_record(jobq_batch *out, const jobq__ended_attempt *job, jobq_slice cursor,
-                              jobq__buf *scratch);
-/* Converts a summary to a done job, which the caller frees. Returns 0 or JOBQ_ENOMEM. */
-int jobq__summary_to_info(const jobq__ended_attempt *job, jobq_info **info_out);
 /* Returns 1 if the summary matches, 0 if not, or JOBQ_ENOMEM. */
 int jobq__summary_matches(const jobq__selection *selection, const jobq__ended_attempt *job);
 

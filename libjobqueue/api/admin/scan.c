@@ -18,6 +18,7 @@
  *
  * A scan can stop anywhere, as when its time budget is used up, and return its position as a cursor
  * for a later scan. "2,mail,X" means stage 2 and the queue "mail", after the store's own cursor X.
+ * A queue's name contains no comma.
  *
  * Start reading at jobq_scan_next, which either tests the page's next job or gets another page.
  */
@@ -26,13 +27,51 @@
 #include <string.h>
 
 #include "api/admin/blocked.h"
+#include "api/admin/filter.h"
 #include "api/admin/history.h"
 #include "api/admin/list.h"
-#include "api/admin/scan_position.h"
+#include "driver/common/common.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
 #include "util/str.h"
+
+/* What a stage reads. */
+typedef enum {
+    SOURCE_JOBS,      /* the stored jobs in one state */
+    SOURCE_RETRYING,  /* the ready, delayed and blocked jobs that wait for another attempt */
+    SOURCE_SUMMARIES, /* the history of done jobs */
+    SOURCE_END        /* nothing; the scan is complete */
+} scan_source;
+
+typedef struct {
+    /* Set when the scan is opened: */
+    const jobq__selection *selection; /* the parsed filter, which chooses the stages */
+    bool in_lifecycle_order;          /* rather than in the order for display */
+
+    /* The current stage: */
+    size_t stage;
+    scan_source source;
+    jobq_state state;
+    bool iterates_queues; /* false if one list covers the whole stage */
+
+    /* The place within the stage. Each is "" at the start. */
+    char queue[JOBQ_SCAN_QUEUE_SIZE];
+    char store_cursor[JOBQ_LIST_CURSOR_MAX + 1];
+} scan_position;
+
+/* A stage is an index into one of the two arrays below. */
+enum { STAGES = JOBQ_STATES + 1, SUMMARY_STAGE = STAGES - 2 };
+static const jobq_state listing_order[STAGES] = {
+    JOBQ_DEAD, JOBQ_RESERVED, JOBQ_READY, JOBQ_BLOCKED, JOBQ_DELAYED, JOBQ_DONE, JOBQ_DONE};
+/* A bulk action, such as a deletion, roughly follows a job's life, so that it still finds a job
+ * that goes from delayed to ready to reserved during the scan.
+ *
+ * No order finds every job, because jobs move both ways between ready and blocked, and return for
+ * retries. For example, a blocked job is missed if it becomes ready after the ready stage and stays
+ * there. Actions therefore repeat their scans (passes.h). */
+static const jobq_state lifecycle_order[STAGES] = {
+    JOBQ_DELAYED, JOBQ_READY, JOBQ_BLOCKED, JOBQ_RESERVED, JOBQ_DEAD, JOBQ_DONE, JOBQ_DONE};
 
 /* The number of jobs to load per store call. Pages double while their payloads have less than
  * SMALL_PAGE_BYTES. Omitted payloads count too, because a store may read them internally. */
@@ -49,7 +88,7 @@ struct jobq_scan {
     bool is_for_action;
 
     /* The progress: */
-    jobq__scan_position position;
+    scan_position position;
     int64_t started_ms; /* the start of the time budget */
     int64_t scanned;    /* the number of jobs that were tested */
     int64_t pages_loaded;
@@ -70,6 +109,106 @@ struct jobq_scan {
     size_t queue_count;
     jobq__history_index summaries; /* of one queue */
 };
+
+/* ---- stages and cursors ---------------------------------------------------------------------- */
+
+static jobq_state current_state(const scan_position *position)
+{
+    return (position->in_lifecycle_order ? lifecycle_order : listing_order)[position->stage];
+}
+
+/* Whether this stage is covered by a shortcut for filters that ask for "retrying" jobs. The store
+ * has one list of the jobs that wait for another attempt, whether ready, blocked or delayed. The
+ * scan reads it in the delayed stage, and skips the other two.
+ *
+ * custom_test is a callback that selects jobs instead of the filter, so it must see them all. */
+static bool lists_retries(const scan_position *position)
+{
+    const bool is_waiting_state = JOBQ_STATE_BIT(current_state(position)) & JOBQ__ANY_WAITING;
+
+    return is_waiting_state && !position->selection->custom_test &&
+           jobq__filter_selects_retries(&position->selection->filter);
+}
+
+static bool is_selected_stage(const scan_position *position)
+{
+    if (lists_retries(position))
+        return current_state(position) == JOBQ_DELAYED &&
+               (position->selection->states & JOBQ__ANY_WAITING);
+    return position->selection->states & JOBQ_STATE_BIT(current_state(position));
+}
+
+static void describe_stage(scan_position *position)
+{
+    if (position->stage >= STAGES) {
+        position->source = SOURCE_END;
+        return;
+    }
+    position->state = current_state(position);
+    if (position->stage == SUMMARY_STAGE)
+        position->source = SOURCE_SUMMARIES;
+    else
+        position->source = lists_retries(position) ? SOURCE_RETRYING : SOURCE_JOBS;
+    /* Dead jobs and summaries are listed across all queues. */
+    position->iterates_queues = !position->selection->filter.queue &&
+                                position->state != JOBQ_DEAD && position->stage != SUMMARY_STAGE;
+}
+
+/* Moves to the start of the first selected stage from `stage` on. */
+static void start_stage(scan_position *position, size_t stage)
+{
+    position->queue[0] = '\0';
+    position->stage = stage;
+    while (position->stage < STAGES && !is_selected_stage(position))
+        position->stage++;
+    describe_stage(position);
+}
+
+static int parse_cursor(scan_position *position, const char *text)
+{
+    const char *queue, *store_cursor;
+    size_t queue_length;
+
+    position->stage = (size_t)(text[0] - '0');
+    if (position->stage >= STAGES || text[1] != ',' || !is_selected_stage(position))
+        return jobq__error_invalid_cursor();
+    describe_stage(position);
+
+    queue = text + strlen("0,");
+    queue_length = strcspn(queue, ",");
+    if (queue[queue_length] != ',' || queue_length >= sizeof(position->queue))
+        return jobq__error_invalid_cursor();
+    memcpy(position->queue, queue, queue_length);
+
+    store_cursor = queue + queue_length + 1;
+    if (strlen(store_cursor) >= sizeof(position->store_cursor))
+        return jobq__error_invalid_cursor();
+    jobq__format(position->store_cursor, sizeof(position->store_cursor), "%s", store_cursor);
+    return 0;
+}
+
+/* Moves to `cursor`, or to the first stage if that is NULL. Returns 0 or JOBQ_EINVAL. */
+static int start_at_cursor(scan_position *position, const char *cursor)
+{
+    if (cursor)
+        return parse_cursor(position, cursor);
+    start_stage(position, 0);
+    return 0;
+}
+
+static void start_next_stage(scan_position *position)
+{
+    start_stage(position, position->stage + 1);
+}
+
+/* Writes the cursor with which another scan can start here. */
+static void save_cursor(const scan_position *position, char out[JOBQ_SCAN_CURSOR_SIZE])
+{
+    jobq__format(out, JOBQ_SCAN_CURSOR_SIZE, "%zu,%s,%s", position->stage, position->queue,
+                 position->store_cursor);
+}
+
+/* ---- queues ---------------------------------------------------------------------------------- */
 
 /* Moves to the queue with the next name. Returns false after the last one, or on an error. */
 static bool move_to_next_queue(jobq_scan *scan)
@@ -104,7 +243,7 @@ void jobq_scan_skip_queue(jobq_scan *scan)
     if (scan->page_size > FIRST_PAGE_SIZE) /* the next queue may have larger jobs, or be skipped */
         scan->page_size = FIRST_PAGE_SIZE;
     if (!scan->position.iterates_queues || !move_to_next_queue(scan))
-        jobq__scan_position_next_stage(&scan->position);
+        start_next_stage(&scan->position);
 }
 
 /* ---- done jobs ------------------------------------------------------------------------------- */
@@ -140,7 +279,7 @@ static int index_summaries(jobq_scan *scan, jobq_slice queue)
 static int was_returned_as_summary(jobq_scan *scan, const jobq_record *job)
 {
     const bool is_retained =
-        scan->position.source == JOBQ__SCAN_JOBS && scan->position.state == JOBQ_DONE;
+        scan->position.source == SOURCE_JOBS && scan->position.state == JOBQ_DONE;
     jobq__ended_attempt summary;
     int rc;
 
@@ -188,19 +327,11 @@ static size_t next_page_size(const jobq_scan *scan)
     return 2 * scan->page_size < MAX_PAGE_SIZE ? 2 * scan->page_size : MAX_PAGE_SIZE;
 }
 
-/* Whether the filter tests a job's options, payload, error or history. The cheapest kind of page
- * (keys_only) leaves those out. */
-static bool tests_details(const jobq_filter *filter)
-{
-    return filter->tag || filter->arg || filter->key || filter->search || filter->worker ||
-           filter->larger_than || jobq__filter_selects_retries(filter);
-}
-
 static int load_page(jobq_scan *scan)
 {
     const jobq_filter *filter = &scan->selection.filter;
     const jobq_state state = scan->position.state;
-    const bool keys_only = scan->selection.needs_only_ids && !tests_details(filter);
+    const bool keys_only = scan->selection.needs_only_ids && !jobq__filter_tests_details(filter);
     const bool searches_payloads = filter->search && !filter->hide_payloads;
     const jobq_list_params listing = {
         .queue =
@@ -209,7 +340,7 @@ static int load_page(jobq_scan *scan)
         .group = jobq__slice_text(state == JOBQ_BLOCKED ? filter->group : NULL),
         .state = (uint8_t)state,
         .reason = scan->selection.reason,
-        .retrying = scan->position.source == JOBQ__SCAN_RETRYING,
+        .retrying = scan->position.source == SOURCE_RETRYING,
         .older_than_ms = filter->older_than_ms,
         .limit = scan->page_size,
         .after =
@@ -261,7 +392,7 @@ static void advance_page(jobq_scan *scan)
         scan->is_stopped = true;
     } else {
         scan->error =
-            scan->position.source == JOBQ__SCAN_SUMMARIES ? load_summaries(scan) : load_page(scan);
+            scan->position.source == SOURCE_SUMMARIES ? load_summaries(scan) : load_page(scan);
         scan->pages_loaded++;
     }
 }
@@ -291,7 +422,7 @@ static int test_job(jobq_scan *scan, const jobq_info *job, jobq_info **whole_out
     int matches;
 
     /* The list of retrying jobs mixes three states, of which the caller may want only some. */
-    if (scan->position.source == JOBQ__SCAN_RETRYING &&
+    if (scan->position.source == SOURCE_RETRYING &&
         !(scan->selection.states & JOBQ_STATE_BIT(job->record->state)))
         return 0;
     if (wanted_argument && jobq__info_needs_body(job, wanted_argument))
@@ -325,7 +456,7 @@ static void consume_job(jobq_scan *scan, const jobq_info *job)
 
     if (matches > 0) {
         scan->job = whole ? whole : jobq_list_take(scan->page, scan->index);
-        jobq__scan_position_save(&scan->position, scan->cursor_at_job);
+        save_cursor(&scan->position, scan->cursor_at_job);
     } else {
         jobq_info_free(whole);
     }
@@ -359,7 +490,7 @@ const jobq_info *jobq_scan_next(jobq_scan *scan)
     while (!scan->job) {
         const jobq_info *job = jobq_list_get(scan->page, scan->index);
 
-        if (scan->position.source == JOBQ__SCAN_END || scan->error || scan->is_stopped)
+        if (scan->position.source == SOURCE_END || scan->error || scan->is_stopped)
             return NULL;
         if (!job)
             advance_page(scan);
@@ -371,9 +502,9 @@ const jobq_info *jobq_scan_next(jobq_scan *scan)
     if (scan->is_for_action)
         return scan->job;
 
-    if (scan->position.source == JOBQ__SCAN_SUMMARIES && !scan->options.prefers_summaries)
+    if (scan->position.source == SOURCE_SUMMARIES && !scan->options.prefers_summaries)
         scan->error = load_retained(scan);
-    jobq__scan_position_save(&scan->position, scan->cursor_after_job);
+    save_cursor(&scan->position, scan->cursor_after_job);
     scan->job->cursor = scan->cursor_after_job;
     return scan->error ? NULL : scan->job;
 }
@@ -395,7 +526,7 @@ int jobq__scan_open(jobq_queue *queue, const jobq__selection *selection,
                             expected && expected < FIRST_PAGE_SIZE ? expected : FIRST_PAGE_SIZE};
     scan->position.selection = &scan->selection;
     scan->position.in_lifecycle_order = is_for_action;
-    scan->error = jobq__scan_position_start(&scan->position, options->after);
+    scan->error = start_at_cursor(&scan->position, options->after);
     if (scan->error)
         return jobq_scan_finish(scan, NULL);
     *scan_out = scan;
@@ -427,8 +558,8 @@ int jobq_scan_finish(jobq_scan *scan, jobq_scan_result *result_out)
                                          .has_read_history = scan->has_read_history};
         if (scan->job)
             memcpy(result_out->next, scan->cursor_at_job, sizeof(scan->cursor_at_job));
-        else if (scan->position.source != JOBQ__SCAN_END)
-            jobq__scan_position_save(&scan->position, result_out->next);
+        else if (scan->position.source != SOURCE_END)
+            save_cursor(&scan->position, result_out->next);
     }
     jobq_info_free(scan->job);
     jobq_list_free(scan->page);
