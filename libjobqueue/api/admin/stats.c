@@ -1,14 +1,20 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads queue sizes, per-minute metrics and the list of queues.
+ * Reads a queue's sizes, per-minute metrics and health.
  */
-#include <jobqueue/control.h>
+#include <string.h>
 
+#include <jobqueue/control.h>
+#include <jobqueue/sys/health.h>
+
+#include "api/admin/blocked.h"
+#include "api/admin/fields.h"
 #include "core/queue.h"
 #include "orchestration/coordinator/catch_up.h"
-#include "orchestration/coordinator/txn/index.h"
 #include "util/alloc.h"
 #include "util/error.h"
+
+/* ---- sizes ----------------------------------------------------------------------------------- */
 
 static void copy_counts(const jobq_counts *counts, int64_t *values_out)
 {
@@ -139,69 +145,118 @@ void jobq_metrics_free(jobq_metrics *list)
     jobq__free(list);
 }
 
-/* ---- names ----------------------------------------------------------------------------------- */
+/* ---- health ---------------------------------------------------------------------------------- */
 
-/* Copies the listed queue names into a new array. It leaves out invalid ones, which no other
- * function accepts; "jobqueue doctor" reports those. */
-static int copy_names(const jobq_batch *batch, char ***names_out, size_t *count_out)
+/* These facts are kept out of jobq_queue_stats, which applications call often just to learn a
+ * queue's size. */
+
+/* Dead jobs are listed newest first. The first page is small, because usually none is recent. */
+static int count_recently_dead(jobq__store *store, jobq_slice name, int64_t max, int64_t *count)
 {
-    char **names = jobq__zalloc((batch->count + 1) * sizeof(*names));
-    size_t n = 0;
+    enum { FIRST_PAGE = 10, PAGE = 500, RECENT_MS = JOBQ_RECENT_MINUTES * 60000 };
+    jobq_batch batch = {0};
+    jobq_list_params list = {.queue = name,
+                             .state = JOBQ_DEAD,
+                             .reason = JOBQ_REASON_ANY_FAILURE,
+                             .limit = FIRST_PAGE,
+                             .keys_only = true,
+                             .out = &batch};
+    int64_t now_ms = 0;
+    int rc = jobq__store_now(store, &now_ms);
 
-    if (!names)
-        return jobq__error_nomem();
-    for (const jobq_record *listed = batch->first; listed; listed = listed->next) {
-        if (jobq__check_queue(listed->queue.p, listed->queue.n) < 0) {
-            jobq__error_clear();
-            continue;
-        }
-        names[n] = jobq__memdup(listed->queue.p, listed->queue.n);
-        if (!names[n]) {
-            jobq_names_free(names, n);
-            return jobq__error_nomem();
-        }
-        n++;
+    while (rc == 0) {
+        rc = jobq__store_list(store, &list);
+        if (rc < 0 || !list.next.p || (int64_t)batch.count >= max ||
+            (batch.last && batch.last->died_at_ms <= now_ms - RECENT_MS))
+            break;
+        list.after = list.next;
+        list.limit = PAGE;
     }
-
-    *names_out = names;
-    *count_out = n;
-    return 0;
-}
-
-int jobq_queue_names(jobq_queue *queue, char ***names_out, size_t *count_out)
-{
-    jobq_batch batch = {0};
-    int rc;
-
-    jobq__error_clear();
-    rc = jobq__deferred_apply(queue->store, jobq__slice(NULL, 0)); /* for all queues */
-    rc = jobq__count_if_failed(queue, rc < 0 ? rc : jobq__store_queues(queue->store, &batch));
-    if (rc == 0)
-        rc = copy_names(&batch, names_out, count_out);
+    for (const jobq_record *job = batch.first; job && *count < max; job = job->next)
+        *count += job->died_at_ms > now_ms - RECENT_MS;
     jobq__batch_free(&batch);
     return rc;
 }
 
-int jobq_queue_names_using(jobq_queue *queue, jobq_queue_use use, char ***names_out,
-                           size_t *count_out)
+/* A job without a handler is postponed again and again, so it looks delayed although it is due.
+ * Each delay is at most a minute, which puts it near the start of the list. */
+static int sample_snoozed_jobs(jobq__store *store, jobq_slice name, jobq_oldest_due *oldest)
 {
-    const jobq__key_kind kind = use == JOBQ_USES_FLOWS ? JOBQ__KEY_FLOW : JOBQ__KEY_SCHEDULE;
+    enum { SAMPLE_SIZE = 200 };
     jobq_batch batch = {0};
-    int rc;
+    jobq_list_params list = {.queue = name,
+                             .state = JOBQ_DELAYED,
+                             .limit = SAMPLE_SIZE,
+                             .keys_only = true,
+                             .out = &batch};
+    int64_t since_ms = INT64_MAX, now_ms;
+    int rc = jobq__store_list(store, &list);
 
-    jobq__error_clear();
-    if ((unsigned)use > JOBQ_USES_FLOWS)
-        return jobq__error_invalid("use", "use must be a JOBQ_USES_* value, got %d", (int)use);
-    rc = jobq__count_if_failed(queue, jobq__index_queues(queue->store, kind, &batch));
-    if (rc == 0)
-        rc = copy_names(&batch, names_out, count_out);
+    for (const jobq_record *job = batch.first; job; job = job->next)
+        if (job->counters.snoozed_since_ms > 0 && job->counters.snoozed_since_ms < since_ms)
+            since_ms = job->counters.snoozed_since_ms;
     jobq__batch_free(&batch);
+    if (rc < 0 || since_ms == INT64_MAX)
+        return rc;
+
+    rc = jobq__store_now(store, &now_ms);
+    if (rc == 0 && now_ms - since_ms > oldest->age_ms)
+        *oldest = (jobq_oldest_due){now_ms - since_ms, "no_handler"};
     return rc;
 }
 
-void jobq_names_free(char **names, size_t count)
+int jobq_queue_health(jobq_queue *queue, const char *name, int64_t max_dead, jobq_health *out)
 {
-    for (size_t i = 0; names && i < count; i++)
-        jobq__free(names[i]);
-    jobq__free(names);
+    const int64_t *stats = out->stats;
+    int rc;
+
+    *out = (jobq_health){.oldest_due = {.age_ms = -1, .cause = "turn"}};
+    rc = jobq_queue_stats(queue, name, strlen(name), out->stats);
+    if (rc < 0)
+        return rc;
+    if (!stats[JOBQ_STAT_PAUSED]) {
+        out->oldest_due.age_ms = stats[JOBQ_STAT_OLDEST_READY_AGE_MS];
+        if (stats[JOBQ_STAT_BLOCKED] > 0)
+            rc = jobq__sample_blocked_jobs(queue->store, jobq__slice_text(name), &out->oldest_due);
+        if (rc == 0 && stats[JOBQ_STAT_DELAYED] > 0)
+            rc = sample_snoozed_jobs(queue->store, jobq__slice_text(name), &out->oldest_due);
+    }
+    if (rc == 0 && stats[JOBQ_STAT_DEAD] > 0)
+        rc = count_recently_dead(queue->store, jobq__slice_text(name), max_dead,
+                                 &out->recently_dead);
+    return jobq__count_if_failed(queue, rc);
+}
+
+bool jobq_schedule_is_late(const jobq_schedule_info *schedule)
+{
+    return schedule->overdue && !(schedule->held && strcmp(schedule->held, "not_declared") == 0);
+}
+
+const char *jobq_health_status(const jobq_health *health, jobq_worker_count workers)
+{
+    if (health->stats[JOBQ_STAT_PAUSED])
+        return "paused";
+    if (workers.total == 0)
+        return health->stats[JOBQ_STAT_BACKLOG] > 0 ? "no_worker" : "idle";
+    return workers.in_maintenance == workers.total ? "maintenance" : "active";
+}
+
+const char *jobq_health_waiting_for(const jobq_health *health, jobq_worker_count workers)
+{
+    if (health->oldest_due.age_ms < 0)
+        return NULL;
+    if (workers.total == 0)
+        return "no_worker";
+    return workers.in_maintenance == workers.total ? "maintenance" : health->oldest_due.cause;
+}
+
+void jobq_health_fields(const char *name, const jobq_health *health, jobq_worker_count workers,
+                        const jobq_field_visitor *v)
+{
+    jobq_stats_fields(name, strlen(name), health->stats, v);
+    jobq__emit_int(v, "workers", workers.total);
+    jobq__emit_string(v, "status", jobq_health_status(health, workers));
+    jobq__emit_seconds(v, "oldest_due_age", health->oldest_due.age_ms);
+    jobq__emit_string(v, "waiting_for", jobq_health_waiting_for(health, workers));
+    jobq__emit_int(v, "recently_dead", health->recently_dead);
 }
