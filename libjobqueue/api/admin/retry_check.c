@@ -12,18 +12,195 @@
  */
 #include "api/admin/retry_check.h"
 
+#include <string.h>
+
 #include <jobqueue/sys/rerun.h>
 
 #include "api/admin/list.h"
-#include "api/admin/retry_child.h"
 #include "api/admin/retry_from_step.h"
-#include "api/admin/retry_steps.h"
+#include "core/job/job_error.h"
 #include "core/job/retry.h"
+#include "driver/driver.h"
 #include "orchestration/flows/parent.h"
+#include "orchestration/steps/undos.h"
 #include "util/error.h"
 #include "util/str.h"
 
 enum { MAX_ANCESTORS = 32 }; /* bounds the recursion; further ancestors are assumed to run */
+
+/* ---- replayed failures ----------------------------------------------------------------------- */
+
+/* A plain retry normally runs the failed step again. But consider this handler:
+ *
+ *     step("reserve");
+ *     try { step("charge"); } catch (error) { step("release"); throw error; }
+ *
+ * Once "release" has run, the failure of "charge" is "handled", and later runs only replay it. The
+ * job would die again, so the retry is refused. The operator can instead discard the stored steps
+ * from a given one on (--step=reserve), or all of them (--fresh).
+ *
+ * The store does not say which step a job died of. That is inferred by comparing the job's last
+ * error with its failed steps:
+ *
+ *     step      state     error_where    failed_in_fence
+ *     reserve   done
+ *     charge    failed    Pay.php:40     0
+ *     release   done
+ *
+ * failed_in_fence is the number of the run in which the step failed, or 0 once the failure is
+ * handled. This job's retry is thus refused if its last error is also from Pay.php:40. */
+
+static bool is_failure_unhandled(const jobq__step_record *step)
+{
+    return step->failed_in_fence != 0;
+}
+
+/* Whether the job can have died of a step's stored failure. That takes two runs: one in which the
+ * step fails for the last time, and one that replays the failure to the handler. Between them, the
+ * job must have been suspended or manually retried. */
+static bool may_have_failed_step(const jobq_record *job)
+{
+    /* Both numbers count how often a worker took the job, but a manual retry resets only
+     * `deliveries`. */
+    const bool was_retried = job->fence > job->counters.deliveries;
+
+    return job->has_attachments && job->state == JOBQ_DEAD &&
+           job->reason != JOBQ__REASON_CANCELLED && (job->counters.suspensions > 0 || was_retried);
+}
+
+/* Whether the job's last error came from this failed step. If the step ran a function, the source
+ * locations of the two exceptions are compared. Otherwise the step waited for child jobs or for a
+ * signal, and PHP and Python report its failure with a known exception class. */
+static bool is_error_of(const jobq__job_error *error, const jobq__step_record *step)
+{
+    if (step->kind == JOBQ_STEP_KIND_FUNCTION)
+        return jobq__slice_equal(error->where, jobq__slice_text(step->error_where));
+    return error->class_name.p &&
+           strstr(error->class_name.p,
+                  step->kind == JOBQ_STEP_KIND_CALL ? "ChildFailed" : "SignalTimedOut");
+}
+
+/* Returns the name of the step whose failure the handler caught, but which then ended the job with
+ * `error`. Returns NULL if there is none, or if a retry would run some failed step again. */
+static const char *find_handled_failure(const jobq_kv *attachments, size_t count,
+                                        const jobq__job_error *error)
+{
+    const char *name = NULL;
+    jobq__stored_step step;
+
+    for (size_t i = 0; i < count; i++) {
+        if (!jobq__stored_step_read(attachments[i], JOBQ__KEY_STEP, &step) ||
+            !jobq__step_has_failed(&step.record))
+            continue;
+        if (is_failure_unhandled(&step.record)) /* a retry runs this step again */
+            return NULL;
+        if (is_error_of(error, &step.record))
+            name = step.name;
+    }
+    return name;
+}
+
+/* Refuses a retry that would only replay the failure that ended the job. */
+static int check_replayed_failure(const jobq_record *job, const jobq__undos *undos)
+{
+    const jobq_kv *attachments = undos->items; /* all of them, including the steps */
+    jobq__arena arena = {0};
+    jobq__job_error error;
+    const char *name = NULL;
+    int rc = 0;
+
+    /* A job that has been undone begins again when it is retried, so it replays no failure. */
+    if (may_have_failed_step(job) && undos->done == 0 &&
+        jobq__job_error_read(job->error, &arena, &error))
+        name = find_handled_failure(attachments, undos->item_count, &error);
+    if (name)
+        rc = jobq__error_set(
+            JOBQ_EINVAL,
+            "cannot retry job \"%.*s\": other steps ran after step \"%s\" failed and may have "
+            "undone earlier ones, so the job would only fail again; choose the step from which "
+            "to continue in the dashboard or with `jobqueue retry ID --step=NAME`, or start "
+            "again with --fresh",
+            (int)job->id.n, (const char *)job->id.p, name);
+    jobq__arena_free(&arena);
+    return rc;
+}
+
+/* ---- the stored call of a parent ------------------------------------------------------------- */
+
+/* Suppose that the job Album calls three Resize jobs. One Resize dies, Album dies too, and an
+ * operator retries both. The record of the call shows whether Album will wait for that Resize
+ * again:
+ *
+ *     the call                                                   Album waits again
+ *     failed, and no other step followed                         yes
+ *     failed, but Album caught the error and began another step  no, it gets the same error
+ *     is unfinished, and a child's outcome is missing            yes
+ *     is unfinished, but all outcomes have arrived               no, it uses those
+ *     succeeded                                                  no
+ *
+ * `generation` increases whenever a retried parent waits for that batch again, so that it ignores
+ * the outcomes from before the retry. */
+
+/* The children's outcomes arrive together, in an attachment called the "report". A child that is
+ * listed there as RUNNING has none: it was stopped with its parent, and a retry resumes it. */
+static bool has_all_child_outcomes(const jobq_attachments *stored, jobq_slice flow,
+                                   int64_t generation)
+{
+    jobq__step_key buffer;
+    const jobq_slice key = jobq__call_key_make(&buffer, JOBQ__KEY_REPORT, flow, generation);
+
+    for (size_t i = 0; i < stored->item_count; i++) {
+        jobq__decoder in;
+
+        if (!jobq__slice_equal(stored->items[i].key, key))
+            continue;
+        for (in = jobq__record_open(stored->items[i].value); in.n > 0 && !in.failed;)
+            if (jobq__child_outcome_decode(&in).state == JOBQ_STEP_RUNNING)
+                return false;
+        return true;
+    }
+    return false;
+}
+
+/* Whether the parent's undos keep it from these children: it still has undos to run, or this call
+ * was undone and will start new children. */
+static bool is_ended_by_undos(const jobq__undos *undos, const jobq__stored_step *call)
+{
+    const jobq_slice undo = jobq__step_attachment_find(
+        undos->items, undos->item_count, JOBQ__KEY_UNDO, call->name, call->occurrence);
+
+    return undos->is_requested && (undos->pending > 0 || undo.p);
+}
+
+/* Returns 1 if the next run of the parent `job` will wait for the batch `flow` again, 0 if not, or
+ * an error code. */
+static int will_wait_for_children(jobq__store *store, const jobq_record *job, jobq_slice flow,
+                                  int64_t generation)
+{
+    jobq_batch memory = {0};
+    jobq_attachments stored = {.queue = job->queue, .id = job->id, .read = true, .out = &memory};
+    jobq__stored_step step;
+    const int rc = jobq__store_attachments(store, &stored);
+    const jobq__undos undos = jobq__undos_of(stored.items, rc < 0 ? 0 : stored.item_count);
+    bool will_wait = false;
+
+    for (size_t i = 0; rc == 0 && !will_wait && i < stored.item_count; i++) {
+        const bool is_this_call = jobq__stored_step_read(stored.items[i], JOBQ__KEY_STEP, &step) &&
+                                  step.record.flow_id &&
+                                  jobq__slice_equal(flow, jobq__slice_text(step.record.flow_id));
+
+        if (!is_this_call || is_ended_by_undos(&undos, &step))
+            continue;
+        /* See the table above. failed_in_fence is the number of the run in which the call failed,
+         * and becomes 0 when the handler begins another step. */
+        if (jobq__step_has_failed(&step.record))
+            will_wait = step.record.failed_in_fence != 0;
+        else if (step.record.state != JOBQ_STEP_DONE)
+            will_wait = !has_all_child_outcomes(&stored, flow, generation);
+    }
+    jobq__batch_free(&memory);
+    return rc < 0 ? rc : will_wait;
+}
 
 /* ---- deadlines ------------------------------------------------------------------------------- */
 
@@ -122,8 +299,8 @@ static int will_wait_again(jobq__retry_checker *checker, const jobq_info *parent
         return 0; /* it has stopped waiting, and only a retry would take it back to that wait */
     }
     /* The parent runs again. Its stored steps show whether it is already past this wait. */
-    return jobq__steps_will_wait_for_children(checker->queue->store, record, children->id,
-                                              children->generation);
+    return will_wait_for_children(checker->queue->store, record, children->id,
+                                  children->generation);
 }
 
 /* A child job runs only if its parent waits for it, or is about to do so again. `home` is the queue
@@ -229,7 +406,7 @@ int jobq__retry_check(jobq__retry_checker *checker, const jobq_info *job)
     if (rc == 0 && !is_undoing(&undos)) {
         rc = check_start(checker, job);
         if (rc == 0 && !checker->is_fresh && !checker->step) /* would it replay a failure? */
-            rc = jobq__steps_check_retry(job->record, &undos);
+            rc = check_replayed_failure(job->record, &undos);
     }
 
     /* The state of the undos can forbid discarding steps, which a dry run reveals. */
