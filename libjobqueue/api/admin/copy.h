@@ -6,6 +6,7 @@
 #ifndef JOBQ_API_ADMIN_COPY_H
 #define JOBQ_API_ADMIN_COPY_H
 
+#include "api/admin/copy_jobs.h"
 #include "driver/driver.h"
 
 /* The number of jobs in a store by state. `records` counts everything else: key-value records,
@@ -13,9 +14,6 @@
 typedef struct {
     int64_t waiting, dead, done, records;
 } jobq__contents;
-
-/* Receives the number of jobs copied so far, and their total. */
-typedef void jobq__copy_progress(void *user_data, int64_t copied, int64_t total);
 
 /* Copies everything but metrics and worker records, and only reads `source`. The target must be
  * empty, or hold an interrupted copy, which is deleted first. It stays paused until the copy is

@@ -5,8 +5,10 @@
 #ifndef JOBQ_API_ADMIN_COPY_JOBS_H
 #define JOBQ_API_ADMIN_COPY_JOBS_H
 
-#include "api/admin/copy.h"
 #include "api/admin/store_walk.h"
+
+/* Receives the number of jobs copied so far, and their total. */
+typedef void jobq__copy_progress(void *user_data, int64_t copied, int64_t total);
 
 /* Set the fields up to `total`, and zero the rest. */
 typedef struct {
