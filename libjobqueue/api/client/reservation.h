@@ -7,6 +7,7 @@
 #define JOBQ_API_CLIENT_RESERVATION_H
 
 #include "core/job/job.h"
+#include "core/job/settlement.h"
 #include "core/queue.h"
 
 /* `job` must be the first member, because a jobq_job pointer is cast to this type. */
@@ -45,5 +46,35 @@ jobq__reservation *jobq__reservation_new(jobq_queue *queue, int64_t lease_ms);
  * as running, so that an expired lease counts as a crash of that job. */
 int jobq__reservation_renew(jobq_queue *queue, const char *worker, int64_t lease_ms,
                             const jobq_lease_token *running_job);
+
+/* ---- settling -------------------------------------------------------------------------------- */
+
+/* jobq_job_settle goes through these stages. reserve.c also uses them, for a job that is fetched
+ * but never reaches the application, such as an expired one. Their parameter `worker` is the id
+ * under which the store has reserved the job. */
+
+/* Applies the retry policy. `delay_ms` is the delay that the caller requested, or -1. */
+void jobq__reservation_decide(jobq__reservation *reservation, jobq_outcome outcome,
+                              int64_t delay_ms, jobq__disposition *out);
+/* If the job would end with pending undos, this may change the outcome and disposition, for example
+ * to a retry that runs them. Returns 0 or a store error. */
+int jobq__reservation_review_undos(jobq__reservation *reservation, const char *worker,
+                                   jobq_outcome *outcome, jobq__disposition *disposition);
+/* Builds the job's settlement. The reservation owns the memory that it points to. */
+void jobq__reservation_settlement(jobq__reservation *reservation, const char *worker,
+                                  jobq_outcome outcome, const jobq__disposition *disposition,
+                                  jobq_settlement *out);
+/* Sends the settlement. Returns 0 or a store error. Even after 0, settlement->result may say that
+ * the store has refused it, for example with JOBQ_ELEASE. */
+int jobq__reservation_send(jobq__reservation *reservation, const char *worker,
+                           jobq_settlement *settlement);
+/* If such a `result` is negative, sets an error message and returns it. Otherwise returns 0. */
+int jobq__reservation_error(const jobq_job *job, int result);
+
+/* Deletes up to ten failure-hook jobs of the named queue that have waited for a day.
+ * Only workers run these jobs. They would pile up in an application that uses only
+ * jobq_queue_reserve, so this is called whenever a job reserved that way becomes dead. Ignores
+ * errors. */
+void jobq__prune_expired_hooks(jobq_queue *queue, jobq_slice name, int64_t now_ms);
 
 #endif

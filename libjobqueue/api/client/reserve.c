@@ -14,12 +14,14 @@
  */
 #include <string.h>
 
-#include "api/client/maintenance.h"
+#include <jobqueue/sys/worker.h>
+
 #include "api/client/reservation.h"
 #include "api/client/spare_worker.h"
-#include "api/client/undelivered.h"
 #include "api/limits/declared.h"
+#include "core/job/settlement.h"
 #include "core/pauses.h"
+#include "core/queue.h"
 #include "driver/common/lane.h"
 #include "orchestration/coordinator/blocking.h"
 #include "orchestration/coordinator/catch_up.h"
@@ -30,6 +32,7 @@
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
+#include "util/os/fd.h"
 
 enum {
     LEASE_MIN_MS = 100,
@@ -63,6 +66,178 @@ typedef struct {
     bool must_block;    /* the job has to wait for the coordinator to admit it */
     jobq__disposition block_disposition; /* what to store if must_block is set */
 } fetch_findings;
+
+enum {
+    MAINTAIN_LIMIT = 1000, /* the batch size of one maintenance call */
+    MAINTAIN_EVERY_MS = 1000,
+    MAX_CONTACT_GAP_MS = 2000 /* a longer gap between calls may have hidden an outage */
+};
+
+/* ---- maintenance ----------------------------------------------------------------------------- */
+
+/* Sets *allowed to whether the jobs of workers with an expired lease may be rescued.
+ *
+ * It sleeps through the grace period (core/rescue.h). Otherwise a short-lived caller, such as
+ * `queue:work --once`, would exit each time before the period ends, and the jobs would never be
+ * rescued. */
+static int await_rescue(jobq_queue *queue, const jobq_slice *names, size_t count, int64_t lease_ms,
+                        int64_t *store_now_ms, bool *allowed)
+{
+    jobq__rescue_decision decision;
+    int64_t max_gap_ms = MAX_CONTACT_GAP_MS;
+
+    for (;;) {
+        int rc = jobq__store_now(queue->store, store_now_ms);
+
+        if (rc == 0) {
+            jobq__rescue_record_contact(&queue->rescue, max_gap_ms);
+            rc = jobq__rescue_check(&queue->rescue, queue->store, *store_now_ms, names, count,
+                                    &decision);
+        }
+        if (rc != 0)
+            return jobq__count_if_failed(queue, rc);
+        *allowed = decision.allowed;
+        if (decision.wait_ms == 0)
+            return 0;
+        if (decision.wait_ms > decision.own_lease_left_ms / 2)
+            return 0; /* waiting would risk the lease of a job that this process holds */
+
+        /* Tests that the store accepts writes. On a read-only store the expired worker cannot renew
+         * its lease, so its jobs must not be rescued. */
+        rc = jobq__spare_worker_ensure(queue, lease_ms);
+        if (rc < 0)
+            return rc;
+        if (jobq__fd_wait(/* only sleep */ -1, JOBQ__RESCUE_POLL_MS) < 0)
+            return 0;           /* interrupted by a signal */
+        max_gap_ms = INT64_MAX; /* from now on, this loop would notice an outage */
+    }
+}
+
+/* Runs maintenance, and sets queue->maintain_at_mono_ms to the time of the next run. `names` and
+ * `lease_ms` are the queues and the lease that the application has asked for. If a worker's lease
+ * has just expired, this may sleep to let that worker renew it. Returns 0 or an error code. */
+static int run_maintenance(jobq_queue *queue, const jobq_slice *names, size_t count,
+                           int64_t lease_ms)
+{
+    int64_t now, store_now, wait = MAINTAIN_EVERY_MS;
+    jobq__crash_entry crash_entry = {0};
+    jobq_maintenance params = {.limit = MAINTAIN_LIMIT,
+                               .stalls_per_crash = JOBQ__STALLS_PER_CRASH,
+                               .crash_entry_head =
+                                   jobq__slice(crash_entry.head, sizeof(crash_entry.head))};
+    int rc = await_rescue(queue, names, count, lease_ms, &store_now, &params.allow_rescue);
+
+    if (rc < 0)
+        return rc;
+    now = jobq__clock_mono_ms();
+    jobq__crash_entry_init(&crash_entry, store_now);
+    params.crash_entry_tail = jobq__slice(crash_entry.tail, crash_entry.tail_n);
+    rc = jobq__count_if_failed(queue, jobq__store_maintain(queue->store, &params));
+    if (rc < 0)
+        return rc;
+    if (params.next_due_ms && params.next_due_ms - params.now_ms < wait)
+        wait = params.next_due_ms > params.now_ms ? params.next_due_ms - params.now_ms : 0;
+    queue->maintain_at_mono_ms = params.more ? now : now + wait;
+    return 0;
+}
+
+/* ---- writes for a job that has not been delivered -------------------------------------------- */
+
+static int send_settlement(jobq__reservation *res, jobq_settlement *settlement)
+{
+    const int rc = jobq__count_if_failed(
+        res->queue, jobq__reservation_send(res, res->queue->spare_worker.id, settlement));
+
+    if (rc < 0)
+        jobq__spare_worker_abandon(res->queue);
+    return rc < 0 ? rc : 0;
+}
+
+/* Ends the reservation. Returns 0, even if the lease was lost, or an error code. */
+static int settle_undelivered(jobq__reservation *res, const jobq__disposition *decided,
+                              jobq_outcome outcome)
+{
+    jobq_settlement settlement;
+    jobq__disposition disposition = *decided;
+    int rc =
+        jobq__reservation_review_undos(res, res->queue->spare_worker.id, &outcome, &disposition);
+
+    if (rc < 0) {
+        jobq__spare_worker_abandon(res->queue);
+        return rc;
+    }
+    jobq__reservation_settlement(res, res->queue->spare_worker.id, outcome, &disposition,
+                                 &settlement);
+    rc = send_settlement(res, &settlement);
+    if (rc == 0 && settlement.result == 0 && disposition.op == JOBQ_OP_DEAD) {
+        res->queue->counters[JOBQ__COUNT_DEAD]++;
+        jobq__prune_expired_hooks(res->queue, res->job.queue, res->job.delivered_at_ms);
+    }
+    return rc;
+}
+
+static int requeue_job(jobq__reservation *res)
+{
+    const jobq__disposition requeue = {.op = JOBQ_OP_REQUEUE, .counters = res->job.counters};
+
+    return settle_undelivered(res, &requeue, JOBQ_OUTCOME_UNSTARTED);
+}
+
+/* For a job that has failed jobq__start_check, for example because it has expired. */
+static int reject_job(jobq__reservation *res, jobq__start_rejection *rejection)
+{
+    jobq_job *job = &res->job;
+
+    if (rejection->error)
+        jobq_job_set_error(job, NULL, 0, rejection->error, strlen(rejection->error), NULL, 0, NULL,
+                           0);
+    if (rejection->result_error)
+        jobq_job_set_result_error(job, rejection->result_error, strlen(rejection->result_error));
+    if (!rejection->decided)
+        jobq__reservation_decide(res, rejection->outcome, /* no delay given */ -1,
+                                 &rejection->disposition);
+    return settle_undelivered(res, &rejection->disposition, rejection->outcome);
+}
+
+/* Suppose that a limit is set on a queue that already has 10000 ready jobs. None of them has been
+ * admitted (`admission` is 0), and blocking one per fetch would be slow. After meeting such a job,
+ * this function therefore blocks the ones behind it in batches. */
+static int block_job(jobq__reservation *res, const jobq__disposition *disposition)
+{
+    jobq_queue *queue = res->queue;
+    int rc = settle_undelivered(res, disposition, JOBQ_OUTCOME_UNSTARTED);
+    bool has_more = rc == 0 && !res->admission;
+
+    while (has_more) {
+        rc = jobq__spare_worker_ensure(queue, res->lease_ms);
+        if (rc == 0)
+            rc = jobq__block_ready_jobs(queue->store, jobq__slice_text(queue->spare_worker.id),
+                                        res->lease_ms, res->job.queue, &queue->metrics);
+        has_more = rc > 0;
+    }
+    if (rc < 0 && queue->spare_worker.id[0]) /* unless the record has been given up already */
+        jobq__spare_worker_abandon(queue);
+    return rc;
+}
+
+/* Makes a write that must precede the job's start. JOBQ_OP_FREE_KEY releases its unique key, and
+ * JOBQ_OP_STARTED reports the start to its rate limit. The job stays reserved. Returns 1 if it may
+ * proceed, 0 if its lease was lost, or an error code. */
+static int prepare_start(jobq__reservation *res, uint8_t op)
+{
+    const jobq_job *job = &res->job;
+    const jobq__disposition disposition = {.op = op, .counters = job->counters};
+    jobq_settlement settlement;
+    int rc;
+
+    jobq__job_settlement(job, &disposition, &settlement);
+    rc = send_settlement(res, &settlement);
+    if (rc == 0 && settlement.result < 0 && settlement.result != JOBQ_ELEASE) {
+        rc = jobq__reservation_error(job, settlement.result);
+        jobq__spare_worker_abandon(res->queue);
+    }
+    return rc < 0 ? rc : settlement.result == 0;
+}
 
 /* ---- pauses ---------------------------------------------------------------------------------- */
 
@@ -283,11 +458,11 @@ static int start_job(jobq__reservation *res)
 
     /* With unique_scope=until_started, a duplicate of the job may be pushed from now on. */
     if (jobq__retry_frees_key(&job->policy, &job->counters))
-        rc = jobq__undelivered_prepare_start(res, JOBQ_OP_FREE_KEY);
+        rc = prepare_start(res, JOBQ_OP_FREE_KEY);
 
     /* A limit such as "10 per minute" counts that minute from the job's actual start. */
     if (rc > 0 && (res->admission & JOBQ_ADMISSION_RATE_LIMITED)) {
-        rc = jobq__undelivered_prepare_start(res, JOBQ_OP_STARTED);
+        rc = prepare_start(res, JOBQ_OP_STARTED);
         jobq__coordinate_after_settlement(res->queue, job->queue);
     }
     return rc > 0 ? mark_running(res) : rc;
@@ -316,18 +491,18 @@ static int deliver_or_give_up(reserve_context *ctx, const fetch_findings *findin
     if (paused < 0)
         return paused;
     if (paused || findings->fetch_again)
-        return jobq__undelivered_requeue(ctx->res);
+        return requeue_job(ctx->res);
 
     /* A job whose flow was cancelled ends here. If its flow is unreadable, it is postponed. */
     if (!jobq__member_may_start(findings->flow_check, &ctx->res->job.policy,
                                 &ctx->res->job.counters, &rejection))
-        return jobq__undelivered_settle(ctx->res, &rejection.disposition, rejection.outcome);
+        return settle_undelivered(ctx->res, &rejection.disposition, rejection.outcome);
     if (!run_start_checks(ctx->res, &rejection))
-        return jobq__undelivered_reject(ctx->res, &rejection);
+        return reject_job(ctx->res, &rejection);
     if (!findings->must_block)
         return start_job(ctx->res);
     *was_blocked = true;
-    return jobq__undelivered_block(ctx->res, &findings->block_disposition);
+    return block_job(ctx->res, &findings->block_disposition);
 }
 
 /* ---- the loop -------------------------------------------------------------------------------- */
@@ -361,7 +536,7 @@ static int fetch_deliverable_job(reserve_context *ctx)
         /* Delayed jobs are overdue and may have priority over this job, so requeue it. The caller
          * then runs maintenance, which makes them ready, and fetches again. */
         if (findings.maintenance_overdue)
-            return jobq__undelivered_requeue(ctx->res);
+            return requeue_job(ctx->res);
         delivered = deliver_or_give_up(ctx, &findings, &was_blocked);
         if (delivered != 0)
             return delivered;
@@ -372,7 +547,7 @@ static int fetch_deliverable_job(reserve_context *ctx)
 
 static int maintain_and_fetch(reserve_context *ctx)
 {
-    const int rc = jobq__reserve_maintain(ctx->queue, ctx->queues, ctx->count, ctx->lease_ms);
+    const int rc = run_maintenance(ctx->queue, ctx->queues, ctx->count, ctx->lease_ms);
 
     ctx->maintained = true;
     return rc < 0 ? rc : fetch_deliverable_job(ctx);
