@@ -1,17 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Writes, reads and trims the activity log, the statistics over time that the dashboard shows. Each
- * operation is one script call; scripts/includes/activity.lua describes the keys.
- *
- * For example, this entry covers ten minutes of SendMail jobs:
- *
- *     identity  kind "per job name", queue "mail", time 10:20, label "SendMail"
- *     values    sums: 98 done, 2 failed, ...; peak: the longest run took 4 s; data: none
- *
- * Adding an entry that exists adds the sums, keeps the greater peak and replaces the data.
- *
- * An entry's weight is its approximate size: 1, or more if it has much data. A range with a weight
- * of 100 thus selects 100 small entries, or fewer large ones.
+ * Writes, reads and trims the activity log. scripts/includes/activity.lua describes its keys.
  */
 #include "driver/redis/redis.h"
 #include "util/error.h"
@@ -57,8 +46,8 @@ int jobq__redis_memory_limit(void *handle, int64_t *bytes_out)
     return rc;
 }
 
-/* Pipelines the script that reads, pops or trims a range. The last argument is the end of the time
- * range for a read, and otherwise limits how much one call deletes. */
+/* The last argument is the end of the time range for a read, and otherwise limits how much one call
+ * deletes. */
 static void add_range_script(rds_store *store, rds_script_id id, const jobq_activity_range *range)
 {
     jobq__redis_begin_script(store, id, NULL, 0, /* argc */ 5);
@@ -95,7 +84,6 @@ static jobq_activity *read_entry(const rds_reply *reply, const jobq_activity_ran
     return entry;
 }
 
-/* Runs the read or the pop script, and stores the entries of its reply in range->entries. */
 static int fetch_entries(void *handle, rds_script_id id, jobq_activity_range *range)
 {
     jobq_activity **link = &range->entries;
@@ -121,13 +109,11 @@ int jobq__redis_read_activity(void *handle, jobq_activity_range *range)
     return fetch_entries(handle, RDS_SCRIPT_READ_ACTIVITY, range);
 }
 
-/* Deletes a queue's oldest entries and returns them. */
 int jobq__redis_pop_activity(void *handle, jobq_activity_range *range)
 {
     return fetch_entries(handle, RDS_SCRIPT_POP_ACTIVITY, range);
 }
 
-/* Deletes entries that are too old or exceed the weight limit. */
 int jobq__redis_trim_activity(void *handle, const jobq_activity_range *range)
 {
     rds_store *store = handle;

@@ -1,11 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Changes and reads a job's attachments: keys and values that are stored with it, such as the
- * results of its completed steps or signals that were sent to it. A job can await a key, which
- * means that it sleeps until someone writes that key.
- *
- * The worker that runs the job passes its id and its lease token, and is rejected if it no longer
- * holds the job. Other callers pass neither. scripts/attachments.lua lists the arguments.
+ * Changes and reads a job's attachments.
  */
 #include <jobqueue/sys/array.h>
 #include <stdlib.h>
@@ -16,7 +11,6 @@
 enum { FIXED_ARGS = 8, ARGS_PER_WRITE = 2 };
 enum { REPLY_RESULT, REPLY_TIME, REPLY_AWAITED_VALUE, REPLY_ITEMS, REPLY_SIZE };
 
-/* Buffers the call of the Lua script. jobq__redis_call sends it. */
 static void add_script(rds_store *store, const jobq_attachments *params, const rds_token *token)
 {
     rds_conn *conn = &store->conn;
@@ -24,14 +18,13 @@ static void add_script(rds_store *store, const jobq_attachments *params, const r
     jobq__redis_begin_script(store, RDS_SCRIPT_ATTACHMENTS, &params->queue, 1,
                              FIXED_ARGS + ARGS_PER_WRITE * params->write_count);
     jobq__redis_add_slice(conn, params->id);
-    jobq__redis_add_int(conn, params->only_new); /* write nothing if one of the keys exists */
-    jobq__redis_add_int(conn, params->read);     /* return all attachments */
+    jobq__redis_add_int(conn, params->only_new);
+    jobq__redis_add_int(conn, params->read);
     jobq__redis_add_slice(conn, params->awaited);
     if (params->worker.p)
         jobq__redis_add_consumer(store, params->worker);
     else
         jobq__redis_add_string(conn, "");
-    /* The lease token says which delivery of which stream entry the worker holds. */
     jobq__redis_add_int(conn, token->stream);
     jobq__redis_add_entry_id(conn, token->entry);
     jobq__redis_add_int(conn, token->deliveries);
@@ -48,8 +41,7 @@ static void add_script(rds_store *store, const jobq_attachments *params, const r
     }
 }
 
-/* Copies the fields of the job's Redis hash to params->items. The keys are sorted here, because Lua
- * compares strings by the server's locale. */
+/* The keys are sorted here, because Lua compares strings by the server's locale. */
 static int read_items(const rds_reply *fields, jobq_attachments *params)
 {
     /* Keys and values alternate. Rounding up leaves room for a malformed reply's lone last key. */
@@ -103,7 +95,6 @@ static int read_reply(rds_store *store, const rds_reply *reply, jobq_attachments
     return items->count > 0 ? read_items(items, params) : 0;
 }
 
-/* Waits for the configured number of replicas, and checks that the server is still the master. */
 static int protect_against_failover(rds_store *store, jobq_slice queue)
 {
     int rc = 0;
@@ -113,8 +104,6 @@ static int protect_against_failover(rds_store *store, jobq_slice queue)
     return rc ? rc : jobq__redis_confirm_master(store);
 }
 
-/* Returns an error only if the store fails. A rejection, such as a lost lease, is reported in
- * params->result. */
 int jobq__redis_attachments(void *handle, jobq_attachments *params)
 {
     const rds_token token = jobq__redis_token_parts(params->token);

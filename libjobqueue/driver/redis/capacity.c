@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads and sets a queue's capacity, the maximum number of jobs in it. The push scripts enforce it.
+ * Reads and sets a queue's capacity. The push scripts enforce it.
  */
 #include "driver/redis/redis.h"
 

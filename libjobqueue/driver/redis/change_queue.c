@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Moves jobs to another queue. One call of scripts/change_queue.lua, which describes the arguments,
- * changes both queues atomically.
+ * Moves jobs to another queue. One script call changes both queues atomically.
  */
 #include "driver/redis/redis.h"
 #include "util/error.h"
@@ -23,13 +22,11 @@ int jobq__redis_change_queue(void *handle, jobq_queue_change *change)
                                (int)change->source.n, (const char *)change->source.p);
     jobq__redis_begin_script(store, RDS_SCRIPT_CHANGE_QUEUE, queues, 2,
                              FIXED_ARGS + ARGS_PER_JOB * change->count);
-    jobq__redis_add_int(&store->conn, change->dead); /* move failed jobs, not waiting ones */
+    jobq__redis_add_int(&store->conn, change->dead);
     jobq__redis_add_int(&store->conn, change->dry_run);
     for (size_t i = 0; i < change->count; i++) {
         jobq__redis_add_slice(&store->conn, change->ids[i]);
-        /* The fence counts deliveries, so it shows whether the job has run since it was read. */
         jobq__redis_add_int(&store->conn, change->fences[i]);
-        /* A job under a limit has its due time lowered to this, to stay ahead of later jobs. */
         jobq__redis_add_int(&store->conn, change->available_at_ms[i]);
     }
     rc = jobq__redis_call(store, &reply, change->dry_run ? RDS_IDEMPOTENT : RDS_NOT_IDEMPOTENT);

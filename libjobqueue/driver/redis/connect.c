@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Keeps a store connected to the right server: the one in the DSN, the master (primary) that the
- * sentinels name, or a node of a Cluster. Every operation starts with
- * jobq__redis_ensure_connected().
+ * Keeps a store connected to the right server: the one in the DSN, the master that the sentinels
+ * name, or a node of a Cluster.
  */
 #include "driver/redis/redis.h"
 #include "util/clock.h"
@@ -10,7 +9,6 @@
 
 enum { CONNECT_TIMEOUT_MS = 5000 };
 
-/* Finds the server to connect to. On a Cluster, that is the node that has `key`. */
 int jobq__redis_address_of(rds_store *store, jobq_slice key, rds_address *out)
 {
     if (store->cluster)
@@ -22,7 +20,6 @@ int jobq__redis_address_of(rds_store *store, jobq_slice key, rds_address *out)
     return jobq__redis_dsn_address(store->config, out);
 }
 
-/* Connects and logs in. `check_server` also verifies the server's version (handshake.c). */
 int jobq__redis_connect_to(rds_store *store, rds_conn *conn, bool check_server,
                            const rds_address *address, int64_t deadline_ms)
 {
@@ -58,8 +55,7 @@ void jobq__redis_disconnect(rds_store *store)
     jobq__redis_close_conn(&store->conn);
     if (store->cluster)
         jobq__redis_cluster_disconnect(store);
-    /* As a shortcut, a worker reads directly from the stream that last had jobs (fetch.c).
-     * After reconnecting, it must search all streams again. */
+    /* After reconnecting, a fetch must search all streams again. */
     store->direct.is_chosen = false;
 }
 
@@ -68,8 +64,8 @@ bool jobq__redis_is_connected(const rds_store *store)
     return store->cluster ? jobq__redis_has_slot_table(store) : store->conn.fd >= 0;
 }
 
-/* Updates store->master from the sentinels if a check is due. Drops the connection if the sentinels
- * report another master. A working connection is kept while no sentinel is reachable. */
+/* Drops the connection if the sentinels report another master. A working connection is kept while
+ * no sentinel is reachable. */
 static int follow_sentinels(rds_store *store, int64_t deadline_ms)
 {
     const rds_address previous = store->master;
@@ -87,8 +83,6 @@ static int follow_sentinels(rds_store *store, int64_t deadline_ms)
     return 0;
 }
 
-/* Prepares for an operation: frees the previous one's memory and pipeline, and connects if
- * needed. */
 int jobq__redis_ensure_connected(rds_store *store)
 {
     const int64_t deadline_ms = jobq__redis_connect_deadline(store);
@@ -109,8 +103,6 @@ int jobq__redis_ensure_connected(rds_store *store)
                                deadline_ms);
 }
 
-/* Called after a write that must not be lost. Returns JOBQ_EUNKNOWN if the sentinels have replaced
- * the master that acknowledged it. */
 int jobq__redis_confirm_master(rds_store *store)
 {
     if (!store->sentinel || store->conn.fd < 0)

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Opens connections to Redis, and checks that the server is suitable. A function that returns an
- * int returns 0 or an error code.
+ * Opens connections to Redis, and checks that the server is suitable.
  */
 #ifndef JOBQ_DRIVER_REDIS_CONNECT_H
 #define JOBQ_DRIVER_REDIS_CONNECT_H

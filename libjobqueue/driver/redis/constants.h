@@ -2,10 +2,6 @@
  *
  * Constants that the driver's C code and its Lua scripts share. embed-lua.sh inserts their values
  * into the scripts.
- *
- * Ready and reserved jobs are entries of Redis streams. A job that has a group, such as a customer,
- * first waits outside the streams. It is "blocked" until the group's concurrency and rate limits
- * allow it to run, and is then "admitted".
  */
 #ifndef JOBQ_DRIVER_REDIS_CONSTANTS_H
 #define JOBQ_DRIVER_REDIS_CONSTANTS_H
@@ -22,8 +18,7 @@ enum {
     RDS_STREAMS = 2 * RDS_PRIORITIES
 };
 
-/* A job is stored as two strings: the encoded job as it was pushed (scripts/includes/job.lua), and
- * its metadata, such as counters, which changes between attempts (metadata.lua). */
+/* scripts/includes/job.lua and metadata.lua describe the formats. */
 enum {
     RDS_JOB_FORMAT = 1,       /* the version of the encoding */
     RDS_JOB_PREFIX_SIZE = 15, /* bytes in the fixed part of an encoded job */
@@ -34,9 +29,9 @@ enum {
 /* The first byte of the metadata has three fields. Redis's Lua has no bitwise operators, so the
  * byte is a sum: HAS_DETAIL (or 0) + cancel request * CANCEL_UNIT + admission * ADMISSION_UNIT. */
 enum {
-    RDS_META_HAS_DETAIL = 1,    /* bit 0: the job has "details": an error, history or result */
+    RDS_META_HAS_DETAIL = 1,    /* bit 0 */
     RDS_META_CANCEL_UNIT = 2,   /* bits 1 and 2: JOBQ_CANCEL_* */
-    RDS_META_ADMISSION_UNIT = 8 /* the rest: JOBQ_ADMISSION_*, how it counts against limits */
+    RDS_META_ADMISSION_UNIT = 8 /* the rest: JOBQ_ADMISSION_* */
 };
 
 enum { RDS_NO_REASON = 0 }; /* stored as the reason of death of a job that is not dead */
@@ -48,10 +43,10 @@ enum {
     RDS_HEADER = 4,
     RDS_BODY = 8,
     RDS_GROUP = 16,
-    RDS_JOURNALED = 32, /* its end is logged, for example because its batch waits for it */
+    RDS_JOURNALED = 32,
     RDS_JOB_FLAGS = 63, /* mask of the flags above, which a worker keeps for a reserved job */
-    RDS_TRACKED = 64,   /* its result is kept (the option `track`) */
-    RDS_DEDUP = 128     /* its id stays in use for a time, to detect a repeated push */
+    RDS_TRACKED = 64,
+    RDS_DEDUP = 128
 };
 
 /* ---- pushing, listing and reserving ---------------------------------------------------------- */
@@ -76,7 +71,7 @@ enum {
     RDS_PUSH_REPLACED, /* it replaced that other job */
     RDS_PUSH_ID_EXISTS,
     RDS_PUSH_QUEUE_FULL,
-    RDS_PUSH_GUARD_FALSE /* the application's condition for the push was false */
+    RDS_PUSH_GUARD_FALSE
 };
 
 /* The flags argument of push.lua. Each applies to all jobs of the call or to none. */
@@ -85,13 +80,7 @@ enum { RDS_ALL_HAVE_GROUPS = 1, RDS_ALL_HAVE_CUSTOM_IDS = 2 };
 /* In place of a state, this makes list.lua list the jobs that wait for another try. */
 enum { RDS_LIST_RETRYING = -1 };
 
-/* Flags in the reply of reserve.lua, which fetches jobs for a worker.
- *
- * A worker needs a lease in each queue from which it takes jobs. Its heartbeat renews the lease,
- * and if that stops, the jobs go to other workers. The script creates leases as they are needed.
- *
- * Passing jobs through Lua is slow, so the client may follow the script with a plain XREADGROUP, a
- * "direct read". It may keep the jobs from that read only if it has a lease in their queue. */
+/* Flags in the reply of reserve.lua. */
 enum {
     RDS_HAS_DIRECT_LEASE = 1,  /* the worker has a lease in the queue of the direct read */
     RDS_EXHAUSTED = 2,         /* no ready jobs remain */
@@ -102,18 +91,16 @@ enum {
 
 /* ---- recording outcomes ---------------------------------------------------------------------- */
 
-/* The operations with which settle.lua records the outcome of a reserved job. Each takes one data
- * argument. "Changes" is a packed struct (written by settle_data.c) with the job's new
- * counters, error, history entry, result and group, and a number called `operand`. */
+/* The operations of settle.lua. Each takes one data argument. "Changes" is a packed struct with the
+ * job's new counters, error, history entry, result and group, and a number called `operand`. */
 enum {
-    /* The job is done. There are four ways to delete it, so that a simple job costs less. */
+    /* There are four ways to delete a done job, so that a simple job costs less. */
 
     /* Deletes a done job that has only a stream entry and an index entry. Data: its id. */
     RDS_OP_DELETE_PLAIN,
-    /* Also deletes the job's details, and the entry that maps its id to its queue. Data: its id. */
+    /* Also deletes the job's details and route. Data: its id. */
     RDS_OP_DELETE_WITH_DETAIL,
-    /* Deletes a done job that may also have a unique key, or was "rescued": requeued because an
-     * earlier worker's lease expired. No data. */
+    /* Deletes a done job that may also have a unique key or rescue counters. No data. */
     RDS_OP_DELETE_WITH_KEY,
     /* Deletes a done job that has a group or RDS_JOURNALED. Data: '=' and its result, or none. */
     RDS_OP_DELETE_COORDINATED,
@@ -122,21 +109,16 @@ enum {
     /* Like RETAIN, but drops the body, because the job is kept only to detect a repeated push. */
     RDS_OP_RETAIN_TOMBSTONE,
 
-    /* The job has failed, or must run again. */
-
     /* Makes the job ready again after `operand` milliseconds. Data: changes. */
     RDS_OP_RETRY,
-    /* Like RETRY, for a job that waits for a signal or for child jobs, which end the delay. */
+    /* Like RETRY, but a write of the awaited key ends the delay. */
     RDS_OP_AWAIT,
-    /* Fails the job for good. Data: changes. `operand` holds both why it has failed and how long to
-     * keep it: reason + RDS_REASON_RANGE * milliseconds. */
+    /* Data: changes. `operand` is reason + RDS_REASON_RANGE * retention in milliseconds. */
     RDS_OP_MARK_DEAD,
     /* Makes the job ready again without using an attempt. Data: changes, or none. */
     RDS_OP_REQUEUE,
     /* Like REQUEUE, for a job that had been rescued. */
     RDS_OP_REQUEUE_RESCUED,
-
-    /* The job is running, or was about to start. */
 
     /* Releases the unique key of a job that stays reserved. No data. */
     RDS_OP_RELEASE_KEY,
@@ -147,7 +129,6 @@ enum {
     /* Blocks the job until it is admitted. Data: changes. */
     RDS_OP_BLOCK,
 
-    /* The number of operations. */
     RDS_OP_RANGE
 };
 
@@ -158,7 +139,7 @@ enum { RDS_SETTLE_FIXED_ARGS = 3, RDS_STREAM_ARGS = 5, RDS_SETTLEMENT_ARGS = 3 }
 
 /* ---- other scripts --------------------------------------------------------------------------- */
 
-/* The results of attachments.lua, which reads and writes a job's key-value pairs. */
+/* The results of attachments.lua. */
 enum {
     RDS_ATTACHMENTS_OK,
     RDS_ATTACHMENTS_LEASE_LOST,
@@ -166,14 +147,14 @@ enum {
     RDS_ATTACHMENTS_NOT_FOUND
 };
 
-/* The results of kv_commit.lua, which updates a queue's limits, schedules and batches. */
+/* The results of kv_commit.lua. */
 enum {
     RDS_COMMIT_OK,
-    RDS_COMMIT_CLAIM_LOST,  /* a conflict, as when another process has taken the queue's lock */
+    RDS_COMMIT_CLAIM_LOST,
     RDS_COMMIT_DOES_NOT_FIT /* the queue is too full for the commit's new jobs */
 };
 
-/* Script arguments per job that is moved to wait for other limits (scripts/includes/moves.lua). */
+/* Script arguments per move (scripts/includes/moves.lua). */
 enum { RDS_MOVE_ARGS = 8 };
 
 #endif

@@ -1,16 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * The Redis driver's operations for pausing queues, restarting workers, cancelling jobs and
- * clearing queues. The work is done by control.lua, cancel.lua and clear.lua in scripts/. This file
- * sends their arguments and reads their replies.
+ * Pauses queues, requests restarts, cancels jobs and clears queues.
  */
 #include "driver/redis/redis.h"
 #include "util/error.h"
 
 /* ---- pauses and restart requests ------------------------------------------------------------- */
 
-/* Reads one pause: its queue (empty for all queues), its end and who requested it. Returns NULL if
- * out of memory. */
+/* An empty queue name stands for all queues. Returns NULL if out of memory. */
 static jobq_pause *read_pause(rds_iter *iter, jobq_batch *out)
 {
     jobq_pause *pause = jobq_batch_alloc(out, sizeof(*pause));
@@ -36,10 +33,6 @@ static void add_control_script(rds_store *store, const jobq_control *control)
     jobq__redis_add_slice(&store->conn, control->attribution);
 }
 
-/* Performs params->action: a pause, a resume, a restart request, or only a read. It then fills
- * `params` with the pauses in force, and with two counters that workers watch:
- * - control_version increases with every change, which tells workers to read this state again.
- * - generation increases with every restart request, which tells workers to restart. */
 int jobq__redis_control(void *handle, jobq_control *params)
 {
     rds_store *store = handle;
@@ -71,12 +64,6 @@ int jobq__redis_control(void *handle, jobq_control *params)
 
 /* ---- cancel ---------------------------------------------------------------------------------- */
 
-/* A waiting job that is cancelled becomes dead at once. If it has a `failed` callback, cancel.lua
- * also pushes a "failure hook", an internal job that runs the callback.
- *
- * A reserved job may be running, so it only gets a cancel request, on which its worker acts. A hard
- * request interrupts the handler, and a soft one asks it to stop. */
-
 /* Whether `hook_queue` is `queue` itself, or the internal queue for its failure hooks, whose name
  * is the same with a one-byte prefix. Only these two are sure to share a Cluster hash slot. */
 static bool in_same_hash_slot(jobq_slice hook_queue, jobq_slice queue)
@@ -88,8 +75,7 @@ static bool in_same_hash_slot(jobq_slice hook_queue, jobq_slice queue)
             jobq__slice_equal(jobq__slice(name + 1, hook_queue.n - 1), queue));
 }
 
-/* Whether the job has a failure hook that cancel.lua can push. On a Cluster the script can write
- * only to the cancelled job's hash slot. */
+/* On a Cluster the script can write only to the cancelled job's hash slot. */
 static bool can_store_failure_hook(const rds_store *store, const jobq_cancel_params *job,
                                    jobq_slice queue)
 {
@@ -97,7 +83,6 @@ static bool can_store_failure_hook(const rds_store *store, const jobq_cancel_par
            (!store->cluster || in_same_hash_slot(job->failure_hook->queue, queue));
 }
 
-/* Pipelines cancel.lua for the jobs at `positions`, which are in one queue. */
 static void add_cancel_script(rds_store *store, const void *context, jobq_slice queue,
                               const size_t *positions, size_t count)
 {
@@ -114,12 +99,12 @@ static void add_cancel_script(rds_store *store, const void *context, jobq_slice 
 
     jobq__redis_begin_script(store, RDS_SCRIPT_CANCEL, &queue, 1, argc);
     jobq__redis_add_int(conn, options->only_waiting ? JOBQ_CANCEL_NONE : request);
-    jobq__redis_add_int(conn, options->reason);        /* the reason of death to store */
-    jobq__redis_add_slice(conn, options->history);     /* an entry for each dead job's history */
-    jobq__redis_add_int(conn, options->deletes);       /* delete jobs instead of making them dead */
-    jobq__redis_add_int(conn, options->only_reserved); /* leave waiting jobs alone */
-    jobq__redis_add_int(conn, options->withdraws);     /* remove earlier cancel requests instead */
-    jobq__redis_add_int(conn, options->skip_with_attachments); /* skip jobs with saved steps */
+    jobq__redis_add_int(conn, options->reason);
+    jobq__redis_add_slice(conn, options->history);
+    jobq__redis_add_int(conn, options->deletes);
+    jobq__redis_add_int(conn, options->only_reserved);
+    jobq__redis_add_int(conn, options->withdraws);
+    jobq__redis_add_int(conn, options->skip_with_attachments);
 
     for (size_t i = 0; i < count; i++) {
         const jobq_cancel_params *job = &jobs[positions[i]];
@@ -140,14 +125,13 @@ static int notify_workers(rds_store *store)
     return jobq__redis_flush(store, NULL, RDS_NOT_IDEMPOTENT);
 }
 
-/* On a Cluster, cancel.lua cannot write store-wide keys, which are in another hash slot. This
- * function makes those writes beforehand. */
+/* Makes the store-wide writes that cancel.lua cannot make on a Cluster. */
 static int prepare_cluster_cancel(rds_store *store, const jobq_cancel_params *jobs, size_t count,
                                   const rds_names *queues)
 {
     size_t hooks = 0;
 
-    /* Record the queue of each failure hook, so that the hook can be found by its id. */
+    /* A failure hook needs a route to be found by its id. */
     for (size_t i = 0; i < count; i++)
         hooks += jobs[i].failure_hook != NULL;
     if (hooks > 0)
@@ -164,7 +148,6 @@ static int prepare_cluster_cancel(rds_store *store, const jobq_cancel_params *jo
     return jobq__redis_flush(store, NULL, RDS_IDEMPOTENT);
 }
 
-/* Finds the queue of each job, runs cancel.lua there, and sets each job's result. */
 static int cancel(rds_store *store, jobq_cancel_params *jobs, size_t count)
 {
     jobq_slice *ids = RDS_NEW_ARRAY(store, jobq_slice, count);
@@ -173,7 +156,7 @@ static int cancel(rds_store *store, jobq_cancel_params *jobs, size_t count)
                                   .idempotency = RDS_NOT_IDEMPOTENT,
                                   .results = RDS_NEW_ARRAY(store, int, count),
                                   .count = count};
-    rds_routes routes = {0}; /* which queue has which job */
+    rds_routes routes = {0};
     int rc;
 
     if (!ids || !call.results)
@@ -209,9 +192,6 @@ int jobq__redis_cancel(void *handle, jobq_cancel_params *jobs, size_t count)
 
 /* ---- clear ----------------------------------------------------------------------------------- */
 
-/* Deletes one batch of a queue's waiting jobs, and sets params->more if others may remain. With
- * keeps_attached, it deletes nothing if any job has saved steps or signals, because the caller must
- * read those first. */
 int jobq__redis_clear(void *handle, jobq_clear_params *params)
 {
     rds_store *store = handle;

@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
  * Ends a worker's leases: all of them when it stops, or those in queues that have no work.
- *
- * A worker has a lease in each queue from which it reserves jobs (store->local.queues). The lease's
- * expiry is how a dead worker's jobs are recovered, so deregister.lua deletes it only if the worker
- * has no jobs in that queue.
  */
 #include "driver/common/watch.h"
 #include "driver/redis/lease.h"
@@ -17,7 +13,6 @@ typedef struct {
     bool has_jobs; /* the result: the worker has reserved jobs in some queue */
 } deregistration;
 
-/* jobq__redis_visit_queues() calls the next two functions for each queue. */
 static void add_deregister_script(const rds_visit *visit)
 {
     const deregistration *query = visit->context;
@@ -35,8 +30,6 @@ static int read_deregister_reply(const rds_visit *visit, const rds_reply *reply)
     return 0;
 }
 
-/* Removes the worker from the list of workers, and deletes its description and its set of queues
- * with a lease. */
 static int delete_worker_keys(rds_store *store, jobq_slice worker)
 {
     jobq__redis_begin_command(&store->conn, "ZREM", 2);
@@ -63,7 +56,6 @@ int jobq__redis_deregister(void *handle, jobq_slice worker)
     const rds_names *queues = &store->local.queues;
     int rc = jobq__redis_begin_operation(store);
 
-    /* `local` is what this handle remembers about the worker, or NULL if it has not served it. */
     if (rc == 0 && !local)
         rc = jobq__redis_load_worker_queues(store, worker);
     rc = rc ? rc : jobq__redis_visit_queues(store, &visitor, queues, &check);
@@ -85,8 +77,8 @@ static bool is_watched_without_work(const jobq_watch *watch, jobq_slice queue)
 }
 
 /* Ends the worker's lease in the queues that have no work, so that a worker with very many queues
- * has fewer leases to renew. `watch` says which queues have work (driver/common/watch.h). The script keeps
- * the lease in a queue where the worker still holds jobs. */
+ * has fewer leases to renew. The script keeps the lease in a queue where the worker still holds
+ * jobs. */
 int jobq__redis_leave_idle_queues(rds_store *store, const jobq_watch *watch)
 {
     const rds_names *queues = &store->local.queues;

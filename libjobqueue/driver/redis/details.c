@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Compresses and decodes a job's details: its last error and the history of its attempts. Redis
- * holds them in memory, and the attempts of a failing job mostly repeat each other's message, stack
- * trace and log.
+ * Compresses and decodes a job's details. Redis holds them in memory, and the attempts of a failing
+ * job mostly repeat each other's message, stack trace and log.
  *
  * A job has two fields in its queue's hash ":detail":
  *
@@ -69,7 +68,6 @@ static int uncompress_items(jobq_slice field, jobq__buf *buffer, jobq_slice *ite
     return status == Z_MEM_ERROR ? jobq__error_nomem() : 0;
 }
 
-/* Decodes both fields. The result points into them and into `buffer`. */
 int jobq__redis_read_details(jobq_slice error_field, jobq_slice history_field, jobq__buf *buffer,
                              rds_details *out)
 {
@@ -87,8 +85,6 @@ int jobq__redis_read_details(jobq_slice error_field, jobq_slice history_field, j
     return rc;
 }
 
-/* Builds the new error field from the outcome of an attempt (`settlement`) and the earlier history,
- * to which it appends the attempt's entry. The field is allocated in the store's arena. */
 int jobq__redis_compress_details(rds_store *store, rds_details *earlier,
                                  const jobq_settlement *settlement, jobq_slice *field_out)
 {

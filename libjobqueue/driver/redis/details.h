@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Encodes and decodes a job's "details": its last error and the history of its attempts. They are
- * stored in two fields of a Redis hash:
- *
- *   error field    the last error and the history up to it, compressed together
- *   history field  later history entries, appended by Lua scripts, which cannot compress
+ * Encodes and decodes a job's details.
  */
 #ifndef JOBQ_DRIVER_REDIS_DETAILS_H
 #define JOBQ_DRIVER_REDIS_DETAILS_H

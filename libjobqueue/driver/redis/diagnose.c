@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Checks for `jobqueue doctor`: the schema, the configuration of each primary server (master), the
- * sentinels, and keys that another program has overwritten.
+ * Checks for `jobqueue doctor`: the schema, the configuration of each master, the sentinels, and
+ * keys that another program has overwritten.
  *
  * Each check adds findings to the report. It returns 0 even if it finds a problem, and an error
  * only if it could not run.
@@ -17,10 +17,9 @@ enum { OK = JOBQ_DIAGNOSE_OK, NOTE = JOBQ_DIAGNOSE_NOTE, PROBLEM = JOBQ_DIAGNOSE
 enum { MAX_MASTERS = 64, MEMORY_WARNING_PERCENT = 90 };
 enum { INFO_REPLY, APPENDFSYNC_REPLY, MIN_REPLICAS_REPLY, CLUSTER_REPLY, REPLY_COUNT };
 
-/* The server that is being checked. */
 typedef struct {
     rds_store *store;
-    jobq_diagnose_params *params;           /* receives the findings */
+    jobq_diagnose_params *params;
     rds_address address;                    /* set only on a Cluster */
     const char *info;                       /* its reply to INFO */
     const char *appendfsync, *min_replicas; /* NULL if CONFIG GET is denied */
@@ -136,7 +135,6 @@ static int check_replicas(server_state *server)
 
 /* ---- one server ------------------------------------------------------------------------------ */
 
-/* Returns the value in a reply to CONFIG GET, or NULL. */
 static const char *config_value(const rds_reply *reply)
 {
     return reply->count == 2 && reply->item[1]->p ? reply->item[1]->p : NULL;

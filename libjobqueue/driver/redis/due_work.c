@@ -1,14 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Does the work that has become due in a list of queues, as part of periodic maintenance:
- *
- * 1. A survey (find_due_work.lua) asks which of the queues have work.
- * 2. promote.lua promotes (makes ready) the delayed jobs that are due, and purges expired jobs.
- * 3. rescue.lua rescues (makes ready again) the jobs of workers whose lease has expired, because
- *    their heartbeats have stopped.
- * 4. If there was work, a second survey asks when there will be more.
- *
- * A script blocks Redis while it runs, so the jobs are handled in steps of limited size.
+ * Promotes, purges and rescues the jobs of a list of queues. A script blocks Redis while it runs,
+ * so the jobs are handled in steps of limited size.
  */
 #include "driver/redis/due_work.h"
 #include "driver/redis/redis.h"
@@ -38,7 +31,6 @@ typedef struct {
     int64_t next_work_in_ms; /* time until any of the queues has work; -1 = never */
 } work_survey;
 
-/* Pipelines find_due_work.lua for a `visit`, the queues that one script call covers. */
 static void add_survey_script(const rds_visit *visit)
 {
     const work_survey *survey = visit->context;
@@ -61,7 +53,6 @@ static void keep_earliest_work_time(work_survey *survey, int64_t now_ms, int64_t
         survey->next_work_in_ms = remaining;
 }
 
-/* Reads the reply of find_due_work.lua: two times, and then three values for each queue. */
 static int read_survey(const rds_visit *visit, const rds_reply *reply)
 {
     enum { LEADING_TIMES = 2 };
@@ -165,9 +156,6 @@ static void add_crash_history(rds_store *store, const jobq_maintenance *params, 
     jobq__redis_add_buf(&store->conn, out);
 }
 
-/* Makes the jobs of an expired worker ready again. A job that was running is charged with a crash.
- * A job that was not reported as running is charged with a "stall" instead. If stalls_per_crash is
- * 3, for example, its third stall in a row counts as a crash. */
 static int rescue_jobs(rds_store *store, jobq_maintenance *params, jobq_slice queue,
                        jobq_slice worker)
 {

@@ -7,11 +7,11 @@
 
 #include "driver/redis/store.h"
 
-/* Makes due delayed jobs ready, deletes expired jobs, and recovers the jobs of dead workers, until
- * params->handled reaches params->limit. Lowers params->next_due_ms to the time of the next work.
+/* Promotes, purges and rescues jobs until params->handled reaches params->limit. Lowers
+ * params->next_due_ms to the time of the next work.
  *
  * Unless next_ms_out is NULL, it receives an array in the store's arena that says when each queue
- * next has work (0 = never). Returns 0 or an error. */
+ * next has work (0 = never). */
 int jobq__redis_run_due_work(rds_store *store, const rds_names *queues, jobq_maintenance *params,
                              const int64_t **next_ms_out);
 

@@ -1,28 +1,21 @@
 /* SPDX-License-Identifier: MIT
  *
- * Implements the exchange, a worker's main call, such as "jobs A and B are done; give me 10 more
- * from mail or video". Recording the outcomes is called settling, and reserving the new jobs is
- * called fetching. Both normally take one round trip, a pipeline of up to six steps:
+ * The exchange normally takes one round trip, a pipeline of up to six steps:
  *
  * 1. settle.lua records the outcomes, with one call per queue.
  * 2. set_running.lua stores which jobs count as crashed if the worker dies.
- * 3. A GET reads the control version, a counter of pauses, restarts and cancel requests.
+ * 3. A GET reads the control version.
  * 4. reserve.lua reserves jobs.
- * 5. A plain XREADGROUP, the "direct read", reserves more jobs, faster than a script can (fetch.c).
+ * 5. The direct read reserves more jobs.
  * 6. end_idle.lua records that the worker no longer waits for jobs.
  *
  * If step 4 has changed the worker's lease, another round trip follows (sync_lease).
- *
- * The entry point is at the end. `exchange` has the caller's request and receives the results.
- * `fetch` collects what the replies have reported so far. The add_* functions only append commands
- * to the pipeline.
  */
 #include "driver/redis/exchange.h"
 
 #include "util/clock.h"
 #include "util/error.h"
 
-/* Identifies the worker's list of queues, to notice when it changes between exchanges. */
 static uint32_t hash_queues(const jobq_exchange *exchange)
 {
     uint32_t hash = (uint32_t)exchange->queue_count;
@@ -32,8 +25,6 @@ static uint32_t hash_queues(const jobq_exchange *exchange)
     return hash;
 }
 
-/* Initializes `fetch`, and tracks its queues: adds them to store->local.queues, the list that lease
- * renewals and maintenance work through. */
 static int init_fetch(rds_fetch *fetch)
 {
     rds_store *store = fetch->store;
@@ -43,7 +34,7 @@ static int init_fetch(rds_fetch *fetch)
     /* The first round trip reads the queues before range_end. A Cluster allows one per script. */
     fetch->range_end = store->cluster && exchange->queue_count > 1 ? 1 : exchange->queue_count;
     fetch->exhausted = true; /* until a reply shows that ready jobs remain */
-    if (exchange->out) {     /* a failure restores the caller's list of jobs to this state */
+    if (exchange->out) {
         fetch->first_before = exchange->out->first;
         fetch->last_before = exchange->out->last;
         fetch->count_before = exchange->out->count;
@@ -68,7 +59,6 @@ static bool add_reads(const rds_fetch *fetch)
     return false;
 }
 
-/* Reads the replies to add_reads(), and completes the reservation. */
 static int process_reads(rds_fetch *fetch, rds_reply **replies, bool read_directly)
 {
     rds_iter time_reply = {replies[1], 0};
@@ -83,8 +73,7 @@ static int process_reads(rds_fetch *fetch, rds_reply **replies, bool read_direct
     return 0;
 }
 
-/* Reads the replies of set_running.lua. It refuses the list of running jobs if the worker's lease
- * has expired and its jobs were made ready for others. exchange->running_stored is then false,
+/* set_running.lua refuses the list if the worker's jobs were rescued. running_stored is then false,
  * which tells the worker not to start them. */
 static int read_set_running_replies(rds_fetch *fetch, rds_reply **replies, size_t count)
 {
@@ -139,7 +128,7 @@ static int run_pipeline(rds_fetch *fetch, size_t settle_scripts, rds_settle_batc
     return jobq__error_restore(&cause);
 }
 
-/* A worker may keep its jobs until its lease expires. The lease is recorded in three places:
+/* A worker's lease is recorded in three places:
  *
  *   in each of its queues, in Redis   the expiry time
  *   once per worker, in Redis         the list of those queues
@@ -153,7 +142,6 @@ static int run_pipeline(rds_fetch *fetch, size_t settle_scripts, rds_settle_batc
  *   from mail, after the lease expired    lease_started   as at first, and restart it in video
  */
 
-/* Pipelines a restart of the expired lease in every tracked queue. */
 static void add_lease_restarts(rds_store *store, const jobq_exchange *exchange)
 {
     const rds_names *queues = &store->local.queues;
@@ -199,9 +187,8 @@ static int sync_lease(rds_fetch *fetch)
     return rc;
 }
 
-/* Returns when the caller should next run maintenance, which makes delayed jobs ready and recovers
- * the jobs of expired leases. An exchange that reads no queues (for example, because all are
- * paused) learns no new time, so the last known one is used. */
+/* Returns when the caller should next run maintenance. An exchange that reads no queues (for
+ * example, because all are paused) learns no new time, so the last known one is used. */
 static int64_t next_due(const rds_fetch *fetch)
 {
     rds_store *store = fetch->store;
@@ -223,8 +210,6 @@ int jobq__redis_exchange(void *handle, jobq_exchange *exchange)
 
     exchange->settled = false;
     rc = rc ? rc : init_fetch(&fetch);
-    /* Some outcomes add to the index from job ids to queues (routes.c). On a Cluster, that index is
-     * in another hash slot, which settle.lua cannot write. */
     rc = rc ? rc : jobq__redis_store_settle_routes(store, exchange);
     rc = rc ? rc : jobq__redis_add_settle_scripts(store, exchange, &batch, &scripts);
     rc = rc ? rc : run_pipeline(&fetch, scripts, batch);

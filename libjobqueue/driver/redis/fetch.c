@@ -1,13 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides which commands reserve a worker's next jobs. exchange.c calls jobq__redis_add_fetch(),
- * sends the pipeline, and passes the replies to jobq__redis_finish_fetch().
- *
- * Each queue has one Redis stream per priority. Jobs are taken in order of precedence: earlier
- * queues first, and then higher priorities. reserve.lua can do that alone, but passing job bodies
- * through Lua is slow. The stream that is likely to have the jobs (store->direct) is therefore read
- * with a plain XREADGROUP, the "direct read". Suppose that a worker wants 10 jobs, and got its last
- * batch from "mail" at priority 0:
+ * Reserves jobs in order of precedence: earlier queues first, and then higher priorities.
+ * reserve.lua can do that alone, but passing job bodies through Lua is slow. The stream that is
+ * likely to have the jobs (store->direct) is therefore left to the direct read. Suppose that a
+ * worker wants 10 jobs, and got its last batch from "mail" at priority 0:
  *
  *     stream               read by          jobs in case A  in case B  in case C
  *     mail, priority 5     reserve.lua      0               2          0
@@ -21,7 +17,8 @@
  * This is done for a "range" of the worker's queues. On a single server, that is all of them. On a
  * Cluster a script can access only one queue, so each queue in turn is the range.
  *
- * fetch->exchange is the caller's request. The rest of `fetch` is the progress so far.
+ * The direct read cannot create a lease, without which its jobs would never be rescued. If the
+ * worker has none in that queue, all of them are surplus.
  */
 #include "driver/redis/exchange.h"
 #include "util/error.h"
@@ -31,8 +28,7 @@ enum {
     ASSUMED_BODY_SIZE = 4096 /* sizes a direct read until real jobs have been seen */
 };
 
-/* Adds the worker, the lease length that it requests, and its current lease. Leases are stored per
- * queue, and reserve.lua copies the current one to a queue that the worker has not used before. */
+/* reserve.lua copies the current lease to a queue that the worker has not used before. */
 static void add_lease_args(rds_store *store, const jobq_exchange *exchange)
 {
     const rds_worker *worker = jobq__redis_local_worker(store, exchange->worker, /* create */ true);
@@ -54,7 +50,6 @@ static size_t remaining_bytes(const rds_fetch *fetch)
     return limit > fetch->bytes ? limit - fetch->bytes : 1;
 }
 
-/* Pipelines reserve.lua for the current range of queues. */
 static void add_reserve_script(const rds_fetch *fetch, size_t want, bool read_directly)
 {
     rds_store *store = fetch->store;
@@ -104,14 +99,11 @@ static bool can_read_directly(const rds_fetch *fetch)
     const bool is_in_range =
         direct->queue >= fetch->range_start && direct->queue < fetch->range_end;
 
-    /* script_only is set while a queue has large jobs, or jobs that workers have returned. A plain
-     * read could neither limit the bytes nor let the returned jobs go first. */
     if (!direct->is_chosen || direct->script_only)
         return false;
     return has_same_queues && is_in_range && fetch->exchange->want >= MIN_DIRECT_BATCH;
 }
 
-/* Pipelines reserve.lua for the missing jobs. Returns whether a direct read follows it. */
 bool jobq__redis_add_fetch(const rds_fetch *fetch)
 {
     const bool read_directly = can_read_directly(fetch);
@@ -188,8 +180,6 @@ static int give_back_surplus(rds_fetch *fetch)
     return copy_rc;
 }
 
-/* Reads the replies of reserve.lua and the direct read, and then gives back the jobs that are too
- * many, or reserves those that are missing. */
 static int finish_queue_range(rds_fetch *fetch, rds_reply **replies, bool read_directly)
 {
     int rc = jobq__redis_read_reserved(fetch, replies[0]);
@@ -233,9 +223,8 @@ static int reserve_from_later_queues(rds_fetch *fetch)
     return rc;
 }
 
-/* On a Cluster, reads the status (whether limits, schedules or flows need processing) of the queues
- * that the reservation did not reach. They share one round trip, because nothing is reserved from
- * them. */
+/* On a Cluster, reads the status of the queues that the reservation did not reach. They share one
+ * round trip, because nothing is reserved from them. */
 static int read_status_of_later_queues(rds_fetch *fetch)
 {
     const size_t first = fetch->range_end, end = fetch->exchange->queue_count;
@@ -254,7 +243,6 @@ static int read_status_of_later_queues(rds_fetch *fetch)
     return rc;
 }
 
-/* Reads the jobs of the first round trip, and makes any further round trips that are needed. */
 int jobq__redis_finish_fetch(rds_fetch *fetch, rds_reply **replies, bool read_directly)
 {
     const bool wants_jobs = fetch->exchange->want > 0;

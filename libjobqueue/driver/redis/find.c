@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads jobs by id, without reserving them. One pipeline runs find.lua for each id, on each queue
- * that may have it.
+ * Reads jobs by id. One pipeline runs find.lua for each id, on each queue that may have it.
  */
 #include "driver/redis/job_info.h"
 #include "driver/redis/redis.h"

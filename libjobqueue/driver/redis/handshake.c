@@ -10,8 +10,7 @@
 /* Positions of the handshake's replies, counted from the reply to SELECT. */
 enum { SELECT_REPLY, SETNAME_REPLY, INFO_REPLY, TIME_REPLY, SCHEMA_REPLY };
 
-/* Pipelines AUTH if there are credentials. A user without a password still authenticates, to avoid
- * running as "default". */
+/* A user without a password still authenticates, to avoid running as "default". */
 void jobq__redis_add_login(rds_conn *conn, jobq_slice user, jobq_slice password)
 {
     if (!password.p && !user.n)
@@ -74,7 +73,7 @@ static int handshake_error(rds_store *store, const rds_reply *reply, bool is_log
                                   "%s (database %d)", cause.message, store->database);
 }
 
-/* Reads the schema version and verifies the server. `replies` starts at the reply to SELECT. */
+/* `replies` starts at the reply to SELECT. */
 static int read_server_info(rds_store *store, rds_reply **replies)
 {
     if (!store->cluster) {
@@ -100,8 +99,6 @@ static int read_handshake(rds_store *store, rds_reply **replies, size_t select_i
     return check_server ? read_server_info(store, &replies[select_index]) : 0;
 }
 
-/* Starts to connect, without blocking. The caller waits for the replies with
- * jobq__redis_request_wait(), and then checks them with jobq__redis_handshake_finish(). */
 int jobq__redis_handshake_start(rds_store *store, rds_conn *conn, const rds_address *address,
                                 rds_handshake *handshake)
 {

@@ -1,19 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Encodes and decodes the jobs that are stored in Redis. A stored job has two strings:
- *
- *   job       what was pushed:
- *             prefix | id | name | unique key | group | deduplication window | header | body
- *   metadata  what changes between attempts; empty for a new ready job:
- *             flags | 14 times and counters of 8 bytes each | has_attachments
- *
- * The prefix has the lengths of the parts, the header has the job's options, and the body is its
- * payload. Attachments are the job's saved step results and signals. job.lua and metadata.lua in
- * scripts/includes read the same formats and explain each field.
- *
- * While a job is ready or reserved, both strings are in an entry of a Redis stream. Redis cannot
- * change an entry, so later changes are stored elsewhere. The caller collects them in an
- * rds_stored_job, and jobq__redis_read_job applies them to what the metadata says:
+ * Encodes and decodes jobs and their metadata, whose formats are described in job.lua and
+ * metadata.lua in scripts/includes. Decoding also applies what is stored beside a stream entry:
  *
  *   since the entry was written                  field             effect on the metadata
  *   Redis has delivered it                       deliveries        is added
@@ -28,7 +16,7 @@
 #include "driver/redis/redis.h"
 #include "util/error.h"
 
-/* 8 bytes each for `crashes` and `stalls`. A stall is a delivery lost before the job started. */
+/* 8 bytes each for `crashes` and `stalls`. */
 enum { RESCUE_COUNTERS_SIZE = 16 };
 
 /* Offsets in the fixed-size prefix of an encoded job. */
@@ -43,11 +31,6 @@ enum {
     GROUP_SIZE_AT = 14
 };
 
-/* The metadata's flag byte is a sum, because the Lua scripts have no bitwise operators:
- *
- *   bit 0     RDS_META_HAS_DETAIL: an error, result or history is stored separately
- *   bits 1-2  job->cancel * RDS_META_CANCEL_UNIT: a request to cancel the job
- *   bits 3-7  job->admission * RDS_META_ADMISSION_UNIT: how the job counts against limits */
 enum { META_FLAGS_AT = 0, META_NUMBERS_AT = 1, META_HAS_ATTACHMENTS_AT = RDS_META_SIZE - 1 };
 
 /* ---- little-endian integers ------------------------------------------------------------------ */
@@ -73,11 +56,6 @@ void jobq__redis_write_le(jobq__buf *out, uint64_t value, int n)
 /* Encodes a pushed job. split_job reads the same layout. */
 void jobq__redis_write_job(jobq__buf *out, const jobq_push *item)
 {
-    /* Most flags say which optional parts the job has. The others are:
-     *
-     *   RDS_CUSTOM_ID  the id was not generated for this push (fresh_id), so it may exist already
-     *   RDS_JOURNALED  the job's end is logged, for example for its batch
-     *   RDS_TRACKED    its result is kept */
     int flags = (item->fresh_id ? 0 : RDS_CUSTOM_ID) | (item->unique.p ? RDS_UNIQUE : 0) |
                 (item->header.p ? RDS_HEADER : 0) | (item->body.p ? RDS_BODY : 0) |
                 (item->group.p ? RDS_GROUP : 0) | (item->journaled ? RDS_JOURNALED : 0) |
@@ -102,9 +80,8 @@ void jobq__redis_write_job(jobq__buf *out, const jobq_push *item)
     jobq__buf_add(out, item->body.p, item->body.n);
 }
 
-/* Encodes the metadata of a job that is copied from another store (restore.c). For other
- * jobs, the Lua scripts write it. `fields` must have the same order as in read_metadata. The
- * sequence, which orders jobs with equal due times, is assigned anew by the receiving queue. */
+/* Only a restore writes metadata from C. `fields` must have the same order as in read_metadata. The
+ * receiving queue assigns a new sequence. */
 void jobq__redis_write_metadata(jobq__buf *out, const jobq_record *job)
 {
     const jobq_counters *counters = &job->counters;
@@ -126,7 +103,6 @@ void jobq__redis_write_metadata(jobq__buf *out, const jobq_record *job)
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
-/* Copies a string into the batch that owns the record. Returns false if out of memory. */
 static bool copy_field(jobq_batch *out, jobq_slice *to, jobq_slice from)
 {
     *to = jobq_batch_copy(out, from.p, from.n);
@@ -189,8 +165,7 @@ static bool split_job(jobq_slice job, bool omits_payload, job_parts *parts)
            take(&rest, header_size, &parts->header) && take(&rest, rest.n, &parts->body);
 }
 
-/* Decodes stored->job. `omits_payload` leaves out the header and the body. Returns false if out of
- * memory. */
+/* Returns false if out of memory. */
 static bool read_pushed_fields(const rds_stored_job *stored, bool omits_payload, jobq_batch *out,
                                jobq_record *record, uint8_t *token_flags_out)
 {
@@ -224,8 +199,8 @@ static bool read_pushed_fields(const rds_stored_job *stored, bool omits_payload,
     return true;
 }
 
-/* Sets the record's times and counters. A job without metadata takes its times from the id that
- * Redis has given its stream entry, "milliseconds-sequence".
+/* A job without metadata takes its times from the id that Redis has given its stream entry,
+ * "milliseconds-sequence".
  *
  * Each retry gets a new entry, whose deliveries Redis counts from 0. In a job's third attempt, the
  * metadata thus says 2, and Redis says 1. `fence` counts deliveries too, but is never reset. */
@@ -261,8 +236,6 @@ static void read_metadata(const rds_stored_job *stored, jobq_record *record)
     record->fence = (int64_t)((uint64_t)record->fence + (uint64_t)stored->deliveries);
 }
 
-/* Decodes a job into `record`, and sets *flags_out to the flags for its lease token (token.h).
- * The worker returns that token with the outcome, and the flags then say what must be deleted. */
 int jobq__redis_read_job(const rds_stored_job *stored, bool omits_payload, jobq_batch *out,
                          jobq_record *record, uint8_t *flags_out)
 {
@@ -275,11 +248,8 @@ int jobq__redis_read_job(const rds_stored_job *stored, bool omits_payload, jobq_
     read_metadata(stored, record);
     if (stored->meta.n == RDS_META_SIZE)
         flags |= RDS_HAS_METADATA;
-    /* Each priority has two streams, numbered `priority` and `priority + RDS_PRIORITIES`. The
-     * second is for jobs that a limit has let through. */
     record->priority = stored->stream % RDS_PRIORITIES;
 
-    /* The request is a JOBQ_CANCEL_* value, written as a digit. */
     if (stored->cancel_request.n == 1)
         record->cancel = (uint8_t)(*(const char *)stored->cancel_request.p - '0');
     if (stored->rescue_counters.n == RESCUE_COUNTERS_SIZE) {

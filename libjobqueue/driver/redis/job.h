@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Encodes and decodes the binary strings in which Redis stores a job. Ready and reserved jobs are
- * entries of a queue's numbered streams. A job is "rescued" when it is taken from a dead worker.
+ * Encodes and decodes the binary strings in which Redis stores a job.
  */
 #ifndef JOBQ_DRIVER_REDIS_JOB_H
 #define JOBQ_DRIVER_REDIS_JOB_H
@@ -11,13 +10,13 @@
 /* A job as it is stored. A stream entry cannot be changed, so what has happened since it was
  * written is stored separately, and overrides `meta`: a rescue, a cancellation or attachments. */
 typedef struct {
-    jobq_slice job, meta;       /* what was pushed, and what changes between attempts */
+    jobq_slice job, meta;
     jobq_slice rescue_counters; /* counters that a rescue has updated; otherwise empty */
     jobq_slice entry_id;        /* empty unless the job is in a stream */
     uint8_t stream;             /* the stream number; for a job in no stream, its priority */
     int64_t deliveries;         /* of this stream entry, as counted by Redis */
     jobq_slice cancel_request;  /* a digit (JOBQ_CANCEL_*) that overrides `meta`, or empty */
-    bool has_attachments;       /* it has saved steps or signals; if false, `meta` decides */
+    bool has_attachments;       /* if false, `meta` decides */
 } rds_stored_job;
 /* Decodes a job into `record` and its rds_token.flags into *flags_out. Returns 0 or JOBQ_ENOMEM. */
 int jobq__redis_read_job(const rds_stored_job *stored, bool omits_payload, jobq_batch *out,

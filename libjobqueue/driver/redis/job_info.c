@@ -1,21 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Converts a job's description, as the lookup and listing scripts return it, to a jobq_record.
- *
- * Redis has a job in several pieces. The description is a flat list of them, in the order of
- * scripts/includes/job_info.lua. For a job "mail" that has failed once and is running again:
- *
- *     job                what was pushed: the name "mail", the options and the payload
- *     meta               its counters and times, such as failures = 1
- *     stream, entry_id   its place in a Redis stream, which holds ready and reserved jobs
- *     worker             who has reserved it
- *     compressed_error   the exception of the first attempt
- *
- * A stream entry cannot be edited, so two later changes arrive separately and override `meta`:
- * cancel_request, and rescue_counters if the job was recovered from a dead worker.
- *
- * job.c decodes the pieces that are collected in `stored`, and this file adds the rest. Strings are
- * copied into the batch `out`, which owns the record.
+ * Converts a job's description (scripts/includes/job_info.lua) to a jobq_record.
  */
 #include <string.h>
 
@@ -39,8 +24,6 @@ static bool copy_details(const rds_details *details, jobq_batch *out, jobq_recor
     return jobq__batch_copy_slice(out, &record->error, details->error);
 }
 
-/* Sets the job's last error and its history of attempts. `compressed` has the error and the history
- * up to that error (details.c), and `later_history` has the entries that were added since. */
 static int read_details(jobq_slice compressed, jobq_slice later_history, jobq_batch *out,
                         jobq_record *record)
 {
@@ -71,7 +54,7 @@ typedef struct {
     int64_t lease_expires_at;
     /* These are in the form that read_optional_string() decodes. */
     jobq_slice compressed_error, result;
-    /* Describes the job's attachments, which are its stored steps and signals:
+    /* Describes the job's attachments:
      *
      *   ""      it has none
      *   "="     it has some
@@ -85,7 +68,7 @@ static void set_state_value(jobq_record *record, int64_t value)
     if (record->state == JOBQ_DEAD)
         record->died_at_ms = value;
     else if (record->state == JOBQ_BLOCKED)
-        record->goes_first = value != 0; /* it is ahead of the others that wait for its limit */
+        record->goes_first = value != 0;
 }
 
 /* Splits a job's description. Plain numbers go directly into `record`, and the rest is returned. */
@@ -120,8 +103,6 @@ static job_info parse_job_info(const rds_reply *reply, jobq_record *record)
     return info;
 }
 
-/* Adds the job to `out`. *cursor is where a listing continues after it. With `keys_only`, the reply
- * has no payload, error or history. */
 int jobq__redis_read_job_info(const rds_reply *reply, bool keys_only, jobq_batch *out,
                               jobq_slice *cursor)
 {

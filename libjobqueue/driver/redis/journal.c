@@ -1,22 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Encodes and decodes a queue's journal, which tells workers what has happened to its jobs, so that
- * they can apply limits and advance batches and chains. The scripts that change jobs write it. A
- * worker reads it with kv_read.lua, and removes what it has processed with kv_commit.lua.
- *
- * The journal has two parts, both of which are decoded to jobq_journal_entry:
- *
- * - Entries, such as "job 7 is done", are in the stream :journal, and are deleted by stream id.
- * - Arrivals count the jobs of each group, such as a customer, that have begun to wait for a limit.
- *   If a worker reads acme = 3 and two more jobs arrive, its commit subtracts 3 and leaves 2.
- *
- * An entry is one binary string. driver/interface/journal.h says which kinds use which fields.
+ * Encodes and decodes a queue's journal. Arrivals are stored as a counter per group. Any other
+ * entry is one binary string in the stream :journal. driver/interface/journal.h says which kinds
+ * use which fields.
  *
  *     offset
  *     0    kind
- *     1    old_admission, new_admission   how the job counted against limits, before and after
- *     3    event, reason                  for example that the job is dead, and why
- *     5    count, mark                    4 and 8 bytes, for correcting a group's number of jobs
+ *     1    old_admission, new_admission
+ *     3    event, reason
+ *     5    count, mark                    4 and 8 bytes
  *     17   group, id, header, data        strings, each after its length
  */
 #include <jobqueue/sys/array.h>
@@ -97,8 +89,7 @@ static int read_entry(rds_store *store, rds_iter *iter, jobq_batch *out, jobq_jo
     return 0;
 }
 
-/* Decodes two flat lists of kv_read.lua into `params`. `entries` has pairs of stream id and encoded
- * entry, and `arrivals` has pairs of group and count. */
+/* `entries` has pairs of stream id and encoded entry, and `arrivals` pairs of group and count. */
 int jobq__redis_read_journal(rds_store *store, const rds_reply *entries, const rds_reply *arrivals,
                              jobq_kv_read *params)
 {
@@ -132,8 +123,6 @@ int jobq__redis_read_journal(rds_store *store, const rds_reply *entries, const r
     return rc;
 }
 
-/* Adds the processed entries and arrivals to the arguments of kv_commit.lua, which removes them.
- * Each list starts with its number of arguments. */
 void jobq__redis_add_journal_deletions(rds_conn *conn, const jobq_kv_commit *commit)
 {
     jobq__redis_add_int(conn, (int64_t)commit->entry_count);
@@ -150,8 +139,6 @@ void jobq__redis_add_journal_deletions(rds_conn *conn, const jobq_kv_commit *com
     }
 }
 
-/* Reads from a reply when a worker must next process the queue's journal, and until when the queue
- * is locked for that. */
 jobq_queue_status jobq__redis_next_status(rds_iter *iter)
 {
     jobq_queue_status status = {.reported = true};

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The journal is a queue's log of job events, such as "this job is done", from which limits,
- * batches and chains advance. Its "arrivals" count the jobs that have begun to wait for a limit,
- * and its "entries" are all other events.
+ * Encodes and decodes a queue's journal and status.
  */
 #ifndef JOBQ_DRIVER_REDIS_JOURNAL_H
 #define JOBQ_DRIVER_REDIS_JOURNAL_H
@@ -14,9 +12,7 @@ int jobq__redis_read_journal(rds_store *store, const rds_reply *entries, const r
                              jobq_kv_read *params);
 /* Adds the two lists of kv_commit.lua that name the entries and the arrivals to delete. */
 void jobq__redis_add_journal_deletions(rds_conn *conn, const jobq_kv_commit *commit);
-/* Encodes an entry, as the scripts do. */
 void jobq__redis_write_journal_entry(jobq__buf *out, const jobq_journal_entry *entry);
-/* Reads from a reply when a queue's limits, schedules, batches or chains next need processing. */
 jobq_queue_status jobq__redis_next_status(rds_iter *iter);
 
 #endif

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Key names. A queue's keys start with "{prefix:queue}" and store-wide keys with "{prefix}"; the
- * braces are the Cluster hash tag. '%', braces and colons in names are percent-encoded to prevent
- * collisions. The internal queue that holds a queue's failure-hook jobs (callbacks for dead jobs)
- * shares that queue's hash tag: "{prefix:queue}:hooks".
+ * The braces in "{prefix:queue}" are the Cluster hash tag. '%', braces and colons in names are
+ * percent-encoded to prevent collisions. The internal queue of a queue's failure hooks shares its
+ * hash tag: "{prefix:queue}:hooks".
  *
  * Keys are built in the store's one scratch buffer, so each is valid only until the next is built.
  */
@@ -64,8 +63,6 @@ jobq__buf *jobq__redis_queue_key(rds_store *store, jobq_slice queue, const char 
     return key;
 }
 
-/* Adds the key of a stream to the current command. The streams :p0 to :p9 hold ordinary jobs by
- * priority, and :p10 to :p19 those that have waited for a concurrency or rate limit. */
 void jobq__redis_add_stream_key(rds_store *store, jobq_slice queue, uint8_t stream)
 {
     /* Every fetch may need this key, so the number is formatted without snprintf(). */
@@ -76,9 +73,7 @@ void jobq__redis_add_stream_key(rds_store *store, jobq_slice queue, uint8_t stre
     jobq__redis_add_buf(&store->conn, jobq__redis_queue_key(store, queue, suffix));
 }
 
-/* Adds a worker's name in the consumer group to the current command: "w" followed by its id. The
- * "w" avoids a clash with the reserved names "requeued" and "rescued"
- * (scripts/includes/streams.lua). */
+/* The "w" avoids a clash with the consumers "requeued" and "rescued". */
 void jobq__redis_add_consumer(rds_store *store, jobq_slice worker)
 {
     jobq__buf *name = jobq__redis_scratch(store);

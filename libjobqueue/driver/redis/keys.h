@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Builds the names of Redis keys. A queue's keys start with "{prefix:queue}", so a Cluster keeps
- * them in one hash slot. Store-wide keys start with "{prefix}".
+ * Builds the names of Redis keys.
  */
 #ifndef JOBQ_DRIVER_REDIS_KEYS_H
 #define JOBQ_DRIVER_REDIS_KEYS_H

@@ -1,13 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Atomically stores the decisions of the coordinator: the code in each worker that applies
- * concurrency and rate limits, fires schedules and advances batches and chains. Such a commit
- * changes the coordinator's key-value ("kv") data in one queue, and may push jobs. It is refused if
- * the worker has lost its claim, the lock that it took on the queue (kv_read.c).
- *
- * On a single server, a commit is one call of kv_commit.lua. On a Cluster, the script can reach
- * only the keys of its own queue. Separate commands must then update the keys that all queues
- * share, for example to register a new queue in the list of queues.
+ * Commits the coordinator's changes with one call of kv_commit.lua. On a Cluster, separate commands
+ * update the store-wide keys.
  */
 #include "driver/redis/kv_commit_args.h"
 #include "driver/redis/redis.h"
@@ -15,7 +9,7 @@
 
 enum { PUSH_RESULTS_INDEX = 5, COMMIT_REPLY_SIZE }; /* positions in kv_commit.lua's reply */
 
-/* Sets the result of each pushed job. The reply lists only the rejected ones. */
+/* The reply lists only the rejected pushes. */
 static int read_push_results(rds_store *store, const rds_reply *reply, jobq_kv_commit *commit)
 {
     jobq_push **items = RDS_NEW_ARRAY(store, jobq_push *, commit->push_count);
@@ -77,8 +71,6 @@ static int run_commit(rds_store *store, jobq_kv_commit *commit, bool registered)
     return rc ? rc : read_commit_reply(store, replies[0], commit);
 }
 
-/* A lookup by id must find the job's queue. A generated id contains a hash of the queue's name. Any
- * other id needs a route: a store-wide entry that maps the id to the queue. */
 static bool needs_routes(const jobq_kv_commit *commit)
 {
     for (size_t i = 0; i < commit->push_count; i++)
@@ -87,7 +79,6 @@ static bool needs_routes(const jobq_kv_commit *commit)
     return false;
 }
 
-/* For a Cluster: adds the queue to the list of all queues, stores the routes, and then commits. */
 static int register_and_commit(rds_store *store, jobq_kv_commit *commit)
 {
     int rc;
@@ -145,7 +136,6 @@ int jobq__redis_kv_commit(void *handle, jobq_kv_commit *commit)
 
     if (store->wait_replicas > 0)
         rc = wait_for_commit_replicas(store, commit);
-    /* Like a push, fail if Sentinel has meanwhile replaced the master that took the write. */
     if (rc == 0 && commit->replicas == JOBQ_REPLICAS_LIKE_PUSH)
         return jobq__redis_confirm_master(store);
     return rc;

@@ -1,13 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Encodes a commit as the arguments of kv_commit.lua, whose header lists them. A commit holds the
- * decisions of the coordinator: the code in each worker that applies concurrency and rate limits,
- * fires schedules and advances batches and chains.
- *
- * For example, with a limit of 2 running jobs per customer, each customer's jobs form a group. The
- * coordinator locks the queue (its "claim"), and reads in the journal, the queue's event log, that
- * 5 jobs have joined one group (an "arrival"). Its commit deletes the arrival, makes the first 2
- * jobs ready (an "admission"), and writes the limit's new state to a key.
+ * Encodes a commit as the arguments of kv_commit.lua.
  */
 #include "driver/redis/kv_commit_args.h"
 #include "driver/redis/redis.h"
@@ -50,9 +43,6 @@ static void add_little_endian(rds_store *store, uint64_t value)
     jobq__redis_add_buf(&store->conn, &store->scratch);
 }
 
-/* Adds a request to make the first `count` waiting jobs of a group ready. The group may have fewer
- * by now, for example after a deletion. The script then tells the coordinator in a journal entry,
- * into which it copies the opaque number `mark`. */
 static void add_admission(rds_store *store, const jobq_admission *admission)
 {
     jobq__redis_add_slice(&store->conn, admission->group);
@@ -61,9 +51,6 @@ static void add_admission(rds_store *store, const jobq_admission *admission)
     add_little_endian(store, (uint64_t)admission->mark);
 }
 
-/* Adds a request to move a job to another position or lane. A lane is a waiting list within a
- * group: a customer's paused emails get their own, so that the customer's other jobs can pass. The
- * flags in `admission` say how the job counts against limits. */
 static void add_move(rds_conn *conn, const jobq_move *move)
 {
     /* The job as the coordinator saw it. The script skips the move if the job has changed. */
@@ -79,7 +66,6 @@ static void add_move(rds_conn *conn, const jobq_move *move)
     jobq__redis_add_int(conn, move->goes_first);
 }
 
-/* Messages are opaque data that is appended to the journal, for a later run of the coordinator. */
 static void add_messages(rds_conn *conn, const jobq_kv_commit *commit)
 {
     jobq__redis_add_int(conn, (int64_t)commit->message_count);
@@ -96,7 +82,6 @@ static void add_pushes(rds_store *store, const jobq_kv_commit *commit)
     }
 }
 
-/* The Redis protocol needs the number of arguments before the arguments themselves. */
 static size_t count_commit_args(const jobq_kv_commit *commit, size_t deletions)
 {
     size_t count = COMMIT_FIXED_ARGS + LIST_LENGTH_ARGS;
@@ -137,7 +122,7 @@ void jobq__redis_add_commit_script(rds_store *store, const jobq_kv_commit *commi
     jobq__redis_add_int(conn, is_allowed_at_maxmemory(commit));
 
     add_writes(conn, commit, deletions);
-    jobq__redis_add_journal_deletions(conn, commit); /* the processed entries and arrivals */
+    jobq__redis_add_journal_deletions(conn, commit);
     add_messages(conn, commit);
     add_pushes(store, commit);
     jobq__redis_add_int(conn, ADMISSION_ARGS * (int64_t)commit->admission_count);

@@ -7,8 +7,7 @@
 
 #include "driver/redis/store.h"
 
-/* Pipelines kv_commit.lua. `registered` says that the caller has just added the queue to the list
- * of all queues, which the script cannot do on a Cluster. */
+/* `registered` says that the caller has just registered the queue. */
 void jobq__redis_add_commit_script(rds_store *store, const jobq_kv_commit *commit, bool registered);
 
 #endif

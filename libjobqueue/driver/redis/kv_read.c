@@ -1,12 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads the input of the coordinator: the code in each worker that applies concurrency and rate
- * limits, fires schedules and advances batches and chains.
- *
- * One call of kv_read.lua takes the claim, an expiring lock on the queue. It returns the
- * coordinator's key-value data and the journal, the queue's log of job events. The script's header
- * lists its arguments and its reply. kv_commit.c later stores the coordinator's decisions and
- * releases the claim.
+ * Takes a queue's claim, and reads its keys and journal.
  */
 #include "driver/redis/redis.h"
 #include "util/error.h"
@@ -22,12 +16,10 @@ static void add_read_script(rds_store *store, const jobq_kv_read *params)
     jobq__redis_begin_script(store, RDS_SCRIPT_KV_READ, &params->queue, 1,
                              READ_FIXED_ARGS + RANGE_ARGS * params->range_count +
                                  params->key_count);
-    jobq__redis_add_int(conn, params->claim); /* the lock's token, or 0 to read without it */
+    jobq__redis_add_int(conn, params->claim);
     jobq__redis_add_int(conn, params->claim_ms);
-    jobq__redis_add_int(conn, params->force);                /* take over another process's claim */
-    jobq__redis_add_int(conn, (int64_t)params->max_entries); /* of the journal */
-    /* An "arrival" counts the jobs of one group that have newly begun to wait for a limit. They are
-     * read in pages, and arrivals_after is the last group of the previous page. */
+    jobq__redis_add_int(conn, params->force);
+    jobq__redis_add_int(conn, (int64_t)params->max_entries);
     jobq__redis_add_int(conn, (int64_t)params->max_arrivals);
     jobq__redis_add_slice(conn, params->arrivals_after);
     jobq__redis_add_int(conn,
@@ -67,7 +59,6 @@ static int read_range(const rds_reply *reply, jobq_batch *out, jobq_kv_range *ra
     return rc;
 }
 
-/* Copies the values, key ranges and journal from the reply to `params`. */
 static int read_data(rds_store *store, const rds_reply *reply, jobq_kv_read *params)
 {
     rds_reply *const *parts = reply->item;
@@ -106,7 +97,7 @@ int jobq__redis_kv_read(void *store, jobq_kv_read *params)
     if (params->claim_refused)
         return 0;
 
-    params->wake_at_ms = jobq__redis_next_int(&iter);     /* when the coordinator must next run */
-    params->flags = (uint8_t)jobq__redis_next_int(&iter); /* JOBQ_QUEUE_* */
+    params->wake_at_ms = jobq__redis_next_int(&iter);
+    params->flags = (uint8_t)jobq__redis_next_int(&iter);
     return read_data(store, iter.array, params);
 }

@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Renews a worker's leases. A lease is the time for which a worker may keep its reserved jobs
- * without a heartbeat. A worker has a separate lease in each of its queues, because on a Cluster
- * the queues may be on different servers. Those queues are listed in the Redis set
- * :worker_queues:ID, and in memory in store->local.queues.
+ * Renews a worker's leases. A worker has a separate lease in each of its queues, because on a
+ * Cluster the queues may be on different servers.
  *
  * A renewal sends three kinds of script in one pipeline:
  *
@@ -15,8 +13,6 @@
 #include "driver/redis/exchange.h"
 #include "util/error.h"
 
-/* Pipelines a script that adds store->local.queues to :worker_queues:ID, and schedules a check of
- * those queues for when the lease would expire. */
 void jobq__redis_track_worker(rds_store *store, jobq_slice worker, int64_t lease_ms)
 {
     const rds_names *queues = &store->local.queues;
@@ -28,7 +24,6 @@ void jobq__redis_track_worker(rds_store *store, jobq_slice worker, int64_t lease
         jobq__redis_add_slice(&store->conn, queues->names[i]);
 }
 
-/* Begins a command on the key "{prefix}" + suffix + worker, the first of its `argc` arguments. */
 void jobq__redis_add_worker_command(rds_store *store, const char *command, const char *suffix,
                                     jobq_slice worker, size_t argc)
 {
@@ -39,8 +34,8 @@ void jobq__redis_add_worker_command(rds_store *store, const char *command, const
     jobq__redis_add_buf(&store->conn, key);
 }
 
-/* Adds :worker_queues:ID to store->local.queues. Another connection may have reserved jobs for this
- * worker, for example before the worker's fetching process was restarted. */
+/* Another connection may have reserved jobs for this worker, such as that of an earlier
+ * dispatcher. */
 int jobq__redis_load_worker_queues(rds_store *store, jobq_slice worker)
 {
     rds_reply *reply;
@@ -53,8 +48,7 @@ int jobq__redis_load_worker_queues(rds_store *store, jobq_slice worker)
     return rc ? rc : jobq__redis_track_queues(store, queues.names, queues.count);
 }
 
-/* Pipelines the update of what monitoring shows about the worker. The description (host, queues,
- * pid and so on) is optional: if renewal->host is absent, the stored one is kept. */
+/* If renewal->host is absent, the stored description is kept. */
 static void add_worker_description(rds_store *store, const jobq_renewal *renewal)
 {
     enum { LEASE_ARGS = 3, DESCRIPTION_ARGS = 8 };
@@ -91,14 +85,13 @@ static void add_renew_script(const rds_visit *visit)
     jobq__redis_add_slice(&visit->store->conn, renewal->worker);
     jobq__redis_add_int(&visit->store->conn, renewal->lease_ms);
 
-    /* The third argument is built in store->scratch. It lists the running jobs of this queue. */
+    /* The third argument is the queue's running list. */
     jobq__buf_reset(&visit->store->scratch);
     jobq__redis_append_tokens(visit->store, renewal->running, renewal->running_count,
                               visit->queues[0]);
     jobq__redis_add_buf(&visit->store->conn, &visit->store->scratch);
 }
 
-/* Reads the replies of register_worker.lua and track_worker.lua. */
 static void read_registration_replies(rds_store *store, rds_reply **replies, void *context)
 {
     enum { REGISTER_WORKER, TRACK_WORKER };
@@ -106,14 +99,12 @@ static void read_registration_replies(rds_store *store, rds_reply **replies, voi
     rds_iter iter = {replies[REGISTER_WORKER], 0};
 
     state->renewal->now_ms = jobq__redis_next_bounded(&iter);
-    /* This number changes with every pause, resume, restart or cancel request. */
     state->renewal->control_version = store->control_version = jobq__redis_next_int(&iter);
     state->renewal->reserved = 0; /* read_renew_reply adds the jobs of each queue */
     /* track_worker.lua reports whether store-wide maintenance is more than a minute overdue. */
     store->maintenance_overdue = replies[TRACK_WORKER]->integer != 0;
 }
 
-/* Reads one queue's reply of renew.lua. */
 static int read_renew_reply(const rds_visit *visit, const rds_reply *reply)
 {
     renewal_state *state = visit->context;
@@ -126,7 +117,6 @@ static int read_renew_reply(const rds_visit *visit, const rds_reply *reply)
     return 0;
 }
 
-/* Extends the lease in every queue. Returns JOBQ_ELEASE if it had expired and jobs were lost. */
 int jobq__redis_renew(void *handle, jobq_renewal *renewal)
 {
     static const rds_visitor visitor = {.add_script = add_renew_script,
@@ -148,7 +138,6 @@ int jobq__redis_renew(void *handle, jobq_renewal *renewal)
 
     add_worker_description(store, renewal);
     jobq__redis_track_worker(store, renewal->worker, renewal->lease_ms);
-    /* This adds renew.lua for each queue, sends the pipeline, and passes on the replies. */
     rc = jobq__redis_visit_queues(store, &visitor, queues, &state);
     if (rc < 0)
         return rc;

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Helpers for the operations on a worker's leases. A lease is the time for which a worker may keep
- * the jobs that it has reserved from a queue without a heartbeat.
+ * Helpers for the operations on a worker's leases.
  */
 #ifndef JOBQ_DRIVER_REDIS_LEASE_H
 #define JOBQ_DRIVER_REDIS_LEASE_H
@@ -12,10 +11,9 @@
  * ":worker:". The key is the first of `argc` arguments, and the caller adds the others. */
 void jobq__redis_add_worker_command(rds_store *store, const char *command, const char *suffix,
                                     jobq_slice worker, size_t argc);
-/* Reads from Redis in which queues the worker may have a lease, and adds them to
- * store->local.queues. Returns 0 or an error. */
+/* Tracks the queues in which Redis says that the worker may have a lease. */
 int jobq__redis_load_worker_queues(rds_store *store, jobq_slice worker);
-/* Appends the tokens of the jobs of `queue` to store->scratch, as text (running_list.c). */
+/* Appends the tokens of `queue` to store->scratch, each as "stream:entry id:delivery count ". */
 void jobq__redis_append_tokens(rds_store *store, const jobq_lease_token *tokens, size_t count,
                                jobq_slice queue);
 

@@ -9,9 +9,6 @@
  *   per queue), which are merged newest first.
  * - They can be filtered, and a script examines only a limited number of them. If it stops early,
  *   its page ends with a cursor in place of a job, and another round trip continues from there.
- *
- * jobq__redis_visit_queues() makes one round trip. It calls add_script to pipeline each script, and
- * then `read` with each reply.
  */
 #include <string.h>
 
@@ -36,7 +33,6 @@ static bool is_cursor(jobq_slice string, uint8_t job_state)
     return p < end;
 }
 
-/* The state of a listing. Dead jobs may be merged from several pages, each sorted newest first. */
 typedef struct {
     jobq_list_params *params;
     size_t returned;
@@ -162,7 +158,6 @@ static int output_job(rds_store *store, list_state *state, const rds_reply *info
     return params->last.p ? 0 : jobq__error_nomem();
 }
 
-/* Merges the pages of one round trip into the result. */
 static int merge_pages(rds_store *store, list_state *state)
 {
     state->scan_complete = true;
@@ -210,7 +205,7 @@ static int list(rds_store *store, jobq_list_params *params, const rds_names *que
         rc = rc ? rc : merge_pages(store, &state);
     }
     if (rc == 0 && state.more)
-        params->next = params->last; /* where the caller can continue */
+        params->next = params->last;
     return rc;
 }
 

@@ -12,8 +12,7 @@ typedef struct {
     jobq_batch *out;
 } reserved_query;
 
-/* Adds the next job in the reply of list_reserved.lua to `out`, and rebuilds the token that the
- * worker got when it reserved the job. The script's header lists the values. */
+/* Also rebuilds the token that the worker got when it reserved the job. */
 static int read_reserved_job(rds_iter *iter, jobq_slice queue, jobq_batch *out)
 {
     jobq_record *record = jobq_batch_add(out);
@@ -26,17 +25,16 @@ static int read_reserved_job(rds_iter *iter, jobq_slice queue, jobq_batch *out)
     id = jobq__redis_next_string(iter);
     token.flags = (uint8_t)(jobq__redis_next_int(iter) & RDS_JOB_FLAGS);
     token.flags |= jobq__redis_next_int(iter) ? RDS_HAS_METADATA : 0;
-    token.flags |= jobq__redis_next_int(iter) ? RDS_RESCUED : 0; /* from an expired worker */
+    token.flags |= jobq__redis_next_int(iter) ? RDS_RESCUED : 0;
     if (!record)
         return jobq__error_nomem();
 
-    record->fence = jobq__redis_next_int(iter); /* a delivery count that is never reset */
+    record->fence = jobq__redis_next_int(iter);
     record->cancel = (uint8_t)jobq__redis_next_int(iter);
     jobq__redis_parse_entry_id(entry, &token.entry);
     record->token = jobq__redis_token(&token);
     record->id = jobq_batch_copy(out, id.p, id.n);
     record->queue = jobq_batch_copy(out, queue.p, queue.n);
-    /* Each priority has two streams. Those of priority 3 are numbered 3 and 13. */
     record->priority = token.stream % RDS_PRIORITIES;
     record->state = JOBQ_RESERVED;
     return record->id.p && record->queue.p ? 0 : jobq__error_nomem();

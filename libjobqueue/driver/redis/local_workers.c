@@ -2,17 +2,16 @@
  *
  * Remembers, in process memory, in which queues the workers of this store handle have leases.
  *
- * A worker keeps its jobs only while it renews its lease, and in Redis it has a separate lease in
- * each queue. After worker W has reserved jobs from "mail" and "video", a renewal must visit both.
- * Redis lists them in the set :worker_queues:W. To save reading that set at every renewal and
- * writing it at every fetch, store->local has:
+ * After worker W has reserved jobs from "mail" and "video", a renewal must visit both. Redis lists
+ * them in the set :worker_queues:W. To save reading that set at every renewal and writing it at
+ * every fetch, store->local has:
  *
  *     queues    mail, video              the "tracked" queues, one list for all workers
  *     workers   W: knows_all_queues      W's set has been read into that list
  *                  stored_queue_count 2  the list's length when it was last written to W's set
  *
  * If W now fetches from "sms", the list has 3 queues instead of 2, so it is written again. For a
- * worker that has been evicted from `workers`, the set is read and written anew.
+ * worker that has been evicted from `workers`, the set is read and written again.
  */
 #include <string.h>
 
@@ -20,8 +19,6 @@
 #include "util/alloc.h"
 #include "util/error.h"
 
-/* Finds a worker, or with `create` adds it, replacing the oldest one if the table is full. Returns
- * NULL if it is not found or memory runs out. */
 rds_worker *jobq__redis_local_worker(rds_store *store, jobq_slice id, bool create)
 {
     rds_local_workers *local = &store->local;
@@ -41,7 +38,6 @@ rds_worker *jobq__redis_local_worker(rds_store *store, jobq_slice id, bool creat
     return worker;
 }
 
-/* Adds a copy of the name to the tracked queues, unless it is there already. */
 static int track_queue(rds_local_workers *local, jobq_slice queue)
 {
     rds_names *queues = &local->queues;
@@ -72,7 +68,6 @@ int jobq__redis_track_queues(rds_store *store, const jobq_slice *queues, size_t 
     return rc;
 }
 
-/* Forgets the queue at `index`. The last queue takes its place. */
 void jobq__redis_untrack_queue(rds_store *store, size_t index)
 {
     rds_local_workers *local = &store->local;

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Chooses what a worker's periodic maintenance looks at. due_work.c does the work in the chosen
- * queues: it makes due delayed jobs ready, deletes expired jobs, and rescues (makes ready again)
- * the jobs of workers whose lease has expired.
+ * Promotes, purges and rescues jobs, and cleans up the store-wide keys.
  *
  * A worker first maintains the queues that it reserves from. The remaining work is shared through
  * four "schedules" (unrelated to cron schedules). Each is a store-wide sorted set whose members are
@@ -27,8 +25,7 @@ enum { REPAIR_INTERVAL_MS = 60000, RESTORED_LEASE_MS = 30000 };
 
 /* ---- queues that this worker serves ---------------------------------------------------------- */
 
-/* Pipelines scripts that give a lease to each worker that has reserved jobs but whose lease is
- * missing from Redis. Without a lease that can expire, those jobs would never be rescued. */
+/* Without a lease that can expire, a worker's reserved jobs would never be rescued. */
 static void add_restore_leases(rds_store *store, const rds_names *queues)
 {
     for (size_t i = 0; i < queues->count; i++) {
@@ -155,7 +152,6 @@ static void begin_reschedule(rds_store *store, const claimed_members *claimed, i
     jobq__redis_add_int(&store->conn, claimed->claimed_until_ms);
 }
 
-/* Maintains the claimed queues of :due, and reschedules each for the time of its next work. */
 static int process_due_queues(rds_store *store, jobq_maintenance *params,
                               const claimed_members *claimed)
 {

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Opens and closes a store, the client for the jobs in one Redis database. Opening only reads and
- * validates the DSN. The first operation connects (connect.c).
+ * Opens and closes a store. Opening only validates the DSN, and the first operation connects.
  */
 #include <stdio.h>
 #include <string.h>
@@ -111,7 +110,6 @@ int jobq__redis_open(const jobq_driver_config *config, void **store_out)
 
     store->config = config;
     store->conn.fd = store->finished_reader.conn.fd = -1;
-    /* This builds the start of all key names in the buffer store->base. */
     jobq__redis_set_prefix(store, config->prefix ? config->prefix : "jobqueue");
     rc = store->base.failed ? jobq__error_nomem() : validate_config(config);
     if (rc == 0 && uses_tls(config))
@@ -150,8 +148,6 @@ void jobq__redis_close(void *handle)
     jobq__free(store);
 }
 
-/* Reads the address of a single server from the DSN. For a Unix socket, the port is 0 and the host
- * is the absolute path. */
 int jobq__redis_dsn_address(const jobq_driver_config *config, rds_address *out)
 {
     const char *host;

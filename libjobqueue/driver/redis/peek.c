@@ -1,28 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads waiting jobs without changing them, so that the code that applies concurrency and rate
- * limits can decide which may run next.
- *
- * Jobs that wait for the same limits, such as those of one customer, form an ordered list called a
- * "lane". A request consists of "ranges", and this file fills in the `jobs` of each:
- *
- *     lane "acme", limit 10        the first 10 jobs that wait for acme's limits
- *     below_priority 5, limit 10   up to 10 jobs of priority 0 to 4 that have passed their limits,
- *                                  but that no worker has reserved yet
- *
- * The second kind finds jobs that should wait again, because more urgent ones keep the workers
- * busy.
- *
- * scripts/peek.lua describes the arguments and the reply.
+ * Reads the first jobs of lanes, or admitted jobs that are still ready, without changing them.
  */
 #include "driver/redis/redis.h"
 #include "util/error.h"
 
 enum { FIXED_ARGS = 2, ARGS_PER_RANGE = 2, VALUES_PER_JOB = 4 };
 
-/* Reads a job's four values: the encoded job, its metadata, its priority, and whether it goes ahead
- * of the rest of its lane. The driver's general decoder turns them into a jobq_record, whose field
- * `group` has the name of the lane. */
 static int read_job(rds_iter *iter, jobq_batch *out, jobq_peeked_job *job)
 {
     rds_stored_job stored = {.entry_id = jobq__slice_text("")};

@@ -1,28 +1,22 @@
 /* SPDX-License-Identifier: MIT
  *
- * Chooses the cheapest way to push a batch of jobs ("items"). There are two scripts. push.lua is
- * fast, but takes only ordinary jobs for one existing queue. push_checked.lua takes any job, such
- * as one with a delay, a unique key or a guard (the application's condition for the push).
- *
- * A push may also have to "register" two things in store-wide keys: a new queue, and the queue in
- * which a custom id such as "invoice-7" can be found. A generated id (`fresh_id`) normally needs no
- * such entry, because it contains a hash of its queue's name, the "tag". On a Cluster the scripts
- * cannot reach those keys, so push_cluster.c registers first.
+ * Pushes jobs in the cheapest way. push.lua is fast, but takes only ordinary jobs for one existing
+ * queue. push_checked.lua takes any job, such as one with a delay, a unique key or a guard.
  *
  *     the batch                                      single server      Cluster
  *     one queue, tagged ids, ordinary jobs           push.lua           push.lua
  *     one queue, tagged ids, other jobs              push_checked.lua   push_checked.lua
- *     one queue, several custom ids, ordinary jobs   push.lua           push_cluster.c
- *     any other                                      push_checked.lua   push_cluster.c
+ *     one queue, several custom ids, ordinary jobs   push.lua           as below
+ *     any other                                      push_checked.lua   the same, after registering
  *
  * In the first three rows, a script may decline the batch (RDS_NOT_STORED), for example because the
  * queue is new. The last row then applies.
  *
  * At maxmemory Redis rejects a script's first write, so a call never stores only some of its jobs.
+ * On a Cluster, however, a batch takes one call per queue, and can be partly stored.
  */
 #include "driver/redis/redis.h"
 
-/* Whether all items go to one queue, and have generated ids with its tag. */
 static bool are_tagged_for_one_queue(const jobq_push *items, size_t n)
 {
     for (size_t i = 0; i < n; i++)
@@ -43,8 +37,7 @@ static bool can_check_ids_together(const rds_store *store, const jobq_push *item
     return n > 1 && !store->cluster;
 }
 
-/* Whether push.lua can store the items: they use none of the features that it lacks, have the same
- * priority, and either all or none have a group (are subject to a limit). */
+/* Whether push.lua can store the items. */
 static bool are_ordinary(const jobq_push *items, size_t n)
 {
     for (const jobq_push *item = items; item < items + n; item++) {
@@ -134,6 +127,5 @@ int jobq__redis_push(void *handle, jobq_push *items, size_t n)
     rc = rc ? rc : store_items(store, items, n);
     if (rc == 0 && store->wait_replicas > 0)
         rc = wait_for_all_replicas(store, items, n);
-    /* Fail if Sentinel has meanwhile replaced the master that took the write. */
     return rc ? rc : jobq__redis_confirm_master(store);
 }

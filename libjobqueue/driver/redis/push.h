@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * What the operations that store new jobs share. An "item" is one job to push, with its options.
+ * What the operations that store new jobs share.
  */
 #ifndef JOBQ_DRIVER_REDIS_PUSH_H
 #define JOBQ_DRIVER_REDIS_PUSH_H
@@ -16,8 +16,7 @@ enum { RDS_NOT_STORED = 1 };
 /* Explains the error of a batch that has failed on only some nodes of a Cluster. */
 #define RDS_PARTLY_STORED "other queues of the batch were stored"
 
-/* Whether the library generated the id, and it contains a hash (tag) of the queue's name. Such a
- * job can be found by its id without further data. */
+/* Such a job needs no route. */
 static inline bool jobq__redis_has_generated_tagged_id(const jobq_push *item)
 {
     return item->fresh_id && jobq__id_has_queue_tag(item->id, item->queue);
@@ -35,7 +34,6 @@ static inline bool jobq__redis_belong_in_same_call(const rds_store *self, const 
     return !self->cluster || jobq__slice_equal(a->queue, b->queue);
 }
 
-/* Adds the encoded job as an argument of the current command. */
 static inline void jobq__redis_add_job(rds_store *self, const jobq_push *item)
 {
     jobq__redis_write_job(jobq__redis_scratch(self), item);
@@ -49,16 +47,13 @@ void jobq__redis_add_item(rds_store *store, const jobq_push *item, bool may_repl
 int jobq__redis_read_push_results(rds_store *store, const rds_reply *reply, jobq_push *const *items,
                                   size_t n);
 
-/* Pipelines push_checked.lua with the items and any conditions that the application attached to
- * them. `registered` says that the queue is already in the store's list of queues, to which the
- * script cannot add it on a Cluster. */
+/* `registered` says that the caller has just registered the queue. */
 void jobq__redis_add_checked_push(rds_store *store, jobq_push *const *items, size_t n,
                                   bool registered);
 
 /* Stores the items with push_checked.lua. On a Cluster, returns RDS_NOT_STORED if the queue is new
  * and the caller has not `registered` it. A single server ignores `registered`. */
 int jobq__redis_push_checked(rds_store *store, jobq_push *items, size_t n, bool registered);
-/* Stores any batch on a Cluster: registers its queues and ids, and then calls the above. */
 int jobq__redis_push_on_cluster(rds_store *store, jobq_push *items, size_t n);
 
 #endif

@@ -1,11 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Stores jobs ("items") with push_checked.lua, which supports every option of a push, such as
- * delays and unique keys. The script accepts or rejects each job separately.
- *
- * A batch takes one script call. On a Cluster it takes one call per queue, so it can be partly
- * stored. There, a new queue must also be "registered" in the list of queues first
- * (push_cluster.c).
+ * Stores jobs with push_checked.lua, which accepts or rejects each one separately.
  */
 #include <jobqueue/sys/array.h>
 #include <stdio.h>
@@ -14,8 +9,6 @@
 #include "driver/redis/redis.h"
 #include "util/error.h"
 
-/* Adds the RDS_ITEM_ARGS script arguments of one job (scripts/includes/push_item.lua).
- * `may_replace` allows it to replace the job that has its unique key, if the push asks for that. */
 void jobq__redis_add_item(rds_store *store, const jobq_push *item, bool may_replace)
 {
     rds_conn *conn = &store->conn;
@@ -36,9 +29,8 @@ void jobq__redis_add_item(rds_store *store, const jobq_push *item, bool may_repl
     jobq__redis_add_job(store, item);
 }
 
-/* Sets the items' results. The reply lists the items that were not simply inserted: position,
- * result, and the id of the job that has the unique key. Returns 0, an error, or RDS_NOT_STORED if
- * the queue must be registered first. */
+/* The reply lists the items that were not simply inserted: position, result, and the owner of the
+ * unique key. */
 int jobq__redis_read_push_results(rds_store *store, const rds_reply *reply, jobq_push *const *items,
                                   size_t n)
 {
@@ -107,8 +99,7 @@ static size_t split_into_calls(const rds_store *store, jobq_push *items, size_t 
     return count;
 }
 
-/* Maintenance makes a delayed job ready when it is due. On a Cluster the script cannot schedule
- * maintenance, so the client does if the call delays or replaces a job. */
+/* On a Cluster the script cannot schedule the maintenance that promotes a delayed job. */
 static void schedule_maintenance_if_needed(rds_store *store, const push_call *call)
 {
     for (size_t i = 0; i < call->count; i++) {

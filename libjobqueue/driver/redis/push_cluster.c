@@ -1,13 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Pushes jobs ("items") to a Redis Cluster. A script there can reach only the keys of one queue, so
- * the client does two things that the push script does on a single server:
- *
- * 1. It registers the jobs. That adds their queues to the list of queues, and stores a route (an
- *    entry that maps an id to its queue) for each custom id, such as "invoice-7". An id that the
- *    library generated (`fresh_id`) normally needs none, because it contains a hash of the queue's
- *    name, its tag.
- * 2. It rejects the jobs whose custom id is in use in another queue.
+ * Does on a Cluster what the push script cannot: registers the jobs, and rejects custom ids that
+ * other queues use.
  */
 #include "driver/redis/redis.h"
 #include "util/error.h"
@@ -42,8 +36,7 @@ static bool is_in_other_queue(const rds_routes *routes, size_t i, jobq_push *con
     return !jobq__slice_equal(custom[routes->id_index[i]]->queue, routes->queues.names[i]);
 }
 
-/* Sets the result JOBQ_EEXISTS for the items whose id exists in another queue. A route can outlive
- * its job, so the route's queue is asked whether it still has the job. */
+/* A route can outlive its job, so the route's queue is asked whether it still has the job. */
 static int reject_ids_in_other_queues(rds_store *store, const rds_routes *routes,
                                       jobq_push *const *custom)
 {
@@ -68,8 +61,7 @@ static int reject_ids_in_other_queues(rds_store *store, const rds_routes *routes
     return rc;
 }
 
-/* Registers the items, and rejects custom ids that other queues use. Generated ids are not looked
- * up, because one node serves these lookups for the whole Cluster. */
+/* Generated ids are not looked up, because one node serves these lookups for the whole Cluster. */
 static int register_and_reject_used_ids(rds_store *store, jobq_push *items, size_t n)
 {
     jobq_slice *ids = RDS_NEW_ARRAY(store, jobq_slice, n);

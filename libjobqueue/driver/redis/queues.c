@@ -14,7 +14,6 @@ int jobq__redis_copy_slice(jobq__arena *arena, jobq_slice from, jobq_slice *to)
     return to->p ? 0 : jobq__error_nomem();
 }
 
-/* Copies an array reply into the store's arena, where it outlives the next round trip. */
 int jobq__redis_copy_names(rds_store *store, const rds_reply *list, rds_names *out)
 {
     rds_iter iter = {list, 0};
@@ -28,7 +27,6 @@ int jobq__redis_copy_names(rds_store *store, const rds_reply *list, rds_names *o
     return rc;
 }
 
-/* Reads the queue names in a store-wide sorted set, such as ":queues". */
 int jobq__redis_read_queue_set(rds_store *store, const char *suffix, rds_names *out)
 {
     rds_reply *reply;
@@ -40,9 +38,6 @@ int jobq__redis_read_queue_set(rds_store *store, const char *suffix, rds_names *
     return rc ? rc : jobq__redis_copy_names(store, reply, out);
 }
 
-/* Runs a script on all the queues. A visit is one call of it, for one or several queues:
- * visitor->add_script pipelines the call, and visitor->read receives its reply. Commands that were
- * already pipelined are sent too, and their replies go to visitor->read_earlier. */
 int jobq__redis_visit_queues(rds_store *store, const rds_visitor *visitor, const rds_names *queues,
                              void *context)
 {

@@ -13,8 +13,7 @@ int jobq__redis_copy_names(rds_store *store, const rds_reply *list, rds_names *o
 /* Reads the queue names in a store-wide sorted set, such as ":queues". */
 int jobq__redis_read_queue_set(rds_store *store, const char *suffix, rds_names *out);
 
-/* Some operations, such as renewing a worker's leases, run the same script on many queues.
- * jobq__redis_visit_queues divides the queues into "visits", each of which is one script call, and
+/* jobq__redis_visit_queues divides the queues into "visits", each of which is one script call, and
  * sends all calls in one round trip. */
 typedef struct {
     rds_store *store;

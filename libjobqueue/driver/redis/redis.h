@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * Internal interface of the Redis driver. Unless noted, an int result is 0 or an error code.
- * doc/operations/redis.md lists the keys in which the driver stores jobs.
  *
- * Operations that must be atomic are Lua scripts (scripts/). A typical operation calls:
+ * A typical operation calls:
  *
  *     jobq__redis_begin_operation   to connect if necessary
  *     jobq__redis_begin_script      to start a command in the pipeline, a local buffer
@@ -35,7 +34,6 @@ int jobq__redis_open(const jobq_driver_config *config, void **store_out);
 void jobq__redis_close(void *handle);
 int jobq__redis_diagnose(void *handle, jobq_diagnose_params *params);
 int jobq__redis_memory_limit(void *handle, int64_t *bytes_out);
-/* Runs a statement of the application, but only if the worker still holds the job. */
 int jobq__redis_execute_fenced(void *handle, jobq_fenced_params *params);
 
 /* Declares jobq__redis_push and the other operations that every driver has (driver/common/common.h). */
@@ -43,14 +41,14 @@ JOBQ__OPERATION_LIST(JOBQ__OPERATION_PROTOTYPE, redis)
 
 /* ---- the version of the data's format (schema.c) --------------------------------------------- */
 
-/* Parses the value of the key that holds the version. A missing key gives version 0. */
+/* Parses the schema marker. The version is 0 if it is missing, and -1 if it is invalid. */
 jobq__schema jobq__redis_parse_schema(const rds_reply *reply);
-/* Reads that key from the server. With `migrate`, first writes it if it is missing or older. */
+/* Reads the marker. With `migrate`, first writes it if it is missing or older. */
 int jobq__redis_query_schema(rds_store *store, bool migrate, jobq__schema *schema_out);
 
 /* ---- replication (replicas.c) ---------------------------------------------------------------- */
 
-/* Waits until the option wait_replicas is satisfied for the server that has the queue. */
+/* Waits until wait_replicas is satisfied for the queue's server, or returns JOBQ_EUNKNOWN. */
 int jobq__redis_wait_for_replicas(rds_store *store, jobq_slice queue, int64_t timeout_ms);
 
 /* How long a write waits for replicas. WAIT must reply well before the read timeout. */
@@ -61,8 +59,7 @@ static inline int64_t jobq__redis_replica_timeout_ms(const rds_store *self)
 
 /* ---- waiting (wait.c, wait_job.c, watch.c, deregister.c) ------------------------------------- */
 
-/* Each queue lists its idle workers, so that a push can wake one. This pipelines the scripts that
- * remove the handle from those lists, and returns their number. */
+/* Pipelines the scripts that leave the queues' idle lists, and returns their number. */
 size_t jobq__redis_end_idle(rds_store *store);
 void jobq__redis_waiter_free(rds_waiter *waiter);
 
@@ -70,12 +67,9 @@ void jobq__redis_waiter_free(rds_waiter *waiter);
  * finished, another JOBQ_WAIT_* reason, or an error. */
 int jobq__redis_wait_for_job(rds_store *store, const jobq_wait *params);
 
-/* Waits for jobs in a worker with very many queues. Such a worker "watches" its queues: it asks
- * which have work, and fetches only from those. */
+/* Waits until a watched queue has work. */
 int jobq__redis_wait_for_watch(rds_store *store, const jobq_wait *params, int64_t end_ms);
 void jobq__redis_watcher_free(rds_watcher *watcher);
-/* Ends the worker's lease in the watched queues that have neither work nor jobs of the worker, and
- * removes them from store->local.queues. */
 int jobq__redis_leave_idle_queues(rds_store *store, const jobq_watch *watch);
 
 #endif

@@ -6,9 +6,7 @@
 #include "driver/redis/redis.h"
 #include "util/error.h"
 
-/* Waits until enough replicas have the writes to the queue's server, or returns JOBQ_EUNKNOWN.
- *
- * WAIT covers the replication stream only up to the connection's last write. A repeated push that
+/* WAIT covers the replication stream only up to the connection's last write. A repeated push that
  * found its id already stored has written nothing, so WAIT could succeed before the job is
  * replicated. A dummy write before each WAIT prevents that. */
 int jobq__redis_wait_for_replicas(rds_store *store, jobq_slice queue, int64_t timeout_ms)

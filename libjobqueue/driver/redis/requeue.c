@@ -10,11 +10,8 @@
 #include "driver/redis/exchange.h"
 #include "util/error.h"
 
-/* XREADGROUP delivers an entry only once. To make it ready again, XCLAIM moves it to a
- * pseudo-consumer, a holding list that reserve.lua reads before new entries: "rescued" if the job
- * was recovered from an expired lease, and otherwise "requeued". RETRYCOUNT takes back this
- * delivery, so the next one gets the same delivery count and lease token. That is safe because this
- * token was never given to a worker. */
+/* RETRYCOUNT takes back this delivery, so the next one gets the same delivery count and lease
+ * token. That is safe because this token was never given to a worker. */
 static void add_requeue(rds_store *store, jobq_slice queue, const rds_token *token)
 {
     rds_conn *conn = &store->conn;
@@ -54,8 +51,6 @@ int jobq__redis_requeue_surplus(rds_fetch *fetch)
     return n ? send_requeues(fetch->store, n) : 0;
 }
 
-/* Undoes a failed fetch: requeues its jobs if still connected, and removes them from the batch. The
- * fields *_before describe the batch as it was before the fetch. The current error is preserved. */
 void jobq__redis_requeue_all(rds_fetch *fetch)
 {
     jobq_batch *out = fetch->exchange->out;

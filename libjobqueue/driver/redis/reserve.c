@@ -1,20 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads the replies with which Redis hands jobs to a worker, and converts them to job records.
- * fetch.c chooses the commands. `fetch` holds the progress of one request for jobs:
- * `fetch->exchange` says how many the worker wants, and its batch `out` receives them.
- *
- * Ready jobs are entries of Redis streams, of which a queue has several for its priorities. They
- * come from two commands in one pipeline. The script reserve.lua goes first. Passing jobs through
- * Lua is slow, so the script leaves the new jobs of one stream (store->direct) to a plain
- * XREADGROUP, the "direct read".
- *
- * The direct read is sent before the script's result is known, so it can return a "surplus" of
- * jobs, which are made ready again (requeue.c). There are two causes:
- *
- * - The worker wants 10 jobs, the script returns 4, and the direct read another 10.
- * - The worker has no lease in the stream's queue. A dead worker's jobs are recovered ("rescued")
- *   when its lease in their queue expires, so it must not hold jobs without one.
+ * Converts the replies of reserve.lua and of the direct read to job records.
  */
 #include "driver/redis/exchange.h"
 
@@ -41,7 +27,6 @@ size_t jobq__redis_direct_read_count(const rds_fetch *fetch)
 
 /* ---- collecting jobs ------------------------------------------------------------------------- */
 
-/* Adds an entry to the batch, or to the surplus if the batch is full or there is no lease. */
 static int add_to_batch_or_surplus(rds_fetch *fetch, size_t queue_index,
                                    const rds_stored_job *stored, bool has_lease)
 {
@@ -81,10 +66,9 @@ static int add_to_batch_or_surplus(rds_fetch *fetch, size_t queue_index,
 
 /* ---- the reply of reserve.lua ---------------------------------------------------------------- */
 
-/* Keeps in fetch->due_ms the earliest time at which any server needs maintenance, for example
- * because a delayed job becomes due. `due_ms` (0 = never) and `now_ms` come from one server. The
- * nodes of a Cluster have different clocks, so times are converted to the clock of the first reply,
- * fetch->now_ms. */
+/* Lowers fetch->due_ms to a server's `due_ms` (0 = never). The nodes of a Cluster have different
+ * clocks, so it is converted from that server's `now_ms` to the clock of the first reply, which the
+ * first call stores in fetch->now_ms. */
 void jobq__redis_merge_due_time(rds_fetch *fetch, int64_t now_ms, int64_t due_ms)
 {
     if (fetch->now_ms == 0)
@@ -96,8 +80,7 @@ void jobq__redis_merge_due_time(rds_fetch *fetch, int64_t now_ms, int64_t due_ms
         fetch->due_ms = due_ms;
 }
 
-/* Reads a queue's status, which tells the worker when to process the queue's limits, schedules and
- * batches next (due_at_ms). `now_ms` is the time at which this script ran.
+/* `now_ms` is the time at which this script ran.
  *
  * Suppose that the first reply of this fetch had the time 100, this script ran at 105, and a
  * schedule was due at 103. The worker takes 100 (fetch->now_ms) for the current time, and would
@@ -111,7 +94,6 @@ static jobq_queue_status read_status(const rds_fetch *fetch, rds_iter *iter, int
     return status;
 }
 
-/* Reads the values of one job, still encoded. job.c describes and decodes them. */
 static rds_stored_job next_stored_job(rds_iter *iter)
 {
     rds_stored_job stored = {0};
@@ -123,7 +105,7 @@ static rds_stored_job next_stored_job(rds_iter *iter)
     stored.meta = jobq__redis_next_string(iter);
     stored.rescue_counters = jobq__redis_next_string(iter);
     stored.cancel_request = jobq__redis_next_string(iter);
-    /* An earlier delivery may have left attachments (stored steps or signals). */
+    /* An earlier delivery may have left attachments. */
     if (stored.deliveries > 1)
         stored.has_attachments = jobq__redis_next_int(iter) != 0;
     return stored;
@@ -132,26 +114,19 @@ static rds_stored_job next_stored_job(rds_iter *iter)
 /* One fetch can run the script several times, so most flags accumulate. */
 static void record_script_flags(rds_fetch *fetch, int64_t flags)
 {
-    /* Whether the worker may keep the jobs of the direct read that follows. */
     fetch->has_direct_lease = flags & RDS_HAS_DIRECT_LEASE;
-    if (!(flags & RDS_EXHAUSTED)) /* ready jobs remain */
+    if (!(flags & RDS_EXHAUSTED))
         fetch->exhausted = false;
-    if (flags & RDS_AVOID_DIRECT_READ) /* there are large, requeued or rescued jobs */
+    if (flags & RDS_AVOID_DIRECT_READ)
         fetch->script_only = true;
-    if (flags & RDS_LEASE_STARTED) /* the worker had no valid lease, and was given one */
+    if (flags & RDS_LEASE_STARTED)
         fetch->lease_started = true;
-    if (flags & RDS_JOINED_QUEUE) /* its lease now covers a further queue */
+    if (flags & RDS_JOINED_QUEUE)
         fetch->joined_queue = true;
 }
 
-/* Reads the reply of reserve.lua, which ran for the worker's queues from the index range_start up
- * to range_end. The reply is a flat list:
- *
- * - the server's time, when maintenance is due, and flags;
- * - for each queue, which of its streams are in use, and its status if the worker asked for it;
- * - for each job, the index of its queue within the range, and the values of next_stored_job.
- *
- * The script gives the worker a lease in each queue from which it returns a job. */
+/* Reads the reply of reserve.lua for the current range. The script has given the worker a lease in
+ * each queue from which it returns a job. */
 int jobq__redis_read_reserved(rds_fetch *fetch, const rds_reply *reply)
 {
     rds_iter iter = {reply, 0};

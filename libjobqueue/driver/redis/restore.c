@@ -1,25 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Stores jobs and journal entries (a queue's log of job events) exactly as another store has
- * returned them, when a store is copied. Each takes one call of restore_job.lua or
- * restore_entry.lua. All calls share one round trip.
- *
- * jobq__redis_begin_script begins a call, and each jobq__redis_add_* appends an argument. One that
- * needs encoding is built in store->scratch, which jobq__redis_scratch empties. A job has these:
- *
- *     1-9      its state, priority and other numbers (see restore_job.lua)
- *     10, 11   what was pushed, and its metadata, such as the count of failures
- *     12       its last error, compressed together with the history of its attempts
- *     13, 14   its result, and the key of the attachment that it waits for
- *     15...    its history, if it has no error; then its attachments (step results and signals)
+ * Stores jobs and journal entries exactly as another store has returned them. Each takes one script
+ * call, and all calls share one round trip.
  */
 #include <jobqueue/sys/array.h>
 
 #include "driver/redis/redis.h"
 #include "util/error.h"
 
-/* Builds argument 12. The encoder (details.c) expects the outcome of an attempt, so the error is
- * passed as one. */
+/* The encoder expects a settlement, so the error is passed as one. */
 static int compress_error(rds_store *store, const jobq_record *job, jobq_slice *field_out)
 {
     const jobq_settlement failure = {.error = job->error};
@@ -94,8 +83,7 @@ int jobq__redis_restore(void *handle, const jobq_restore *params)
         rc = add_job(store, &params->jobs[i]);
     for (size_t i = 0; i < params->entry_count && rc == 0; i++)
         add_journal_entry(store, params->queue, &params->entries[i]);
-    /* On a Cluster the scripts cannot reach the store-wide keys, so the client lists the queue,
-     * maps the job ids to it, and schedules its maintenance. */
+    /* On a Cluster the scripts cannot reach the store-wide keys. */
     if (rc == 0 && store->cluster) {
         jobq__redis_begin_register(store, 1 + params->job_count);
         jobq__redis_add_registration(store, params->queue, /* no job id */ jobq__slice(NULL, 0));

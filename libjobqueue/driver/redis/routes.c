@@ -1,11 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Finds the queue of a job id. Redis keys are per queue, so an operation such as "cancel these ids"
- * first calls jobq__redis_find_queues, and then jobq__redis_call_routes to run its script on them.
- *
- * An id that the library has generated contains a tag, a short hash of its queue's name
- * (driver/common/queue_tag.h). The Redis hash {prefix}:tags maps tags to queue names. Every other id has
- * a route: an entry in {prefix}:routes that names its queue.
+ * Finds the queue of a job id through the hashes :tags and :routes.
  *
  * On a single server the scripts update both hashes atomically with the job. On a Cluster the
  * hashes may be on another node, so the client writes an entry before it stores the job, and
@@ -15,9 +10,6 @@
 #include "driver/redis/exchange.h"
 #include "util/error.h"
 
-/* Lists the candidate queues of the ids: out->queues.names[i] may hold ids[out->id_index[i]]. An id
- * can have several candidates, because tags can collide and routes can be stale. Commands that are
- * already pipelined are sent in the same round trip. */
 int jobq__redis_find_queues(rds_store *store, const jobq_slice *ids, size_t n, rds_routes *out)
 {
     const size_t pipelined = store->conn.commands;
@@ -106,8 +98,6 @@ static void read_results(rds_reply **replies, size_t reply_count, const size_t *
     }
 }
 
-/* Runs a script on each candidate queue with its ids, and stores one result per id in
- * call->results. `routes` cannot be used again. */
 int jobq__redis_call_routes(rds_store *store, rds_routes *routes, const rds_routed_call *call)
 {
     size_t *send_order = RDS_NEW_ARRAY(store, size_t, routes->queues.count);
@@ -130,14 +120,11 @@ int jobq__redis_call_routes(rds_store *store, rds_routes *routes, const rds_rout
 
 /* ---- writing tags and routes ----------------------------------------------------------------- */
 
-/* Starts a script call that "registers" queues and ids: it adds each queue to the store's list of
- * queues, and stores each id's route. Call jobq__redis_add_registration `count` times next. */
 void jobq__redis_begin_register(rds_store *store, size_t count)
 {
     jobq__redis_begin_script(store, RDS_SCRIPT_REGISTER_QUEUES, NULL, 0, /* argc */ 2 * count);
 }
 
-/* With a NULL `id`, only the queue is registered. */
 void jobq__redis_add_registration(rds_store *store, jobq_slice queue, jobq_slice id)
 {
     const bool is_found_by_tag = id.p && jobq__id_has_queue_tag(id, queue);
@@ -153,11 +140,8 @@ void jobq__redis_register(rds_store *store, jobq_slice queue, jobq_slice id)
     jobq__redis_add_registration(store, queue, id);
 }
 
-/* On a Cluster, stores the routes that the outcomes of a worker's jobs need. settle.lua cannot
- * write them, because they are in another hash slot. They are needed for:
- *   - each failure hook, a new job that runs the `failed` callback of a dead job
- *   - a job that becomes dead and whose id does not identify its queue; if another program wrote
- *     it to the stream, it has no route yet and could not be found by its id */
+/* Each failure hook needs a route. So does a job that becomes dead and has no tag: if another
+ * program wrote it to the stream, it has no route yet. */
 int jobq__redis_store_settle_routes(rds_store *store, const jobq_exchange *exchange)
 {
     for (size_t i = 0; i < exchange->settle_count && store->cluster; i++) {
@@ -174,7 +158,6 @@ int jobq__redis_store_settle_routes(rds_store *store, const jobq_exchange *excha
     return jobq__redis_flush(store, NULL, RDS_IDEMPOTENT);
 }
 
-/* Pipelines a script that makes the queue due for maintenance (maintain.c). */
 void jobq__redis_schedule_maintenance(rds_store *store, jobq_slice queue)
 {
     jobq__redis_begin_script(store, RDS_SCRIPT_SCHEDULE_MAINTENANCE, NULL, 0, /* argc */ 1);

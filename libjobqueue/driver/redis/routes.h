@@ -2,9 +2,8 @@
  *
  * Runs operations that know only the ids of their jobs, although Redis stores jobs per queue.
  *
- * A generated id contains a short hash of its queue's name. For an id that the application chose,
- * Redis stores a "route", an entry that names the queue. Hashes can collide and routes can be
- * stale, so a lookup gives only candidates. For example, to cancel the jobs with ids = {A, B, C}:
+ * Tags can collide and routes can be stale, so a lookup gives only candidates. For example, to
+ * cancel the jobs with ids = {A, B, C}:
  *
  * 1. jobq__redis_find_queues lists the candidates, here two for C:
  *
@@ -19,7 +18,7 @@
 
 #include "driver/redis/client/call.h"
 
-/* The candidates of step 1, whether they were found by a hash or by a stored route. */
+/* The candidates of step 1. */
 typedef struct {
     rds_names queues;
     size_t *id_index; /* for each name, a position in the caller's `ids` */
@@ -35,7 +34,6 @@ typedef struct {
     void (*add_script)(rds_store *store, const void *context, jobq_slice queue,
                        const size_t *positions, size_t count);
     const void *context;
-    /* Whether the script can safely be repeated. If not, a lost reply gives JOBQ_EUNKNOWN. */
     rds_idempotency idempotency;
     int *results; /* output for each of the `count` ids; JOBQ_ENOTFOUND if no queue has the job */
     size_t count;
@@ -44,13 +42,12 @@ typedef struct {
 /* Runs the script once for each queue of `routes`, and overwrites the names in `routes`. */
 int jobq__redis_call_routes(rds_store *store, rds_routes *routes, const rds_routed_call *call);
 
-/* Pipelines a script that adds queues to the store's list of queues, and stores routes. The caller
- * then calls jobq__redis_add_registration `count` times. Without an id, no route is stored. */
+/* Pipelines a script that registers queues and ids. The caller then calls
+ * jobq__redis_add_registration `count` times. Without an id, no route is stored. */
 void jobq__redis_begin_register(rds_store *store, size_t count);
 void jobq__redis_add_registration(rds_store *store, jobq_slice queue, jobq_slice id);
 /* Calls the two functions above for a single queue and id. */
 void jobq__redis_register(rds_store *store, jobq_slice queue, jobq_slice id);
-/* Pipelines a command that makes a queue due for maintenance. */
 void jobq__redis_schedule_maintenance(rds_store *store, jobq_slice queue);
 
 #endif

@@ -1,17 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Stores which jobs a worker has started. A worker reserves some jobs before it can start them. If
- * it dies, only those that it has started should count as crashed. It therefore stores their tokens
- * in each queue, as the "running list".
- *
- * A token identifies one delivery of a job by the Redis stream that holds the job, its entry in
- * that stream, and the number of times that the entry was delivered.
+ * Stores a worker's running list in each of its queues.
  */
 #include "driver/redis/exchange.h"
 #include "driver/redis/lease.h"
 
-/* Appends the tokens that belong to `queue` to the scratch buffer, each as
- * "stream:entry id:delivery count ". A token has only a hash of its queue's name. */
 void jobq__redis_append_tokens(rds_store *store, const jobq_lease_token *tokens, size_t count,
                                jobq_slice queue)
 {
@@ -37,13 +30,8 @@ static size_t count_running_in_queue(const jobq_exchange *exchange, jobq_slice q
     return count;
 }
 
-/* Stores the running list as part of an exchange, the store call that sends the outcomes of jobs
- * (`settle`) and fetches new jobs. Pipelines one script for each queue that has running jobs, and
- * returns the number of scripts.
- *
- * A job with tries=1 may start only once it is in the stored list, or a crash could make it run
- * twice. *covers_all_out therefore says whether the scripts cover the whole list. It is false if
- * the list is empty, or has a job whose queue this connection does not know. */
+/* A job with tries=1 may start only once it is in the stored list, or a crash could make it run
+ * twice. The caller must therefore know whether the scripts cover the whole list. */
 size_t jobq__redis_add_set_running(rds_store *store, const jobq_exchange *exchange,
                                    bool *covers_all_out)
 {

@@ -11,8 +11,7 @@
 #include "driver/redis/redis.h"
 #include "util/error.h"
 
-/* Returns version 0 if the marker is missing, and -1 if it is invalid. Trailing text is ignored, so
- * that later versions can append to it. */
+/* Trailing text is ignored, so that later versions can append to the marker. */
 jobq__schema jobq__redis_parse_schema(const rds_reply *reply)
 {
     static const char version_label[] = "schema-", compatible_label[] = " compatible-";
@@ -31,7 +30,6 @@ jobq__schema jobq__redis_parse_schema(const rds_reply *reply)
     return schema;
 }
 
-/* Reads the marker. With `migrate`, first writes it if it is missing or older. */
 int jobq__redis_query_schema(rds_store *store, bool migrate, jobq__schema *schema_out)
 {
     rds_reply *reply;
@@ -80,7 +78,6 @@ int jobq__redis_schema(void *handle)
     return verify_schema(handle, /* migrate */ true);
 }
 
-/* Starts a driver operation: connects if necessary, and fails if the schema is not usable. */
 int jobq__redis_begin_operation(rds_store *store)
 {
     int rc = store->schema_checked ? 0 : verify_schema(store, /* migrate */ false);

@@ -1,23 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Sends the outcomes of a worker's jobs to Redis. Each outcome, such as done, retry or dead, is a
- * "settlement". They arrive in an exchange, the call that also reserves the worker's next jobs.
- *
- * A job is an entry in a Redis stream, and a queue has one stream per priority. A settlement names
- * its job by the token that the worker got with it, such as "stream 5, entry 1700-0, delivery 2".
- * The token's flags say what else the job's end involves, so that the script need not look:
- *
- *     RDS_GROUP          its group's limits must be told, through the queue's event log (journal)
- *     RDS_JOURNALED      its batch or chain must be told in the same way
- *     RDS_UNIQUE         it has a unique key to release
- *     RDS_RESCUED        it has a record of its rescue from a dead worker
- *     RDS_HAS_METADATA   it may have an error and a history from earlier attempts
- *
- * The two entry points, at the end of the file, run these steps:
+ * Sends an exchange's settlements. The flags of each lease token say what else the job's end
+ * involves, so that the script need not look.
  *
  * 1. Group the settlements by stream.
- * 2. Compress their errors, if there are any (settle_errors.c).
- * 3. Pipeline one call of settle.lua per queue. Its header lists the arguments.
+ * 2. Compress their errors, if there are any.
+ * 3. Pipeline one call of settle.lua per queue.
  * 4. Read from the replies which settlements were rejected, because the worker had lost the job.
  */
 #include "driver/redis/exchange.h"
@@ -34,8 +22,8 @@ typedef struct {
     uint8_t number;         /* which of the queue's streams */
     rds_entry_id low, high; /* the range of their entry ids, which the script looks up in bulk */
     size_t count;
-    size_t failure_hook_count; /* new jobs that run the `failed` callback of a dead job */
-    size_t read_count;         /* settlements for which the script reads the job */
+    size_t failure_hook_count;
+    size_t read_count; /* settlements for which the script reads the job */
 } settle_stream;
 
 /* The settlements of one exchange, from step 1 until the replies have been read. */
@@ -112,9 +100,6 @@ static void assign_stream(rds_settle_batch *batch, jobq_settlement *settlement, 
 
 /* ---- building the script calls --------------------------------------------------------------- */
 
-/* The add_* functions append commands and arguments to the connection's pipeline, which is sent
- * later. */
-
 /* For a done job that is not kept: returns the cheapest operation that removes everything stored
  * for it, and writes the data of that operation. From the most work to the least:
  *
@@ -139,15 +124,12 @@ static int encode_deletion(jobq__buf *out, const jobq_settlement *settlement, ui
         return RDS_OP_DELETE_WITH_KEY;
 
     jobq__buf_add(out, settlement->id.p, settlement->id.n);
-    /* A generated id contains a hash of its queue's name (the tag). Any other id may have a stored
-     * mapping to its queue. */
+    /* An id without the queue's tag may have a route. */
     if (flags & RDS_HAS_METADATA || !jobq__id_has_queue_tag(settlement->id, settlement->queue))
         return RDS_OP_DELETE_WITH_DETAIL;
     return RDS_OP_DELETE_PLAIN;
 }
 
-/* Adds a settlement's three arguments: the entry id, one integer that packs the delivery count and
- * the operation, and the operation's data. */
 static void add_settlement(rds_store *store, const jobq_settlement *settlement)
 {
     const rds_token token = jobq__redis_token_parts(settlement->token);
@@ -164,7 +146,6 @@ static void add_settlement(rds_store *store, const jobq_settlement *settlement)
     jobq__redis_add_buf(&store->conn, data);
 }
 
-/* Adds the arguments that describe a stream, followed by those of each of its settlements. */
 static void add_stream(rds_store *store, const jobq_exchange *exchange, rds_settle_batch *batch,
                        size_t index)
 {
@@ -216,7 +197,7 @@ static void add_script(rds_store *store, const jobq_exchange *exchange, rds_sett
     /* Ask when maintenance is next due, unless reserve.lua follows and reports that anyway. */
     const bool asks_for_due_time = exchange->queue_count == 0;
     const size_t start = batch->sent_count;
-    size_t argc = RDS_SETTLE_FIXED_ARGS, stream_count = 0; /* settle.lua lists the arguments */
+    size_t argc = RDS_SETTLE_FIXED_ARGS, stream_count = 0;
 
     for (size_t i = first; i < batch->stream_count; i++)
         if (same_queue(&batch->streams[i], &batch->streams[first])) {
@@ -238,8 +219,6 @@ static void add_script(rds_store *store, const jobq_exchange *exchange, rds_sett
 
 /* ---- entry points ---------------------------------------------------------------------------- */
 
-/* Steps 1 to 3: pipelines the scripts, and sets *scripts_out to their number. The caller sends them
- * and passes *batch_out to jobq__redis_read_settle_replies(). */
 int jobq__redis_add_settle_scripts(rds_store *store, jobq_exchange *exchange,
                                    rds_settle_batch **batch_out, size_t *scripts_out)
 {
@@ -288,8 +267,6 @@ static int settle_error(rds_store *store, const rds_settle_batch *batch, rds_rep
     return rc;
 }
 
-/* Step 4: each reply has the server's time, the time of the next maintenance, and the indexes of
- * the settlements that were rejected because the worker had lost the job. */
 int jobq__redis_read_settle_replies(rds_fetch *fetch, rds_settle_batch *batch, rds_reply **replies)
 {
     rds_store *store = fetch->store;

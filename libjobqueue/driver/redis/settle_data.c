@@ -1,18 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Encodes a job's outcome (a "settlement") for settle.lua, as an operation and a binary string with
- * the data of that operation. The functions append to this string, and
- * scripts/includes/settle_details.lua decodes it.
- *
- * The usual outcome, a done job that is deleted, is encoded by settle.c itself.
+ * Encodes the data of a settlement for settle.lua.
  */
 #include "driver/redis/settle_data.h"
 #include <jobqueue/sys/array.h>
 
 #define MAX_RETENTION_MS ((int64_t)1 << 44) /* over 500 years */
 
-/* Writes one byte that says whether the value is present, its length in four bytes, and the
- * value. */
 static void write_optional(jobq__buf *out, jobq_slice value)
 {
     jobq__buf_addc(out, value.p != NULL);
@@ -20,8 +14,7 @@ static void write_optional(jobq__buf *out, jobq_slice value)
     jobq__buf_add(out, value.p, value.n);
 }
 
-/* Writes the job's new counters, error, history entry, result and group. They follow `operand`, the
- * one number that the operation itself needs:
+/* `operand` is the one number that the operation itself needs:
  *
  *     done   how long to keep the job
  *     retry  the delay
@@ -50,7 +43,6 @@ static void write_changes(jobq__buf *out, const jobq_settlement *settlement, int
     write_optional(out, settlement->op == JOBQ_OP_BLOCK ? settlement->group : absent);
 }
 
-/* Writes the new priority, group and payload that a framework has given to a retry. */
 static void write_revision(jobq__buf *out, const jobq_settlement *settlement)
 {
     jobq__buf_addc(out, (char)settlement->priority);
@@ -65,42 +57,40 @@ static int64_t retention_ms(const jobq_settlement *settlement)
     return jobq__min(jobq__max(settlement->keep_ms, 0), MAX_RETENTION_MS);
 }
 
-/* Writes the data of a settlement, and returns its operation (RDS_OP_*). `was_rescued` says that
- * the job had been recovered from a dead worker. */
 int jobq__redis_write_settle_data(jobq__buf *out, const jobq_settlement *settlement,
                                   bool was_rescued)
 {
     switch (settlement->op) {
-    case JOBQ_OP_DONE: /* keep the job for a while; a tombstone is kept without its payload */
+    case JOBQ_OP_DONE:
         write_changes(out, settlement, settlement->keep_ms);
         return settlement->keep_tombstone ? RDS_OP_RETAIN_TOMBSTONE : RDS_OP_RETAIN;
 
-    case JOBQ_OP_RETRY: /* run it again after a delay, or when an awaited signal arrives */
+    case JOBQ_OP_RETRY:
         write_changes(out, settlement, settlement->delay_ms);
         if (settlement->body.p)
             write_revision(out, settlement);
         return settlement->awaits ? RDS_OP_AWAIT : RDS_OP_RETRY;
 
-    case JOBQ_OP_REQUEUE: /* give it back, at its old position */
+    case JOBQ_OP_REQUEUE:
         if (settlement->error.p || settlement->history.p)
             write_changes(out, settlement, /* operand */ 0);
         return was_rescued ? RDS_OP_REQUEUE_RESCUED : RDS_OP_REQUEUE;
 
-    case JOBQ_OP_FREE_KEY: /* it stays reserved; release its unique key */
+    case JOBQ_OP_FREE_KEY:
         return RDS_OP_RELEASE_KEY;
 
-    case JOBQ_OP_PROGRESS: /* it stays reserved; store its progress */
+    case JOBQ_OP_PROGRESS:
         jobq__buf_add(out, settlement->stored_result.p, settlement->stored_result.n);
         return RDS_OP_PROGRESS;
 
-    case JOBQ_OP_STARTED: /* it stays reserved; note that it has started */
+    case JOBQ_OP_STARTED:
         return RDS_OP_STARTED;
 
-    case JOBQ_OP_BLOCK: /* make it wait for a concurrency or rate limit */
+    case JOBQ_OP_BLOCK:
         write_changes(out, settlement, /* operand */ 0);
         return RDS_OP_BLOCK;
 
-    default: /* JOBQ_OP_DEAD: it has failed for good */
+    default: /* JOBQ_OP_DEAD */
         write_changes(out, settlement,
                       settlement->reason + RDS_REASON_RANGE * retention_ms(settlement));
         return RDS_OP_MARK_DEAD;

@@ -1,18 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Compresses the errors of failed jobs before their outcomes ("settlements") are sent to Redis.
- *
- * A job's "details" are its last error and the history of its attempts. They are compressed
- * together (details.c), so storing a new error requires the earlier details. Those are in the
- * queue's hash :detail, in the fields "e" + id and "h" + id.
- *
- * Reading them takes an extra round trip. That is no race: they can change only if the worker loses
- * the job, and then the settlement is rejected.
+ * Compresses the errors of settlements.
  */
 #include "driver/redis/settle_data.h"
 #include "util/error.h"
 
-/* Whether the settlement has an error, and the job may have an earlier error or history. */
 static bool needs_earlier_details(const jobq_settlement *settlement)
 {
     return settlement->error.p &&
@@ -78,7 +70,6 @@ static int read_next_details(details_reader *reader, jobq__buf *buffer, rds_deta
     return jobq__redis_read_details(error, history, buffer, out);
 }
 
-/* Returns copies of the exchange's settlements, in which each error is compressed. */
 int jobq__redis_compress_errors(rds_store *store, const jobq_exchange *exchange,
                                 jobq_settlement **copies_out)
 {

@@ -20,7 +20,6 @@ int jobq__redis_counts(void *store, jobq_slice queue, jobq_counts *counts_out)
     if (rc < 0)
         return rc;
 
-    /* next_bounded clamps a count or time, so that a corrupt one cannot overflow a later sum. */
     counts_out->now_ms = jobq__redis_next_bounded(&iter);
     counts_out->ready = jobq__redis_next_bounded(&iter);
     counts_out->delayed = jobq__redis_next_bounded(&iter);

@@ -5,10 +5,6 @@
  *
  * A handle has one connection for commands, and one for waiting until jobs arrive. On a Cluster it
  * has both for each master that it uses.
- *
- * A worker's lease is the time for which it may keep its jobs without a heartbeat. Periodic
- * maintenance makes the jobs of expired leases ready again ("rescues" them), makes due delayed jobs
- * ready, and deletes expired jobs.
  */
 #ifndef JOBQ_DRIVER_REDIS_STORE_H
 #define JOBQ_DRIVER_REDIS_STORE_H
@@ -24,9 +20,7 @@ typedef struct {
     size_t count;
 } rds_names;
 
-/* A worker has a separate lease in each queue, because on a Cluster the queues may be on different
- * servers. After it has reserved jobs from "mail" and "video", a heartbeat must visit both. Redis
- * lists these queues for each worker, and rds_local_workers.queues saves reading that list. */
+/* What a handle remembers about a worker's lease. */
 typedef struct {
     char *id;
     size_t id_length;
@@ -45,9 +39,7 @@ typedef struct {
     rds_names queues;
 } rds_local_workers;
 
-/* A queue's ready jobs are in several Redis streams, by priority. A Lua script can search them all,
- * but passing jobs through Lua is slow. A fetch therefore reads one stream directly, with a plain
- * XREADGROUP. This struct remembers which one the next fetch should read. */
+/* The stream of the next direct read. */
 typedef struct {
     bool is_chosen;
     size_t queue; /* index into the list of queues from which the worker fetches */
@@ -98,14 +90,14 @@ typedef struct {
     int database;            /* the number for SELECT */
 
     /* Learned when connecting: */
-    jobq__schema schema;       /* the version of the stored data's format */
+    jobq__schema schema;
     bool schema_checked;       /* this library was found to support that version */
     uint32_t connection_count; /* number of command connections opened so far */
     int64_t started_at_ms;     /* server start time, on the server's clock */
 
     /* Remembered from one operation to the next: */
-    int64_t control_version; /* last seen counter of pause, restart and cancel requests */
-    int64_t next_due_ms;     /* last known time of the next maintenance; 0 = none */
+    int64_t control_version;
+    int64_t next_due_ms; /* last known time of the next maintenance; 0 = none */
     rds_direct_stream direct;
     bool maintenance_overdue; /* store-wide maintenance is behind schedule */
     /* Maintenance periodically restores leases that Redis may have lost. This is when it last did

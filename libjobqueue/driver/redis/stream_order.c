@@ -1,14 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The order in which a worker reads the Redis streams that hold ready jobs: earlier queues first,
- * and within a queue higher priorities first.
- *
- * A queue has up to 20 streams. Streams 0 to 9 have the ordinary jobs of those priorities. Streams
- * 10 to 19 have the jobs of the same priorities that have already waited for a concurrency or rate
- * limit, and therefore go first within their priority.
- *
- * `streams_in_use` has a string from reserve.lua for each of the worker's queues, with one
- * character per stream. For example, "05A" means that the queue uses the streams 0, 5 and 10.
+ * The order in which a worker reads its streams.
  */
 #include "driver/redis/exchange.h"
 
@@ -27,7 +19,6 @@ static int precedence(int stream)
     return 2 * (stream % RDS_PRIORITIES) + stream / RDS_PRIORITIES;
 }
 
-/* Whether any stream has lower precedence than the given stream of the given queue. */
 bool jobq__redis_has_lower_stream(const jobq_slice *streams_in_use, size_t queue_count,
                                   size_t queue, int stream)
 {
@@ -56,7 +47,6 @@ static int lowest_stream(jobq_slice streams_in_use)
     return lowest;
 }
 
-/* Finds the stream that is read last. Returns false if no queue uses a stream. */
 bool jobq__redis_find_lowest_stream(const jobq_slice *streams_in_use, size_t queue_count,
                                     size_t *queue_out, uint8_t *stream_out)
 {

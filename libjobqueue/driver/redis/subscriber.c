@@ -1,11 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The Pub/Sub connections on which an idle worker sleeps. Each is subscribed to a wake-up channel,
- * which announces jobs, and to the control channel, which announces pauses, restarts and cancel
- * requests.
- *
- * Messages can be lost, so the caller (wait.c or watch.c) also "polls": it asks Redis for work at
- * the time poll_at_ms. A message or a broken connection makes that poll due at once.
+ * Opens, checks and reads subscriptions.
  *
  * A script learns from the result of PUBLISH whether a worker is still subscribed. That result
  * counts only the subscribers of the script's own server, so on a Cluster the worker subscribes on
@@ -142,7 +137,6 @@ static bool keep_alive(subscription *sub)
     return jobq__redis_send(&sub->conn, now_ms + POLL_MS) == 0;
 }
 
-/* Whether the store has opened a new command connection since the subscriptions were checked. */
 static bool has_reconnected(const rds_store *store, const rds_subscriber *subscriber)
 {
     return subscriber->connection_count != store->connection_count;
@@ -160,7 +154,6 @@ static bool check_subscriptions(const rds_store *store, rds_subscriber *subscrib
     return true;
 }
 
-/* Opens missing subscriptions, and replaces all of them if one seems broken. */
 int jobq__redis_ensure_subscriptions(rds_store *store, rds_subscriber *subscriber)
 {
     int rc = 0;
@@ -204,8 +197,7 @@ static bool handle_message(rds_subscriber *subscriber, const rds_reply *reply)
     return jobq__slice_equal(payload, jobq__slice_text("ready"));
 }
 
-/* Handles the messages that have arrived, and returns true if one says that a job is ready. A
- * broken connection is not an error: the next poll subscribes again. */
+/* A broken connection is not an error: the next poll subscribes again. */
 bool jobq__redis_read_messages(rds_subscriber *subscriber)
 {
     bool ready = false;
@@ -229,9 +221,6 @@ bool jobq__redis_read_messages(rds_subscriber *subscriber)
     return ready;
 }
 
-/* Sleeps until a message arrives, wake_fd is readable, or poll_at_ms or end_ms is reached.
- * Returns JOBQ_WAIT_JOBS if a message announced a job, JOBQ_WAIT_WOKEN for wake_fd, an error, or
- * otherwise JOBQ_WAIT_TIMEOUT. */
 int jobq__redis_sleep(rds_subscriber *subscriber, int wake_fd, int64_t end_ms)
 {
     struct pollfd fds[1 + MAX_SUBSCRIPTIONS] = {{.fd = wake_fd, .events = POLLIN}};
@@ -249,8 +238,6 @@ int jobq__redis_sleep(rds_subscriber *subscriber, int wake_fd, int64_t end_ms)
     return n > 0 && jobq__redis_read_messages(subscriber) ? JOBQ_WAIT_JOBS : JOBQ_WAIT_TIMEOUT;
 }
 
-/* Whether the regular poll is due, or the subscriptions may be on the wrong server because the
- * store has reconnected or a sentinel has announced a failover. */
 bool jobq__redis_must_poll(const rds_store *store, const rds_subscriber *subscriber)
 {
     return jobq__clock_mono_ms() >= subscriber->poll_at_ms || has_reconnected(store, subscriber) ||

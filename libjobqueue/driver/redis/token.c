@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Converts the two identifiers of a reserved job.
- *
- * A job is an entry of a Redis stream, to which Redis gives an entry id. A lease token identifies
- * one delivery of that entry: the worker receives it with the job, and presents it with the job's
- * outcome.
+ * Converts entry ids ("milliseconds-sequence") and lease tokens.
  */
 #include "driver/redis/redis.h"
 
@@ -18,7 +14,6 @@ static bool read_entry_number(const char **p, const char *end, uint64_t *out)
     return *p > start;
 }
 
-/* Parses a stream entry id, "milliseconds-sequence". Returns false if it is invalid. */
 bool jobq__redis_parse_entry_id(jobq_slice id, rds_entry_id *out)
 {
     const char *p = id.p, *end = p ? p + id.n : p;
@@ -28,7 +23,6 @@ bool jobq__redis_parse_entry_id(jobq_slice id, rds_entry_id *out)
     return read_entry_number(&p, end, &out->seq);
 }
 
-/* Adds "milliseconds-sequence" to the current command. The text is built from its end. */
 void jobq__redis_add_entry_id(rds_conn *conn, rds_entry_id entry)
 {
     char id[48];
@@ -67,7 +61,6 @@ rds_token jobq__redis_token_parts(jobq_lease_token token)
     return parts;
 }
 
-/* Whether the token could have been issued for a job in this queue. */
 bool jobq__redis_is_token_of(const rds_token *token, jobq_slice queue)
 {
     return token->stream < RDS_STREAMS && token->deliveries > 0 &&

@@ -8,27 +8,23 @@
 
 #include "driver/redis/store.h"
 
-/* The id of a stream entry. */
 typedef struct {
     uint64_t ms, seq;
 } rds_entry_id;
 bool jobq__redis_parse_entry_id(jobq_slice id, rds_entry_id *out);
 void jobq__redis_add_entry_id(rds_conn *conn, rds_entry_id entry);
 
-/* Flags for rds_token, which tell what else may have to be deleted with the job. With HAS_METADATA,
- * it may have an error and history from earlier attempts. With RESCUED, it has a record of its
- * rescue from an expired worker. */
+/* Flags for rds_token, which tell what else may have to be deleted with the job: its details, and
+ * its rescue counters. */
 enum { RDS_HAS_METADATA = 64, RDS_RESCUED = 128 };
 
-/* The contents of a lease token, the opaque value that identifies one delivery of a job. A worker
- * gets it with the job, and passes it back with the outcome. */
+/* The contents of a lease token. */
 typedef struct {
     rds_entry_id entry;
     uint32_t deliveries, queue_hash;
     uint8_t stream; /* the stream number */
     uint8_t flags;  /* RDS_JOB_FLAGS, RDS_HAS_METADATA and RDS_RESCUED */
 } rds_token;
-/* These pack and unpack a token. */
 jobq_lease_token jobq__redis_token(const rds_token *parts);
 rds_token jobq__redis_token_parts(jobq_lease_token token);
 

@@ -1,12 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Retries, deletes or ends the delay of jobs by id. The ids are first mapped to their queues (the
- * "routes"), and then update_jobs.lua runs once per queue.
+ * Retries, deletes or ends the delay of jobs by id, with one script call per queue.
  */
 #include "driver/redis/redis.h"
 
-/* Pipelines the script for the ids at `positions`, which are in one queue. The optional fences are
- * the delivery counts that the caller saw. The script skips a job that has run since. */
 static void add_update_script(rds_store *store, const void *context, jobq_slice queue,
                               const size_t *positions, size_t count)
 {
@@ -17,13 +14,11 @@ static void add_update_script(rds_store *store, const void *context, jobq_slice 
     jobq__redis_begin_script(store, RDS_SCRIPT_UPDATE_JOBS, &queue, 1,
                              FIXED_ARGS + count + fence_count);
     jobq__redis_add_int(&store->conn, params->action);
-    jobq__redis_add_int(&store->conn, params->states); /* a bit for each state to act on */
-    /* only_plain skips jobs that are in a chain or batch, or have saved steps or signals. */
+    jobq__redis_add_int(&store->conn, params->states);
     jobq__redis_add_int(&store->conn, params->only_plain);
     jobq__redis_add_int(&store->conn, params->dry_run);
-    jobq__redis_add_int(&store->conn, params->fresh); /* a retry deletes steps and signals */
+    jobq__redis_add_int(&store->conn, params->fresh);
     jobq__redis_add_int(&store->conn, (int64_t)count);
-    /* An optional new payload for a single job, and the history entry that records the edit. */
     jobq__redis_add_slice(&store->conn, params->edit.header);
     jobq__redis_add_slice(&store->conn, params->edit.body);
     jobq__redis_add_slice(&store->conn, params->edit.history);

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Runs the application's own Lua code in Redis. A guard is a condition for a push, and a fenced
- * statement runs only while the worker still holds its job. The source and parameters are passed as
- * script arguments, and scripts/includes/user_script.lua executes them.
+ * Runs the application's own Lua code. The source and parameters are passed as script arguments,
+ * and scripts/includes/user_script.lua executes them.
  */
 #include "driver/redis/redis.h"
 #include "util/error.h"
@@ -38,9 +37,6 @@ static void add_params(rds_store *store, const jobq_statement *statement)
 
 /* ---- guards ---------------------------------------------------------------------------------- */
 
-/* Pipelines push_checked.lua with the jobs, followed by the guards of those that have one.
- * `registered` says that the caller has already added the queue to the list of queues, which the
- * script cannot do on a Cluster. */
 void jobq__redis_add_checked_push(rds_store *store, jobq_push *const *items, size_t n,
                                   bool registered)
 {
@@ -119,8 +115,6 @@ static int read_fenced_result(const rds_reply *reply, jobq_fenced_params *params
     return 0;
 }
 
-/* params->token identifies the worker's delivery of the job. If that is no longer current, the
- * statement does not run, params->result is JOBQ_ELEASE, and the call still returns 0. */
 int jobq__redis_execute_fenced(void *store, jobq_fenced_params *params)
 {
     rds_token token = jobq__redis_token_parts(params->token);

@@ -3,7 +3,7 @@
  * Blocks an idle worker until one of its queues may have a job:
  *
  * 1. The worker subscribes to a Pub/Sub wake-up channel of its own, and to the shared control
- *    channel, which announces pauses, restarts and cancel requests (subscriber.c).
+ *    channel.
  * 2. It "polls": poll.lua reports when the queues next have work, and adds the wake-up channel to
  *    each queue's list of idle workers.
  * 3. It sleeps. A script that makes a job ready publishes "ready" to one channel of the idle list,
@@ -68,7 +68,6 @@ static size_t add_scripts(rds_store *store, rds_script_id script)
     return scripts;
 }
 
-/* Pipelines the scripts that leave the idle lists, and returns their number. */
 size_t jobq__redis_end_idle(rds_store *store)
 {
     if (!store->waiter || !store->waiter->idle)
@@ -114,8 +113,7 @@ static int64_t earliest_due_ms(rds_reply **replies, size_t count, int64_t now_ms
     return due_ms;
 }
 
-/* Reads the control version (a counter that changes with every pause, resume, restart or cancel
- * request), joins the idle lists, and sets the timer for the next due job. */
+/* Reads the control version, joins the idle lists, and sets the timer for the next due job. */
 static int poll_queues(rds_store *store)
 {
     rds_waiter *waiter = store->waiter;
@@ -165,8 +163,6 @@ static int wait_once(rds_store *store, const jobq_wait *params, int64_t end_ms)
                              jobq__earliest(waiter->due_ms, end_ms));
 }
 
-/* Returns why the wait ended (JOBQ_WAIT_*), or an error. Waits for one particular job and waits on
- * very many queues are passed on to wait_job.c and watch.c. */
 int jobq__redis_wait(void *handle, const jobq_wait *params)
 {
     rds_store *store = handle;

@@ -46,8 +46,7 @@ static void copy_string(char *to, size_t size, jobq_slice from)
     snprintf(to, size, "%.*s", (int)from.n, (const char *)from.p);
 }
 
-/* Updates `awaited`. Also reads the control version, a counter that changes with every pause,
- * resume, restart or cancel request. */
+/* Also reads the control version. */
 static int poll_job_status(rds_store *store, awaited_job *awaited)
 {
     rds_reply **replies;
@@ -288,9 +287,7 @@ static int sleep_poll_interval(const jobq_wait *params, int64_t end_ms)
     return rc == JOBQ_WAIT_TIMEOUT && jobq__clock_mono_ms() < end_ms ? JOBQ_WAIT_JOBS : rc;
 }
 
-/* params->queues points to the job's queue, or is NULL if that is unknown. The caller can end the
- * wait early by making params->wake_fd readable.
- * Returns JOBQ_WAIT_JOBS if the job may have finished, another JOBQ_WAIT_* reason, or an error. */
+/* params->queues points to the job's queue, or is NULL if that is unknown. */
 int jobq__redis_wait_for_job(rds_store *store, const jobq_wait *params)
 {
     const int64_t start = jobq__clock_mono_ms();

@@ -117,7 +117,6 @@ static rds_watcher *get_watcher(rds_store *store, const jobq_watch *watch)
 
 /* ---- checking -------------------------------------------------------------------------------- */
 
-/* Adds a call of watch.lua to the pipeline. A "visit" is one script call for several queues. */
 static void add_watch_script(const rds_visit *visit)
 {
     const jobq_watch *watch = visit->context;
@@ -186,16 +185,13 @@ static int read_watch_reply(const rds_visit *visit, const rds_reply *reply)
     return 0;
 }
 
-/* Reads the control version, a counter that changes with every pause, resume, restart or cancel
- * request. */
 static void read_control_version(rds_store *store, rds_reply **replies, void *context)
 {
     (void)context;
     store->control_version = jobq__redis_to_int(replies[0]);
 }
 
-/* Checks the queues whose time has come. The same round trip begins with a GET of the control
- * version, whose reply goes to `read_earlier`. */
+/* Checks the queues whose time has come. */
 static int check_queues(rds_store *store, jobq_watch *watch)
 {
     static const rds_visitor visitor = {.add_script = add_watch_script,
@@ -259,9 +255,8 @@ static int find_work(rds_store *store, jobq_watch *watch)
     return check_queues(store, watch);
 }
 
-/* A worker has a lease in each queue that it has fetched from (store->local.queues), and must renew
- * them all. To keep that cheap, it gives up the leases in idle queues whenever it has gained
- * LEAVE_AFTER_QUEUES new ones. */
+/* A worker must renew a lease in each tracked queue. To keep that cheap, it gives up the leases in
+ * idle queues whenever it has gained LEAVE_AFTER_QUEUES new ones. */
 static int leave_idle_queues_if_many(rds_store *store, rds_watcher *watcher, jobq_watch *watch)
 {
     int rc;
@@ -273,7 +268,6 @@ static int leave_idle_queues_if_many(rds_store *store, rds_watcher *watcher, job
     return rc;
 }
 
-/* Reports which queues have work, without waiting. */
 int jobq__redis_watch(void *handle, jobq_watch *watch)
 {
     rds_store *store = handle;
@@ -337,7 +331,6 @@ static int wait_once(rds_store *store, const jobq_wait *params, int64_t end_ms)
                              jobq__earliest(watcher->wake_at_ms, end_ms));
 }
 
-/* Waits until a queue has work, the control version changes, wake_fd is readable, or end_ms. */
 int jobq__redis_wait_for_watch(rds_store *store, const jobq_wait *params, int64_t end_ms)
 {
     rds_watcher *watcher = get_watcher(store, params->watch);

@@ -13,8 +13,6 @@
 
 /* ---- building commands ----------------------------------------------------------------------- */
 
-/* Starts an EVALSHA, to which the caller adds `argc` arguments. The script derives its key names
- * from KEYS, which holds "{prefix:queue}" for each of the n queues, or "{prefix}" if n is 0. */
 void jobq__redis_begin_script(rds_store *store, rds_script_id id, const jobq_slice *queues,
                               size_t n, size_t argc)
 {
@@ -37,7 +35,6 @@ void jobq__redis_begin_script(rds_store *store, rds_script_id id, const jobq_sli
                                     : jobq__redis_prefix_key(store, NONEXISTENT_KEY));
 }
 
-/* Pipelines a GET of the store-wide key that consists of "{prefix}" and `suffix`. */
 void jobq__redis_add_get(rds_store *store, const char *suffix)
 {
     jobq__redis_begin_command(&store->conn, "GET", 1);
@@ -120,7 +117,6 @@ static int single_server_round_trip(rds_store *store, rds_reply **replies, size_
     return 0;
 }
 
-/* Sends the pipeline and reads n replies. Error replies are left for the caller to handle. */
 int jobq__redis_round_trip(rds_store *store, rds_reply **replies, size_t n,
                            rds_idempotency idempotency)
 {
@@ -135,7 +131,6 @@ int jobq__redis_round_trip(rds_store *store, rds_reply **replies, size_t n,
     return 0;
 }
 
-/* Returns the first error among the replies, or 0. */
 static int check_replies(rds_store *store, rds_reply **replies, size_t n)
 {
     for (size_t i = 0; i < n; i++)
@@ -144,7 +139,6 @@ static int check_replies(rds_store *store, rds_reply **replies, size_t n)
     return 0;
 }
 
-/* Sends the pipeline, and fails if any reply is an error. replies_out may be NULL. */
 int jobq__redis_flush(rds_store *store, rds_reply ***replies_out, rds_idempotency idempotency)
 {
     const size_t n = store->conn.commands;
@@ -159,7 +153,6 @@ int jobq__redis_flush(rds_store *store, rds_reply ***replies_out, rds_idempotenc
     return rc ? rc : check_replies(store, replies, n);
 }
 
-/* Does the same for a pipeline of one command. */
 int jobq__redis_call(rds_store *store, rds_reply **reply_out, rds_idempotency idempotency)
 {
     int rc = jobq__redis_round_trip(store, reply_out, 1, idempotency);

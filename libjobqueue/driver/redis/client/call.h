@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Sends commands to Redis (call.c), and converts failures to library errors (error.c). Commands are
- * first collected in a local buffer, the pipeline, and then sent in one round trip. A function that
- * returns an int returns 0 or an error code.
+ * Sends the store's pipeline in one round trip, and converts failures to library errors.
  */
 #ifndef JOBQ_DRIVER_REDIS_CLIENT_CALL_H
 #define JOBQ_DRIVER_REDIS_CLIENT_CALL_H

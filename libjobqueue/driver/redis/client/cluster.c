@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Redis Cluster client. It keeps the slot table (which master node owns each hash slot) and a
- * connection to each master in use, and sends each pipelined command to the owner of its key. A
- * command that fails with MOVED, ASK, TRYAGAIN or NOSCRIPT was not executed, so it is resent. Other
- * failures are returned to the caller.
+ * Redis Cluster client. It keeps the slot table and a connection to each master in use, and sends
+ * each pipelined command to the owner of its key. A command that fails with MOVED, ASK, TRYAGAIN or
+ * NOSCRIPT was not executed, so it is resent. Other failures are returned to the caller.
  *
  * A round trip (jobq__redis_cluster_round_trip) repeats three steps until every reply is final:
  *
@@ -429,8 +428,6 @@ static bool prepare_resend(rds_store *store, pending_command *entry, const rds_r
     return true;
 }
 
-/* If the reply shows that slots have moved or are unavailable, marks the slot table as stale and
- * returns true. */
 bool jobq__redis_cluster_check_redirect(rds_store *store, const rds_reply *reply)
 {
     const bool has_changed = is_redirect(reply) || jobq__redis_is_error(reply, "TRYAGAIN") ||
@@ -451,8 +448,7 @@ static jobq_slice encoded_command(const rds_conn *conn, size_t i)
     return jobq__slice(conn->out.p + conn->starts[i], end - conn->starts[i]);
 }
 
-/* WAIT returns how many replicas have received the connection's earlier writes. It has no key, and
- * must go to the same node as the command before it. */
+/* WAIT has no key, and must go to the same node as the command before it. */
 static bool is_wait(jobq_slice command)
 {
     static const char head[] = "*3\r\n$4\r\nWAIT\r\n";
@@ -460,7 +456,6 @@ static bool is_wait(jobq_slice command)
     return command.n > strlen(head) && memcmp(command.p, head, strlen(head)) == 0;
 }
 
-/* Chooses the node of each command, and starts to connect to it if necessary. */
 static int assign_and_start_connecting(rds_store *store, pending_command *pending, size_t n)
 {
     int rc = 0;
@@ -485,7 +480,6 @@ static int assign_and_start_connecting(rds_store *store, pending_command *pendin
     return rc;
 }
 
-/* Whether a node that has a command in this round trip is not connected yet. */
 static bool is_needed_node_connecting(const rds_cluster *cluster)
 {
     for (size_t i = 0; i < cluster->count; i++)

@@ -138,7 +138,6 @@ char *jobq__redis_format_backwards(char *end, uint64_t n);
 int jobq__redis_send(rds_conn *conn, int64_t deadline_ms);
 /* Reads n replies. Signals do not interrupt it. */
 int jobq__redis_receive(rds_conn *conn, size_t n, rds_reply **replies, int64_t deadline_ms);
-/* Sends the pipeline, then reads n replies. */
 int jobq__redis_transact(rds_conn *conn, size_t n, rds_reply **replies, int64_t deadline_ms);
 /* Reads one reply without blocking. Returns 1, 0 if none has arrived, or an error. */
 int jobq__redis_try_receive(rds_conn *conn, rds_reply **reply_out);

@@ -95,7 +95,6 @@ static size_t length_without_location(const char *message)
     return strlen(message);
 }
 
-/* Sets and returns the library error for a reply. Also disconnects if reconnecting could help. */
 int jobq__redis_reply_error(rds_store *store, const rds_reply *reply)
 {
     const char *message = reply->type == RDS_ERROR ? reply->p : "unexpected reply from the server";
@@ -139,7 +138,6 @@ int jobq__redis_config_error(const char *fmt, ...)
     return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, NULL, 0, "redis: %s", message);
 }
 
-/* Turns the current error into JOBQ_EUNKNOWN, which means that a write may have taken effect. */
 int jobq__redis_unknown_outcome(const char *explanation)
 {
     struct jobq_error cause;

@@ -136,7 +136,6 @@ int jobq__redis_reader_feed(void *reader, const char *p, size_t n)
     return redisReaderFeed(reader, p, n) == REDIS_OK ? 0 : -1;
 }
 
-/* Returns 1 for a reply, 0 if more input is needed, or -1 for an error. */
 int jobq__redis_reader_next(void *reader, rds_reply **reply_out)
 {
     void *value = NULL;
@@ -182,7 +181,6 @@ int64_t jobq__redis_next_int(rds_iter *iter)
     return reply ? jobq__redis_to_int(reply) : 0;
 }
 
-/* Reads an integer and clamps it, so that a corrupt value cannot overflow the caller's sums. */
 int64_t jobq__redis_next_bounded(rds_iter *iter)
 {
     const int64_t n = jobq__redis_next_int(iter), limit = JOBQ__REPLY_NUMBER_LIMIT;
@@ -190,7 +188,7 @@ int64_t jobq__redis_next_bounded(rds_iter *iter)
     return jobq__max(-limit, jobq__min(n, limit));
 }
 
-/* Converts the reply to TIME to milliseconds. Returns 0 if it is implausible. */
+/* Returns 0 if the time is implausible. */
 int64_t jobq__redis_next_time(rds_iter *iter)
 {
     const int64_t seconds = jobq__redis_next_int(iter), us = jobq__redis_next_int(iter);

@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Opens connections and runs requests on several of them at once. A request is a short pipeline,
- * such as the login, that passes through these stages without blocking: connecting, TLS handshake,
- * sending, receiving. The Cluster and Sentinel clients can thus try another server while one is
- * slow.
+ * Opens connections, and runs requests on several of them at once without blocking.
  */
 #include <errno.h>
 #include <jobqueue/sys/array.h>
@@ -188,7 +185,6 @@ static int advance_request(rds_conn *conn, int64_t deadline_ms)
     }
 }
 
-/* Turns an I/O error or a timeout into JOBQ_ECONNECT, and returns other results unchanged. */
 int jobq__redis_as_connect_error(int rc)
 {
     struct jobq_error cause;
@@ -220,8 +216,6 @@ static size_t poll_requests(rds_conn *const *conns, size_t n, int64_t deadline_m
     return i;
 }
 
-/* Drives the requests until one ends, and returns its result with its index in *index_out. If the
- * deadline passes first, returns 0 and sets *index_out to n. */
 int jobq__redis_request_wait(rds_conn *const *conns, size_t n, int64_t deadline_ms,
                              size_t *index_out)
 {
@@ -241,7 +235,6 @@ int jobq__redis_request_wait(rds_conn *const *conns, size_t n, int64_t deadline_
     }
 }
 
-/* Gives up on a request: closes its connection and reports the stage that timed out. */
 int jobq__redis_request_time_out(rds_conn *conn)
 {
     const rds_request *request = &conn->request;

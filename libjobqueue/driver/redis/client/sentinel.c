@@ -285,8 +285,6 @@ static bool wait_for_event(rds_sentinels *sentinels, int64_t deadline_ms)
     return n > 0;
 }
 
-/* Sets *out to the current master. `is_connected` says that the caller has a working connection and
- * only wants to verify that its server is still the master. */
 int jobq__redis_find_master(rds_sentinels *sentinels, bool is_connected, rds_address *out,
                             int64_t deadline_ms)
 {
@@ -325,8 +323,8 @@ bool jobq__redis_master_needs_check(rds_sentinels *sentinels)
            jobq__redis_sentinels_have_event(sentinels);
 }
 
-/* Asks whether enough sentinels are up for a failover. The answer is that of the first reachable
- * sentinel. The others are queried only to count the unreachable ones. */
+/* The answer is that of the first reachable sentinel. The others are queried only to count the
+ * unreachable ones. */
 rds_quorum jobq__redis_check_quorum(const rds_sentinels *sentinels, int64_t deadline_ms)
 {
     rds_quorum quorum = {.total = sentinels->count, .message = "no sentinel is reachable"};

@@ -2,9 +2,6 @@
  *
  * Reads the server's product, version, mode and start time from INFO. An unsuitable server is
  * rejected on connecting.
- *
- * Workers cannot renew their leases while Redis is down. The scripts therefore use the start time
- * to give them one lease period to reconnect before their jobs go to other workers.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -23,7 +20,6 @@ static const char *next_line(const char *line)
     return newline ? newline + 1 : NULL;
 }
 
-/* Returns the value in the line "name:value" of an INFO reply, or an empty slice. */
 jobq_slice jobq__redis_info(const char *info, const char *name)
 {
     const size_t n = strlen(name);
@@ -97,8 +93,8 @@ static int check_version_and_mode(const char *info, bool cluster)
     return 0;
 }
 
-/* Validates the server and stores its start time, given the replies to INFO and TIME. Both steps
- * are skipped if the account may not run INFO. */
+/* Workers cannot renew their leases while Redis is down. The scripts use the start time to give
+ * them one lease period to reconnect. */
 int jobq__redis_check_server(rds_store *store, const rds_reply *info, const rds_reply *time)
 {
     rds_iter iter = {time, 0};

@@ -33,8 +33,8 @@ int jobq__redis_slot(const char *key, size_t n)
     return crc16(key, n) % RDS_SLOTS;
 }
 
-/* Returns the first key of an encoded command ("*2\r\n$3\r\nGET\r\n..."), or a NULL slice. All keys
- * of this driver start with a hash tag, so that is the first argument that starts with "{". */
+/* All keys of this driver start with a hash tag. Returns an absent slice if the command has
+ * none. */
 jobq_slice jobq__redis_key_of(const char *command, size_t n)
 {
     const char *p = memchr(command, '\n', n), *end = command + n;
@@ -60,8 +60,6 @@ static bool parse_port(const char *text, size_t length, int64_t *port_out)
     return jobq__str_int(text, length, port_out) && *port_out >= 1 && *port_out <= PORT_MAX;
 }
 
-/* Parses the first "host", "host:port" or "[ipv6]:port" of a comma-separated list, and advances
- * *list past it. Returns false if it is invalid. */
 bool jobq__redis_next_address(const char **list, int default_port, rds_address *out)
 {
     const char *entry = *list, *host = entry, *colon = NULL;
@@ -94,8 +92,7 @@ bool jobq__redis_next_address(const char **list, int default_port, rds_address *
     return true;
 }
 
-/* Does the same for the hosts of a DSN. If there is only one host, the DSN parser has already split
- * off its port. */
+/* If there is only one host, the DSN parser has already split off its port. */
 bool jobq__redis_next_host(const jobq_driver_config *config, const char **list, int default_port,
                            rds_address *out)
 {

@@ -250,8 +250,6 @@ static int handshake_error(rds_tls *tls)
     return tls_error(JOBQ_ECONNECT, JOBQ__RETRYABLE, "the TLS handshake failed", "");
 }
 
-/* Continues the handshake. Sets *events_out to the events to poll for, or to 0 once it is
- * complete. */
 int jobq__redis_tls_handshake(rds_tls *tls, short *events_out)
 {
     ssize_t n;

@@ -74,8 +74,6 @@ void jobq__redis_reset_pipeline(rds_conn *conn)
     conn->out_sent = conn->commands = 0;
 }
 
-/* Writes n in decimal so that it ends just before `end`, and returns its start. This runs for the
- * length of every argument, so it avoids snprintf(). */
 char *jobq__redis_format_backwards(char *end, uint64_t n)
 {
     do {
@@ -106,8 +104,6 @@ static size_t count_words(const char *words)
     return count;
 }
 
-/* Starts a command with the space-separated `words`. The caller then adds `argc` arguments. An
- * allocation failure is reported when the pipeline is sent. */
 void jobq__redis_begin_command(rds_conn *conn, const char *words, size_t argc)
 {
     if (conn->commands == conn->commands_capacity) {
@@ -201,8 +197,7 @@ static bool is_transient(int error)
     return error == EAGAIN || error == EWOULDBLOCK || error == EINTR;
 }
 
-/* Whether the server has closed an idle connection. An idle connection is readable only if it was
- * closed or a TLS control message has arrived. */
+/* An idle connection is readable only if it was closed or a TLS control message has arrived. */
 bool jobq__redis_is_stale(rds_conn *conn)
 {
     struct pollfd p = {.fd = conn->fd, .events = POLLIN};
@@ -312,7 +307,6 @@ int jobq__redis_transact(rds_conn *conn, size_t n, rds_reply **replies, int64_t 
     return rc ? rc : jobq__redis_receive(conn, n, replies, deadline_ms);
 }
 
-/* Reads one reply without blocking. Returns 1, 0 if none has arrived, or an error. */
 int jobq__redis_try_receive(rds_conn *conn, rds_reply **reply_out)
 {
     short events;
