@@ -36,7 +36,7 @@ int jobq__redis_diagnose(void *handle, jobq_diagnose_params *params);
 int jobq__redis_memory_limit(void *handle, int64_t *bytes_out);
 int jobq__redis_execute_fenced(void *handle, jobq_fenced_params *params);
 
-/* Declares jobq__redis_push and the other operations that every driver has (driver/common/common.h). */
+/* Declares jobq__redis_push and the other operations that every driver has. */
 JOBQ__OPERATION_LIST(JOBQ__OPERATION_PROTOTYPE, redis)
 
 /* ---- the version of the data's format (schema.c) --------------------------------------------- */

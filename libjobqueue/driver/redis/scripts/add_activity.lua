@@ -1,14 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- Adds entries to the activity log, the statistics that workers keep for monitoring
--- (includes/activity.lua). An entry is identified by its kind, queue, time and label. It holds four
--- sums, a peak (a maximum, such as the longest run time) and opaque data. Its weight, usually 1, is
--- its size for the purpose of limiting the log.
+-- Adds entries to the activity log.
 --
 -- If an entry exists, the sums are added, the greater peak is kept and the data is replaced. The
 -- keys of metrics expire a day after the last write, and those of other kinds after eight days.
 --
---   KEYS[1]  "{prefix}", the start of all store-wide key names
+--   KEYS[1]  "{prefix}"
 --   ARGV     for each entry: kind, queue name, time, label, weight, four sums, peak, data
 --
 -- Returns 1 if the server is at maxmemory, and otherwise 0. The entries are stored in both cases.

@@ -1,9 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Changes and then reads a job's attachments: keys and values that are stored with it, such as the
--- results of its steps and the signals sent to it. They are the fields of one Redis hash per job.
+-- Changes and then reads a job's attachments.
 --
--- A job can await one of these keys. For example, a handler waits up to a day for an approval:
+-- For example, a handler waits up to a day for an approval:
 --
 --   1. Its worker calls this script to await the approval's key. That key has no value yet, so the
 --      script saves its name in the hash's AWAITED_FIELD.
@@ -16,13 +15,13 @@
 -- The worker identifies its reservation in ARGV[5..8], and is rejected if it has lost the job.
 -- Other callers need no reservation.
 --
---   KEYS[1]     "{prefix:queue}", the start of the queue's key names
+--   KEYS[1]     "{prefix:queue}"
 --   ARGV[1]     job id
 --   ARGV[2]     1 to write nothing if one of the keys exists
 --   ARGV[3]     1 to return all attachments
 --   ARGV[4]     the key that the job awaits from now on, or ''
 --   ARGV[5]     the worker's name in the stream's consumer group, or '' for other callers
---   ARGV[6]     priority, which selects the Redis stream that holds the reserved job
+--   ARGV[6]     stream number
 --   ARGV[7]     stream entry id
 --   ARGV[8]     delivery count
 --   ARGV[9..]   for each write: the key, and '=' followed by the value, or '' to delete the key
@@ -133,7 +132,7 @@ elseif not caller_is_worker and not ends_wait then
 end
 if has_changes then
     call('HSET', hash, AWAITED_FIELD, awaited_now or '')
-    call('HSET', queue .. ':attached', id, '') -- lists the jobs that have attachments
+    call('HSET', queue .. ':attached', id, '')
 end
 
 -- Step 4: resume the job if it has got what it was waiting for.

@@ -1,34 +1,22 @@
 -- SPDX-License-Identifier: MIT
 --
--- Cancels jobs. What that takes depends on where a job is stored, its "location":
+-- Cancels jobs. A waiting job becomes dead, and a reserved one gets a request for its worker.
 --
---   state              stored as                     location     cancelling it
---   delayed, blocked   a record in the hash :jobs    IN_RECORDS   makes it dead
---   ready              entry 1700-0 of stream :p5    "5:1700-0"   makes it dead
---   reserved           the same, held by a worker    "5:1700-0"   stores a request for the worker
---
--- The 5 is the job's priority. "Blocked" means held up by a concurrency or rate limit, and the jobs
--- of the first two rows are "waiting".
---
--- Redis cannot change a stream entry. Later facts about its job are therefore in two hashes, under
--- its location: the cancel request and progress in :delivery, and the crash counts in :rescued.
---
---   KEYS[1]    "{prefix:queue}", the start of the queue's key names
---   ARGV[1]    the request for reserved jobs: 0 none, 1 soft (the handler is asked to stop),
---              2 hard (the handler is interrupted)
+--   KEYS[1]    "{prefix:queue}"
+--   ARGV[1]    the request for reserved jobs: JOBQ_CANCEL_*
 --   ARGV[2]    the reason of death to store (JOBQ_REASON_*)
 --   ARGV[3]    an entry to append to the history of each job that becomes dead, or ''
 --   ARGV[4]    1 to delete waiting jobs instead of making them dead
 --   ARGV[5]    1 to treat waiting jobs as not found, when the caller only wants to stop a run
 --   ARGV[6]    1 to remove the requests of reserved jobs instead, so that a cancelled job can run
 --              once more to compensate its steps
---   ARGV[7]    1 to treat jobs with attachments (saved step results or signals) as not found, so
---              that the caller can first check them for steps to compensate
+--   ARGV[7]    1 to treat jobs with attachments as not found, so that the caller can first check
+--              them for steps to compensate
 --   ARGV[8..]  for each job:
 --                - its id
 --                - its retention as a dead job in milliseconds (0: unlimited)
 --                - 1 if a push item (includes/push_item.lua) follows, otherwise 0
---                - that item, for the job that runs the failure callback
+--                - that item, for the failure hook
 --
 -- Returns one result per job:
 --   JOBQ_OK         it is now dead or deleted
@@ -63,24 +51,21 @@ local deletes = ARGV[4] == '1'
 local only_reserved = ARGV[5] == '1'
 local removes_request = ARGV[6] == '1'
 local skip_with_attachments = ARGV[7] == '1' and key_exists(queue .. ':attached')
-local must_notify = has_waiters(queue) -- whether any client is waiting for a job to end
+local must_notify = has_waiters(queue)
 
 -- A `target` is a job to cancel. It has the fields `id`, `location`, `retention_ms` and optionally
 -- `failure_hook_arg`, the index of its push item in ARGV.
 
--- Stores a job as dead, after the caller has deleted its record or entry. `meta` is its decoded
--- metadata, and `job` is the encoded job. The `admission` flags say how the job has
--- counted against concurrency and rate limits.
+-- Stores a job as dead, after the caller has deleted its record or entry.
 local function mark_dead(target, priority, meta, job, admission)
     local id = target.id
-    -- Log an event, so that limits stop counting the job and its batch or chain reacts.
     journal_change(queue, job, admission, JOBQ_ADMISSION_NONE, JOBQ_JOB_EVENT_DEAD, reason)
     if history_entry ~= '' then
         meta.has_detail = true
         append_history(queue, id, history_entry)
     end
     release_unique_key(queue, unique_key_of(job), id)
-    stop_awaiting(queue, id) -- the job may have been waiting for a signal or for child jobs
+    stop_awaiting(queue, id)
 
     store_dead(queue, id, priority, encode_meta(meta), job, reason, current_time(),
         target.retention_ms)
@@ -92,7 +77,6 @@ local function mark_dead(target, priority, meta, job, admission)
     end
 end
 
--- Cancels a delayed or blocked job.
 local function cancel_record(target)
     local record = read_record(queue, target.id)
     local is_cancellable = record and not record.is_corrupt and is_waiting(record)
@@ -142,7 +126,6 @@ local function update_request(location, encoded_meta)
     call('HSET', queue .. ':delivery', location, new_request)
 end
 
--- Cancels a ready job, or updates the cancel request of a reserved one.
 local function cancel_entry(target)
     local location = target.location
     local priority, entry_id = split_location(location)

@@ -2,7 +2,7 @@
 --
 -- Reads or sets a queue's capacity, the maximum number of jobs in it.
 --
---   KEYS[1]  "{prefix:queue}", the start of the queue's key names
+--   KEYS[1]  "{prefix:queue}"
 --   ARGV[1]  capacity (0: unlimited)
 --   ARGV[2]  'read' or 'set'
 --

@@ -3,12 +3,12 @@
 -- Moves waiting or dead jobs to another queue, with their errors, results, attachments and unique
 -- keys. This cannot run on a Cluster, where the two queues are in different hash slots.
 --
---   KEYS[1..2]  "{prefix:queue}", the start of the key names of the source and of the target
+--   KEYS[1..2]  "{prefix:queue}" of the source and of the target
 --   ARGV[1]     1 to act on dead jobs instead of waiting ones
 --   ARGV[2]     1 for a dry run
 --   ARGV[3..]   for each job:
 --                 - its id
---                 - its fence (total number of deliveries) as the caller read it
+--                 - its fence as the caller read it
 --                 - the due time with which it keeps its place in line (see due_time_in_target)
 --
 -- Returns one result per job:
@@ -17,11 +17,7 @@
 --   JOBQ_EPENDING   it shares its unique key with another job, so the two must stay in one queue
 --   JOBQ_EEXISTS    its unique key is taken in the target
 --
--- A ready job is an entry of a stream. A job that is delayed, dead or blocked (held back by a
--- concurrency or rate limit) is a "record" in the hash :jobs. The script reads either kind into a
--- record, stores that in the target, and deletes the original. In a record, `job` is the encoded
--- job as it was pushed, and `meta` encodes what changes, such as its counters and due time.
--- Attachments are further values that are stored with a job, such as the results of its steps.
+-- The script reads each job into a record, stores that in the target, and deletes the original.
 
 --- @include "includes/attachments"
 --- @include "includes/base"
@@ -64,7 +60,6 @@ local function read_job(id)
 end
 
 -- Returns JOBQ_OK unless the job's unique key prevents the move, and whether the job owns that key.
--- A key's successor is the job that waits for the owner to release the key.
 local function check_unique_key(id, key)
     if not key then
         return JOBQ_OK, false
@@ -89,8 +84,7 @@ local function move_field(hash, field)
     return value
 end
 
--- Moves what is stored apart from the job itself: its error, history, result, attachments and
--- unique key, and its route (the mapping from its id to its queue).
+-- Moves what is stored apart from the job itself.
 local function move_data(id, record, owns_unique_key)
     for _, field in ipairs({detail_fields(id)}) do
         move_field(':detail', field)
@@ -120,8 +114,8 @@ local function move_dead(id, record)
 end
 
 -- Suppose that A was pushed at 10:00 and B at 10:01, and A's retry became due at 10:05. A can still
--- be ahead of B, because a limit has let it through ("admitted" it) or put it first in line. The
--- move loses that status, so the caller passes 10:00 as latest_due_at to keep A ahead.
+-- be ahead of B, because it was admitted or put first in line. The move loses that status, so the
+-- caller passes 10:00 as latest_due_at to keep A ahead.
 local function due_time_in_target(record, latest_due_at)
     local due_at = available_time_of(record.meta)
     local is_admitted = has_flag(admission_of(record.meta), JOBQ_ADMISSION_ADMITTED)
@@ -140,14 +134,12 @@ local function store_waiting_in_target(id, record, due_at)
     else
         store_ready_or_blocked(target, id, record.priority, meta, job)
     end
-    -- :retrying is the index of the jobs that wait after a failed attempt.
     if call('ZREM', source .. ':retrying', id) == 1 then
         update_retrying(target, {[id] = decode_meta(meta)})
     end
 end
 
 local function delete_waiting_from_source(id, record)
-    -- Tell the source's workers that the job's share of the limits is free.
     journal_change(source, record.job, admission_of(record.meta), JOBQ_ADMISSION_NONE)
     if record.location then -- it came from a stream
         delete_entry(source, record.location)
@@ -160,7 +152,6 @@ local function delete_waiting_from_source(id, record)
     end
 end
 
--- Moves one job, and returns its result.
 local function move(id, fence_when_read, latest_due_at)
     local record = read_job(id)
     if not record then

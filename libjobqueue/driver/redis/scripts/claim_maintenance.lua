@@ -1,17 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Claims the maintenance work that is due. It is listed in four schedules, which are store-wide
--- sorted sets scored by time:
+-- Claims the due members of the four schedules (maintain.c), by postponing them for a minute.
 --
---   :queues         all queues; the caller restores lost worker leases and deletes unused queues
---   :due            queues with delayed jobs, expiring jobs or leases that may have expired
---   :active_queues  queues with workers; a queue is removed when it has no workers left
---   :route_checks   on a Cluster, routes (job id to queue); one is removed when its job is gone
---
--- A member is claimed by postponing it for a minute. The caller does the work and then runs
--- finish_maintenance.lua. If the caller fails before that, another worker claims the member again.
---
---   KEYS[1]  "{prefix}", the start of all store-wide key names
+--   KEYS[1]  "{prefix}"
 --   ARGV[1]  maximum number of members per schedule
 --
 -- Returns:
@@ -34,7 +25,6 @@ local function next_future_due_time()
     return tonumber(score or 0)
 end
 
--- Claims the due members of a schedule, and returns them.
 local function claim(key)
     local members = call('ZRANGEBYSCORE', key, '-inf', now, 'LIMIT', 0, limit)
     if #members > 0 then

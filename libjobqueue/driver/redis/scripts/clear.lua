@@ -1,16 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
--- Deletes a queue's waiting jobs: ready, delayed, and blocked by a limit. A call stops after about
--- 16 MiB of jobs, so that it does not hold up the server.
+-- Deletes a queue's waiting jobs. A call stops after about 16 MiB of jobs, so that it does not hold
+-- up the server.
 --
--- A ready job is a stream entry that was never read, or that is pending for the pseudo-consumer
--- REQUEUED (returned by a worker) or RESCUED (recovered from an expired lease). Delayed and blocked
--- jobs are records in the hash :jobs, indexed by the sorted sets :delayed and :blocked.
---
---   KEYS[1]  "{prefix:queue}", the start of the queue's key names
+--   KEYS[1]  "{prefix:queue}"
 --   ARGV[1]  maximum number of jobs
---   ARGV[2]  1 to delete nothing if any job has attachments (saved step results or signals). Such a
---            job may have work to undo, so the caller then examines the jobs one by one.
+--   ARGV[2]  1 to delete nothing if any job has attachments. Such a job may have pending undos, so
+--            the caller then examines the jobs one by one.
 --
 -- Returns the number of jobs deleted, and 1 if more may remain.
 
@@ -56,11 +52,8 @@ local function delete_pages(read_page, delete_item)
     end
 end
 
--- Cleans up after a job's stream entry or record was deleted, and counts the job. `location` is
--- where the job was: "stream number:entry id", or IN_RECORDS for the hash :jobs. `admission` has
--- the flags with which it counted against concurrency and rate limits.
+-- Cleans up after a job's stream entry or record was deleted, and counts the job.
 local function finish_deletion(location, id, job, admission)
-    -- Log the deletion, so that a worker gives the job's share of a limit to another.
     journal_change(queue, job, admission, JOBQ_ADMISSION_NONE, JOBQ_JOB_EVENT_CLEARED)
     release_unique_key(queue, unique_key_of(job), id)
     delete_job_data(queue, id)
@@ -85,7 +78,6 @@ local function delete_ready(stream_no, entry_id, job, encoded_meta)
     finish_deletion(location, id, job, admission)
 end
 
--- Deletes the jobs of a stream that are pending for RESCUED or REQUEUED.
 local function clear_returned(stream_no, consumer)
     local stream = queue .. ':p' .. stream_no
     local function read_page(count)
@@ -97,7 +89,6 @@ local function clear_returned(stream_no, consumer)
     end)
 end
 
--- Deletes the jobs of a stream that no worker has read yet.
 local function clear_undelivered(stream_no)
     local stream = queue .. ':p' .. stream_no
     local last_delivered = last_delivered_id(stream)
@@ -141,12 +132,12 @@ if refuses_attachments and key_exists(queue .. ':attached') then
 end
 allow_writes_at_maxmemory(queue)
 
--- Deleting a job can make its successor (a job that waits for its unique key) ready in a stream
--- that has already been cleared, so the loop may have to repeat.
+-- Deleting a job can make its successor ready in a stream that has already been cleared, so the
+-- loop may have to repeat.
 local has_successors = key_exists(queue .. ':successor')
 repeat
     local deleted_before = deleted
-    for _, stream_no in ipairs(priorities(queue)) do -- each priority has its own streams
+    for _, stream_no in ipairs(priorities(queue)) do
         clear_returned(stream_no, RESCUED)
         clear_returned(stream_no, REQUEUED)
         clear_undelivered(stream_no)

@@ -1,10 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Reads or changes queue pauses and restart requests. A restart request increments the generation,
--- a counter that tells workers to restart. Every change increments the control version, a counter
--- that tells workers to read this state again.
+-- Reads or changes queue pauses and restart requests. Every change increments the control version.
 --
---   KEYS[1]  "{prefix}", the start of all store-wide key names
+--   KEYS[1]  "{prefix}"
 --   ARGV[1]  a JOBQ_CONTROL_* action. Any other number only increments the version.
 --   ARGV[2]  queue name ('': all queues)
 --   ARGV[3]  length of a pause in milliseconds (0: until resumed)

@@ -2,8 +2,7 @@
 --
 -- Counts the jobs of a queue by state.
 --
--- Ready and reserved jobs share one stream per priority. An entry that Redis has delivered stays in
--- the stream, as "pending" for a consumer. This stream has 10 entries, so 10 - 2 jobs are ready:
+-- For example, this stream has 10 entries, so 10 - 2 jobs are ready:
 --
 --   2 pending for a worker with a valid lease                     reserved
 --   1 pending for a worker whose lease has expired                ready
@@ -16,11 +15,11 @@
 -- A job that gets another try after a failure is also in the sorted set :retrying. It stays there
 -- while that try runs, so the reserved jobs must be subtracted to get those that wait.
 --
---   KEYS[1]  "{prefix:queue}", the start of the queue's key names
+--   KEYS[1]  "{prefix:queue}"
 --
 -- Returns:
 --   - the current time
---   - five counts: ready, delayed, blocked (waiting for a limit), reserved and dead jobs
+--   - five counts: ready, delayed, blocked, reserved and dead jobs
 --   - when the oldest ready job became ready (0: none)
 --   - the capacity (0: unlimited)
 --   - how many of the dead jobs were cancelled
@@ -36,7 +35,6 @@
 local queue = KEYS[1]
 local now = current_time()
 
--- Returns when the job in a stream entry became ready.
 local function ready_since(stream, entry_id)
     local _, encoded_meta = read_entry(stream, entry_id)
     return decode_meta(encoded_meta or '', entry_id).available_at

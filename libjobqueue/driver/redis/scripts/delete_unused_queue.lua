@@ -1,10 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- Deletes the keys of a queue that is no longer used, for maintain.c. A queue is in use if it has
--- jobs, workers or a capacity, or data or pending work of the coordinator (the code in each worker
--- that applies limits, fires schedules and advances flows).
+-- Deletes the keys of a queue that is no longer used. A queue is in use if it has jobs, workers or
+-- a capacity, or data or pending work of the coordinator.
 --
---   KEYS[1]  "{prefix:queue}", the start of the queue's key names
+--   KEYS[1]  "{prefix:queue}"
 --
 -- Returns 1 if the queue is in use, or 0 if it was deleted.
 
@@ -16,13 +15,11 @@ local IN_USE = 1
 
 local queue = KEYS[1]
 
--- The streams hold the ready and reserved jobs. All other jobs are in the hash :jobs.
 local streams = {}
 for stream_no = 0, RDS_STREAMS - 1 do
     streams[#streams + 1] = queue .. ':p' .. stream_no
 end
 
--- Whether the coordinator has stored flags or data (:values), is due to run, or is running now.
 local function is_used_by_coordinator()
     local flags, due_at, claimed_until = queue_status(queue, current_time())
     return flags > 0 or due_at > 0 or claimed_until > 0 or key_exists(queue .. ':values')

@@ -2,7 +2,7 @@
 --
 -- Deletes a worker's lease in a queue, unless the worker has reserved jobs there.
 --
---   KEYS[1]  "{prefix:queue}", the start of the queue's key names
+--   KEYS[1]  "{prefix:queue}"
 --   ARGV[1]  worker id
 --   ARGV[2]  1 for a dry run
 --   ARGV[3]  optional; if present, also keep the lease and return 1 if the worker has lost jobs
@@ -26,7 +26,6 @@ if checks_lost_jobs and call('HEXISTS', worker_key, 'rescued') == 1 then
     return 1
 end
 
--- A reserved job is a pending entry of the worker's consumer, in the stream of its priority.
 local streams = {}
 for _, priority in ipairs(priorities(queue)) do
     local stream = queue .. ':p' .. priority

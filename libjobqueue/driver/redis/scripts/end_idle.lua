@@ -6,7 +6,7 @@
 --   - This worker was the one chosen to wake up for the next delayed job (the owner of :timer).
 -- A due round wakes nobody, because the worker runs it after its fetch.
 --
---   KEYS[1..n]  "{prefix:queue}" for each queue, the start of its key names
+--   KEYS[1..n]  "{prefix:queue}" for each queue
 --   ARGV[1]     n, the number of queues
 --   ARGV[2]     the worker's wake-up channel
 --   ARGV[3..4]  unused; the arguments are those of poll.lua

@@ -3,7 +3,7 @@
 -- Executes the application's Lua code, but only if the worker still owns the job. ARGV[1..4]
 -- identify the delivery of the job.
 --
---   KEYS[1]    "{prefix:queue}", the start of the queue's key names
+--   KEYS[1]    "{prefix:queue}"
 --   ARGV[1]    the worker's name in the stream's consumer group
 --   ARGV[2]    priority
 --   ARGV[3]    stream entry id
@@ -29,7 +29,6 @@ local delivery_count = tonumber(ARGV[4])
 local source = ARGV[5]
 local args = {unpack(ARGV, 6)}
 
--- Reduces the code's result to a type and one value.
 local function to_typed_value(value)
     if type(value) == 'table' then
         value = value.ok or value[1] -- the text of a status reply, or the first element of a list

@@ -1,14 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- Reads one job by its id. Depending on its state, a job is stored in one of two forms:
+-- Reads one job by its id.
 --
--- - A ready or reserved job is an "entry" of the Redis stream for its priority.
--- - A delayed, blocked, done or dead job is a "record" in the queue's hash :jobs.
---
---   KEYS[1]  "{prefix:queue}", the start of the queue's key names
+--   KEYS[1]  "{prefix:queue}"
 --   ARGV[1]  queue name
 --   ARGV[2]  job id
---   ARGV[3]  which parts of the job to return (RDS_FORM_* in ../constants.h)
+--   ARGV[3]  which parts of the job to return (RDS_FORM_*)
 --   ARGV[4]  1 to look in other queues too, in case the job was moved just now
 --
 -- Returns a list with one job description (includes/job_info.lua), or an empty list.
@@ -29,7 +26,6 @@ local form = tonumber(ARGV[3])
 local searches_other_queues = ARGV[4] == '1'
 local now = current_time()
 
--- Returns the script's reply for the job at `location`, which is IN_RECORDS or "priority:entry id".
 local function describe(queue, name, location)
     local source = {queue = queue, name = name, form = form, now = now}
     if location == IN_RECORDS then
@@ -42,7 +38,6 @@ local function describe(queue, name, location)
     if not job then
         return {}
     end
-    -- The consumer group knows who holds the entry, if anyone, and how often it was delivered.
     local consumer, deliveries = read_pending(stream, entry_id)
     return {entry_info(source, NO_CURSOR, priority, entry_id, consumer, deliveries, job, meta)}
 end
@@ -52,8 +47,7 @@ if location then
     return describe(expected_queue, expected_name, location)
 end
 
--- A store-wide index names the queues that may have this id. On a Cluster, a script cannot read
--- that index or other queues, because they are in other hash slots.
+-- On a Cluster, a script cannot read the routes or other queues.
 if searches_other_queues and not IS_CLUSTER then
     for name in candidate_queues(id) do
         local queue = queue_key(name)

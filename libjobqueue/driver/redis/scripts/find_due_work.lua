@@ -3,7 +3,7 @@
 -- Finds the maintenance that the given queues need: delayed jobs that are due, finished jobs whose
 -- retention has ended, and workers whose lease has expired. Does not write.
 --
---   KEYS[1..n]  "{prefix:queue}" for each queue, the start of its key names
+--   KEYS[1..n]  "{prefix:queue}" for each queue
 --   ARGV[1]     n, the number of queues
 --   ARGV[2]     1 to include workers whose lease has expired
 --   ARGV[3]     when Redis started (workers then get one lease period to reconnect)

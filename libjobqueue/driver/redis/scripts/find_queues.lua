@@ -2,7 +2,7 @@
 --
 -- For each job id, finds the queues that may contain the job.
 --
---   KEYS[1]    "{prefix}", the start of all store-wide key names
+--   KEYS[1]    "{prefix}"
 --   ARGV[1..]  job ids
 --
 -- Returns a flat list of pairs: index of the id (from 0), queue name.

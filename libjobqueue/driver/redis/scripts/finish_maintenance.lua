@@ -1,18 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- Reschedules maintenance work that a worker has just done. Workers share that work through four
--- schedules, which are sorted sets scored by when each member must next be checked:
+-- Gives each claimed member of a schedule (maintain.c) its real next time, or removes it. If its
+-- score has changed since the claim, another process has rescheduled the member, and it is left
+-- alone.
 --
---   :queues         all queues, to delete the unused ones
---   :due            queues with delayed jobs, expiring jobs or leases that may have expired
---   :active_queues  queues that have workers
---   :route_checks   routes (which map a job id to its queue), to delete those whose job is gone
---
--- claim_maintenance.lua has claimed the due members for this worker by postponing them for a
--- minute. This script gives each its real next time, or removes it. If its score has changed since
--- the claim, another process has rescheduled the member, and it is left alone.
---
---   KEYS[1]    "{prefix}", the start of all store-wide key names
+--   KEYS[1]    "{prefix}"
 --   ARGV[1]    the name of one of the schedules
 --   ARGV[2]    the score that claim_maintenance.lua gave to the members
 --   ARGV[3..]  pairs: member, next time (0: remove it)
@@ -38,11 +30,9 @@ end
 local function remove(member)
     call('ZREM', key, member)
     if schedule == ':queues' then
-        -- Generated job ids contain a hash of their queue's name, its tag. Remove the queue from
-        -- the map of tags to queues (is_member = false).
         set_membership(PREFIX .. ':tags', queue_tag(member), member, false)
     elseif schedule == ':route_checks' then
-        -- Remove the route itself. The member is a queue name, a newline and a job id.
+        -- The member is a queue name, a newline and a job id.
         local name, id = member:match('^(.-)\n(.*)$')
         set_membership(PREFIX .. ':routes', id or '', name, false)
     end

@@ -2,7 +2,7 @@
 --
 -- Checks whether a queue contains a job. A job whose retention has ended is deleted first.
 --
---   KEYS[1]  "{prefix:queue}", the start of the queue's key names
+--   KEYS[1]  "{prefix:queue}"
 --   ARGV[1]  job id
 --
 -- Returns 1 if the job exists, otherwise 0.

@@ -3,14 +3,13 @@
 -- Checks whether a job has finished, for a client that waits for it. Also sets the flag
 -- :has_waiters, which makes other scripts append finished jobs to the stream :finished.
 --
---   KEYS[1]  "{prefix:queue}", the start of the queue's key names
+--   KEYS[1]  "{prefix:queue}"
 --   ARGV[1]  job id
 --   ARGV[2]  lifetime of that flag in milliseconds
 --
 -- Returns:
 --   - 1 if the job has finished or does not exist, otherwise 0
---   - where the job is: "priority:entry id" if it is ready or reserved, IN_RECORDS if it is in the
---     hash :jobs (all other states), or '' if it does not exist
+--   - its location, or '' if it does not exist
 --   - the id of the last entry in :finished, after which the client starts to read
 
 --- @include "includes/base"

@@ -1,26 +1,16 @@
 -- SPDX-License-Identifier: MIT
 --
--- Atomically applies to one queue the decisions of the coordinator: the code in each worker that
--- applies limits, fires schedules and advances chains and batches. It works in rounds:
---
--- 1. kv_read.lua takes the "claim", an expiring lock on the queue. It reads the coordinator's
---    key-value state and two inputs: the "journal", a log of job events and messages, and the
---    "arrivals", the number of jobs in each group (such as a customer) that a limit newly blocks.
--- 2. C code decides what to do. For example, the journal says that a job of the group "acme" has
---    finished, so one of acme's blocked jobs is to be "admitted" (made ready).
--- 3. This script writes the new state, deletes the processed input, pushes and admits jobs, and
---    releases the claim.
+-- Applies a commit of the coordinator to one queue, and releases the claim.
 --
 -- Redis cannot roll back, so everything that can reject the commit is checked before the first
 -- write.
 --
---   KEYS[1]    "{prefix:queue}", the start of the queue's key names
+--   KEYS[1]    "{prefix:queue}"
 --   ARGV[1]    the token of the claim, or 0 to commit without one (which ignores ARGV[2..3])
 --   ARGV[2]    when the coordinator must run again (0: never)
 --   ARGV[3]    the queue's new flags (JOBQ_QUEUE_*)
 --   ARGV[4]    1 if the pushes must fit into the queue's capacity
---   ARGV[5]    1 if the client has registered the queue in the store-wide list, which this script
---              cannot do on a Cluster; ignored on a single server
+--   ARGV[5]    1 if the client has registered the queue (Cluster only)
 --   ARGV[6]    1 if the commit helps to drain the queues, and is allowed at maxmemory
 --   ARGV[7..]  seven lists, each preceded by its number of arguments:
 --                - keys to write: key, value
@@ -29,9 +19,8 @@
 --                - processed arrivals: group, count
 --                - messages to append to the journal for a later round
 --                - pushes: a push item (includes/push_item.lua), 1 to ignore the capacity
---                - jobs to admit: group, number of jobs, how they count against the limits
---                  (JOBQ_ADMISSION_*), and 8 opaque bytes (includes/admit.lua)
---              The remaining arguments move waiting jobs between groups (includes/moves.lua).
+--                - jobs to admit: group, number of jobs, admission flags, mark (8 bytes)
+--              The remaining arguments are moves (includes/moves.lua).
 --
 -- Returns nil if the queue must be registered first. Otherwise returns a list:
 --   - the current time
@@ -92,8 +81,7 @@ elseif must_fit and not pushes_fit(queue, new_jobs) then
     return {now, RDS_COMMIT_DOES_NOT_FIT}
 end
 
--- A queue that gets its first data must be added to the store-wide list of queues. It is already in
--- that list if its key :priorities exists.
+-- A queue that gets its first data must be registered. It already is if :priorities exists.
 local adds_data = not is_empty(writes) or
     not is_empty(messages) or
     not is_empty(pushes) or

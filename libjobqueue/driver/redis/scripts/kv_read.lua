@@ -1,16 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Reads the input of the coordinator, the code in each worker that applies limits, fires schedules
--- and advances flows. The input has three parts:
---   - its own key-value data (includes/key_values.lua)
---   - the journal, a stream of job events that it has not processed yet
---   - the arrivals: for each group of jobs (such as a customer), how many have newly begun to wait
---     for a limit
+-- Optionally takes a queue's claim, and reads its keys, journal and arrivals.
 --
--- The script can first take the claim, an expiring lock that lets only one process apply its
--- decisions with kv_commit.lua.
---
---   KEYS[1]    "{prefix:queue}", the start of the queue's key names
+--   KEYS[1]    "{prefix:queue}"
 --   ARGV[1]    a token that identifies the holder of the claim (0: take no claim)
 --   ARGV[2]    length of the claim in milliseconds
 --   ARGV[3]    1 to replace a claim that has not expired
@@ -79,7 +71,6 @@ local function read_journal()
     return entries
 end
 
--- Step 1: take the claim.
 local state_key = queue .. ':coordinator'
 local claimed_until, wake_at, flags =
     unpack(call('HMGET', state_key, 'claimed_until', 'wake_at', 'flags'))
@@ -91,7 +82,6 @@ if token ~= '0' then
     call('HSET', state_key, 'claim', token, 'claimed_until', now + claim_ms)
 end
 
--- Step 2: read the input.
 local ranges = {}
 for arg = FIRST_RANGE_ARG, first_key_arg - 1, ARGS_PER_RANGE do
     local from = ARGV[arg]

@@ -1,19 +1,15 @@
 -- SPDX-License-Identifier: MIT
 --
--- Lists a page of a queue's jobs in one state. The end of this file chooses a function for the
--- state, which adds jobs until the page is full (includes/page.lua).
+-- Lists a page of a queue's jobs in one state.
 --
--- Ready and reserved jobs are entries of Redis streams. Delayed, blocked (waiting for a limit) and
--- done jobs are "records" in the hash :jobs, indexed by a sorted set per state.
---
---   KEYS[1]  "{prefix:queue}", the start of the queue's key names
+--   KEYS[1]  "{prefix:queue}"
 --   ARGV[1]  queue name
 --   ARGV[2]  a state other than JOBQ_DEAD (see list_dead.lua), or RDS_LIST_RETRYING for the jobs
 --            that wait for another try after a failure
 --   ARGV[3]  page size
---   ARGV[4]  which parts of each job to return (RDS_FORM_* in ../constants.h)
+--   ARGV[4]  which parts of each job to return (RDS_FORM_*)
 --   ARGV[5]  cursor of the previous job (see below), or '' to start
---   ARGV[6]  for blocked jobs, the group (such as a customer) whose limit they wait for ('': any)
+--   ARGV[6]  for blocked jobs, the group ('': any)
 --
 -- Returns a list of job descriptions (includes/job_info.lua).
 
@@ -39,9 +35,6 @@ local page = {
     infos = {}, -- the reply
 }
 
--- A cursor is "rank.section.position". Most states need only the position, a job's place in a
--- stream or sorted set, and have "0.0.position". Ready jobs are spread over 20 streams, so `rank`
--- selects the stream, and `section` its returned, new or due jobs (includes/page_ready.lua).
 local cursor_rank, cursor_section, cursor_position = ARGV[5]:match('^(%d+)%.(%d+)%.(.*)$')
 
 -- Adds a job from the sorted set :retrying to the page. The job is at one of three stages:
@@ -85,8 +78,7 @@ local function list_blocked(group)
     local from = '-'
     local to = '+'
     if group ~= '' then
-        -- Jobs of "acme" that also wait for another limit, such as one on their name, are stored
-        -- under "acme<separator><suffix>". The range covers them too.
+        -- The range also covers the group's lanes, "group<separator><suffix>".
         from = '[' .. group
         to = '(' .. group .. string.char(JOBQ_LANE_SEPARATOR + 1)
     end

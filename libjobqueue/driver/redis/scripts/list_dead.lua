@@ -3,11 +3,11 @@
 -- Lists a page of the dead jobs of some queues, newest first. Each queue indexes them by time of
 -- death in the sorted sets :dead and :cancelled, and this script merges those sets.
 --
---   KEYS[1..n]  "{prefix:queue}" for each queue, the start of its key names
+--   KEYS[1..n]  "{prefix:queue}" for each queue
 --   ARGV[1]     reason of death (0: any; JOBQ_REASON_ANY_FAILURE: any except cancellation)
 --   ARGV[2]     minimum age in milliseconds
 --   ARGV[3]     page size
---   ARGV[4]     which parts of each job to return (RDS_FORM_* in ../constants.h)
+--   ARGV[4]     which parts of each job to return (RDS_FORM_*)
 --   ARGV[5]     cursor "time of death.id", or '' to start
 --   ARGV[6..]   the n queue names
 --

@@ -2,7 +2,7 @@
 --
 -- Lists the workers that have a valid lease in a queue, or still have reserved jobs there.
 --
---   KEYS[1]  "{prefix:queue}", the start of the queue's key names
+--   KEYS[1]  "{prefix:queue}"
 --
 -- Returns one list per worker: id, expiry of the lease, number of reserved jobs, start time, lease
 -- length.
@@ -13,7 +13,6 @@
 local queue = KEYS[1]
 local now = current_time()
 
--- A reserved job is a pending entry of one of the queue's streams, with its worker as the consumer.
 local reserved_by = {} -- the number of jobs, by consumer
 for _, priority in ipairs(priorities(queue)) do
     for _, row in ipairs(pending_counts(queue .. ':p' .. priority)) do

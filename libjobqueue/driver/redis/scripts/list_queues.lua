@@ -3,7 +3,7 @@
 -- Reads a store-wide set of queues. This is a script instead of a plain ZRANGE, because call()
 -- recovers if another program has overwritten the key (includes/base.lua).
 --
---   KEYS[1]  "{prefix}", the start of all store-wide key names
+--   KEYS[1]  "{prefix}"
 --   ARGV[1]  the key's suffix, such as ':queues'
 --
 -- Returns the names of the queues.

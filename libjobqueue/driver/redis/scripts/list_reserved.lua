@@ -1,9 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Lists the jobs that a worker has reserved in a queue. They are the worker's pending entries in
--- the queue's Redis streams.
+-- Lists the jobs that a worker has reserved in a queue.
 --
---   KEYS[1]  "{prefix:queue}", the start of the queue's key names
+--   KEYS[1]  "{prefix:queue}"
 --   ARGV[1]  worker id
 --
 -- Returns a flat list with nine values per job:
@@ -13,9 +12,9 @@
 --   - job id
 --   - job flags (includes/job.lua)
 --   - 1 if the job has metadata (includes/metadata.lua), otherwise 0
---   - 1 if it was taken from an earlier worker whose lease expired, otherwise 0
---   - fencing token: the job's total number of deliveries, which identifies this one
---   - cancel request (0 none, 1 ask the handler to stop, 2 interrupt it)
+--   - 1 if it was rescued, otherwise 0
+--   - fence
+--   - cancel request (JOBQ_CANCEL_*)
 
 --- @include "includes/base"
 --- @include "includes/delivery"
@@ -34,7 +33,6 @@ local function describe_job(priority, entry_id, delivery_count, job, entry_meta)
     local is_well_formed = field_ends(job) ~= nil
     local flags = is_well_formed and flags_of(job) or 0
 
-    -- A stream entry cannot be changed, so add what has happened since it was written.
     local encoded_meta = redelivery_meta(queue, priority, entry_id, job, entry_meta)
     local has_meta = encoded_meta ~= '' and 1 or 0
     local was_rescued = call('HEXISTS', queue .. ':rescued', location)

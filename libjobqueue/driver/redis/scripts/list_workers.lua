@@ -2,7 +2,7 @@
 --
 -- Lists the descriptions of live workers, which register_worker.lua stores.
 --
---   KEYS[1]  "{prefix}", the start of all store-wide key names
+--   KEYS[1]  "{prefix}"
 --
 -- Returns one list per worker. The first five values are the same as in list_leases.lua:
 --   - worker id

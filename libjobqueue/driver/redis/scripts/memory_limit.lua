@@ -3,7 +3,7 @@
 -- Reads maxmemory from INFO, because hosting providers disable CONFIG. On a Cluster, the key leads
 -- to the master that has the activity log.
 --
---   KEYS[1]  "{prefix}", the start of all store-wide key names
+--   KEYS[1]  "{prefix}"
 --
 -- Returns the limit in bytes, or 0 if there is none or the account cannot read it.
 

@@ -1,17 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Reads waiting jobs without changing them, so that the code that applies concurrency and rate
--- limits can decide which may run next. Suppose that the customer "acme" may run one job at a time,
--- and has pushed A, B and C with priority 3:
+-- Reads the first jobs of lanes, or admitted jobs that are still ready, without changing them.
 --
---   B, C  are blocked: they wait for the limit in an ordered list, acme's "lane". The caller reads
---         the start of a lane to choose the jobs to admit.
---   A     is admitted: it has passed the limit, and waits for a worker. The caller reads such jobs
---         to block them again, for example if more urgent jobs keep the workers busy.
---
--- Admitted jobs are in the Redis stream whose number is 10 + their priority, so A is in :p13.
---
---   KEYS[1]    "{prefix:queue}", the start of the queue's key names
+--   KEYS[1]    "{prefix:queue}"
 --   ARGV[1]    admitted jobs are read only if their priority is below this
 --   ARGV[2]    1 if blocked jobs are returned with their bodies, otherwise 0
 --   ARGV[3..]  pairs of a lane (or '' for the admitted jobs) and the maximum number of jobs to read
@@ -34,8 +25,6 @@ local queue = KEYS[1]
 local below_priority = tonumber(ARGV[1])
 local with_bodies = ARGV[2] == '1'
 
--- Returns the values of a lane's first `count` jobs. For a blocked job, record.time is not a time
--- but a marker: GOES_FIRST or 0.
 local function peek_blocked(lane, count)
     local values = {}
     local from, to = group_bounds(lane)
@@ -51,14 +40,13 @@ end
 local function peek_stream(values, stream_number, wanted)
     local stream = queue .. ':p' .. stream_number
     local function add_if_in_lane(job, encoded_meta)
-        if group_of(job) then -- the name of the lane that it came from
+        if group_of(job) then
             append_all(values, {without_body(job), encoded_meta, stream_number, 0})
             wanted = wanted - 1
         end
     end
 
-    -- First the jobs that workers have given back. Redis cannot undo a delivery, so they remain
-    -- pending entries of the stream, under the pseudo-consumer REQUEUED.
+    -- First the requeued jobs.
     for _, pending in ipairs(pending_of(stream, REQUEUED, wanted)) do
         local entry_id = pending[1]
         local job, encoded_meta = read_entry(stream, entry_id)

@@ -1,11 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Checks whether queues have work for an idle worker (wait.c). Work is a job that is ready, due or
--- past its retention, or a round: a run of the code that applies limits, fires schedules and
--- advances flows. The script also lists the worker as idle in each queue, so that a later push can
--- wake it.
+-- past its retention, or a round. The script also lists the worker as idle in each queue, so that a
+-- later push can wake it.
 --
---   KEYS[1..n]  "{prefix:queue}" for each queue, the start of its key names
+--   KEYS[1..n]  "{prefix:queue}" for each queue
 --   ARGV[1]     n, the number of queues
 --   ARGV[2]     the caller's wake-up channel
 --   ARGV[3]     milliseconds between the caller's polls
@@ -53,7 +52,6 @@ for i = 1, queue_count do
         return 0
     end
 
-    -- :idle has the channels of the idle workers, scored by the time of their last job.
     call('ZREMRANGEBYSCORE', queue .. ':idle', '-inf', now - IDLE_TTL_MS)
     call('ZADD', queue .. ':idle', idle_since, channel)
     call('PEXPIRE', queue .. ':idle', IDLE_TTL_MS)

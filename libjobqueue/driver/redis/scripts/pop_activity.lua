@@ -1,10 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- Deletes and returns a queue's oldest entries of the activity log, the statistics and job history
--- that workers keep for monitoring (includes/activity.lua). Each entry has a weight, which stands
--- for its size. Entries are deleted until their weights add up to ARGV[4].
+-- Deletes and returns a queue's oldest entries of the activity log, until their weights add up to
+-- ARGV[4].
 --
---   KEYS[1]  "{prefix}", the start of all store-wide key names
+--   KEYS[1]  "{prefix}"
 --   ARGV[1]  kind of entry (JOBQ_ACTIVITY_*)
 --   ARGV[2]  queue name
 --   ARGV[3]  unused; the first four arguments are those of read_activity.lua

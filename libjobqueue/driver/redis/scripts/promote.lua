@@ -1,10 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- Makes the delayed jobs that are due ready, in order of due time. A job that is subject to the
--- limits of a group becomes blocked instead, until those allow it to run. The script also deletes
--- done and dead jobs whose retention has ended.
+-- Promotes the delayed jobs that are due, in order of due time, and deletes done and dead jobs
+-- whose retention has ended.
 --
---   KEYS[1]  "{prefix:queue}", the start of the queue's key names
+--   KEYS[1]  "{prefix:queue}"
 --   ARGV[1]  maximum number of jobs
 --
 -- Returns the number of jobs promoted or deleted.

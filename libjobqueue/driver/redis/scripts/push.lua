@@ -1,19 +1,13 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Stores jobs of one priority. This is the fast path for jobs without a unique key, delay or
--- guard (a Lua condition from the application). push_checked.lua handles all other pushes.
---
--- A job normally becomes ready: it is appended to the stream of its priority (:p0 to :p9), as the
--- field "j" of an entry, and the hash :ids maps its id to that entry. A job that has a group (such
--- as a customer) is "blocked" instead: it waits in the hash :jobs until the group's concurrency and
--- rate limits allow it to run.
+-- guard. push_checked.lua handles all other pushes.
 --
 -- Redis creates each function and table again for every call, which takes a large part of the time
 -- for one job. The script therefore handles three cases, cheapest first, and defines helpers only
 -- when it needs them.
 --
---   KEYS[1]    "{prefix:queue}", the start of the queue's key names; ":ids" is short for
---              "{prefix:queue}:ids"
+--   KEYS[1]    "{prefix:queue}"
 --   ARGV[1]    priority
 --   ARGV[2]    flags: RDS_ALL_HAVE_GROUPS, and RDS_ALL_HAVE_CUSTOM_IDS (the application chose the
 --              ids, so they may be duplicates; never set on a Cluster)
@@ -42,7 +36,7 @@ local first_job_arg = FIRST_ID_ARG + count
 local settings =
     redis.call('MGET', queue .. ':priorities', queue .. ':capacity', queue .. ':next_due')
 local used_priorities = settings[1] -- a digit for each existing stream, such as '05'
-local capacity = settings[2] -- the maximum number of jobs, if any
+local capacity = settings[2]
 local next_due = settings[3] -- the earliest time at which a delayed job may be due, if any
 
 -- Give up if this priority has no stream. The first test is a shortcut for a queue with one stream.
@@ -103,7 +97,7 @@ if have_groups then
     local meta = new_meta(current_time(), current_time())
     local records = {}
     for i = 1, count do
-        meta.sequence = next_sequence(queue) -- keeps the push order within a millisecond
+        meta.sequence = next_sequence(queue)
         records[i] = {
             id = ARGV[FIRST_ID_ARG + i - 1],
             priority = priority,
@@ -115,7 +109,7 @@ if have_groups then
 else
     if has_due_jobs then
         fail_at_maxmemory(queue)
-        promote_earlier_jobs(queue) -- moves the due delayed jobs to the streams, ahead of these
+        promote_earlier_jobs(queue)
     end
     store_ready_jobs(queue, priority, count, FIRST_ID_ARG, first_job_arg)
 end

@@ -3,14 +3,12 @@
 -- Stores a batch of jobs. A job is rejected by the first of these checks that it fails:
 --
 --   1. Its id must be unused.
---   2. Its guard, an optional Lua condition from the application, must be true. All guards run
---      before anything is stored.
+--   2. Its guard must be true. All guards run before anything is stored.
 --   3. No other job may own its unique key, unless the push asks to replace that job (debouncing).
 --   4. Its queue must have room.
 --
 --   KEYS[1]    "{prefix:queue}" of the first item; on a Cluster all items are in that queue
---   ARGV[1]    1 if the client has registered the queue in the store-wide list, which this script
---              cannot do on a Cluster; ignored on a single server
+--   ARGV[1]    1 if the client has registered the queue (Cluster only)
 --   ARGV[2]    number of items
 --   ARGV[3..]  the items: one job each, with its options (includes/push_item.lua)
 --   then       for each guard: index of its item (from 0), Lua source, number of arguments, and
@@ -19,7 +17,7 @@
 -- Returns nil if the queue must be registered first. Otherwise returns a flat list with three
 -- values for each item whose result is not RDS_PUSH_STORED:
 --   - the index of the item (from 0)
---   - the result (RDS_PUSH_* in ../constants.h)
+--   - the result (RDS_PUSH_*)
 --   - for RDS_PUSH_CONFLICT and RDS_PUSH_REPLACED, the id of the job that will run; otherwise ''
 
 --- @include "includes/base"

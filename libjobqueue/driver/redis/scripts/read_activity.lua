@@ -1,18 +1,15 @@
 -- SPDX-License-Identifier: MIT
 --
--- Reads the newest entries of the activity log, the statistics and job history that workers keep
--- for monitoring (includes/activity.lua). Each entry has a weight, usually 1, which stands for its
--- size. Entries are read until their weights add up to ARGV[4].
+-- Reads the newest entries of the activity log, until their weights add up to ARGV[4].
 --
---   KEYS[1]  "{prefix}", the start of all store-wide key names
+--   KEYS[1]  "{prefix}"
 --   ARGV[1]  kind of entry (JOBQ_ACTIVITY_*)
 --   ARGV[2]  queue name, or "" for all queues
 --   ARGV[3]  start of the time range (inclusive)
 --   ARGV[4]  total weight of the entries to return
 --   ARGV[5]  end of the time range (exclusive)
 --
--- Returns one list per entry: queue name, label, time, weight, four sums, peak, data. The meaning
--- of the sums and the peak (a maximum, such as the longest run time) depends on the kind.
+-- Returns one list per entry: queue name, label, time, weight, four sums, peak, data.
 
 --- @include "includes/activity"
 

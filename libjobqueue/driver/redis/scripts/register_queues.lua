@@ -1,10 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- Adds queues to the store-wide list of queues. On a Cluster it also stores routes (entries that
--- map a job id to its queue) for jobs that are about to be pushed. Maintenance later checks each
--- queue and route, and removes it if it is unused.
+-- Adds queues to the store-wide list of queues. On a Cluster it also stores routes for jobs that
+-- are about to be pushed. Maintenance later checks each queue and route, and removes it if it is
+-- unused.
 --
---   KEYS[1]    "{prefix}", the start of all store-wide key names
+--   KEYS[1]    "{prefix}"
 --   ARGV[1..]  pairs: queue name, job id ('' if no route is needed)
 --
 -- Returns nothing.

@@ -2,14 +2,13 @@
 --
 -- Stores a worker's description for monitoring. Its leases are stored per queue (renew.lua).
 --
---   KEYS[1]     "{prefix}", the start of all store-wide key names
+--   KEYS[1]     "{prefix}"
 --   ARGV[1]     worker id
 --   ARGV[2]     lease length in milliseconds
 --   ARGV[3]     number of running jobs
 --   ARGV[4..]   optional: host, queues, handlers, label, status, schedules, pid, process count
 --
--- Returns the current time and the control version (a counter that changes with every pause,
--- resume, restart or cancel request).
+-- Returns the current time and the control version.
 
 --- @include "includes/base"
 

@@ -1,9 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- Extends a worker's lease in a queue (its heartbeat), and stores which of its jobs are running. A
--- missing lease is created only if the worker has reserved jobs there.
+-- Extends a worker's lease in a queue, and stores its running list. A missing lease is created only
+-- if the worker has reserved jobs there.
 --
---   KEYS[1]  "{prefix:queue}", the start of the queue's key names
+--   KEYS[1]  "{prefix:queue}"
 --   ARGV[1]  worker id
 --   ARGV[2]  lease length in milliseconds
 --   ARGV[3]  running jobs, each as "priority:entry id:delivery count" followed by a space

@@ -2,19 +2,13 @@
 --
 -- Makes the jobs of a worker whose lease has expired ready again.
 --
--- Jobs are entries of one stream per priority, such as :p5. Each worker is a consumer of these
--- streams, and its reserved jobs are its pending entries. Redis cannot mark an entry as unread, so
--- the script hands them to the pseudo-consumer RESCUED, from which other workers claim them.
---
 -- Suppose that a worker dies while it runs job A and has prefetched job B:
 --
 --   A  counts a "crash", which uses a try. The worker had reported it as running.
 --   B  counts a "stall", which uses none. But a job might kill its worker before it is reported, so
 --      several stalls in a row count as a crash.
 --
--- The worker's report is in the hash :worker:ID, and its lease in the sorted set :workers.
---
---   KEYS[1]  "{prefix:queue}", the start of the queue's key names
+--   KEYS[1]  "{prefix:queue}"
 --   ARGV[1]  worker id
 --   ARGV[2]  maximum number of jobs
 --   ARGV[3]  number of consecutive stalls that count as a crash (0: never)
@@ -48,14 +42,12 @@ if not call('ZSCORE', queue .. ':workers', worker) or
     return 0
 end
 
--- The worker's last report lists its running jobs, each as "priority:entry id:delivery count".
 local is_running = {}
 for delivery in (call('HGET', worker_key, 'running') or ''):gmatch('%S+') do
     is_running[delivery] = true
 end
 
--- Makes one job ready again, and counts a crash or a stall. A stream entry cannot be changed, so
--- the two new counts (the rescue counters) go into the hash :rescued, and override its metadata.
+-- The new counts of crashes and stalls go into :rescued, and override the entry's metadata.
 local function rescue_job(priority, entry_id, delivery_count)
     local stream = queue .. ':p' .. priority
     local location = priority .. ':' .. entry_id

@@ -1,11 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Reserves jobs for a worker, in order of queue and priority. fetch.c calls this script, and
--- reserve.c reads the reply. The main steps are at the end of the file.
+-- Reserves jobs for a worker, in order of queue and priority.
 --
--- A queue has a stream for each priority, and each job is an entry. A job is reserved while it is
--- pending for a worker's consumer. Redis cannot mark an entry as unread again, so "returned" jobs
--- stay pending, for two special consumers. From this stream, the script takes 2, 3 and 4:
+-- From this stream, the script takes 2, 3 and 4:
 --
 --   entry   pending for      meaning                             reserved with
 --   1       another worker   reserved
@@ -13,12 +10,8 @@
 --   3       REQUEUED         returned: its worker gave it back   XCLAIM
 --   4       nobody           new                                 XREADGROUP
 --
--- A worker counts as dead once its lease expires. It needs a lease in each queue from which it
--- takes a job. All of them end at the same time, so a further queue gets a copy of the current one.
---
--- Passing jobs through Lua is slow, so the client may follow this script with its own XREADGROUP on
--- one stream: the "direct read". The script then stops where that stream's new jobs begin. For the
--- stream above, it takes the jobs of earlier queues and more urgent streams, and then only 2 and 3.
+-- If a direct read follows, the script stops where that stream's new jobs begin. For the stream
+-- above, it takes the jobs of earlier queues and more urgent streams, and then only 2 and 3.
 --
 --   KEYS[1..n]    "{prefix:queue}" for each queue, in serving order; only one on a Cluster
 --   ARGV[1]       worker id
@@ -31,18 +24,12 @@
 --   ARGV[8]       the queue of the direct read, as an index in KEYS (0: no direct read)
 --   ARGV[9]       the priority of the direct read
 --   ARGV[10]      when Redis started (workers then get one lease period to reconnect)
---   ARGV[11]      1 to report the status of each queue: whether its limits, schedules or flows need
---                 processing
+--   ARGV[11]      1 to report the status of each queue
 --
 -- Returns a flat list:
 --   - the current time
 --   - when maintenance is next due (0: never)
---   - the sum of these flags:
---       RDS_EXHAUSTED          no ready jobs remain
---       RDS_LEASE_STARTED      the worker had no valid lease and was given one
---       RDS_JOINED_QUEUE       its existing lease was copied to a further queue
---       RDS_HAS_DIRECT_LEASE   it has a lease in the queue of the direct read
---       RDS_AVOID_DIRECT_READ  there are large or returned jobs, which need this script
+--   - flags (RDS_EXHAUSTED and its neighbours in constants.h)
 --   - for each queue, the priorities in use as a string of digits, and if requested the three
 --     values of its status (includes/queue_status.lua)
 -- and then for each reserved job:
@@ -53,10 +40,8 @@
 --   - the encoded job (includes/job.lua)
 --   - the encoded metadata (includes/metadata.lua), or ''
 --   - the crash and stall counts of a rescued job, or ''
---   - its cancel request (0 withdrawn, 1 ask the handler to stop, 2 interrupt it), or '' if the
---     value in the metadata applies
---   - only if the delivery count is above 1: 1 if the job has attachments (saved step results or
---     signals), otherwise 0
+--   - its cancel request (JOBQ_CANCEL_*), or '' if the value in the metadata applies
+--   - only if the delivery count is above 1: 1 if the job has attachments, otherwise 0
 
 --- @include "includes/attachments"
 --- @include "includes/base"
@@ -92,9 +77,7 @@ local function is_budget_spent()
     return budget.jobs <= 0 or budget.bytes <= 0
 end
 
--- Below, a `source` describes one queue (includes/reserve_queues.lua), and a `priority` is the
--- number of a stream. Jobs that have waited for a limit have extra streams, numbered from 10, so
--- the numbers must be compared with precedence() (includes/streams.lua).
+-- Below, a `priority` is a stream number, so it must be compared with precedence().
 
 -- Adds a job to the reply, deducts it from the budget, and ensures that the worker has a lease.
 -- Only a returned job has the last two arguments.
@@ -117,9 +100,7 @@ local function deliver(source, priority, entry_id, deliveries, job, meta, rescue
     end
 end
 
--- Transfers a returned job to the worker. `pending` is its row of XPENDING. A stream entry cannot
--- be changed, so later facts about the job are in hashes, under the entry's `location`: :rescued
--- has its crash and stall counts, and :delivery has its cancel request.
+-- Transfers a returned job to the worker. `pending` is its row of XPENDING.
 local function redeliver(source, priority, pending)
     local entry_id, previous_consumer, _, delivery_count = unpack(pending)
     local queue = source.queue
@@ -203,7 +184,6 @@ end
 
 local empty_streams = {} -- those for which XREADGROUP has returned nothing
 
--- Reserves jobs that no worker has read yet.
 local function reserve_new(source, priority)
     local stream = source.queue .. ':p' .. priority
     while not is_budget_spent() do

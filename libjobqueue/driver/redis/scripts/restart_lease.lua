@@ -4,7 +4,7 @@
 -- but a worker must be alive in all of its queues or in none. Reserving a job renews an expired
 -- lease in that job's queue only, so the client then runs this script for each of its queues.
 --
---   KEYS[1]  "{prefix:queue}", the start of the queue's key names
+--   KEYS[1]  "{prefix:queue}"
 --   ARGV[1]  worker id
 --   ARGV[2]  lease length in milliseconds
 --

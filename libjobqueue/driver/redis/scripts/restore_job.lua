@@ -1,21 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- Stores one job exactly as another store has returned it, in any state except reserved. restore.c
--- calls this when a store is copied. Ids, unique keys and the capacity are not checked.
+-- Stores one job exactly as another store has returned it, in any state except reserved. Ids,
+-- unique keys and the capacity are not checked.
 --
--- Step 1 stores the job itself. The place depends on its state, here for a job of priority 3:
---
---   ready                the stream :p3; the hash :ids maps the job's id to its entry
---   ready and admitted   likewise, but in the stream :p13, which workers read before :p3
---   any other state      the hash :jobs, and an index such as :delayed, :blocked or :dead
---
--- A job is "blocked" while it waits for the concurrency or rate limits of its group, such as a
--- customer, and "admitted" once it has passed them.
---
--- Step 2 stores what other keys hold about the job: its unique key, error, result, history and
--- attachments, which are named values such as step results and signals.
---
---   KEYS[1]     "{prefix:queue}", the start of the queue's key names
+--   KEYS[1]     "{prefix:queue}"
 --   ARGV[1]     state
 --   ARGV[2]     priority
 --   ARGV[3]     why it is dead
@@ -23,11 +11,11 @@
 --   ARGV[5]     end of the retention (0: never)
 --   ARGV[6]     whether the job owns its unique key or waits for it (JOBQ_UNIQUE_*)
 --   ARGV[7]     1 if a blocked job goes ahead of the rest of its group
---   ARGV[8]     1 if it was rescued (made ready again after its worker's lease expired)
+--   ARGV[8]     1 if it was rescued
 --   ARGV[9]     number of history entries
 --   ARGV[10]    the encoded job
---   ARGV[11]    its encoded metadata: times, attempt counters and flags (includes/metadata.lua)
---   ARGV[12]    its last error as details.c encodes it, or ''
+--   ARGV[11]    its encoded metadata
+--   ARGV[12]    its last error, compressed with its history, or ''
 --   ARGV[13]    '=' and its result, or ''
 --   ARGV[14]    the key of the attachment that it waits for, or ''
 --   ARGV[15..]  the history entries, and then the key and the value of each attachment
@@ -67,13 +55,9 @@ local awaited = ARGV[14]
 
 local id, unique_key = id_and_key(job)
 local meta = decode_meta(source_meta)
-local admission = admission_of(source_meta) -- flags; nonzero for an admitted job
+local admission = admission_of(source_meta)
 
--- Makes the ready job at `location` ("stream number:entry id") look as if it was rescued here.
---
--- In a Redis stream, an entry is either unread, or "pending" for the consumer that has read it. Two
--- consumers are not workers, but hold ready jobs for workers to claim: RESCUED has the rescued
--- jobs, and REQUEUED has ordinary ones.
+-- Makes the ready job at `location` look as if it was rescued here.
 --
 -- To give the job to RESCUED, it must first be read, and Redis reads only in order:
 --
@@ -94,8 +78,6 @@ local function mark_rescued(location)
         -- RETRYCOUNT 0, because the read above must not count as a delivery.
         call('XCLAIM', stream, GROUP, holder, 0, read_id, 'RETRYCOUNT', 0, 'JUSTID')
     end
-    -- A rescue also records the job's crashes, and its stalls (deliveries that were lost before it
-    -- started), in the hash :rescued. meta.counters is a string of 8-byte numbers.
     local _failures, crashes, _releases, stalls = struct.unpack('c8c8c8c8', meta.counters)
     call('HSET', queue .. ':rescued', location, crashes .. stalls)
 end
@@ -103,9 +85,7 @@ end
 fail_at_maxmemory(queue)
 ensure_stream(queue, priority)
 
--- The metadata changes in one field: `sequence`, which orders jobs with equal due times, must come
--- from this queue. So source_meta was decoded into the table `meta`, and is now encoded again. The
--- table lacks the cancel request and the admission, which are copied from source_meta.
+-- Only `sequence` changes, because it must come from this queue.
 meta.sequence = next_sequence(queue)
 local encoded_meta = with_admission(encode_meta(meta, cancel_of(source_meta)), admission)
 
@@ -122,8 +102,7 @@ if state == JOBQ_READY then
         mark_rescued(location)
     end
 elseif unique_role == JOBQ_UNIQUE_SUCCESSOR then
-    -- A successor waits for another job to release the unique key. Its state is JOBQ_DELAYED too,
-    -- but it must not become due by itself, so it is tested first.
+    -- A successor has the state JOBQ_DELAYED too, but must not become due by itself.
     store_successor(queue, id, priority, encoded_meta, job)
     call('HSET', queue .. ':successor', unique_key, id)
 elseif state == JOBQ_DELAYED then
@@ -143,7 +122,7 @@ else -- JOBQ_DONE
 end
 
 -- Step 2: store the data that belongs to it.
-add_route(queue, id) -- lets a lookup by id find the job's queue
+add_route(queue, id)
 if unique_role == JOBQ_UNIQUE_OWNER then
     call('HSET', queue .. ':unique', unique_key, id)
 end
@@ -163,9 +142,9 @@ if awaited ~= '' or ARGV[first_attachment_arg] then
     end
     append_pair(fields, AWAITED_FIELD, awaited)
     call_in_chunks('HSET', attachments_key(queue, id), fields)
-    call('HSET', queue .. ':attached', id, '') -- lists the jobs that have attachments
+    call('HSET', queue .. ':attached', id, '')
 end
 if state ~= JOBQ_DONE and state ~= JOBQ_DEAD then
-    update_retrying(queue, {[id] = meta}) -- lists the job in :retrying if it awaits another try
+    update_retrying(queue, {[id] = meta})
 end
 return 0

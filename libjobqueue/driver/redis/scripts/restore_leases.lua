@@ -5,7 +5,7 @@
 -- That happens if Redis has lost the key. The script gives each such worker a new lease. A live
 -- worker then renews it, and that of a dead worker expires.
 --
---   KEYS[1]  "{prefix:queue}", the start of the queue's key names
+--   KEYS[1]  "{prefix:queue}"
 --   ARGV[1]  milliseconds until a restored lease expires
 --
 -- Returns nothing.
@@ -19,11 +19,9 @@ local queue = KEYS[1]
 local lease_ms = ARGV[1]
 local now = current_time()
 
--- A reserved job is a pending entry of one of the queue's streams, and the entry's consumer names
--- its worker. Each row is {consumer, number of pending entries}.
 local function restore_leases(stream)
     for _, row in ipairs(pending_counts(stream)) do
-        local worker = worker_of(row[1]) -- nil for a consumer that is not a worker
+        local worker = worker_of(row[1])
         if worker and not call('ZSCORE', queue .. ':workers', worker) then
             -- store_lease() also records the worker's usual lease length. Keep it if it is known.
             local stored_length = call('HGET', queue .. ':worker:' .. worker, 'lease')

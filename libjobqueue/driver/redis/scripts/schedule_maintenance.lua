@@ -3,7 +3,7 @@
 -- Makes a queue due for maintenance in the store-wide sorted set :due. On a Cluster the queue's own
 -- scripts cannot do this, because that key is in another hash slot.
 --
---   KEYS[1]  "{prefix}", the start of all store-wide key names
+--   KEYS[1]  "{prefix}"
 --   ARGV[1]  queue name
 --
 -- Returns nothing.

@@ -3,7 +3,7 @@
 -- Stores the schema version, which marks the keys under this prefix as a jobqueue store. Only the
 -- marker of an older version is replaced.
 --
---   KEYS[1]  "{prefix}", the start of all store-wide key names
+--   KEYS[1]  "{prefix}"
 --   ARGV[1]  schema version of this library
 --   ARGV[2]  lowest compatible version
 --

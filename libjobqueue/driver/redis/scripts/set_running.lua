@@ -1,10 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Replaces a worker's list of running jobs in one queue. These jobs count as crashed if its lease
--- expires. The list is not stored if the lease has already expired and the worker's jobs were
--- rescued (made ready for other workers).
+-- Replaces a worker's running list in one queue, unless its jobs were rescued.
 --
---   KEYS[1]  "{prefix:queue}", the start of the queue's key names
+--   KEYS[1]  "{prefix:queue}"
 --   ARGV[1]  worker id
 --   ARGV[2]  running jobs, each as "priority:entry id:delivery count" followed by a space
 --

@@ -1,37 +1,15 @@
 -- SPDX-License-Identifier: MIT
 --
--- Records what a worker reports about the jobs that it has reserved in one queue. Each report, such
--- as "done" or "retry in 5 seconds", is called a settlement.
---
--- A queue has one Redis stream for each priority. A reserved job is a stream entry that is pending
--- for the worker in the consumer group GROUP. An entry cannot be changed, so other keys of the
--- queue hold the rest of a job's state:
---
---   :ids       the job's location, which is "priority:entry id"
---   :detail    its error, history and result
---   :delivery  its cancel request, progress and start flag, while it is reserved
---   :rescued   its counters, if it was recovered from a worker whose lease expired
---   :attached  an index of the jobs that have attachments: saved step results and signals
---
--- Each settlement has an operation (RDS_OP_* in ../constants.h):
---
---   operation                            the job                                    its entry
---   DELETE_PLAIN, DELETE_WITH_DETAIL     is done                                    is deleted
---   DELETE_WITH_KEY, DELETE_COORDINATED  is done; has a unique key, limit or batch  is deleted
---   RETAIN, RETAIN_TOMBSTONE             is done; is kept with or without its body  is deleted
---   MARK_DEAD                            has failed for good                        is deleted
---   RETRY, AWAIT, BLOCK                  waits for a time, a signal or a limit      is deleted
---   REQUEUE, REQUEUE_RESCUED             is ready again, at its old position        stays
---   PROGRESS, STARTED, RELEASE_KEY       is still reserved                          stays
---
--- The first row is the "ordinary" case, and all others are "complex". Suppose that a worker sends
--- DELETE_PLAIN for the jobs A and B and RETRY for C, but B has meanwhile gone to another worker:
+-- Applies a worker's settlements in one queue. Each has an operation (RDS_OP_* in constants.h).
+-- DELETE_PLAIN and DELETE_WITH_DETAIL are "ordinary", and all others are "complex". Suppose that a
+-- worker sends DELETE_PLAIN for the jobs A and B and RETRY for C, but B has meanwhile gone to
+-- another worker:
 --
 --   Step 1 rejects B's settlement, and classifies the others.
 --   Step 2 deletes the entries of A and C. A is ordinary, so this step also deletes the rest of it.
 --   Step 3 applies the complex settlements: it stores C again, as a delayed job.
 --
---   KEYS[1]    "{prefix:queue}", the start of the queue's key names
+--   KEYS[1]    "{prefix:queue}"
 --   ARGV[1]    the worker's name in the consumer group
 --   ARGV[2]    1 to ask for the next due time (see below)
 --   ARGV[3]    number of streams
@@ -44,7 +22,7 @@
 --                  entry id
 --                  delivery count * RDS_OP_RANGE + operation (two numbers in one argument)
 --                  the operation's data
---   then       for each failure hook (a new job that runs the `failed` callback of a dead job):
+--   then       for each failure hook:
 --                index of the dead job's settlement (from 0), the new job (includes/push_item.lua)
 --
 -- Returns a flat list:
@@ -205,7 +183,7 @@ if #deleted_ids > 0 then
     call('HDEL', queue .. ':ids', unpack(deleted_ids))
 end
 if #ids_with_details > 0 then
-    remove_routes(unpack(ids_with_details)) -- from the store-wide map of job ids to queues
+    remove_routes(unpack(ids_with_details))
     call('ZREM', queue .. ':retrying', unpack(ids_with_details))
     call('HDEL', queue .. ':detail', unpack(stale_details))
 end

@@ -4,15 +4,7 @@
 -- for them. It also schedules maintenance of these queues for when the worker's lease would expire,
 -- so that its jobs are recovered if it dies. Each heartbeat runs this script again.
 --
--- A maintenance schedule is a sorted set, scored by when each member must next be checked
--- (claim_maintenance.lua):
---
---   :active_queues  queues that have workers, to notice when the last one is gone
---   :due            queues, to recover the jobs of expired leases and make delayed jobs ready
---   :queues         all queues, for cleanup such as deleting the unused ones
---   :route_checks   on a Cluster, the entries that map a job's id to its queue, to drop stale ones
---
---   KEYS[1]    "{prefix}", the start of all store-wide key names
+--   KEYS[1]    "{prefix}"
 --   ARGV[1]    worker id
 --   ARGV[2]    milliseconds until the worker's lease expires
 --   ARGV[3..]  queue names

@@ -1,11 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Trims the activity log, the statistics and job history that workers keep for monitoring
--- (includes/activity.lua). It first deletes the old entries of all queues. It then limits the size
--- of one queue's log: each entry has a weight, usually 1, and only the newest entries are kept,
--- until their weights add up to ARGV[4].
+-- Deletes the old entries of the activity log, and then limits the weight of one queue's entries.
 --
---   KEYS[1]  "{prefix}", the start of all store-wide key names
+--   KEYS[1]  "{prefix}"
 --   ARGV[1]  kind of entry (JOBQ_ACTIVITY_*)
 --   ARGV[2]  the queue whose log is limited, or '' to delete only old entries
 --   ARGV[3]  entries before this time are old

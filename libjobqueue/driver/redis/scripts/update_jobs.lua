@@ -3,11 +3,11 @@
 -- Applies an operator's action to jobs that are not reserved: retries dead jobs, deletes jobs, or
 -- makes delayed jobs run now. A retry or "run now" can also edit the job's payload.
 --
---   KEYS[1]    "{prefix:queue}", the start of the queue's key names
+--   KEYS[1]    "{prefix:queue}"
 --   ARGV[1]    JOBQ_UPDATE_*
 --   ARGV[2]    the states to act on, one bit each
 --   ARGV[3]    1 to skip the jobs for which the caller has more to clean up: those that have
---              attachments (saved step results and signals) or belong to a chain or batch
+--              attachments or are journaled
 --   ARGV[4]    1 for a dry run
 --   ARGV[5]    1 if a retry deletes the attachments, so that the job starts from the beginning
 --   ARGV[6]    the number of jobs
@@ -22,9 +22,6 @@
 --   JOBQ_ELIMIT     it cannot be retried, because its retention has ended
 --   JOBQ_EEXISTS    another job owns its unique key
 --   JOBQ_EINVAL     it cannot run now, because it waits for an attachment, such as a signal
---
--- A `record` is a delayed or dead job from the hash :jobs. It has two encoded strings: `job` is
--- what was pushed, and `meta` has its counters and flags.
 
 --- @include "includes/attachments"
 --- @include "includes/base"
@@ -59,9 +56,7 @@ local now = current_time()
 -- a conflict if two of the given jobs have the same key.
 local acquired_keys = {}
 
--- Returns the job with the group with which it was pushed, such as "tenant-1". If a pause or limit
--- applied to the job, a suffix that names it was appended to the group. A retry drops the suffix,
--- because the pauses and limits may have changed since.
+-- A retry drops the lane's suffix, because the pauses and limits may have changed since.
 local function with_pushed_group(job, id)
     local group = group_of(job)
     local separator = group and group:find(string.char(JOBQ_LANE_SEPARATOR), 1, true)
@@ -76,7 +71,7 @@ end
 local function apply_edit(id, record)
     if new_body ~= '' then
         record.job = with_payload(record.job, new_header ~= '' and new_header, new_body)
-        record.meta = with_detail(record.meta) -- flags that the job has a history
+        record.meta = with_detail(record.meta)
         append_history(queue, id, history_entry)
     end
 end
@@ -105,10 +100,8 @@ local function retry(id, record)
         end
         meta.has_attachments = job_has_attachments(queue, id)
 
-        -- Tell the job's chain or batch, if any, through the queue's event log. The zeros say that
-        -- the job occupies no slot of a concurrency limit, either before or after the change.
+        -- The zeros are the old and the new admission flags.
         journal_change(queue, record.job, 0, 0, JOBQ_JOB_EVENT_RETRIED)
-        -- A job that has a group is blocked until the group's limits let it run.
         store_ready_or_blocked(queue, id, record.priority, encode_meta(meta),
             with_pushed_group(record.job, id))
         if unique_key then
@@ -118,10 +111,7 @@ local function retry(id, record)
     return JOBQ_OK
 end
 
--- Ends the delay of a job. Returns its result.
 local function run_now(id, record)
-    -- A job that waits to take over another job's unique key is stored as delayed, with the marker
-    -- IS_SUCCESSOR in place of its due time.
     if record.time == IS_SUCCESSOR then
         return JOBQ_EEXISTS
     elseif awaited_key(queue, id) then
@@ -153,7 +143,6 @@ for i, id in ipairs(ids) do
     if not found or not is_selected(found, known_deliveries[i]) then
         results[i] = JOBQ_ENOTFOUND
     elseif skips_jobs_needing_cleanup and (has_attachments[i] or is_journaled(found.job)) then
-        -- A "journaled" job is one that reports its end to a chain or batch.
         results[i] = JOBQ_EPENDING
     elseif action == JOBQ_UPDATE_DELETE then
         found.id = id

@@ -1,14 +1,13 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Tells a worker that serves many queues when each of them next has work, so that it need not poll
--- them (watch.c). Work is a ready or due job, or a "round": one run of the coordinator, the code
--- that applies limits, fires schedules and advances chains and batches.
+-- them (watch.c). Work is a ready or due job, or a round.
 --
 -- A push may bring work sooner. For a queue without ready jobs, the script therefore also requests
 -- a notification: the next script that wakes a worker publishes the queue's key on the given
 -- channel (includes/notify.lua).
 --
---   KEYS[1..n]  "{prefix:queue}" for each queue, the start of its key names
+--   KEYS[1..n]  "{prefix:queue}" for each queue
 --   ARGV[1]     n, the number of queues
 --   ARGV[2]     the Pub/Sub channel, which all such workers share
 --   ARGV[3]     worker id
@@ -28,7 +27,7 @@
 --- @include "includes/queue_status"
 --- @include "includes/streams"
 
-local IDLE_TTL_MS = 2 * HOUR_MS -- the lifetime of :idle, as in poll.lua
+local IDLE_TTL_MS = 2 * HOUR_MS -- the lifetime of :idle
 local queue_count = tonumber(ARGV[1])
 local channel = ARGV[2]
 local worker = ARGV[3]
@@ -46,8 +45,7 @@ local function watch_queue(queue)
         return {0, 0, HOUR_MS} -- due now
     end
 
-    -- Request the notification. :idle has the channels of the queue's idle workers, and the score
-    -- 'inf' makes this one the first to be woken.
+    -- Request the notification. The score 'inf' makes this channel the first to be woken.
     local was_added = call('ZADD', queue .. ':idle', 'inf', channel) == 1
     if was_added or call('PTTL', queue .. ':idle') < HOUR_MS then
         call('PEXPIRE', queue .. ':idle', IDLE_TTL_MS)

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Stores the activity log, the statistics over time that workers write and the dashboard reads.
+-- Stores the activity log.
 --
 -- An entry's id has its queue, time and label. Its value has four sums, a peak and optional data.
 -- The entry's "kind" says what these mean (core/activity_log.h). Kind 1, for example, counts the
@@ -39,7 +39,6 @@ local function format_activity_id(weight, time, name, label)
     return weight .. ' ' .. time .. ' ' .. name .. '\0' .. label
 end
 
--- Returns the weight, time, queue name and label.
 local function parse_activity_id(id)
     local weight, time, name, label = id:match('^(%d+) (%d+) (%Z*)%z(.*)$')
     if not weight then -- a corrupt id must not abort the script

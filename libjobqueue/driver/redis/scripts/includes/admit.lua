@@ -1,10 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Admits blocked jobs, for kv_commit.lua. A job is blocked while it waits for a concurrency or rate
--- limit of its group, such as a customer. To admit it is to make it ready.
---
--- `admission` is a set of flags (JOBQ_ADMISSION_*) that says how an admitted job counts against the
--- limits. It is stored in the job's metadata.
+-- Admits blocked jobs.
 
 --- @include "includes/base"
 --- @include "includes/blocked"
@@ -13,10 +9,7 @@
 --- @include "includes/records"
 --- @include "includes/store_ready"
 
--- Appends a job to a stream of ready jobs, and notes it in `admitted` (see admit_jobs).
 local function admit_job(queue, now, id, record, admission, admitted)
-    -- Admitted jobs go before the others of their priority, so they have their own streams: 13 for
-    -- priority 3, for example.
     local stream_no = RDS_PRIORITIES + record.priority
     local meta = with_admission(with_available_time(record.meta, now), admission)
     ensure_stream(queue, stream_no)
@@ -26,12 +19,9 @@ local function admit_job(queue, now, id, record, admission, admitted)
     append_pair(admitted.ids_and_locations, id, location)
 end
 
--- Makes the first `count` blocked jobs of a group ready. The sorted set :blocked indexes them. The
--- loop skips stale members of that index, whose jobs were deleted manually.
---
--- The client may ask for 5 jobs when only 3 are left. It has then charged the limit for 2 jobs
--- too many, so a "shortfall" entry in the queue's event log tells it to correct that. That entry
--- repeats `arrivals_seen`, the number of jobs that the client has seen enter the group.
+-- Makes the first `count` blocked jobs of a group ready, and reports a shortfall if there are
+-- fewer. `arrivals_seen` is its mark. The loop skips members of :blocked whose jobs were deleted
+-- manually.
 local function admit_from_group(queue, now, group, count, admission, arrivals_seen, admitted)
     local from, to = group_bounds(group)
     while count > 0 do
@@ -67,7 +57,6 @@ local function admit_jobs(queue, now, first, last)
         admit_from_group(queue, now, group, count, admission, arrivals_seen, admitted)
     end
 
-    -- The jobs leave the hash :jobs, and the hash :ids records where they are in the streams.
     call_in_chunks('HDEL', queue .. ':jobs', admitted.ids)
     call_in_chunks('HSET', queue .. ':ids', admitted.ids_and_locations)
 end

@@ -1,13 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Reads and acknowledges "arrivals": how many jobs of each group, such as a customer, have begun to
--- wait for a concurrency or rate limit since a worker last looked. A queue has two keys for them:
---
---   :arrival_counts  a hash from group to that number
---   :arrivals        a sorted set of those groups; all scores are 0, so it sorts by name
---
--- For example, a worker reads acme = 3 (kv_read.lua). Two more jobs arrive while it decides which
--- may run. It then subtracts the 3 (kv_commit.lua), which leaves acme = 2 for the next time.
+-- Reads and acknowledges arrivals.
 
 --- @include "includes/base"
 
@@ -45,7 +38,7 @@ local function read_and_prune_arrivals(queue, after_group, max_groups)
 end
 
 -- Subtracts the pairs of group and count in ARGV[first..last], and removes the groups that have no
--- arrivals left.
+-- arrivals left. If a round has read acme = 3 and two more jobs arrive, its commit leaves 2.
 local function subtract_arrivals(queue, first, last)
     local MAX_VALID_COUNT = 2 ^ 31 -- a larger one is corrupt, which the worker has already reported
     local finished_groups = {}

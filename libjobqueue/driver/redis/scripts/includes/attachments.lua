@@ -1,12 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Attachments are keys and values that are stored and deleted with a job, such as the results of
--- its steps and the signals sent to it. A job can await one key: it then stays delayed until that
--- key is written or the delay ends.
---
--- The attachments are the fields of the hash :job:ID:attachments. Their keys are never empty, so
--- the field '' holds the awaited key, or '' for none. The hash :attached lists the jobs that have
--- such a hash.
+-- A job's attachments are the fields of the hash :job:ID:attachments. Their keys are never empty,
+-- so the field '' holds the awaited key, or '' for none. The hash :attached lists the jobs that
+-- have such a hash.
 
 --- @include "includes/base"
 

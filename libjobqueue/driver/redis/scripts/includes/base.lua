@@ -1,9 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Constants and helpers for all scripts. Times are milliseconds on the server's clock.
---
--- A variable named `queue` holds the base key of a queue, "{prefix:name}". The queue's keys are
--- formed by appending a suffix; doc/operations/redis.md lists them.
 
 -- A time later than any other: the largest integer that a Lua number holds exactly.
 local NEVER = 9007199254740991

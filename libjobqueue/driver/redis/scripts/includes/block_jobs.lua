@@ -1,16 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Stores jobs as blocked. A job that has a group, such as a customer, is blocked until a worker
--- finds that the group's concurrency and rate limits allow it to run, and "admits" it.
---
--- Blocking "job-a", of the group "acme" and with priority 3, writes three things:
---   - its "record", the job with its state, in the hash :jobs (records.lua)
---   - an entry in the journal, the queue's event log, which tells workers that "acme" has a new job
---   - its place in line, a member of the sorted set :blocked (blocked.lua). All scores are 0, so
---     the members are sorted by their bytes:
---
---       group  NUL  front (0) or back (1)  9 - priority  available (due) time  sequence  id
---       acme   0    1                      6             10:05                 3001      job-a
+-- Stores jobs as blocked.
 
 --- @include "includes/base"
 --- @include "includes/blocked"
@@ -47,8 +37,7 @@ local function latest_future_time(queue, group, priority)
     return (struct.unpack('>i8', last, #prefix + 1))
 end
 
--- Blocks up to RDS_BATCH jobs. Each record has the fields `id`, `priority`, `job` (the encoded
--- job) and `meta` (its encoded counters, times and flags).
+-- Blocks up to RDS_BATCH jobs. Each record has `id`, `priority`, `job` and the encoded `meta`.
 local function block_jobs(queue, records)
     local ids = {}
     local ids_and_records = {}
@@ -59,8 +48,8 @@ local function block_jobs(queue, records)
     for i, record in ipairs(records) do
         local id = record.id
         local group = group_of(record.job)
-        local admission = admission_of(record.meta) -- flags for what it occupies of the limits
-        -- Callers may pass a stream's number. Admitted jobs of priority 3 are in stream 13.
+        local admission = admission_of(record.meta)
+        -- Callers may pass a stream number.
         record.priority = record.priority % RDS_PRIORITIES
 
         -- If a job was blocked at 10:05 and the clock was then set back to 10:00, this job also
@@ -73,9 +62,7 @@ local function block_jobs(queue, records)
             record.meta = with_available_time(record.meta, min_available_at[key])
         end
 
-        -- A job that was admitted and is now blocked again has already waited for its turn, so it
-        -- goes to the front: blocked_member() looks for GOES_FIRST in the otherwise unused `time`.
-        -- The journal tells the workers that the job's share of the limits is free.
+        -- A job that was admitted has already waited for its turn, so it goes to the front.
         if admission == JOBQ_ADMISSION_NONE then
             record.time = 0
         else
@@ -98,8 +85,7 @@ local function block_jobs(queue, records)
 
     call('HSET', queue .. ':jobs', unpack(ids_and_records))
     call('ZADD', queue .. ':blocked', unpack(scores_and_members))
-    call('HDEL', queue .. ':ids', unpack(ids)) -- :ids locates only ready and reserved jobs
-    -- Tell the workers which groups have new jobs to admit.
+    call('HDEL', queue .. ':ids', unpack(ids))
     for group, count in pairs(count_by_group) do
         journal_arrival(queue, group, count)
     end

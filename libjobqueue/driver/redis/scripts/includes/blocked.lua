@@ -1,12 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Defines and reads the index of blocked jobs. A job that has a group, such as a customer, is
--- blocked (block_jobs.lua) until the group's concurrency and rate limits allow it to run. A worker
--- then "admits" it, that is, makes it ready (admit.lua).
---
--- Blocked jobs are records in the hash :jobs. The sorted set :blocked indexes them for all groups,
--- in the order in which they will be admitted. Its scores are 0, so Redis orders the members by
--- their bytes. A member consists of:
+-- The sorted set :blocked indexes the blocked jobs for all groups, in the order in which they will
+-- be admitted. Its scores are 0, so Redis orders the members by their bytes. A member consists of:
 --
 --   group
 --   NUL              1 byte
@@ -21,9 +16,6 @@
 --   acme  front  priority 0  10:02  job-c
 --   acme  back   priority 5  10:01  job-b
 --   acme  back   priority 0  10:00  job-a
---
--- In a record (records.lua), `job` is the encoded job as it was pushed, and `meta` is its encoded
--- counters, times and flags.
 
 --- @include "includes/base"
 --- @include "includes/job"
@@ -34,10 +26,8 @@
 local ORDER_FIELDS = '>BBBi8i8'
 local ORDER_SIZE = 19
 
--- Returns the member of :blocked for a job's record.
 local function blocked_member(id, record)
     local _, _, _, _, _, available_at, sequence = struct.unpack(META_PREFIX, record.meta)
-    -- A blocked job needs no timestamp in `time`, so block_jobs() uses that field for this marker.
     local front_or_back = record.time == GOES_FIRST and 0 or 1
     local inverse_priority = JOBQ__TOP_PRIORITY - record.priority
     local order =

@@ -2,18 +2,6 @@
 --
 -- Deletes many jobs of a queue completely, with few commands.
 --
--- A ready job is an "entry" of a Redis stream. A job that is delayed, blocked by a limit, done or
--- dead is a "record" in a hash. A job must be removed from these keys, whose names follow `queue`:
---
---   an entry  :p5                    the stream for priority 5, with the consumer group GROUP
---             :ids                   its location in that stream, by job id
---             :delivery, :rescued    its progress and crash counts, by location
---   a record  :jobs                  the record, by job id
---             :delayed, :dead, ...   sorted sets of job ids, which index the records
---   both      :detail                its error, history and result
---             :attached              whether it has attachments: saved step results and signals
---             :unique                the unique key that it owns
---
 -- An `item` describes a job to delete:
 --
 --   id        the job's id
@@ -36,11 +24,7 @@
 --- @include "includes/streams"
 --- @include "includes/unique_key"
 
--- Writes a deletion to the journal, the queue's event log, so that limits and the job's batch or
--- chain can react. A done job needs no event, because its end was reported when it completed.
---
--- A job's "admission" says how it counts against limits. journal_change() takes the old and the new
--- one. A dead job has already stopped counting.
+-- A done job needs no event, because its end was reported when it completed.
 local function journal_deletion(queue, item)
     if item.state == JOBQ_DEAD then
         journal_change(queue, item.job, JOBQ_ADMISSION_NONE, JOBQ_ADMISSION_NONE,
@@ -48,7 +32,7 @@ local function journal_deletion(queue, item)
     elseif item.state ~= JOBQ_DONE then
         local meta = item.meta
         if item.location then
-            meta = current_meta(queue, item.location, meta) -- adds whether the job has started
+            meta = current_meta(queue, item.location, meta)
         end
         local admission = admission_of(meta)
         journal_change(queue, item.job, admission, JOBQ_ADMISSION_NONE, JOBQ_JOB_EVENT_CLEARED)
@@ -63,7 +47,7 @@ local function delete_jobs(queue, items)
 
     -- These checks save commands for each job if the queue does not use a feature.
     local has_details = key_exists(queue .. ':detail')
-    local must_notify = has_waiters(queue) -- clients that wait for a job to end
+    local must_notify = has_waiters(queue)
     local has_attachments = key_exists(queue .. ':attached')
     local has_delivery_data = call('EXISTS', queue .. ':delivery', queue .. ':rescued') > 0
 
@@ -107,7 +91,7 @@ local function delete_jobs(queue, items)
     call('HDEL', queue .. ':jobs', unpack(ids))
     call('HDEL', queue .. ':ids', unpack(ids))
     call_in_chunks('HDEL', queue .. ':detail', detail_names)
-    remove_routes(unpack(ids)) -- from the store-wide map of job ids to queues
+    remove_routes(unpack(ids))
 
     -- 3. Release the unique keys last, so that none passes to a waiting job that is being deleted.
     if key_exists(queue .. ':unique') then

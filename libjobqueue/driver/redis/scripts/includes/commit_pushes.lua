@@ -1,13 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Stores the new jobs of a commit (kv_commit.lua), which changes the state of a queue's chains,
--- batches and schedules and pushes the resulting jobs in one atomic step.
---
--- Suppose that a commit pushes A, B and C to a queue whose capacity leaves room for two:
---
--- - Normally, store_commit_pushes() stores A and B, and reports C as rejected.
--- - A commit that needs room for all, such as that of a new batch, asks pushes_fit() first, because
---   Redis cannot roll back. It then stores nothing.
+-- Stores the pushes of a commit.
 
 --- @include "includes/base"
 --- @include "includes/push_item"

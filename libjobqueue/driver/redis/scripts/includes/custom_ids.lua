@@ -1,11 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Checks and registers job ids that the application has chosen, such as "order-7", for push.lua. An
--- id must be unique across all queues. Two store-wide hashes (under PREFIX) lead to its queue:
---
---   :routes  maps each custom id to the name of its queue.
---   :tags    has a short hash ("tag") of each queue's name, which that queue's generated ids
---            contain. A custom id that contains a known tag could equal one of those.
+-- Checks and registers custom ids.
 
 --- @include "includes/base"
 --- @include "includes/routes"
@@ -19,7 +14,8 @@ local function has_any_field(key, fields)
     return false
 end
 
--- Returns false if all ids are certainly unused. Otherwise each needs a closer look.
+-- Returns false if all custom ids are certainly unused, in all queues. Otherwise each needs a
+-- closer look. One that contains a known tag could equal a generated id.
 local function may_have_duplicate(queue, ids)
     local is_seen = {}
     local tags = {}
@@ -34,8 +30,8 @@ local function may_have_duplicate(queue, ids)
         end
     end
     return has_any_field(PREFIX .. ':routes', ids) or
-        has_any_field(queue .. ':ids', ids) or -- ready and reserved jobs
-        has_any_field(queue .. ':jobs', ids) or -- jobs in all other states
+        has_any_field(queue .. ':ids', ids) or
+        has_any_field(queue .. ':jobs', ids) or
         (#tags > 0 and has_any_field(PREFIX .. ':tags', tags))
 end
 

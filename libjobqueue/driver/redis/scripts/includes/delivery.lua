@@ -2,10 +2,7 @@
 --
 -- Reads what has happened to a job since it was delivered to a worker.
 --
--- A ready or reserved job is an entry of a Redis stream, at the location "priority:entry id". The
--- entry holds the job and its "metadata", an encoded string of counters and flags (metadata.lua).
--- Redis cannot change an entry, so later changes go into fields of the queue's hash :delivery. For
--- the job at the location "5:1700-0", these are:
+-- For the entry at the location "5:1700-0", the hash :delivery can have these fields:
 --
 --   5:1700-0   its cancel request, or 0 if that was withdrawn
 --   p5:1700-0  its progress
@@ -19,20 +16,18 @@
 local PROGRESS_PREFIX = 'p'
 local STARTED_PREFIX = 's'
 
--- Returns the names of all fields that a job can have in :delivery.
 local function delivery_fields(location)
     return location, PROGRESS_PREFIX .. location, STARTED_PREFIX .. location
 end
 
--- Returns the job's cancel request: 0 (none), 1 (ask the handler to stop) or 2 (interrupt it). It
--- is in :delivery, or else in the metadata if it was made before the job got this stream entry.
+-- Returns the job's cancel request (JOBQ_CANCEL_*). It is in :delivery, or else in the metadata if
+-- it was made before the job got this stream entry.
 local function cancel_request(queue, location, encoded_meta)
     return tonumber(call('HGET', queue .. ':delivery', location) or cancel_of(encoded_meta))
 end
 
--- Returns an entry's metadata, updated with whether the job has started. That matters only for a
--- job that counts against a concurrency or rate limit. Such a job has nonzero "admission" flags, to
--- which this adds JOBQ_ADMISSION_STARTED if :delivery records a start.
+-- Returns an entry's metadata, with JOBQ_ADMISSION_STARTED added if the job is admitted and
+-- :delivery records a start.
 local function current_meta(queue, location, encoded_meta)
     local admission = admission_of(encoded_meta)
     if admission == JOBQ_ADMISSION_NONE or has_flag(admission, JOBQ_ADMISSION_STARTED) then

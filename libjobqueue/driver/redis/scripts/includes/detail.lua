@@ -1,10 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- A job's "details" are what its attempts leave behind. They are kept apart from the job, in these
--- fields of the queue's hash :detail:
+-- A job's details are in these fields of the queue's hash :detail:
 --
 --   'e' .. job id  the last error and the history up to it, compressed (details.c)
---   'h' .. job id  the history (list of attempts) since then
+--   'h' .. job id  the history since then
 --   'r' .. job id  the result, or the last progress of an unfinished job
 
 --- @include "includes/base"
@@ -13,7 +12,6 @@ local ERROR_PREFIX = 'e'
 local HISTORY_PREFIX = 'h'
 local RESULT_PREFIX = 'r'
 
--- Returns the names of all fields that a job can have in :detail.
 local function detail_fields(id)
     return ERROR_PREFIX .. id, HISTORY_PREFIX .. id, RESULT_PREFIX .. id
 end

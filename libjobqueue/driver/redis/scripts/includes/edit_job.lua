@@ -1,12 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Makes changed copies of encoded jobs. An encoded job (job.lua) is a string of these parts:
---
---   prefix | id | name | unique key | group | deduplication window | header (options) | body
---
--- The prefix starts with one byte each for the format, the flags and the length of the id, and has
--- the other lengths too. field_ends() returns where each part from the id to the header ends, or
--- nil for a malformed job, such as one written by another program.
+-- Makes changed copies of encoded jobs.
 
 --- @include "includes/base"
 --- @include "includes/job"
@@ -67,12 +61,8 @@ local function with_group(job, id, group)
     return with_job_flag(prefix, RDS_GROUP, true) .. before_group .. group .. after_group
 end
 
--- Returns the job with the group, such as a customer, that it was pushed with. A queue may have
--- changed the group in two ways, which mean nothing in another queue:
---
---   pushed  stored
---   none    "\1"         limits work on groups, so jobs without one share this default group
---   "acme"  "acme\2..."  the suffix sets apart the jobs to which a further limit or pause applies
+-- Returns the job with the group that it was pushed with. The default group and a lane's suffix
+-- mean nothing in another queue.
 local function with_original_group(job, id)
     local default_group = '\1'
     local separator = string.char(JOBQ_LANE_SEPARATOR)
@@ -84,9 +74,8 @@ local function with_original_group(job, id)
     return with_group(job, id, group)
 end
 
--- Returns the encoded `job` with two settings of the job that it replaces: the deduplication window
--- (how long the id stays in use after the job ends), and RDS_TRACKED (keep the result) if that was
--- set.
+-- Returns `job` with the deduplication window of the job that it replaces, and with RDS_TRACKED if
+-- that job had it.
 local function inherit_retention(old_job, job)
     local _, _, _, old_group_end, old_dedup_end = field_ends(old_job)
     if not old_dedup_end then -- the old job is malformed

@@ -1,8 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Converts a ready job, which is an entry of a Redis stream, to a "record" (records.lua) that can
--- be stored elsewhere. In a record, `job` is the encoded job as it was pushed, and `meta` encodes
--- what changes, such as its counters and due time.
+-- Converts a ready job's entry to a record.
 
 --- @include "includes/attachments"
 --- @include "includes/base"
@@ -11,7 +9,7 @@
 --- @include "includes/streams"
 
 -- Reads a ready job from its stream, and returns it as a record with the extra fields `location`
--- ("stream number:entry id") and `progress`. Returns nil if the job is reserved or gone.
+-- and `progress`. Returns nil if the job is reserved or gone.
 local function read_entry_as_record(queue, id, location)
     local stream_number, entry_id = split_location(location)
     local stream = queue .. ':p' .. stream_number
@@ -21,9 +19,7 @@ local function read_entry_as_record(queue, id, location)
         return nil
     end
 
-    -- A stream entry cannot be changed. What has happened to the job since it entered the stream is
-    -- therefore in other keys: its progress, a cancel request, and its crash counters if it was
-    -- "rescued" from a worker that died. Merge these into the record, so that they move too.
+    -- Merge in what is stored under the location, so that it moves too.
     local stored_meta = redelivery_meta(queue, stream_number, entry_id, job, entry_meta)
     local meta = decode_meta(stored_meta, entry_id, delivery_count)
     local rescue_counters = call('HGET', queue .. ':rescued', location)
@@ -32,8 +28,7 @@ local function read_entry_as_record(queue, id, location)
         merge_rescue_counters(meta, rescue_counters)
     end
 
-    -- These flags tell later readers to look in the hash :detail, where the caller must put the
-    -- progress, and to look for attachments (such as the saved results of steps).
+    -- The caller must put the progress into :detail.
     if progress then
         meta.has_detail = true
     end
@@ -42,10 +37,10 @@ local function read_entry_as_record(queue, id, location)
 
     -- The decoded `meta` lacks these two, so they are added when it is encoded again.
     local cancel = cancel_request(queue, location, stored_meta)
-    local admission = admission_of(stored_meta) -- how the job counts against the queue's limits
+    local admission = admission_of(stored_meta)
     return {
         state = JOBQ_READY,
-        priority = stream_number % RDS_PRIORITIES, -- streams 3 and 13 both have priority 3
+        priority = stream_number % RDS_PRIORITIES,
         job = job,
         meta = with_admission(encode_meta(meta, cancel), admission),
         location = location,

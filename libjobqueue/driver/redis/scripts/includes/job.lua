@@ -11,7 +11,7 @@
 --   id
 --   name
 --   unique key
---   group                 a name, such as a customer, that jobs share for limits
+--   group
 --   deduplication window  how long the id stays in use after the job ends; 8 bytes, and present
 --                         only with the flag RDS_DEDUP
 --   header                the job's options, which are opaque here
@@ -73,7 +73,6 @@ local function has_custom_id(job)
     return has_flag(flags_of(job), RDS_CUSTOM_ID)
 end
 
--- Whether the job's end is written to the queue's event log, as a chain or batch requires.
 local function is_journaled(job)
     return has_flag(flags_of(job) or 0, RDS_JOURNALED) and field_ends(job) ~= nil
 end

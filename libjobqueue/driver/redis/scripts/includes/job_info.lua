@@ -1,26 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- Describes a job for listings and lookups, as a list of 22 fields that job_info.c decodes.
---
--- A job is stored in one of two ways, and each has a function that returns the same fields:
---
---   entry_info    a ready or reserved job, which is an entry of a Redis stream
---   record_info   a delayed, blocked, done or dead job, which is a "record" in the hash :jobs
---
--- Both hold two encoded strings. `job` ends with the options (header) and the payload (body), and
--- `meta` has the counters and times. The rest comes from other keys of the queue. For example, the
--- job "order-7" of priority 5 is running again after its first worker died:
---
---   stream :p5      entry 1700-0, with `job` and `meta`; its consumer names the current worker
---   hash :detail    by job id: the last error, the history of attempts and the result
---   hash :delivery  by the entry's location, "5:1700-0": the progress and any cancel request
---   hash :rescued   by location: the crash counts, which supersede those in `meta`
---
--- The last two exist because Redis cannot change a stream entry.
+-- Describes a job for listings and lookups, as a list of 22 fields. entry_info() and record_info()
+-- return the same fields.
 --
 -- The parameter `source` says where and how to read:
 --
---   queue   the prefix of the queue's Redis keys
+--   queue   the queue's base key
 --   name    the queue's name
 --   now     the current time
 --   form    RDS_FORM_WHOLE, RDS_FORM_WITHOUT_LARGE (omit large bodies and results), or
@@ -75,7 +60,6 @@ local function read_details(source, id)
     end
 end
 
--- Returns whether the job owns its unique key, is the "successor" that waits for it, or neither.
 local function unique_key_role(source, id, job)
     local key = source.form ~= RDS_FORM_KEYS_ONLY and unique_key_of(job)
     if not key then
@@ -88,15 +72,14 @@ local function unique_key_role(source, id, job)
     return JOBQ_UNIQUE_NONE
 end
 
--- Attachments are named values that are stored with a job, such as a signal that was sent to it.
--- Returns the name of the attachment for which the job waits, '' if it waits for none, or false if
--- it has no attachments.
+-- Returns the awaited key, '' if there is none, or false if the job has no attachments.
 local function read_awaited(source, id)
     return queue_has_attachments(source.queue) and
         call('HGET', attachments_key(source.queue, id), AWAITED_FIELD)
 end
 
--- Returns the fields in the order that job_info.c expects, with defaults for those `info` lacks.
+-- Returns the fields in the order that parse_job_info() expects, with defaults for those `info`
+-- lacks.
 local function encode_job_info(source, cursor, info)
     return {
         cursor, -- with which a listing continues after this job

@@ -1,23 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- Writes a queue's journal, a log of what has happened to jobs. Its reader is the coordinator, the
--- code in each worker that applies limits and advances chains and batches
--- (doc/internals/coordination.md). For example, with a limit of one running job per customer:
---
---   1. A new job is stored as "blocked" in its customer's group. The journal gets an arrival.
---   2. The coordinator reads that, finds the slot free, and "admits" the job, which makes it ready.
---      The job's admission flags now say that it counts against the limit.
---   3. The job ends. The journal gets a change of those flags, so the coordinator admits the next.
---
--- The admission flags (JOBQ_ADMISSION_* in driver/interface/) are 0 for a job without limits.
---
--- There are four kinds of entry, each written by one of the journal_* functions below. All but
--- arrivals go into the stream :journal, as one binary field that journal.c decodes:
+-- A queue's journal. All entries but arrivals go into the stream :journal, as one binary field that
+-- journal.c decodes:
 --
 --   prefix   kind, old and new admission flags, event, reason (1 byte each), count (4 bytes)
 --   mark     a group's total number of arrivals (8 bytes); only journal_shortfall uses it
---   strings  group, job id, header (the job's encoded options) and data, each after its 4-byte
---            length
+--   strings  group, job id, header and data, each after its 4-byte length
 --
 -- Integers are little-endian. The parts that an entry does not use are 0 or ABSENT.
 
@@ -54,20 +42,16 @@ local function append_to_journal(queue, entry)
     wake_for_journal(queue)
 end
 
--- Reports that `count` jobs of a group have become blocked. Arrivals are added up per group in the
--- hash :arrival_counts. The sorted set :arrivals lists those groups by name (all scores are 0).
+-- Arrivals are added up per group in the hash :arrival_counts. The sorted set :arrivals lists those
+-- groups by name (all scores are 0).
 local function journal_arrival(queue, group, count)
     call('HINCRBY', queue .. ':arrival_counts', group, count)
     call('ZADD', queue .. ':arrivals', 0, group)
     wake_for_journal(queue)
 end
 
--- Writes one entry if either or both of these apply, and otherwise nothing:
---
--- - The job's admission flags have changed. The limits need to know this of every job.
--- - The job had an `event` (JOBQ_JOB_EVENT_*, such as done or dead), and a chain or batch waits for
---   it. is_journaled() tests only for this interest in events. The entry then also has the job's id
---   and header, and the optional `reason` (why it is dead) and `data` (such as its result).
+-- Writes one entry if the admission flags have changed, or if a journaled job had an `event`. In
+-- that case the entry also has the job's id and header, and the optional `reason` and `data`.
 local function journal_change(queue, job, old_admission, new_admission, event, reason, data)
     local id, header
     if event and is_journaled(job) then
@@ -91,13 +75,8 @@ local function journal_change(queue, job, old_admission, new_admission, event, r
         with_length(data))
 end
 
--- Reports that a group had `count` fewer blocked jobs than the coordinator asked to admit, for
--- example because some were deleted. The coordinator then corrects its counts.
---
--- `admission` (the flags to give the jobs) and `mark` are copied from the coordinator's request.
--- The mark is how many arrivals it had counted in the group by then, and keeps it from overlooking
--- later ones. If the mark is 10 and it has counted 12 when it reads this entry, the first 10 jobs
--- are gone, but 2 may remain. The mark is a string, because a Lua number cannot hold 64 bits.
+-- `count` jobs were missing. `admission` and `mark` are copied from the coordinator's request. The
+-- mark is a string, because a Lua number cannot hold 64 bits.
 local function journal_shortfall(queue, group, admission, count, mark)
     local prefix = struct.pack(ENTRY_PREFIX, JOBQ_JOURNAL_SHORTFALL, admission, JOBQ_ADMISSION_NONE,
         JOBQ_JOB_EVENT_NONE, RDS_NO_REASON, count)
@@ -105,9 +84,6 @@ local function journal_shortfall(queue, group, admission, count, mark)
     append_to_journal(queue, prefix .. mark .. with_length(group) .. no_id_header_or_data)
 end
 
--- Leaves a request for this queue's coordinator, for example about a changed limit or schedule, or
--- from the coordinator of another queue. The C core encodes `message` and passes it to
--- kv_commit.lua. It becomes the data of an otherwise empty entry.
 local function journal_message(queue, message)
     local count = 0
     local prefix = struct.pack(ENTRY_PREFIX, JOBQ_JOURNAL_MESSAGE, JOBQ_ADMISSION_NONE,

@@ -1,7 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- A queue's ordered key-value store, which holds the state of its limits, schedules, chains and
--- batches. The C core encodes the keys and values. `queue` is the start of two key names:
+-- The coordinator's keys of a queue:
 --
 --   :values  a hash from key to value
 --   :keys    a sorted set of the keys, for reading ranges; all scores are 0, so it sorts by name
@@ -61,7 +60,6 @@ local function write_key_values(queue, first, last)
     call_in_chunks('ZADD', queue .. ':keys', scores_and_keys)
 end
 
--- Deletes the keys in ARGV[first..last].
 local function delete_key_values(queue, first, last)
     call_in_chunks('HDEL', queue .. ':values', ARGV, first, last)
     call_in_chunks('ZREM', queue .. ':keys', ARGV, first, last)

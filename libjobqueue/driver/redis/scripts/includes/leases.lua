@@ -1,7 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Reads and writes the leases in a queue, and computes when the queue next needs maintenance. A
--- worker has one lease for all its reserved jobs in the queue, and must renew it to keep them. The
+-- Reads and writes the leases in a queue, and computes when the queue next needs maintenance. The
 -- sorted set :workers holds the expiry times, and the hash :worker:ID holds a worker's lease length
 -- and running jobs.
 
@@ -13,8 +12,8 @@ local function lease_expiry(queue, worker)
     return tonumber(call('ZSCORE', queue .. ':workers', worker) or 0)
 end
 
--- Returns when a worker's jobs may be rescued (made ready for other workers). After a server
--- restart, every worker gets one lease period to reconnect.
+-- Returns when a worker's jobs may be rescued. After a server restart, every worker gets one lease
+-- period to reconnect.
 local function rescue_time(queue, worker, server_started_at)
     local lease_ms = tonumber(call('HGET', queue .. ':worker:' .. worker, 'lease') or 0)
     return math.max(lease_expiry(queue, worker), server_started_at + lease_ms)

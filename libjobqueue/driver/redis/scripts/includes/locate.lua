@@ -7,8 +7,7 @@
 --- @include "includes/records"
 --- @include "includes/streams"
 
--- Returns the job's location: "priority:entry id" for a job in a stream, IN_RECORDS for a delayed,
--- blocked, done or dead job in the hash :jobs, or nil if it does not exist.
+-- Returns the job's location, or nil if it does not exist.
 local function locate(queue, id)
     local location = call('HGET', queue .. ':ids', id)
     if location then

@@ -1,10 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- Encodes and decodes a job's metadata, the part of it that changes between attempts.
+-- Encodes and decodes a job's metadata.
 --
--- A ready or reserved job is an entry of a Redis stream. Entries cannot be changed, so their
--- metadata dates from when they were added, and decode_meta() adds the deliveries that Redis has
--- counted since. A new ready job needs no metadata, because its entry id contains the time:
+-- Entries cannot be changed, so their metadata dates from when they were added, and decode_meta()
+-- adds the deliveries that Redis has counted since. A new ready job needs no metadata, because its
+-- entry id contains the time:
 --
 --                            stored deliveries   Redis's count   decoded deliveries
 --   pushed, then reserved    no metadata ('')    1               1
@@ -16,7 +16,7 @@
 --   bytes
 --   1       flags            bit 0: has_detail, the job has an error, history or result
 --                            bits 1-2: its cancel request (JOBQ_CANCEL_*)
---                            bits 3-7: its admission, how it counts against the queue's limits
+--                            bits 3-7: its admission flags
 --   2-9     deliveries       how often the job was reserved
 --   10-17   fence            the same, but never reset; a fencing token
 --   18-25   enqueued_at      when it was pushed
@@ -131,9 +131,7 @@ local function reset_attempts(meta, now, available_at)
     meta.available_at = available_at
 end
 
--- When a lease expires, the job keeps its stream entry, so its new crash and stall counts go into
--- the hash :rescued (8 bytes each). This copies them to `meta`. An expiry counts as a crash if the
--- job had started, and otherwise as a stall.
+-- Copies a value of :rescued to `meta`: the counts of crashes and stalls, of 8 bytes each.
 local function merge_rescue_counters(meta, rescue_counters)
     local crashes = rescue_counters:sub(1, 8)
     local stalls = rescue_counters:sub(9)

@@ -1,21 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Moves waiting jobs between lanes, for kv_commit.lua. A lane is an ordered list of "blocked" jobs,
--- which wait for the same pauses and concurrency or rate limits. Normally each group, such as a
--- customer, has one lane. If an operator pauses only the jobs named "export", those move to a lane
--- of their own, so that they do not hold up the rest of their group.
---
--- A stored job has two encoded parts: `job` is what was pushed, and `meta` has its counters and
--- times. The group field of `job` names its lane. Each export is in one of two places:
---
---   blocked    A "record" in the hash :jobs has both parts. A member of the sorted set :blocked
---              gives its position in the lane (includes/blocked.lua).
---   admitted   The limits have already made it ready, so both parts are in an entry of a stream
---              (includes/streams.lua). The hash :ids has that entry's location.
---
--- A move takes the job from there, stores it as a blocked job of the new lane, and reports its
--- arrival in the journal, the queue's event log. The caller has chosen the moves after reading the
--- jobs with peek.lua, so a job that has changed since is skipped.
+-- Moves peeked jobs to other lanes. A job that has changed since the peek is skipped.
 
 --- @include "includes/attachments"
 --- @include "includes/base"
@@ -30,8 +15,7 @@
 --- @include "includes/records"
 --- @include "includes/streams"
 
--- Decodes the move (jobq_move in driver/interface/) that starts at ARGV[arg]. The old values are
--- what peek.lua returned. An admission (JOBQ_ADMISSION_*) says how a job counts against the limits.
+-- Decodes the jobq_move that starts at ARGV[arg]. The old values are what peek.lua returned.
 local function read_move(arg)
     return {
         id = ARGV[arg],
@@ -41,7 +25,7 @@ local function read_move(arg)
         new_lane = ARGV[arg + 4],
         new_due_at = tonumber(ARGV[arg + 5]),
         new_admission = tonumber(ARGV[arg + 6]),
-        goes_first = ARGV[arg + 7] == '1', -- ahead of the rest of its new lane
+        goes_first = ARGV[arg + 7] == '1',
     }
 end
 
@@ -66,7 +50,7 @@ end
 -- Deletes a ready job's stream entry and returns the job as a record, or nil if it has changed.
 local function take_admitted_job(queue, move)
     local id = move.id
-    local location = call('HGET', queue .. ':ids', id) -- "priority:entry id"
+    local location = call('HGET', queue .. ':ids', id)
     if not location then
         return nil
     end
@@ -76,17 +60,15 @@ local function take_admitted_job(queue, move)
         return nil
     end
     local consumer, delivery_count = read_pending(queue .. ':p' .. priority, entry_id)
-    -- An entry that was delivered has a consumer: its worker, RESCUED if that worker's lease has
-    -- expired, or REQUEUED if the worker has given it back. Only in the last case may it move.
+    -- A delivered entry may move only if it was requeued.
     if consumer and consumer ~= REQUEUED then
         return nil
     end
 
-    -- A stream entry cannot be changed, so its delivery count, cancel request and progress are
-    -- stored beside it. Carry them over before they are deleted with the entry.
+    -- Carry over the delivery count, cancel request and progress, which are deleted with the entry.
     local meta = decode_meta(encoded_meta, entry_id, delivery_count)
     local was_delivered = meta.fence > 0
-    meta.has_attachments = was_delivered and job_has_attachments(queue, id) -- such as step results
+    meta.has_attachments = was_delivered and job_has_attachments(queue, id)
     local cancel = cancel_request(queue, location, encoded_meta)
     local progress = call('HGET', queue .. ':delivery', PROGRESS_PREFIX .. location)
     if progress then
@@ -94,12 +76,10 @@ local function take_admitted_job(queue, move)
         meta.has_detail = true
     end
 
-    -- Free its place in the old limits.
     local admission = admission_of(current_meta(queue, location, encoded_meta))
     journal_change(queue, job, admission, JOBQ_ADMISSION_NONE)
     delete_entry(queue, location)
     call('HDEL', queue .. ':ids', id)
-    -- Admitted jobs are in the streams 10 to 19, which stand for the priorities 0 to 9.
     return {job = job, meta = encode_meta(meta, cancel), priority = priority % RDS_PRIORITIES}
 end
 
@@ -123,7 +103,6 @@ local function move_jobs(queue, first, last)
             record.job = with_group(record.job, move.id, move.new_lane)
             record.meta = with_available_time(record.meta, move.new_due_at)
             record.meta = with_admission(record.meta, move.new_admission)
-            -- Only done and dead jobs need `time`, so a blocked job uses that field for a flag.
             record.time = move.goes_first and GOES_FIRST or 0
 
             local encoded = encode_record(record.meta, record.priority, JOBQ_BLOCKED, RDS_NO_REASON,

@@ -52,7 +52,6 @@ local function has_waiters(queue)
 end
 
 -- Tells waiting clients to check a job again, through the stream :finished that they read.
--- `location` is where the job was stored (includes/locate.lua).
 local function notify_finished(queue, location, id)
     call('XADD', queue .. ':finished', 'MAXLEN', '~', 1000, '*', location, id)
     call('PEXPIRE', queue .. ':finished', HOUR_MS)

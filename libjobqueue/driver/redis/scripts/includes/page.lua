@@ -13,24 +13,21 @@
 
 local PAGE_SCAN_SIZE = 500 -- items per Redis command
 
--- Returns the cursor with which a client continues after a job. `position` is the job's place in
--- what is being read, such as a stream. Ready jobs are read from several places, which `rank` and
--- `section` identify (page_ready.lua). Both are 0 for other states.
+-- `position` is the job's place in what is being read, such as a stream. `rank` and `section` are 0
+-- except for ready jobs.
 local function make_cursor(rank, section, position)
     return rank .. '.' .. section .. '.' .. position
 end
 
--- Returns how many more jobs fit.
 local function page_room(page)
     return page.limit - #page.infos
 end
 
--- Adds a job from a stream. `...` are the remaining arguments of entry_info().
+-- `...` are the remaining arguments of entry_info().
 local function add_entry_to_page(page, cursor, ...)
     page.infos[#page.infos + 1] = entry_info(page, cursor, ...)
 end
 
--- Adds a job from the hash :jobs.
 local function add_record_to_page(page, cursor, id, record)
     page.infos[#page.infos + 1] = record_info(page, cursor, id, record)
 end

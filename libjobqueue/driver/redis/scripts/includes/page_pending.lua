@@ -9,7 +9,7 @@
 --- @include "includes/page"
 --- @include "includes/streams"
 
--- Whether a stream consumer is a worker that is still alive. `consumer` may be nil.
+-- `consumer` may be nil.
 local function is_live_worker(page, consumer)
     local worker = worker_of(consumer)
     return worker ~= nil and lease_expiry(page.queue, worker) > page.now

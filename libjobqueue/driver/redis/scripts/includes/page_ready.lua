@@ -1,11 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Adds a queue's ready jobs to a `page` of a listing (page.lua), in the order in which workers
--- take them.
---
--- The jobs are entries of Redis streams, two for each priority from 9 down to 0. Stream 9 has the
--- ordinary jobs of priority 9. Stream 19 has those that a limit has held back and now lets run,
--- which go first. A stream's `rank` is its place in this order:
+-- Ready jobs are listed in the order in which workers take them. A stream's `rank` is its place in
+-- this order:
 --
 --   stream_no   19   9   18   8   ...   10    0
 --   rank         0   1    2   3   ...   18   19
@@ -25,8 +21,7 @@ local SECTION_RETURNED = 0
 local SECTION_NEW = 1
 local SECTION_DUE = 2
 
--- Lists jobs that a worker has returned to the queue, or whose lease has expired. Redis cannot mark
--- an entry as unread again, so they remain pending entries of the stream's consumer group.
+-- Lists returned jobs, and those whose lease has expired.
 local function list_returned(page, rank, stream_no, after)
     local from = after and '(' .. after or '-'
     local next_entry = pending_entries(page, stream_no, from, JOBQ_READY)
@@ -85,7 +80,6 @@ local function list_ready(page, cursor_rank, cursor_section, cursor_position)
     local first_rank = tonumber(cursor_rank or 0)
     local first_section = tonumber(cursor_section or 0)
 
-    -- priorities() returns the stream numbers in serving order, the highest precedence() first.
     for _, stream_no in ipairs(priorities(page.queue)) do
         local rank = RDS_STREAMS - 1 - precedence(stream_no)
         for section = SECTION_RETURNED, SECTION_DUE do

@@ -1,8 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Lists reserved jobs, and adds them to a `page` (page.lua). Each priority has its own Redis
--- streams, which are merged in the order of their entry ids, that is, in push order. Two streams
--- can contain the same entry id, so the job id breaks ties:
+-- The streams are merged in the order of their entry ids, that is, in push order. Two streams can
+-- contain the same entry id, so the job id breaks ties:
 --
 --   stream  entry id  job id  position in the cursor
 --   :p5     1700-0    a       "1700-0.a"
@@ -56,7 +55,7 @@ local function list_reserved(page, cursor_position)
             return
         end
         local position = reader.head.entry_id .. '.' .. reader.head.id
-        local cursor = make_cursor(0, 0, position) -- only lists of ready jobs use the two numbers
+        local cursor = make_cursor(0, 0, position)
         add_pending_to_page(page, cursor, reader.head)
         reader.head = reader.next_entry()
     end

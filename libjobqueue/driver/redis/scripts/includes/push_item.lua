@@ -2,7 +2,7 @@
 --
 -- Reads and stores new jobs. Each is passed to a script as a push item of seven arguments:
 --
---   1  "{prefix:queue}", the start of the queue's key names
+--   1  "{prefix:queue}"
 --   2  priority, such as "5"
 --   3  job id
 --   4  due time (0: use the delay)
@@ -12,14 +12,6 @@
 --
 -- A debounced push has a priority such as "5r60000". It replaces the job with the same unique key,
 -- but postpones it to at most 60000 ms after the first push. That is `max_wait` (0: no limit).
---
--- A job of priority 5 is stored in the first of these states that applies:
---
---   delayed   it is not due yet         in the hash :jobs and the sorted set :delayed
---   blocked   it has a group            in the hash :jobs and the sorted set :blocked
---   ready     otherwise                 in the stream :p5; the hash :ids locates its entry
---
--- A group, such as a customer, can have concurrency and rate limits, which its jobs must wait for.
 
 --- @include "includes/base"
 --- @include "includes/block_jobs"
@@ -83,8 +75,8 @@ local function ensure_stream_and_check_room(item)
     return capacities[queue] == 0 or queue_size(queue) < capacities[queue]
 end
 
--- Returns the metadata (times and counters) of a new delayed or blocked job. A new ready job is
--- stored without any. The sequence number keeps the jobs of a group in push order.
+-- Returns the metadata of a new delayed or blocked job. A new ready job is stored without any. The
+-- sequence number keeps the jobs of a group in push order.
 local function encode_new_meta(item, now, due_at)
     local sequence = 0
     if group_of(item.job) then
@@ -106,19 +98,19 @@ local function store_item(item)
         item.meta = encode_new_meta(item, current_time(), current_time())
         block_jobs(queue, {item})
     else
-        promote_earlier_jobs(queue) -- delayed jobs that are already due go first
+        promote_earlier_jobs(queue)
         local location = append_entry(queue, item.priority, item.job)
         call('HSET', queue .. ':ids', id, location)
     end
 
-    add_route(queue, id) -- lets clients find the queue from the id
+    add_route(queue, id)
     if item.unique_key then
         call('HSET', queue .. ':unique', item.unique_key, id)
     end
 end
 
--- Stores a failure-hook job (the callback for a job that has become dead), unless its id or unique
--- key is in use. On a Cluster its queue must be in the script's hash slot.
+-- Stores a failure hook, unless its id or unique key is in use. On a Cluster its queue must be in
+-- the script's hash slot.
 local function store_failure_hook(first_arg)
     local item = read_item(first_arg)
     if has_custom_id(item.job) and locate(item.queue, item.id) then

@@ -1,22 +1,18 @@
 -- SPDX-License-Identifier: MIT
 --
--- Tells when a queue next needs a round: one run of the coordinator (the code in each worker that
--- applies limits, fires schedules and advances flows). A round is due when the queue's journal of
--- job events has entries, or at the wake-up time that the previous round has set. Only the process
--- that holds the claim, an expiring lock, may run it.
+-- Tells when a queue next needs a round.
 --
 -- The hash :coordinator has these fields, each of which may be missing:
 --
 --   claim, claimed_until  the token of the process that runs a round, and when its claim expires
 --   wake_at, flags        the wake-up time (0: none) and JOBQ_QUEUE_* flags from the last round
---   sequence              a counter that orders jobs that wait for a limit (block_jobs.lua)
+--   sequence              a counter that orders blocked jobs
 --
 -- A token has 63 bits, which a Lua number cannot hold. It must stay a string.
 
 --- @include "includes/base"
 
--- Returns the keys that can make a round due. :arrivals is the part of the journal that lists the
--- groups in which jobs have newly begun to wait for a limit.
+-- Returns the keys that can make a round due.
 local function coordinator_keys(queue)
     return queue .. ':coordinator', queue .. ':journal', queue .. ':arrivals'
 end

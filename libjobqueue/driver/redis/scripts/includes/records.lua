@@ -1,9 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Encodes and decodes the jobs that workers cannot fetch: those that are delayed, blocked (waiting
--- for a concurrency or rate limit), done or dead. Each is a "record", a binary string that is
--- stored under the job's id in the hash "{prefix:queue}:jobs". Ready and reserved jobs are entries
--- of Redis streams instead. A record has these fields:
+-- A record is a binary string in the hash :jobs, with these fields:
 --
 --   meta      RDS_META_SIZE bytes  its counters and times, such as its due time (metadata.lua)
 --   priority  1 byte               0 to 9
@@ -19,14 +16,11 @@ local RECORD_FIELDS = '<BBBi8' -- priority, state, reason and time, which take 1
 local RECORD_PREFIX_SIZE = RDS_META_SIZE + 11
 
 -- A delayed or blocked job needs no `time`, so that field holds 0 or the one flag of its state:
---
---   delayed  IS_SUCCESSOR  it waits for another job to release the unique key that both have
---   blocked  GOES_FIRST    it is ahead of the other jobs that wait for the same limit
+-- IS_SUCCESSOR for a delayed job, and GOES_FIRST for a blocked one.
 local IS_SUCCESSOR = 1
 local GOES_FIRST = 1
 
--- Scripts describe where a job is stored with a string, its location. That is this constant for a
--- record, and "priority:entry id" for an entry of a stream.
+-- The location of every record.
 local IN_RECORDS = 'r'
 
 -- The sorted set that indexes the records of each state by id. Blocked jobs have another kind of
@@ -37,8 +31,7 @@ local INDEX_OF_STATE = {
     [JOBQ_DEAD] = ':dead',
 }
 
--- Each priority has two streams, such as 3 and 13 (streams.lua). A caller that takes a job out of a
--- stream may pass either number as `priority`.
+-- `priority` may be a stream number.
 local function encode_record(encoded_meta, priority, state, reason, time, job)
     return encoded_meta ..
         struct.pack(RECORD_FIELDS, priority % RDS_PRIORITIES, state, reason, time) .. job

@@ -1,11 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Implements debouncing: a pushed job (an `item`, see push_item.lua) replaces the job that owns its
--- unique key.
---
--- For example, an application pushes "reindex product 7" after every edit, and asks to replace. If
--- the earlier job still waits, it gets the new payload and due time. If it is already running, the
--- new job becomes its "successor", which waits for the key. Further pushes replace the successor.
+-- An application pushes "reindex product 7" after every edit, and asks to replace. If the earlier
+-- job still waits, it gets the new payload and due time. If it is already running, the new job
+-- becomes its "successor", which waits for the key. Further pushes replace the successor.
 
 --- @include "includes/attachments"
 --- @include "includes/base"
@@ -45,10 +42,8 @@ local function add_successor(item, now)
     return RDS_PUSH_REPLACED, item.id
 end
 
--- The next two functions return the job to replace: the encoded `job`, its decoded `meta` (counters
--- and times), and its `admission` (how it counts against concurrency and rate limits).
+-- The next two functions return the job to replace, with its metadata decoded.
 
--- A delayed or blocked job is a "record" in the hash :jobs.
 local function old_job_from_record(record)
     return {
         job = record.job,
@@ -57,7 +52,7 @@ local function old_job_from_record(record)
     }
 end
 
--- A ready job is an entry of a stream. Returns nil if a worker has reserved it or it is gone.
+-- Returns nil if the job is reserved or gone.
 local function old_job_from_stream(queue, location)
     local priority, entry_id = split_location(location)
     local stream = queue .. ':p' .. priority
@@ -80,9 +75,9 @@ end
 -- with its encoded metadata and due time.
 local function prepare_replacement(item, id, old, now)
     local queue = item.queue
-    journal_change(queue, old.job, old.admission, JOBQ_ADMISSION_NONE) -- frees its share of limits
+    journal_change(queue, old.job, old.admission, JOBQ_ADMISSION_NONE)
     call('ZREM', queue .. ':retrying', id)
-    call('HDEL', queue .. ':detail', RESULT_PREFIX .. id) -- its progress or result
+    call('HDEL', queue .. ':detail', RESULT_PREFIX .. id)
     delete_attachments(queue, id)
 
     local job = with_id(inherit_retention(old.job, item.job), id)

@@ -38,19 +38,15 @@ local function read_queue_sources(queue_count)
     return sources
 end
 
--- Appends each queue's priorities to `reply`. With `wants_status`, it also appends three values
--- that say whether the queue's limits, schedules or flows need processing. Returns:
---   - when maintenance is next due (0: never), which is the earliest time at which a delay, the
---     retention of a finished job, or another worker's lease ends
---   - whether any queue may have large jobs
+-- Appends each queue's priorities to `reply`, and with `wants_status` its status. Returns when
+-- maintenance is next due (0: never), and whether any queue may have large jobs.
 local function report_queue_sources(reply, sources, worker_id, now, server_started_at, wants_status)
     local next_due = NEVER
     local has_large_jobs = false
     for index = 1, #sources do
         local source = sources[index]
         local queue = KEYS[index]
-        -- One EXISTS saves several reads for a queue that has no delayed jobs, no retained jobs,
-        -- and no state of limits, schedules or flows (the "coordinator" keys).
+        -- One EXISTS saves several reads for most queues.
         local may_have_due_work =
             call('EXISTS', queue .. ':delayed', queue .. ':expiry', coordinator_keys(queue)) > 0
 

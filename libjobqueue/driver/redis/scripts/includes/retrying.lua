@@ -34,8 +34,7 @@ end
 -- metadata. Call this when jobs that have run begin to wait or stop being delayed. It reads their
 -- errors and what they wait for, so store those first.
 local function update_retrying(queue, jobs)
-    -- A job that waits for an attachment (a value stored with it, such as a signal) is not
-    -- retrying. Few jobs have attachments, so one command checks for all.
+    -- A job that awaits a key is not retrying. Few have attachments, so one command checks for all.
     local attachment_keys = {}
     for id in pairs(jobs) do
         table.insert(attachment_keys, attachments_key(queue, id))

@@ -2,18 +2,11 @@
 --
 -- Maintains the store-wide keys through which clients find queues, and the queue of a job id.
 --
--- A job is stored under its queue's keys, so finding it by id requires the queue's name. A
--- generated id contains a checksum of that name, the "tag". Only other ids need an entry per job, a
--- "route". For two jobs of the queue "mail", whose tag is eff3:
+-- For two jobs of the queue "mail", whose tag is eff3:
 --
 --   job id                                lookup that returns "mail"
 --   0190a1b2-c3d4-7e5f-8a6b-eff312345678  HGET :tags eff3
 --   order-7                               HGET :routes order-7
---
--- Two sorted sets of queue names tell the periodic maintenance when to visit a queue:
---
---   :queues  all queues, by when to check whether they are still in use
---   :due     queues by when their jobs next need maintenance
 
 --- @include "includes/base"
 
@@ -21,8 +14,8 @@
 -- the push that registered it can finish.
 local FIRST_CHECK_DELAY_MS = 600000
 
--- These two functions convert between a queue's `name` and `queue`, the start of its key names, as
--- keys.c does. PREFIX is "{prefix}".
+-- These two functions convert between a queue's `name` and its base key, as keys.c does. PREFIX is
+-- "{prefix}".
 --
 --   mail     {prefix:mail}
 --   eu:mail  {prefix:eu%3Amail}   the characters %{}: are percent-encoded

@@ -1,27 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Applies the reports of a worker ("settlements") that need more than the deletion of a job.
---
--- A ready or reserved job is an entry in a Redis stream, and jobs in other states are stored
--- elsewhere. To retry job A in 5 seconds, settle.lua reads and deletes A's entry. This file then
--- stores A again as a delayed job, with its error and its new count of failures.
---
--- For these operations (RDS_OP_*), the entry has already been deleted:
---
---   DELETE_WITH_KEY     done, and the job may hold a unique key
---   DELETE_COORDINATED  done, and a limit, batch or chain must be told
---   RETAIN*             done, but kept for a while; a TOMBSTONE is kept without its body
---   RETRY               run again after a delay
---   AWAIT               run again when a signal arrives, or after a timeout
---   MARK_DEAD           failed for good
---   BLOCK               wait until a concurrency or rate limit lets the job run
---
--- For these, it stays in the stream:
---
---   REQUEUE             give the job back, at its old position
---   REQUEUE_RESCUED     the same, for a job that was recovered from a worker whose lease expired
---   PROGRESS, STARTED   still reserved; store its progress, or that it has started
---   RELEASE_KEY         still reserved; release its unique key
+-- Applies the complex settlements of settle.lua. If the job leaves its stream, the script has
+-- already deleted the entry. Most writes are collected, so that many jobs share one command.
 --
 -- A `settlement` has:
 --   op, data                            the operation and its encoded data
@@ -29,8 +9,8 @@
 --   id, job, meta                       from that entry, if needed: the job's id, the encoded job,
 --                                       and its metadata, such as its counters
 --
--- The read-only `context` has `queue` (the start of its key names), `now`, and three flags that
--- save reads of empty hashes: may_have_delivery_data, has_rescued_jobs and any_has_attachments.
+-- The read-only `context` has `queue`, `now`, and three flags that save reads of empty hashes:
+-- may_have_delivery_data, has_rescued_jobs and any_has_attachments.
 
 --- @include "includes/attachments"
 --- @include "includes/base"
@@ -51,12 +31,11 @@ local function store_settled_job(context, records, settlement)
     local id = settlement.id
 
     -- The order of these two calls matters. The first saves the job's last progress, and the second
-    -- its result, which must overwrite the progress. `operand` is a number whose meaning depends on
-    -- the operation, and `revision` is a retry's new payload, if any.
+    -- its result, which must overwrite the progress.
     local meta = take_delivery_state(context, settlement)
     local has_details, operand, counters, result, group, revision =
         decode_and_collect_changes(id, settlement.data)
-    meta.has_detail = meta.has_detail or has_details -- an error, history or result is stored
+    meta.has_detail = meta.has_detail or has_details
 
     if op == RDS_OP_RETRY then
         local delay_ms = operand
@@ -93,8 +72,6 @@ local function apply_complex_settlements(context, settlements)
         local data = settlement.data
         local id = settlement.id
         if op == RDS_OP_REQUEUE or op == RDS_OP_REQUEUE_RESCUED then
-            -- Redis cannot mark an entry as unread. The entry therefore passes to the placeholder
-            -- consumer REQUEUED or RESCUED, from which the next worker claims it.
             local stream = queue .. ':p' .. settlement.priority
             local placeholder = op == RDS_OP_REQUEUE and REQUEUED or RESCUED
             call('XCLAIM', stream, GROUP, placeholder, 0, settlement.entry_id, 'JUSTID')
@@ -117,7 +94,6 @@ local function apply_complex_settlements(context, settlements)
         end
     end
 
-    -- The helpers above have buffered most of their writes, so that many jobs share one command.
     write_collected_details(queue)
     store_records(queue, records)
     write_collected_retries(queue)

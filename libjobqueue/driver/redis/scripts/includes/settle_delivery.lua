@@ -27,11 +27,9 @@ local function settlement_location(settlement)
     return settlement.priority .. ':' .. settlement.entry_id
 end
 
--- Returns the job's JOBQ_ADMISSION_* flags, which say that a concurrency or rate limit has let it
--- run, and whether it has started. They are 0 for a job under no limit.
 local function settlement_admission(context, settlement)
     local encoded_meta = settlement.meta
-    if context.may_have_delivery_data then -- add whether the job has started
+    if context.may_have_delivery_data then
         encoded_meta = current_meta(context.queue, settlement_location(settlement), encoded_meta)
     end
     if encoded_meta == '' then -- a newly pushed job
@@ -40,7 +38,6 @@ local function settlement_admission(context, settlement)
     return admission_of(encoded_meta)
 end
 
--- Returns a positive number if someone has asked to cancel the job, and otherwise 0.
 local function settlement_cancel_request(context, settlement)
     local request
     if context.may_have_delivery_data then
@@ -56,7 +53,7 @@ local function take_delivery_state(context, settlement)
     local queue = context.queue
     local meta = decode_meta(settlement.meta, settlement.entry_id, settlement.delivery_count)
     if context.any_has_attachments and not meta.has_attachments then
-        -- This run may have saved the job's first attachment, such as the result of a step.
+        -- This run may have saved the job's first attachment.
         meta.has_attachments = job_has_attachments(queue, settlement.id)
     end
 
@@ -74,14 +71,13 @@ local function take_delivery_state(context, settlement)
         local progress = call('HGET', queue .. ':delivery', PROGRESS_PREFIX .. location)
         if progress then
             collect_result(settlement.id, progress)
-            meta.has_detail = true -- tells readers to look for the result
+            meta.has_detail = true
         end
     end
     return meta
 end
 
--- Applies the report "started". Rate limits count starts, and learn of them from the journal, the
--- queue's event log. The field in :delivery keeps a repeated report from counting twice.
+-- The field in :delivery keeps a repeated report from counting twice against a rate limit.
 local function settle_as_started(context, settlement)
     local queue = context.queue
     local admission = settlement_admission(context, settlement)

@@ -7,17 +7,15 @@
 --- @include "includes/base"
 --- @include "includes/detail"
 
--- The data of an outcome, as settle_data.c writes it:
+-- The data of a settlement, as write_changes() writes it:
 --   i8         the operand, a number that depends on the outcome, such as a retry's delay
 --   c64        the job's counters of failures, crashes and so on (includes/metadata.lua)
 --   4 x BI4c0  error, history entry, result and group, each as: 1 if present, length, bytes
--- Any remaining bytes are a "revision", the new payload of a retry (settle_retry.lua).
+-- Any remaining bytes are a revision.
 local CHANGES_FORMAT = '<i8c64BI4c0BI4c0BI4c0BI4c0'
 
 local new_details = {} -- field, value, field, value, ...
 
--- A job's history lists its attempts. The field HISTORY_PREFIX .. id has only the entries since the
--- last error, because the worker encodes the earlier ones together with that error.
 local extended_histories = {} -- the fields that get a new entry
 local new_history_entries = {} -- the entry for each of those fields
 local obsolete_histories = {} -- the fields that a new error replaces

@@ -39,9 +39,8 @@ local function read_ahead(stream, from, to, count)
     return fields_by_id
 end
 
--- Adds the job's `id`, the encoded `job` and its encoded `meta` to a settlement, which is the
--- worker's report about one job. `fields` is the entry if read_ahead() has fetched it. Returns
--- false if someone has deleted the entry manually.
+-- Adds `id`, `job` and `meta` to a settlement. `fields` is the entry if read_ahead() has fetched
+-- it. Returns false if someone has deleted the entry manually.
 local function load_job_if_needed(settlement, stream, fields)
     local op = settlement.op
     local is_requeue = op == RDS_OP_REQUEUE or op == RDS_OP_REQUEUE_RESCUED

@@ -25,18 +25,15 @@
 --- @include "includes/unique_key"
 
 local completed_job_ids = {} -- the jobs to delete
-local completed_details = {} -- their fields in the hash :detail: error, history and result
+local completed_details = {} -- their fields in :detail
 
--- Lets the jobs that wait for this one proceed. They may need its unique key, need its slot under a
--- concurrency limit, or follow it in a chain. Workers handle the last two cases when they read of
--- its end in the journal, the queue's event log. `reason` says why it is dead, or is 0.
 local function report_end_and_release_key(context, settlement, event, reason, result)
     local queue = context.queue
     local job = settlement.job
-    local admission = settlement_admission(context, settlement) -- how it counts against limits
+    local admission = settlement_admission(context, settlement)
     local flags = flags_of(job) or 0
-    if admission > 0 or -- it frees a slot of a limit
-        has_flag(flags, RDS_JOURNALED) then -- a batch or chain waits for it
+    if admission > 0 or
+        has_flag(flags, RDS_JOURNALED) then
         local new_admission = 0
         journal_change(queue, job, admission, new_admission, event, reason, result)
     end
@@ -50,14 +47,13 @@ end
 local function settle_as_deleted(context, settlement)
     local result = settlement.data ~= '' and settlement.data:sub(2)
     report_end_and_release_key(context, settlement, JOBQ_JOB_EVENT_DONE, 0, result)
-    if context.has_rescued_jobs then -- :rescued has the crash counts of jobs whose worker died
+    if context.has_rescued_jobs then
         call('HDEL', context.queue .. ':rescued', settlement_location(settlement))
     end
     completed_job_ids[#completed_job_ids + 1] = settlement.id
     append_detail_fields(completed_details, settlement.id)
 end
 
--- Keeps a completed job for `retention_ms`, with or without its body.
 local function settle_as_retained(context, records, settlement, meta, retention_ms, result)
     local job = settlement.job
     if settlement.op ~= RDS_OP_RETAIN then -- RETAIN_TOMBSTONE, which only detects a repeated push
@@ -68,7 +64,7 @@ local function settle_as_retained(context, records, settlement, meta, retention_
         context.now + retention_ms)
 end
 
--- Stores a job that has failed for good. If it was asked to cancel, it counts as cancelled.
+-- A job that was asked to cancel counts as cancelled.
 local function settle_as_dead(context, records, settlement, meta, reason, retention_ms)
     if settlement_cancel_request(context, settlement) > JOBQ_CANCEL_NONE then
         reason = JOBQ_REASON_CANCELLED
@@ -78,10 +74,9 @@ local function settle_as_dead(context, records, settlement, meta, reason, retent
         context.now, retention_ms)
 end
 
--- Removes the jobs that settle_as_deleted() has collected from all indexes, with their details.
 local function delete_completed_jobs(queue)
     if #completed_job_ids > 0 then
-        remove_routes(unpack(completed_job_ids)) -- the index from job id to queue
+        remove_routes(unpack(completed_job_ids))
         call('ZREM', queue .. ':retrying', unpack(completed_job_ids))
         call('HDEL', queue .. ':ids', unpack(completed_job_ids))
         call('HDEL', queue .. ':detail', unpack(completed_details))

@@ -1,12 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Stores the jobs that a worker returns to be run later. The caller has already removed them from
--- the reserved jobs. It calls settle_as_retry() or settle_as_blocked() for each job, and then
--- write_collected_retries() once.
---
--- The retry of a job without a group simply becomes delayed or ready. A group has limits: suppose
--- that "acme" may run two jobs at a time. Its jobs wait in line ("blocked") until they get one of
--- the two slots, which is noted in their `admission` flags. A returned job frees its slot:
+-- The retry of a job without a group simply becomes delayed or ready. For an admitted job of the
+-- group "acme":
 --
 --   case                                  the job becomes               its flags become
 --   retry in 10 s                         delayed                       0
@@ -14,12 +9,6 @@
 --   retry now                             blocked, like a new job       0
 --   retry now, acme runs in order         blocked, at the front         0
 --   must wait for a limit again           blocked, at the front         0
---
--- Workers count the slots. journal_change(queue, job, old flags, new flags) informs them through
--- the queue's event log, and does nothing if the flags are equal.
---
--- A `settlement` is the worker's report on one job, with its `id`, `priority` and `job` (what was
--- pushed, encoded). `meta` has what changes between attempts, such as the counters and due time.
 
 --- @include "includes/base"
 --- @include "includes/edit_job"
@@ -31,7 +20,7 @@
 --- @include "includes/store_record"
 
 local undelayed_jobs = {} -- jobs that become ready or blocked
-local retried_meta_by_id = {} -- for :retrying, the index of jobs that wait for another try
+local retried_meta_by_id = {} -- for :retrying
 
 -- Collects a job for make_ready_or_block(), which blocks it if it has a group. If `admission` is
 -- not 0, that function also puts the job at the front, clears its flags and calls journal_change().
@@ -46,8 +35,7 @@ end
 -- Gives a retried job a new priority, payload and perhaps group. Returns the admission flags that
 -- it keeps. This overwrites settlement.priority, which invalidates settlement_location().
 local function apply_revision(queue, settlement, revision, admission)
-    -- A "revision" is the new payload that a framework may give to a retry. It has the priority,
-    -- the optional strings group and header, and then the body.
+    -- The priority, the optional strings group and header, and then the body.
     local REVISION_FORMAT = '<BBI4c0BI4c0'
     local priority, _has_group, group, has_header, header, body_start =
         struct.unpack(REVISION_FORMAT, revision)
@@ -111,7 +99,7 @@ end
 local function write_collected_retries(queue)
     update_retrying(queue, retried_meta_by_id)
     if #undelayed_jobs > 0 then
-        promote_earlier_jobs(queue) -- delayed jobs that are due must enter the streams first
+        promote_earlier_jobs(queue)
         make_ready_or_block(queue, undelayed_jobs)
     end
 end

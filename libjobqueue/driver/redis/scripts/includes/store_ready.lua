@@ -1,18 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Makes jobs ready, including delayed jobs that have become due. `job` is what was pushed, and
--- `encoded_meta` is what changes between attempts; both are binary strings. `queue` is the start of
--- the names of these keys:
---
---   :p0, :p1, ...      a stream of ready jobs for each priority
---   :priorities        a string with one digit for each of those streams that exists
---   :ids               a hash from the id of a job in a stream to its location, "priority:entry id"
---   :jobs              a hash from id to "record": a delayed, blocked, done or dead job
---   :delayed           a sorted set of ids by due time
---   :next_due          the earliest due time, as a string that a push can read cheaply
---
--- A job that has a group, such as a customer, does not become ready directly. It is blocked until
--- the group's concurrency and rate limits allow it to run (includes/blocked.lua).
+-- Makes jobs ready, or blocked if they have a group, and promotes delayed jobs.
 
 --- @include "includes/base"
 --- @include "includes/block_jobs"
@@ -26,8 +14,7 @@
 --- @include "includes/sorted_sets"
 --- @include "includes/streams"
 
--- Sets :priorities, and adds the queue to the store-wide list of queues. On a Cluster a script
--- cannot reach that list, so the client has already added the queue.
+-- On a Cluster, the client has already registered the queue.
 local function register_with_priorities(queue, digits)
     call('SET', queue .. ':priorities', digits)
     if not IS_CLUSTER then
@@ -131,7 +118,6 @@ local function store_ready_or_blocked(queue, id, priority, encoded_meta, job)
     make_ready_or_block(queue, {{id = id, priority = priority, meta = encoded_meta, job = job}})
 end
 
--- Ends a job's delay now: replaces its delayed record with a ready or blocked job.
 local function end_delay(queue, id, record)
     local due_at = math.min(current_time(), available_time_of(record.meta))
     local encoded_meta = with_available_time(record.meta, due_at)

@@ -1,16 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Stores delayed, done and dead jobs, singly or in batches. `job` is what was pushed, and
--- `encoded_meta` is what changes between attempts; both are binary strings. `queue` is the start of
--- the names of these keys:
---
---   :jobs              a hash from id to "record": a delayed, blocked, done or dead job
---   :delayed           a sorted set of ids by due time
---   :next_due          the earliest due time, as a string that a push can read cheaply
---   :dead, :cancelled  sorted sets of ids by time of death
---   :done, :expiry     sorted sets of ids by time of deletion; :expiry also has dead jobs
---   :retrying          a sorted set of the ids of jobs that are being retried after a failure
---   :ids               a hash that locates the ready and reserved jobs, which are in streams
+-- Stores delayed, done and dead jobs, singly or in batches.
 
 --- @include "includes/base"
 --- @include "includes/notify"
@@ -29,8 +19,7 @@ local function announce_due_time(queue, due_at)
     end
 end
 
--- Stores one record, without adding it to a sorted set. `reason` is why a job is dead, and `time`
--- is when it died or, for a done job, when it will be deleted. Both are 0 where they do not apply.
+-- Stores one record, without adding it to a sorted set.
 local function store_record(queue, id, encoded_meta, priority, state, reason, time, job)
     local record = encode_record(encoded_meta, priority, state, reason, time, job)
     call('HSET', queue .. ':jobs', id, record)
@@ -43,8 +32,7 @@ local function store_delayed(queue, id, priority, encoded_meta, job, due_at)
     call('ZADD', queue .. ':delayed', due_at, id)
 end
 
--- A successor is a job that waits for a running job to release its unique key. It is stored as a
--- delayed job that never becomes due, with the marker IS_SUCCESSOR in place of the record's time.
+-- A successor is stored as a delayed job that never becomes due.
 local function store_successor(queue, id, priority, encoded_meta, job)
     store_record(queue, id, encoded_meta, priority, JOBQ_DELAYED, 0, IS_SUCCESSOR, job)
     call('ZADD', queue .. ':delayed', NEVER, id)
@@ -111,10 +99,9 @@ local function add_dead(batch, id, priority, encoded_meta, job, reason, now, ret
     end
 end
 
--- Writes the records of a batch, and adds them to the sorted sets of their states.
 local function store_records(queue, batch)
     call_in_chunks('HSET', queue .. ':jobs', batch.fields)
-    call_in_chunks('HDEL', queue .. ':ids', batch.ids) -- a record has no location in a stream
+    call_in_chunks('HDEL', queue .. ':ids', batch.ids)
 
     if #batch.delayed > 0 then
         announce_due_time(queue, batch.delayed.lowest)
@@ -125,8 +112,8 @@ local function store_records(queue, batch)
     for _, set_name in ipairs({'dead', 'cancelled'}) do
         call_in_chunks('ZADD', queue .. ':' .. set_name, batch[set_name])
         for i = 2, #batch[set_name], 2 do -- the list is score, id, score, id, ...
-            -- A route maps an id to its queue. A job that another program wrote into the stream has
-            -- no route yet, and an operator needs one to retry or delete the job by its id.
+            -- A job that another program wrote into the stream has no route yet, and an operator
+            -- needs one to retry or delete the job by its id.
             add_route(queue, batch[set_name][i])
         end
     end

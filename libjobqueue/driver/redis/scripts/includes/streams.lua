@@ -5,13 +5,6 @@
 --
 -- Admitted jobs (those that have waited for a limit and may now run) go before the others of their
 -- priority, but a stream can only be appended to. They are therefore in the streams :p10 to :p19.
--- A "stream number" is the number in a stream's name: 3 and 13 both hold jobs of priority 3.
---
--- Each stream has one consumer group. A reserved job is a pending entry of the consumer named
--- 'w' .. worker id. Jobs that a worker has returned (requeued) or that were recovered from an
--- expired lease (rescued) are ready, but stay pending for the pseudo-consumers REQUEUED and
--- RESCUED. These are holding lists, in which the jobs keep their position until a worker claims
--- them.
 
 --- @include "includes/base"
 

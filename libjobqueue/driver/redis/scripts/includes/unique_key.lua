@@ -1,14 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Releases the unique key of a job that ends or is deleted. A unique key keeps duplicates of a job
--- out of its queue.
---
--- The hash :unique has each key's owner. If a push wants to replace an owner that is running, the
--- new job waits for the key, and is noted in the hash :successor. There are thus two cases:
+-- Releases the unique key of a job that ends or is deleted. There are two cases:
 -- - The job is the successor. It only stops waiting.
 -- - The job is the owner. Its successor, if any, becomes the owner and runs at its own due time.
---
--- A successor is stored like a delayed job, as a "record" in the hash :jobs.
 
 --- @include "includes/base"
 --- @include "includes/delete_job"

@@ -31,12 +31,8 @@ local function read_unreserved_entry(queue, location)
 end
 
 -- The last two arguments are the job's values in :jobs and :ids, or false. Returns nil if the job
--- is reserved or missing, and otherwise a table with at least:
---
---   state
---   job       the encoded job, as it was pushed
---   meta      its encoded counters and flags
---   location  only if it is in a stream
+-- is reserved or missing, and otherwise a table with at least `state`, `job`, the encoded `meta`,
+-- and for an entry its `location`.
 local function read_unreserved_job(queue, id, encoded_record, location)
     if encoded_record then
         local record = decode_record(encoded_record)
@@ -51,8 +47,7 @@ local function read_unreserved_job(queue, id, encoded_record, location)
     return location and read_unreserved_entry(queue, location)
 end
 
--- Returns how often a job from read_unreserved_job() has been delivered, which its metadata calls
--- `fence`. A stream entry cannot be updated, so its later deliveries come from XPENDING.
+-- Returns the fence of a job from read_unreserved_job().
 local function total_deliveries(queue, found)
     if not found.location then
         return decode_meta(found.meta).fence

@@ -1,7 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Executes Lua code supplied by the application: guards (conditions for a push) and fenced
--- statements (code that runs only while a worker still owns its job).
+-- Executes the application's Lua code: guards and fenced statements.
 
 --- @include "includes/base"
 
