@@ -3,11 +3,31 @@
  * Keeps a store connected to the right server: the one in the DSN, the master that the sentinels
  * name, or a node of a Cluster.
  */
+#include <stdio.h>
+
 #include "driver/redis/redis.h"
 #include "util/clock.h"
 #include "util/error.h"
 
-enum { CONNECT_TIMEOUT_MS = 5000 };
+/* The address in a DSN that names a single server. */
+static int read_dsn_address(const jobq_driver_config *config, rds_address *out)
+{
+    const char *host;
+    bool needs_slash = false;
+
+    if (jobq__redis_is_unix_socket(config)) {
+        host = config->path.p;
+        needs_slash = host[0] != '/';
+        out->port = 0;
+    } else {
+        host = config->host.n ? config->host.p : "127.0.0.1";
+        out->port = config->port ? config->port : RDS_DEFAULT_PORT;
+    }
+    if (strlen(host) >= sizeof(out->host) - 1)
+        return jobq__redis_config_error("the host name is too long (allowed: 254 bytes)");
+    snprintf(out->host, sizeof(out->host), "%s%s", needs_slash ? "/" : "", host);
+    return 0;
+}
 
 int jobq__redis_address_of(rds_store *store, jobq_slice key, rds_address *out)
 {
@@ -17,7 +37,7 @@ int jobq__redis_address_of(rds_store *store, jobq_slice key, rds_address *out)
         *out = store->master;
         return 0;
     }
-    return jobq__redis_dsn_address(store->config, out);
+    return read_dsn_address(store->config, out);
 }
 
 int jobq__redis_connect_to(rds_store *store, rds_conn *conn, bool check_server,
@@ -41,22 +61,6 @@ int jobq__redis_connect(rds_store *store, rds_conn *conn, bool check_server, job
     int rc = jobq__redis_address_of(store, key, &address);
 
     return rc ? rc : jobq__redis_connect_to(store, conn, check_server, &address, deadline_ms);
-}
-
-int64_t jobq__redis_connect_deadline(const rds_store *store)
-{
-    int64_t limit = store->config->connect_timeout_ms;
-
-    return jobq__clock_mono_ms() + (limit > 0 ? limit : CONNECT_TIMEOUT_MS);
-}
-
-void jobq__redis_disconnect(rds_store *store)
-{
-    jobq__redis_close_conn(&store->conn);
-    if (store->cluster)
-        jobq__redis_cluster_disconnect(store);
-    /* After reconnecting, a fetch must search all streams again. */
-    store->direct.is_chosen = false;
 }
 
 bool jobq__redis_is_connected(const rds_store *store)

@@ -15,7 +15,7 @@ enum { RDS_DEFAULT_PORT = 6379 };
     "+@read +@write +@scripting +@connection +@pubsub -@dangerous +select +info +time " \
     "~{PREFIX* &{PREFIX*"
 
-/* ---- the store's own connection (connect.c, schema.c) ---------------------------------------- */
+/* ---- the store's own connection -------------------------------------------------------------- */
 
 /* An operation starts with this. It calls ensure_connected, and checks the schema version. */
 int jobq__redis_begin_operation(rds_store *store);
@@ -24,13 +24,15 @@ int jobq__redis_ensure_connected(rds_store *store);
 /* Call after a write that must not be lost. If the sentinels have replaced the master that
  * acknowledged it, returns JOBQ_EUNKNOWN, which means that the write may or may not be stored. */
 int jobq__redis_confirm_master(rds_store *store);
-void jobq__redis_disconnect(rds_store *store); /* closes the command connections */
 bool jobq__redis_is_connected(const rds_store *store);
 
-/* ---- opening any connection (connect.c, handshake.c, open.c) --------------------------------- */
+/* ---- opening any connection ------------------------------------------------------------------ */
 
-/* The address in a DSN that names a single server. */
-int jobq__redis_dsn_address(const jobq_driver_config *config, rds_address *out);
+static inline bool jobq__redis_is_unix_socket(const jobq_driver_config *config)
+{
+    return strcmp(config->scheme, "redis+unix") == 0;
+}
+
 /* The address of the server that has `key`. The key matters only on a Cluster. */
 int jobq__redis_address_of(rds_store *store, jobq_slice key, rds_address *out);
 /* Connects to the server that has `key`, and authenticates. `check_server` also validates the
@@ -56,7 +58,7 @@ int64_t jobq__redis_connect_deadline(const rds_store *store);
 /* Pipelines AUTH, unless both the user and the password are absent. */
 void jobq__redis_add_login(rds_conn *conn, jobq_slice user, jobq_slice password);
 
-/* ---- server information (client/server.c) ---------------------------------------------------- */
+/* ---- server information ---------------------------------------------------------------------- */
 
 /* Returns a field of an INFO reply, or an empty slice if it is missing. */
 jobq_slice jobq__redis_info(const char *info, const char *name);

@@ -83,6 +83,16 @@ void jobq__redis_add_consumer(rds_store *store, jobq_slice worker)
     jobq__redis_add_buf(&store->conn, name);
 }
 
+void jobq__redis_add_worker_command(rds_store *store, const char *command, const char *suffix,
+                                    jobq_slice worker, size_t argc)
+{
+    jobq__buf *key = jobq__redis_prefix_key(store, suffix);
+
+    jobq__buf_add(key, worker.p, worker.n);
+    jobq__redis_begin_command(&store->conn, command, argc);
+    jobq__redis_add_buf(&store->conn, key);
+}
+
 uint32_t jobq__redis_queue_hash(jobq_slice queue)
 {
     return jobq__hash32(queue.p, queue.n);

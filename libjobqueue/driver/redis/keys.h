@@ -18,6 +18,12 @@ jobq__buf *jobq__redis_queue_key(rds_store *store, jobq_slice queue, const char 
  * consumer group. */
 void jobq__redis_add_stream_key(rds_store *store, jobq_slice queue, uint8_t stream);
 void jobq__redis_add_consumer(rds_store *store, jobq_slice worker);
+
+/* Pipelines a command on one of the worker's keys, such as `DEL {prefix}:worker:ID` for the suffix
+ * ":worker:". The key is the first of `argc` arguments, and the caller adds the others. */
+void jobq__redis_add_worker_command(rds_store *store, const char *command, const char *suffix,
+                                    jobq_slice worker, size_t argc);
+
 /* The hash of a queue's name, for the fields named `queue_hash`. */
 uint32_t jobq__redis_queue_hash(jobq_slice queue);
 

@@ -24,16 +24,6 @@ void jobq__redis_track_worker(rds_store *store, jobq_slice worker, int64_t lease
         jobq__redis_add_slice(&store->conn, queues->names[i]);
 }
 
-void jobq__redis_add_worker_command(rds_store *store, const char *command, const char *suffix,
-                                    jobq_slice worker, size_t argc)
-{
-    jobq__buf *key = jobq__redis_prefix_key(store, suffix);
-
-    jobq__buf_add(key, worker.p, worker.n);
-    jobq__redis_begin_command(&store->conn, command, argc);
-    jobq__redis_add_buf(&store->conn, key);
-}
-
 /* Another connection may have reserved jobs for this worker, such as that of an earlier
  * dispatcher. */
 int jobq__redis_load_worker_queues(rds_store *store, jobq_slice worker)

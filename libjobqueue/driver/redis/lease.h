@@ -7,10 +7,6 @@
 
 #include "driver/redis/store.h"
 
-/* Pipelines a command on one of the worker's keys, such as `DEL {prefix}:worker:ID` for the suffix
- * ":worker:". The key is the first of `argc` arguments, and the caller adds the others. */
-void jobq__redis_add_worker_command(rds_store *store, const char *command, const char *suffix,
-                                    jobq_slice worker, size_t argc);
 /* Tracks the queues in which Redis says that the worker may have a lease. */
 int jobq__redis_load_worker_queues(rds_store *store, jobq_slice worker);
 /* Appends the tokens of `queue` to store->scratch, each as "stream:entry id:delivery count ". */

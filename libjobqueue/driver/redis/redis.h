@@ -28,10 +28,8 @@
 #include "driver/redis/store.h"
 #include "driver/redis/token.h"
 
-/* ---- driver operations (see driver.c) -------------------------------------------------------- */
+/* ---- driver operations ----------------------------------------------------------------------- */
 
-int jobq__redis_open(const jobq_driver_config *config, void **store_out);
-void jobq__redis_close(void *handle);
 int jobq__redis_diagnose(void *handle, jobq_diagnose_params *params);
 int jobq__redis_memory_limit(void *handle, int64_t *bytes_out);
 int jobq__redis_execute_fenced(void *handle, jobq_fenced_params *params);
@@ -39,25 +37,14 @@ int jobq__redis_execute_fenced(void *handle, jobq_fenced_params *params);
 /* Declares jobq__redis_push and the other operations that every driver has. */
 JOBQ__OPERATION_LIST(JOBQ__OPERATION_PROTOTYPE, redis)
 
-/* ---- the version of the data's format (schema.c) --------------------------------------------- */
+/* ---- the version of the data's format -------------------------------------------------------- */
 
 /* Parses the schema marker. The version is 0 if it is missing, and -1 if it is invalid. */
 jobq__schema jobq__redis_parse_schema(const rds_reply *reply);
 /* Reads the marker. With `migrate`, first writes it if it is missing or older. */
 int jobq__redis_query_schema(rds_store *store, bool migrate, jobq__schema *schema_out);
 
-/* ---- replication (replicas.c) ---------------------------------------------------------------- */
-
-/* Waits until wait_replicas is satisfied for the queue's server, or returns JOBQ_EUNKNOWN. */
-int jobq__redis_wait_for_replicas(rds_store *store, jobq_slice queue, int64_t timeout_ms);
-
-/* How long a write waits for replicas. WAIT must reply well before the read timeout. */
-static inline int64_t jobq__redis_replica_timeout_ms(const rds_store *self)
-{
-    return self->config->read_timeout_ms / 2;
-}
-
-/* ---- waiting (wait.c, wait_job.c, watch.c, deregister.c) ------------------------------------- */
+/* ---- waiting --------------------------------------------------------------------------------- */
 
 /* Pipelines the scripts that leave the queues' idle lists, and returns their number. */
 size_t jobq__redis_end_idle(rds_store *store);
@@ -70,6 +57,5 @@ int jobq__redis_wait_for_job(rds_store *store, const jobq_wait *params);
 /* Waits until a watched queue has work. */
 int jobq__redis_wait_for_watch(rds_store *store, const jobq_wait *params, int64_t end_ms);
 void jobq__redis_watcher_free(rds_watcher *watcher);
-int jobq__redis_leave_idle_queues(rds_store *store, const jobq_watch *watch);
 
 #endif

@@ -11,25 +11,6 @@
 #include "driver/redis/redis.h"
 #include "util/error.h"
 
-/* Trailing text is ignored, so that later versions can append to the marker. */
-jobq__schema jobq__redis_parse_schema(const rds_reply *reply)
-{
-    static const char version_label[] = "schema-", compatible_label[] = " compatible-";
-    jobq__schema schema = {0};
-    char *end;
-
-    if (!reply->p)
-        return schema;
-    if (strncmp(reply->p, version_label, strlen(version_label)) == 0) {
-        schema.version = strtoll(reply->p + strlen(version_label), &end, 10);
-        if (strncmp(end, compatible_label, strlen(compatible_label)) == 0)
-            schema.compatible_version = strtoll(end + strlen(compatible_label), NULL, 10);
-    }
-    if (schema.version <= 0)
-        schema.version = -1;
-    return schema;
-}
-
 int jobq__redis_query_schema(rds_store *store, bool migrate, jobq__schema *schema_out)
 {
     rds_reply *reply;

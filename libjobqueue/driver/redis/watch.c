@@ -255,6 +255,57 @@ static int find_work(rds_store *store, jobq_watch *watch)
     return check_queues(store, watch);
 }
 
+static bool is_watched_without_work(const jobq_watch *watch, jobq_slice queue)
+{
+    const size_t i = jobq__watch_find(watch, queue);
+
+    return i < watch->count && !watch->has_work[i];
+}
+
+/* Ends the worker's lease in the queues that have no work, so that a worker with very many queues
+ * has fewer leases to renew. The script keeps the lease in a queue where the worker still holds
+ * jobs. */
+static int leave_idle_queues(rds_store *store, const jobq_watch *watch)
+{
+    const rds_names *queues = &store->local.queues;
+    bool *has_left = RDS_NEW_ARRAY(store, bool, queues->count);
+    rds_reply **replies; /* for each idle queue: 1 if the lease was kept, 0 if it was deleted */
+    size_t next_reply = 0;
+    int rc;
+
+    if (!has_left)
+        return jobq__error_nomem();
+
+    for (size_t i = 0; i < queues->count; i++) {
+        if (!is_watched_without_work(watch, queues->names[i]))
+            continue;
+        jobq__redis_begin_script(store, RDS_SCRIPT_DEREGISTER, &queues->names[i], 1, /* argc */ 3);
+        jobq__redis_add_slice(&store->conn, watch->worker);
+        jobq__redis_add_int(&store->conn, /* dry run */ false);
+        /* Also keep an expired lease whose jobs were requeued, so that the next renewal can tell
+         * the worker that it has lost them. */
+        jobq__redis_add_int(&store->conn, /* keep if expired */ true);
+    }
+    rc = jobq__redis_flush(store, &replies, RDS_IDEMPOTENT);
+    if (rc < 0)
+        return rc;
+
+    for (size_t i = 0; i < queues->count; i++)
+        if (is_watched_without_work(watch, queues->names[i]))
+            has_left[i] = replies[next_reply++]->integer == 0;
+
+    /* This runs backwards, because the last queue takes the place of a removed one. */
+    for (size_t i = queues->count; i-- > 0;) {
+        if (!has_left[i])
+            continue;
+        jobq__redis_add_worker_command(store, "SREM", ":worker_queues:", watch->worker,
+                                       /* argc */ 2);
+        jobq__redis_add_slice(&store->conn, queues->names[i]);
+        jobq__redis_untrack_queue(store, i);
+    }
+    return jobq__redis_flush(store, NULL, RDS_IDEMPOTENT);
+}
+
 /* A worker must renew a lease in each tracked queue. To keep that cheap, it gives up the leases in
  * idle queues whenever it has gained LEAVE_AFTER_QUEUES new ones. */
 static int leave_idle_queues_if_many(rds_store *store, rds_watcher *watcher, jobq_watch *watch)
@@ -263,7 +314,7 @@ static int leave_idle_queues_if_many(rds_store *store, rds_watcher *watcher, job
 
     if (store->local.queues.count < watcher->kept_queue_count + LEAVE_AFTER_QUEUES)
         return 0;
-    rc = jobq__redis_leave_idle_queues(store, watch);
+    rc = leave_idle_queues(store, watch);
     watcher->kept_queue_count = store->local.queues.count;
     return rc;
 }

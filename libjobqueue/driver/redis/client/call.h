@@ -27,6 +27,7 @@ void jobq__redis_begin_script(rds_store *store, rds_script_id id, const jobq_sli
 /* Pipelines GET {prefix}<suffix>. */
 void jobq__redis_add_get(rds_store *store, const char *suffix);
 
+void jobq__redis_disconnect(rds_store *store); /* closes the command connections */
 /* Converts an error reply to a library error, and disconnects if reconnecting could help. */
 int jobq__redis_reply_error(rds_store *store, const rds_reply *reply);
 int jobq__redis_protocol_error(rds_store *store); /* disconnects and returns JOBQ_EPROTO */
@@ -34,5 +35,14 @@ int jobq__redis_protocol_error(rds_store *store); /* disconnects and returns JOB
 int jobq__redis_config_error(const char *fmt, ...) JOBQ_PRINTF(1, 2);
 /* Turns the current error into JOBQ_EUNKNOWN and appends the explanation. */
 int jobq__redis_unknown_outcome(const char *explanation);
+
+/* Waits until wait_replicas is satisfied for the queue's server, or returns JOBQ_EUNKNOWN. */
+int jobq__redis_wait_for_replicas(rds_store *store, jobq_slice queue, int64_t timeout_ms);
+
+/* How long a write waits for replicas. WAIT must reply well before the read timeout. */
+static inline int64_t jobq__redis_replica_timeout_ms(const rds_store *self)
+{
+    return self->config->read_timeout_ms / 2;
+}
 
 #endif

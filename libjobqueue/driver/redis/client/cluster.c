@@ -27,57 +27,30 @@
 enum { QUERY_INTERVAL_MS = 1000 };
 /* The first resends follow at once. Later ones, as while a slot migrates, follow after a delay. */
 enum { IMMEDIATE_RESENDS = 5, RESEND_DELAY_MS = 20 };
-enum { NO_OWNER = 0xffff };
-
-typedef struct {
-    rds_address address;
-    rds_conn conn;
-    bool is_master;     /* owns at least one slot */
-    bool needs_scripts; /* load the scripts before the next command */
-
-    /* Its current request. */
-    bool is_connecting;     /* the request starts with the handshake */
-    bool awaits_slot_table; /* the request ends with CLUSTER SLOTS */
-    rds_handshake handshake;
-
-    /* Its part in the current attempt of a round trip. */
-    bool has_commands;  /* step 1 has assigned a command to it */
-    size_t reply_count; /* replies that step 2 expects from it */
-    rds_reply **replies;
-} cluster_node;
-
-struct rds_cluster {
-    cluster_node **nodes;
-    size_t count;
-    size_t next_to_query;      /* the node that is queried for the slot table next */
-    uint16_t owner[RDS_SLOTS]; /* index into `nodes`, or NO_OWNER */
-    bool has_slot_table;       /* the slot table is loaded and not known to be stale */
-};
-
 /* One of the caller's commands that has no final reply yet. */
 typedef struct {
-    size_t command_index;     /* index in the pipeline */
-    cluster_node *ask_target; /* target of an ASK redirect; NULL = the slot's owner */
-    cluster_node *node;       /* where this attempt sends the command */
-    size_t reply_index;       /* index into that node's replies */
+    size_t command_index; /* index in the pipeline */
+    rds_node *ask_target; /* target of an ASK redirect; NULL = the slot's owner */
+    rds_node *node;       /* where this attempt sends the command */
+    size_t reply_index;   /* index into that node's replies */
 } pending_command;
 
 /* ---- nodes ----------------------------------------------------------------------------------- */
 
-static cluster_node *find_or_add_node(rds_cluster *cluster, const rds_address *address)
+static rds_node *find_or_add_node(rds_cluster *cluster, const rds_address *address)
 {
-    cluster_node **nodes, *node;
+    rds_node **nodes, *node;
 
     for (size_t i = 0; i < cluster->count; i++)
         if (jobq__redis_same_address(&cluster->nodes[i]->address, address))
             return cluster->nodes[i];
-    if (cluster->count >= NO_OWNER)
+    if (cluster->count >= RDS_NO_OWNER)
         return NULL;
 
     node = jobq__zalloc(sizeof(*node));
     if (!node)
         return NULL;
-    nodes = jobq__realloc(cluster->nodes, (cluster->count + 1) * sizeof(cluster_node *));
+    nodes = jobq__realloc(cluster->nodes, (cluster->count + 1) * sizeof(rds_node *));
     if (!nodes) {
         jobq__free(node);
         return NULL;
@@ -90,7 +63,7 @@ static cluster_node *find_or_add_node(rds_cluster *cluster, const rds_address *a
     return node;
 }
 
-static size_t node_index(const rds_cluster *cluster, const cluster_node *node)
+static size_t node_index(const rds_cluster *cluster, const rds_node *node)
 {
     size_t i = 0;
 
@@ -100,7 +73,7 @@ static size_t node_index(const rds_cluster *cluster, const cluster_node *node)
 }
 
 /* Starts to connect, unless the node has a connection or a request. */
-static int connect_node(rds_store *store, cluster_node *node)
+static int connect_node(rds_store *store, rds_node *node)
 {
     if (jobq__redis_has_request(&node->conn) ||
         (node->conn.fd >= 0 && !jobq__redis_is_stale(&node->conn)))
@@ -110,7 +83,7 @@ static int connect_node(rds_store *store, cluster_node *node)
     return jobq__redis_handshake_start(store, &node->conn, &node->address, &node->handshake);
 }
 
-static cluster_node *find_node_with_request(const rds_cluster *cluster)
+static rds_node *find_node_with_request(const rds_cluster *cluster)
 {
     for (size_t i = 0; i < cluster->count; i++)
         if (jobq__redis_has_request(&cluster->nodes[i]->conn))
@@ -134,7 +107,7 @@ int jobq__redis_cluster_open(rds_store *store)
     store->cluster = jobq__zalloc(sizeof(*store->cluster));
     if (!store->cluster)
         return jobq__error_nomem();
-    memset(store->cluster->owner, 0xff, sizeof(store->cluster->owner)); /* all NO_OWNER */
+    memset(store->cluster->owner, 0xff, sizeof(store->cluster->owner)); /* all RDS_NO_OWNER */
     do {
         if (!*hosts || !jobq__redis_next_host(store->config, &hosts, RDS_DEFAULT_PORT, &address))
             return jobq__redis_config_error("the DSN has no valid list of hosts "
@@ -157,15 +130,6 @@ void jobq__redis_cluster_free(rds_cluster *cluster)
     jobq__free(cluster);
 }
 
-void jobq__redis_cluster_disconnect(rds_store *store)
-{
-    rds_cluster *cluster = store->cluster;
-
-    for (size_t i = 0; i < cluster->count; i++)
-        jobq__redis_close_conn(&cluster->nodes[i]->conn);
-    cluster->has_slot_table = false;
-}
-
 bool jobq__redis_has_slot_table(const rds_store *store)
 {
     return store->cluster->has_slot_table;
@@ -174,14 +138,13 @@ bool jobq__redis_has_slot_table(const rds_store *store)
 /* ---- the slot table -------------------------------------------------------------------------- */
 
 /* Parses [first, last, [host, port, ...], replicas...]. An empty host means the queried node. */
-static int read_slot_range(rds_cluster *cluster, const cluster_node *queried,
-                           const rds_reply *range)
+static int read_slot_range(rds_cluster *cluster, const rds_node *queried, const rds_reply *range)
 {
     rds_iter iter = {range, 0}, fields;
     int64_t first = jobq__redis_next_int(&iter), last = jobq__redis_next_int(&iter);
     rds_address address = queried->address;
     jobq_slice host;
-    cluster_node *node;
+    rds_node *node;
 
     if (range->count < 3 || first < 0 || last >= RDS_SLOTS)
         return JOBQ_EPROTO;
@@ -205,14 +168,14 @@ static int read_slot_range(rds_cluster *cluster, const cluster_node *queried,
     return 0;
 }
 
-static int read_slot_table(rds_store *store, const cluster_node *queried, const rds_reply *reply)
+static int read_slot_table(rds_store *store, const rds_node *queried, const rds_reply *reply)
 {
     rds_cluster *cluster = store->cluster;
     int rc = 0;
 
     if (reply->type == RDS_ERROR)
         return jobq__redis_reply_error(store, reply);
-    memset(cluster->owner, 0xff, sizeof(cluster->owner)); /* all NO_OWNER */
+    memset(cluster->owner, 0xff, sizeof(cluster->owner)); /* all RDS_NO_OWNER */
     for (size_t i = 0; i < cluster->count; i++)
         cluster->nodes[i]->is_master = false;
     for (size_t i = 0; i < reply->count && rc == 0; i++)
@@ -229,7 +192,7 @@ static int query_next_node(rds_store *store)
     rds_cluster *cluster = store->cluster;
 
     for (size_t i = 0; i < cluster->count; i++) {
-        cluster_node *node = cluster->nodes[cluster->next_to_query];
+        rds_node *node = cluster->nodes[cluster->next_to_query];
 
         cluster->next_to_query = (cluster->next_to_query + 1) % cluster->count;
         if (jobq__redis_has_request(&node->conn))
@@ -247,7 +210,7 @@ static int query_next_node(rds_store *store)
 }
 
 /* Processes the replies of a completed request: the handshake, the slot table, or both. */
-static int finish_request(rds_store *store, cluster_node *node)
+static int finish_request(rds_store *store, rds_node *node)
 {
     const rds_request *request = &node->conn.request;
     int rc = node->is_connecting
@@ -267,10 +230,10 @@ static int finish_request(rds_store *store, cluster_node *node)
 
 /* Waits until the request of a node ends, and returns its result. Always sets *node_out: to NULL if
  * the deadline passed first. */
-static int await_node(rds_store *store, int64_t deadline_ms, cluster_node **node_out)
+static int await_node(rds_store *store, int64_t deadline_ms, rds_node **node_out)
 {
     const rds_cluster *cluster = store->cluster;
-    cluster_node *nodes[RDS_MAX_REQUESTS];
+    rds_node *nodes[RDS_MAX_REQUESTS];
     rds_conn *conns[RDS_MAX_REQUESTS] = {0};
     size_t n = 0, index;
     int rc;
@@ -300,8 +263,8 @@ static int load_slot_table(rds_store *store, int64_t deadline_ms)
 
     for (size_t attempt = 0; !cluster->has_slot_table; attempt++) {
         const bool has_asked_all = attempt >= cluster->count;
-        cluster_node *awaited = find_node_with_request(cluster);
-        cluster_node *ended;
+        rds_node *awaited = find_node_with_request(cluster);
+        rds_node *ended;
 
         if (awaited && jobq__clock_mono_ms() >= deadline_ms) {
             rc = jobq__redis_request_time_out(&awaited->conn);
@@ -336,7 +299,7 @@ size_t jobq__redis_cluster_masters(const rds_store *store, rds_address *out, siz
     return n;
 }
 
-static cluster_node *owner_of(rds_store *store, jobq_slice key)
+static rds_node *owner_of(rds_store *store, jobq_slice key)
 {
     rds_cluster *cluster = store->cluster;
     size_t target;
@@ -344,7 +307,7 @@ static cluster_node *owner_of(rds_store *store, jobq_slice key)
     if (!key.p) /* commands without a key go to the node that has the store-wide keys */
         key = jobq__slice(store->base.p, store->base.n);
     target = cluster->owner[jobq__redis_slot(key.p, key.n)];
-    return target == NO_OWNER ? NULL : cluster->nodes[target];
+    return target == RDS_NO_OWNER ? NULL : cluster->nodes[target];
 }
 
 static int unassigned_slot_error(rds_store *store, jobq_slice key)
@@ -357,7 +320,7 @@ static int unassigned_slot_error(rds_store *store, jobq_slice key)
 
 int jobq__redis_cluster_address(rds_store *store, jobq_slice key, rds_address *out)
 {
-    const cluster_node *node;
+    const rds_node *node;
     int rc = jobq__redis_ensure_slot_table(store);
 
     if (rc < 0)
@@ -378,8 +341,8 @@ static bool is_redirect(const rds_reply *reply)
 
 /* Parses "MOVED 3999 127.0.0.1:6381", where an empty host means the sender. Returns NULL on
  * failure. */
-static cluster_node *read_redirect(rds_cluster *cluster, const cluster_node *sender,
-                                   const rds_reply *reply, long *slot_out)
+static rds_node *read_redirect(rds_cluster *cluster, const rds_node *sender, const rds_reply *reply,
+                               long *slot_out)
 {
     const char *slot_text = strchr(reply->p, ' ');
     const char *target = slot_text ? strchr(slot_text + 1, ' ') : NULL;
@@ -406,7 +369,7 @@ static bool prepare_resend(rds_store *store, pending_command *entry, const rds_r
 {
     rds_cluster *cluster = store->cluster;
     long slot = 0;
-    cluster_node *target;
+    rds_node *target;
 
     entry->ask_target = NULL;
     if (jobq__redis_is_error(reply, "NOSCRIPT")) {
@@ -465,7 +428,7 @@ static int assign_and_start_connecting(rds_store *store, pending_command *pendin
     for (size_t i = 0; i < n && rc == 0; i++) {
         jobq_slice command = encoded_command(&store->conn, pending[i].command_index);
         jobq_slice key = jobq__redis_key_of(command.p, command.n);
-        cluster_node *target = pending[i].ask_target ? pending[i].ask_target : owner_of(store, key);
+        rds_node *target = pending[i].ask_target ? pending[i].ask_target : owner_of(store, key);
 
         if (i > 0 && is_wait(command))
             target = pending[i - 1].node;
@@ -489,7 +452,7 @@ static bool is_needed_node_connecting(const rds_cluster *cluster)
 }
 
 /* Returns a node whose commands cannot be sent until its request has ended, or NULL. */
-static cluster_node *find_unready_node(const rds_cluster *cluster)
+static rds_node *find_unready_node(const rds_cluster *cluster)
 {
     for (size_t i = 0; i < cluster->count; i++)
         if (cluster->nodes[i]->has_commands && jobq__redis_has_request(&cluster->nodes[i]->conn))
@@ -510,8 +473,8 @@ static int connect_nodes(rds_store *store, pending_command *pending, size_t n,
     int rc = assign_and_start_connecting(store, pending, n);
 
     while (rc == 0) {
-        cluster_node *awaited = find_unready_node(store->cluster);
-        cluster_node *ended;
+        rds_node *awaited = find_unready_node(store->cluster);
+        rds_node *ended;
 
         if (!awaited)
             break;
@@ -539,7 +502,7 @@ static int connect_nodes(rds_store *store, pending_command *pending, size_t n,
 static void pipeline_on_node(rds_store *store, pending_command *entry)
 {
     const jobq_slice command = encoded_command(&store->conn, entry->command_index);
-    cluster_node *target = entry->node;
+    rds_node *target = entry->node;
 
     if (target->needs_scripts) {
         jobq__redis_add_script_loads(&target->conn);
@@ -560,7 +523,7 @@ static int receive_all(rds_store *store, int64_t deadline_ms)
     int rc = 0;
 
     for (size_t i = 0; i < cluster->count && rc == 0; i++) {
-        cluster_node *node = cluster->nodes[i];
+        rds_node *node = cluster->nodes[i];
 
         if (node->reply_count == 0)
             continue;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Converts error replies and other failures to library errors.
+ * Handles failures: converts them to library errors, and closes the connections.
  */
 #include <ctype.h>
 #include <stdarg.h>
@@ -53,6 +53,25 @@ static const struct {
     {"ERR invalid DB index", JOBQ_ECONF, JOBQ__FATAL, true},
     {"", JOBQ_EPROTO, 0, false},
 };
+
+/* Closes all connections and invalidates the slot table. */
+static void disconnect_cluster(rds_store *store)
+{
+    rds_cluster *cluster = store->cluster;
+
+    for (size_t i = 0; i < cluster->count; i++)
+        jobq__redis_close_conn(&cluster->nodes[i]->conn);
+    cluster->has_slot_table = false;
+}
+
+void jobq__redis_disconnect(rds_store *store)
+{
+    jobq__redis_close_conn(&store->conn);
+    if (store->cluster)
+        disconnect_cluster(store);
+    /* After reconnecting, a fetch must search all streams again. */
+    store->direct.is_chosen = false;
+}
 
 /* Whether an error message has the pattern in one of three positions:
  *   - at its start, as a whole error code ("BUSY" does not match "BUSYGROUP")
