@@ -44,7 +44,7 @@ typedef struct {
     bool script_only;
 } rds_fetch;
 
-/* ---- routes.c, settle.c: recording outcomes, in the order of the calls ----------------------- */
+/* ---- settle.c, in the order of the calls ----------------------------------------------------- */
 
 /* What is remembered about the scripts until their replies are read. */
 typedef struct rds_settle_batch rds_settle_batch;
@@ -57,21 +57,20 @@ int jobq__redis_add_settle_scripts(rds_store *store, jobq_exchange *exchange,
 /* Sets the result JOBQ_ELEASE for each job that the worker no longer held. */
 int jobq__redis_read_settle_replies(rds_fetch *fetch, rds_settle_batch *batch, rds_reply **replies);
 
-/* ---- fetch.c, stream_order.c: choosing the commands that reserve jobs ------------------------ */
+/* ---- reserve.c ------------------------------------------------------------------------------- */
 
 /* Pipelines reserve.lua. Returns whether a direct read follows it. */
 bool jobq__redis_add_fetch(const rds_fetch *fetch);
 /* Reads the replies to those commands, and makes any further round trips that are needed. */
 int jobq__redis_finish_fetch(rds_fetch *fetch, rds_reply **replies, bool read_directly);
 
-/* Whether the first `queue_count` queues have a stream that is read after the given one. */
-bool jobq__redis_has_lower_stream(const jobq_slice *streams_in_use, size_t queue_count,
-                                  size_t queue, int stream);
-/* Finds the stream that is read last. Returns false if the queues have no streams. */
-bool jobq__redis_find_lowest_stream(const jobq_slice *streams_in_use, size_t queue_count,
-                                    size_t *queue_out, uint8_t *stream_out);
+void jobq__redis_merge_due_time(rds_fetch *fetch, int64_t now_ms, int64_t due_ms);
 
-/* ---- running_list.c, lease.c: what is needed to recover a dead worker's jobs ----------------- */
+/* After a failure, requeues the jobs that this exchange reserved if it is still connected, and
+ * removes them from exchange->out. The current error is preserved. */
+void jobq__redis_requeue_all(rds_fetch *fetch);
+
+/* ---- lease.c --------------------------------------------------------------------------------- */
 
 /* Pipelines set_running.lua for each queue, to store which jobs are running. Returns the number of
  * scripts. *covers_all_out is false if no job is running, or if the queue of one is unknown. */
@@ -79,20 +78,5 @@ size_t jobq__redis_add_set_running(rds_store *store, const jobq_exchange *exchan
                                    bool *covers_all_out);
 /* Pipelines track_worker.lua for the tracked queues. */
 void jobq__redis_track_worker(rds_store *store, jobq_slice worker, int64_t lease_ms);
-
-/* ---- reserve.c: reading the reserved jobs ---------------------------------------------------- */
-
-bool jobq__redis_has_enough_jobs(const rds_fetch *fetch);
-size_t jobq__redis_direct_read_count(const rds_fetch *fetch);
-void jobq__redis_merge_due_time(rds_fetch *fetch, int64_t now_ms, int64_t due_ms);
-int jobq__redis_read_reserved(rds_fetch *fetch, const rds_reply *reply);
-int jobq__redis_read_direct(rds_fetch *fetch, const rds_reply *reply);
-
-/* ---- requeue.c: giving jobs back ------------------------------------------------------------- */
-
-int jobq__redis_requeue_surplus(rds_fetch *fetch);
-/* After a failure, requeues the jobs that this exchange reserved if it is still connected, and
- * removes them from exchange->out. The current error is preserved. */
-void jobq__redis_requeue_all(rds_fetch *fetch);
 
 #endif

@@ -37,6 +37,9 @@ int jobq__redis_execute_fenced(void *handle, jobq_fenced_params *params);
 /* Declares jobq__redis_push and the other operations that every driver has. */
 JOBQ__OPERATION_LIST(JOBQ__OPERATION_PROTOTYPE, redis)
 
+/* Increments the control version so that the workers notice the cancel requests. */
+int jobq__redis_notify_workers(rds_store *store);
+
 /* ---- the version of the data's format -------------------------------------------------------- */
 
 /* Parses the schema marker. The version is 0 if it is missing, and -1 if it is invalid. */

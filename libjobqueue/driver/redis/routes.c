@@ -140,24 +140,6 @@ void jobq__redis_register(rds_store *store, jobq_slice queue, jobq_slice id)
     jobq__redis_add_registration(store, queue, id);
 }
 
-/* Each failure hook needs a route. So does a job that becomes dead and has no tag: if another
- * program wrote it to the stream, it has no route yet. */
-int jobq__redis_store_settle_routes(rds_store *store, const jobq_exchange *exchange)
-{
-    for (size_t i = 0; i < exchange->settle_count && store->cluster; i++) {
-        const jobq_settlement *settlement = &exchange->settle[i];
-
-        if (settlement->failure_hook)
-            jobq__redis_register(store, settlement->failure_hook->queue,
-                                 settlement->failure_hook->id);
-        if (settlement->op == JOBQ_OP_DEAD &&
-            !jobq__id_has_queue_tag(settlement->id, settlement->queue)) {
-            jobq__redis_register(store, settlement->queue, settlement->id);
-        }
-    }
-    return jobq__redis_flush(store, NULL, RDS_IDEMPOTENT);
-}
-
 void jobq__redis_schedule_maintenance(rds_store *store, jobq_slice queue)
 {
     jobq__redis_begin_script(store, RDS_SCRIPT_SCHEDULE_MAINTENANCE, NULL, 0, /* argc */ 1);

@@ -8,10 +8,13 @@
  * 3. Pipeline one call of settle.lua per queue.
  * 4. Read from the replies which settlements were rejected, because the worker had lost the job.
  */
-#include "driver/redis/exchange.h"
+#include <jobqueue/sys/array.h>
 
-#include "driver/redis/settle_data.h"
+#include "driver/redis/exchange.h"
+#include "driver/redis/redis.h"
 #include "util/error.h"
+
+#define MAX_RETENTION_MS ((int64_t)1 << 44) /* over 500 years */
 
 enum { NO_STREAM = -1 }; /* for a settlement with an invalid token, which is not sent */
 
@@ -37,6 +40,200 @@ struct rds_settle_batch {
     size_t *send_order, *script_starts;
     size_t sent_count, script_count; /* the lengths of those two arrays */
 };
+
+/* ---- compressing errors ---------------------------------------------------------------------- */
+
+static bool needs_earlier_details(const jobq_settlement *settlement)
+{
+    return settlement->error.p &&
+           jobq__redis_token_parts(settlement->token).flags & RDS_HAS_METADATA;
+}
+
+enum { ERROR_PREFIX = 'e', HISTORY_PREFIX = 'h' }; /* as in scripts/includes/detail.lua */
+
+static void add_detail_field(rds_store *store, char prefix, jobq_slice id)
+{
+    jobq__buf *field = jobq__redis_scratch(store);
+
+    jobq__buf_addc(field, prefix);
+    jobq__buf_add(field, id.p, id.n);
+    jobq__redis_add_buf(&store->conn, field);
+}
+
+/* Pipelines one HMGET of the earlier details for the consecutive settlements from `first` that are
+ * in the same queue. Returns the index after the last of them. */
+static size_t add_details_read(rds_store *store, const jobq_exchange *exchange, size_t first)
+{
+    const jobq_slice queue = exchange->settle[first].queue;
+    size_t end = first, count = 0;
+
+    while (end < exchange->settle_count && jobq__slice_equal(exchange->settle[end].queue, queue))
+        count += needs_earlier_details(&exchange->settle[end++]);
+    jobq__redis_begin_command(&store->conn, "HMGET", 1 + 2 * count);
+    jobq__redis_add_buf(&store->conn, jobq__redis_queue_key(store, queue, ":detail"));
+    for (size_t i = first; i < end; i++)
+        if (needs_earlier_details(&exchange->settle[i])) {
+            add_detail_field(store, ERROR_PREFIX, exchange->settle[i].id);
+            add_detail_field(store, HISTORY_PREFIX, exchange->settle[i].id);
+        }
+    return end;
+}
+
+static void add_all_details_reads(rds_store *store, const jobq_exchange *exchange)
+{
+    size_t i = 0;
+
+    while (i < exchange->settle_count) {
+        if (needs_earlier_details(&exchange->settle[i]))
+            i = add_details_read(store, exchange, i);
+        else
+            i++;
+    }
+}
+
+/* Reads the replies of those HMGETs as one sequence, with an error and a history for each job. */
+typedef struct {
+    rds_iter current;
+    rds_reply **unread_replies; /* ends with NULL */
+} details_reader;
+
+static int read_next_details(details_reader *reader, jobq__buf *buffer, rds_details *out)
+{
+    jobq_slice error, history;
+
+    if (!jobq__redis_has_next(&reader->current) && *reader->unread_replies)
+        reader->current = (rds_iter){*reader->unread_replies++, 0};
+    error = jobq__redis_next_string(&reader->current);
+    history = jobq__redis_next_string(&reader->current);
+    return jobq__redis_read_details(error, history, buffer, out);
+}
+
+/* Copies the exchange's settlements into the store's arena, and compresses each error together with
+ * the job's earlier details. Reading those takes a round trip. That is no race: they can change
+ * only if the worker loses the job, and then the settlement is rejected. */
+static int compress_errors(rds_store *store, const jobq_exchange *exchange,
+                           jobq_settlement **copies_out)
+{
+    jobq__buf buffer = {0};
+    details_reader reader = {0};
+    jobq_settlement *copies;
+    int rc;
+
+    add_all_details_reads(store, exchange);
+    copies = jobq__arena_copy(&store->arena, exchange->settle,
+                              exchange->settle_count * sizeof(*exchange->settle));
+    if (!copies)
+        return jobq__error_nomem();
+    *copies_out = copies;
+
+    rc = jobq__redis_flush(store, &reader.unread_replies, RDS_IDEMPOTENT);
+    for (size_t i = 0; i < exchange->settle_count && rc == 0; i++) {
+        rds_details earlier = {0};
+
+        if (needs_earlier_details(&exchange->settle[i]))
+            rc = read_next_details(&reader, &buffer, &earlier);
+        if (rc == 0 && exchange->settle[i].error.p) {
+            rc = jobq__redis_compress_details(store, &earlier, &exchange->settle[i],
+                                              &copies[i].error);
+            copies[i].history = (jobq_slice){0}; /* now part of `error` */
+        }
+    }
+    jobq__buf_free(&buffer);
+    return rc;
+}
+
+/* ---- encoding an operation's data ------------------------------------------------------------ */
+
+static void write_optional(jobq__buf *out, jobq_slice value)
+{
+    jobq__buf_addc(out, value.p != NULL);
+    jobq__redis_write_le(out, value.p ? value.n : 0, 4);
+    jobq__buf_add(out, value.p, value.n);
+}
+
+/* `operand` is the one number that the operation itself needs:
+ *
+ *     done   how long to keep the job
+ *     retry  the delay
+ *     dead   why it died and how long to keep it, as reason + RDS_REASON_RANGE * retention
+ *     other  0, which is unused */
+static void write_changes(jobq__buf *out, const jobq_settlement *settlement, int64_t operand)
+{
+    const jobq_counters *counters = &settlement->counters;
+    const int64_t values[] = {operand,
+                              counters->failures,
+                              counters->crashes,
+                              counters->releases,
+                              counters->stalls,
+                              counters->snoozes,
+                              counters->snoozed_since_ms,
+                              counters->snoozed_for_ms,
+                              counters->suspensions};
+    const bool has_result = settlement->op == JOBQ_OP_DONE || settlement->op == JOBQ_OP_DEAD;
+    const jobq_slice absent = {0};
+
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(values); i++)
+        jobq__redis_write_le(out, (uint64_t)values[i], 8);
+    write_optional(out, settlement->error);
+    write_optional(out, settlement->history);
+    write_optional(out, has_result ? settlement->stored_result : absent);
+    write_optional(out, settlement->op == JOBQ_OP_BLOCK ? settlement->group : absent);
+}
+
+static void write_revision(jobq__buf *out, const jobq_settlement *settlement)
+{
+    jobq__buf_addc(out, (char)settlement->priority);
+    write_optional(out, settlement->group);
+    write_optional(out, settlement->header);
+    jobq__buf_add(out, settlement->body.p, settlement->body.n);
+}
+
+/* The retention is capped so that it fits into one integer with the reason. 0 means forever. */
+static int64_t retention_ms(const jobq_settlement *settlement)
+{
+    return jobq__min(jobq__max(settlement->keep_ms, 0), MAX_RETENTION_MS);
+}
+
+/* Appends the operation's data to `out`, and returns the RDS_OP_*. Not for a done job that is to be
+ * deleted. */
+static int write_settle_data(jobq__buf *out, const jobq_settlement *settlement, bool was_rescued)
+{
+    switch (settlement->op) {
+    case JOBQ_OP_DONE:
+        write_changes(out, settlement, settlement->keep_ms);
+        return settlement->keep_tombstone ? RDS_OP_RETAIN_TOMBSTONE : RDS_OP_RETAIN;
+
+    case JOBQ_OP_RETRY:
+        write_changes(out, settlement, settlement->delay_ms);
+        if (settlement->body.p)
+            write_revision(out, settlement);
+        return settlement->awaits ? RDS_OP_AWAIT : RDS_OP_RETRY;
+
+    case JOBQ_OP_REQUEUE:
+        if (settlement->error.p || settlement->history.p)
+            write_changes(out, settlement, /* operand */ 0);
+        return was_rescued ? RDS_OP_REQUEUE_RESCUED : RDS_OP_REQUEUE;
+
+    case JOBQ_OP_FREE_KEY:
+        return RDS_OP_RELEASE_KEY;
+
+    case JOBQ_OP_PROGRESS:
+        jobq__buf_add(out, settlement->stored_result.p, settlement->stored_result.n);
+        return RDS_OP_PROGRESS;
+
+    case JOBQ_OP_STARTED:
+        return RDS_OP_STARTED;
+
+    case JOBQ_OP_BLOCK:
+        write_changes(out, settlement, /* operand */ 0);
+        return RDS_OP_BLOCK;
+
+    default: /* JOBQ_OP_DEAD */
+        write_changes(out, settlement,
+                      settlement->reason + RDS_REASON_RANGE * retention_ms(settlement));
+        return RDS_OP_MARK_DEAD;
+    }
+}
 
 /* ---- grouping by stream ---------------------------------------------------------------------- */
 
@@ -139,7 +336,7 @@ static void add_settlement(rds_store *store, const jobq_settlement *settlement)
     if (settlement->op == JOBQ_OP_DONE && settlement->keep_ms <= 0)
         op = encode_deletion(data, settlement, token.flags);
     else
-        op = jobq__redis_write_settle_data(data, settlement, token.flags & RDS_RESCUED);
+        op = write_settle_data(data, settlement, token.flags & RDS_RESCUED);
 
     jobq__redis_add_entry_id(&store->conn, token.entry);
     jobq__redis_add_int(&store->conn, (int64_t)token.deliveries * RDS_OP_RANGE + op);
@@ -219,6 +416,24 @@ static void add_script(rds_store *store, const jobq_exchange *exchange, rds_sett
 
 /* ---- entry points ---------------------------------------------------------------------------- */
 
+/* Each failure hook needs a route. So does a job that becomes dead and has no tag: if another
+ * program wrote it to the stream, it has no route yet. */
+int jobq__redis_store_settle_routes(rds_store *store, const jobq_exchange *exchange)
+{
+    for (size_t i = 0; i < exchange->settle_count && store->cluster; i++) {
+        const jobq_settlement *settlement = &exchange->settle[i];
+
+        if (settlement->failure_hook)
+            jobq__redis_register(store, settlement->failure_hook->queue,
+                                 settlement->failure_hook->id);
+        if (settlement->op == JOBQ_OP_DEAD &&
+            !jobq__id_has_queue_tag(settlement->id, settlement->queue)) {
+            jobq__redis_register(store, settlement->queue, settlement->id);
+        }
+    }
+    return jobq__redis_flush(store, NULL, RDS_IDEMPOTENT);
+}
+
 int jobq__redis_add_settle_scripts(rds_store *store, jobq_exchange *exchange,
                                    rds_settle_batch **batch_out, size_t *scripts_out)
 {
@@ -241,7 +456,7 @@ int jobq__redis_add_settle_scripts(rds_store *store, jobq_exchange *exchange,
         has_errors |= exchange->settle[i].error.p != NULL;
     }
     if (has_errors) {
-        const int rc = jobq__redis_compress_errors(store, exchange, &batch->compressed);
+        const int rc = compress_errors(store, exchange, &batch->compressed);
 
         if (rc < 0)
             return rc;

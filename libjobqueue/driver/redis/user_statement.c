@@ -29,41 +29,11 @@ static void add_param(rds_conn *conn, const jobq_param *param)
     }
 }
 
-static void add_params(rds_store *store, const jobq_statement *statement)
+void jobq__redis_add_params(rds_store *store, const jobq_statement *statement)
 {
     for (size_t i = 0; i < statement->param_count; i++)
         add_param(&store->conn, &statement->params[i]);
 }
-
-/* ---- guards ---------------------------------------------------------------------------------- */
-
-void jobq__redis_add_checked_push(rds_store *store, jobq_push *const *items, size_t n,
-                                  bool registered)
-{
-    enum { FIXED_ARGS = 2, ARGS_PER_GUARD = 3 };
-    rds_conn *conn = &store->conn;
-    size_t argc = FIXED_ARGS + RDS_ITEM_ARGS * n;
-
-    for (size_t i = 0; i < n; i++)
-        argc += items[i]->guard ? ARGS_PER_GUARD + items[i]->guard->param_count : 0;
-    jobq__redis_begin_script(store, RDS_SCRIPT_PUSH_CHECKED, &items[0]->queue, 1, argc);
-    jobq__redis_add_int(conn, registered);
-    jobq__redis_add_int(conn, (int64_t)n);
-    for (size_t i = 0; i < n; i++)
-        jobq__redis_add_item(store, items[i], /* may_replace */ true);
-    for (size_t i = 0; i < n; i++) {
-        const jobq_statement *guard = items[i]->guard;
-
-        if (!guard)
-            continue;
-        jobq__redis_add_int(conn, (int64_t)i);
-        jobq__redis_add_slice(conn, guard->text);
-        jobq__redis_add_int(conn, (int64_t)guard->param_count);
-        add_params(store, guard);
-    }
-}
-
-/* ---- fenced statements ----------------------------------------------------------------------- */
 
 static void add_fenced_script(rds_store *store, const jobq_fenced_params *params,
                               const rds_token *token)
@@ -78,7 +48,7 @@ static void add_fenced_script(rds_store *store, const jobq_fenced_params *params
     jobq__redis_add_int(conn, token->deliveries);
 
     jobq__redis_add_slice(conn, params->statement.text);
-    add_params(store, &params->statement);
+    jobq__redis_add_params(store, &params->statement);
 }
 
 /* The reply is [1] if the worker has lost the job, and otherwise [0, type, value]. */
