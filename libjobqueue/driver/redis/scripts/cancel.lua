@@ -36,7 +36,6 @@
 --- @include "includes/notify"
 --- @include "includes/push_item"
 --- @include "includes/records"
---- @include "includes/store_record"
 --- @include "includes/streams"
 --- @include "includes/unique_key"
 

@@ -23,7 +23,6 @@
 --- @include "includes/base"
 --- @include "includes/delete_job"
 --- @include "includes/detail"
---- @include "includes/edit_job"
 --- @include "includes/entry_record"
 --- @include "includes/job"
 --- @include "includes/journal"
@@ -34,7 +33,6 @@
 --- @include "includes/retrying"
 --- @include "includes/routes"
 --- @include "includes/store_ready"
---- @include "includes/store_record"
 
 local FIRST_JOB_ARG = 3
 local ARGS_PER_JOB = 3

@@ -30,7 +30,6 @@
 --   - a flat list of the rejected pushes: index (from 0), RDS_PUSH_*, owner of the unique key or ''
 
 --- @include "includes/admit"
---- @include "includes/arrivals"
 --- @include "includes/base"
 --- @include "includes/commit_pushes"
 --- @include "includes/journal"

@@ -22,8 +22,8 @@
 --   - a list of pairs: stream entry id, journal entry
 --   - a list of pairs: group, number of arrivals
 
---- @include "includes/arrivals"
 --- @include "includes/base"
+--- @include "includes/journal"
 --- @include "includes/key_values"
 
 local FIRST_RANGE_ARG = 9

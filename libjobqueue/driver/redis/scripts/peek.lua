@@ -16,7 +16,6 @@
 --- @include "includes/base"
 --- @include "includes/blocked"
 --- @include "includes/delivery"
---- @include "includes/edit_job"
 --- @include "includes/job"
 --- @include "includes/records"
 --- @include "includes/streams"

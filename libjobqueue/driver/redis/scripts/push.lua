@@ -18,10 +18,10 @@
 -- push_checked.lua.
 
 --- @include "includes/base"
---- @include "includes/block_jobs"
---- @include "includes/custom_ids"
+--- @include "includes/blocked"
 --- @include "includes/metadata"
 --- @include "includes/notify"
+--- @include "includes/routes"
 --- @include "includes/store_ready"
 --- @include "includes/streams"
 

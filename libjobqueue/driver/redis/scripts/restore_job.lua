@@ -24,7 +24,6 @@
 
 --- @include "includes/attachments"
 --- @include "includes/base"
---- @include "includes/block_jobs"
 --- @include "includes/blocked"
 --- @include "includes/detail"
 --- @include "includes/job"
@@ -33,7 +32,6 @@
 --- @include "includes/retrying"
 --- @include "includes/routes"
 --- @include "includes/store_ready"
---- @include "includes/store_record"
 --- @include "includes/streams"
 
 local FIRST_HISTORY_ARG = 15

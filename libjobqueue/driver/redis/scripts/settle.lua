@@ -41,8 +41,7 @@
 --- @include "includes/notify"
 --- @include "includes/push_item"
 --- @include "includes/routes"
---- @include "includes/settle_complex"
---- @include "includes/settle_entries"
+--- @include "includes/settlements"
 --- @include "includes/streams"
 
 local queue = KEYS[1]

@@ -28,7 +28,6 @@
 --- @include "includes/bulk_delete"
 --- @include "includes/delete_job"
 --- @include "includes/detail"
---- @include "includes/edit_job"
 --- @include "includes/job"
 --- @include "includes/journal"
 --- @include "includes/metadata"

@@ -15,7 +15,6 @@
 --- @include "includes/base"
 --- @include "includes/delivery"
 --- @include "includes/detail"
---- @include "includes/edit_job"
 --- @include "includes/job"
 --- @include "includes/leases"
 --- @include "includes/records"

@@ -8,7 +8,6 @@
 --- @include "includes/delete_job"
 --- @include "includes/delivery"
 --- @include "includes/detail"
---- @include "includes/edit_job"
 --- @include "includes/job"
 --- @include "includes/journal"
 --- @include "includes/metadata"

@@ -14,13 +14,13 @@
 -- but postpones it to at most 60000 ms after the first push. That is `max_wait` (0: no limit).
 
 --- @include "includes/base"
---- @include "includes/block_jobs"
+--- @include "includes/blocked"
 --- @include "includes/job"
 --- @include "includes/locate"
 --- @include "includes/metadata"
+--- @include "includes/records"
 --- @include "includes/routes"
 --- @include "includes/store_ready"
---- @include "includes/store_record"
 --- @include "includes/streams"
 
 -- Decodes the item that starts at ARGV[first_arg]. `unique_key` is false if it has none, and

@@ -9,7 +9,7 @@
 --- @include "includes/delete_job"
 --- @include "includes/delivery"
 --- @include "includes/detail"
---- @include "includes/edit_job"
+--- @include "includes/job"
 --- @include "includes/journal"
 --- @include "includes/locate"
 --- @include "includes/metadata"
@@ -17,7 +17,6 @@
 --- @include "includes/records"
 --- @include "includes/routes"
 --- @include "includes/store_ready"
---- @include "includes/store_record"
 --- @include "includes/streams"
 
 -- Returns the due time for a replacing item. Repeated replacement may postpone a job by at most

@@ -3,7 +3,7 @@
 -- Makes jobs ready, or blocked if they have a group, and promotes delayed jobs.
 
 --- @include "includes/base"
---- @include "includes/block_jobs"
+--- @include "includes/blocked"
 --- @include "includes/delete_job"
 --- @include "includes/job"
 --- @include "includes/metadata"

@@ -9,7 +9,6 @@
 --- @include "includes/metadata"
 --- @include "includes/records"
 --- @include "includes/store_ready"
---- @include "includes/store_record"
 
 -- Gives up the claim of the job `id` to a unique key, which may be nil.
 local function release_unique_key(queue, unique_key, id)
