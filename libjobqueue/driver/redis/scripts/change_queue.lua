@@ -22,8 +22,8 @@
 --- @include "includes/attachments"
 --- @include "includes/base"
 --- @include "includes/delete_job"
+--- @include "includes/delivery"
 --- @include "includes/detail"
---- @include "includes/entry_record"
 --- @include "includes/job"
 --- @include "includes/journal"
 --- @include "includes/locate"
@@ -33,6 +33,7 @@
 --- @include "includes/retrying"
 --- @include "includes/routes"
 --- @include "includes/store_ready"
+--- @include "includes/streams"
 
 local FIRST_JOB_ARG = 3
 local ARGS_PER_JOB = 3
@@ -41,6 +42,46 @@ local source = KEYS[1]
 local target = KEYS[2]
 local moves_dead = ARGV[1] == '1'
 local dry_run = ARGV[2] == '1'
+
+-- Reads a ready job from its stream, and returns it as a record with the extra fields `location`
+-- and `progress`. Returns nil if the job is reserved or gone.
+local function read_entry_as_record(queue, id, location)
+    local stream_number, entry_id = split_location(location)
+    local stream = queue .. ':p' .. stream_number
+    local job, entry_meta = read_entry(stream, entry_id)
+    local consumer, delivery_count = read_pending(stream, entry_id)
+    if not job or worker_of(consumer) then
+        return nil
+    end
+
+    -- Merge in what is stored under the location, so that it moves too.
+    local stored_meta = redelivery_meta(queue, stream_number, entry_id, job, entry_meta)
+    local meta = decode_meta(stored_meta, entry_id, delivery_count)
+    local rescue_counters = call('HGET', queue .. ':rescued', location)
+    local progress = call('HGET', queue .. ':delivery', PROGRESS_PREFIX .. location)
+    if rescue_counters then
+        merge_rescue_counters(meta, rescue_counters)
+    end
+
+    -- The caller must put the progress into :detail.
+    if progress then
+        meta.has_detail = true
+    end
+    local was_delivered = meta.fence > 0
+    meta.has_attachments = was_delivered and job_has_attachments(queue, id)
+
+    -- The decoded `meta` lacks these two, so they are added when it is encoded again.
+    local cancel = cancel_request(queue, location, stored_meta)
+    local admission = admission_of(stored_meta)
+    return {
+        state = JOBQ_READY,
+        priority = stream_number % RDS_PRIORITIES,
+        job = job,
+        meta = with_admission(encode_meta(meta, cancel), admission),
+        location = location,
+        progress = progress,
+    }
+end
 
 -- Returns the record of a job in the source, or a false value unless it is in the requested state.
 -- The record of a ready job also has its `location` in the stream, and its `progress`.

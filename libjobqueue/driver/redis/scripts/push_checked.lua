@@ -20,9 +20,20 @@
 --   - the result (RDS_PUSH_*)
 --   - for RDS_PUSH_CONFLICT and RDS_PUSH_REPLACED, the id of the job that will run; otherwise ''
 
+--- @include "includes/attachments"
 --- @include "includes/base"
+--- @include "includes/delete_job"
+--- @include "includes/delivery"
+--- @include "includes/detail"
+--- @include "includes/job"
+--- @include "includes/journal"
+--- @include "includes/locate"
+--- @include "includes/metadata"
 --- @include "includes/push_item"
---- @include "includes/replace_job"
+--- @include "includes/records"
+--- @include "includes/routes"
+--- @include "includes/store_ready"
+--- @include "includes/streams"
 --- @include "includes/user_script"
 
 local is_registered = ARGV[1] == '1'
@@ -33,6 +44,135 @@ local first_item_arg = 3
 if IS_CLUSTER and not is_registered and call('EXISTS', KEYS[1] .. ':priorities') == 0 then
     return nil
 end
+
+-- ---- replacing a job ----------------------------------------------------------------------------
+
+-- An application pushes "reindex product 7" after every edit, and asks to replace. If the earlier
+-- job still waits, it gets the new payload and due time. If it is already running, the new job
+-- becomes its "successor", which waits for the key. Further pushes replace the successor.
+
+-- Returns the due time for a replacing item. Repeated replacement may postpone a job by at most
+-- max_wait after its first push.
+local function capped_due_time(item, now, enqueued_at)
+    local due_at = requested_due_time(item, now)
+    if item.max_wait > 0 then
+        due_at = math.min(due_at, enqueued_at + item.max_wait)
+    end
+    return math.max(now, due_at)
+end
+
+-- Stores the item as the successor for its unique key. Returns RDS_PUSH_* and the job's id.
+local function add_successor(item, now)
+    if not ensure_stream_and_check_room(item) then
+        return RDS_PUSH_QUEUE_FULL
+    end
+    local encoded_meta = encode_new_meta(item, now, capped_due_time(item, now, now))
+    store_successor(item.queue, item.id, item.priority, encoded_meta, item.job)
+    add_route(item.queue, item.id)
+    call('HSET', item.queue .. ':successor', item.unique_key, item.id)
+    return RDS_PUSH_REPLACED, item.id
+end
+
+-- The next two functions return the job to replace, with its metadata decoded.
+
+local function old_job_from_record(record)
+    return {
+        job = record.job,
+        meta = decode_meta(record.meta),
+        admission = admission_of(record.meta),
+    }
+end
+
+-- Returns nil if the job is reserved or gone.
+local function old_job_from_stream(queue, location)
+    local priority, entry_id = split_location(location)
+    local stream = queue .. ':p' .. priority
+    local consumer, delivery_count = read_pending(stream, entry_id)
+    if worker_of(consumer) then
+        return nil
+    end
+    local job, encoded_meta = read_entry(stream, entry_id)
+    if not job then
+        return nil
+    end
+    return {
+        job = job,
+        meta = decode_meta(encoded_meta, entry_id, delivery_count),
+        admission = admission_of(current_meta(queue, location, encoded_meta)),
+    }
+end
+
+-- Discards what the old job's attempts have left behind. Returns the job to store in its place,
+-- with its encoded metadata and due time.
+local function prepare_replacement(item, id, old, now)
+    local queue = item.queue
+    journal_change(queue, old.job, old.admission, JOBQ_ADMISSION_NONE)
+    call('ZREM', queue .. ':retrying', id)
+    call('HDEL', queue .. ':detail', RESULT_PREFIX .. id)
+    delete_attachments(queue, id)
+
+    local job = with_id(inherit_retention(old.job, item.job), id)
+    local due_at = capped_due_time(item, now, old.meta.enqueued_at)
+    reset_attempts(old.meta, now, due_at)
+    return job, encode_meta(old.meta), due_at
+end
+
+-- Replaces the job `id`, which owns the key and has no successor. Returns the result for
+-- replace_by_unique_key().
+local function replace_key_owner(item, id, now)
+    local queue = item.queue
+    local location = locate(queue, id) -- nil if someone has deleted the job from Redis by hand
+    local record, old
+    if location == IN_RECORDS then
+        record = read_record(queue, id)
+        if not is_waiting(record) then
+            return nil
+        end
+        old = old_job_from_record(record)
+    elseif location then
+        old = old_job_from_stream(queue, location)
+    end
+
+    -- An owner that may have done part of its work is not replaced; the item runs after it. Such an
+    -- owner is reserved (`old` is nil), or has attachments, such as the results of its steps.
+    if not old or call('EXISTS', attachments_key(queue, id)) == 1 then
+        return add_successor(item, now)
+    end
+
+    local job, encoded_meta, due_at = prepare_replacement(item, id, old, now)
+    if record then
+        delete_waiting_record(queue, id, record)
+    else
+        delete_entry(queue, location)
+    end
+    if due_at > now then
+        store_delayed(queue, id, item.priority, encoded_meta, job, due_at)
+    else
+        store_ready_or_blocked(queue, id, item.priority, encoded_meta, job)
+    end
+    return RDS_PUSH_REPLACED, id
+end
+
+-- Replaces the payload and due time of the job that waits under the item's unique key: the
+-- successor if there is one, and otherwise `owner`. That job keeps its id. Returns RDS_PUSH_* and
+-- the id of the job that will run, or nil if the job to replace has already finished.
+local function replace_by_unique_key(item, owner)
+    local queue = item.queue
+    local now = current_time()
+    local successor = call('HGET', queue .. ':successor', item.unique_key)
+    local record = successor and read_record(queue, successor)
+    if not record then
+        return replace_key_owner(item, owner, now)
+    elseif not is_waiting(record) then
+        return nil
+    end
+
+    local job, encoded_meta = prepare_replacement(item, successor, old_job_from_record(record), now)
+    store_successor(queue, successor, item.priority, encoded_meta, job)
+    return RDS_PUSH_REPLACED, successor
+end
+
+-- ---- storing the items --------------------------------------------------------------------------
 
 -- Stores an item if possible. `rejection` is its result from step 1 below, if any. Returns the
 -- result and, for RDS_PUSH_CONFLICT and RDS_PUSH_REPLACED, a job id.
