@@ -25,7 +25,7 @@ cd "$(dirname "$0")/driver/redis/scripts"
 export LC_ALL=C
 is_array=$(($# == 1))
 shift
-[ $# -gt 0 ] || set -- [a-z]*.lua
+[ $# -gt 0 ] || set -- [a-z]*.lua admin/*.lua coordinator/*.lua jobs/*.lua
 
 constants=$constants awk -v is_array="$is_array" '
 function fail(message) {
@@ -83,6 +83,12 @@ function emit(statement, script,    names, count, i, needed, lines) {
     }
 }
 
+function script_id(path) {
+    sub(/.*\//, "", path)
+    sub(/\.lua$/, "", path)
+    return "RDS_SCRIPT_" toupper(path)
+}
+
 BEGIN {
     count = split(ENVIRON["constants"], rows, "\n")
     for (n = 1; n <= count; n++)
@@ -106,7 +112,7 @@ END {
         if (script ~ /^includes/)
             continue
         if (is_array && script != file_of[statement - 1])
-            print "[RDS_SCRIPT_" toupper(substr(script, 1, length(script) - 4)) "] ="
+            print "[" script_id(script) "] ="
         emit(statement, script)
         if (is_array && script != file_of[statement + 1])
             print ","

@@ -12,8 +12,8 @@
 #include "driver/common/common.h"
 #include "driver/common/schema.h"
 #include "driver/redis/client/conn.h"
+#include "driver/redis/client/scripts.h"
 #include "driver/redis/constants.h"
-#include "driver/redis/scripts.h"
 
 typedef struct {
     jobq_slice *names;

@@ -6,7 +6,7 @@
 #ifndef JOBQ_DRIVER_REDIS_CLIENT_CLUSTER_H
 #define JOBQ_DRIVER_REDIS_CLIENT_CLUSTER_H
 
-#include "driver/redis/connect.h"
+#include "driver/redis/client/connect.h"
 
 enum { RDS_SLOTS = 16384, RDS_NO_OWNER = 0xffff };
 

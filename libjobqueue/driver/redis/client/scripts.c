@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "driver/redis/scripts.h"
+#include "driver/redis/client/scripts.h"
 
 static const char *const sources[RDS_SCRIPTS] = {
 #include "driver/redis/scripts.inc"

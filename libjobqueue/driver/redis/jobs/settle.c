@@ -10,7 +10,7 @@
  */
 #include <jobqueue/sys/array.h>
 
-#include "driver/redis/exchange.h"
+#include "driver/redis/jobs/exchange.h"
 #include "driver/redis/redis.h"
 #include "util/error.h"
 

@@ -7,7 +7,7 @@
  * maintenance removes the entry after the job is gone. An entry can therefore be stale, but not
  * missing.
  */
-#include "driver/redis/exchange.h"
+#include "driver/redis/jobs/exchange.h"
 #include "util/error.h"
 
 int jobq__redis_find_queues(rds_store *store, const jobq_slice *ids, size_t n, rds_routes *out)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Identifies the Lua scripts. RDS_SCRIPT_PUSH is scripts/push.lua, and so on.
+ * Identifies the Lua scripts. RDS_SCRIPT_PUSH is scripts/jobs/push.lua, and so on.
  */
 #ifndef JOBQ_DRIVER_REDIS_SCRIPTS_H
 #define JOBQ_DRIVER_REDIS_SCRIPTS_H

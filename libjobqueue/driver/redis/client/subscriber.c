@@ -6,7 +6,7 @@
  * counts only the subscribers of the script's own server, so on a Cluster the worker subscribes on
  * each Redis master that has one of its queues.
  */
-#include "driver/redis/subscriber.h"
+#include "driver/redis/client/subscriber.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"

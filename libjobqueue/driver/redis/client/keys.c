@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The braces in "{prefix:queue}" are the Cluster hash tag. '%', braces and colons in names are
+ * Builds key names. Their braces are the Cluster hash tag. '%', braces and colons in names are
  * percent-encoded to prevent collisions. The internal queue of a queue's failure hooks shares its
  * hash tag: "{prefix:queue}:hooks".
  *

@@ -20,7 +20,7 @@
  * The direct read cannot create a lease, without which its jobs would never be rescued. If the
  * worker has none in that queue, all of them are surplus.
  */
-#include "driver/redis/exchange.h"
+#include "driver/redis/jobs/exchange.h"
 #include "util/error.h"
 
 enum {

@@ -9,7 +9,7 @@
  * 2. track_worker.lua stores the list of the worker's queues.
  * 3. renew.lua, once for each queue, extends the lease and stores the running list.
  */
-#include "driver/redis/exchange.h"
+#include "driver/redis/jobs/exchange.h"
 #include "driver/redis/redis.h"
 #include "util/error.h"
 

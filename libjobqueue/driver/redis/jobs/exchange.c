@@ -11,7 +11,7 @@
  *
  * If step 4 has changed the worker's lease, another round trip follows (sync_lease).
  */
-#include "driver/redis/exchange.h"
+#include "driver/redis/jobs/exchange.h"
 
 #include "util/clock.h"
 #include "util/error.h"

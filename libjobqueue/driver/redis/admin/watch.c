@@ -24,7 +24,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "driver/redis/subscriber.h"
+#include "driver/redis/client/subscriber.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"

@@ -13,7 +13,7 @@
  * A message can go to a frozen worker or a half-open connection. Every worker therefore repeats the
  * poll after POLL_MS, or after the caller's interval if that is longer.
  */
-#include "driver/redis/subscriber.h"
+#include "driver/redis/client/subscriber.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
