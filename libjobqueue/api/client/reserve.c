@@ -25,7 +25,6 @@
 #include "driver/common/lane.h"
 #include "orchestration/coordinator/blocking.h"
 #include "orchestration/coordinator/catch_up.h"
-#include "orchestration/coordinator/hold.h"
 #include "orchestration/coordinator/on_reserve.h"
 #include "orchestration/flows/start_check.h"
 #include "orchestration/steps/progress.h"

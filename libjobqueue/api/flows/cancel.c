@@ -6,7 +6,7 @@
 #include "orchestration/cancel.h"
 #include "api/flows/flows.h"
 #include "orchestration/coordinator/catch_up.h"
-#include "orchestration/coordinator/txn/message.h"
+#include "orchestration/coordinator/txn/outbox.h"
 #include "util/error.h"
 
 static int fail_finished(jobq_slice id, jobq_flow_state state)

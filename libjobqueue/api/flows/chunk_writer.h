@@ -11,7 +11,7 @@
 #define JOBQ_API_FLOWS_CHUNK_WRITER_H
 
 #include "api/flows/alias.h"
-#include "orchestration/coordinator/txn/message.h"
+#include "orchestration/coordinator/txn/outbox.h"
 
 enum { JOBQ__CHUNK_MAX_QUEUES = 100 };
 

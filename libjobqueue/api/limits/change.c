@@ -13,7 +13,7 @@
 #include <string.h>
 
 #include "core/attribution.h"
-#include "orchestration/coordinator/txn/aside_retry.h"
+#include "orchestration/coordinator/txn/aside.h"
 #include "orchestration/limits/changes.h"
 #include "orchestration/limits/revoke.h"
 #include "orchestration/limits/state.h"

@@ -8,7 +8,19 @@
 
 #include "core/job/retry.h"
 #include "core/metrics.h"
-#include "orchestration/coordinator/hold.h"
+#include "driver/driver.h"
+
+/* ---- finding the held jobs ------------------------------------------------------------------- */
+
+struct jobq__hold {
+    jobq_slice lane; /* where the job will wait, unless it already has a lane */
+};
+
+/* Sets record->hold, in memory only, in each fetched job that a selector's rule or a group's pause
+ * holds back. This takes one read for each queue that has such rules. */
+int jobq__mark_held_jobs(jobq__store *store, const jobq_exchange *fetch);
+
+/* ---- giving jobs back ------------------------------------------------------------------------ */
 
 /* `queue_flags` comes from the queue's status in the fetch. Call jobq__mark_held_jobs first. */
 static inline bool jobq__job_must_block(const jobq_record *record, uint8_t queue_flags)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "orchestration/coordinator/health.h"
 
-#include "orchestration/coordinator/describe_input.h"
+#include "orchestration/coordinator/inputs.h"
 #include "orchestration/coordinator/txn/aside.h"
 #include "util/error.h"
 #include "util/str.h"

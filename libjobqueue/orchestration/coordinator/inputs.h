@@ -8,7 +8,8 @@
 #ifndef JOBQ_ORCHESTRATION_COORDINATOR_INPUTS_H
 #define JOBQ_ORCHESTRATION_COORDINATOR_INPUTS_H
 
-#include "orchestration/coordinator/txn/aside_retry.h"
+#include "orchestration/coordinator/txn/aside.h"
+#include "orchestration/coordinator/txn/round.h"
 
 /* The inputs of one round. The transaction owns their memory, which outlasts a rollback. */
 typedef struct {
@@ -47,5 +48,12 @@ void jobq__inputs_end(const jobq__inputs *inputs, const jobq__round *round, char
  *
  * Returns false, and does not roll back, if there are no deferred inputs or is_retry is set. */
 bool jobq__inputs_omit_deferred(jobq__txn *txn, jobq__inputs *inputs);
+
+/* ---- describing an input --------------------------------------------------------------------- */
+
+enum { JOBQ__INPUT_TEXT_SIZE = 300 };
+
+/* Names the input and what it concerns, as in `a timer of schedule "report"`. */
+void jobq__input_describe(const jobq__input *input, char out[JOBQ__INPUT_TEXT_SIZE]);
 
 #endif

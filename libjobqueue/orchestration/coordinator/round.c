@@ -14,7 +14,7 @@
 
 #include "orchestration/coordinator/deferred.h"
 #include "orchestration/coordinator/inputs.h"
-#include "orchestration/coordinator/txn/deliver.h"
+#include "orchestration/coordinator/txn/outbox.h"
 #include "orchestration/coordinator/txn/round.h"
 #include "orchestration/flows/advance.h"
 #include "orchestration/limits/admission.h"

@@ -9,6 +9,8 @@
 
 #include "orchestration/coordinator/txn/round.h"
 
+/* ---- the stored inputs ----------------------------------------------------------------------- */
+
 enum { JOBQ__ASIDE_PAGE = 100 };
 
 /* Sets the input aside if it has failed, that is, if input->problem has an error message. If a
@@ -16,7 +18,6 @@ enum { JOBQ__ASIDE_PAGE = 100 };
  * makes its key unique. */
 void jobq__aside_update(jobq__txn *txn, const jobq__input *input, size_t position);
 
-bool jobq__aside_has_inputs(jobq__txn *txn);
 /* Reads up to JOBQ__ASIDE_PAGE inputs, and returns their number. It starts at the key `cursor`, or
  * at the first input if that is a NULL slice. *next_out is the next page's cursor, or a NULL slice
  * after the last page. */
@@ -28,5 +29,33 @@ bool jobq__aside_decode(jobq_kv stored, jobq__input *input_out);
 /* Deletes the set-aside inputs that cannot be decoded, as many as fit into one commit. This is part
  * of clearing a queue. */
 int jobq__aside_delete_unreadable(jobq__store *store, jobq_slice queue);
+
+/* ---- when to retry them ---------------------------------------------------------------------- */
+
+/* When and where to continue retrying a queue's set-aside inputs. It is stored while any remain. */
+typedef struct {
+    bool exists;       /* false if the queue has no such record */
+    int64_t at_ms;     /* the next retry; 0 = the next ordinary round sets the time */
+    int64_t delay_ms;  /* the backoff between the last page and starting over */
+    jobq_slice cursor; /* the key at which the next page starts; a NULL slice for the first page */
+} jobq__aside_retry;
+
+/* Adds the key that jobq__aside_retry_load needs to the transaction's next read. */
+void jobq__aside_prefetch(jobq__txn *txn);
+/* Returns the stored record. If it is missing or damaged, the result is one that is not due. */
+jobq__aside_retry jobq__aside_retry_load(jobq__txn *txn);
+/* Whether this is to be a retry round, which takes set-aside inputs instead of new ones. */
+bool jobq__aside_retry_is_due(const jobq__txn *txn, const jobq__aside_retry *retry);
+
+/* Ends a retry round. `next` is the first key that it has not handled, or a NULL slice if it has
+ * reached the end. */
+void jobq__aside_end_retry(jobq__txn *txn, jobq__aside_retry retry, jobq_slice next);
+/* Ends an ordinary round, and schedules the next retry if one is needed. `has_set_aside` says
+ * whether this round has set an input aside. */
+void jobq__aside_end_ordinary_round(jobq__txn *txn, jobq__aside_retry retry, bool has_set_aside);
+
+/* Skips the backoff, and starts over at the first page. Call it after repairing something that may
+ * have made inputs fail. */
+void jobq__aside_retry_now(jobq__txn *txn);
 
 #endif

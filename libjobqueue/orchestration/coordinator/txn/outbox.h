@@ -14,7 +14,39 @@
 #ifndef JOBQ_ORCHESTRATION_COORDINATOR_TXN_OUTBOX_H
 #define JOBQ_ORCHESTRATION_COORDINATOR_TXN_OUTBOX_H
 
-#include "orchestration/coordinator/txn/message.h"
+#include "orchestration/coordinator/txn/round.h"
+
+/* ---- building a message ---------------------------------------------------------------------- */
+
+/* A message is full when it has reached either limit. */
+enum { JOBQ__MESSAGE_EVENTS = 500, JOBQ__MESSAGE_BYTES = 1 << 20 };
+
+/* Collects the events of one message. Zero-initialize it, and free `events`. */
+typedef struct {
+    jobq__buf events;
+    size_t count; /* the caller increments it for each event that it writes */
+} jobq__event_list;
+
+static inline bool jobq__event_list_is_full(const jobq__event_list *list)
+{
+    return list->count >= JOBQ__MESSAGE_EVENTS || list->events.n >= JOBQ__MESSAGE_BYTES;
+}
+
+/* Sends the events to the queue that `txn` changes, and empties the list. This needs no outbox,
+ * because the commit itself appends the message to that queue's journal. */
+void jobq__event_list_flush(jobq__event_list *list, jobq__txn *txn);
+
+/* ---- receiving ------------------------------------------------------------------------------- */
+
+/* Returns the number of events in a journal entry, which is 0 unless it is a message for flows. */
+size_t jobq__message_event_count(const jobq_journal_entry *entry);
+/* Call this for all entries before receiving them, so that one round trip serves them all. */
+void jobq__message_prefetch(jobq__txn *txn, const jobq_journal_entry *entry);
+/* Marks the message as seen, and returns its encoded events. The slice is empty for a duplicate,
+ * and for an entry that is not a message for flows. */
+jobq_slice jobq__message_receive(jobq__txn *txn, const jobq_journal_entry *entry);
+
+/* ---- the outbox ------------------------------------------------------------------------------ */
 
 /* The outbox of one round. */
 typedef struct {
@@ -35,8 +67,6 @@ jobq__buf *jobq__outbox_add(jobq__outbox *outbox, jobq_slice queue);
 void jobq__outbox_store(jobq__outbox *outbox);
 /* Whether there are neither stored messages nor new events. */
 bool jobq__outbox_is_empty(const jobq__outbox *outbox);
-/* Returns the queue to which the message under `key` must go, or "" if the key is damaged. */
-jobq_slice jobq__outbox_destination_of(jobq_slice key);
 
 typedef struct {
     int64_t lost;           /* incoming messages that are missing, although later ones arrived */
@@ -45,5 +75,23 @@ typedef struct {
 
 /* Checks whether a queue's messages are lost or stuck. */
 int jobq__outbox_inspect(jobq__store *store, jobq_slice queue, jobq__outbox_health *out);
+
+/* ---- delivering ------------------------------------------------------------------------------ */
+
+typedef struct {
+    /* Makes `queue` process the messages that it has just received, because it may have no worker.
+     * Returns false if that must be tried again later. */
+    bool (*process)(jobq__store *store, void *user_data, jobq_slice queue);
+    void *user_data;
+    char *warning; /* receives the text of an error */
+    size_t warning_size;
+
+    /* The results, which must start as zero: */
+    size_t delivered; /* the number of messages */
+    bool unfinished;  /* something is left for the next round */
+} jobq__outbox_delivery;
+
+/* Call this after the outbox's transaction has committed. What fails stays in the outbox. */
+void jobq__outbox_deliver(jobq__outbox *outbox, jobq__outbox_delivery *delivery);
 
 #endif
