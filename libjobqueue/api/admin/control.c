@@ -13,7 +13,7 @@
 #include "api/admin/copy.h"
 #include "api/admin/list.h"
 #include "api/admin/restarts.h"
-#include "api/limits/pause.h"
+#include "api/limits/set.h"
 #include "core/pauses.h"
 #include "core/queue.h"
 #include "util/error.h"

@@ -14,9 +14,9 @@
 
 #include "core/attribution.h"
 #include "orchestration/coordinator/txn/aside.h"
-#include "orchestration/limits/changes.h"
+#include "orchestration/limits/repair.h"
 #include "orchestration/limits/revoke.h"
-#include "orchestration/limits/state.h"
+#include "orchestration/limits/rules.h"
 #include "util/error.h"
 
 /* Bounds the transactions in which one call revokes admissions. Under a generous limit, workers may

@@ -1,13 +1,92 @@
-/* SPDX-License-Identifier: MIT
- *
- * Validates the options of a limit, and converts them to a rule.
- */
+/* SPDX-License-Identifier: MIT */
 #include "api/limits/set.h"
 
-#include "api/limits/subject.h"
+#include "config/clean.h"
 #include "core/attribution.h"
+#include "core/job/job.h"
 #include "core/queue.h"
+#include "driver/common/lane.h"
+#include "orchestration/coordinator/txn/index.h"
+#include "payload/arguments.h"
 #include "util/error.h"
+#include "util/str.h"
+
+#include <string.h>
+
+/* ---- the subject of a rule ------------------------------------------------------------------- */
+
+static bool is_prefix(jobq_slice group)
+{
+    return group.n > 0 && ((const char *)group.p)[group.n - 1] == '*';
+}
+
+static int check_group(jobq_slice group)
+{
+    const size_t name_size = is_prefix(group) ? group.n - 1 : group.n;
+    const bool is_all_groups = is_prefix(group) && name_size == 0;
+    char printable[JOBQ_GROUP_MAX + 16];
+
+    if (!group.p || is_all_groups || jobq__check_group(group.p, name_size) == 0)
+        return 0;
+    jobq__str_one_line(printable, sizeof(printable), group.p, group.n);
+    return jobq__error_invalid("group",
+                               "group must be a name (" JOBQ__GROUP_FORMAT
+                               ") or a prefix followed by *, got \"%s\"",
+                               printable);
+}
+
+static jobq__rule_kind kind_of(jobq_selector jobs)
+{
+    if (jobs.name)
+        return JOBQ__BY_NAME;
+    if (jobs.tag)
+        return JOBQ__BY_TAG;
+    return jobs.arg ? JOBQ__BY_ARGUMENT : JOBQ__BY_GROUP;
+}
+
+/* Returns the subject as it is shown to users, or NULL for an empty selector. */
+static const char *get_subject_text(jobq_selector jobs)
+{
+    if (jobs.name)
+        return jobq_display_name(jobs.name);
+    if (jobs.tag)
+        return jobs.tag;
+    return jobs.arg ? jobs.arg : jobs.group;
+}
+
+/* Validates the queue's name and the selector, and sets the item's kind and subject. An empty
+ * selector means the whole queue, and gives JOBQ__BY_GROUP with a NULL subject. Returns 0 or
+ * JOBQ_EINVAL. */
+static int parse_subject(const char *queue, size_t n, jobq_selector jobs, jobq__rule_change *change)
+{
+    jobq__shared_rule *out = &change->item;
+
+    jobq__error_clear();
+    if (!queue)
+        return jobq__error_invalid("queue", "a group, job name, tag or argument requires a queue");
+    if (jobq__check_queue(queue, n) < 0 || check_group(jobq__slice_text(jobs.group)) < 0 ||
+        (jobs.name && jobq__check_name(jobs.name, strlen(jobs.name)) < 0) ||
+        (jobs.arg && jobq__check_argument_selector(jobs.arg) < 0))
+        return JOBQ_EINVAL;
+    if (!!jobs.group + !!jobs.name + !!jobs.tag + !!jobs.arg > 1)
+        return jobq__error_invalid("group",
+                                   "select either a group, a job name, a tag or an argument");
+
+    out->kind = kind_of(jobs);
+    out->subject = jobq__slice_text(get_subject_text(jobs));
+    if (jobs.tag) {
+        out->subject = jobq__clean_tag(out->subject, change->cleaned_tag);
+        if (out->subject.n == 0)
+            return jobq__error_invalid("tag", "tag must not be empty");
+    }
+    if (jobs.group && is_prefix(out->subject)) {
+        out->kind = JOBQ__BY_PREFIX;
+        out->subject.n--; /* a prefix is stored without its "*" */
+    }
+    return 0;
+}
+
+/* ---- limits ---------------------------------------------------------------------------------- */
 
 /* `problem` completes the sentence that starts with the option's name. */
 static int reject_option(const jobq_conf *options, const char *option, const char *problem)
@@ -63,8 +142,8 @@ int jobq__limit_parse(const char *name, size_t n, jobq_selector jobs, const jobq
         return jobq__error_invalid("options", "options must have the scope JOBQ_SCOPE_LIMIT");
     *out = (jobq__rule_change){.attribution = attribution};
     out->item.rule = rule_from_options(options, jobs.group);
-    if (jobq__subject_parse(name, n, jobs, out) < 0 ||
-        check_rule(options, &out->item, jobs.group) < 0 || jobq__attribution_check(attribution) < 0)
+    if (parse_subject(name, n, jobs, out) < 0 || check_rule(options, &out->item, jobs.group) < 0 ||
+        jobq__attribution_check(attribution) < 0)
         return JOBQ_EINVAL;
     return 0;
 }
@@ -84,10 +163,116 @@ int jobq_queue_limit_as(jobq_queue *queue, const char *name, size_t n, jobq_sele
 int jobq_queue_remove_limit(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs)
 {
     jobq__rule_change change = {0}; /* an empty rule removes the stored one */
-    int rc = jobq__subject_parse(name, n, jobs, &change);
+    int rc = parse_subject(name, n, jobs, &change);
 
     if (rc < 0)
         return rc;
     rc = jobq__rule_change_apply_if_needed(queue->store, jobq__slice(name, n), &change);
     return jobq__count_if_failed(queue, rc);
+}
+
+/* ---- pauses ---------------------------------------------------------------------------------- */
+
+static int store_pause(jobq__store *store, jobq_slice queue, jobq_selector jobs,
+                       jobq__rule_change change)
+{
+    int rc = parse_subject(queue.p, queue.n, jobs, &change);
+
+    change.is_pause = true;
+    change.item.rule.paused_until_ms = JOBQ__UNTIL_RESUMED; /* unless change.ttl_ms is set */
+    rc = rc < 0 ? rc : jobq__index_add_queue(store, JOBQ__KEY_SHARED_RULES, queue);
+    rc = rc < 0 ? rc : jobq__rule_change_apply(store, queue, &change);
+    return rc < 0 ? rc : 0;
+}
+
+int jobq__pause_add(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs,
+                    int64_t ttl_ms, jobq_attribution attribution)
+{
+    const jobq__rule_change change = {.ttl_ms = ttl_ms, .attribution = attribution};
+
+    return jobq__count_if_failed(queue,
+                                 store_pause(queue->store, jobq__slice(name, n), jobs, change));
+}
+
+/* Returns JOBQ_EINCOMPLETE if a group or prefix that was just resumed is still covered by another
+ * pause, as "tenant-7" is by "tenant-*". */
+static int check_groups_resumed(jobq_queue *queue, jobq_slice queue_name, jobq_slice group)
+{
+    jobq__shared_rules rules;
+    jobq__txn txn;
+    int rc;
+
+    jobq__txn_init(&txn, queue->store, queue_name);
+    jobq__shared_rules_load(&txn, &rules);
+    rc = jobq__count_if_failed(queue, txn.error);
+    for (size_t i = 0; i < rules.count && rc == 0; i++) {
+        const jobq__shared_rule *item = &rules.items[i];
+
+        if (item->kind == JOBQ__BY_PREFIX && item->rule.paused_until_ms > txn.now_ms &&
+            jobq__rule_covers_group(item, group))
+            rc = jobq__error_set(JOBQ_EINCOMPLETE,
+                                 "the pause has ended, but the groups \"%.*s*\" are still paused; "
+                                 "resume them too",
+                                 (int)item->subject.n, (const char *)item->subject.p);
+    }
+    jobq__txn_free(&txn);
+    return rc;
+}
+
+int jobq__pause_remove(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs)
+{
+    jobq__rule_change change = {.is_pause = true}; /* its empty rule removes the stored one */
+    const int rc = parse_subject(name, n, jobs, &change);
+    int removed;
+
+    if (rc < 0)
+        return rc;
+    removed = jobq__rule_change_apply_if_needed(queue->store, jobq__slice(name, n), &change);
+    if (removed < 0)
+        return jobq__count_if_failed(queue, removed);
+    if (!removed)
+        return jobq__error_set(JOBQ_ENOTFOUND,
+                               "cannot resume \"%s\": queue \"%.*s\" has no such pause",
+                               get_subject_text(jobs), (int)n, name);
+    return jobs.group ? check_groups_resumed(queue, jobq__slice(name, n), change.item.subject) : 0;
+}
+
+/* Pauses the job's group, or all jobs of its name if the application gave it no group. */
+static int pause_similar_jobs(jobq__store *store, jobq_job *job, int64_t delay_ms)
+{
+    const jobq__rule_change change = {
+        .is_throttle = true, .ttl_ms = delay_ms, .attribution.set_by = "a job's throttle()"};
+    jobq_selector jobs = {.name = job->name.p};
+    char group[JOBQ_GROUP_MAX + 1];
+    const int rc = jobq__store_find(store, job->queue, jobq__slice_text(job->id), &job->scratch);
+    const jobq_record *stored = job->scratch.first;
+
+    if (rc < 0)
+        return rc;
+    /* The stored group may be the default group, or have a lane's suffix. */
+    if (rc == 0 && jobq__group_is_user_defined(stored->group)) {
+        const jobq_slice given = jobq__lane_group(stored->group);
+
+        jobq__format(group, sizeof(group), "%.*s", (int)given.n, (const char *)given.p);
+        jobs = (jobq_selector){.group = group};
+    }
+    return store_pause(store, job->queue, jobs, change);
+}
+
+/* Store errors are ignored: the caller releases the job with the same delay, so at least that job
+ * waits. */
+int jobq_job_throttle(jobq_job *job, int64_t delay_ms)
+{
+    jobq__job_store_access access = {0};
+
+    if (!job || delay_ms < 0 || delay_ms > JOBQ__TEN_YEARS_MS)
+        return jobq__error_invalid("delay", "throttling needs a job and 0 to 315619200 seconds");
+    job->is_throttled = true;
+    if (delay_ms > 0 && jobq__job_acquire_store(job, &access) == 0) {
+        const int rc = pause_similar_jobs(access.store, job, delay_ms);
+
+        jobq__job_release_store(job, &access, /* for_done */ false, rc);
+    }
+    jobq__error_clear();
+    return 0;
 }

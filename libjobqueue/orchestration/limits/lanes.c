@@ -6,10 +6,271 @@
 /* In a record, each element of a list is preceded by MORE, and the last is followed by END. */
 enum { END, MORE };
 
+/* ---- wait lists ------------------------------------------------------------------------------ */
+
+/* Encodes and decodes the keys of a "wait list", a stored index of the jobs that wait for the same
+ * limits.
+ *
+ * Suppose that at most 2 Export jobs may run at once. Each customer's waiting exports form a "lane"
+ * (lanes.h), and each lane has a key in the queue's sorted key-value map:
+ *
+ *                 |---- condition ----|
+ *     key type    selectors    priority   turn   lane
+ *     WAIT_LIST   {Export}     5          70     Alice's exports
+ *     WAIT_LIST   {Export}     5          85     Bob's exports
+ *
+ * The selectors are hashes of the job names, tags or arguments whose limits the lane waits for. The
+ * priority is that of its most urgent job, and the turn is its place in line.
+ *
+ * The keys with the same condition are one wait list. When another export may start, a worker reads
+ * the first keys with that prefix, and finds that Alice is next. */
+
+/* The stored form of a condition and of its selectors. Invalid input sets in->failed. */
+static void encode_condition(jobq__buf *out, jobq__condition condition)
+{
+    jobq__encode_bytes(out, condition.selectors);
+    jobq__buf_addc(out, (char)condition.priority);
+}
+
+static jobq_slice decode_selectors(jobq__decoder *in)
+{
+    const jobq_slice selectors = jobq__decode_bytes(in);
+
+    in->failed |= !selectors.p || selectors.n > JOBQ__SELECTOR_SET_SIZE;
+    return in->failed ? jobq__slice_text("") : selectors;
+}
+
+static jobq__condition decode_condition(jobq__decoder *in)
+{
+    jobq__condition condition = {.selectors = decode_selectors(in)};
+
+    condition.priority = jobq__decode_byte(in);
+    in->failed |= condition.priority > JOBQ__TOP_PRIORITY;
+    return condition;
+}
+
+/* Writes the prefix that all keys of a wait list share to the transaction's encoding buffer, and
+ * returns that buffer. jobq__txn_encoded then returns a copy of the buffer's contents. */
+static jobq__buf *begin_wait_list_key(jobq__txn *txn, jobq__condition condition)
+{
+    jobq__buf *key = jobq__txn_encoder(txn);
+
+    jobq__buf_addc(key, JOBQ__KEY_WAIT_LIST);
+    encode_condition(key, condition);
+    return key;
+}
+
+/* Builds the key of the lane `name`. */
+static jobq_slice make_wait_list_key(jobq__txn *txn, jobq__condition condition, int64_t turn,
+                                     jobq_slice name)
+{
+    jobq__buf *key = begin_wait_list_key(txn, condition);
+
+    jobq__encode_int(key, turn);
+    jobq__buf_add(key, name.p, name.n);
+    return jobq__txn_encoded(txn);
+}
+
+/* Returns a request for the list's first `limit` keys, for the caller to read into list->page. */
+jobq_kv_range jobq__wait_list_range(jobq__txn *txn, const jobq__wait_list *list, size_t limit)
+{
+    jobq_slice prefix;
+
+    begin_wait_list_key(txn, list->condition);
+    prefix = jobq__txn_encoded(txn);
+    return jobq__txn_prefix_range(txn, prefix, limit);
+}
+
+/* Returns the lane's name in the i-th key that was read from the list. */
+jobq_slice jobq__wait_list_lane(const jobq__wait_list *list, size_t i, int64_t *turn_out)
+{
+    jobq__decoder in = jobq__decoder_of(list->page.items[i].key);
+    int64_t turn;
+
+    jobq__decode_byte(&in); /* JOBQ__KEY_WAIT_LIST */
+    decode_condition(&in);
+    turn = jobq__decode_int(&in);
+    if (turn_out)
+        *turn_out = turn;
+    return jobq__decode_rest(&in);
+}
+
+/* ---- the selectors of a queue ---------------------------------------------------------------- */
+
+/* Finds the selector's usage, or adds an unused one. Returns NULL after an error. */
+static jobq__usage *find_or_add_usage(jobq__queue_lanes *queue, jobq_slice id)
+{
+    jobq__selector_usage **link = &queue->usages;
+
+    for (; *link; link = &(*link)->next)
+        if (jobq__slice_equal((*link)->id, id))
+            return &(*link)->usage;
+    *link = jobq__txn_alloc(queue->txn, sizeof(**link));
+    if (!*link)
+        return NULL;
+    (*link)->id = id;
+    (*link)->usage.rule = jobq__rule_for_selector(queue->txn, queue->rules, id);
+    /* Repairing a damaged queue record drops the selectors' counts, so jobs may end that were never
+     * counted here. This flag keeps the counts from becoming negative. */
+    (*link)->usage.may_undercount = true;
+    return &(*link)->usage;
+}
+
+jobq__usage jobq__selector_usage_get(jobq__queue_lanes *queue, jobq_slice id)
+{
+    const jobq__usage *usage = find_or_add_usage(queue, id);
+
+    return usage ? *usage : (jobq__usage){0};
+}
+
+void jobq__selectors_change_usage(jobq__queue_lanes *queue, jobq_slice selectors, uint8_t old_flags,
+                                  uint8_t new_flags, int64_t count)
+{
+    for (jobq_slice id; jobq__selectors_next(&selectors, &id);) {
+        jobq__usage *usage = find_or_add_usage(queue, id);
+
+        if (usage)
+            jobq__usage_change(usage, old_flags, new_flags, count);
+    }
+}
+
+int64_t jobq__selectors_room(jobq__queue_lanes *queue, jobq_slice selectors)
+{
+    int64_t room = INT32_MAX;
+
+    for (jobq_slice id; jobq__selectors_next(&selectors, &id);) {
+        const jobq__usage *usage = find_or_add_usage(queue, id);
+
+        room = usage ? jobq__min(room, jobq__usage_room(usage)) : 0;
+    }
+    return room;
+}
+
+bool jobq__selectors_have_rate(jobq__queue_lanes *queue, jobq_slice selectors)
+{
+    for (jobq_slice id; jobq__selectors_next(&selectors, &id);)
+        if (jobq__selector_usage_get(queue, id).rule.rate)
+            return true;
+    return false;
+}
+
+bool jobq__condition_holds(jobq__queue_lanes *queue, jobq__condition condition,
+                           uint8_t min_priority)
+{
+    return condition.priority >= min_priority &&
+           jobq__selectors_room(queue, condition.selectors) > 0;
+}
+
+static bool is_same_condition(jobq__condition a, jobq__condition b)
+{
+    return a.priority == b.priority && jobq__slice_equal(a.selectors, b.selectors);
+}
+
+/* Notes that a lane waits for the condition, and whether it has a stored key in that wait list. */
+static void register_wait_list(jobq__queue_lanes *queue, jobq__condition condition, bool has_key)
+{
+    jobq__wait_list **link = &queue->lists;
+
+    while (*link && !is_same_condition((*link)->condition, condition))
+        link = &(*link)->next;
+    if (!*link)
+        *link = jobq__txn_alloc(queue->txn, sizeof(**link));
+    if (!*link)
+        return;
+    (*link)->condition = condition;
+    if (has_key)
+        (*link)->has_keys = true;
+    else
+        (*link)->has_default_group_lane = true;
+}
+
+static bool has_lanes(const jobq__wait_list *list)
+{
+    return list->has_keys || list->has_default_group_lane;
+}
+
+bool jobq__wait_lists_are_runnable(jobq__queue_lanes *queue, uint8_t min_priority)
+{
+    for (const jobq__wait_list *list = queue->lists; list; list = list->next)
+        if (has_lanes(list) && jobq__condition_holds(queue, list->condition, min_priority))
+            return true;
+    return false;
+}
+
+/* Reads two lists: each selector's id with its usage, and then the condition of each wait list. */
+void jobq__queue_lanes_decode(jobq__queue_lanes *queue, jobq__decoder *in)
+{
+    while (jobq__decode_byte(in) == MORE) {
+        jobq__usage *usage = find_or_add_usage(queue, decode_selectors(in));
+        jobq__decoder fields = jobq__decoder_of(jobq__decode_bytes(in));
+
+        if (usage)
+            *usage = jobq__usage_decode(&fields, &usage->rule, queue->txn->now_ms);
+        in->failed |= fields.failed;
+    }
+    while (jobq__decode_byte(in) == MORE)
+        register_wait_list(queue, decode_condition(in), /* has_key */ true);
+}
+
+static bool has_lane_waiting_for(const jobq__queue_lanes *queue, jobq_slice id)
+{
+    for (const jobq__wait_list *list = queue->lists; list; list = list->next)
+        if (has_lanes(list) && jobq__selectors_include(list->condition.selectors, id))
+            return true;
+    return false;
+}
+
+bool jobq__queue_lanes_end_round(jobq__queue_lanes *queue)
+{
+    bool is_in_use = false;
+
+    for (jobq__selector_usage *item = queue->usages; item; item = item->next) {
+        /* A timer's name has the form of a lane's name, a group followed by selectors. The group is
+         * empty here, because a selector's rate applies to all groups. */
+        const jobq_slice timer_name = jobq__lane_name(queue->txn, jobq__slice_text(""), item->id);
+        const bool lanes_wait_for_rate =
+            !jobq__usage_has_permit(&item->usage) && has_lane_waiting_for(queue, item->id);
+
+        jobq__usage_end_round(queue->txn, &item->usage, timer_name, lanes_wait_for_rate);
+        is_in_use |= !jobq__usage_is_zero(&item->usage);
+    }
+    return is_in_use;
+}
+
+/* Unused selectors and lists without keys are left out. */
+jobq_slice jobq__queue_lanes_encode(const jobq__queue_lanes *queue)
+{
+    jobq__buf *out = jobq__txn_encoder(queue->txn);
+    jobq__buf fields = {0};
+
+    for (const jobq__selector_usage *item = queue->usages; item; item = item->next) {
+        if (jobq__usage_is_zero(&item->usage))
+            continue;
+        jobq__buf_reset(&fields);
+        jobq__usage_encode(&fields, &item->usage);
+        out->failed |= fields.failed;
+        jobq__buf_addc(out, MORE);
+        jobq__encode_bytes(out, item->id);
+        jobq__encode_bytes(out, jobq__slice(fields.p, fields.n));
+    }
+
+    jobq__buf_free(&fields);
+    jobq__buf_addc(out, END);
+    for (const jobq__wait_list *list = queue->lists; list; list = list->next)
+        if (list->has_keys) {
+            jobq__buf_addc(out, MORE);
+            encode_condition(out, list->condition);
+        }
+    jobq__buf_addc(out, END);
+    return jobq__txn_encoded(queue->txn);
+}
+
+/* ---- the lanes of a group -------------------------------------------------------------------- */
+
 static jobq_slice key_of_lane(jobq__txn *txn, jobq_slice group, const jobq__lane *lane)
 {
-    return jobq__wait_list_key(txn, lane->stored_condition, lane->turn,
-                               jobq__lane_name(txn, group, lane->selectors));
+    return make_wait_list_key(txn, lane->stored_condition, lane->turn,
+                              jobq__lane_name(txn, group, lane->selectors));
 }
 
 void jobq__lane_init(jobq__lane *lane, jobq_slice selectors)
@@ -52,11 +313,11 @@ void jobq__lanes_decode(jobq__txn *txn, jobq__decoder *in, jobq_slice group, job
 {
     jobq__lane_init(base, jobq__slice_text(""));
     while (jobq__decode_byte(in) == MORE) {
-        jobq__lane *lane = jobq__lane_get(txn, base, jobq__decode_selectors(in));
+        jobq__lane *lane = jobq__lane_get(txn, base, decode_selectors(in));
 
         lane->has_jobs = true;
         lane->turn = jobq__decode_int_in(in, 0, JOBQ__MAX_TURN);
-        lane->stored_condition = jobq__condition_decode(in);
+        lane->stored_condition = decode_condition(in);
         if (jobq__decode_byte(in)) /* the lane is in a wait list */
             lane->key = key_of_lane(txn, group, lane);
     }
@@ -72,7 +333,7 @@ void jobq__lanes_encode(jobq__buf *out, const jobq__lane *base)
         jobq__buf_addc(out, MORE);
         jobq__encode_bytes(out, lane->selectors);
         jobq__encode_int(out, lane->turn);
-        jobq__condition_encode(out, lane->stored_condition);
+        encode_condition(out, lane->stored_condition);
         jobq__buf_addc(out, (char)(lane->key.p != NULL));
     }
     jobq__buf_addc(out, END);
@@ -104,7 +365,7 @@ void jobq__lanes_update_keys(jobq__queue_lanes *queue, jobq__lane *base, jobq_sl
         if (is_waiting && lane->turn == 0)
             lane->turn = group_turn;
         if (is_listed)
-            jobq__wait_list_register(queue, lane->condition, needs_keys);
+            register_wait_list(queue, lane->condition, needs_keys);
         if (is_listed && needs_keys)
             key = key_of_lane(queue->txn, group, lane);
         replace_wait_list_key(queue->txn, lane, key);

@@ -16,7 +16,81 @@
 #ifndef JOBQ_ORCHESTRATION_LIMITS_LANES_H
 #define JOBQ_ORCHESTRATION_LIMITS_LANES_H
 
-#include "orchestration/limits/selector_state.h"
+#include "orchestration/limits/selectors.h"
+#include "orchestration/limits/usage.h"
+
+/* ---- wait lists ------------------------------------------------------------------------------ */
+
+/* What a lane's next job waits for, apart from the limits of its group and queue. */
+typedef struct {
+    jobq_slice selectors; /* concatenated hashes; the limit of each must allow another job */
+    /* The highest priority in the lane, or JOBQ__TOP_PRIORITY if unknown. While workers are busy
+     * with ready jobs of priority 5, a less urgent job would occupy its limit without starting. The
+     * round then has a `min_priority` of 5, and skips the lanes below that. */
+    uint8_t priority;
+} jobq__condition;
+
+/* The lanes with the same condition. */
+typedef struct jobq__wait_list {
+    struct jobq__wait_list *next;
+    jobq__condition condition;
+    bool has_keys; /* may be stale: only reading the list shows that its last key is gone */
+
+    /* The remaining fields last for one round. */
+
+    /* Whether a lane of the jobs without a group (the "default group") is in this list. Such a lane
+     * needs no key, because every round loads that group anyway. */
+    bool has_default_group_lane;
+    jobq_kv_range page; /* the keys that this round has read */
+} jobq__wait_list;
+
+/* Returns a request for the list's first `limit` keys, for the caller to read into list->page. */
+jobq_kv_range jobq__wait_list_range(jobq__txn *txn, const jobq__wait_list *list, size_t limit);
+/* Returns the lane's name in the i-th key of the list's page. `turn_out` may be NULL. */
+jobq_slice jobq__wait_list_lane(const jobq__wait_list *list, size_t i, int64_t *turn_out);
+
+/* ---- the selectors of a queue ---------------------------------------------------------------- */
+
+/* A selector's limit and how much of it is in use, such as 1 of 2 exports. */
+typedef struct jobq__selector_usage {
+    struct jobq__selector_usage *next;
+    jobq_slice id;
+    jobq__usage usage;
+} jobq__selector_usage;
+
+/* The usages and wait lists of one queue. Set `txn` and `rules` before calling any function. */
+typedef struct {
+    jobq__txn *txn;
+    const jobq__shared_rules *rules;
+    jobq__selector_usage *usages;
+    jobq__wait_list *lists;
+} jobq__queue_lanes;
+
+/* Loads the usages and the wait lists' conditions from the queue's stored record. */
+void jobq__queue_lanes_decode(jobq__queue_lanes *queue, jobq__decoder *in);
+/* Records this round's job starts for the rate limits, and sets timers for when those limits allow
+ * more. Returns whether any selector's limit is in use. */
+bool jobq__queue_lanes_end_round(jobq__queue_lanes *queue);
+/* Returns the bytes that jobq__queue_lanes_decode reads. End the round first. */
+jobq_slice jobq__queue_lanes_encode(const jobq__queue_lanes *queue);
+
+jobq__usage jobq__selector_usage_get(jobq__queue_lanes *queue, jobq_slice id);
+/* Calls jobq__usage_change for each selector. */
+void jobq__selectors_change_usage(jobq__queue_lanes *queue, jobq_slice selectors, uint8_t old_flags,
+                                  uint8_t new_flags, int64_t count);
+/* Returns how many more jobs all of the selectors allow, or INT32_MAX if none has a limit or
+ * pause. */
+int64_t jobq__selectors_room(jobq__queue_lanes *queue, jobq_slice selectors);
+bool jobq__selectors_have_rate(jobq__queue_lanes *queue, jobq_slice selectors);
+
+/* Whether the selectors allow another job, and the priority is at least `min_priority`. */
+bool jobq__condition_holds(jobq__queue_lanes *queue, jobq__condition condition,
+                           uint8_t min_priority);
+/* Whether a lane in any wait list could have a job admitted. The lists must be up to date
+ * (jobq__lanes_update_keys). */
+bool jobq__wait_lists_are_runnable(jobq__queue_lanes *queue, uint8_t min_priority);
+
+/* ---- the lanes of a group -------------------------------------------------------------------- */
 
 #define JOBQ__MAX_TURN (INT64_MAX / 2)
 
