@@ -6,9 +6,9 @@
 #ifndef JOBQ_ORCHESTRATION_SCHEDULES_CHANGE_H
 #define JOBQ_ORCHESTRATION_SCHEDULES_CHANGE_H
 
-#include <jobqueue/schedule.h>
-
 #include "orchestration/schedules/schedule.h"
+
+#include <jobqueue/schedule.h>
 
 /* Creates or updates a schedule from the definition in `wanted`. Its run-time fields, such as
  * is_paused and next_ms, are ignored. Returns a jobq_schedule_change or an error code. */

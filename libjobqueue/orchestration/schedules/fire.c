@@ -15,11 +15,15 @@
  */
 #include "orchestration/schedules/fire.h"
 
-#include <stdio.h>
-
 #include "core/pauses.h"
 #include "orchestration/schedules/schedule.h"
 #include "util/error.h"
+#include "util/str.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+enum { CHECKS_PER_ROUND = 100 };
 
 enum {
     MISSED_AFTER_MS = 60000, /* missed=skip drops a tick that is later than this */
@@ -44,6 +48,174 @@ typedef struct {
     char *warning;
     size_t warning_size;
 } tick_state;
+
+/* ---- skipped ticks --------------------------------------------------------------------------- */
+
+/* Suppose that a schedule's jobs have a unique key, and the job of 1:00 is still running at 2:00.
+ * The new push then "conflicts", and the store drops it. The round learns this only from the result
+ * of its commit, which has already stored last_ms = 2:00. jobq__schedules_report therefore leaves a
+ * message in the journal. The next round reads the message, sets last_ms back to 1:00 and counts
+ * the tick as skipped. */
+
+/* Writes the message that `conflicts` jobs of one schedule were dropped. */
+static void append_conflicts(jobq__txn *txn, const jobq__tick_result *result, int64_t conflicts)
+{
+    /* All jobs of a schedule have the same unique key, so at most the first was stored. */
+    const bool first_was_stored = conflicts < (int64_t)result->push_count;
+    const int64_t actual_last_ms = first_was_stored ? result->first_ms : result->previous_ms;
+    const int64_t assumed_last_ms = result->last_ms;
+    jobq__buf *out = jobq__txn_encoder(txn);
+
+    jobq__buf_addc(out, JOBQ__OWNER_SCHEDULES);
+    jobq__encode_bytes(out, result->name);
+    jobq__encode_int(out, conflicts);
+    jobq__encode_int(out, assumed_last_ms);
+    jobq__encode_int(out, actual_last_ms);
+    jobq__txn_append(txn, jobq__txn_sealed(txn));
+}
+
+/* Adds the duplicates that an earlier round has reported to their schedule's count. Ignores other
+ * entries. */
+static void apply_conflicts(jobq__txn *txn, const jobq_journal_entry *entry)
+{
+    jobq__decoder in = jobq__decoder_of(entry->data);
+    jobq__schedule schedule;
+    jobq_slice name;
+    int64_t conflicts, assumed_last_ms, actual_last_ms;
+    bool is_in_range;
+
+    if (entry->kind != JOBQ_JOURNAL_MESSAGE || jobq__decode_byte(&in) != JOBQ__OWNER_SCHEDULES)
+        return;
+    name = jobq__decode_bytes(&in);
+    conflicts = jobq__decode_int(&in);
+    assumed_last_ms = jobq__decode_int(&in);
+    actual_last_ms = jobq__decode_int(&in);
+    is_in_range = name.n <= JOBQ__SCHEDULE_NAME_MAX && conflicts >= 1 &&
+                  conflicts <= JOBQ__MAX_MISSED_JOBS && actual_last_ms >= 0 &&
+                  actual_last_ms <= JOBQ__NEVER_MS;
+
+    if (in.failed || !is_in_range) {
+        jobq__txn_fail_input(txn);
+    } else if (!jobq__txn_has_room(txn)) {
+        /* The commit is full, so the message goes back into the journal for the next round. */
+        jobq__buf_add(jobq__txn_encoder(txn), entry->data.p, entry->data.n);
+        jobq__txn_append(txn, jobq__txn_sealed(txn));
+    } else if (jobq__schedule_decode(jobq__schedule_record(txn, name), &schedule)) {
+        schedule.skipped += conflicts;
+        if (schedule.last_ms == assumed_last_ms) /* no later tick was pushed meanwhile */
+            schedule.last_ms = actual_last_ms;
+        jobq__schedule_put(txn, &schedule);
+    }
+}
+
+static void report_skips(const jobq__tick_result *result, int64_t conflicts,
+                         jobq__skip_listener listener, void *user_data)
+{
+    const int64_t count = result->missed + conflicts;
+    char text[512];
+
+    snprintf(text, sizeof(text),
+             "Schedule \"%.*s\" skipped %" PRId64 " run%s (%" PRId64 " in total): %s%s%s",
+             (int)result->name.n, (const char *)result->name.p, count, jobq__plural(count),
+             result->skipped + conflicts,
+             conflicts > 0 ? "an earlier job with its unique key has not finished" : "",
+             conflicts > 0 && result->missed > 0 ? ", and " : "",
+             result->missed > 0 ? "no worker could push the job in time" : "");
+    listener(user_data, result->name, text);
+}
+
+bool jobq__schedules_report(const jobq__txn *txn, const jobq__tick_result *results,
+                            jobq__skip_listener listener, void *user_data)
+{
+    jobq__txn messages;
+    bool has_appended;
+
+    if (!results)
+        return false;
+    jobq__txn_init(&messages, txn->store, txn->queue);
+    for (const jobq__tick_result *result = results; result; result = result->next) {
+        int64_t conflicts = 0;
+
+        /* A push has a positive result if it was dropped as a duplicate. */
+        for (size_t i = 0; i < result->push_count; i++)
+            conflicts += txn->commit.pushes[result->first_push + i].result > 0;
+        if (conflicts > 0)
+            append_conflicts(&messages, result, conflicts);
+        if (listener && conflicts + result->missed > 0)
+            report_skips(result, conflicts, listener, user_data);
+    }
+
+    /* The messages only correct statistics, so losing them to a failover or error is acceptable. */
+    messages.commit.replicas = JOBQ_REPLICAS_NO_WAIT;
+    has_appended = messages.commit.message_count > 0 && jobq__txn_commit(&messages) == 0;
+    if (messages.error)
+        jobq__error_clear();
+    jobq__txn_free(&messages);
+    return has_appended;
+}
+
+/* ---- a clock that was set back --------------------------------------------------------------- */
+
+/* Brings a schedule's next tick forward if it is too far ahead. The timer is set even if the tick
+ * is unchanged, because a tick that could not be pushed has a retry timer, which may be far in the
+ * future too. A schedule that is paused or moving to another queue has no tick to correct. */
+static void correct_schedule(jobq__txn *txn, jobq_slice key)
+{
+    jobq__schedule schedule;
+    int64_t old_next_ms;
+
+    if (!jobq__schedule_decode(jobq__txn_get(txn, key), &schedule) || schedule.is_paused ||
+        schedule.held == JOBQ__HELD_MOVING)
+        return;
+    old_next_ms = schedule.next_ms;
+    jobq__schedule_limit_next(txn, &schedule);
+    if (schedule.next_ms != old_next_ms) {
+        jobq__timer_cancel(txn, jobq__schedule_timer(schedule.name, old_next_ms));
+        jobq__schedule_put(txn, &schedule);
+    }
+    jobq__timer_set(txn, jobq__schedule_timer(schedule.name, schedule.next_ms));
+}
+
+/* Corrects one page of schedules, as far as the commit has room. If some remain, requests another
+ * round and returns the key at which to continue. Otherwise it returns a NULL slice. */
+static jobq_slice correct_page(jobq__txn *txn, jobq_kv_range *page)
+{
+    size_t done = 0;
+
+    if (!jobq__txn_next_page(txn, page))
+        page->count = 0;
+    for (size_t i = 0; i < page->count; i++)
+        jobq__txn_prefetch(txn, page->items[i].key);
+    for (; done < page->count && jobq__txn_has_room(txn); done++)
+        correct_schedule(txn, page->items[done].key);
+    if (done == page->count && !page->more)
+        return jobq__slice(NULL, 0);
+
+    jobq__txn_wake_by(txn, txn->now_ms);
+    /* The next round repeats the last corrected schedule, which is harmless. */
+    return done > 0 ? page->items[done - 1].key : page->from;
+}
+
+/* If the store's clock was set back, corrects one page of schedules. Later rounds continue with the
+ * rest. */
+static void check_clock(jobq__txn *txn)
+{
+    const jobq__schedule_clock clock = jobq__schedule_clock_get(txn);
+    const bool has_stepped_back = clock.latest_ms > txn->now_ms + JOBQ__CLOCK_STEP_MS;
+    const bool is_continuing = !has_stepped_back && clock.cursor.p;
+
+    if (has_stepped_back || is_continuing) {
+        jobq_kv_range page = jobq__schedule_range(txn, CHECKS_PER_ROUND);
+        jobq_slice cursor;
+
+        if (is_continuing)
+            page.from = clock.cursor;
+        cursor = correct_page(txn, &page);
+        jobq__schedule_clock_put(txn, (jobq__schedule_clock){txn->now_ms, cursor});
+    }
+}
+
+/* ---- firing ---------------------------------------------------------------------------------- */
 
 static void read_queue_once(tick_state *state)
 {
@@ -241,10 +413,10 @@ const jobq__tick_result *jobq__schedules_tick(const jobq__round *round, char *wa
             jobq__txn_prefetch(txn,
                                jobq__txn_key(txn, JOBQ__KEY_SCHEDULE, round->timers[i].subject));
     for (size_t i = 0; i < round->entry_count; i++)
-        jobq__schedules_apply_conflicts(txn, &round->entries[i]);
+        apply_conflicts(txn, &round->entries[i]);
     for (size_t i = 0; i < round->timer_count; i++)
         if (round->timers[i].owner == JOBQ__OWNER_SCHEDULES)
             handle_timer(&state, round->timers[i]);
-    jobq__schedules_check_clock(txn);
+    check_clock(txn);
     return state.results;
 }
