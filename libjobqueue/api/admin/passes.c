@@ -19,7 +19,7 @@
 #include "core/queue.h"
 #include "core/workers.h"
 #include "orchestration/coordinator/catch_up.h"
-#include "orchestration/flows/withdraw.h"
+#include "orchestration/flows/parent.h"
 #include "util/clock.h"
 #include "util/os/fd.h"
 #include "util/str.h"

@@ -10,8 +10,24 @@
 #ifndef JOBQ_API_FLOWS_CHUNK_WRITER_H
 #define JOBQ_API_FLOWS_CHUNK_WRITER_H
 
-#include "api/flows/alias.h"
+#include "core/queue.h"
 #include "orchestration/coordinator/txn/outbox.h"
+#include "orchestration/flows/format.h"
+
+/* ---- the alias ------------------------------------------------------------------------------- */
+
+typedef struct {
+    char name[JOBQ_ID_SIZE]; /* the option `id`, or "" */
+    bool is_idempotent;
+    char *flow_id; /* the new flow's id; for a duplicate, it is overwritten with the earlier one */
+    bool is_duplicate; /* with `idempotent`, the alias was taken, so nothing is stored */
+} jobq__flow_alias;
+
+/* Looks the alias up without taking it. If it belongs to a flow that has not expired, this either
+ * sets is_duplicate or fails `txn`. */
+void jobq__flow_alias_check(jobq__flow_alias *alias, jobq__txn *txn);
+
+/* ---- chunks ---------------------------------------------------------------------------------- */
 
 enum { JOBQ__CHUNK_MAX_QUEUES = 100 };
 

@@ -12,15 +12,29 @@
  * A batch can thus be running before its commit. If the commit never succeeds, jobq_flow_free stops
  * it. A chain or graph stays in memory until the commit, which first validates its dependencies.
  */
+#include "api/flows/chunk_writer.h"
+#include "api/flows/member_job.h"
+#include "core/job/info.h"
+#include "orchestration/flows/graph.h"
+#include "util/alloc.h"
+#include "util/error.h"
+#include "util/str.h"
+
 #include <jobqueue/sys/binding.h>
 #include <string.h>
 
-#include "api/flows/chunk_writer.h"
-#include "api/flows/member_job.h"
-#include "api/flows/push_tracker.h"
-#include "orchestration/flows/graph.h"
-#include "util/alloc.h"
-#include "util/str.h"
+/* The added members, oldest first. The bindings fire the event job.pushed for each, but only once
+ * it is stored, which can be long after it was added. */
+typedef struct {
+    struct tracked_push *first, *last;
+    size_t count;
+    size_t stored_count; /* how many at the front of the list are stored */
+} push_tracker;
+
+typedef struct tracked_push {
+    struct tracked_push *next;
+    jobq_info *info;
+} tracked_push;
 
 enum { MAX_GRAPH_MEMBERS = 100000, MAX_BATCH_MEMBERS = 2000000000 };
 
@@ -39,12 +53,66 @@ struct jobq_flow {
 
     jobq__chunk_writer writer;
     /* Used only if tracks_members is set. */
-    jobq__push_tracker tracker;
+    push_tracker tracker;
     bool tracks_members;
     bool is_dry_run;
     bool is_closed;    /* no member can be added, after the commit or a failure */
     bool is_committed; /* jobq_flow_commit has succeeded */
 };
+
+/* ---- tracking the stored members ------------------------------------------------------------- */
+
+static int track_push(push_tracker *tracker, const jobq_push *push, bool has_dependencies)
+{
+    const jobq_state own_state = push->delay_ms > 0 || push->at_ms > 0 ? JOBQ_DELAYED : JOBQ_READY;
+    tracked_push *entry = jobq__zalloc(sizeof(*entry));
+
+    if (entry)
+        entry->info = jobq__info_from_push(push, has_dependencies ? JOBQ_BLOCKED : own_state);
+    if (!entry || !entry->info) {
+        jobq__free(entry);
+        return jobq__error_nomem();
+    }
+    if (tracker->count++ > 0)
+        tracker->last->next = entry;
+    else
+        tracker->first = entry;
+    tracker->last = entry;
+    return 0;
+}
+
+static void mark_tracked_as_stored(push_tracker *tracker)
+{
+    tracker->stored_count = tracker->count;
+}
+
+static jobq_info *take_first(push_tracker *tracker)
+{
+    tracked_push *entry = tracker->first;
+    jobq_info *info = entry->info;
+
+    tracker->first = entry->next;
+    tracker->count--;
+    jobq__free(entry);
+    return info;
+}
+
+/* Removes and returns the oldest stored job, which the caller frees. NULL means none. */
+static jobq_info *take_next_stored(push_tracker *tracker)
+{
+    if (tracker->stored_count == 0)
+        return NULL;
+    tracker->stored_count--;
+    return take_first(tracker);
+}
+
+static void free_tracker(push_tracker *tracker)
+{
+    while (tracker->first)
+        jobq_info_free(take_first(tracker));
+}
+
+/* ---- building a flow ------------------------------------------------------------------------- */
 
 int jobq_flow_new(jobq_queue *queue, jobq_flow_kind kind, const jobq_conf *conf,
                   jobq_flow **flow_out)
@@ -188,7 +256,7 @@ static int finish_chunk(jobq_flow *flow, bool is_last)
 
     /* The members of a chain or graph are reported as stored only after its last chunk. */
     if (rc == 0 && stores_members(flow) && (is_last || flow->summary.kind == JOBQ_FLOW_BATCH))
-        jobq__push_tracker_mark_stored(&flow->tracker);
+        mark_tracked_as_stored(&flow->tracker);
     flow->is_closed |= rc < 0;
     jobq__chunk_begin(&flow->writer);
     return rc;
@@ -266,7 +334,7 @@ static int track_member(jobq_flow *flow, const jobq_push *push, size_t after_cou
 {
     const bool has_dependencies =
         after_count > 0 || (flow->summary.kind == JOBQ_FLOW_CHAIN && flow->summary.created > 0);
-    const int rc = jobq__push_tracker_add(&flow->tracker, push, has_dependencies);
+    const int rc = track_push(&flow->tracker, push, has_dependencies);
 
     if (rc < 0)
         flow->is_closed = true; /* the member cannot be taken back, so prevent a commit */
@@ -363,7 +431,7 @@ int jobq_flow_commit(jobq_flow *flow)
 
 jobq_info *jobq_flow_next_stored(jobq_flow *flow)
 {
-    return flow ? jobq__push_tracker_next_stored(&flow->tracker) : NULL;
+    return flow ? take_next_stored(&flow->tracker) : NULL;
 }
 
 const char *jobq_flow_id(const jobq_flow *flow)
@@ -379,7 +447,7 @@ void jobq_flow_free(jobq_flow *flow)
         jobq__chunk_abandon_flow(&flow->writer);
     for (int which = 0; which < JOBQ_FLOW_CALLBACKS; which++)
         jobq_message_free(flow->callbacks[which]);
-    jobq__push_tracker_free(&flow->tracker);
+    free_tracker(&flow->tracker);
     jobq__graph_free(&flow->graph);
     jobq__chunk_writer_free(&flow->writer);
     jobq__free(flow);

@@ -34,15 +34,13 @@ jobq_flow_status jobq__flow_status_decode(jobq_slice id, jobq_slice value, jobq_
 int jobq__flow_read_result(jobq__txn *txn, jobq_slice id, const char *key, int64_t reader,
                            jobq_batch *out, jobq_flow_result *result_out);
 
-/* ---- cancel.c -------------------------------------------------------------------------------- */
+/* ---- actions.c ------------------------------------------------------------------------------- */
 
 /* `hard` also interrupts the running members. Returns JOBQ__CANCELLED, JOBQ__CANCEL_PENDING if the
  * flow has yet to finish, JOBQ_ENOTFOUND if it had finished before, or another error code. */
 int jobq__flow_cancel(jobq_queue *queue, const jobq_flow_status *flow, bool hard);
 /* Applies the pending events of the flow's queues. */
 int jobq__flow_catch_up(jobq__store *store, const jobq_flow_status *flow);
-
-/* ---- retry_and_delete.c ---------------------------------------------------------------------- */
 
 /* Receives sorted, NUL-terminated ids. Returns 0, or an error code that ends the iteration. */
 typedef int jobq__id_page_visitor(void *context, const jobq_slice *ids, size_t count);

@@ -15,7 +15,6 @@
 
 #include <jobqueue/payload.h>
 
-#include "orchestration/flows/child_outcomes.h"
 #include "orchestration/flows/parent.h"
 
 enum {

@@ -14,7 +14,6 @@
 #include "orchestration/coordinator/txn/index.h"
 #include "orchestration/coordinator/txn/outbox.h"
 #include "orchestration/flows/parent.h"
-#include "orchestration/flows/withdraw.h"
 
 enum { KEEP_FOR_MS = 24 * 3600 * 1000 }; /* how long the finished flow is retained */
 

@@ -8,7 +8,7 @@
 #include "config/validate.h"
 #include "driver/common/lane.h"
 #include "orchestration/coordinator/deferred.h"
-#include "orchestration/flows/journal.h"
+#include "orchestration/flows/advance.h"
 #include "util/str.h"
 
 #include <jobqueue/flow.h>

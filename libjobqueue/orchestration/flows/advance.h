@@ -6,6 +6,16 @@
 #define JOBQ_ORCHESTRATION_FLOWS_ADVANCE_H
 
 #include "orchestration/coordinator/txn/outbox.h"
+#include "orchestration/flows/updater.h"
+
+/* Keeps a round's transaction small. One entry can contain many events, so a round has a maximum
+ * number of events and of bytes.
+ *
+ * Returns how many of the `count` entries fit, from the first on. The first is taken whatever its
+ * size. If the entries exceed a maximum, *is_full_out is set to true, so that the caller knows that
+ * more work may remain. It is never set to false. */
+size_t jobq__flows_limit_entries(const jobq_journal_entry *entries, size_t count,
+                                 bool *is_full_out);
 
 /* Handles the round's entries and timers that concern flows: counts the jobs that have ended, and
  * pushes the jobs and callbacks that waited for them.

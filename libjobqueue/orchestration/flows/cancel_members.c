@@ -21,7 +21,7 @@
 #include <jobqueue/sys/array.h>
 
 #include "orchestration/cancel.h"
-#include "orchestration/flows/withdraw.h"
+#include "orchestration/flows/parent.h"
 #include "util/error.h"
 
 enum { LOCKED_RETRY_MS = 1000 };

@@ -2,7 +2,6 @@
 #include "orchestration/flows/start_check.h"
 
 #include "orchestration/flows/parent.h"
-#include "orchestration/flows/withdraw.h"
 #include "orchestration/steps/undos.h"
 #include "util/error.h"
 

@@ -4,7 +4,6 @@
 #include "orchestration/flows/cancel_members.h"
 #include "orchestration/flows/failure.h"
 #include "orchestration/flows/parent.h"
-#include "orchestration/flows/withdraw.h"
 
 enum {
     MAX_READ_NODES = 500,     /* per round */

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 #include "orchestration/flows/format/summary.h"
 
-#include <stddef.h>
-#include <string.h>
-
 #include "util/error.h"
 #include "util/str.h"
+
+#include <stddef.h>
+#include <string.h>
 
 /* The summary's strings are stored first. The fields from `kind` to the end are all of type
  * int64_t, so a loop stores them like an array. */
@@ -118,4 +118,32 @@ bool jobq__flow_next_queue(jobq_slice *list, jobq_slice *queue_out)
     *queue_out = jobq__slice(list->p, (size_t)(end - (const char *)list->p));
     *list = jobq__slice(end + 1, list->n - queue_out->n - 1);
     return true;
+}
+
+/* ---- the alias ------------------------------------------------------------------------------- */
+
+jobq__record_state jobq__flow_alias_get(jobq__txn *txn, jobq_slice alias, jobq_slice *flow_out)
+{
+    jobq__decoder in =
+        jobq__record_open(jobq__txn_get(txn, jobq__txn_key(txn, JOBQ__KEY_FLOW_ALIAS, alias)));
+
+    *flow_out = jobq__decode_bytes(&in);
+    in.failed |= !jobq_id_is_flow(flow_out->p, flow_out->n);
+    return jobq__record_close(&in);
+}
+
+void jobq__flow_alias_put(jobq__txn *txn, jobq_slice alias, jobq_slice flow)
+{
+    jobq__encode_bytes(jobq__txn_encoder(txn), flow);
+    jobq__txn_put(txn, jobq__txn_key(txn, JOBQ__KEY_FLOW_ALIAS, alias), jobq__txn_sealed(txn));
+}
+
+void jobq__flow_alias_release(jobq__txn *txn, const jobq__flow_summary *summary)
+{
+    jobq_slice owner;
+
+    if (summary->alias.p &&
+        jobq__flow_alias_get(txn, summary->alias, &owner) == JOBQ__RECORD_READABLE &&
+        jobq__slice_equal(owner, summary->id))
+        jobq__txn_delete(txn, jobq__txn_key(txn, JOBQ__KEY_FLOW_ALIAS, summary->alias));
 }

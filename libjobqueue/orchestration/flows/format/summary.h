@@ -145,4 +145,12 @@ static inline bool jobq__flow_is_expired(const jobq__flow_summary *summary, int6
            summary->expires_at_ms <= now_ms;
 }
 
+/* ---- the alias ------------------------------------------------------------------------------- */
+
+/* These read and write the mapping from an alias to the flow's generated id. */
+jobq__record_state jobq__flow_alias_get(jobq__txn *txn, jobq_slice alias, jobq_slice *flow_out);
+void jobq__flow_alias_put(jobq__txn *txn, jobq_slice alias, jobq_slice flow);
+/* Deletes the flow's alias, unless a later flow has it. */
+void jobq__flow_alias_release(jobq__txn *txn, const jobq__flow_summary *summary);
+
 #endif

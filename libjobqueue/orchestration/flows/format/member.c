@@ -1,6 +1,9 @@
-/* SPDX-License-Identifier: MIT
- *
- * A member has up to two records, keyed by the flow's id and its own index. Its "node" lists the
+/* SPDX-License-Identifier: MIT */
+#include "orchestration/flows/format/member.h"
+
+/* ---- nodes ----------------------------------------------------------------------------------- */
+
+/* A member has up to two records, keyed by the flow's id and its own index. Its "node" lists the
  * members that wait for it, and holds its job until that can be pushed. Its "unmet" count says how
  * many members it still waits for. If C needs A and B, and D needs C, the flow starts with:
  *
@@ -11,9 +14,7 @@
  *     D        3       none              D's job          1 (the default, so not stored)
  *
  * When A is done, C's count drops to 1. When B is done too, C's job is pushed. Callbacks such as
- * `catch` also wait in nodes.
- */
-#include "orchestration/flows/format/node.h"
+ * `catch` also wait in nodes. */
 
 jobq__node jobq__node_get(jobq__txn *txn, jobq_slice flow, int64_t index)
 {
@@ -80,4 +81,49 @@ void jobq__member_unmet_put(jobq__txn *txn, jobq_slice flow, int64_t index, int6
 
     jobq__encode_int(jobq__txn_encoder(txn), count);
     jobq__txn_put(txn, key, count > 0 ? jobq__txn_sealed(txn) : jobq__slice(NULL, 0));
+}
+
+/* ---- results --------------------------------------------------------------------------------- */
+
+jobq_slice jobq__member_result_get(jobq__txn *txn, jobq_slice key)
+{
+    jobq__decoder in = jobq__record_open(jobq__txn_get(txn, key));
+    const jobq_slice result = jobq__decode_rest(&in);
+
+    return jobq__record_close(&in) == JOBQ__RECORD_UNREADABLE
+               ? jobq__slice_text(JOBQ__RESULT_UNREADABLE)
+               : result;
+}
+
+void jobq__member_result_put(jobq__txn *txn, jobq_slice key, jobq_slice result)
+{
+    jobq__buf_add(jobq__txn_encoder(txn), result.p, result.n);
+    jobq__txn_put(txn, key, jobq__txn_sealed(txn));
+}
+
+/* ---- the outline ----------------------------------------------------------------------------- */
+
+void jobq__outline_encode(jobq__buf *out, const jobq__outline_entry *entry)
+{
+    jobq__encode_bytes(out, entry->key);
+    jobq__encode_bytes(out, entry->name);
+    jobq__encode_bytes(out, entry->queue);
+    jobq__encode_bytes(out, entry->dependencies);
+}
+
+jobq__outline_entry jobq__outline_get(jobq__txn *txn, jobq_slice flow, int64_t index)
+{
+    jobq__decoder in = jobq__record_open(jobq__txn_get(txn, jobq__outline_key(txn, flow, index)));
+    jobq__outline_entry entry = {0};
+
+    /* Entries vary in length, so the page is decoded up to the wanted one. */
+    for (int64_t i = 0; i <= index % JOBQ__OUTLINE_PAGE; i++) {
+        entry.key = jobq__decode_bytes(&in);
+        entry.name = jobq__decode_bytes(&in);
+        entry.queue = jobq__decode_bytes(&in);
+        entry.dependencies = jobq__decode_bytes(&in);
+    }
+    if (in.failed)
+        entry = (jobq__outline_entry){.is_damaged = !in.is_absent};
+    return entry;
 }

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Updates a flow when one of its jobs is done or dead, or was retried or deleted.
+ * Applies one event to a flow in its home queue: news about a member, or a client's request.
  */
-#ifndef JOBQ_ORCHESTRATION_FLOWS_JOB_EVENTS_H
-#define JOBQ_ORCHESTRATION_FLOWS_JOB_EVENTS_H
+#ifndef JOBQ_ORCHESTRATION_FLOWS_APPLY_H
+#define JOBQ_ORCHESTRATION_FLOWS_APPLY_H
 
 #include "orchestration/flows/updater.h"
 
@@ -15,5 +15,9 @@ void jobq__flow_prefetch_job_event(jobq__txn *txn, const jobq__flow_event *event
  * chain, is added to the updater's tasks. */
 void jobq__flow_apply_job_event(jobq__flow_updater *updater, jobq__loaded_flow *flow,
                                 const jobq__flow_event *event);
+
+/* Handles the types JOBQ__FLOW_EVENT_CHUNK to _ADD. The caller stores the changed flow. */
+void jobq__flow_apply_request(jobq__flow_updater *updater, jobq__loaded_flow *flow,
+                              const jobq__flow_event *event);
 
 #endif
