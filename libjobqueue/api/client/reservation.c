@@ -14,7 +14,6 @@
 #include "core/queue.h"
 #include "orchestration/coordinator/on_reserve.h"
 #include "orchestration/steps/request_undo.h"
-#include "orchestration/steps/undo_review.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"

@@ -20,7 +20,6 @@
 #include <jobqueue/sys/worker.h>
 #include <string.h>
 
-#include "api/steps/handler_return.h"
 #include "api/steps/undo.h"
 #include "util/error.h"
 #include "util/str.h"

@@ -5,7 +5,7 @@
 #ifndef JOBQ_API_STEPS_BEGIN_H
 #define JOBQ_API_STEPS_BEGIN_H
 
-#include "orchestration/steps/store.h"
+#include "orchestration/steps/begin.h"
 
 /* Call this when the handler reaches a step. It validates the arguments and looks up what earlier
  * runs have stored.

@@ -5,7 +5,7 @@
 #ifndef JOBQ_API_STEPS_CALL_H
 #define JOBQ_API_STEPS_CALL_H
 
-#include "orchestration/steps/store.h"
+#include "orchestration/steps/begin.h"
 
 /* Advances the call each time that the handler reaches it:
  *
@@ -17,5 +17,15 @@
  * state of the call as a whole. */
 int jobq__call_continue(jobq_job *job, jobq__begun_step *begun, const jobq_call *request,
                         jobq_step *step_out, jobq_step *children_out);
+
+/* Stops the children of the call `stored` before their parent `job` is rolled back (undo.h). A
+ * child could otherwise have its effect after the rollback. Unfinished children are cancelled, and
+ * dead ones are made to roll back their own steps.
+ *
+ * If a child is still active, this suspends the parent for at most `wait_ms`, and its next run must
+ * call this again. Otherwise *failed_id_out is the id of a child whose rollback has failed, or
+ * NULL. */
+int jobq__call_stop(jobq_job *job, const jobq__stored_step *stored, int64_t wait_ms,
+                    const char **failed_id_out);
 
 #endif

@@ -9,11 +9,14 @@
 
 #include "api/flows/flows.h"
 #include "api/flows/member_job.h"
-#include "api/steps/child_deadlock.h"
+#include "driver/common/lane.h"
 #include "orchestration/coordinator/catch_up.h"
 #include "orchestration/coordinator/txn/index.h"
 #include "orchestration/coordinator/txn/outbox.h"
+#include "orchestration/coordinator/txn/txn.h"
 #include "orchestration/flows/parent.h"
+#include "orchestration/limits/rules.h"
+#include "util/error.h"
 
 enum { KEEP_FOR_MS = 24 * 3600 * 1000 }; /* how long the finished flow is retained */
 
@@ -29,8 +32,46 @@ typedef struct {
 /* The state of one transaction while it adds children. */
 typedef struct {
     jobq__event_list to_forward; /* the children for other queues */
-    jobq_slice deadlock_cache;   /* lets jobq__child_check_deadlock read the parent only once */
+    jobq_slice deadlock_cache;   /* lets check_deadlock read the parent only once */
 } chunk;
+
+/* Returns the parent's group if it is ordered, or else "". */
+static jobq_slice read_ordered_group(jobq__txn *txn, const jobq_job *parent)
+{
+    jobq_slice ordered_group = jobq__slice_text("");
+    jobq_batch found = {0};
+    const int rc =
+        jobq__store_find(txn->store, parent->queue, jobq__slice_text(parent->id), &found);
+    jobq__shared_rules shared;
+    jobq__rule rule;
+
+    if (rc < 0 && rc != JOBQ_ENOTFOUND)
+        jobq__txn_fail(txn, rc);
+    if (rc >= 0 && found.first && found.first->group.n > 0) {
+        const jobq_slice group = jobq__txn_copy(txn, jobq__lane_group(found.first->group));
+
+        if (jobq__shared_rules_load(txn, &shared) &&
+            jobq__rule_for_group(txn, &shared, group, &rule) && rule.ordered == JOBQ__ORDERED_YES)
+            ordered_group = group;
+    }
+    jobq__batch_free(&found);
+    return ordered_group;
+}
+
+/* Fails `txn` if `group` is the parent's own ordered group, in which each would wait for the other.
+ * *cache saves reads for further children in the same transaction. Zero it at first. */
+static void check_deadlock(jobq__txn *txn, const jobq_job *parent, jobq_slice group,
+                           jobq_slice *cache)
+{
+    if (!cache->p)
+        *cache = read_ordered_group(txn, parent);
+    if (!txn->error && jobq__slice_equal(group, *cache))
+        jobq__txn_fail(txn, jobq__error_set(JOBQ_EINVAL,
+                                            "job \"%s\" cannot call a child job in its own ordered "
+                                            "group \"%.*s\", because each would wait for the "
+                                            "other; give the child job another group or none",
+                                            parent->id, (int)group.n, (const char *)group.p));
+}
 
 /* Copies the parent's context to the child, except for the keys that begin with "$", which describe
  * the parent itself. Errors are ignored: the child keeps a key that it has already, and goes
@@ -141,7 +182,7 @@ static size_t add_child(jobq__txn *txn, const jobq__children *children, jobq__fl
     jobq__flow_note_queue(txn, summary, push.queue);
     if (jobq__slice_equal(push.queue, txn->queue)) {
         if (push.group.n > 0)
-            jobq__child_check_deadlock(txn, children->parent, push.group, &current->deadlock_cache);
+            check_deadlock(txn, children->parent, push.group, &current->deadlock_cache);
         /* A queue that is full of waiting parents would otherwise deadlock. */
         push.ignore_capacity = true;
         jobq__txn_push(txn, &push);

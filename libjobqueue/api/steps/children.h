@@ -5,10 +5,10 @@
 #ifndef JOBQ_API_STEPS_CHILDREN_H
 #define JOBQ_API_STEPS_CHILDREN_H
 
-#include <jobqueue/steps.h>
-
 #include "core/client/message.h"
 #include "core/job/job.h"
+
+#include <jobqueue/steps.h>
 
 /* The children for which a handler waits together. */
 typedef struct {

@@ -7,7 +7,8 @@
 #ifndef JOBQ_API_STEPS_FUNCTION_H
 #define JOBQ_API_STEPS_FUNCTION_H
 
-#include "orchestration/steps/store.h"
+#include "orchestration/steps/begin.h"
+#include "orchestration/steps/run.h"
 
 /* Starts a try of the function of a step that has not ended. Returns an error code, or 0 with one
  * of these states in *step_out:
@@ -25,5 +26,10 @@ int jobq__undo_start(jobq_job *job, jobq__begun_step *begun, const jobq_conf *op
                      jobq_step *step_out);
 
 void jobq__step_to_public(const jobq__begun_step *begun, jobq_step *step_out);
+
+/* Converts a step's failure to an error of the job, with a location such as `step "charge" at
+ * Order.php:12`. The job owns the strings. */
+jobq__job_error jobq__step_error_copy(jobq_job *job, const jobq__begun_step *begun,
+                                      jobq__job_error error);
 
 #endif

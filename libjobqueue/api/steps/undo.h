@@ -5,7 +5,11 @@
 #ifndef JOBQ_API_STEPS_UNDO_H
 #define JOBQ_API_STEPS_UNDO_H
 
-#include "orchestration/steps/store.h"
+#include "orchestration/steps/begin.h"
+
+#include <jobqueue/steps.h>
+
+/* ---- undo runs ------------------------------------------------------------------------------- */
 
 /* The type of job->undo_run, which is NULL in an ordinary run. */
 struct jobq__undo_run {
@@ -36,5 +40,19 @@ void jobq__undo_complete_rollback(jobq_job *job);
 /* Call when the next undo cannot run, for example because a deployment has removed it. Makes the
  * job dead as undo_failed, with `cause` in its error message. */
 void jobq__undo_fail_rollback(jobq_job *job, const char *cause);
+
+/* ---- when the handler returns ---------------------------------------------------------------- */
+
+/* Call when the handler of a job with stored steps has returned normally. It may fail the job, or
+ * make it run again for an undo. Returns a negative value on error. */
+int jobq__undo_check_return(jobq_job *job);
+
+/* Suppose that the first try ran "charge", which has an undo, and this try took a branch without
+ * that step. The job would succeed with a charge that its handler knows nothing of, so this
+ * function fails it.
+ *
+ * `verb` tells the error message what the handler has just done: "returned", or "committed".
+ * Returns 1 if it failed the job, 0 if not, or an error code. */
+int jobq__undo_fail_if_unreached(jobq_job *job, const char *verb);
 
 #endif

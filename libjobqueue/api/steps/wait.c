@@ -12,7 +12,6 @@
 
 #include "api/steps/begin.h"
 #include "api/steps/function.h"
-#include "api/steps/retry.h"
 #include "util/error.h"
 
 /* `min_ms` is 0, or -1 where that value is allowed and means "no timeout". */

@@ -28,4 +28,8 @@ int jobq__steps_replay(jobq_job *job, const char *name, jobq_step_kind kind,
 /* Replaces step->key and step->record by those of the undo, which then runs like a step. */
 int jobq__steps_begin_undo(jobq_job *job, jobq__begun_step *step);
 
+/* Called when the handler has returned. If it caught the failure of a step whose undo is pending,
+ * this suspends the job, so that the next run undoes the step. */
+int jobq__steps_undo_caught_failures(jobq_job *job);
+
 #endif

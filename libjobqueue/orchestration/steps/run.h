@@ -12,9 +12,16 @@
 #ifndef JOBQ_ORCHESTRATION_STEPS_RUN_H
 #define JOBQ_ORCHESTRATION_STEPS_RUN_H
 
+#include "core/job/job.h"
 #include "orchestration/steps/cache.h"
-#include "orchestration/steps/store_call.h"
 #include "orchestration/steps/undos.h"
+
+/* The store's time as of its last reply, from which steps estimate its current time. */
+typedef struct {
+    int64_t now_ms;       /* on the store's clock */
+    int64_t now_mono_us;  /* on this host's monotonic clock */
+    int64_t last_call_ms; /* how long the call took; 0 in a memory store */
+} jobq__step_clock;
 
 /* A step that this run has begun. */
 typedef struct jobq__begun_step {
@@ -94,5 +101,55 @@ int jobq__steps_undos(jobq_job *job, jobq__undos *out);
 /* Finds a step with a pending undo that this run has not begun, for example because the handler
  * took another branch than before. Sets *name_out to the step's name, or to NULL. */
 int jobq__steps_find_unreached(jobq_job *job, const char **name_out);
+
+/* ---- writing --------------------------------------------------------------------------------- */
+
+/* One atomic write. Every part is optional. */
+typedef struct {
+    /* The record to store for the step. Unless its state is RUNNING, the write also copies it to
+     * step->record. */
+    const jobq__step_record *record;
+    /* Storing a record counts as progress, which resets the job's tries and timeout. This flag
+     * prevents the reset, for example when a long step saves the same position twice. */
+    bool makes_no_progress;
+    jobq_kv other; /* another attachment to write; a NULL value deletes it */
+    /* The key that the job is about to wait for, such as that of the signal "approved". Once the
+     * job is suspended, the store wakes it when this key is written. */
+    jobq_slice awaited;
+    /* Output: the value of that key if it exists already, in which case the job need not wait. */
+    jobq_slice awaited_value;
+} jobq__step_write;
+
+/* Checks the size limit of the job's steps, and writes. Fails if the lease is lost, and retries
+ * after a temporary store error. */
+int jobq__steps_write(jobq_job *job, jobq__begun_step *step, jobq__step_write *write);
+/* Writes any number of attachments in order. The cache is not updated, so call jobq__steps_load
+ * afterwards. */
+int jobq__steps_write_uncached(jobq_job *job, const jobq_kv *writes, size_t count);
+
+/* ---- timeouts and tries ---------------------------------------------------------------------- */
+
+/* Returns the job's retry and timeout settings, overridden by a step's `options` (may be NULL). */
+jobq__policy jobq__steps_policy(const jobq_job *job, const jobq_conf *options, bool is_undo);
+/* Notes that a step's function starts or has ended. This restarts the timeout, with the step's
+ * value while the function runs, and with the job's own afterwards. */
+void jobq__steps_set_running(jobq_job *job, jobq__begun_step *step, bool is_running);
+
+/* ---- suspending ------------------------------------------------------------------------------ */
+
+/* Sets *out to the key of the oldest unconsumed signal of this name. If there is no such signal, it
+ * is the key that the next one will get. */
+int jobq__steps_next_signal(jobq_job *job, const char *name, jobq__step_key *out);
+/* Sets *out to the JOBQ__KEY_ARRIVAL that the next signal of any name will write. */
+void jobq__steps_next_arrival(const jobq_job *job, jobq__step_key *out);
+/* Tells the log why the job is about to be suspended, unless another step has suspended it. `event`
+ * is a JOBQ__STEP_EVENT_*. */
+void jobq__steps_set_event(jobq_job *job, uint8_t event, const char *format, ...) JOBQ_PRINTF(3, 4);
+/* Suspends the job, and sets step_out->state to SUSPENDED. To make the job wait, first call
+ * jobq__steps_write with `awaited`. The job then runs again when that key is written, or at
+ * `due_at_ms` at the latest (0 = no limit). Without an awaited key, it can run again at once. */
+void jobq__steps_suspend(jobq_job *job, int64_t due_at_ms, jobq_step *step_out);
+/* Suspends the job and returns true if its worker is stopping or it is cancelled. */
+bool jobq__steps_suspend_if_stopping(jobq_job *job, jobq_step *step_out);
 
 #endif

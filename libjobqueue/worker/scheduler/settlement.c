@@ -15,7 +15,6 @@
 
 #include "core/job/settlement.h"
 #include "orchestration/steps/request_undo.h"
-#include "orchestration/steps/undo_review.h"
 #include "util/alloc.h"
 #include "util/error.h"
 #include "worker/scheduler/failure_hooks.h"

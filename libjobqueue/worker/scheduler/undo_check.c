@@ -2,7 +2,6 @@
 #include "worker/scheduler/undo_check.h"
 
 #include "orchestration/steps/request_undo.h"
-#include "orchestration/steps/undo_review.h"
 #include "util/error.h"
 #include "worker/scheduler/postponed.h"
 
