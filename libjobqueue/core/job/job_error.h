@@ -18,7 +18,6 @@
 
 #include <jobqueue/inspect.h>
 
-#include "core/job/log.h"
 #include "driver/interface.h"
 #include "util/buf.h"
 
@@ -30,7 +29,8 @@ enum {
     JOBQ__JOB_ERROR_WHERE_MAX = 1024,
     JOBQ__JOB_ERROR_TRACE_MAX = 30720,
     JOBQ__HISTORY_MESSAGE_MAX = 1024,
-    JOBQ__HISTORY_TRACE_MAX = 2048
+    JOBQ__HISTORY_TRACE_MAX = 2048,
+    JOBQ__JOB_LOG_MAX = 4096
 };
 
 /* Copies `text` to `out`, which must have max + 1 bytes, and returns the length. Escapes
@@ -57,6 +57,12 @@ jobq_slice jobq__job_error_bytes(const jobq__buf *out);
 bool jobq__job_error_read(jobq_slice bytes, jobq__arena *arena, jobq__job_error *out);
 
 /* ---- the history ----------------------------------------------------------------------------- */
+
+/* The last lines that an attempt has logged. */
+typedef struct {
+    jobq_slice text; /* lines, without a final newline; absent if nothing was logged */
+    int64_t dropped; /* the number of earlier lines */
+} jobq__job_log;
 
 /* One attempt in a job's history. */
 typedef struct {

@@ -7,14 +7,9 @@
 
 #include <stdatomic.h>
 
-#include "util/buf.h"
+#include "core/job/job_error.h"
 
-enum { JOBQ__JOB_LOG_MAX = 4096, JOBQ__JOB_LOG_MESSAGE_MAX = 1024 }; /* in bytes */
-
-typedef struct {
-    jobq_slice text; /* lines, without a final newline; absent if nothing was logged */
-    int64_t dropped; /* the number of earlier lines */
-} jobq__job_log;
+enum { JOBQ__JOB_LOG_MESSAGE_MAX = 1024 }; /* in bytes */
 
 /* A ring buffer with one writer, which may be in shared memory. It is larger than the log, so that
  * a message that is only partly written has not overwritten any of the log's lines. */
