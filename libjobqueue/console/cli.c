@@ -13,7 +13,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "api/admin/unknown_queues.h"
+#include "api/inspect/queue_names.h"
 #include "console/commands.h"
 #include "console/format/print.h"
 #include "driver/store/store.h"

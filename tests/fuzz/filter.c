@@ -3,7 +3,7 @@
  * Fuzzes the validation of a filter, and its comparison with a job whose stored fields are
  * arbitrary bytes. The input has one line for each string in read_filter and then in read_job.
  */
-#include "api/admin/filter.h"
+#include "api/inspect/filter.h"
 
 #include <jobqueue/sys/array.h>
 

@@ -4,7 +4,7 @@
  */
 #include <jobqueue/control.h>
 
-#include "api/admin/cancelled_batches.h"
+#include "api/actions/cancelled_batches.h"
 #include "api/operations/table.h"
 #include "core/queue.h"
 

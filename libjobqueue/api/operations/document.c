@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-#include "api/admin/fields.h"
+#include "api/inspect/fields.h"
 #include "util/alloc.h"
 #include "util/error.h"
 

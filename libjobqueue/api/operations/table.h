@@ -14,7 +14,7 @@
 #include <jobqueue/sys/binding.h>
 #include <stddef.h>
 
-#include "api/admin/fields.h"
+#include "api/inspect/fields.h"
 #include "api/operations/document.h"
 
 /* One call of an operation. It has a member for every argument that any operation takes. The table

@@ -8,7 +8,7 @@
 
 #include <string.h>
 
-#include "api/admin/filter.h"
+#include "api/inspect/filter.h"
 #include "console/format/print.h"
 #include "core/attribution.h"
 

@@ -6,7 +6,7 @@
  * Writes to cli->json have no effect without --json.
  */
 
-#include "api/admin/copy.h"
+#include "api/copy/copy.h"
 #include "console/commands.h"
 #include "console/format/print.h"
 #include "core/queue.h"

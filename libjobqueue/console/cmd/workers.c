@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-#include "api/admin/fields.h"
+#include "api/inspect/fields.h"
 #include "console/cmd/pauses.h"
 #include "console/commands.h"
 #include "console/format/print.h"

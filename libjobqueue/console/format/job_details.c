@@ -14,7 +14,7 @@
 #include <jobqueue/sys/rerun.h>
 #include <string.h>
 
-#include "api/admin/fields.h"
+#include "api/inspect/fields.h"
 #include "console/format/arguments.h"
 #include "console/format/job.h"
 #include "console/format/print.h"

@@ -5,7 +5,7 @@
  */
 #include <string.h>
 
-#include "api/admin/fields.h"
+#include "api/inspect/fields.h"
 #include "console/format/job.h"
 #include "console/format/print.h"
 #include "payload/json_text.h"

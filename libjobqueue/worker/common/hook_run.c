@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "api/admin/dead_job.h"
+#include "api/inspect/dead_job.h"
 #include "util/error.h"
 #include "worker/common/worker_state.h"
 

@@ -9,7 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "api/admin/unknown_queues.h"
+#include "api/inspect/queue_names.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"

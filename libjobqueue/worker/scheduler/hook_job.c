@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "worker/scheduler/hook_job.h"
 
-#include "api/admin/dead_job.h"
+#include "api/inspect/dead_job.h"
 #include "core/job/failure_hook.h"
 #include "util/error.h"
 #include "worker/scheduler/job_table.h"

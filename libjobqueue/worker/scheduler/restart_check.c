@@ -12,7 +12,7 @@
  */
 #include "worker/scheduler/restart_check.h"
 
-#include "api/admin/restarts.h"
+#include "api/control/restarts.h"
 
 /* Returns the mark at which the worker started, and sets it if it is unknown. If the store has
  * been emptied, its counters are below the mark. The mark is then lowered, or the worker would miss

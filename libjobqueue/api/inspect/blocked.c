@@ -1,0 +1,248 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The store does not record why a job is blocked. This file therefore compares the job with the
+ * current pauses and usage of its group, its selectors and its queue. JOBQ_INFO_BLOCKED_BY lists
+ * the causes.
+ */
+#include "api/inspect/blocked.h"
+
+#include <string.h>
+
+#include "orchestration/limits/state.h"
+#include "util/error.h"
+
+/* The values of `blocked_by` for a limit whose concurrency, or whose rate, is used up. */
+typedef struct {
+    const char *concurrency, *rate;
+} cause_names;
+
+/* A stored job's `group` field has two parts: the group's name, and a suffix for the job's lane. */
+static jobq_slice group_name_of(const jobq_record *job)
+{
+    return jobq__lane_group(job->group);
+}
+
+static jobq_slice lane_suffix_of(const jobq_record *job)
+{
+    return jobq__lane_suffix(job->group);
+}
+
+/* Sets the cause "paused" if the job's group or one of its selectors is paused. With several
+ * pauses, the latest end counts. `blocked_until_ms` is 0 for a pause without an end. */
+static void explain_pause(jobq_info *info, jobq__queue_lanes *selector_limits,
+                          const jobq__group_state *group, jobq_slice selectors, int64_t now_ms)
+{
+    int64_t until_ms = group->usage.rule.paused_until_ms;
+
+    for (jobq_slice id; jobq__selectors_next(&selectors, &id);)
+        until_ms =
+            jobq__max(until_ms, jobq__selector_usage_get(selector_limits, id).rule.paused_until_ms);
+    if (until_ms <= now_ms)
+        return;
+    info->blocked_by = "paused";
+    info->blocked_until_ms = until_ms < JOBQ__UNTIL_RESUMED ? until_ms : 0;
+}
+
+/* Names this limit as the cause if it is used up, unless a cause was found earlier. */
+static void explain_limit(jobq_info *info, jobq__usage usage, cause_names names)
+{
+    if (info->blocked_by)
+        return;
+    if (!jobq__usage_has_slot(&usage)) {
+        /* In an ordered group, a failed job keeps its slot while it waits for its retry. */
+        info->blocked_by = usage.retrying > 0 ? "ordered_retry" : names.concurrency;
+    } else if (!jobq__usage_has_permit(&usage)) {
+        info->blocked_by = names.rate;
+        info->blocked_until_ms = jobq__usage_next_permit_at(&usage);
+    }
+}
+
+static void explain_selectors(jobq_info *info, jobq__queue_lanes *selector_limits,
+                              jobq_slice selectors)
+{
+    static const cause_names names[] = {[JOBQ__BY_NAME] = {"name_concurrency", "name_rate"},
+                                        [JOBQ__BY_TAG] = {"tag_concurrency", "tag_rate"},
+                                        [JOBQ__BY_ARGUMENT] = {"arg_concurrency", "arg_rate"}};
+
+    for (jobq__rule_kind kind = JOBQ__BY_NAME; kind <= JOBQ__BY_ARGUMENT; kind++)
+        for (jobq_slice rest = selectors, id; jobq__selectors_next(&rest, &id);)
+            if (jobq__selector_kind(selector_limits->rules, id) == kind)
+                explain_limit(info, jobq__selector_usage_get(selector_limits, id), names[kind]);
+}
+
+/* Whether the job waits because of an earlier job's limit. Suppose that an ordered group has an
+ * "export" and then an "email". While the limit on exports is used up, the email cannot start
+ * either, and its lane records that it awaits the selector "export". */
+static bool waits_for_earlier_jobs_limit(jobq__queue_lanes *selector_limits, const jobq__lane *lane)
+{
+    const jobq_slice awaited_selectors = lane->stored_condition.selectors;
+    const int64_t allowed_starts = jobq__selectors_room(selector_limits, awaited_selectors);
+
+    return allowed_starts == 0;
+}
+
+/* Sets the job's `blocked_by`. The first cause found wins, so pauses and the more specific limits
+ * are checked first. */
+static void explain_job(jobq__txn *txn, jobq__queue_state *queue_state, jobq__group_state *group,
+                        jobq_info *info)
+{
+    const jobq_record *job = info->record;
+    const jobq_slice selectors =
+        jobq__selectors_for_job(txn, &queue_state->rules, job->name, job->header, job->body);
+    const jobq__lane *lane = jobq__lane_get(txn, &group->base, lane_suffix_of(job));
+    jobq__queue_lanes *selector_limits = &queue_state->lanes; /* each selector's rule and usage */
+
+    explain_pause(info, selector_limits, group, selectors, txn->now_ms);
+    explain_limit(info, group->usage, (cause_names){"group_concurrency", "group_rate"});
+    explain_selectors(info, selector_limits, selectors);
+    if (!info->blocked_by && waits_for_earlier_jobs_limit(selector_limits, lane))
+        info->blocked_by = "ordered_held";
+    explain_limit(info, queue_state->usage, (cause_names){"queue_concurrency", "queue_rate"});
+    if (!info->blocked_by)
+        info->blocked_by = "turn";
+}
+
+int jobq__explain_blocked_jobs(jobq_queue *queue, jobq_info *const *infos, size_t count)
+{
+    jobq__queue_state queue_state;
+    jobq__group_state group = {0};
+    jobq__txn txn; /* only reads and caches the limits, and is never committed */
+    int rc;
+
+    /* Without a blocked job, the store need not be read. */
+    for (; count > 0 && infos[0]->record->state != JOBQ_BLOCKED; count--)
+        infos++;
+    if (count == 0)
+        return 0;
+
+    jobq__txn_init(&txn, queue->store, infos[0]->record->queue);
+    jobq__queue_state_prefetch(&txn);
+    for (size_t i = 0; i < count; i++)
+        if (infos[i]->record->state == JOBQ_BLOCKED)
+            jobq__group_state_prefetch(&txn, group_name_of(infos[i]->record));
+    jobq__queue_state_load(&txn, &queue_state);
+
+    for (size_t i = 0; i < count; i++) {
+        const jobq_slice group_name = group_name_of(infos[i]->record);
+
+        if (infos[i]->record->state != JOBQ_BLOCKED)
+            continue;
+        if (i == 0 || !jobq__slice_equal(group_name, group.name))
+            group = jobq__group_state_load(&txn, &queue_state, group_name);
+        explain_job(&txn, &queue_state, &group, infos[i]);
+    }
+    rc = txn.error;
+    jobq__txn_free(&txn);
+    return jobq__count_if_failed(queue, rc);
+}
+
+/* ---- the oldest blocked job ------------------------------------------------------------------ */
+
+/* The lanes share this many jobs besides their first ones. A first job may be paused and not moved
+ * to its own lane yet, or be younger than the others because of its priority. */
+enum { EXTRA_JOBS = 200 };
+
+typedef struct {
+    jobq_peek_range *lanes;
+    size_t count;
+} lane_sample;
+
+static void add_lane(jobq__txn *txn, lane_sample *sample, jobq_slice lane)
+{
+    jobq_peek_range *lanes =
+        jobq__arena_grow(&txn->batch.arena, sample->lanes, sample->count, sizeof(*lanes));
+
+    if (!lanes) {
+        jobq__txn_fail(txn, jobq__error_nomem());
+        return;
+    }
+    lanes[sample->count++] = (jobq_peek_range){.lane = lane};
+    sample->lanes = lanes;
+}
+
+/* Adds the lanes with jobs that workers have recorded, except `skipped`. Sampling lanes rather than
+ * jobs keeps a long or paused lane from hiding the others. */
+static void add_recorded_lanes(jobq__txn *txn, const jobq__queue_state *queue_state,
+                               jobq_slice skipped, lane_sample *sample)
+{
+    jobq_kv_range page = jobq__txn_prefix_range(
+        txn, jobq__txn_key(txn, JOBQ__KEY_GROUP, jobq__slice(NULL, 0)), JOBQ_KV_MAX_ITEMS);
+
+    if (!jobq__txn_next_page(txn, &page))
+        return;
+    for (size_t i = 0; i < page.count; i++)
+        jobq__group_state_prefetch(txn, jobq__key_group(page.items[i].key));
+    for (size_t i = 0; i < page.count; i++) {
+        const jobq__group_state group =
+            jobq__group_state_load(txn, queue_state, jobq__key_group(page.items[i].key));
+
+        for (const jobq__lane *lane = &group.base; lane; lane = lane->next) {
+            const jobq_slice name = jobq__lane_name(txn, group.name, lane->selectors);
+
+            if (lane->has_jobs && !jobq__slice_equal(name, skipped))
+                add_lane(txn, sample, name);
+        }
+    }
+}
+
+/* Like explain_job, but a job behind a paused job of its ordered group is "paused" too. */
+static const char *cause_of_wait(jobq__txn *txn, jobq__queue_state *queue_state,
+                                 const jobq_peeked_job *job)
+{
+    jobq_record record = {
+        .name = job->name, .header = job->header, .body = job->body, .group = job->lane};
+    jobq_info info = {.record = &record};
+    jobq__group_state group = jobq__group_state_load(txn, queue_state, group_name_of(&record));
+    const jobq__lane *lane = jobq__lane_get(txn, &group.base, lane_suffix_of(&record));
+
+    explain_pause(&info, &queue_state->lanes, &group, lane->stored_condition.selectors,
+                  txn->now_ms);
+    explain_job(txn, queue_state, &group, &info);
+    return info.blocked_by;
+}
+
+static void keep_if_older(jobq__txn *txn, jobq__queue_state *queue_state,
+                          const jobq_peeked_job *job, jobq_oldest_due *oldest)
+{
+    const int64_t age_ms = txn->now_ms - job->available_at_ms;
+    const char *cause;
+
+    if (age_ms <= oldest->age_ms)
+        return;
+    cause = cause_of_wait(txn, queue_state, job);
+    if (strcmp(cause, "paused") != 0)
+        *oldest = (jobq_oldest_due){age_ms, cause};
+}
+
+int jobq__sample_blocked_jobs(jobq__store *store, jobq_slice queue, jobq_oldest_due *oldest)
+{
+    jobq__txn txn; /* never committed */
+    jobq_list_params first = {
+        .queue = queue, .state = JOBQ_BLOCKED, .limit = 1, .keys_only = true, .out = &txn.batch};
+    jobq__queue_state queue_state;
+    lane_sample sample = {0};
+    int rc;
+
+    jobq__txn_init(&txn, store, queue);
+    jobq__txn_fail(&txn, jobq__store_list(store, &first));
+    if (!txn.error && txn.batch.first) {
+        /* Without a worker, no lane is recorded, so the sample also has that of the first job. */
+        const jobq_slice first_lane = txn.batch.first->group;
+
+        add_lane(&txn, &sample, first_lane);
+        jobq__queue_state_prefetch(&txn);
+        jobq__queue_state_load(&txn, &queue_state);
+        add_recorded_lanes(&txn, &queue_state, first_lane, &sample);
+        for (size_t i = 0; i < sample.count; i++)
+            sample.lanes[i].limit = 1 + EXTRA_JOBS / sample.count;
+        jobq__txn_peek(&txn, sample.lanes, sample.count,
+                       jobq__rules_need_bodies(&queue_state.rules));
+    }
+
+    for (size_t i = 0; i < sample.count; i++)
+        for (size_t k = 0; k < sample.lanes[i].count; k++)
+            keep_if_older(&txn, &queue_state, &sample.lanes[i].jobs[k], oldest);
+    rc = txn.error;
+    jobq__txn_free(&txn);
+    return rc;
+}

@@ -1,0 +1,262 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Reads a queue's sizes, per-minute metrics and health.
+ */
+#include <string.h>
+
+#include <jobqueue/control.h>
+#include <jobqueue/sys/health.h>
+
+#include "api/inspect/blocked.h"
+#include "api/inspect/fields.h"
+#include "core/queue.h"
+#include "orchestration/coordinator/catch_up.h"
+#include "util/alloc.h"
+#include "util/error.h"
+
+/* ---- sizes ----------------------------------------------------------------------------------- */
+
+static void copy_counts(const jobq_counts *counts, int64_t *values_out)
+{
+    const int64_t backlog = counts->ready + counts->delayed + counts->blocked + counts->reserved;
+
+    values_out[JOBQ_STAT_READY] = counts->ready;
+    values_out[JOBQ_STAT_DELAYED] = counts->delayed;
+    values_out[JOBQ_STAT_BLOCKED] = counts->blocked;
+    values_out[JOBQ_STAT_RESERVED] = counts->reserved;
+    values_out[JOBQ_STAT_DEAD] = counts->dead - counts->cancelled; /* stores count both as dead */
+    values_out[JOBQ_STAT_CANCELLED] = counts->cancelled;
+    values_out[JOBQ_STAT_RETRYING] = counts->retrying;
+    values_out[JOBQ_STAT_TOTAL] = backlog + counts->dead;
+    values_out[JOBQ_STAT_CAPACITY] = counts->capacity;
+    values_out[JOBQ_STAT_BACKLOG] = backlog;
+    values_out[JOBQ_STAT_OLDEST_READY_AGE_MS] = counts->ready && counts->oldest_ready_at_ms
+                                                    ? counts->now_ms - counts->oldest_ready_at_ms
+                                                    : -1;
+}
+
+int jobq_queue_stats(jobq_queue *queue, const char *name, size_t n, int64_t *values_out)
+{
+    jobq_counts counts = {0};
+    int rc, paused;
+
+    jobq__error_clear();
+    rc = jobq__check_queue(name, n);
+    rc = rc < 0 ? rc : jobq__deferred_apply(queue->store, jobq__slice(name, n));
+    rc = rc < 0 ? rc : jobq__store_counts(queue->store, jobq__slice(name, n), &counts);
+    if (rc < 0)
+        return jobq__count_if_failed(queue, rc);
+
+    copy_counts(&counts, values_out);
+    paused = jobq_queue_is_paused(queue, name, n, NULL);
+    values_out[JOBQ_STAT_PAUSED] = paused > 0;
+    return paused < 0 ? paused : 0;
+}
+
+/* ---- metrics --------------------------------------------------------------------------------- */
+
+enum { MINUTE_MS = 60000, MINUTES_MAX = 1440 };
+
+const char *jobq_metric_name(jobq_metric field)
+{
+    static const char *const names[JOBQ_METRICS] = {
+        [JOBQ_METRIC_PUSHED] = "pushed",      [JOBQ_METRIC_DONE] = "done",
+        [JOBQ_METRIC_FAILED] = "failed",      [JOBQ_METRIC_RETRIED] = "retried",
+        [JOBQ_METRIC_CRASHED] = "crashed",    [JOBQ_METRIC_RELEASED] = "released",
+        [JOBQ_METRIC_TIMED_OUT] = "timed_out"};
+
+    return (unsigned)field < JOBQ_METRICS ? names[field] : "unknown";
+}
+
+/* A minute is stored as several entries, which their one-byte labels number. */
+static void read_counters(const jobq_activity *entry, jobq_metrics *minute)
+{
+    minute->at_ms = entry->at_ms;
+    if (entry->label.n != 1)
+        return;
+    for (size_t i = 0; i < JOBQ_ACTIVITY_SUMS; i++) {
+        const size_t part = *(const uint8_t *)entry->label.p;
+        int64_t *counter = jobq__metrics_counter(minute, part * JOBQ_ACTIVITY_SUMS + i);
+
+        if (counter)
+            *counter = entry->sums[i];
+    }
+}
+
+static bool is_last_of_minute(const jobq_activity *entry)
+{
+    return !entry->next || entry->next->at_ms != entry->at_ms;
+}
+
+/* Builds an array with one element per minute, oldest first. The entries are newest first, so it is
+ * filled from the end. */
+static int copy_metrics(const jobq_activity *entries, jobq_metrics **list_out, size_t *count_out)
+{
+    jobq_metrics *list;
+    size_t count = 0, filled = 0;
+
+    for (const jobq_activity *entry = entries; entry; entry = entry->next)
+        if (is_last_of_minute(entry))
+            count++;
+    list = jobq__zalloc((count + 1) * sizeof(*list));
+    if (!list)
+        return jobq__error_nomem();
+
+    *list_out = list;
+    *count_out = count;
+    for (const jobq_activity *entry = entries; entry; entry = entry->next) {
+        read_counters(entry, &list[count - 1 - filled]);
+        if (is_last_of_minute(entry))
+            filled++;
+    }
+    return 0;
+}
+
+int jobq_queue_metrics(jobq_queue *queue, const char *name, size_t n, int64_t minutes,
+                       jobq_metrics **list_out, size_t *count_out)
+{
+    /* The store requires a limit (`weight`) on the entries to read. 24 hours never reach this. */
+    const int64_t all_entries = (int64_t)MINUTES_MAX * JOBQ__METRIC_COUNTERS;
+    jobq_batch batch = {0};
+    jobq_activity_range range = {.kind = JOBQ_ACTIVITY_METRICS,
+                                 .queue = jobq__slice(name, n),
+                                 .weight = all_entries,
+                                 .out = &batch};
+    int64_t now_ms;
+    int rc;
+
+    jobq__error_clear();
+    rc = jobq__check_queue(name, n);
+    if (rc == 0 && (minutes < 1 || minutes > MINUTES_MAX))
+        rc = jobq__error_invalid("minutes", "minutes must be an integer from 1 to 1440, got %lld",
+                                 (long long)minutes);
+    rc = rc < 0 ? rc : jobq__count_if_failed(queue, jobq__store_now(queue->store, &now_ms));
+    if (rc < 0)
+        return rc;
+    range.from_ms = (now_ms / MINUTE_MS - minutes + 1) * MINUTE_MS;
+    rc = jobq__count_if_failed(queue, jobq__store_read_activity(queue->store, &range));
+    rc = rc < 0 ? rc : copy_metrics(range.entries, list_out, count_out);
+    jobq__batch_free(&batch);
+    return rc;
+}
+
+void jobq_metrics_free(jobq_metrics *list)
+{
+    jobq__free(list);
+}
+
+/* ---- health ---------------------------------------------------------------------------------- */
+
+/* These facts are kept out of jobq_queue_stats, which applications call often just to learn a
+ * queue's size. */
+
+/* Dead jobs are listed newest first. The first page is small, because usually none is recent. */
+static int count_recently_dead(jobq__store *store, jobq_slice name, int64_t max, int64_t *count)
+{
+    enum { FIRST_PAGE = 10, PAGE = 500, RECENT_MS = JOBQ_RECENT_MINUTES * 60000 };
+    jobq_batch batch = {0};
+    jobq_list_params list = {.queue = name,
+                             .state = JOBQ_DEAD,
+                             .reason = JOBQ_REASON_ANY_FAILURE,
+                             .limit = FIRST_PAGE,
+                             .keys_only = true,
+                             .out = &batch};
+    int64_t now_ms = 0;
+    int rc = jobq__store_now(store, &now_ms);
+
+    while (rc == 0) {
+        rc = jobq__store_list(store, &list);
+        if (rc < 0 || !list.next.p || (int64_t)batch.count >= max ||
+            (batch.last && batch.last->died_at_ms <= now_ms - RECENT_MS))
+            break;
+        list.after = list.next;
+        list.limit = PAGE;
+    }
+    for (const jobq_record *job = batch.first; job && *count < max; job = job->next)
+        *count += job->died_at_ms > now_ms - RECENT_MS;
+    jobq__batch_free(&batch);
+    return rc;
+}
+
+/* A job without a handler is postponed again and again, so it looks delayed although it is due.
+ * Each delay is at most a minute, which puts it near the start of the list. */
+static int sample_snoozed_jobs(jobq__store *store, jobq_slice name, jobq_oldest_due *oldest)
+{
+    enum { SAMPLE_SIZE = 200 };
+    jobq_batch batch = {0};
+    jobq_list_params list = {.queue = name,
+                             .state = JOBQ_DELAYED,
+                             .limit = SAMPLE_SIZE,
+                             .keys_only = true,
+                             .out = &batch};
+    int64_t since_ms = INT64_MAX, now_ms;
+    int rc = jobq__store_list(store, &list);
+
+    for (const jobq_record *job = batch.first; job; job = job->next)
+        if (job->counters.snoozed_since_ms > 0 && job->counters.snoozed_since_ms < since_ms)
+            since_ms = job->counters.snoozed_since_ms;
+    jobq__batch_free(&batch);
+    if (rc < 0 || since_ms == INT64_MAX)
+        return rc;
+
+    rc = jobq__store_now(store, &now_ms);
+    if (rc == 0 && now_ms - since_ms > oldest->age_ms)
+        *oldest = (jobq_oldest_due){now_ms - since_ms, "no_handler"};
+    return rc;
+}
+
+int jobq_queue_health(jobq_queue *queue, const char *name, int64_t max_dead, jobq_health *out)
+{
+    const int64_t *stats = out->stats;
+    int rc;
+
+    *out = (jobq_health){.oldest_due = {.age_ms = -1, .cause = "turn"}};
+    rc = jobq_queue_stats(queue, name, strlen(name), out->stats);
+    if (rc < 0)
+        return rc;
+    if (!stats[JOBQ_STAT_PAUSED]) {
+        out->oldest_due.age_ms = stats[JOBQ_STAT_OLDEST_READY_AGE_MS];
+        if (stats[JOBQ_STAT_BLOCKED] > 0)
+            rc = jobq__sample_blocked_jobs(queue->store, jobq__slice_text(name), &out->oldest_due);
+        if (rc == 0 && stats[JOBQ_STAT_DELAYED] > 0)
+            rc = sample_snoozed_jobs(queue->store, jobq__slice_text(name), &out->oldest_due);
+    }
+    if (rc == 0 && stats[JOBQ_STAT_DEAD] > 0)
+        rc = count_recently_dead(queue->store, jobq__slice_text(name), max_dead,
+                                 &out->recently_dead);
+    return jobq__count_if_failed(queue, rc);
+}
+
+bool jobq_schedule_is_late(const jobq_schedule_info *schedule)
+{
+    return schedule->overdue && !(schedule->held && strcmp(schedule->held, "not_declared") == 0);
+}
+
+const char *jobq_health_status(const jobq_health *health, jobq_worker_count workers)
+{
+    if (health->stats[JOBQ_STAT_PAUSED])
+        return "paused";
+    if (workers.total == 0)
+        return health->stats[JOBQ_STAT_BACKLOG] > 0 ? "no_worker" : "idle";
+    return workers.in_maintenance == workers.total ? "maintenance" : "active";
+}
+
+const char *jobq_health_waiting_for(const jobq_health *health, jobq_worker_count workers)
+{
+    if (health->oldest_due.age_ms < 0)
+        return NULL;
+    if (workers.total == 0)
+        return "no_worker";
+    return workers.in_maintenance == workers.total ? "maintenance" : health->oldest_due.cause;
+}
+
+void jobq_health_fields(const char *name, const jobq_health *health, jobq_worker_count workers,
+                        const jobq_field_visitor *v)
+{
+    jobq_stats_fields(name, strlen(name), health->stats, v);
+    jobq__emit_int(v, "workers", workers.total);
+    jobq__emit_string(v, "status", jobq_health_status(health, workers));
+    jobq__emit_seconds(v, "oldest_due_age", health->oldest_due.age_ms);
+    jobq__emit_string(v, "waiting_for", jobq_health_waiting_for(health, workers));
+    jobq__emit_int(v, "recently_dead", health->recently_dead);
+}
