@@ -44,7 +44,7 @@ endif
 EMBEDDED_SQL = $(LIBRARY_SQL:libjobqueue/%=embedded/%.inc)
 $(libjobqueue_core_la_OBJECTS): | $(EMBEDDED_SQL)
 # A file also depends on its driver's common.sql, and on the headers that define constants.
-CONSTANT_FILES = libjobqueue/embed-constants.sh libjobqueue/core/job/reason.h $(PUBLIC_H) $(PUBLIC_SYS_H) \
+CONSTANT_FILES = libjobqueue/embed-constants.sh libjobqueue/core/record/reason.h $(PUBLIC_H) $(PUBLIC_SYS_H) \
     $(filter libjobqueue/driver/%,$(LIBRARY_H))
 $(EMBEDDED_SQL): $(LIBRARY_SQL) $(CONSTANT_FILES)
 embedded/%.sql.inc: $(srcdir)/libjobqueue/%.sql $(srcdir)/libjobqueue/embed-sql.sh

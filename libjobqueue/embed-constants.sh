@@ -56,7 +56,7 @@ function define_enumerators(list,    items, count, i, at, name, result) {
     }
 }
 
-FILENAME == "core/job/reason.h" {
+FILENAME == "core/record/reason.h" {
     if ($1 ~ /^X\([0-9]+,$/ && split($0, quoted, "\"") == 3)
         reasons = reasons " WHEN " (substr($1, 3) + 0) " THEN \047" quoted[2] "\047"
     next
@@ -86,4 +86,4 @@ in_enum || /^(typedef )?enum [a-z_ ]*[{]/ {
 END { print "JOBQ__REASON_CASES" reasons }
 ' $(find include -name '*.h' | sort) driver/interface/*.h driver/*.h driver/common/*.h \
     driver/sql/*.h driver/store/*.h "driver/$1"/*.h \
-    $(find driver -path "driver/$1/*/*.h" | sort) core/job/reason.h
+    $(find driver -path "driver/$1/*/*.h" | sort) core/record/reason.h

@@ -9,8 +9,8 @@
 #include <jobqueue/sys/admin.h>
 
 #include "core/heartbeat_thread.h"
-#include "core/job/id.h"
-#include "core/metrics.h"
+#include "core/metrics/metrics.h"
+#include "core/record/id.h"
 #include "core/rescue.h"
 #include "core/string_set.h"
 #include "driver/driver.h"

@@ -12,7 +12,7 @@
  */
 #include "core/rescue.h"
 
-#include "core/job/id.h"
+#include "core/record/id.h"
 #include "util/clock.h"
 
 /* The longest grace period. It gives a healthy worker time for one connection attempt that times

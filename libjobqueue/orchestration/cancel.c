@@ -8,9 +8,9 @@
 
 #include <jobqueue/inspect.h>
 
-#include "core/job/failure_hook.h"
-#include "core/job/job_error.h"
-#include "core/job/retry.h"
+#include "core/record/failure_hook.h"
+#include "core/record/job_error.h"
+#include "core/retry/retry.h"
 #include "orchestration/steps/request_undo.h"
 #include "util/clock.h"
 #include "util/error.h"

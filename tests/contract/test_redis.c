@@ -18,7 +18,7 @@
 #include "contract/redis_coordination.h"
 #include "contract/shared/guarantees.h"
 #include "contract/shared/random_workload.h"
-#include "core/job/job_error.h"
+#include "core/record/job_error.h"
 
 #include <netinet/in.h>
 #include <poll.h>

@@ -7,7 +7,7 @@
 
 #include <jobqueue/sys/array.h>
 
-#include "core/job/info.h"
+#include "core/record/info.h"
 #include "fuzz.h"
 #include "lines.h"
 

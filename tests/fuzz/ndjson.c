@@ -6,7 +6,7 @@
  * Each line is one job as a JSON object.
  */
 #include "console/cmd/ndjson.h"
-#include "core/client/message.h"
+#include "core/push/message.h"
 #include "driver/driver.h"
 
 #include "fuzz.h"

@@ -6,8 +6,8 @@
  * A failure hook body is the payload of the internal job that runs the `failed` callback of a dead
  * job.
  */
-#include "core/job/failure_hook.h"
-#include "core/job/result.h"
+#include "core/record/failure_hook.h"
+#include "core/record/result.h"
 #include "driver/driver.h"
 
 #include <math.h>

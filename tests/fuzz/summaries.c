@@ -6,7 +6,7 @@
 #include <jobqueue/jobqueue.h>
 #include <jobqueue/sys/dashboard.h>
 
-#include "core/activity.h"
+#include "core/metrics/activity.h"
 #include "core/queue.h"
 #include "fuzz.h"
 #include "util/clock.h"

@@ -6,8 +6,8 @@
 #include <string.h>
 
 #include "api/actions/passes.h"
-#include "core/job/info.h"
 #include "core/queue.h"
+#include "core/record/info.h"
 #include "orchestration/cancel.h"
 #include "orchestration/steps/request_undo.h"
 #include "orchestration/steps/undos.h"

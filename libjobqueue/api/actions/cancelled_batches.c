@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-#include "core/job/tags.h"
+#include "core/record/tags.h"
 #include "orchestration/coordinator/txn/txn.h"
 #include "util/error.h"
 #include "util/str.h"

@@ -10,7 +10,7 @@
 
 #include "api/actions/passes.h"
 #include "api/inspect/list.h"
-#include "core/history.h"
+#include "core/metrics/history.h"
 #include "core/string_set.h"
 #include "orchestration/steps/undos.h"
 #include "util/alloc.h"

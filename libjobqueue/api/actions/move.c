@@ -16,7 +16,7 @@
 #include "api/actions/move_plan.h"
 #include "api/actions/passes.h"
 #include "api/inspect/list.h"
-#include "core/client/capacity.h"
+#include "core/push/capacity.h"
 #include "core/queue.h"
 #include "orchestration/coordinator/catch_up.h"
 #include "util/clock.h"

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/pauses.h"
+#include "core/control/pauses.h"
 #include "driver/driver.h"
 #include "orchestration/coordinator/txn/txn.h"
 #include "orchestration/limits/rules.h"

@@ -9,7 +9,7 @@
 #define JOBQ_API_ACTIONS_MOVE_PLAN_H
 
 #include "api/actions/action_run.h"
-#include "core/job/info.h"
+#include "core/record/info.h"
 #include "core/string_set.h"
 
 typedef struct {

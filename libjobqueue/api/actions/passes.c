@@ -16,8 +16,8 @@
 #include <jobqueue/sys/array.h>
 #include <string.h>
 
+#include "core/control/workers.h"
 #include "core/queue.h"
-#include "core/workers.h"
 #include "orchestration/coordinator/catch_up.h"
 #include "orchestration/flows/parent.h"
 #include "util/clock.h"

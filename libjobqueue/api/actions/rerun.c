@@ -13,11 +13,11 @@
 #include <string.h>
 
 #include "api/actions/rerun.h"
-#include "core/client/capacity.h"
-#include "core/job/id.h"
-#include "core/job/info.h"
-#include "core/job/job_error.h"
-#include "core/job/large_body.h"
+#include "core/push/capacity.h"
+#include "core/record/id.h"
+#include "core/record/info.h"
+#include "core/record/job_error.h"
+#include "core/record/large_body.h"
 #include "driver/common/queue_tag.h"
 #include "orchestration/coordinator/catch_up.h"
 #include "orchestration/steps/undos.h"

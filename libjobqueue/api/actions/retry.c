@@ -25,7 +25,7 @@
 #include "api/actions/rerun.h"
 #include "api/actions/retry_check.h"
 #include "api/actions/retry_from_step.h"
-#include "core/job/info.h"
+#include "core/record/info.h"
 #include "util/clock.h"
 #include "util/error.h"
 #include "util/str.h"

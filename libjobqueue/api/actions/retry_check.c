@@ -18,8 +18,8 @@
 
 #include "api/actions/retry_from_step.h"
 #include "api/inspect/list.h"
-#include "core/job/job_error.h"
-#include "core/job/retry.h"
+#include "core/record/job_error.h"
+#include "core/retry/retry.h"
 #include "driver/driver.h"
 #include "orchestration/flows/parent.h"
 #include "orchestration/steps/undos.h"

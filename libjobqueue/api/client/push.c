@@ -12,9 +12,9 @@
 
 #include <jobqueue/sys/bulk.h>
 
-#include "core/client/capacity.h"
-#include "core/client/message.h"
-#include "core/client/view.h"
+#include "core/push/capacity.h"
+#include "core/push/message.h"
+#include "core/push/view.h"
 #include "orchestration/coordinator/catch_up.h"
 #include "orchestration/coordinator/deferred.h"
 #include "util/alloc.h"

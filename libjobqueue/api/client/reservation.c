@@ -9,9 +9,9 @@
 
 #include <jobqueue/sys/worker.h>
 
-#include "core/job/failure_hook.h"
-#include "core/job/result.h"
 #include "core/queue.h"
+#include "core/record/failure_hook.h"
+#include "core/record/result.h"
 #include "orchestration/coordinator/on_reserve.h"
 #include "orchestration/steps/request_undo.h"
 #include "util/alloc.h"

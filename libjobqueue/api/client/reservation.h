@@ -7,8 +7,8 @@
 #define JOBQ_API_CLIENT_RESERVATION_H
 
 #include "core/job/job.h"
-#include "core/job/settlement.h"
 #include "core/queue.h"
+#include "core/retry/settlement.h"
 
 /* `job` must be the first member, because a jobq_job pointer is cast to this type. */
 typedef struct {

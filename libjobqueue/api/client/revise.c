@@ -4,10 +4,10 @@
  */
 #include <jobqueue/sys/worker.h>
 
-#include "core/client/message.h"
 #include "core/job/job.h"
-#include "core/job/large_body.h"
-#include "core/job/revision.h"
+#include "core/push/message.h"
+#include "core/record/large_body.h"
+#include "core/retry/revision.h"
 
 /* Encodes the header for the retry into `out`. It is the job's header, with the format, timeout,
  * tags and sensitive arguments of the new message `revised`. */

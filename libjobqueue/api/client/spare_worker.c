@@ -13,7 +13,7 @@
 
 #include <string.h>
 
-#include "core/job/settlement.h"
+#include "core/retry/settlement.h"
 #include "util/clock.h"
 #include "util/error.h"
 #include "util/os/fork.h"

@@ -14,7 +14,7 @@
 #include "api/copy/copy.h"
 #include "api/inspect/list.h"
 #include "api/limits/set.h"
-#include "core/pauses.h"
+#include "core/control/pauses.h"
 #include "core/queue.h"
 #include "util/error.h"
 

@@ -5,7 +5,7 @@
  */
 #include "api/control/restarts.h"
 
-#include "core/workers.h"
+#include "core/control/workers.h"
 #include "orchestration/coordinator/txn/index.h"
 #include "util/error.h"
 #include "util/str.h"

@@ -6,13 +6,13 @@
  * is first resolved to a "target": a host or a whole id. A host covers all of its workers. An id
  * covers one "instance": that worker, and those with which its supervisor later replaces it.
  *
- * Both kinds of request are stored as pauses (core/pauses.h).
+ * Both kinds of request are stored as pauses (core/control/pauses.h).
  */
 #include <jobqueue/control.h>
 #include <string.h>
 
-#include "core/pauses.h"
-#include "core/workers.h"
+#include "core/control/pauses.h"
+#include "core/control/workers.h"
 #include "util/error.h"
 #include "util/str.h"
 

@@ -13,8 +13,8 @@
  */
 #include "api/flows/chunk_writer.h"
 
-#include "core/client/capacity.h"
-#include "core/client/view.h"
+#include "core/push/capacity.h"
+#include "core/push/view.h"
 #include "orchestration/coordinator/catch_up.h"
 #include "orchestration/coordinator/txn/index.h"
 #include "util/clock.h"

@@ -4,7 +4,7 @@
  * record, and those that are overdue for deletion.
  */
 #include "api/flows/flows.h"
-#include "core/workers.h"
+#include "core/control/workers.h"
 #include "orchestration/coordinator/txn/index.h"
 #include "orchestration/flows/format.h"
 #include "orchestration/flows/tasks.h"

@@ -7,7 +7,7 @@
 
 #include <jobqueue/job.h>
 
-#include "core/client/message.h"
+#include "core/push/message.h"
 
 /* Validates a member or callback and encodes it into `push`, which borrows from the message. Tags
  * that the caller has put in message->inherited apply to this call only. */

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "api/flows/flows.h"
-#include "core/job/result.h"
+#include "core/record/result.h"
 #include "util/error.h"
 #include "util/str.h"
 

@@ -7,8 +7,8 @@
 
 #include <jobqueue/sys/health.h>
 
-#include "core/job/info.h"
 #include "core/queue.h"
+#include "core/record/info.h"
 
 /* Finds out why each blocked job among `infos` waits, and until when, and sets its `blocked_by` and
  * `blocked_until_ms`. The jobs must all be in the same queue. This takes one store read, or none if

@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "api/inspect/fields.h"
-#include "core/job/info.h"
+#include "core/record/info.h"
 #include "payload/arguments.h"
 #include "util/alloc.h"
 #include "util/error.h"

@@ -8,8 +8,8 @@
 #include <jobqueue/sys/array.h>
 #include <string.h>
 
-#include "core/job/failure_hook.h"
-#include "core/job/job_error.h"
+#include "core/record/failure_hook.h"
+#include "core/record/job_error.h"
 #include "driver/common/common.h"
 #include "util/error.h"
 

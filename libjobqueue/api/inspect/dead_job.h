@@ -5,8 +5,8 @@
 #ifndef JOBQ_API_INSPECT_DEAD_JOB_H
 #define JOBQ_API_INSPECT_DEAD_JOB_H
 
-#include "core/job/info.h"
 #include "core/queue.h"
+#include "core/record/info.h"
 
 /* Loads the hook's job. If it has since been retried or deleted, the details of the failure come
  * from the hook's payload. Returns 0 or an error code. */

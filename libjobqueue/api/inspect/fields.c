@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "config/conf_table.h"
-#include "core/workers.h"
+#include "core/control/workers.h"
 #include "util/str.h"
 
 /* ---- single fields --------------------------------------------------------------------------- */

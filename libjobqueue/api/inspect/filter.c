@@ -14,9 +14,9 @@
 
 #include "api/inspect/search.h"
 #include "config/clean.h"
-#include "core/job/id.h"
-#include "core/job/info.h"
-#include "core/job/retry.h"
+#include "core/record/id.h"
+#include "core/record/info.h"
+#include "core/retry/retry.h"
 #include "payload/arguments.h"
 #include "util/error.h"
 #include "util/hash.h"

@@ -7,9 +7,9 @@
 #include <jobqueue/sys/array.h>
 
 #include "api/inspect/list.h"
-#include "core/job/info.h"
-#include "core/job/job_error.h"
 #include "core/queue.h"
+#include "core/record/info.h"
+#include "core/record/job_error.h"
 #include "util/clock.h"
 #include "util/error.h"
 #include "util/str.h"

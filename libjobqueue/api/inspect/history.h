@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Presents the summaries in the history (core/history.h) as ordinary done jobs, so that they can be
+ * Presents the summaries in the history (core/metrics/history.h) as ordinary done jobs, so that they can be
  * listed and filtered like the others. `name` is the name of a queue, or NULL for all.
  */
 #ifndef JOBQ_API_INSPECT_HISTORY_H
 #define JOBQ_API_INSPECT_HISTORY_H
 
 #include "api/inspect/filter.h"
-#include "core/history.h"
+#include "core/metrics/history.h"
 
 /* ---- listing --------------------------------------------------------------------------------- */
 

@@ -8,8 +8,8 @@
 
 #include <jobqueue/inspect.h>
 
-#include "core/job/info.h"
 #include "core/queue.h"
+#include "core/record/info.h"
 
 /* ---- one job --------------------------------------------------------------------------------- */
 

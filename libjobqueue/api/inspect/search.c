@@ -13,7 +13,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/job/info.h"
+#include "core/record/info.h"
 #include "orchestration/flows/parent.h"
 #include "payload/json_text.h"
 #include "util/alloc.h"
@@ -42,7 +42,7 @@ typedef struct {
     /* False if the text has a digit or "@". It is then probably an id or an address, and must not
      * select the jobs of a longer one. */
     bool matches_parts;
-    /* A short number is not searched for in stack traces or in an envelope (core/job/info.h). They
+    /* A short number is not searched for in stack traces or in an envelope (core/record/info.h). They
      * are full of time limits, counters and line numbers. */
     bool is_short_number;
     int nesting; /* the number of encodings around the bytes that are being searched */

@@ -11,7 +11,7 @@
 #include "api/inspect/list.h"
 #include "api/inspect/scan.h"
 #include "config/validate.h"
-#include "core/job/id.h"
+#include "core/record/id.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"

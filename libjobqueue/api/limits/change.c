@@ -12,7 +12,7 @@
 
 #include <string.h>
 
-#include "core/attribution.h"
+#include "core/control/attribution.h"
 #include "orchestration/coordinator/txn/aside.h"
 #include "orchestration/limits/repair.h"
 #include "orchestration/limits/revoke.h"

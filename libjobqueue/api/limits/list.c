@@ -7,7 +7,7 @@
 #include <jobqueue/limits.h>
 #include <string.h>
 
-#include "core/pauses.h"
+#include "core/control/pauses.h"
 #include "core/queue.h"
 #include "orchestration/coordinator/txn/index.h"
 #include "orchestration/limits/state.h"
@@ -222,7 +222,7 @@ int jobq_queue_pauses(jobq_queue *queue, const char *name, size_t n, jobq_limits
 /* ---- pauses of whole queues and of workers --------------------------------------------------- */
 
 /* The store's list mixes pauses of queues with requests to pause or stop workers
- * (core/pauses.h). */
+ * (core/control/pauses.h). */
 
 static void add_if_queue_pause(jobq_limits *list, const jobq_pause *pause)
 {

@@ -2,7 +2,7 @@
 #include "api/limits/set.h"
 
 #include "config/clean.h"
-#include "core/attribution.h"
+#include "core/control/attribution.h"
 #include "core/job/job.h"
 #include "core/queue.h"
 #include "driver/common/lane.h"

@@ -6,9 +6,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/activity_log.h"
-#include "core/job/job_error.h"
+#include "core/metrics/activity_log.h"
 #include "core/queue.h"
+#include "core/record/job_error.h"
 #include "util/alloc.h"
 #include "util/error.h"
 

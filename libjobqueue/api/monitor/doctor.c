@@ -20,8 +20,8 @@
 
 #include "api/copy/copy.h"
 #include "api/inspect/list.h"
-#include "core/pauses.h"
-#include "core/workers.h"
+#include "core/control/pauses.h"
+#include "core/control/workers.h"
 #include "orchestration/coordinator/health.h"
 #include "orchestration/coordinator/txn/outbox.h"
 #include "payload/arguments.h"

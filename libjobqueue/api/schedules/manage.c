@@ -8,8 +8,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/client/capacity.h"
-#include "core/client/message.h"
+#include "core/push/capacity.h"
+#include "core/push/message.h"
 #include "orchestration/schedules/change.h"
 #include "util/str.h"
 

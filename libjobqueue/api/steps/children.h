@@ -5,8 +5,8 @@
 #ifndef JOBQ_API_STEPS_CHILDREN_H
 #define JOBQ_API_STEPS_CHILDREN_H
 
-#include "core/client/message.h"
 #include "core/job/job.h"
+#include "core/push/message.h"
 
 #include <jobqueue/steps.h>
 

@@ -2,7 +2,7 @@
 #include "api/steps/function.h"
 
 #include "api/steps/undo.h"
-#include "core/job/retry.h"
+#include "core/retry/retry.h"
 #include "util/error.h"
 #include "util/rng.h"
 #include "util/str.h"

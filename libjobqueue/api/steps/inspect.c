@@ -3,8 +3,8 @@
  * Lists and summarizes a job's steps from outside its handler. The list also has the undos that
  * have started, and the signals that no step has consumed.
  */
-#include "core/job/info.h"
 #include "core/queue.h"
+#include "core/record/info.h"
 #include "orchestration/coordinator/catch_up.h"
 #include "orchestration/steps/deliver_signal.h"
 #include "orchestration/steps/undos.h"

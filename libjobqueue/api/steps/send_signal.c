@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-#include "core/client/view.h"
+#include "core/push/view.h"
 #include "orchestration/coordinator/catch_up.h"
 #include "orchestration/coordinator/deferred.h"
 #include "orchestration/steps/record.h"

@@ -13,7 +13,7 @@
 #include "console/commands.h"
 #include "console/format/print.h"
 #include "console/format/table.h"
-#include "core/workers.h"
+#include "core/control/workers.h"
 #include "driver/driver.h"
 #include "util/str.h"
 

@@ -10,7 +10,7 @@
 
 #include "api/inspect/filter.h"
 #include "console/format/print.h"
-#include "core/attribution.h"
+#include "core/control/attribution.h"
 
 const char *jobq__selector_label(jobq__cli *cli, jobq_selector jobs)
 {

@@ -16,7 +16,7 @@
 #include "console/format/status.h"
 #include "console/format/table.h"
 #include "console/screen.h"
-#include "core/pauses.h"
+#include "core/control/pauses.h"
 #include "core/queue.h"
 #include "util/clock.h"
 #include "util/str.h"

@@ -13,7 +13,7 @@
 #include "console/format/print.h"
 #include "console/format/status.h"
 #include "console/format/table.h"
-#include "core/job/id.h"
+#include "core/record/id.h"
 #include "util/os/fd.h"
 #include "util/str.h"
 

@@ -13,8 +13,8 @@
 #include "console/format/print.h"
 #include "console/format/status.h"
 #include "console/format/table.h"
-#include "core/pauses.h"
-#include "core/workers.h"
+#include "core/control/pauses.h"
+#include "core/control/workers.h"
 
 static void write_worker_json(jobq__json *j, const jobq_worker_info *worker,
                               const jobq_queue *store)

@@ -22,7 +22,7 @@
 #include "console/format/steps.h"
 #include "console/format/table.h"
 #include "console/format/trace.h"
-#include "core/job/info.h"
+#include "core/record/info.h"
 #include "payload/json_text.h"
 #include "util/str.h"
 

@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "console/format/print.h"
-#include "core/workers.h"
+#include "core/control/workers.h"
 #include "util/clock.h"
 #include "util/str.h"
 

@@ -12,8 +12,8 @@
 #include <jobqueue/sys/binding.h>
 #include <jobqueue/sys/worker.h>
 
-#include "core/job/failure_hook.h"
 #include "core/job/secrets.h"
+#include "core/record/failure_hook.h"
 #include "payload/arguments.h"
 #include "util/alloc.h"
 #include "util/clock.h"

@@ -8,11 +8,11 @@
 #include <jobqueue/inspect.h>
 #include <jobqueue/job.h>
 
-#include "core/job/job_error.h"
 #include "core/job/owner.h"
-#include "core/job/result.h"
-#include "core/job/retry.h"
-#include "core/job/revision.h"
+#include "core/record/job_error.h"
+#include "core/record/result.h"
+#include "core/retry/retry.h"
+#include "core/retry/revision.h"
 #include "driver/driver.h"
 #include "util/buf.h"
 

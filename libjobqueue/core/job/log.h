@@ -7,7 +7,7 @@
 
 #include <stdatomic.h>
 
-#include "core/job/job_error.h"
+#include "core/record/job_error.h"
 
 enum { JOBQ__JOB_LOG_MESSAGE_MAX = 1024 }; /* in bytes */
 

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "core/job/job.h"
-#include "core/job/result.h"
+#include "core/record/result.h"
 #include "util/clock.h"
 #include "util/error.h"
 #include "util/str.h"

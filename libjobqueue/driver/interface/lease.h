@@ -22,7 +22,7 @@ typedef struct {
     jobq_slice queues;    /* "high\ndefault\n" */
     jobq_slice handlers;  /* "name@version\n" for each */
     jobq_slice label;     /* the worker's name; may be absent */
-    jobq_slice status;    /* changes with every renewal (core/worker_status.h) */
+    jobq_slice status;    /* changes with every renewal (core/control/worker_status.h) */
     jobq_slice schedules; /* "name@hash\n" for each */
     int64_t pid, processes;
 

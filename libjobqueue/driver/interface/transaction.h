@@ -13,7 +13,7 @@
 
 /* ---- the dialect ----------------------------------------------------------------------------- */
 
-/* The SQL that a driver supplies for views (core/client/view.c). To create a flow or signal a job,
+/* The SQL that a driver supplies for views (core/push/view.c). To create a flow or signal a job,
  * a view writes the queue's keys and appends a message to its journal. The coordinator does the
  * rest. */
 

@@ -189,7 +189,7 @@ static bool copy_option(jobq__store *store, const char *value, const char **copy
     return !value || *copy_out;
 }
 
-/* Each of these options must also be part of the key in core/client/persistent.c. */
+/* Each of these options must also be part of the key in core/persistent.c. */
 static int fill_driver_config(jobq__store *store, const jobq_conf *conf)
 {
     jobq_driver_config *config = &store->config;

@@ -26,13 +26,13 @@ struct jobq__store {
     const char *file; /* the full path of an SQLite file, or NULL */
     bool is_default;  /* neither the caller nor the environment gave a DSN */
 
-    /* In a view (core/client/view.c), only `driver` and `handle` are set. */
+    /* In a view (core/push/view.c), only `driver` and `handle` are set. */
     bool is_view;
     /* Identifies the store's database, so that a view can check that the application's connection
      * leads to the same one. It stays valid after a disconnect. */
     jobq_database database;
 
-    /* For sharing the connection (core/client/persistent.c). The times are monotonic. */
+    /* For sharing the connection (core/persistent.c). The times are monotonic. */
     struct {
         jobq_slice key;        /* the DSN and the options in `config` */
         int64_t opened_ms;     /* when `handle` was opened */

@@ -6,8 +6,8 @@
 #ifndef JOBQ_ORCHESTRATION_COORDINATOR_BLOCKING_H
 #define JOBQ_ORCHESTRATION_COORDINATOR_BLOCKING_H
 
-#include "core/job/retry.h"
-#include "core/metrics.h"
+#include "core/metrics/metrics.h"
+#include "core/retry/retry.h"
 #include "driver/driver.h"
 
 /* ---- finding the held jobs ------------------------------------------------------------------- */

@@ -3,8 +3,8 @@
 
 #include <string.h>
 
-#include "core/job/job_error.h"
-#include "core/job/retry.h"
+#include "core/record/job_error.h"
+#include "core/retry/retry.h"
 #include "payload/header.h"
 #include "util/error.h"
 

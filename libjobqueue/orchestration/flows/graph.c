@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "config/validate.h"
-#include "core/job/tags.h"
+#include "core/record/tags.h"
 #include "payload/header.h"
 #include "util/alloc.h"
 #include "util/error.h"

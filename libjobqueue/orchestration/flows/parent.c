@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "orchestration/flows/parent.h"
 
-#include "core/job/retry.h"
+#include "core/retry/retry.h"
 #include "orchestration/flows/failure.h"
 #include "util/error.h"
 #include "util/str.h"

@@ -11,7 +11,7 @@
 #ifndef JOBQ_ORCHESTRATION_FLOWS_START_CHECK_H
 #define JOBQ_ORCHESTRATION_FLOWS_START_CHECK_H
 
-#include "core/job/settlement.h"
+#include "core/retry/settlement.h"
 #include "driver/driver.h"
 
 /* The verdicts in jobq_record.flow_check. 0 means that the job is not a member. Every value above

@@ -21,7 +21,7 @@ typedef struct {
     int64_t weight;          /* a group's share of the queue, relative to other groups */
     jobq__ordered ordered;   /* whether a group's jobs run strictly one after another */
     int64_t paused_until_ms; /* a stored rule has either this or the options above */
-    jobq_slice attribution;  /* who set the rule (core/attribution.h) */
+    jobq_slice attribution;  /* who set the rule (core/control/attribution.h) */
 } jobq__rule;
 
 /* How a rule selects its jobs. The comments say what the rule's `subject` is. */

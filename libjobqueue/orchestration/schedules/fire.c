@@ -15,7 +15,7 @@
  */
 #include "orchestration/schedules/fire.h"
 
-#include "core/pauses.h"
+#include "core/control/pauses.h"
 #include "orchestration/schedules/schedule.h"
 #include "util/error.h"
 #include "util/str.h"

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/job/id.h"
+#include "core/record/id.h"
 #include "driver/common/queue_tag.h"
 #include "payload/header.h"
 #include "payload/json_text.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "orchestration/steps/request_undo.h"
 
-#include "core/job/job_error.h"
+#include "core/record/job_error.h"
 #include "util/error.h"
 
 #include <jobqueue/inspect.h>

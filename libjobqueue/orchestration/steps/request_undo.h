@@ -6,7 +6,7 @@
 #ifndef JOBQ_ORCHESTRATION_STEPS_REQUEST_UNDO_H
 #define JOBQ_ORCHESTRATION_STEPS_REQUEST_UNDO_H
 
-#include "core/job/retry.h"
+#include "core/retry/retry.h"
 #include "driver/driver.h"
 #include "orchestration/steps/undos.h"
 

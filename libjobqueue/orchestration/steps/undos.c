@@ -15,7 +15,7 @@
 
 #include <string.h>
 
-#include "core/job/retry.h"
+#include "core/retry/retry.h"
 #include "util/error.h"
 #include "util/str.h"
 

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "core/job/failure_hook.h"
+#include "core/record/failure_hook.h"
 
 static jobq_slice next_string(const char **p, size_t n)
 {

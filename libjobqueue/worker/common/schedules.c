@@ -2,7 +2,7 @@
 #include "worker/common/schedules.h"
 
 #include "api/schedules/manage.h"
-#include "core/client/message.h"
+#include "core/push/message.h"
 #include "orchestration/schedules/change.h"
 
 static const jobq__schedule *schedule_at(const jobq_worker *worker, size_t i)

@@ -4,7 +4,7 @@
  */
 #include "worker/master/preflight.h"
 
-#include "core/client/message.h"
+#include "core/push/message.h"
 #include "util/error.h"
 #include "util/os/platform.h"
 #include "util/os/process.h"

@@ -17,7 +17,7 @@
 
 #include <string.h>
 
-#include "core/job/settlement.h"
+#include "core/retry/settlement.h"
 #include "orchestration/flows/start_check.h"
 #include "orchestration/steps/progress.h"
 #include "worker/common/handlers.h"

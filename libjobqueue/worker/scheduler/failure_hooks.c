@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-#include "core/job/failure_hook.h"
+#include "core/record/failure_hook.h"
 #include "driver/common/common.h"
 #include "util/alloc.h"
 #include "util/error.h"

@@ -4,7 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "core/worker_status.h"
+#include "core/control/worker_status.h"
 #include "util/os/platform.h"
 #include "worker/common/handlers.h"
 #include "worker/common/schedules.h"
@@ -45,7 +45,7 @@ static jobq_slice slice_of(const jobq__buf *buf)
     return jobq__slice(buf->p ? buf->p : "", buf->n);
 }
 
-/* ---- the status (core/worker_status.h) ------------------------------------------------------- */
+/* ---- the status (core/control/worker_status.h) ------------------------------------------------------- */
 
 /* Returns the resident bytes of this process and the children. An inline worker renews for every
  * job, so a recent measurement is reused. */

@@ -2,7 +2,7 @@
 #include "worker/scheduler/hook_job.h"
 
 #include "api/inspect/dead_job.h"
-#include "core/job/failure_hook.h"
+#include "core/record/failure_hook.h"
 #include "util/error.h"
 #include "worker/scheduler/job_table.h"
 

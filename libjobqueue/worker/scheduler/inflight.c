@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "worker/scheduler/inflight.h"
 
-#include "core/job/revision.h"
+#include "core/retry/revision.h"
 #include "util/alloc.h"
 
 /* ---- doubly linked lists --------------------------------------------------------------------- */

@@ -10,7 +10,7 @@
 #ifndef JOBQ_WORKER_SCHEDULER_INFLIGHT_H
 #define JOBQ_WORKER_SCHEDULER_INFLIGHT_H
 
-#include "core/job/job_error.h"
+#include "core/record/job_error.h"
 #include "worker/ipc/shm.h"
 
 /* The records of one fetch. Reference-counted, because jobs point into it for their bodies. */

@@ -6,7 +6,7 @@
 #ifndef JOBQ_WORKER_SCHEDULER_PAUSE_STATE_H
 #define JOBQ_WORKER_SCHEDULER_PAUSE_STATE_H
 
-#include "core/pauses.h"
+#include "core/control/pauses.h"
 #include "worker/scheduler/state.h"
 
 typedef struct jobq__pause_state {

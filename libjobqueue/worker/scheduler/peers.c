@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "worker/scheduler/peers.h"
 
-#include "core/job/failure_hook.h"
+#include "core/record/failure_hook.h"
 
 enum { PEERS_CACHE_MS = 1000 };
 

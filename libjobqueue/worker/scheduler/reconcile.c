@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "worker/scheduler/reconcile.h"
 
-#include "core/job/settlement.h"
+#include "core/retry/settlement.h"
 #include "worker/scheduler/cancellation.h"
 #include "worker/scheduler/job_table.h"
 #include "worker/scheduler/outage.h"

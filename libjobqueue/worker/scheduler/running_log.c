@@ -6,7 +6,7 @@
  */
 #include "worker/scheduler/running_log.h"
 
-#include "core/job/result.h"
+#include "core/record/result.h"
 #include "worker/scheduler/job_table.h"
 
 /* Under REPEATABLE READ, a done statement fails if the worker has written a log to the job's row

@@ -13,7 +13,7 @@
 
 #include <string.h>
 
-#include "core/job/settlement.h"
+#include "core/retry/settlement.h"
 #include "orchestration/steps/request_undo.h"
 #include "util/alloc.h"
 #include "util/error.h"

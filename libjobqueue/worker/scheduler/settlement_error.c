@@ -11,8 +11,8 @@
  */
 #include "worker/scheduler/settlement_error.h"
 
-#include "core/job/result.h"
-#include "core/job/settlement.h"
+#include "core/record/result.h"
+#include "core/retry/settlement.h"
 #include "worker/scheduler/postponed.h"
 
 /* The job fails for good, because its retry must not run with the old payload. The next settlement

@@ -5,7 +5,7 @@
 #ifndef JOBQ_WORKER_SCHEDULER_STATE_H
 #define JOBQ_WORKER_SCHEDULER_STATE_H
 
-#include "core/metrics.h"
+#include "core/metrics/metrics.h"
 #include "worker/log/logger.h"
 #include "worker/scheduler/policy.h"
 #include "worker/scheduler/prefetch.h"

@@ -127,7 +127,7 @@ int64_t count_all_jobs(const char *queue); /* the number that counts towards the
 /* Stores `json` (ready, with a JSON body), "later" (delayed), "held" (reserved by worker-1) and
  * "dead" (reason 1). */
 void store_one_of_each(jobq_push *json);
-/* rule N6: jobqueue_jobs.reason shows the names from core/job/reason.h, and unknown reasons as
+/* rule N6: jobqueue_jobs.reason shows the names from core/record/reason.h, and unknown reasons as
  * numbers. `count_rows` counts the view's rows that match a condition. */
 void expect_reason_names(int64_t (*count_rows)(const char *where));
 

@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/job/retry.h"
+#include "core/retry/retry.h"
 #include "util/clock.h"
 
 jobq__store *store;

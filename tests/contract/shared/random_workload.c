@@ -14,7 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/job/id.h"
+#include "core/record/id.h"
 
 enum { JOBS = 4000, MAX_DELIVERIES = 64, WORKERS = 3, KEYS = 4, LEASE_MS = 100000 };
 

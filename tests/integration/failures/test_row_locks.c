@@ -2,8 +2,8 @@
  *
  * Workers and the row locks of an application's open transaction (rule C14).
  */
-#include "core/job/settlement.h"
 #include "core/queue.h"
+#include "core/retry/settlement.h"
 #include "harness/stores.h"
 #include "integration/app_db.h"
 #include "integration/clients.h"

@@ -5,7 +5,7 @@
  *
  * The producers and the worker's handlers record what they do in the ledger, a text file.
  */
-#include "core/client/message.h"
+#include "core/push/message.h"
 #include "harness/stores.h"
 #include "integration/app_db.h"
 #include "integration/clients.h"

@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/backlog.h"
+#include "core/metrics/backlog.h"
 #include "core/queue.h"
 #include "driver/store/store.h"
 #include "harness/stores.h"

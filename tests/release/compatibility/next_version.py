@@ -77,7 +77,7 @@ RECORD_EDITS = [
         r' next.unknown = (jobq_slice){"\\xa4next\\xc3", 6};',
     ),
     (  # every history entry: its list gets a nil, which may be the seventh value, and a number
-        "core/job/job_error.c",
+        "core/record/job_error.c",
         r"(put_short_trace\(out, entry->trace\);)",
         r'\1 jobq__buf_add(out, "\\xc0\\x07", 2); out->p[0] += 2;',
     ),

@@ -4,9 +4,9 @@ load ../../helpers
 
 setup() {
     LIBRARY=$BATS_TEST_TMPDIR/libjobqueue
-    mkdir -p "$LIBRARY/core/job"
+    mkdir -p "$LIBRARY/core/record"
     cp -R "$ROOT"/libjobqueue/{embed-*.sh,driver,include} "$LIBRARY"
-    cp "$ROOT/libjobqueue/core/job/reason.h" "$LIBRARY/core/job"
+    cp "$ROOT/libjobqueue/core/record/reason.h" "$LIBRARY/core/record"
     chmod -R u+w "$LIBRARY"
 }
 

@@ -18,7 +18,7 @@
 #include <unistd.h>
 
 #include "api/client/reservation.h"
-#include "core/job/result.h"
+#include "core/record/result.h"
 #include "store.h"
 #include "util/clock.h"
 

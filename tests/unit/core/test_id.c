@@ -4,7 +4,7 @@
  *
  * jobq__clock_shift(wall_ms, monotonic_ms) moves the two clocks of this process.
  */
-#include "core/job/id.h"
+#include "core/record/id.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -6,7 +6,7 @@
  * jobq__alloc_fail_at(n, sticky) makes the n-th allocation from now fail and, if `sticky` is set,
  * all later ones. n = 0 turns this off.
  */
-#include "core/job/job_error.h"
+#include "core/record/job_error.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -8,8 +8,8 @@
 
 #include <sqlite3.h>
 
+#include "core/control/worker_status.h"
 #include "core/queue.h"
-#include "core/worker_status.h"
 #include "driver/store/store.h"
 #include "harness/actions.h"
 #include "store.h"

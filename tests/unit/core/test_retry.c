@@ -8,11 +8,11 @@
  * expired before the job was recorded as running. A snooze postpones a job for which the worker has
  * no handler. A tombstone is the id of a completed job, kept for deduplication.
  */
-#include "core/job/retry.h"
+#include "core/retry/retry.h"
 
 #include <string.h>
 
-#include "core/job/retry.h"
+#include "core/retry/retry.h"
 #include "harness/harness.h"
 
 enum { NOW = 1000000 };

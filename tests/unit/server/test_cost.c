@@ -7,8 +7,8 @@
 #include <jobqueue/jobqueue.h>
 
 #include "../core/store.h"
-#include "core/job/retry.h"
 #include "core/queue.h"
+#include "core/retry/retry.h"
 #include "driver/store/store.h"
 #include "server/background.h"
 #include "server/router.h"

@@ -18,7 +18,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/job/id.h"
+#include "core/record/id.h"
 #include "driver/common/queue_tag.h"
 #include "util/str.h"
 

@@ -5,7 +5,7 @@
 #ifndef JOBQ_ORCHESTRATION_FLOWS_FORMAT_MEMBER_H
 #define JOBQ_ORCHESTRATION_FLOWS_FORMAT_MEMBER_H
 
-#include "core/job/result.h"
+#include "core/record/result.h"
 #include "orchestration/flows/format/keys.h"
 
 /* ---- nodes ----------------------------------------------------------------------------------- */

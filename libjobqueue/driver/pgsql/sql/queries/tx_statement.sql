@@ -58,7 +58,7 @@ SELECT
 
 -- ---- simple pushes ------------------------------------------------------------------------------
 
--- The "simple" pushes on the application's connection (core/client/view.c). They return no row
+-- The "simple" pushes on the application's connection (core/push/view.c). They return no row
 -- unless they have stored the job. tx_push then decides.
 --
 -- They are written for a new connection, which must load every table, function, operator and cast

@@ -3,7 +3,7 @@
 -- Stores the activity log.
 --
 -- An entry's id has its queue, time and label. Its value has four sums, a peak and optional data.
--- The entry's "kind" says what these mean (core/activity_log.h). Kind 1, for example, counts the
+-- The entry's "kind" says what these mean (core/metrics/activity_log.h). Kind 1, for example, counts the
 -- jobs of one name in ten minutes:
 --
 --   id     "1 1700000400000 mail\0SendMail"  weight, time, queue, label

@@ -1,0 +1,447 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Runs statements on the application's connection, and checks that it leads to the store's
+ * database.
+ */
+#include "core/push/view_sql.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+#include <sys/stat.h>
+
+#include <jobqueue/sys/view.h>
+
+#include "core/job/statement.h"
+#include "driver/common/schema.h"
+#include "driver/sql/sql.h"
+#include "driver/store/store.h"
+#include "util/error.h"
+#include "util/str.h"
+
+/* A statement takes further jobs or keys until it reaches either limit. */
+enum { STATEMENT_ITEMS = 100, STATEMENT_BYTES = 1 << 20 };
+
+enum { DATABASE_ID, DATABASE_VERSION, DATABASE_NAME }; /* the columns of sql->database_get */
+
+/* ---- statements ------------------------------------------------------------------------------ */
+
+void jobq__view_keep_error(jobq__view_op *op, int rc)
+{
+    if (op->error == 0 && rc < 0)
+        op->error = rc;
+}
+
+void jobq__view_bind(jobq__view_op *op, jobq_param param)
+{
+    op->bytes += param.bytes.n;
+    jobq__buf_add(&op->params, &param, sizeof(param));
+}
+
+void jobq__view_bind_text(jobq__view_op *op, jobq_slice text)
+{
+    jobq__view_bind(op, (jobq_param){.type = JOBQ_PARAM_TEXT, .bytes = text});
+}
+
+void jobq__view_bind_bytes(jobq__view_op *op, jobq_slice bytes)
+{
+    bool out_of_memory = false;
+
+    if (op->connection->sql->sends_hex) /* MySQL and PostgreSQL take text such as \x00ff */
+        jobq__view_bind(op, jobq__tx_hex(&op->memory, bytes, &out_of_memory));
+    else
+        jobq__view_bind(
+            op, (jobq_param){.type = bytes.p ? JOBQ_PARAM_BYTES : JOBQ_PARAM_NULL, .bytes = bytes});
+    op->params.failed |= out_of_memory;
+}
+
+bool jobq__view_has_room(const jobq__view_op *op, size_t count)
+{
+    return count < STATEMENT_ITEMS && op->bytes < STATEMENT_BYTES;
+}
+
+static void build_statement(jobq__view_op *op, jobq_tx_params *params)
+{
+    const jobq__store *store = op->connection->parent->store;
+
+    params->out = &op->memory;
+    params->database = &store->database;
+    if (!op->error)
+        jobq__view_keep_error(op, store->driver->tx_statement(op->connection->builder, params));
+}
+
+jobq_statement jobq__view_build_push(jobq__view_op *op, const jobq_push *item, bool is_simple)
+{
+    jobq_tx_params params = {.push = item, .is_simple = is_simple};
+
+    build_statement(op, &params);
+    return params.statement;
+}
+
+void jobq__view_execute(jobq__view_op *op, jobq_statement statement)
+{
+    const jobq__view_connection *connection = op->connection;
+
+    jobq__buf_reset(&op->rows.values);
+    if (!op->error && (op->text.failed || op->params.failed))
+        jobq__view_keep_error(op, jobq__error_nomem());
+    if (!op->error) /* rewrite the placeholders in the style of the application's client */
+        jobq__view_keep_error(
+            op, jobq__statement_adapt(&op->memory.arena, connection->placeholders, &statement));
+    if (!op->error && !connection->execute(connection->user_data, &statement, &op->rows))
+        jobq__view_keep_error(
+            op, jobq__error_set(JOBQ_ECALLBACK,
+                                "cannot push: a statement failed on the application's connection"));
+    if (!op->error && op->rows.values.failed)
+        jobq__view_keep_error(op, jobq__error_nomem());
+    jobq__buf_reset(&op->text);
+    jobq__buf_reset(&op->params);
+    op->bytes = 0;
+}
+
+void jobq__view_run_text(jobq__view_op *op, jobq_slice text)
+{
+    jobq__view_execute(
+        op, (jobq_statement){text, (const void *)op->params.p, op->params.n / sizeof(jobq_param)});
+}
+
+void jobq__view_run(jobq__view_op *op, const char *sql)
+{
+    jobq_tx_params params = {.sql = sql};
+
+    build_statement(op, &params);
+    jobq__view_run_text(op, params.statement.text);
+}
+
+void jobq_rows_add(jobq_rows *rows, const char *p, size_t n)
+{
+    const jobq_slice value = p ? jobq_batch_copy(rows->memory, p, n) : jobq__slice(NULL, 0);
+
+    rows->values.failed |= p && !value.p;
+    jobq__buf_add(&rows->values, &value, sizeof(value));
+}
+
+size_t jobq__view_value_count(const jobq__view_op *op)
+{
+    return op->error ? 0 : op->rows.values.n / sizeof(jobq_slice);
+}
+
+jobq_slice jobq__view_value(const jobq__view_op *op, size_t i)
+{
+    const jobq_slice *values = (const void *)op->rows.values.p;
+
+    return i < jobq__view_value_count(op) ? values[i] : jobq__slice(NULL, 0);
+}
+
+int64_t jobq__view_integer(const jobq__view_op *op, size_t i)
+{
+    const char *text = jobq__view_value(op, i).p;
+
+    return text ? strtoll(text, NULL, 10) : 0;
+}
+
+/* A NUL follows the bytes. */
+jobq_slice jobq__view_bytes(jobq__view_op *op, jobq_batch *out)
+{
+    const jobq_slice hex = jobq__view_value(op, 0);
+    unsigned char *bytes = hex.p ? jobq_batch_alloc(out, hex.n / 2 + 1) : NULL;
+
+    if (hex.p && !bytes)
+        jobq__view_keep_error(op, jobq__error_nomem());
+    for (size_t i = 0; bytes && i < hex.n / 2; i++) {
+        const char *digits = (const char *)hex.p + 2 * i;
+
+        bytes[i] = (unsigned char)strtol((char[]){digits[0], digits[1], '\0'}, NULL, 16);
+    }
+    return jobq__slice(bytes, bytes ? hex.n / 2 : 0);
+}
+
+void jobq__view_reject_result(jobq__view_op *op)
+{
+    if (!op->error)
+        jobq__view_keep_error(
+            op, jobq__error_set(JOBQ_EPROTO,
+                                "cannot push: the application's connection returned an unexpected "
+                                "result; it must return all rows, each as a list of values"));
+}
+
+/* ---- beginning and ending an operation ------------------------------------------------------- */
+
+/* If the application's connection, $pdo, led to another database, no worker would find the job, so
+ * the operation first compares the two:
+ *
+ *                        database server               SQLite (has_single_writer, store->file)
+ *     jobq__view_begin   compares the databases' ids,  compares the files, sets a savepoint, takes
+ *                        unless $pdo passed before     the write lock, creates a missing schema
+ *     the caller         inserts the job               inserts the job
+ *     jobq__view_end                                   rolls back to the savepoint after an error,
+ *                                                      and releases it */
+
+/* Closes the parent's connection if it was opened only for the preceding call, so that a view
+ * leaves no idle connection. The last error is preserved. */
+static void disconnect_unless_was_open(jobq__store *store, bool was_open)
+{
+    struct jobq_error saved;
+
+    if (was_open)
+        return;
+    jobq__error_save(&saved);
+    jobq__store_disconnect(store);
+    jobq__error_restore(&saved);
+}
+
+int jobq__view_commit_through_parent(const jobq__view_connection *connection,
+                                     jobq_kv_commit *commit)
+{
+    jobq__store *store = connection->parent->store;
+    const bool was_open = jobq__store_is_open(store);
+    const int rc = jobq__store_kv_commit(store, commit);
+
+    disconnect_unless_was_open(store, was_open);
+    return rc;
+}
+
+/* Reads the id and schema version of the store's database through the parent's own connection. */
+static void identify_store(jobq__view_op *op)
+{
+    jobq_queue *parent = op->connection->parent;
+    const bool was_open = jobq__store_is_open(parent->store);
+
+    jobq__view_keep_error(op, jobq__store_identify(parent->store, &parent->store->database));
+    disconnect_unless_was_open(parent->store, was_open);
+}
+
+/* Returns whether `id`, which the application's connection has reported with its schema `version`,
+ * identifies the store's database. May reconnect the parent to make sure. Host names and database
+ * names cannot be compared instead, because of aliases and connection poolers. */
+static bool verify_server_database(jobq__view_op *op, const char *id, int64_t version)
+{
+    jobq__store *store = op->connection->parent->store;
+
+    if (strcmp(id, store->database.id) == 0 && version == store->database.version)
+        return true;
+    /* The parent's values may be outdated, because the server has restarted or the schema was
+     * dropped or upgraded. The driver checks the schema only when it connects. */
+    jobq__store_disconnect(store);
+    identify_store(op);
+    return strcmp(id, store->database.id) == 0;
+}
+
+/* Each using($pdo) creates a new view, but with the same connection->id. The parent has a hash
+ * table of the connections that have passed the check. Returns this one's slot. */
+static uint64_t *connection_cache_slot(const jobq__view_connection *connection)
+{
+    return &connection->parent->checked_connections[connection->id % JOBQ__CHECKED_CONNECTIONS];
+}
+
+void jobq__view_set_same_database(jobq__view_connection *connection, bool is_same)
+{
+    connection->is_same_database = is_same;
+    *connection_cache_slot(connection) = is_same ? connection->id : 0;
+}
+
+/* Whether two paths are equal or lead to one file. This is how SQLite databases are compared. */
+static bool is_same_file(const char *a, const char *b)
+{
+    struct stat x, y;
+
+    return strcmp(a, b) == 0 ||
+           (stat(a, &x) == 0 && stat(b, &y) == 0 && x.st_dev == y.st_dev && x.st_ino == y.st_ino);
+}
+
+int64_t jobq__view_verify_database(jobq__view_op *op)
+{
+    jobq__view_connection *connection = op->connection;
+    const jobq__store *store = connection->parent->store;
+    const char *id, *name;
+    int64_t version;
+    bool is_same;
+
+    jobq__view_run(op, connection->sql->database_get);
+    id = jobq__view_value(op, DATABASE_ID).p;
+    version = jobq__view_integer(op, DATABASE_VERSION);
+    name = jobq__view_value(op, DATABASE_NAME).p;
+    if (!id || !name) {
+        jobq__view_reject_result(op);
+        return 0;
+    }
+    if (store->file)
+        is_same = is_same_file(name, store->file);
+    else
+        is_same = verify_server_database(op, id, version);
+    jobq__view_set_same_database(connection, is_same);
+    if (!is_same && !op->error)
+        jobq__view_keep_error(
+            op, jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, store->driver->name, 0,
+                                       "cannot push through a connection to the database %s: the "
+                                       "workers read %s",
+                                       name[0] ? name : ":memory:", store->masked_dsn));
+    return version;
+}
+
+/* Executes SQLite's schema script, one statement at a time. */
+static void create_schema(jobq__view_op *op)
+{
+    const char *rest = op->connection->sql->schema;
+
+    while (!op->error && strchr(rest, ';')) {
+        const size_t length = op->connection->sql->statement_length(rest);
+
+        if (length == 0) /* a statement remains, so only an allocation can have failed */
+            jobq__view_keep_error(op, jobq__error_nomem());
+        jobq__view_run_text(op, jobq__slice(rest, length));
+        rest += length;
+    }
+}
+
+/* Checks SQLite's schema, and creates it if it is missing. That must go through the application's
+ * connection, which may hold the only write lock. A rollback can remove the schema again, and
+ * therefore every operation checks for it. */
+static void ensure_schema(jobq__view_op *op)
+{
+    const jobq_tx_dialect *sql = op->connection->sql;
+    const jobq__store *store = op->connection->parent->store;
+    jobq__schema schema = {0};
+
+    jobq__view_run(op, sql->has_schema);
+    if (jobq__view_integer(op, 0)) {
+        jobq__view_run(op, sql->version_get);
+        schema = (jobq__schema){.version = jobq__view_integer(op, 0),
+                                .compatible_version = jobq__view_integer(op, 1)};
+    }
+    if (op->error || schema.version == sql->version)
+        return;
+    if (schema.version == 0 && store->config.migrate) {
+        create_schema(op);
+        return;
+    }
+    /* This fails if the schema is missing or its version is incompatible. */
+    jobq__view_keep_error(op, jobq__schema_require(schema, store->driver->name, store->masked_dsn));
+}
+
+void jobq__view_begin_unchecked(jobq__view_op *op, jobq__view_connection *connection)
+{
+    *op = (jobq__view_op){.connection = connection, .rows.memory = &op->memory};
+    if (connection->id && *connection_cache_slot(connection) == connection->id)
+        connection->is_same_database = true; /* an earlier view has checked this connection */
+    if (connection->sql->identify && !connection->parent->store->database.id[0])
+        identify_store(op);
+}
+
+void jobq__view_begin(jobq__view_op *op, jobq__view_connection *connection)
+{
+    jobq__view_begin_unchecked(op, connection);
+    if (!connection->is_same_database || connection->sql->has_single_writer)
+        jobq__view_verify_database(op);
+    if (!connection->sql->has_single_writer)
+        return;
+
+    jobq__view_run(op, connection->sql->savepoint);
+    op->has_savepoint = op->error == 0;
+    jobq__view_run(op, connection->sql->lock);
+    /* JOBQ_ECALLBACK means that the application's connection has rejected the statement. */
+    op->lock_failed = op->has_savepoint && op->error == JOBQ_ECALLBACK;
+    ensure_schema(op);
+}
+
+void jobq__view_begin_with_recheck(jobq__view_op *op, jobq__view_connection *connection)
+{
+    jobq__view_set_same_database(connection, false);
+    jobq__view_begin(op, connection);
+}
+
+int jobq__view_end(jobq__view_op *op)
+{
+    struct jobq_error cause;
+    const int rc = op->error;
+
+    if (op->has_savepoint) {
+        jobq__error_save(&cause);
+        op->error = 0; /* otherwise jobq__view_run would do nothing */
+        if (rc < 0)
+            jobq__view_run(op, op->connection->sql->undo); /* rolls back to the savepoint */
+        jobq__view_run(op, op->connection->sql->release);
+        if (rc < 0)
+            op->error = jobq__error_restore(&cause);
+    }
+    jobq__batch_free(&op->memory);
+    jobq__buf_free(&op->text);
+    jobq__buf_free(&op->params);
+    jobq__buf_free(&op->rows.values);
+    return op->error;
+}
+
+/* ---- comparing DSNs -------------------------------------------------------------------------- */
+
+/* The framework adapters ask whether the store is in the application's database, because only then
+ * can a push be part of the application's transaction. */
+
+typedef struct {
+    const char *host, *database;
+    long port;
+} location;
+
+/* These options of libpq override the parts of the URL. */
+static int read_option(void *user_data, const char *name, const char *value, size_t n)
+{
+    location *where = user_data;
+
+    (void)n;
+    if (strcmp(name, "host") == 0)
+        where->host = value;
+    else if (strcmp(name, "dbname") == 0)
+        where->database = value;
+    else if (strcmp(name, "port") == 0)
+        where->port = strtol(value, NULL, 10);
+    return 0;
+}
+
+/* Fills in what read_option has not. Every local address, including a socket, is "localhost". */
+static void complete_location(location *where, const jobq_driver_config *config, int default_port)
+{
+    const char *host = where->host ? where->host : config->host.p;
+    const char *database = where->database ? where->database : config->path.p;
+    const bool is_local = !host || !host[0] || host[0] == '/' ||
+                          jobq__str_list_contains("127.0.0.1 ::1 [::1]", host, strlen(host));
+
+    where->host = is_local ? "localhost" : host;
+    where->database = database + (database[0] == '/'); /* a DSN without a host keeps the slash */
+    if (!where->port)
+        where->port = config->port ? config->port : default_port;
+}
+
+static bool is_same_database(const jobq__store *store, const jobq_driver_config *config,
+                             location other)
+{
+    const jobq_driver *driver = jobq__driver_find(config->scheme, strlen(config->scheme));
+    location own = {0};
+
+    /* Only SQL drivers have a tx_dialect, and each has its own. */
+    if (!driver || !driver->tx_dialect || driver->tx_dialect != store->driver->tx_dialect)
+        return false;
+    if (store->file)
+        return is_same_file(store->file, config->path.p);
+    for (size_t i = 0; i < store->config.extra_count; i++)
+        read_option(&own, store->config.extra[i].name, store->config.extra[i].value, 0);
+    complete_location(&own, &store->config, driver->tx_dialect->default_port);
+    complete_location(&other, config, driver->tx_dialect->default_port);
+    return strcasecmp(own.host, other.host) == 0 && own.port == other.port &&
+           strcmp(own.database, other.database) == 0;
+}
+
+/* The options are not validated, because the application may use some that we do not support. */
+int jobq_queue_uses_database(const jobq_queue *queue, const char *dsn)
+{
+    jobq__arena arena = {0};
+    jobq_driver_config config;
+    location other = {0};
+    const int rc =
+        queue && dsn ? jobq__dsn_parse(dsn, &arena, &config, read_option, &other) : JOBQ_EINVAL;
+    const bool is_same = rc == 0 && is_same_database(queue->store, &config, other);
+
+    jobq__arena_free(&arena);
+    if (rc == JOBQ_ENOMEM)
+        return rc;
+    jobq__error_clear();
+    return is_same;
+}
