@@ -61,7 +61,30 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
             throw_unless($usesSerializesModels && $this->job->hasStoredSteps(), $e);
         }
 
-        return MissingModels::restoreCommand($data);
+        return self::restoreWithoutMissingModels($data);
+    }
+
+    /** Restores the properties one by one. One whose model is missing is left unset, so that only reading it throws. */
+    private static function restoreWithoutMissingModels(array $data): object
+    {
+        $serialized = str_starts_with($data['command'], 'O:') ? $data['command'] : decrypt($data['command']);
+        $command = (new \ReflectionClass($data['commandName']))->newInstanceWithoutConstructor();
+        // Replacing O:length:"class" by "a" turns the serialized object into an array of its properties.
+        foreach (unserialize(preg_replace('/^O:\d+:"[^"]+"/', 'a', $serialized)) as $key => $value) {
+            try {
+                $command->__unserialize([$key => $value]);
+            } catch (ModelNotFoundException) {
+                // The key of a private or protected property has a prefix that ends in a NUL byte.
+                $property = new \ReflectionProperty($command, last(explode("\0", $key)));
+                $unset = function (string $name): void {
+                    unset($this->$name);
+                };
+                $unset->bindTo($command, $property->class)($property->name);
+                logger()->warning("$property->class::\$$property->name is unset, because its model has been deleted.");
+            }
+        }
+
+        return $command;
     }
 
     /** Fails a job that has done a part of its work, which deleteWhenMissingModels would discard silently. */

@@ -46,6 +46,9 @@ final class PoolWorker extends Worker
      */
     private const CHECKS_VALID_FOR_NS = 30_000_000;
 
+    /** How long to remember that a timeout was reported. It has to outlast the job's remaining attempts. */
+    private const TIMEOUT_MARKER_SECONDS = 30 * 86400;
+
     private NativeWorker $pool;
 
     private ControlFlags $flags;
@@ -523,7 +526,7 @@ final class PoolWorker extends Worker
             return;
         }
         $info = $this->driver->native()->find($native->id);
-        if (!$info || !UnreportedTimeout::claim($info, $this->cache)) {
+        if (!$info || !$this->claimUnreportedTimeout($info)) {
             return;
         }
         $job->timeoutError = RecordedException::applyTrace(parent::timeoutExceededException($job), $info->lastError);
@@ -531,6 +534,24 @@ final class PoolWorker extends Worker
         if ($job->hasFailed()) {
             throw $this->timeoutExceededException($job);
         }
+    }
+
+    /** Whether the job's last attempt was a timeout that Laravel has not seen. Returns true only once for each. */
+    private function claimUnreportedTimeout(JobInfo $info): bool
+    {
+        $previous = last($info->history ?? []);
+        // If PHP code had handled the timeout, the attempt would have recorded the class of Laravel's exception.
+        $isUnreportedTimeout = ($previous['outcome'] ?? null) === 'timed_out' && $previous['class'] === null;
+        if (!$isUnreportedTimeout) {
+            return false;
+        }
+
+        // If this run is suspended, it adds nothing to the history, and the next delivery finds the same timeout. A
+        // marker in the cache prevents a second report. The marker identifies the attempt by its end time, because
+        // queue:retry resets the attempt numbers.
+        $marker = "jobqueue:timeout:$info->id:{$previous['ended']->format('Uv')}";
+
+        return (bool) $this->cache->add($marker, true, self::TIMEOUT_MARKER_SECONDS);
     }
 
     /** Runs Laravel's timeout handler for the job's previous attempt, without ending this process. */
