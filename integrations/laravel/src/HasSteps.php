@@ -7,6 +7,9 @@ namespace JobQueue\Laravel;
 
 use Illuminate\Support\Str;
 use JobQueue\ChildFailed;
+use JobQueue\Laravel\Steps\EncryptedStep;
+use JobQueue\Laravel\Steps\InPlaceSteps;
+use JobQueue\Laravel\Steps\StepRunner;
 use JobQueue\Shared\UndoStep;
 use JobQueue\SignalTimedOut;
 use JobQueue\Step;

@@ -7,6 +7,7 @@ namespace JobQueue\Laravel;
 
 use Illuminate\Queue\Jobs\InspectedJob;
 use Illuminate\Support\Collection;
+use JobQueue\Laravel\Payload\Payload;
 use JobQueue\State;
 
 /**

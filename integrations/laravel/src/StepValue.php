@@ -14,6 +14,7 @@ use Illuminate\Http\Client\Response;
 use Illuminate\Mail\SentMessage;
 use Illuminate\Process\ProcessResult;
 use Illuminate\Support\Collection;
+use JobQueue\Laravel\Steps\EncryptedStep;
 use JobQueue\Shared\UnstoredResult;
 
 /**

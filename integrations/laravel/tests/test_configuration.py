@@ -115,7 +115,7 @@ def test_connections_become_dsns_that_the_extension_accepts(pool):
         f"""$constant = fn ($name) => constant((PHP_VERSION_ID < 80400 ? 'PDO::MYSQL_' : 'Pdo\\Mysql::') . $name[0]);
         foreach (json_decode(preg_replace_callback('/ATTR_\\w+/', $constant, '{json.dumps(cases)}'), true) as [$store, $config]) {{
             config($config);
-            record($dsn = (new JobQueue\\Laravel\\Store(app()))->dsn(['store' => $store]));
+            record($dsn = (new JobQueue\\Laravel\\Configuration\\Store(app()))->dsn(['store' => $store]));
             new JobQueue\\Queue($dsn);
         }}"""
     )
@@ -127,7 +127,7 @@ def test_the_store_does_not_follow_a_tenant_or_the_working_directory(pool):
     pool.php(
         r"""DB::setDefaultConnection('stock');
         dispatch(job('a'));
-        record(app(JobQueue\Laravel\Store::class)->dsn(['dsn' => 'sqlite:queue.db']));"""
+        record(app(JobQueue\Laravel\Configuration\Store::class)->dsn(['dsn' => 'sqlite:queue.db']));"""
     )
     assert pool.query("SELECT count(*) FROM jobqueue_jobs", "app.db-jobqueue") == [1]
     assert pool.notes() == [f"sqlite:{pool.skeleton}/queue.db"]
@@ -284,7 +284,7 @@ def test_derived_store_disconnects_with_the_application(pool, server, settings, 
         r"""
         $sockets = fn () => count(array_filter(glob('/proc/self/fd/*'), fn ($fd) => str_starts_with(@readlink($fd), 'socket:')));
         $before = $sockets();
-        $connector = new JobQueue\Laravel\Connector(new JobQueue\Laravel\Store(app()));
+        $connector = new JobQueue\Laravel\Configuration\Connector(new JobQueue\Laravel\Configuration\Store(app()));
         foreach (['a', 'b'] as $name) {
             $queues[$name] = $connector->connect(['queue' => $name] + config('queue.connections.tested'));
             $queues[$name]->setContainer(app());

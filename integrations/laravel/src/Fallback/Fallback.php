@@ -12,9 +12,9 @@ use Illuminate\Queue\Events\JobPopping;
 use Illuminate\Queue\Events\Looping;
 use Illuminate\Queue\Events\WorkerStarting;
 use Illuminate\Queue\SyncQueue;
+use JobQueue\Laravel\Configuration\Store;
 use JobQueue\Laravel\Queue;
 use JobQueue\Laravel\QueueManager;
-use JobQueue\Laravel\Store;
 use PHPUnit\Framework\TestCase;
 
 /**

@@ -35,6 +35,6 @@ if ($client === 'doctrine') {
         'database' => (new Illuminate\Database\Connectors\ConnectionFactory($app))->make($settings)->select('SELECT 1'),
         'redis' => (new Illuminate\Redis\RedisManager($app, 'phpredis', $settings))->connection('own')->get('key'),
     };
-    $dsn = fn() => (new JobQueue\Laravel\Store($app))->dsn(['store' => "$client:own"]);
+    $dsn = fn() => (new JobQueue\Laravel\Configuration\Store($app))->dsn(['store' => "$client:own"]);
 }
 echo json_encode([attempt($own), attempt(fn() => (new Queue($dsn()))->push('job'))]);

@@ -1,0 +1,319 @@
+<?php
+
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Laravel\Configuration;
+
+use Illuminate\Contracts\Foundation\Application;
+use Illuminate\Support\Arr;
+use Illuminate\Support\Str;
+use JobQueue\QueueException;
+use JobQueue\Secret;
+
+/**
+ * Reads and checks config/jobqueue.php. The file's comments and doc/frameworks/laravel.md describe the keys. This class
+ * mainly checks types. The extension checks the ranges of the values that it receives.
+ *
+ * @internal
+ */
+final class Settings
+{
+    /** The name of the queue connection that the file defines. */
+    public const CONNECTION = 'jobqueue';
+
+    /** The suffix under which a connection in `replaces` remains available. */
+    public const OLD = '-old';
+
+    /** Like the tables below, this maps each key to a type that checkKeys() knows. */
+    private const CONNECTION_KEYS = [
+        'driver' => 'a string',
+        'store' => 'a string',
+        'dsn' => 'a string',
+        'queue' => 'a string',
+        'retry_after' => 'a number',
+        'after_commit' => 'a boolean',
+        'tracing' => 'a boolean',
+        'options' => 'an array',
+        'limits' => 'an array',
+        'history_size' => 'a number',
+        'keep_done' => 'a number',
+        'keep_dead' => 'a number',
+        'job_log' => 'a boolean',
+        'long_wait' => 'a number',
+    ];
+
+    /** The other top-level keys of the file. */
+    private const APPLICATION_KEYS = [
+        'replaces' => 'an array',
+        'pools' => 'an array',
+        'environments' => 'an array',
+        'dashboard' => 'an array',
+        'job_log_channels' => 'an array',
+        'secret_keys' => 'a string',
+    ];
+
+    private const DASHBOARD_KEYS = [
+        'path' => 'a string',
+        'domain' => 'a string',
+        'middleware' => 'an array',
+        'hide_payloads' => 'a boolean',
+        'log_channel' => 'a string',
+    ];
+    private const LIMIT_KEYS = [
+        'queue' => 'a string',
+        'group' => 'a string',
+        'name' => 'a string',
+        'tag' => 'a string',
+        'arg' => 'a string',
+        'concurrency' => 'a number',
+        'rate' => 'a number',
+        'per' => 'a number',
+        'weight' => 'a number',
+        'ordered' => 'a boolean',
+    ];
+
+    /** Except for `queues`, these are options of jobqueue:work. */
+    private const POOL_KEYS = [
+        'connection' => 'a string',
+        'queues' => 'an array',
+        'weights' => 'an array',
+        'processes' => 'a number',
+        'max_processes' => 'a number',
+        'scale_down_after' => 'a number',
+        'tries' => 'a number',
+        'timeout' => 'a number',
+        'backoff' => 'a number or a list',
+        'recycle_memory' => 'a number',
+        'memory' => 'a number',
+        'max_memory' => 'a number',
+        'max_jobs' => 'a number',
+        'max_time' => 'a number',
+        'sleep' => 'a number',
+        'rest' => 'a number',
+        'force' => 'a boolean',
+        'preload' => 'a boolean or "auto"',
+        'timeout_grace' => 'a number',
+        'drain' => 'a number',
+        'lease' => 'a number',
+        'ready_file' => 'a string',
+    ];
+
+    public function __construct(private readonly Application $app) {}
+
+    /**
+     * Adds the file's connection to those of config/queue.php. Each connection in `replaces` is switched to jobqueue,
+     * and its original is kept as NAME-old. This may run again on a cached configuration, and never throws.
+     */
+    public function registerConnection(): void
+    {
+        $file = $this->app['config']['jobqueue'];
+        if (!is_array($file)) {
+            return;
+        }
+        $fromFile = ['driver' => 'jobqueue'] + array_diff_key($file, self::APPLICATION_KEYS);
+        $existing = $this->app['config']['queue.connections'];
+        $ownConnection = $fromFile + self::foreignSettings($existing[self::CONNECTION] ?? []);
+
+        $connections = [self::CONNECTION => $ownConnection] + $existing;
+        foreach ($this->replaced() as $name) {
+            // In a cached configuration, NAME is already switched and NAME-old has the original.
+            $connections[$name . self::OLD] ??= $connections[$name];
+            $connections[$name] = self::settingsToKeep($connections[$name]) + $fromFile;
+        }
+        $this->app['config']['queue.connections'] = $connections;
+    }
+
+    private static function settingsToKeep(#[\SensitiveParameter] array $connection): array
+    {
+        return array_filter(Arr::only($connection, ['queue', 'after_commit'])) + self::foreignSettings($connection);
+    }
+
+    /** @return list<string> the existing connections that `replaces` names */
+    public function replaced(): array
+    {
+        $others = array_keys(Arr::except($this->app['config']['queue.connections'], self::CONNECTION));
+
+        return array_values(
+            array_filter(
+                (array) $this->app['config']['jobqueue.replaces'],
+                fn($name) => in_array($name, $others, true),
+            ),
+        );
+    }
+
+    /** The name under which the application uses the file's store, and which its workers' events should have. */
+    public function mainConnection(): string
+    {
+        $names = [...$this->replaced(), self::CONNECTION];
+        $default = $this->app['config']['queue.default'];
+
+        return in_array($default, $names, true) ? $default : $names[0];
+    }
+
+    /**
+     * Checks the whole file, including the pools of other environments, so that a mistake shows before it is deployed.
+     */
+    public function check(): void
+    {
+        $file = $this->app['config']['jobqueue'] ?? [];
+        self::checkTopLevelKeys($file);
+        $this->dashboard(); // Throws if that section is invalid.
+        if (!empty($file['secret_keys'])) {
+            self::checkSecretKeys();
+        }
+        foreach ($file['job_log_channels'] ?? [] as $name) {
+            if (!is_string($name) || !$this->app['config']->has("logging.channels.$name")) {
+                throw self::invalid('jobqueue.job_log_channels', $name, 'a list of channels in config/logging.php');
+            }
+        }
+        foreach ($file['replaces'] ?? [] as $name) {
+            if (!in_array($name, $this->replaced(), true)) {
+                throw self::invalid('jobqueue.replaces', $name, 'a list of other connections in config/queue.php');
+            }
+        }
+
+        self::checkPools('jobqueue.pools', $file['pools'] ?? []);
+        foreach ($file['environments'] ?? [] as $environment => $pools) {
+            self::checkPools("jobqueue.environments.$environment", $pools);
+        }
+    }
+
+    private static function checkTopLevelKeys(#[\SensitiveParameter] array $file): void
+    {
+        // Other packages' settings are ignored. A key such as `tries` is not one of those: it belongs in a pool.
+        $ignored = array_diff_key(self::foreignSettings($file), self::POOL_KEYS);
+        $allowed = Arr::except(self::CONNECTION_KEYS, 'driver') + self::APPLICATION_KEYS;
+        self::checkKeys('jobqueue', array_diff_key($file, $ignored), $allowed);
+    }
+
+    /** Tests the encryption keys by using them. A malformed key would otherwise fail every job that has a secret. */
+    private static function checkSecretKeys(): void
+    {
+        try {
+            Secret::of('');
+        } catch (QueueException $e) {
+            throw new \InvalidArgumentException("Invalid configuration: jobqueue.secret_keys: {$e->getMessage()}");
+        }
+    }
+
+    private static function checkPools(string $path, #[\SensitiveParameter] mixed $pools): void
+    {
+        if (!is_array($pools)) {
+            throw self::invalid($path, $pools, 'an array of pools');
+        }
+        foreach ($pools as $name => $pool) {
+            if (!is_string($name)) {
+                throw self::invalid("a key of $path", $name, 'the name of a pool');
+            }
+            if ($pool !== false) {
+                self::checkKeys("$path.$name", $pool, self::POOL_KEYS);
+            }
+        }
+    }
+
+    public static function checkConnection(#[\SensitiveParameter] array $config): void
+    {
+        self::checkKeys('jobqueue', array_diff_key($config, self::foreignSettings($config)), self::CONNECTION_KEYS);
+        if (($config['retry_after'] ?? 1) < 1) {
+            throw self::invalid('jobqueue.retry_after', $config['retry_after'], 'at least 1 second');
+        }
+        foreach ($config['limits'] ?? [] as $i => $limit) {
+            self::checkKeys("jobqueue.limits.$i", $limit, self::LIMIT_KEYS);
+            if (!isset($limit['queue'])) {
+                throw self::invalid("jobqueue.limits.$i.queue", null, 'the name of a queue');
+            }
+        }
+    }
+
+    /** @return array<string, mixed> */
+    public function dashboard(): array
+    {
+        $dashboard = $this->app['config']['jobqueue.dashboard'] ?? [];
+        self::checkKeys('jobqueue.dashboard', $dashboard, self::DASHBOARD_KEYS);
+
+        return $dashboard;
+    }
+
+    /** @return array<string, array<string, mixed>> the pools after the changes of the first matching environment */
+    public function pools(): array
+    {
+        $pools = $this->app['config']['jobqueue.pools'] ?? [];
+        $environments = $this->app['config']['jobqueue.environments'] ?? [];
+        $isCurrent = fn($changes, $pattern) => Str::is((string) $pattern, $this->app->environment());
+        foreach (Arr::first($environments, $isCurrent, []) as $name => $changes) {
+            // False turns a pool off.
+            $defaults = empty($pools[$name]) ? [] : $pools[$name];
+            $pools[$name] = $changes === false ? false : $changes + $defaults;
+        }
+
+        $enabled = array_filter($pools, is_array(...));
+        if ($enabled === []) {
+            throw self::invalid(
+                'jobqueue.pools',
+                [],
+                "at least one pool for the environment [{$this->app->environment()}] " .
+                    '(jobqueue:install creates the file)',
+            );
+        }
+
+        return array_map(fn($pool) => Arr::whereNotNull($pool) + ['connection' => $this->mainConnection()], $enabled);
+    }
+
+    public static function invalid(
+        string $key,
+        #[\SensitiveParameter] mixed $value,
+        string $allowed,
+    ): \InvalidArgumentException {
+        $shown = json_encode($value, JSON_UNESCAPED_SLASHES | JSON_UNESCAPED_UNICODE | JSON_PARTIAL_OUTPUT_ON_ERROR);
+        // The value may be a misplaced DSN or connection, so anything that could be a password is removed.
+        $shown = preg_replace('~(://|"password":")(?:[^"\\\\]|\\\\.)*~', '$1…', $shown);
+
+        return new \InvalidArgumentException("Invalid configuration: $key must be $allowed, got $shown");
+    }
+
+    /**
+     * Returns the settings of a connection that belong to other packages, such as `central` of stancl/tenancy, and so
+     * are not checked. Likely mistakes do not count as foreign, because ignoring them could send jobs to the wrong
+     * database: a key within one letter of ours, `dns` for `dsn`, and the `connection` of Laravel's own drivers.
+     */
+    private static function foreignSettings(#[\SensitiveParameter] array $config): array
+    {
+        $ours = collect(self::CONNECTION_KEYS + self::APPLICATION_KEYS)
+            ->keys()
+            ->push('connection', 'dns');
+        $resemblesOurs = fn($key) => $ours->contains(fn($our) => levenshtein(strtolower((string) $key), $our) <= 1);
+
+        return Arr::where($config, fn($value, $key) => !$resemblesOurs($key));
+    }
+
+    /** @param array<string, string> $types what each key accepts besides null. env() returns numbers as strings. */
+    private static function checkKeys(string $path, #[\SensitiveParameter] mixed $values, array $types): void
+    {
+        if (!is_array($values)) {
+            throw self::invalid($path, $values, 'an array');
+        }
+        foreach ($values as $key => $value) {
+            $isValid = match ($types[$key] ?? null) {
+                'a string' => is_string($value),
+                'a number' => is_numeric($value) && $value >= 0,
+                'a number or a list' => is_numeric($value) || is_array($value),
+                'a boolean' => in_array($value, [true, false, 0, 1, '0', '1'], true),
+                'a boolean or "auto"' => in_array($value, [true, false, 0, 1, '0', '1', 'auto'], true),
+                'an array' => is_array($value),
+                null => throw new \InvalidArgumentException(
+                    "Invalid configuration: $path has the unknown key \"$key\" (allowed: " .
+                        implode(', ', array_keys($types)) .
+                        ')',
+                ),
+            };
+            if (!$isValid && $value !== null) {
+                throw self::invalid(
+                    "$path.$key",
+                    $value,
+                    $types[$key] === 'a number' ? 'a number of at least 0' : $types[$key],
+                );
+            }
+        }
+    }
+}

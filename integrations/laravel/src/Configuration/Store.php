@@ -1,0 +1,229 @@
+<?php
+
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Laravel\Configuration;
+
+use Illuminate\Contracts\Foundation\Application;
+use Illuminate\Database\Connection;
+use Illuminate\Database\ConnectionResolverInterface;
+use Illuminate\Support\Arr;
+use Illuminate\Support\ConfigurationUrlParser;
+use JobQueue\Internal\QueueInternals;
+use JobQueue\Shared\MysqlSettings;
+
+/**
+ * Builds the DSN of the store.
+ *
+ * A queue connection has either the setting `dsn`, or a `store` such as "redis:cache" that names a connection in
+ * config/database.php.
+ *
+ * @internal
+ */
+final class Store
+{
+    private const ALLOWED_STORES =
+        'database, database:NAME, redis, redis:NAME or sqlite ' . '(a connection string belongs in "dsn")';
+
+    /** Appended to the name of an SQLite database to name its store. The skeleton's .gitignore covers the result. */
+    private const FILE_SUFFIX = '-jobqueue';
+
+    /**
+     * config/database.php before the service providers boot. Tenancy packages change it later, and the store must not
+     * follow them.
+     */
+    private readonly array $bootConfig;
+
+    /** @var array<string, \JobQueue\Queue> by database connection; see retain() */
+    private array $retained = [];
+
+    public function __construct(private readonly Application $app)
+    {
+        $this->bootConfig = $app['config']['database'] + ['default' => '', 'connections' => [], 'redis' => []];
+    }
+
+    /** The name of the database connection that a queue connection takes its store from, if any. */
+    public function databaseOf(#[\SensitiveParameter] array $config): ?string
+    {
+        $store = $config['store'] ?? 'database';
+        if (empty($config['dsn']) && is_string($store) && preg_match('/^database(?::(.+))?$/', $store, $match)) {
+            return $match[1] ?? $this->bootConfig['default'];
+        }
+
+        return null;
+    }
+
+    public function dsn(#[\SensitiveParameter] array $config): string
+    {
+        if (!empty($config['dsn'])) {
+            // A relative path becomes absolute, because the web server and the worker have different directories.
+            return preg_replace_callback(
+                '~^sqlite:(?![/:])~',
+                fn() => self::sqlite($this->app->basePath() . '/'),
+                $config['dsn'],
+            );
+        }
+
+        $database = $this->databaseOf($config);
+        if ($database !== null) {
+            return self::storeDsnFor($this->dsnOfConnection($database));
+        }
+        $store = $config['store'] ?? null;
+        if ($store === 'sqlite') {
+            return self::sqlite($this->app->databasePath('jobqueue.sqlite'));
+        }
+        if (is_string($store) && preg_match('~^redis(?::([^/]+))?$~', $store, $match)) {
+            return RedisDsn::of($match[1] ?? 'default', $this->bootConfig['redis']);
+        }
+
+        throw Settings::invalid('store', $store, self::ALLOWED_STORES);
+    }
+
+    /**
+     * Keeps the connection of $queue open for as long as the application lives, like Laravel's own to $database. Octane
+     * keeps the application between requests, but discards the queue manager.
+     */
+    public function retain(string $database, \JobQueue\Queue $queue): void
+    {
+        $this->retained[$database] = $queue;
+    }
+
+    /** The path in "sqlite:PATH?OPTIONS" or "sqlite:///PATH?OPTIONS", or null for other stores. */
+    public static function fileOf(#[\SensitiveParameter] string $dsn): ?string
+    {
+        return preg_match('~^sqlite:(?://(?=/))?([^?]+)~', $dsn, $match) ? rawurldecode($match[1]) : null;
+    }
+
+    /**
+     * The queue connections whose store belongs to the database that $db is connected to. The name of $db does not
+     * tell, because parallel tests and tenancy packages repoint it to another database, schema or table prefix.
+     *
+     * @return array<array<string, mixed>> their settings, by name
+     */
+    public function queueConnectionsOf(Connection $db): array
+    {
+        // A missing extension or an invalid store is reported when the queue is used.
+        return array_filter(
+            $this->app['config']['queue.connections'],
+            fn(#[\SensitiveParameter] $config) => ($config['driver'] ?? null) === 'jobqueue' &&
+                rescue(fn() => $this->storeBelongsTo($db, $config), report: false),
+        );
+    }
+
+    private function storeBelongsTo(Connection $db, #[\SensitiveParameter] array $queueConfig): bool
+    {
+        $name = $this->databaseOf($queueConfig);
+        // A store that names no database connection is taken to have the schema and prefix of the default one.
+        $settingsAtBoot = self::expandUrl($this->bootConfig['connections'][$name ?? $this->bootConfig['default']]);
+        // For an SQLite connection, dsn() would return the separate file next to the database.
+        $dsn = $name === null ? $this->dsn($queueConfig) : $this->dsnOfConnection($name);
+        $client = new \JobQueue\Queue($dsn); // This does not connect. It only serves to compare the two DSNs.
+
+        return self::schemaAndPrefix($settingsAtBoot) === self::schemaAndPrefix($db->getConfig()) &&
+            QueueInternals::usesDatabase($client, $this->databaseDsn($db->getConfig()));
+    }
+
+    private static function schemaAndPrefix(#[\SensitiveParameter] array $settings): array
+    {
+        return [$settings['search_path'] ?? ($settings['schema'] ?? 'public'), $settings['prefix'] ?? ''];
+    }
+
+    /**
+     * Returns the DSN of the store that belongs to a database. That is the database itself, except that SQLite gets a
+     * separate file, because a worker's writes would make the application's queries fail. Symbolic links are resolved,
+     * because deployment tools link one database into each release.
+     */
+    private static function storeDsnFor(#[\SensitiveParameter] string $databaseDsn): string
+    {
+        $file = self::fileOf($databaseDsn);
+
+        return $file === null ? $databaseDsn : self::sqlite((realpath($file) ?: $file) . self::FILE_SUFFIX);
+    }
+
+    private function dsnOfConnection(string $name): string
+    {
+        $connections = $this->bootConfig['connections'];
+        $config = self::expandUrl(
+            $connections[$name] ?? throw self::unknownConnection("database:$name", array_keys($connections)),
+        );
+
+        return $this->databaseDsn($config) ??
+            throw Settings::invalid(
+                "the driver of the store's connection [$name]",
+                $config['driver'] ?? null,
+                'sqlite, pgsql, mysql or mariadb',
+            );
+    }
+
+    /** Converts the settings of a database connection to a DSN, or to null if its driver cannot hold a store. */
+    public function databaseDsn(#[\SensitiveParameter] array $config): ?string
+    {
+        $config = self::expandUrl($config);
+        // With separate read and write servers, the first write server is used.
+        $write = $config['write'] ?? [];
+        $config = array_merge($config, $write[0] ?? $write);
+        $server = [
+            'user' => $config['username'] ?? null,
+            'password' => (string) ($config['password'] ?? ''), // env() turns "false" into false.
+            'host' => Arr::first((array) ($config['host'] ?? null)),
+            'port' => $config['connect_via_port'] ?? ($config['port'] ?? null),
+            'path' => $config['connect_via_database'] ?? ($config['database'] ?? null),
+        ];
+        $socket = $config['unix_socket'] ?? null;
+
+        return match ($config['driver'] ?? null) {
+            'sqlite' => $this->sqliteDatabase($config['database']),
+            'pgsql' => QueueInternals::buildDsn(
+                'postgresql',
+                $server + Arr::only($config, ['sslmode', 'sslcert', 'sslkey', 'sslrootcert']),
+            ),
+            'mysql', 'mariadb' => QueueInternals::buildDsn(
+                'mysql',
+                MysqlSettings::socket('pdo_mysql', $socket ? null : $server['host'], $socket) +
+                    MysqlSettings::pdoTls($config['options'] ?? []) +
+                    $server,
+            ),
+            default => null,
+        };
+    }
+
+    /** Replaces a connection's `url` by the separate settings that it contains. */
+    public static function expandUrl(#[\SensitiveParameter] array|string $config): array
+    {
+        try {
+            return (new ConfigurationUrlParser())->parseConfiguration($config);
+        } catch (\InvalidArgumentException $e) {
+            throw new \InvalidArgumentException($e->getMessage()); // The original's stack trace has the URL.
+        }
+    }
+
+    public static function unknownConnection(string $store, array $names): \InvalidArgumentException
+    {
+        return Settings::invalid('store', $store, 'a connection in config/database.php: ' . implode(', ', $names));
+    }
+
+    private function sqliteDatabase(string $path): string
+    {
+        if ($path === ':memory:' || str_contains($path, 'mode=memory')) {
+            return 'memory:';
+        }
+
+        return self::sqlite(str_starts_with($path, '/') ? $path : $this->app->basePath($path));
+    }
+
+    private static function sqlite(string $path): string
+    {
+        return QueueInternals::buildDsn('sqlite', ['path' => $path]);
+    }
+
+    public function bootConfig(): array
+    {
+        return $this->bootConfig;
+    }
+
+    public function databases(): ConnectionResolverInterface
+    {
+        return $this->app['db'];
+    }
+}

@@ -1,0 +1,157 @@
+<?php
+
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Laravel\Console;
+
+use Illuminate\Console\Command;
+use JobQueue\Laravel\Configuration\Settings;
+use JobQueue\Laravel\Configuration\Store;
+use JobQueue\Laravel\Failure\FailedJobTable;
+use JobQueue\Laravel\Fallback\Fallback;
+use JobQueue\Laravel\Queue;
+use Symfony\Component\Console\Attribute\AsCommand;
+
+/**
+ * Creates config/jobqueue.php unless it exists, and prepares the store. It leaves .env alone, which the previous
+ * release may share.
+ *
+ * @internal
+ */
+#[AsCommand(name: 'jobqueue:install')]
+final class InstallCommand extends Command
+{
+    protected $signature = 'jobqueue:install
+        {--store= : database, database:NAME, redis, redis:NAME or sqlite (by default, that of the current queue)}';
+
+    protected $description = 'Create config/jobqueue.php and switch the default queue connection to jobqueue';
+
+    public function handle(Store $store, Settings $settings): int
+    {
+        if (!extension_loaded('jobqueue')) {
+            $this->components->error(Fallback::missingExtension('This command'));
+
+            return self::INVALID;
+        }
+        $path = $this->laravel->configPath('jobqueue.php');
+        $isNew = !is_file($path);
+        if (!$isNew && $this->option('store')) {
+            $this->components->error('config/jobqueue.php exists already. Change "store" in that file.');
+
+            return self::INVALID;
+        }
+
+        $inherited = $this->settingsForDefaultConnection();
+        $config = $isNew ? $inherited + (require __DIR__ . '/../../config/jobqueue.php') : require $path;
+        try {
+            $this->laravel['config']['jobqueue'] = $config;
+            $settings->registerConnection();
+            $settings->check();
+            $sqliteFile = Store::fileOf($store->dsn($config));
+            if ($sqliteFile !== null) {
+                $this->addToGitignore($sqliteFile);
+            }
+            $this->laravel['queue']->connection(Settings::CONNECTION)->native()->migrate();
+        } catch (\InvalidArgumentException | \ValueError | \JobQueue\QueueException $e) {
+            $this->components->error($e->getMessage());
+
+            return self::INVALID;
+        }
+        if ($isNew) {
+            $this->writeConfigFile($path, $inherited);
+        }
+
+        $this->explainSwitch($settings->replaced());
+        $this->checkFailedJobTable();
+        if ($this->laravel->configurationIsCached() || $this->laravel->routesAreCached()) {
+            $this->components->warn('The configuration or the routes are cached. Run "php artisan optimize" again.');
+        }
+        $this->components->info('Run the workers with "php artisan jobqueue:start". The dashboard is at /jobqueue.');
+
+        return self::SUCCESS;
+    }
+
+    /**
+     * Only `database` and `redis` are replaced. Tests rely on `sync` and its like, and other drivers name no store.
+     *
+     * @return array{store: string, replaces: list<string>}
+     */
+    private function settingsForDefaultConnection(): array
+    {
+        $name = config('queue.default');
+        $connection = config('queue.connections')[$name] ?? [];
+        $driver = $connection['driver'] ?? null;
+        $isReplaceable = in_array($driver, ['database', 'redis'], true);
+        $store = $isReplaceable ? rtrim("$driver:" . ($connection['connection'] ?? ''), ':') : 'database';
+
+        return ['store' => $this->option('store') ?? $store, 'replaces' => $isReplaceable ? [$name] : []];
+    }
+
+    /** @param array{store: string, replaces: list<string>} $values */
+    private function writeConfigFile(string $path, array $values): void
+    {
+        $store = var_export($values['store'], true);
+        $replaces = $values['replaces'] ? var_export($values['replaces'][0], true) : '';
+        file_put_contents(
+            $path,
+            strtr(file_get_contents(__DIR__ . '/../../config/jobqueue.php'), [
+                "'JOBQUEUE_STORE', 'database'" => "'JOBQUEUE_STORE', $store",
+                "'replaces' => []" => "'replaces' => [$replaces]",
+            ]),
+        );
+        $this->components->info("Created config/jobqueue.php with the store [{$values['store']}]. Commit that file.");
+    }
+
+    /** @param list<string> $replaced */
+    private function explainSwitch(array $replaced): void
+    {
+        foreach ($replaced as $name) {
+            $this->components->info(
+                "The [$name] connection now uses jobqueue. Its earlier jobs are not moved: " .
+                    "after deploying, run \"php artisan queue:work $name-old\" until none are left.",
+            );
+        }
+        $default = (string) config('queue.default');
+        if (!Queue::of($this->laravel, $default)) {
+            $this->components->warn(
+                "The default connection [$default] was not replaced. " .
+                    'To try jobqueue on this machine, set QUEUE_CONNECTION=jobqueue.',
+            );
+        }
+        $this->components->warn(
+            'Check that "replaces" in config/jobqueue.php lists the QUEUE_CONNECTION of production, ' .
+                'and that "store" suits production too.',
+        );
+        if (config('horizon')) {
+            $this->components->warn('Copy the supervisors of config/horizon.php to "pools" in that file.');
+        }
+    }
+
+    private function checkFailedJobTable(): void
+    {
+        $failer = $this->laravel['queue.failer'];
+        if ($failer instanceof FailedJobTable && !rescue($failer->hasTable(...), report: false)) {
+            $this->components->warn(
+                'The table [' .
+                    config('queue.failed.table') .
+                    '] was not found, so Laravel cannot record failed jobs. ' .
+                    'Create it with "php artisan make:queue-failed-table" and "php artisan migrate".',
+            );
+        }
+    }
+
+    /** Makes Git ignore an SQLite file inside the project, and the files next to it that end in -wal and the like. */
+    private function addToGitignore(string $file): void
+    {
+        $ignore = dirname($file) . '/.gitignore';
+        $patterns = is_file($ignore) ? file($ignore, FILE_IGNORE_NEW_LINES) : [];
+        $isIgnored = array_filter(
+            $patterns,
+            fn($pattern) => fnmatch($pattern, basename($file)) && fnmatch($pattern, basename($file) . '-wal'),
+        );
+        if (!$isIgnored && str_starts_with($file, $this->laravel->basePath() . '/') && is_dir(dirname($file))) {
+            file_put_contents($ignore, implode("\n", [...$patterns, basename($file) . '*']) . "\n");
+        }
+    }
+}

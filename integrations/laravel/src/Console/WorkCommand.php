@@ -1,0 +1,270 @@
+<?php
+
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Laravel\Console;
+
+use Illuminate\Contracts\Cache\Repository as Cache;
+use Illuminate\Contracts\Queue\Job as JobContract;
+use Illuminate\Queue\Console\WorkCommand as Base;
+use Illuminate\Queue\Worker;
+use Illuminate\Support\Str;
+use JobQueue\Event;
+use JobQueue\Internal\WorkerInternals;
+use JobQueue\Laravel\Configuration\Settings;
+use JobQueue\Laravel\Failure\DeadJob;
+use JobQueue\Laravel\Fallback\Fallback;
+use JobQueue\Laravel\Fallback\Listeners;
+use JobQueue\Laravel\Job;
+use JobQueue\Laravel\Pool\PoolWorker;
+use JobQueue\Laravel\Queue;
+use Symfony\Component\Console\Attribute\AsCommand;
+use Symfony\Component\Console\Output\BufferedOutput;
+
+/**
+ * `queue:work` on a pool of forked processes (see PoolWorker). Options, output and failed-job logging are inherited.
+ *
+ * @internal
+ */
+#[AsCommand(name: 'jobqueue:work')]
+final class WorkCommand extends Base
+{
+    private const POOL_OPTIONS = '
+        {--processes=1 : The number of child processes (0 runs jobs in this process, like queue:work)}
+        {--max-processes=0 : Add child processes up to this number while jobs are waiting (0 keeps the number fixed)}
+        {--scale-down-after=30 : The number of idle seconds after which an added child process is removed}
+        {--weights= : One weight per queue, such as 3,1, to take jobs in that ratio instead of in strict order}
+        {--preload=auto : Boot once and fork (true) or boot each child (false); auto forks unless booting connects}
+        {--recycle-memory= : The same as --memory: replace a process that has grown by this many megabytes}
+        {--max-memory=0 : Kill a job whose process uses more than this many megabytes (0 is unlimited)}
+        {--timeout-grace=30 : The number of seconds that failed() and listeners may take after a timeout}
+        {--drain=0 : The number of seconds that running jobs may continue after a stop request (0 is unlimited)}
+        {--lease= : The number of seconds after which the jobs of a killed worker return (at most 30 by default)}
+        {--reload : Restart the worker whenever the code or the configuration changes, for development}
+        {--ready-file= : A file that exists while the worker accepts jobs}';
+
+    protected $description = 'Process the jobs of a jobqueue connection in a pool of processes';
+
+    private ?StatusLineOutput $statusLines = null;
+
+    public function __construct(Worker $worker, Cache $cache)
+    {
+        $this->signature = Str::replaceFirst('queue:work', 'jobqueue:work', $this->signature) . self::POOL_OPTIONS;
+        parent::__construct($worker, $cache);
+    }
+
+    /**
+     * Runs a worker and returns its exit status. If a deployment has deleted the application's directory meanwhile, the
+     * process exits here, because Laravel would load more files while it terminates.
+     *
+     * @param bool $reload whether to call $run in a subprocess, which is restarted when a file changes
+     * @internal
+     */
+    public static function supervise(\Closure $run, bool $reload): int
+    {
+        $watchedPaths = [
+            app_path(),
+            config_path(),
+            base_path('routes'),
+            base_path('composer.lock'),
+            app()->environmentFilePath(),
+        ];
+        $ignoredPaths = array_values(array_filter([realpath(storage_path()), config('view.compiled')]));
+        $status = $reload ? WorkerInternals::watch($watchedPaths, $ignoredPaths, $run) : $run();
+
+        return file_exists(base_path()) ? $status : exit($status);
+    }
+
+    protected function runWorker($connection, $queue, ...$arguments)
+    {
+        $this->statusLines = null; // Artisan::call() runs this object again, with another output.
+        if (Fallback::isActive($this->laravel)) {
+            return $this->runWithoutExtension($connection, $queue, $arguments);
+        }
+
+        try {
+            $this->convertDurations();
+            $this->laravel->make(Settings::class)->check();
+            $driver = $this->laravel['queue']->connection($connection);
+            if (!($driver instanceof Queue)) {
+                return $this->reportInvalidSetup(
+                    "The [$connection] connection does not use the jobqueue driver. Use queue:work for it.",
+                );
+            }
+            $driver->declareLimits();
+        } catch (\InvalidArgumentException | \ValueError $e) {
+            return $this->reportInvalidSetup($e->getMessage());
+        }
+
+        if ($this->option('once') || (string) $this->option('processes') === '0') {
+            return $this->runInThisProcess($connection, $queue, $arguments);
+        }
+
+        return $this->runInPool($driver, $queue);
+    }
+
+    private function runWithoutExtension($connection, $queue, array $arguments)
+    {
+        $this->convertDurations();
+        $pool = ['connection' => $connection, 'queues' => $queue] + $this->options();
+
+        return $this->option('reload')
+            ? Listeners::run($this, [$this->option('name') => $pool])
+            : parent::runWorker($connection, $queue, ...$arguments);
+    }
+
+    /** Runs Laravel's own loop. It would silently ignore the options that need a pool, so they are rejected. */
+    private function runInThisProcess($connection, $queue, array $arguments)
+    {
+        $needsPool =
+            $this->option('weights') !== null ||
+            (int) $this->option('max-processes') !== 0 ||
+            $this->option('max-memory') ||
+            $this->option('reload');
+        if ($needsPool) {
+            return $this->reportInvalidSetup(
+                '--reload, --max-memory, --weights and --max-processes ' .
+                    'cannot be combined with --once or --processes=0.',
+            );
+        }
+
+        return parent::runWorker($connection, $queue, ...$arguments);
+    }
+
+    private function runInPool(Queue $driver, string $queue): int
+    {
+        try {
+            $worker = new PoolWorker($this->laravel, $this->worker, $driver, $queue, $this->gatherWorkerOptions());
+
+            $worker->setName($this->option('name'))->setCache($this->cache);
+
+            return self::supervise(
+                fn() => $worker->runPool($this->poolOptions($driver), $this->writeScaling(...)),
+                $this->option('reload'),
+            );
+        } catch (\ValueError $e) {
+            return $this->reportInvalidSetup($e->getMessage());
+        }
+    }
+
+    /** Prints the error and returns status 2, which tells a process supervisor that a restart will not help. */
+    private function reportInvalidSetup(string $message): int
+    {
+        $this->components->error($message);
+
+        return self::INVALID;
+    }
+
+    /** @return array<string, mixed> the options of JobQueue\Worker that queue:work does not have */
+    private function poolOptions(Queue $driver): array
+    {
+        return [
+            'processes' => $this->option('processes'),
+            'maxProcesses' => $this->option('max-processes'),
+            'scaleDownAfter' => $this->option('scale-down-after'),
+            'weights' => $this->option('weights'),
+            'preload' => $this->preloadOption(),
+            'maxMemory' => $this->option('max-memory'),
+            'timeoutGrace' => $this->option('timeout-grace'),
+            'drain' => $this->option('drain'),
+            'lease' => $this->option('lease') ?? min($driver->retryAfter, 30),
+            'readyFile' => $this->option('ready-file'),
+        ];
+    }
+
+    private function preloadOption(): bool|string
+    {
+        $preload = $this->option('preload') ?? true; // It is null for --preload without a value.
+        if ($preload === 'auto') {
+            return $preload;
+        }
+
+        return filter_var($preload, FILTER_VALIDATE_BOOL, FILTER_NULL_ON_FAILURE) ??
+            throw new \ValueError("--preload must be auto, true or false, [$preload] given.");
+    }
+
+    /** Converts durations such as "1h" to seconds in the inherited options. Laravel would read that as one second. */
+    private function convertDurations(): void
+    {
+        foreach (['backoff', 'delay', 'max-time', 'rest', 'sleep', 'stop-when-empty-for', 'timeout'] as $name) {
+            $value = $this->options()[$name] ?? null;
+            if (is_string($value) && preg_match('/[a-z]/i', $value)) {
+                $seconds = array_map(
+                    fn($part) => WorkerInternals::parseDuration("--$name", trim($part)),
+                    explode(',', $value),
+                );
+                $this->input->setOption($name, implode(',', $seconds));
+            }
+        }
+    }
+
+    /** Raises --memory by what the booted application uses, so that it limits only the growth after that. */
+    protected function gatherWorkerOptions(...$arguments)
+    {
+        $options = parent::gatherWorkerOptions(...$arguments);
+        $options->memory = $this->option('recycle-memory') ?? $options->memory;
+        $totalMegabytes = (int) $options->memory + (memory_get_usage(true) >> 20);
+        $phpLimitMegabytes = ini_parse_quantity(ini_get('memory_limit')) >> 20;
+        // The limit is not raised to memory_limit or beyond, where PHP would abort a job before the worker could stop.
+        if ((int) $options->memory > 0 && ($phpLimitMegabytes < 0 || $totalMegabytes < $phpLimitMegabytes)) {
+            $options->memory = $totalMegabytes;
+        }
+
+        return $options;
+    }
+
+    /**
+     * Checks for maintenance mode only with --once, the one case in which Laravel uses this answer. The check may
+     * connect to the cache, and an application with an open connection cannot be forked (see --preload).
+     */
+    protected function downForMaintenance(...$arguments)
+    {
+        return $this->option('once') && parent::downForMaintenance(...$arguments);
+    }
+
+    /** Skips a cancelled job that only releases its lock, which would be printed as DONE. */
+    protected function writeOutput(JobContract $job, $status, ...$arguments)
+    {
+        if (!($job instanceof DeadJob && $job->isCancelled())) {
+            parent::writeOutput($job, $status, ...$arguments);
+        }
+    }
+
+    protected function writeOutputForCli(JobContract $job, $status, ...$arguments)
+    {
+        $this->statusLines ??= new StatusLineOutput($this->input, $this->output);
+        $destination = $this->statusLines;
+
+        // Laravel announces a retry as RUNNING, and may then fail it for too many attempts without running it. The line
+        // is therefore discarded now. If the job does run, onFire repeats this call, which then prints the line.
+        // Laravel's method is called either way, because it also starts the timer for the line DONE or FAIL.
+        $isStartOfRetry = $status === 'starting' && $job instanceof Job && $job->attempts() > 1;
+        if ($isStartOfRetry && $job->onFire === null) {
+            $job->onFire = fn(Job $job) => $this->writeOutputForCli($job, $status, ...$arguments);
+            $destination = new StatusLineOutput($this->input, new BufferedOutput());
+        }
+
+        $originalOutput = $this->output;
+        $this->output = $destination;
+        try {
+            parent::writeOutputForCli($job, $status, ...$arguments);
+        } finally {
+            $this->output = $originalOutput;
+        }
+    }
+
+    private function writeScaling(Event $event): void
+    {
+        $this->output->writeln(
+            $this->hasOption('json') && $this->option('json')
+                ? json_encode([
+                    'level' => 'info',
+                    'status' => 'scaled',
+                    ...$event->data,
+                    'timestamp' => $this->now()->format('Y-m-d\TH:i:s.uP'),
+                ])
+                : "  <fg=gray>{$this->now()->format('Y-m-d H:i:s')}</> {$event->data['message']}",
+        );
+    }
+}

@@ -1,0 +1,134 @@
+<?php
+
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Laravel\Database;
+
+use Illuminate\Contracts\Foundation\Application;
+use Illuminate\Database\Connection;
+use Illuminate\Database\Events;
+use Illuminate\Database\MySqlConnection;
+use Illuminate\Database\PostgresConnection;
+use Illuminate\Database\SQLiteConnection;
+use JobQueue\Laravel\Configuration\Store;
+use JobQueue\Laravel\Fallback\Fallback;
+use JobQueue\Laravel\Queue;
+
+/**
+ * Makes Artisan's database commands cover jobqueue's tables if they belong to the application's database. Unlike
+ * Laravel's table `jobs`, they are not created by a migration of the application.
+ *
+ * - migrate also creates or upgrades the tables.
+ * - migrate:reset and migrate:refresh delete the jobs outside production. WipeCommand does so for db:wipe.
+ * - schema:dump writes a file that a MySQL user without special privileges can load.
+ *
+ * @internal
+ */
+final class SchemaCommands
+{
+    /** A whole function or procedure of jobqueue in the output of mysqldump. */
+    private const ROUTINE = '/^DELIMITER ;;\nCREATE DEFINER=\S+ (FUNCTION|PROCEDURE) [`"]jobqueue_.*?^DELIMITER ;\n/ms';
+
+    public function __construct(private readonly Application $app, private readonly Store $store) {}
+
+    public function listen(): void
+    {
+        $events = $this->app['events'];
+        $events->listen([Events\MigrationsStarted::class, Events\MigrationsEnded::class], $this->emptyAfterReset(...));
+        $events->listen([Events\MigrationsEnded::class, Events\NoPendingMigrations::class], $this->migrate(...));
+        $events->listen(Events\SchemaDumped::class, $this->makeDumpPortable(...));
+    }
+
+    /** Empties the stores of a database, so that old jobs do not act on new rows with the same ids. */
+    public function emptyStores(Connection $db): void
+    {
+        $this->app->make(Fallback::class)->emptyFor($db->getName());
+        foreach ($this->store->queueConnectionsOf($db) as $config) {
+            $dsn = $this->store->dsn($config);
+            if ($db instanceof PostgresConnection) {
+                self::emptyTables($db, $config['options']['schema'] ?? self::schemaInDsn($dsn));
+            } elseif ($db instanceof MySqlConnection) {
+                self::emptyTables($db, $db->getDatabaseName());
+            } else {
+                // An SQLite store is usually a file of its own, next to the application's.
+                $file = (string) Store::fileOf($dsn);
+                if (is_file($file)) {
+                    self::emptyTables(new SQLiteConnection(new \PDO("sqlite:$file")), schema: 'main');
+                }
+            }
+        }
+    }
+
+    private static function schemaInDsn(#[\SensitiveParameter] string $dsn): string
+    {
+        $query = explode('?', $dsn, 2)[1] ?? '';
+        parse_str($query, $parameters);
+
+        return $parameters['schema'] ?? 'jobqueue';
+    }
+
+    /** The store works without any initial rows. */
+    private static function emptyTables(Connection $db, string $schema): void
+    {
+        $verb = $db instanceof PostgresConnection ? 'TRUNCATE' : 'DELETE FROM';
+        $quotedSchema = $db->getQueryGrammar()->wrap($schema);
+        $statements = collect();
+        foreach ($db->getSchemaBuilder()->getTables() as $table) {
+            $isInSchema = ($table['schema'] ?? $schema) === $schema;
+            if ($isInSchema && preg_match('/^jobqueue_\w+$/', $table['name'])) {
+                $statements->push("$verb $quotedSchema.{$table['name']}");
+            }
+        }
+
+        // The transaction may deadlock with a running worker, and is then repeated.
+        $db->transaction(fn() => $statements->each(fn($sql) => $db->statement($sql)), attempts: 10);
+    }
+
+    /** Deletes the jobs if the database has been reset, which shows in an empty list of applied migrations. */
+    private function emptyAfterReset(Events\MigrationsEvent $event): void
+    {
+        // In production, an empty list more likely means that the tables were made without migrations.
+        if (!empty($event->options['pretend']) || $this->app->isProduction()) {
+            return;
+        }
+
+        $db = $this->app['db']->connection();
+        $wasRolledBack = $event instanceof Events\MigrationsEnded && $event->method === 'down';
+        // A developer may have deleted the SQLite file, but not the store next to it.
+        $mayBeNewFile = $event instanceof Events\MigrationsStarted && $db instanceof SQLiteConnection;
+        if (!$wasRolledBack && !$mayBeNewFile) {
+            return;
+        }
+
+        $hasNoMigrations = rescue(fn() => !$this->app['migration.repository']->getRan(), report: false);
+        if ($hasNoMigrations) {
+            $this->emptyStores($db);
+        }
+    }
+
+    /**
+     * Creates or upgrades jobqueue's tables. The first dispatch would do that too, but it may be inside a transaction,
+     * and MySQL cannot use tables that are newer than the transaction.
+     */
+    private function migrate(object $event): void
+    {
+        if (empty($event->options['pretend'])) {
+            foreach ($this->store->queueConnectionsOf($this->app['db']->connection()) as $name => $config) {
+                Queue::of($this->app, (string) $name)?->native()->migrate();
+            }
+        }
+    }
+
+    /**
+     * Only an administrator can load a MySQL dump that names another user as a definer or, with binary logging, that
+     * creates a function. Laravel dumps with --routines, so this removes ours, which migrate() creates again.
+     */
+    private function makeDumpPortable(Events\SchemaDumped $event): void
+    {
+        if ($event->connection instanceof MySqlConnection) {
+            $dump = file_get_contents($event->path);
+            file_put_contents($event->path, preg_replace(self::ROUTINE, '', $dump) ?? $dump);
+        }
+    }
+}

@@ -1,0 +1,175 @@
+<?php
+
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Laravel\Execution;
+
+use Illuminate\Contracts\Bus\Dispatcher;
+use Illuminate\Contracts\Container\Container;
+use Illuminate\Contracts\Queue\Job as JobContract;
+use Illuminate\Contracts\Queue\ShouldBeUniqueUntilProcessing;
+use Illuminate\Database\Eloquent\ModelNotFoundException;
+use Illuminate\Queue\CallQueuedHandler;
+use Illuminate\Queue\InteractsWithQueue;
+use JobQueue\Internal\Arguments;
+use JobQueue\Laravel\Database\TransactionGuard;
+use JobQueue\Laravel\Job;
+use JobQueue\Laravel\Payload\JobArguments;
+use JobQueue\Laravel\Payload\Payload;
+use JobQueue\Laravel\Steps\OverlapLocks;
+use JobQueue\Laravel\Steps\ResumedJobPipeline;
+
+/**
+ * Laravel's CallQueuedHandler, with these additions:
+ *
+ * - Transactions: a job that leaves one open does not count as successful.
+ * - Steps: missing models, middleware and locks must not discard or block a half-finished job.
+ * - Privacy: sensitive arguments are masked, and those of an encrypted chain are hidden.
+ * - Moved jobs: a chain follows a job that an operator has moved to another queue.
+ *
+ * @internal
+ */
+final class GuardedCallQueuedHandler extends CallQueuedHandler
+{
+    /** @param Job $job the queue job. Laravel passes the same object to some methods, typed only as JobContract. */
+    public function __construct(
+        private readonly Dispatcher $bus,
+        Container $container,
+        private readonly TransactionGuard $transactions,
+        private readonly Job $job,
+    ) {
+        parent::__construct($bus, $container);
+    }
+
+    protected function getCommand(array $data, ...$arguments)
+    {
+        $command = $this->restoreCommand($data, $arguments);
+        Arguments::maskSensitive($this->job->native(), $command);
+        // If an operator has moved the job from its chain's queue to another, the rest of the chain follows it.
+        if (isset($command->chainQueue, $command->queue) && $command->chainQueue === $command->queue) {
+            $command->chainQueue = $command->queue = $this->job->getQueue();
+        }
+
+        return $command;
+    }
+
+    /**
+     * Unlike in Laravel, a missing model does not fail a job that has completed steps, because one of its own steps may
+     * have deleted the model.
+     */
+    private function restoreCommand(array $data, array $arguments): mixed
+    {
+        try {
+            return parent::getCommand($data, ...$arguments);
+        } catch (ModelNotFoundException $e) {
+            $usesSerializesModels = method_exists($data['commandName'], 'restoreModel');
+            throw_unless($usesSerializesModels && $this->job->hasStoredSteps(), $e);
+        }
+
+        return self::restoreWithoutMissingModels($data);
+    }
+
+    /** Restores the properties one by one. One whose model is missing is left unset, so that only reading it throws. */
+    private static function restoreWithoutMissingModels(array $data): object
+    {
+        $serialized = str_starts_with($data['command'], 'O:') ? $data['command'] : decrypt($data['command']);
+        $command = (new \ReflectionClass($data['commandName']))->newInstanceWithoutConstructor();
+        // Replacing O:length:"class" by "a" turns the serialized object into an array of its properties.
+        foreach (unserialize(preg_replace('/^O:\d+:"[^"]+"/', 'a', $serialized)) as $key => $value) {
+            try {
+                $command->__unserialize([$key => $value]);
+            } catch (ModelNotFoundException) {
+                // The key of a private or protected property has a prefix that ends in a NUL byte.
+                $property = new \ReflectionProperty($command, last(explode("\0", $key)));
+                $unset = function (string $name): void {
+                    unset($this->$name);
+                };
+                $unset->bindTo($command, $property->class)($property->name);
+                logger()->warning("$property->class::\$$property->name is unset, because its model has been deleted.");
+            }
+        }
+
+        return $command;
+    }
+
+    /** Fails a job that has done a part of its work, which deleteWhenMissingModels would discard silently. */
+    protected function handleModelNotFound(JobContract $job, $e, ...$arguments)
+    {
+        return $this->job->hasStoredSteps()
+            ? $this->job->failWithoutUndo($e)
+            : parent::handleModelNotFound($job, $e, ...$arguments);
+    }
+
+    protected function dispatchThroughMiddleware(JobContract $job, $command, ...$arguments)
+    {
+        $locks = Job::hasSteps($command) ? new OverlapLocks($command, $this->job->getJobId()) : null;
+        $locks?->releaseAbandoned();
+
+        // After the last middleware, Laravel calls handle() through $this->dispatcher.
+        $this->dispatcher = new GuardedBus($this->bus, $this->transactions, $this->job, $locks);
+
+        $pipeline = ResumedJobPipeline::of($this->job, $command);
+        $result = $pipeline
+            ? $pipeline->run($this->dispatchWithoutMiddleware(...))
+            : parent::dispatchThroughMiddleware($job, $command, ...$arguments);
+
+        // These throw if the job has left a transaction open or has run its undos, so that Laravel does not take it for
+        // successful.
+        $this->job->checkTransactions();
+        $this->job->checkUndos();
+
+        return $result;
+    }
+
+    private function dispatchWithoutMiddleware(object $command): mixed
+    {
+        $handler = $this->dispatcher->getCommandHandler($command) ?: null;
+        if ($handler && in_array(InteractsWithQueue::class, class_uses_recursive($handler), true)) {
+            $handler->setJob($this->job);
+        }
+
+        return $this->dispatcher->dispatchNow($command, $handler);
+    }
+
+    /**
+     * Releases the unique lock, unless an earlier run of a ShouldBeUniqueUntilProcessing job with steps has done so.
+     * The lock may belong to another dispatch by now.
+     */
+    protected function ensureUniqueJobLockIsReleased($command, ...$arguments)
+    {
+        $wasReleased =
+            $command instanceof ShouldBeUniqueUntilProcessing &&
+            Job::hasSteps($command) &&
+            $this->job->hasStoredSteps();
+        if (!$wasReleased) {
+            parent::ensureUniqueJobLockIsReleased($command, ...$arguments);
+        }
+    }
+
+    /**
+     * If this job is encrypted, the rest of its chain was encrypted with it, so the dashboard must not show the next
+     * job's arguments either.
+     */
+    protected function ensureNextJobInChainIsDispatched($command, ...$arguments)
+    {
+        JobArguments::$continuesHiddenChain = Payload::isHidden($this->job->payload());
+        try {
+            parent::ensureNextJobInChainIsDispatched($command, ...$arguments);
+        } finally {
+            JobArguments::$continuesHiddenChain = false;
+        }
+    }
+
+    /**
+     * Updates the batch, which may run its callbacks and continue a chain. The job already counts as successful then,
+     * so a transaction that a callback leaves open is rolled back and reported, but does not fail the job.
+     */
+    protected function ensureSuccessfulBatchJobIsRecorded($command, ...$arguments)
+    {
+        parent::ensureSuccessfulBatchJobIsRecorded($command, ...$arguments);
+        if (isset($command->batchId)) {
+            $this->transactions->rollBackAndReport();
+        }
+    }
+}

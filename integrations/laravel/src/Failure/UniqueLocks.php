@@ -1,0 +1,93 @@
+<?php
+
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Laravel\Failure;
+
+use Illuminate\Bus\UniqueLock;
+use Illuminate\Contracts\Cache\Factory as Cache;
+use Illuminate\Contracts\Queue\ShouldBeUnique;
+use Illuminate\Contracts\Queue\ShouldBeUniqueUntilProcessing;
+use Illuminate\Database\Eloquent\ModelNotFoundException;
+use Illuminate\Events\CallQueuedListener;
+use JobQueue\JobInfo;
+use JobQueue\Laravel\Job;
+use JobQueue\Laravel\Payload\SerializedJob;
+
+/**
+ * Releases the ShouldBeUnique lock of a job that is cancelled or deleted, whose end Laravel does not see.
+ *
+ * A lock does not say which job holds it. A cache entry therefore records that a cancelled job has released its lock,
+ * so that deleting the job later does not release that of a newer dispatch.
+ *
+ * @internal
+ */
+final class UniqueLocks
+{
+    private const RELEASED_PREFIX = 'jobqueue:lock-released:';
+    private const RELEASED_SECONDS = 30 * 86400;
+
+    public function __construct(private readonly Cache $cache) {}
+
+    public static function isUnique(mixed $fields): bool
+    {
+        return is_subclass_of(self::classOf($fields), ShouldBeUnique::class);
+    }
+
+    public function releaseCancelled(JobInfo $job, array $fields): void
+    {
+        $key = self::RELEASED_PREFIX . $job->id;
+        if (self::mayHoldLock($job, $fields) && !$this->cache->store()->has($key)) {
+            $this->release($fields);
+            $this->cache->store()->put($key, true, self::RELEASED_SECONDS);
+        }
+    }
+
+    public function releaseDeleted(JobInfo $job, array $fields): void
+    {
+        if (self::mayHoldLock($job, $fields) && !$this->cache->store()->pull(self::RELEASED_PREFIX . $job->id)) {
+            $this->release($fields);
+        }
+    }
+
+    private static function mayHoldLock(JobInfo $job, array $fields): bool
+    {
+        if (!is_subclass_of(self::classOf($fields), ShouldBeUniqueUntilProcessing::class)) {
+            return self::isUnique($fields);
+        }
+
+        // Laravel releases this kind of lock before handle(). A job that a middleware has released still has it.
+        // A cancellation adds the outcome "stopped" even if the job never started.
+        return !array_diff(array_column($job->history, 'outcome'), ['released', 'stopped']);
+    }
+
+    private function release(array $fields): void
+    {
+        $command = $fields['data']['command'];
+        try {
+            $job = unserialize(Job::isEncrypted($fields) ? decrypt($command) : $command);
+            (new UniqueLock($this->cache->store()))->release($job);
+        } catch (ModelNotFoundException $e) {
+            // Laravel puts the lock's key into the payload's context for this case. That does not work for a listener,
+            // whose context is copied from the job that raised the event.
+            $context = $fields['illuminate:log:context']['hidden'] ?? [];
+            $isListener = $fields['data']['commandName'] === CallQueuedListener::class;
+            if ($isListener || !isset($context['laravel_unique_job_key'])) {
+                throw $e;
+            }
+            $store = $this->cache->store(unserialize($context['laravel_unique_job_cache_store']));
+            $store->lock(unserialize($context['laravel_unique_job_key']))->forceRelease();
+        }
+    }
+
+    /** Returns the class of the application's job or listener, or "" if it has none. */
+    private static function classOf(mixed $fields): string
+    {
+        $class = $fields['data']['commandName'] ?? '';
+
+        return $class === CallQueuedListener::class
+            ? SerializedJob::propertiesOf(SerializedJob::commandOf($fields))['class'] ?? ''
+            : $class;
+    }
+}

@@ -1,0 +1,57 @@
+<?php
+
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Laravel\Monitoring;
+
+use Illuminate\Contracts\Events\Dispatcher;
+use Illuminate\Queue\Events\JobProcessing;
+use Illuminate\Queue\Events\JobTimedOut;
+use Illuminate\Queue\TimeoutExceededException;
+use Illuminate\Queue\Worker;
+use JobQueue\Laravel\Failure\DeadJob;
+use JobQueue\Laravel\Job;
+
+/**
+ * Tags Sentry's events with the job, and sends timeouts, which do not reach Laravel's exception handler.
+ *
+ * @internal
+ */
+final class SentryListener
+{
+    /** Call this after Sentry's provider has booted, because its own listener creates the job's scope. */
+    public static function listen(Dispatcher $events): void
+    {
+        $events->listen(JobProcessing::class, self::addTags(...));
+        $events->listen(JobTimedOut::class, self::reportTimeout(...));
+    }
+
+    private static function addTags(JobProcessing $event): void
+    {
+        $job = $event->job;
+        if (!($job instanceof Job || $job instanceof DeadJob)) {
+            return;
+        }
+
+        $jobTags = $job instanceof Job ? $job->native()->tags : $job->info->options['tags'] ?? [];
+        $sentryTags = ['job.name' => $job->resolveName(), 'job.tags' => implode(',', $jobTags) ?: '-'];
+        \Sentry\configureScope(fn($scope) => $scope->setTags($sentryTags));
+    }
+
+    private static function reportTimeout(JobTimedOut $event): void
+    {
+        $job = $event->job;
+        if (!($job instanceof Job)) {
+            return;
+        }
+
+        // In two cases the worker throws the timeout, so the exception handler reports it: if timeouts do not kill the
+        // process, and if a later worker finds that the previous attempt timed out and fails the job for it.
+        $processSurvives = !(Worker::$killOnTimeout ?? true);
+        $failsAtNextDelivery = $job->standsForPreviousAttempt && $job->hasFailed();
+        if (!$processSurvives && !$failsAtNextDelivery) {
+            \Sentry\captureException($job->timeoutError ?? TimeoutExceededException::forJob($job));
+        }
+    }
+}

@@ -1,0 +1,43 @@
+<?php
+
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Laravel\Pool;
+
+use Illuminate\Cache\Events\KeyWritten;
+use Illuminate\Contracts\Events\Dispatcher;
+
+/**
+ * Remembers the flags of queue:restart and queue:pause for 30 ms, because reading Laravel's cache costs more than a
+ * short job. A flag that this process sets takes effect at once.
+ *
+ * @internal
+ */
+final class ControlFlags
+{
+    private const MAX_AGE_NS = 30_000_000;
+
+    private array $values = [];
+    private int $expiresAtNs = 0;
+
+    public function __construct(Dispatcher $events)
+    {
+        $events->listen(KeyWritten::class, function (KeyWritten $event): void {
+            if (str_starts_with((string) $event->key, 'illuminate:queue')) {
+                $this->values = [];
+            }
+        });
+    }
+
+    public function remember(string $name, \Closure $read): mixed
+    {
+        $now = hrtime(true);
+        if ($now >= $this->expiresAtNs) {
+            $this->values = [];
+            $this->expiresAtNs = $now + self::MAX_AGE_NS;
+        }
+
+        return $this->values[$name] ??= $read();
+    }
+}
