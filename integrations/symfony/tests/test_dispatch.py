@@ -209,7 +209,7 @@ def test_transports_share_a_connection_that_persists_unless_derived(pool, server
         r"""
         $sockets = fn () => count(array_filter(glob('/proc/self/fd/*'), fn ($fd) => str_starts_with(@readlink($fd), 'socket:')));
         $connections = new JobQueue\Symfony\Doctrine\StoreConnections(configured: ['default' => fn () => $this->db]);
-        $factory = new JobQueue\Symfony\TransportFactory(connections: $connections);
+        $factory = new JobQueue\Symfony\Transport\TransportFactory(connections: $connections);
         $serializer = new Symfony\Component\Messenger\Transport\Serialization\PhpSerializer();
         $before = $sockets();
         foreach (['doctrine://default', getenv('TEST_DATABASE_URL')] as $store) {

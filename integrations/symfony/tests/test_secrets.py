@@ -72,7 +72,7 @@ def test_no_password_reaches_sentry(app):
         $cases = [[$dsn, []], ["$dsn?timout=5", []], [$dsn, ['auth' => getenv('PASSWORD')]]];
         foreach ($cases as $case) {{
             try {{
-                (new JobQueue\Symfony\TransportFactory())
+                (new JobQueue\Symfony\Transport\TransportFactory())
                     ->createTransport($case[0], $case[1], new {SERIALIZATION}\PhpSerializer())
                     ->get();
             }} catch (Throwable $e) {{

@@ -6,7 +6,7 @@ declare(strict_types=1);
 namespace JobQueue\Symfony\Pool;
 
 use JobQueue\Symfony\Transport;
-use JobQueue\Symfony\Transports;
+use JobQueue\Symfony\Transport\Transports;
 use Symfony\Component\Console\Exception\InvalidArgumentException;
 
 /**

@@ -6,9 +6,9 @@ declare(strict_types=1);
 namespace JobQueue\Symfony\Pool;
 
 use JobQueue\Event;
-use JobQueue\Symfony\Limits;
 use JobQueue\Symfony\Transport;
-use JobQueue\Symfony\Transports;
+use JobQueue\Symfony\Transport\Limits;
+use JobQueue\Symfony\Transport\Transports;
 use Psr\Cache\CacheItemPoolInterface;
 use Psr\Log\LoggerInterface;
 use Symfony\Component\Console\Style\SymfonyStyle;

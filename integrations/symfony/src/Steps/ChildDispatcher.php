@@ -6,7 +6,7 @@ declare(strict_types=1);
 namespace JobQueue\Symfony\Steps;
 
 use JobQueue\Symfony\Transport;
-use JobQueue\Symfony\Transports;
+use JobQueue\Symfony\Transport\Transports;
 use Symfony\Component\Messenger\Envelope;
 use Symfony\Component\Messenger\Exception\InvalidArgumentException;
 use Symfony\Component\Messenger\MessageBusInterface;

@@ -8,7 +8,7 @@ namespace JobQueue\Symfony\Steps;
 use JobQueue\NotFound;
 use JobQueue\Symfony\Doctrine\StoreConnections;
 use JobQueue\Symfony\Transport;
-use JobQueue\Symfony\Transports;
+use JobQueue\Symfony\Transport\Transports;
 use Symfony\Component\Messenger\Envelope;
 use Symfony\Component\Messenger\Exception\InvalidArgumentException;
 use Symfony\Component\Messenger\Exception\LogicException;

@@ -11,7 +11,7 @@ use JobQueue\RetryAfter;
 use JobQueue\Step;
 use JobQueue\Symfony\AttemptAbortedException;
 use JobQueue\Symfony\Doctrine\Connections;
-use JobQueue\Symfony\SentryReporter;
+use JobQueue\Symfony\Monitoring\SentryReporter;
 use Psr\Container\ContainerInterface;
 use Psr\Log\LoggerInterface;
 use Symfony\Component\Messenger\Envelope;

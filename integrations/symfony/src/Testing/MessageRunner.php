@@ -7,7 +7,7 @@ namespace JobQueue\Symfony\Testing;
 
 use JobQueue\Internal\QueueInternals;
 use JobQueue\Symfony\Fallback\Fallback;
-use JobQueue\Symfony\Transports;
+use JobQueue\Symfony\Transport\Transports;
 use Symfony\Component\EventDispatcher\EventDispatcherInterface;
 use Symfony\Component\Messenger\Event\WorkerRunningEvent;
 use Symfony\Component\Messenger\MessageBusInterface;

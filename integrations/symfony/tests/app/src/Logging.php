@@ -5,7 +5,7 @@ declare(strict_types=1);
 
 namespace App;
 
-use JobQueue\Symfony\JobLog;
+use JobQueue\Symfony\Monitoring\JobLog;
 use Monolog\Formatter\LineFormatter;
 use Monolog\Handler\FingersCrossedHandler;
 use Monolog\Handler\TestHandler;

@@ -3,8 +3,10 @@
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
-namespace JobQueue\Symfony;
+namespace JobQueue\Symfony\Failure;
 
+use JobQueue\Symfony\Transport;
+use JobQueue\Symfony\Transport\Transports;
 use Symfony\Component\Console\Exception\InvalidArgumentException;
 use Symfony\Contracts\Service\ServiceProviderInterface;
 

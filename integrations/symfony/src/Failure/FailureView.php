@@ -3,10 +3,12 @@
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
-namespace JobQueue\Symfony;
+namespace JobQueue\Symfony\Failure;
 
 use JobQueue\JobInfo;
 use JobQueue\State;
+use JobQueue\Symfony\JobStamp;
+use JobQueue\Symfony\Transport;
 use Symfony\Component\ErrorHandler\Exception\FlattenException;
 use Symfony\Component\Messenger\Envelope;
 use Symfony\Component\Messenger\Stamp\ErrorDetailsStamp;

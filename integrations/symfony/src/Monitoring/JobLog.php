@@ -3,10 +3,11 @@
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
-namespace JobQueue\Symfony;
+namespace JobQueue\Symfony\Monitoring;
 
 use JobQueue\Job;
 use JobQueue\Shared\JobLogHandler;
+use JobQueue\Symfony\JobStamp;
 use Monolog\Logger;
 use Symfony\Component\Messenger\Event\WorkerMessageReceivedEvent;
 

@@ -3,9 +3,10 @@
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
-namespace JobQueue\Symfony;
+namespace JobQueue\Symfony\Transport;
 
 use JobQueue\Shared\ConfiguredLimits;
+use JobQueue\Symfony\Transport;
 use Symfony\Component\Console\Event\ConsoleCommandEvent;
 use Symfony\Component\Console\Exception\InvalidArgumentException;
 use Symfony\Component\Messenger\Event\WorkerStartedEvent;

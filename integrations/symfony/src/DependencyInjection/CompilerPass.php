@@ -3,11 +3,13 @@
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
-namespace JobQueue\Symfony;
+namespace JobQueue\Symfony\DependencyInjection;
 
 use Doctrine\DBAL\Connection;
 use JobQueue\Symfony\Doctrine\SchemaFilter;
 use JobQueue\Symfony\Doctrine\TransactionObserver;
+use JobQueue\Symfony\Failure\ErrorDetails;
+use JobQueue\Symfony\Monitoring\SentryReporter;
 use JobQueue\Symfony\Steps\HandlerTracker;
 use Symfony\Component\DependencyInjection\Argument\ServiceClosureArgument;
 use Symfony\Component\DependencyInjection\Compiler\CompilerPassInterface;

@@ -3,8 +3,11 @@
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
-namespace JobQueue\Symfony;
+namespace JobQueue\Symfony\Transport;
 
+use JobQueue\Symfony\Failure\FailureRouting;
+use JobQueue\Symfony\Failure\FailureView;
+use JobQueue\Symfony\Transport;
 use Symfony\Component\Console\Event\ConsoleCommandEvent;
 use Symfony\Component\Console\Exception\InvalidArgumentException;
 use Symfony\Component\Messenger\Transport\CloseableTransportInterface;

@@ -3,7 +3,7 @@
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
-namespace JobQueue\Symfony;
+namespace JobQueue\Symfony\DependencyInjection;
 
 use Symfony\Component\Config\Definition\Builder\ArrayNodeDefinition;
 use Symfony\Component\Config\Definition\Builder\NodeBuilder;

@@ -3,10 +3,12 @@
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
-namespace JobQueue\Symfony;
+namespace JobQueue\Symfony\Failure;
 
 use JobQueue\ActionIncomplete;
 use JobQueue\Symfony\Steps\DeadJobStamp;
+use JobQueue\Symfony\Transport;
+use JobQueue\Symfony\Transport\Transports;
 use Psr\Log\LoggerInterface;
 use Symfony\Component\Console\Command\Command;
 use Symfony\Component\Console\Event\ConsoleTerminateEvent;

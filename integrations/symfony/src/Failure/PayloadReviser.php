@@ -3,10 +3,13 @@
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
-namespace JobQueue\Symfony;
+namespace JobQueue\Symfony\Failure;
 
 use JobQueue\Internal\JobInternals;
 use JobQueue\Job;
+use JobQueue\Symfony\JobOptions;
+use JobQueue\Symfony\Transport;
+use JobQueue\Symfony\Transport\PayloadBuilder;
 use Symfony\Component\Messenger\Envelope;
 use Symfony\Component\Messenger\Stamp\BusNameStamp;
 use Symfony\Component\Messenger\Stamp\DelayStamp;

@@ -3,9 +3,10 @@
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
-namespace JobQueue\Symfony;
+namespace JobQueue\Symfony\Monitoring;
 
 use JobQueue\Dashboard;
+use JobQueue\Symfony\Transport\Transports;
 use Psr\Log\LoggerInterface;
 use Symfony\Component\HttpFoundation\JsonResponse;
 use Symfony\Component\HttpFoundation\Request;

@@ -3,11 +3,13 @@
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
-namespace JobQueue\Symfony;
+namespace JobQueue\Symfony\Failure;
 
 use JobQueue\Job;
 use JobQueue\JobInfo;
 use JobQueue\RecordedException;
+use JobQueue\Symfony\AttemptAbortedException;
+use JobQueue\Symfony\MessageCrashedException;
 use JobQueue\Symfony\Pool\MissingOutcome;
 use Symfony\Component\Messenger\Envelope;
 use Symfony\Component\Messenger\Stamp\ErrorDetailsStamp;

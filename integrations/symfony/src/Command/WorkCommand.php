@@ -3,7 +3,7 @@
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
-namespace JobQueue\Symfony;
+namespace JobQueue\Symfony\Command;
 
 use Doctrine\DBAL\Connection;
 use JobQueue\Internal\WorkerInternals;
@@ -15,6 +15,8 @@ use JobQueue\Symfony\Pool\PoolPlanner;
 use JobQueue\Symfony\Pool\PoolRunner;
 use JobQueue\Symfony\Pool\PoolSettings;
 use JobQueue\Symfony\Pool\UnixSignals;
+use JobQueue\Symfony\Transport\TransportFactory;
+use JobQueue\Symfony\Transport\Transports;
 use Symfony\Component\Console\Attribute\AsCommand;
 use Symfony\Component\Console\Command\Command;
 use Symfony\Component\Console\Command\SignalableCommandInterface;

@@ -3,8 +3,10 @@
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
-namespace JobQueue\Symfony;
+namespace JobQueue\Symfony\Monitoring;
 
+use JobQueue\Symfony\JobOptions;
+use JobQueue\Symfony\JobStamp;
 use Sentry\State\Scope;
 use Symfony\Component\EventDispatcher\EventSubscriberInterface;
 use Symfony\Component\Messenger\Envelope;

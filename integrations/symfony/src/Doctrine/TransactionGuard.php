@@ -3,9 +3,10 @@
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
-namespace JobQueue\Symfony;
+namespace JobQueue\Symfony\Doctrine;
 
-use JobQueue\Symfony\Doctrine\Connections;
+use JobQueue\Symfony\JobStamp;
+use JobQueue\Symfony\Transport\Transports;
 use JobQueue\UncommittedTransaction;
 use Psr\Log\LoggerInterface;
 use Symfony\Component\EventDispatcher\EventSubscriberInterface;

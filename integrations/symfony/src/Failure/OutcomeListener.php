@@ -3,11 +3,13 @@
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
-namespace JobQueue\Symfony;
+namespace JobQueue\Symfony\Failure;
 
 use JobQueue\LeaseLost;
 use JobQueue\QueueException;
+use JobQueue\Symfony\JobStamp;
 use JobQueue\Symfony\Steps\DeadJobStamp;
+use JobQueue\Symfony\Transport\Transports;
 use Psr\Log\LoggerInterface;
 use Symfony\Component\EventDispatcher\EventSubscriberInterface;
 use Symfony\Component\Messenger\Event\AbstractWorkerMessageEvent;

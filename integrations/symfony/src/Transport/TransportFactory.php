@@ -3,13 +3,15 @@
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
-namespace JobQueue\Symfony;
+namespace JobQueue\Symfony\Transport;
 
 use JobQueue\OpenTelemetry\TracedQueue;
 use JobQueue\Queue;
 use JobQueue\Symfony\Doctrine\StoreConnections;
+use JobQueue\Symfony\Failure\FailureView;
 use JobQueue\Symfony\Fallback\Fallback;
 use JobQueue\Symfony\Fallback\FileTransport;
+use JobQueue\Symfony\Transport;
 use OpenTelemetry\API\Globals;
 use Psr\Log\LoggerInterface;
 use Psr\Log\NullLogger;

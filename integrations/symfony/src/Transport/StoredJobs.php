@@ -3,7 +3,7 @@
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
-namespace JobQueue\Symfony;
+namespace JobQueue\Symfony\Transport;
 
 use JobQueue\ActionIncomplete;
 use JobQueue\JobInfo;
@@ -11,6 +11,7 @@ use JobQueue\Queue;
 use JobQueue\QueueException;
 use JobQueue\State;
 use JobQueue\Stats;
+use JobQueue\Symfony\Transport;
 use Symfony\Component\Messenger\Exception\TransportException;
 
 /**
