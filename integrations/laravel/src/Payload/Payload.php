@@ -32,6 +32,7 @@ final class Payload
      */
     public const ARGUMENTS_FIELD = 'jobqueueArguments';
 
+    /** @var array<string, bool> by class name */
     private static array $confidentialClasses = [];
 
     /**

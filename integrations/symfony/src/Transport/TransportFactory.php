@@ -47,6 +47,7 @@ final class TransportFactory implements TransportFactoryInterface
      */
     private array $memoryStores = [];
 
+    /** @var array<string, ?string> */
     private array $signedSerializers = [];
 
     public function __construct(
