@@ -2,7 +2,8 @@
 """Runs artisan in a fresh Laravel application, with private storage, databases and queues.
 
 The PHP code reports to the test through a ledger file, which holds notes (values passed to
-record()), queue events and reported exceptions.
+record()), queue events and reported exceptions. fixtures/functions.php has the helpers that it
+calls, such as job().
 """
 import json
 import os

@@ -1,11 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Jobs whose process dies.
-
-@differential runs a test with Laravel's database driver, with queue:work on jobqueue and with
-jobqueue:work, and requires the same results. In the PHP code, job('a', body) creates a job that
-adds "a ATTEMPT" to app.notes() and then calls the body. record() adds any other note.
-wait_for_gate() blocks forever here. app.supervise() restarts the worker until no job is left.
-"""
+"""Jobs whose process dies."""
 from application import differential
 
 

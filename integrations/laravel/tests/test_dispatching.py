@@ -1,11 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Dispatching, Laravel's features on top of the queue, and isolation between jobs.
-
-@differential runs a test with Laravel's database driver, with queue:work on jobqueue and with
-jobqueue:work, and requires the same results. In the PHP code, job('a', body) creates a job that
-adds "a ATTEMPT" to app.notes() and then calls the body. record() adds any other note. insert() adds
-a database row to app.entries().
-"""
+"""Dispatching, Laravel's features on top of the queue, and isolation between jobs."""
 import os
 
 import pytest

@@ -1,11 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Behaviour that stock Laravel does not have, including the deliberate differences.
-
-The `pool` fixture is an application whose worker is jobqueue:work: a master process that supervises
-the children, which run the jobs. In the PHP code, job('a', body) creates a job that adds "a
-ATTEMPT" to pool.notes() and then calls the body. record() adds any other note. wait_for_gate()
-blocks until the test calls open_gate().
-"""
+"""Behaviour that stock Laravel does not have, including the deliberate differences."""
 import os
 import signal
 import subprocess

@@ -1,9 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""A job is not deleted if its database writes are rolled back.
-
-In the PHP code, job('a', body) creates a job that adds "a ATTEMPT" to app.notes() and then calls the
-body. insert() adds a row to app.entries().
-"""
+"""A job is not deleted if its database writes are rolled back."""
 import pytest
 from application import DRIVER, POOL, STOCK
 

@@ -1,11 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Options, output, events, signals and the commands that control a worker.
-
-@differential runs a test with Laravel's database driver, with queue:work on jobqueue and with
-jobqueue:work, and requires the same results. In the PHP code, job('a', body) creates a job that
-adds "a ATTEMPT" to app.notes() and then calls the body. record() adds any other note.
-wait_for_gate() blocks until the test calls open_gate().
-"""
+"""Options, output, events, signals and the commands that control a worker."""
 import json
 import re
 import signal
