@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
  * Validates and converts the arguments of methods, with error messages that name the argument.
- *
- * A function that fails returns false, 0 or NULL with a Python exception set. core.h documents each
- * one.
  */
 #include "core.h"
 
@@ -65,8 +62,6 @@ bool core_read_duration(PyObject *value, const char *name, int64_t *ms_out)
     return true;
 }
 
-/* This function and the next are converters for the "O&" format of PyArg_ParseTuple(). They fill
- * the struct at `arg`, and return 1 on success. */
 int core_str_arg_read(PyObject *value, void *arg)
 {
     core_str_arg *out = arg;
@@ -94,7 +89,6 @@ int core_int_arg_read(PyObject *value, void *arg)
 
 /* ---- lists of queue names or job ids --------------------------------------------------------- */
 
-/* Splits "high, default" at the commas and trims spaces. */
 static PyObject *split_names(PyObject *string)
 {
     PyObject *comma = PyUnicode_FromString(",");
@@ -109,8 +103,6 @@ static PyObject *split_names(PyObject *string)
     return parts;
 }
 
-/* Fills `names` with the C strings of a list, and takes over the reference to the list. `list` is
- * NULL if the caller failed to create it. */
 bool core_strings_read(core_names *names, PyObject *list, const char *name)
 {
     const size_t n = list ? (size_t)PyList_Size(list) : 0;

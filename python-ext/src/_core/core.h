@@ -1,19 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
  * State and helpers shared by all files of the extension module jobqueue._core, which uses the
- * limited API of Python 3.11. The package jobqueue builds the public classes on this module. "The
- * library" is libjobqueue, and doc/reference/glossary.md defines its terms.
+ * limited API of Python 3.11.
  *
  * Unless stated otherwise, a function that fails returns NULL or false with an exception set, and a
- * returned object is a new reference, which the caller releases with Py_DECREF. A function that
- * "steals" an argument takes over the caller's reference.
- *
- * The format strings of PyArg_ParseTuple and Py_BuildValue have a code for each value:
- *
- *     O  any object         O! an object of a given type    O& read by a given function
- *     s  str                z  str or None                  y  bytes       #  with its length
- *     p  truth value        d  float                        i, I, L, K, n  integers
- *     N  a stolen object    |  the rest are optional        :NAME  the function, for errors
+ * returned object is a new reference.
  */
 #ifndef JOBQUEUE_PYTHON_CORE_H
 #define JOBQUEUE_PYTHON_CORE_H
@@ -60,12 +51,11 @@ typedef enum {
     CORE_PROPAGATORS, /* the functions that read each tracing library's current trace */
     CORE_EPOCH,       /* the datetime of Unix time 0 */
 
-    CORE_IMPORTS /* the number of imports */
+    CORE_IMPORTS
 } core_import;
 
 typedef struct core_queue core_queue;
 
-/* The per-module state of the extension. */
 typedef struct {
     PyObject *imports[CORE_IMPORTS];
     PyTypeObject *queue_type, *worker_type, *job_type;
@@ -90,8 +80,7 @@ core_state *core_state_of(PyObject *module);
 core_state *core_state_of_type(PyTypeObject *type);
 #define core_imported(state, which) ((state)->imports[which])
 
-/* Runs a statement that may block, and lets other Python threads run meanwhile by releasing the
- * global interpreter lock (GIL). The statement must not use Python's API. */
+/* For a statement that may block. It must not use Python's API. */
 #define WITHOUT_GIL(statement)                        \
     do {                                              \
         PyThreadState *thread_ = PyEval_SaveThread(); \
@@ -99,7 +88,6 @@ core_state *core_state_of_type(PyTypeObject *type);
         PyEval_RestoreThread(thread_);                \
     } while (0)
 
-/* Casts a function to the type that Python's method tables require. */
 #define METHOD(function) ((PyCFunction)(void (*)(void))(function))
 
 /* ---- error.c --------------------------------------------------------------------------------- */

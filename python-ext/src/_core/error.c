@@ -4,8 +4,6 @@
  */
 #include "classes/queue.h"
 
-/* Returns the exception for `err`, or for the library's last error if that is NULL, without raising
- * it. CORE_MAKE_ERROR is _make() in jobqueue/errors.py. */
 PyObject *core_error_make(core_state *state, const jobq_error *err)
 {
     err = err ? err : jobq_error_last();
@@ -25,8 +23,7 @@ PyObject *core_raise(PyObject *exception)
     return NULL;
 }
 
-/* Raises the library's last error. A pending Unix signal takes precedence, so that Ctrl-C is not
- * reported as a store error. */
+/* A pending Unix signal takes precedence, so that Ctrl-C is not reported as a store error. */
 PyObject *core_raise_last(core_state *state)
 {
     PyObject *exception = core_error_make(state, NULL);
@@ -36,8 +33,6 @@ PyObject *core_raise_last(core_state *state)
     return core_raise(exception);
 }
 
-/* Returns whether a library call has succeeded, and raises its error if not. An exception that is
- * already set, for example by a callback, also counts as a failure and is kept. */
 bool core_check(core_state *state, int64_t rc)
 {
     if (PyErr_Occurred()) {
@@ -56,11 +51,10 @@ PyObject *core_none_or_raise(core_state *state, int64_t rc)
 
 /* ---- errors that the binding detects itself -------------------------------------------------- */
 
-/* Raises JobTimeout or JobStop, according to the JOBQ_INTERRUPT_* in `kind`. */
 PyObject *core_raise_interrupt(core_state *state, int kind, jobq_job *job)
 {
-    /* For a stop, jobq_job_is_cancelled() tells a cancellation from a shutdown. In a worker without
-     * child processes it may query the store, so `job_queue` is set there and must be locked. */
+    /* For a stop, jobq_job_is_cancelled() tells a cancellation from a shutdown. In an inline worker
+     * it may query the store, so `job_queue` is set there and must be locked. */
     core_queue *queue_to_lock = kind == JOBQ_INTERRUPT_STOP ? state->job_queue : NULL;
     if (queue_to_lock && !core_queue_lock(queue_to_lock)) {
         return NULL;
@@ -76,7 +70,6 @@ PyObject *core_raise_interrupt(core_state *state, int kind, jobq_job *job)
                                             (long long)jobq_job_get(job, JOBQ_JOB_TIMEOUT_MS)));
 }
 
-/* Clears the current exception and returns it as an object, as an `except` clause does. */
 PyObject *core_exception_take(void)
 {
     PyObject *type, *value, *trace;

@@ -159,7 +159,6 @@ static PyMethodDef functions[] = {
     {"outcome_name", outcome_name, METH_O, NULL},
     {"register_secret", register_secret, METH_O, NULL},
 
-    /* Defined in other files, with core_ before the name. */
     {"preview_schedule", core_preview_schedule, METH_VARARGS, NULL},
     {"exception_effects", core_exception_effects, METH_VARARGS, NULL},
     {"check_step_caller", core_check_step_caller, METH_VARARGS, NULL},
@@ -181,12 +180,10 @@ typedef struct {
     int value;
 } int_constant;
 
-/* The ways in which an attempt can end: {"JOBQ_OUTCOME_DONE", JOBQ_OUTCOME_DONE}, and so on. */
+/* Expands to {"JOBQ_OUTCOME_DONE", JOBQ_OUTCOME_DONE}, and so on. */
 #define OUTCOME(name, label) {#name, name},
 static const int_constant outcomes[] = {JOBQ_OUTCOME_LIST(OUTCOME)};
 
-/* ROLE_* says which process of a worker this is, and STEP_* what the worker's loop must do next
- * (jobqueue/sys/worker.h). */
 static const int_constant constants[] = {
     {"ROLE_CHILD", JOBQ_ROLE_CHILD},
     {"ROLE_INLINE", JOBQ_ROLE_INLINE},
@@ -335,9 +332,8 @@ static struct PyModuleDef definition = {
 PyMODINIT_FUNC PyInit__core(void);
 PyMODINIT_FUNC PyInit__core(void)
 {
-    /* A worker with preload=False starts each child by executing its command line again. Hide the
-     * passwords in that child's process title before the application loads. An incompatible library
-     * is rejected later in the import. */
+    /* Hide the passwords in a spawned child's process title before the application loads. An
+     * incompatible library is rejected later in the import. */
     if (JOBQ_LIBRARY_IS_COMPATIBLE() && jobq_worker_is_spawned()) {
         jobq_mask_process_title();
     }

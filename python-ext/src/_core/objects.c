@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
  * Helpers that build Python strings, lists and dicts from library data.
- *
- * core_dict_set() and core_list_add() take over the reference to `value`, and treat NULL as a
- * failure to create it. A constructor's result can therefore be passed to them unchecked.
  */
 #include "core.h"
 
@@ -24,7 +21,6 @@ bool core_dict_set(PyObject *dict, const char *key, PyObject *value)
     return ok;
 }
 
-/* After a failure, the list is released and *list is NULL. */
 void core_list_add(PyObject **list, PyObject *value)
 {
     if (!value || PyList_Append(*list, value) < 0) {
@@ -33,7 +29,6 @@ void core_list_add(PyObject **list, PyObject *value)
     Py_XDECREF(value);
 }
 
-/* Stores a new reference to `value` in a struct's field, or NULL for None. */
 void core_replace(PyObject **slot, PyObject *value)
 {
     PyObject *previous = *slot;
@@ -41,7 +36,6 @@ void core_replace(PyObject **slot, PyObject *value)
     Py_XDECREF(previous);
 }
 
-/* Returns {name: value}. next() returns the i-th counter of `source`, and no name past the end. */
 PyObject *core_counters_make(core_counter_entry next, const void *source)
 {
     PyObject *dict = PyDict_New();

@@ -1,18 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""The administrative methods of Queue. Each runs the C library's operation of the same name.
-
-The descriptions use these terms:
-
-    store     the database that holds the jobs
-    reserved  taken by a worker for a limited time, its lease; the job may not have started yet
-    blocked   due, but held back by a limit, a pause or the fair sharing between groups
-    dead      failed permanently or cancelled, and kept so that it can be retried
-    group     a name, such as a customer's, that jobs share for limits and fairness
-    flow      a chain, batch or graph of jobs, which are its members
-    step      a named part of a handler whose result is stored, so that a retry skips it
-    undo      a function that reverses a step; it is pending while it may still have to run
-    signal    a named value that is sent to a job, which can wait for it
-"""
+"""The administrative methods of Queue. Each runs the C library's operation of the same name."""
 # mypy: no-warn-return-any
 from __future__ import annotations
 

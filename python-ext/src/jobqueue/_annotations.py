@@ -86,7 +86,6 @@ class Scope:
         return annotation
 
     def _names(self, annotation: Any) -> tuple[dict[str, Any], dict[str, Any]]:
-        """Returns the globals and locals for evaluating the annotation."""
         owner = self.owner
         module = getattr(annotation, "__forward_module__", None) or owner.__module__
         module_names = getattr(owner, "__globals__", None) or getattr(

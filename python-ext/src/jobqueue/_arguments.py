@@ -2,8 +2,7 @@
 """Checks and converts a task's arguments and result according to its annotations.
 
 A payload holds only plain values. For `def ship(orders: list[UUID])`, a push stores strings, and
-the worker turns them into UUIDs again. Each annotation has a converter (see _converters/) that does
-this. Arguments applies them to a task's call, and Conversion to a single value.
+the worker turns them into UUIDs again.
 """
 from __future__ import annotations
 
@@ -33,7 +32,6 @@ class Arguments:
         self._task = task
         self._scope = function_scope(function)
         self._by_parameter: dict[str, Converter] = {}
-        # This converts the dict of the arguments that **kwargs receives.
         self._extra_kwargs: Converter = ANY
         for p in parameters:
             converter = Lazy(p.name, functools.partial(self._build, p))
@@ -67,15 +65,12 @@ class Arguments:
         return self._convert(payload, decoding=True)
 
     def encode_one(self, name: str, value: Any) -> Any:
-        """Returns the stored form of the named parameter's value."""
         return self._apply(self._by_parameter[name], name, value, decoding=False)
 
     def encode_result(self, value: Any) -> Any:
-        """Returns the stored form of a return value. Raises PayloadError for a mismatch."""
         return self._apply(self._result, None, value, decoding=False)
 
     def decode_result(self, stored: Any) -> Any:
-        """Returns the return value for a stored result. Raises PayloadError for a mismatch."""
         return self._apply(self._result, None, stored, decoding=True)
 
     def _convert(self, values: dict[str, Any], decoding: bool) -> dict[str, Any]:
@@ -90,10 +85,7 @@ class Arguments:
         return result
 
     def _apply(self, converter: Converter, name: str | None, value: Any, decoding: bool) -> Any:
-        """Encodes or decodes a value, and adds the task and the parameter to any error.
-
-        `name` is the parameter's. It is None for the result and for the dict of **kwargs.
-        """
+        """`name` is the parameter's. It is None for the result and for the dict of **kwargs."""
         is_result = converter is self._result
         subject = f'task "{self._task}"'
         try:
@@ -129,7 +121,7 @@ def _mismatch_error(error: Exception, subject: str, *keys: Any) -> PayloadError:
 
 def _build_now(scope: Scope, annotation: Any) -> Converter:
     converter = build_converter(annotation, scope)
-    while isinstance(converter, Lazy):  # a placeholder that would build it on first use
+    while isinstance(converter, Lazy):
         converter = converter.target
     return converter
 
@@ -154,7 +146,6 @@ class Conversion:
         )
 
     def _apply(self, function: Callable[[Any], Any], value: Any) -> Any:
-        """Returns function(value), and adds the value's name to any conversion error."""
         try:
             return function(value)
         except (Mismatch, RecursionError) as error:

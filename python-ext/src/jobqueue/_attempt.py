@@ -3,19 +3,7 @@
 
     find handler -> job.processing -> middleware, handler -> outcome event -> cleanups -> settle
 
-The outcome is how the attempt ended (done, failed, released and so on), and to settle is to write
-it to the store. Cleanups are the functions passed to job.defer(). After each stage, the worker
-rolls back database transactions that were left open (see _transactions.py).
-
-`core` is the C library's worker. Application code runs through core.call(), or through
-runner.call(), which also awaits an async function. Both return (ok, result or exception). An
-interrupt is raised only inside such a call. It is JobTimeout, or JobStop if a shutdown or
-cancellation cannot wait for the job.
-
-A handler may use steps (steps.py), which are parts of it whose results are stored. A step can
-suspend the job, so that the handler ends now and runs again later.
-
-Start reading at Attempt._run_stages(); the sections after it have the details of each stage.
+After each stage, the transactions that it has left open are rolled back.
 """
 from __future__ import annotations
 
@@ -81,26 +69,23 @@ class Attempt:
         self.handler_index = handler_index
         self.decode_error = decode_error
 
-        # What to call. Stages 1 and 2 set these.
         self.handler: Callback | None = None
         self.declared_task: Task[..., Any] | None = None  # converts the handler's result
         self.failure_hook: Callback | None = None
         self.middleware: MiddlewareChain | None = None
 
-        # How the attempt has ended. Any stage may set these.
         self.error: BaseException | None = None
         self.exit_status: int | None = None  # the status passed to sys.exit()
 
     def run(self) -> None:
-        """Runs the handler, listeners and cleanups, then settles the job."""
         worker = self.worker
         # SIGURG delivers interrupts, and an earlier job may have replaced its signal handler.
         if getsignal(signal.SIGURG) is not _core.interrupt:
             signal.signal(signal.SIGURG, _core.interrupt)
-        self.runner.awaited = False  # the runner sets it if this job runs async code
+        self.runner.awaited = False
 
-        # Capture the job's log. A worker's child process runs nothing else, so the records of all
-        # threads belong to the job. In any other process, only those of the current context do.
+        # A child runs nothing else, so the records of all threads belong to the job. In any other
+        # process, only those of the current context do.
         worker._job_log.attach()
         if worker._is_child:
             _job_log.exclusive_job = self.job
@@ -164,11 +149,7 @@ class Attempt:
         return False
 
     def _find_handler(self) -> bool:
-        """Selects the handler. If there is none, sets the outcome and returns False.
-
-        If no handler is registered for the job's name, the application's resolver may supply one.
-        with_branches() tracks the asyncio tasks in which a handler runs steps in parallel.
-        """
+        """Selects the handler. If there is none, sets the outcome and returns False."""
         worker = self.worker
         if self.handler_index >= 0:
             entry = worker._handlers[self.handler_index]
@@ -206,7 +187,6 @@ class Attempt:
                 handler.name, handler.function, handler.options
             )
 
-        # True means that the job was already delivered with these options.
         if self.core.set_resolved_options(options):
             return True
 
@@ -252,7 +232,7 @@ class Attempt:
         ok, value = self.core.call(handler, (self.job, self.job.payload))
         try:
             if value is not None and ok:
-                ok, value = self.runner.complete(value)  # awaits an async handler
+                ok, value = self.runner.complete(value)
             if self.job._run is not None and self._has_steps_to_finish():
                 self.runner.call(let_running_steps_finish, self.job)
             # A signal handler that the job has installed could raise in the worker's own code.
@@ -302,7 +282,6 @@ class Attempt:
         return ok
 
     def _handle_raised(self, error: BaseException) -> None:
-        """Describes to the library whatever application code has raised."""
         job = self.job
         if isinstance(error, SystemExit):
             self.exit_status = _process.exit_status(error)
@@ -357,10 +336,8 @@ class Attempt:
     def _end_transactions(self, last: bool = False, after_listeners: bool = False) -> None:
         """Rolls back and reports the transactions that the previous stage has left open.
 
-        This runs after the handler, after the listeners, after each cleanup, and one `last` time.
-        If the job has succeeded, a transaction that a database driver began implicitly stays open
-        until that last call, because a listener or cleanup may still commit it. `after_listeners`
-        means that a listener has left the transaction open, which must not fail the job.
+        `last` is as in Transactions.rollbacks(). `after_listeners` means that a listener has
+        left the transaction open, which must not fail the job.
         """
         for rollback in self._rollbacks(last, self.runner.awaited):
             connection = handle_rollback_result(
@@ -370,7 +347,6 @@ class Attempt:
                 self._handle_uncommitted(connection, left_by_job=not after_listeners)
 
     def _rollbacks(self, last: bool, awaited: bool) -> Iterator[Rollback]:
-        """Yields the rollbacks to run. `awaited` says whether the job has run async code."""
         failed = self.job._outcome != _core.OUTCOME_DONE
         return self.transactions.rollbacks(last=last, failed=failed, awaited=awaited)
 
@@ -393,7 +369,6 @@ class Attempt:
             self._handle_listener_exit(self.runner.fire(listeners, event))
 
     def _outcome_event(self) -> tuple[Sequence[Callback], Event | None]:
-        """Returns the listeners and the event for the outcome, or ((), None) if nobody listens."""
         name = self.job._event
         listeners = self.worker._listeners.get(name or "", ())
         if not name or not listeners:
@@ -409,7 +384,6 @@ class Attempt:
         return Event(name, self.job, self.job.queue, self.worker.queue.connection, data or {})
 
     def _handle_listener_exit(self, error: BaseException | None) -> None:
-        """Retires the child if a listener of the outcome event called sys.exit()."""
         if isinstance(error, SystemExit):
             self.exit_status = _process.exit_status(error)
             self._retire("a listener called sys.exit()")
@@ -417,7 +391,7 @@ class Attempt:
     # ---- 6. cleaning up and settling ----------------------------------------------------------
 
     def _run_cleanups(self) -> None:
-        """Runs deferred cleanups in reverse order. A cleanup may defer another one."""
+        """A cleanup may defer another one."""
         while self.job._cleanups:
             ok, error = self.runner.call(self.job._cleanups.pop())
             if not ok:
@@ -455,9 +429,7 @@ class Attempt:
         log_failed_attempt(self.job, _core.outcome_name(self.job._outcome), error)
 
     def _interrupt_error(self) -> BaseException | None:
-        """Returns the exception for the interrupt that the job has received."""
         return self.core.received_interrupt()[1]
 
     def _retire(self, reason: str) -> None:
-        """Makes this child process exit instead of running another job."""
         self.core.retire(reason)

@@ -1,13 +1,12 @@
 # SPDX-License-Identifier: MIT
-"""Tracks the asyncio tasks of a handler that runs durable steps in parallel (see steps.py).
+"""Tracks the asyncio tasks of a handler that runs durable steps in parallel.
 
     await asyncio.gather(book_flight(job), book_hotel(job))
 
 Here the handler has three branches: its own asyncio task, and the two that gather() creates. A task
 factory records which branch (the parent) creates which (its children).
 
-A step is a part of a handler whose result or failure is stored. When the handler runs again, its
-finished steps return or raise the same. Branches matter in two cases (doc/guides/asyncio.md):
+Branches matter in two cases (doc/guides/asyncio.md):
 
 1. Knowing whether the handler has caught the failure of a step. Suppose that a step raises in
    book_flight(). If book_flight() then begins another step, it must have caught the exception. If
@@ -15,11 +14,10 @@ finished steps return or raise the same. Branches matter in two cases (doc/guide
    therefore records the failures that it has seen: its own, those that its parent had seen when
    creating it, and those of its ended children.
 
-2. Undoing a failed job. A step may have an undo, a function that reverses it. To call the undo, the
-   handler is run again until it reaches that step. Suppose that the step is in book_hotel(), and
-   book_flight() raises its stored failure again. This would end the gather() before the undo has
-   run, so the exception is delayed. It waits at the end of book_flight()'s task, by which point
-   that task has released any locks that book_hotel() needs.
+2. Undoing a failed job. Suppose that the step to undo is in book_hotel(), and book_flight()
+   raises its stored failure again. This would end the gather() before the undo has run, so the
+   exception is delayed. It waits at the end of book_flight()'s task, by which point that task
+   has released any locks that book_hotel() needs.
 """
 from __future__ import annotations
 
@@ -52,8 +50,8 @@ class _Branch:
     def __init__(self, job: Job, tree: Branches, parent: _Branch | None) -> None:
         self.job, self.tree, self.parent = job, tree, parent
         self.depth: int = parent.depth + 1 if parent else 0
-        # The failed steps that this branch has seen, by the C library's number (handle) for each.
-        # A child starts with a copy. The handler's own branch shares its set with untracked code.
+        # The failed steps that this branch has seen, by handle. A child starts with a copy. The
+        # handler's own branch shares its set with untracked code.
         self.failures: set[int] = set(parent.failures) if parent else tree.root_failures
         self.children: set[_Branch] = set()  # those that have not ended
         self.has_steps = False  # whether it, or a child that has ended, has begun a step
@@ -141,12 +139,12 @@ class Branches:
     def __init__(self, running_steps: set[asyncio.Future[None]]) -> None:
         # Case 1 at the top of this file: caught failures.
         self.root_failures: set[int] = set()  # the `failures` of the handler's own branch
-        self._is_tracked = False  # whether tracked() has been entered
+        self._is_tracked = False
 
         # Case 2: delayed exceptions.
-        self.is_undoing = False  # whether this run only serves to reach an undo; set by _steps
+        self.is_undoing = False  # whether this run only serves to reach an undo
         self.unfinished: set[_Branch] = set()  # without the handler's own
-        self._running_steps = running_steps  # _steps/concurrency.py keeps this set up to date
+        self._running_steps = running_steps  # counted_as_running() keeps this set up to date
         self._delayed: dict[asyncio.Event, _DelayedError] = {}  # setting the event ends the delay
         self._idle_seconds = 0.0  # since a step last ran, or a delay began or ended
         self._timer: asyncio.TimerHandle | None = None  # of the next _release_due_errors()
@@ -240,7 +238,6 @@ class Branches:
             )
 
     def _due(self, job: Job) -> list[asyncio.Event]:
-        """Returns the events of the delayed exceptions that are to be raised now."""
         if self._running_steps or not self._delayed:
             return []
         if _has_ended_run(job):

@@ -22,7 +22,6 @@ _FAILURES_FOR_OUTAGE = 2
 
 
 def _is_unavailable(error: object) -> bool:
-    """Returns whether this is an exception for a store that was unreachable or did not reply."""
     return isinstance(error, OutcomeUnknown) or (
         isinstance(error, StoreError) and error.is_retryable()
     )
@@ -40,7 +39,7 @@ class CallThread:
         self._executor = ThreadPoolExecutor(1, name)
         self._failures = 0  # consecutive calls that found the store unavailable
         self._failed_at = 0.0  # the monotonic time of the last one
-        self._failure_message = ""  # its message
+        self._failure_message = ""
 
     async def call(
         self,

@@ -21,7 +21,6 @@ _GENERATORS = (GeneratorType, AsyncGeneratorType, ContextDecorator, AsyncContext
 
 
 def is_async(function: Any) -> bool:
-    """Returns whether this is a coroutine function or an object whose __call__ is one."""
     return inspect.iscoroutinefunction(function) or inspect.iscoroutinefunction(
         getattr(function, "__call__", None)
     )
@@ -49,7 +48,6 @@ def check_listener(event: str, listener: Any, owner: str) -> None:
 
 
 def reject_generator(function: Callable[..., Any], role: str) -> None:
-    """Raises TypeError for a generator function. `role` names the callback in the message."""
     for candidate in (function, getattr(function, "__call__", None)):
         if inspect.isgeneratorfunction(candidate) or inspect.isasyncgenfunction(candidate):
             raise TypeError(
@@ -59,7 +57,6 @@ def reject_generator(function: Callable[..., Any], role: str) -> None:
 
 
 def generator_error(result: Any) -> TypeError | None:
-    """Returns the error to raise if a callback returned a generator, otherwise None."""
     if not isinstance(result, _GENERATORS):
         return None
     name = getattr(getattr(result, "gen", result), "__qualname__", type(result).__qualname__)
@@ -70,7 +67,6 @@ def generator_error(result: Any) -> TypeError | None:
 
 
 def check_result(result: Any) -> Any:
-    """Returns a callback's result, or raises TypeError if it is a generator."""
     error = generator_error(result)
     if error is not None:
         raise error

@@ -1,9 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Runs one job as an asyncio task, for handlers with the option async_concurrency.
-
-_concurrent_loop.py starts several such tasks in one child, a process that runs a worker's jobs.
-`core` is the C library's worker. A job that times out or must stop has its task cancelled.
-"""
+"""Runs one job as an asyncio task, for handlers with the option async_concurrency."""
 from __future__ import annotations
 
 import asyncio
@@ -15,26 +11,19 @@ from ._attempt import Attempt
 from ._steps.concurrency import let_running_steps_finish
 from ._transactions import handle_rollback_result
 
-# core.retire(reason) makes this child exit after its running jobs. If the child crashed before
-# then, the reason would be stored as the error of all those jobs, even the unrelated ones.
+# For core.retire(). If the child crashed before it exits, a reason would be stored as the error of
+# all its running jobs, even the unrelated ones.
 NO_REASON = ""
 
 
 class ConcurrentAttempt(Attempt):
-    """One run of a job, concurrent with others. This is the async version of Attempt.run():
-
-        find handler -> handler -> listeners of the outcome -> job.defer() cleanups -> store outcome
-
-    The helpers that need no `await` are inherited. Application code runs through runner.acall(),
-    which returns (True, result) or (False, exception) instead of raising.
-    """
+    """The async version of Attempt. It inherits the helpers that need no `await`."""
 
     interrupt_error: BaseException | None = None  # why its task was cancelled
     task: asyncio.Task[None] | None = None
     finished = False
 
     async def arun(self) -> None:
-        """Runs the handler, listeners and cleanups, and stores the outcome, like Attempt.run()."""
         self.worker._job_log.attach()
         _job_log.current_job.set(self.job)
         transactions = self.transactions
@@ -78,12 +67,7 @@ class ConcurrentAttempt(Attempt):
         await self._aend_transactions(last=True)
 
     async def _aend_transactions(self, last: bool = False, after_listeners: bool = False) -> None:
-        """Rolls back and reports the database transactions that the previous stage has left open.
-
-        If the job has succeeded, a transaction that a driver began implicitly stays open until the
-        `last` call, because a listener or cleanup may still commit it. An explicit transaction
-        fails the job, unless a listener or an overlapping job may have begun it.
-        """
+        """A transaction that an overlapping job may have begun does not fail this one."""
         left_by_job = not after_listeners and not self.transactions.overlapped
         for rollback in self._rollbacks(last, awaited=True):
             result = await self.runner.acall(rollback.run)
@@ -91,7 +75,6 @@ class ConcurrentAttempt(Attempt):
                 self._handle_uncommitted(connection, left_by_job)
 
     def cancel_if_interrupted(self) -> None:
-        """Cancels the task if the job has timed out or must stop."""
         if self.finished or self.task is None:
             return
         error = self.core.poll_interrupt(self.job)
@@ -117,7 +100,6 @@ class ConcurrentAttempt(Attempt):
         handler = self._with_middleware(self.handler) if self.worker._middleware else self.handler
         result = await self.runner.acall(handler, self.job, self.job.payload)
         try:
-            # A job.step() can outlive the handler, as when another step in gather() raises.
             if self._has_steps_to_finish():
                 await self.runner.acall(let_running_steps_finish, self.job)
             self._finish_handler(*result)

@@ -1,8 +1,7 @@
 # SPDX-License-Identifier: MIT
 """Implements async_concurrency: one child process runs several jobs at once as asyncio tasks.
 
-A child is a process that the worker has started to run jobs. It asks the C library (`core`) what
-to do next, and the answer is one of the STEP_* constants:
+The loop acts on each answer of core.poll():
 
     job of a concurrent handler   start a task (ConcurrentAttempt)
     other job or failure hook     run it outside the event loop (sent only when no task is running)
@@ -35,8 +34,6 @@ _FALLBACK_POLL_SECONDS = 0.02  # without a wakeup descriptor
 
 
 class ConcurrentLoop:
-    """The main loop of a child that runs jobs concurrently."""
-
     def __init__(self, worker: Worker) -> None:
         self.worker = worker
         self.core = worker._core
@@ -81,10 +78,7 @@ class ConcurrentLoop:
             attempt.cancel_if_interrupted()
 
     async def _dispatch(self) -> Attempt | None:
-        """Starts concurrent jobs and fires events for as long as the event loop may run.
-
-        Returns an attempt that must run outside the loop, or None if the child must stop.
-        """
+        """Starts concurrent jobs and fires events for as long as the event loop may run."""
         worker = self.worker
         while True:
             # For STEP_JOB, the details are the job, its handler's index and any decoding error.
@@ -107,10 +101,8 @@ class ConcurrentLoop:
                 return worker._make_attempt(kind, *details)
 
     async def _fire(self, *details: Any) -> None:
-        """Calls an event's listeners, and rolls back the transactions that they leave open."""
         worker = self.worker
         listeners, event = worker._events.listeners_and_event(*details)
-        # If a listener calls sys.exit(), the child takes no further job.
         worker._events.retire_on_exit(await worker._runner.afire(listeners, event))
         if self.running:  # an open transaction may belong to a running job
             return

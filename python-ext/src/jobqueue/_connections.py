@@ -1,9 +1,7 @@
 # SPDX-License-Identifier: MIT
 """Executes SQL on a database connection of the application, whichever library it comes from.
 
-queue.using(connection).push(...) stores a job inside the application's own transaction. For that,
-client_of() wraps the connection in a uniform Client. The libraries are optional, so they are looked
-up in sys.modules and never imported.
+This is how Queue.using() joins the application's transaction.
 """
 from __future__ import annotations
 
@@ -44,7 +42,6 @@ def _is_django(value: Any) -> bool:
 
 
 def client_of(connection: Any) -> Client:
-    """Returns the Client for a connection or session. Raises TypeError if it is unsupported."""
     is_scoped = _is(connection, "sqlalchemy.orm", "scoped_session")
     if is_scoped or _is(connection, "sqlalchemy.ext.asyncio", "async_scoped_session"):
         connection = connection()  # returns the session of the current thread or task

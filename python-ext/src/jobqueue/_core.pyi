@@ -216,8 +216,7 @@ class Job(JobMethods, StepMethods):
     def _apply_cleanup_failure(self) -> None: ...
     def _set_cooperative(self) -> None: ...
 
-# Internal: jobqueue.Worker wraps this class, whose methods are described in classes/worker.c and
-# worker/*.c. For example, settle() records a job's outcome and retire() ends a child process.
+# Internal: jobqueue.Worker wraps this class, whose methods are described in src/_core/worker.
 @final
 class Worker:
     def __new__(cls, queue: Queue, options: dict[str, Any], /) -> Worker: ...

@@ -1,8 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Runs a handler's failure hook, its `failed` callback, once a job is dead (has failed for good).
-
-The hook goes through the stages of an ordinary Attempt (_attempt.py), in place of the handler.
-"""
+"""Runs a failure hook through the stages of an ordinary Attempt, in place of the handler."""
 from __future__ import annotations
 
 from collections.abc import Sequence
@@ -43,7 +40,6 @@ class FailureHookAttempt(Attempt):
         return self.info is not None
 
     def _run_handler(self) -> None:
-        """Reports the dead job, then calls the hook that Attempt has found with its handler."""
         assert self.info is not None
         error = recorded_error(self.info)
         # Do not report the dead job again when the hook is retried after an exception. After a
@@ -54,7 +50,6 @@ class FailureHookAttempt(Attempt):
                 self._handle_raised(exit_request)
                 return
 
-        # `_interrupt` is set if a timeout or stop request has arrived meanwhile.
         if self.failure_hook is not None and not self.job._interrupt:
             if not self._check_call(*self.runner.call(self.failure_hook, self.info, error)):
                 return

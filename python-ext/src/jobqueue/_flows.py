@@ -1,10 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Describes a flow, which is a chain, batch or graph of jobs, until the C library stores it.
-
-The jobs of a flow are its members. Its callbacks are further jobs, which run when it ends or fails.
-A job is given as a task, a name, or a Message: the tuple (name, payload, options), of which the
-last two are optional.
-"""
+"""Describes a chain, batch or graph until the C library stores it."""
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping

@@ -13,7 +13,10 @@ from ._core import Job
 
 
 def mask_values(job: Job, values: Iterable[Any]) -> None:
-    """Registers the strings at any depth, outermost first, until the library accepts no more."""
+    """Keeps hidden arguments out of the job's errors and log, where an exception may put them.
+
+    Registers the strings at any depth, outermost first, until the library accepts no more.
+    """
     pending, visited = list(values), set()
     for value in pending:  # the list grows
         if isinstance(value, str):

@@ -1,18 +1,11 @@
 # SPDX-License-Identifier: MIT
 """The methods of Job that are written in Python, except for those in steps.py.
 
-Job is a class of the C extension, to which add_methods() copies them. Most set the outcome of the
-attempt: done, failed or released. They do so with the extension's method
-job._set_outcome(outcome, delay or None, result or None). job._kind says where a Job came from:
+job._kind says where a Job came from:
 
     "handler"   A worker passed it to a handler, and stores the outcome when that ends.
     "reserved"  Queue.reserve() returned it, and the outcome is stored at once.
     "event"     It only describes a job to a listener.
-
-A handler can consist of steps, such as charging a card, and a step can have an undo, such as a
-refund. Before a job that gives up becomes dead (permanently failed), its handler is run again,
-replaying the stored steps, to reach and call those undos. The methods that end an attempt therefore
-have to take undos into account. For a job without steps, that code has no effect.
 """
 from __future__ import annotations
 
@@ -39,10 +32,9 @@ def add_methods(cls: type) -> None:
 
 
 def _check_may_set_outcome(job: Job, method: str) -> None:
-    """Raises RuntimeError or LeaseLost unless `method` may set the job's outcome now."""
     if job._kind == "event":
         raise RuntimeError(f"{method}(): the job of an event is read-only")
-    if job._lease_lost:  # the reservation has ended, so another worker may have the job
+    if job._lease_lost:
         raise _interruption("lease_lost")
     if job._has_outcome:
         outcome = _core.outcome_name(job._outcome)

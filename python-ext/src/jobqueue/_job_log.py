@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""Copies what a job writes through `logging` to the job's own log, which is stored with the job.
+"""Copies what a job writes through `logging` to the job's own log.
 
-A worker's JobLog adds a JobLogHandler to the root logger and to those in the option job_loggers.
 Each Attempt sets one of the two variables below, which tell the handler whose records it sees.
 """
 from __future__ import annotations
@@ -41,8 +40,7 @@ class JobLogHandler(logging.Handler):
         super().__init__()
         self.logger = logger
         self.copies_forwarded = False  # whether to use forwarding handlers anyway
-        # The last attempt whose log got the notice about missing lines, as (job.id, job.fence). The
-        # fence is a number that increases with each delivery of a job.
+        # The last attempt whose log got the notice about missing lines: (job.id, job.fence).
         self._notified_attempt: tuple[str, int] | None = None
 
     def emit(self, record: logging.LogRecord) -> None:
@@ -61,7 +59,6 @@ class JobLogHandler(logging.Handler):
                 self._note_missing_lines(job, skipped_handler)
 
     def _note_missing_lines(self, job: Job, skipped_handler: str) -> None:
-        """Explains in the job's log, once per attempt, why records were not copied."""
         if self._notified_attempt == (job.id, job.fence):
             return
         self._notified_attempt = job.id, job.fence
@@ -72,14 +69,12 @@ class JobLogHandler(logging.Handler):
 
 
 def _job_of(record: logging.LogRecord) -> Job | None:
-    """Returns the job whose log should get the record, or None if it is not to be copied."""
     if record.name in _IGNORED_LOGGERS or record in _copied:
         return None
     return exclusive_job or current_job.get()
 
 
 def _is_forwarding(handler: logging.Handler) -> bool:
-    """Whether the handler passes records on to unknown handlers, which may redact them."""
     module = sys.modules.get("logging.handlers")
     return module is not None and isinstance(handler, (module.QueueHandler, module.MemoryHandler))
 

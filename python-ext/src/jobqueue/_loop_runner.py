@@ -20,8 +20,6 @@ _POLL_SECONDS = 0.05
 
 
 class CallerLoopRunner(Runner):
-    """Used by a worker in another thread to run coroutines on the test's event loop."""
-
     def __init__(self, core: _core.Worker, loop: asyncio.AbstractEventLoop) -> None:
         super().__init__(core)
         self._test_loop = loop
@@ -46,8 +44,6 @@ class CallerLoopRunner(Runner):
             raise
 
     def wait(self, value: Awaitable[Any]) -> tuple[bool, Any]:
-        """Blocks until `value` is done. Returns (True, its result) or (False, its exception)."""
-
         async def run() -> tuple[bool, Any]:
             try:
                 return True, await await_result(value)
@@ -64,7 +60,6 @@ class CallerLoopRunner(Runner):
             self._awaited.cancel()
 
     def allow_reuse(self, job: _core.Job) -> None:
-        """Declares that an interrupted job stopped cleanly, so the worker may run further jobs."""
         job._set_cooperative()
 
     def close(self) -> None:

@@ -1,8 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""Test support for JobTester: makes the pushes through Queue.using() roll back on a memory store.
+"""Makes the pushes through Queue.using() roll back on a memory store.
 
-In production, queue.using(connection).push(...) is part of the application's SQL transaction. A
-store in memory cannot join one, so this module imitates the effect:
+Such a store cannot join the application's transaction, so this module imitates the effect:
 
 1. Each such push gets a number, its label, and is stored at once under that label.
 2. A RollbackDetector watches the transaction that is open on the connection.
@@ -49,7 +48,6 @@ class MemoryTransactions:
         at_exit.enter_context(patch.multiple(queue, **methods))
 
     def apply_rollbacks(self) -> None:
-        """Undoes the pushes that have been rolled back."""
         with self._lock:
             if self._is_writing:
                 return

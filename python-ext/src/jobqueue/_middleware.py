@@ -1,9 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Calls a job's handler through the functions of Worker.middleware().
-
-Each is called as middleware(job, payload, call_next). call_next() calls the next middleware, or the
-handler after the last one. Both middleware and handlers can be synchronous or async.
-"""
+"""Calls a job's handler through the functions of Worker.middleware()."""
 from __future__ import annotations
 
 import inspect
@@ -28,7 +24,6 @@ class MiddlewareChain:
         self._coroutines: list[Coroutine[Any, Any, Any]] = []  # that call_next() has returned
 
     def call(self, current_job: Job, payload: Any, position: int = 0) -> Any:
-        """Calls the middleware at `position`, or the handler after the last middleware."""
         if position == len(self._middleware):
             assert self._handler is not None
             return self._handler(current_job, payload)
@@ -39,7 +34,6 @@ class MiddlewareChain:
             inner_result = result
             return result
 
-        # call_next(job, payload) replaces the payload. The job cannot be replaced.
         def call_next(job: Job | None = None, new_payload: Any = payload) -> Any:
             if self._handler is None:
                 raise RuntimeError("call_next() cannot be called after the job has ended")
@@ -60,7 +54,7 @@ class MiddlewareChain:
         # has called Worker.run_next(): its loop is running too, but is blocked by that call.
         caller_is_async = is_loop_running() and not self._runner.blocks_caller_loop
         if not is_awaitable(result):
-            check_result(result)  # rejects a generator
+            check_result(result)
             return _as_awaitable(result) if caller_is_async else result
         if caller_is_async:
             self._coroutines.append(await_result(result))

@@ -25,10 +25,7 @@ _OMITTED = object()  # stands for a value that has no plain copy
 
 @lru_cache(maxsize=4096)
 def positional_names(function: Callable[..., Any], skip: int = 0) -> tuple[str, ...]:
-    """Returns the names of the positional parameters.
-
-    The framework supplies the first `skip` parameters.
-    """
+    """The framework supplies the first `skip` parameters."""
     try:
         parameters = list(inspect.signature(function).parameters.values())[skip:]
     except (TypeError, ValueError):  # some built-in functions have no signature

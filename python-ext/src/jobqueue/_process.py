@@ -1,8 +1,7 @@
 # SPDX-License-Identifier: MIT
 """Starts and ends forked processes, so that they never run the code of their parent.
 
-A worker's master process loads the application and forks the children, which run the jobs. A job's
-handler may fork again, for example with multiprocessing. See doc/guides/forking.md.
+These are the worker's children, and any process that a handler forks. See doc/guides/forking.md.
 """
 from __future__ import annotations
 
@@ -27,10 +26,7 @@ MASTER_SIGNALS: set[int] = {
 
 
 def reset_after_fork(finish: Callable[[], Any]) -> None:
-    """Drops the exit handlers and the random state inherited from the master.
-
-    `finish` ends the process.
-    """
+    """Drops the exit handlers and the random state inherited from the master."""
     # atexit runs the newest function first. This one ends the process, so the functions that the
     # master registered earlier never run in the child.
     atexit.register(_flush_and_finish, finish)

@@ -10,7 +10,7 @@ from ._reporting import log_exception
 
 
 class ProcessState:
-    """The worker saves this state before its first job, and restores it after each job."""
+    """Keeps a job's chdir() or signal handlers from affecting the next job in the same process."""
 
     def __init__(self, core: _core.Worker) -> None:
         self._core = core
@@ -21,8 +21,7 @@ class ProcessState:
         self._signal_handlers = _signals.save()
 
     def restore_signal_handlers(self) -> None:
-        """Removes the signal handlers that a job or listener has installed."""
-        if not _core.has_signal_handlers(*self._signal_handlers):  # some differ from those saved
+        if not _core.has_signal_handlers(*self._signal_handlers):
             self._signal_handlers = _signals.restore(self._core, self._signal_handlers)
 
     def save_directory(self) -> None:

@@ -21,8 +21,7 @@ def select_jobs(
         from .django._discovery import declared
         from .django.testing import _calls_with
 
-        # `declared` has the project's Django tasks by name. A task whose backend pushes
-        # elsewhere would wrongly appear not to have been pushed.
+        # A task whose backend pushes elsewhere would wrongly appear not to have been pushed.
         for django_task in declared.values():
             if name in (None, django_task.module_path):
                 _require_own_queue(queue, django_task.get_backend())
@@ -55,7 +54,6 @@ def name_of(task: object) -> str | None:
 
 
 def _with_arguments(task: object, jobs: list[JobInfo], arguments: dict[str, Any]) -> list[JobInfo]:
-    """Returns the jobs whose payload has these arguments."""
     # For `def send(copies=1)`, the selection copies=1 also matches a call without `copies`.
     defaults = set()
     if isinstance(task, Task):

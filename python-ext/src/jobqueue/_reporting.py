@@ -38,7 +38,6 @@ def class_name(cls: type) -> str:
 
 
 def message_of(error: BaseException) -> str:
-    """Returns str(error), or a placeholder if __str__ raises."""
     try:
         return str(error)
     except BaseException:  # recording an error must not fail
@@ -46,7 +45,6 @@ def message_of(error: BaseException) -> str:
 
 
 def _skip_internal_frames(trace: TracebackType | None) -> TracebackType | None:
-    """Skips the leading frames that belong to this package."""
     while (
         trace and trace.tb_next and trace.tb_frame.f_code.co_filename.startswith(_PACKAGE_DIRECTORY)
     ):
@@ -65,7 +63,6 @@ def _location(error: BaseException) -> str:
 
 
 def _format_stack(trace: TracebackType) -> str:
-    """Formats the frames of a traceback, with a cache that is keyed by their code positions."""
     positions: list[object] = []
     entry: TracebackType | None = trace
     while entry:
@@ -96,7 +93,6 @@ def _format_exception(error: BaseException) -> str:
 
 
 def _format_traceback(error: BaseException) -> str:
-    """Returns the traceback to store, without passwords, or "" if it cannot be formatted."""
     try:
         text = _format_exception(error)  # the library truncates it, after masking secrets
         return _PASSWORD.sub(r"\1:***@", text) if "://" in text else text
@@ -105,15 +101,13 @@ def _format_traceback(error: BaseException) -> str:
 
 
 def _underlying_error(error: BaseException) -> BaseException:
-    """Returns the cause in `raise RetryAfter(...) from cause`, and otherwise the error itself."""
     cause = error.__cause__
     return cause if isinstance(error, RetryAfter) and cause is not None else error
 
 
 def describe_error(error: BaseException) -> tuple[str, str, str, str]:
     """Returns the class, message, file:line and traceback. Variable values are left out."""
-    # When the function given to job.step() has failed for good, possibly in an earlier run, the
-    # handler gets StepFailed. Report the function's own exception, whose details it carries.
+    # Report the exception of the step's function, which may have been raised in an earlier run.
     if isinstance(error, StepFailed) and error.error_class:
         return error.error_class, str(error), error._location, error._trace
     cause = _underlying_error(error)
@@ -152,7 +146,6 @@ MAX_CHAINED_EXCEPTIONS = 16
 
 
 def exception_chain(error: BaseException) -> list[BaseException]:
-    """Returns the exception followed by its causes."""
     found: list[BaseException] = []
     current: BaseException | None = error
     while current is not None and current not in found and len(found) < MAX_CHAINED_EXCEPTIONS:
@@ -163,8 +156,8 @@ def exception_chain(error: BaseException) -> list[BaseException]:
 
 # ---- logging -----------------------------------------------------------------------------------
 
-# If a job is dead (has failed permanently) for one of these reasons, its last attempt normally logs
-# the error. log_dead_job() then only warns, so that error trackers do not report it twice.
+# If a job is dead for one of these reasons, its last attempt normally logs the error.
+# log_dead_job() then only warns, so that error trackers do not report it twice.
 REASONS_LOGGED_BY_ATTEMPT = (
     "attempts_exhausted",
     "crashed",
@@ -208,7 +201,6 @@ def log_exception(source: str, error: BaseException) -> None:
 
 @contextmanager
 def logging_errors(operation: str) -> Iterator[None]:
-    """Logs and suppresses an exception of the block."""
     try:
         yield
     except Exception as error:

@@ -1,9 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Test support for JobTester: finds out whether the transaction of a push was rolled back.
-
-A test keeps its jobs in memory, so rolling back the application's database does not remove them.
-_memory_transactions.py therefore passes watch() the connection of each push, with a "label", a
-number that identifies the push. It later asks take_rolled_back() which pushes to undo.
+"""Finds out whether the transaction of a push was rolled back.
 
 A connection is often closed before the test asserts, and an async one cannot be queried from a
 synchronous assertion. So the method depends on the database client: StatementObserver follows the

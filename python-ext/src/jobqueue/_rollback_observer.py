@@ -1,12 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Test support: detects rollbacks by observing COMMIT, ROLLBACK and SAVEPOINT statements.
-
-A test keeps its jobs in memory, and must remove those that were pushed in a transaction that rolls
-back. _rollback_detector.py calls a watch_*() method for each push, with its connection and its
-label, a number that identifies the push. For example, this sequence reports only the label 2:
-
-    push 1, SAVEPOINT a, push 2, ROLLBACK TO a, COMMIT
-"""
+"""Detects rollbacks by observing COMMIT, ROLLBACK and SAVEPOINT statements."""
 from __future__ import annotations
 
 import re
@@ -91,7 +84,10 @@ class _Transaction:
 
 
 class StatementObserver:
-    """Appends the labels of rolled-back pushes to `rolled_back`, until `at_exit` is closed."""
+    """Appends labels to `rolled_back` by observing statements, until `at_exit` is closed.
+
+    This sequence reports only the label 2: push 1, SAVEPOINT a, push 2, ROLLBACK TO a, COMMIT.
+    """
 
     def __init__(self, rolled_back: list[int], at_exit: ExitStack) -> None:
         self._rolled_back = rolled_back
@@ -101,12 +97,10 @@ class StatementObserver:
         self._sqlite_connections: list[Any] = []
 
     def poll(self) -> None:
-        """Brings `rolled_back` up to date."""
         for db in self._sqlite_connections:
             _poll_sqlite(db, self._transactions[db])
 
     def watch_sqlalchemy(self, db: Any, label: int) -> None:
-        """Translates SQLAlchemy's transaction events to statements."""
         client_of(db).execute("SELECT 1", ())  # begins a transaction, as a push would
         if not _in_transaction(db.connection.driver_connection):
             return

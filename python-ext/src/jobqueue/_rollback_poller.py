@@ -1,13 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Test support: detects rollbacks by querying PostgreSQL or MySQL.
-
-A test keeps its jobs in memory, and must remove those that were pushed in a transaction that rolls
-back. _rollback_detector.py calls a watch_*() method for each push, with its connection and its
-label, a number that identifies the push. The method inserts the label into a temporary table.
-
-    PostgreSQL  The insert returns the transaction's id, whose status another connection can query.
-    MySQL       The row disappears if the transaction rolls back.
-"""
+"""Detects rollbacks by querying PostgreSQL or MySQL."""
 from __future__ import annotations
 
 import sys
@@ -26,7 +18,11 @@ _INSERT_POSTGRESQL = _INSERT + " RETURNING (txid_current() >> 32 << 32) + xmin::
 
 
 class DatabasePoller:
-    """Appends the labels of rolled-back pushes to `rolled_back`, until `at_exit` is closed."""
+    """Appends labels to `rolled_back` by querying the server, until `at_exit` is closed.
+
+    Each label is inserted into a temporary table. On PostgreSQL, that returns the transaction's
+    id, whose status another connection can query. On MySQL, the row disappears with a rollback.
+    """
 
     def __init__(self, rolled_back: list[int], at_exit: ExitStack) -> None:
         self._rolled_back = rolled_back
@@ -36,7 +32,6 @@ class DatabasePoller:
         self._mysql_labels: dict[Any, set[int]] = {}  # by connection
 
     def poll(self) -> None:
-        """Brings `rolled_back` up to date."""
         for poll in self._polls:
             poll()
 

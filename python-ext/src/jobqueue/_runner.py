@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: MIT
 """Calls application code, synchronous or async, in a way that a timeout can interrupt.
 
-A worker runs handlers, listeners and hooks through its Runner. A timeout raises an exception in
-synchronous code, but only inside the C extension's core.call(), so that it never hits the worker's
-own code. Async code is cancelled instead. Each call returns (True, result) or (False, exception).
+A timeout raises an exception in synchronous code, but only inside the C extension's core.call(),
+so that it never hits the worker's own code. Async code is cancelled instead. Each call returns
+(True, result) or (False, exception).
 """
 from __future__ import annotations
 
@@ -77,7 +77,6 @@ class Runner:
     # ---- calling a function --------------------------------------------------------------------
 
     def call(self, function: Callback, *args: Any) -> tuple[bool, Any]:
-        """Returns (True, result) or (False, exception), after awaiting an async function."""
         ok, value = self._core.call(function, args)
         try:
             return self.complete(value) if ok else (False, value)
@@ -111,7 +110,7 @@ class Runner:
         return (True, result) if error is None else (False, error)
 
     def wait(self, value: Awaitable[Any]) -> tuple[bool, Any]:
-        """Runs an awaitable as a task and returns (ok, result or exception).
+        """Runs an awaitable as a task.
 
         A timeout or forced stop cancels the task. Raising from the signal handler, as for
         synchronous code, could hit the event loop's own code and break the loop.
@@ -180,7 +179,6 @@ class Runner:
         self._loop = None
 
     def close(self) -> None:
-        """Cancels the remaining tasks and closes the loop."""
         loop, self._loop = self._loop, None
         if loop is None or loop.is_closed():
             return
@@ -204,10 +202,9 @@ class Runner:
         An exception is normally logged, and the next listener is called. The calls end at
         SystemExit, and at any exception if `stop_on_error` is set.
 
-        Two events are preconditions for running jobs: child.started (a process has started) and
-        `looping` (it is about to take jobs). An exception there also ends the calls, and the
-        process waits before it tries again. A `looping` listener that returns False keeps jobs from
-        starting until the next such event.
+        Two events are preconditions for running jobs: child.started and `looping`. An exception
+        there also ends the calls, and the process waits before it tries again. A `looping`
+        listener that returns False keeps jobs from starting until the next such event.
         """
         for listener in list(listeners):
             error = self._handle_listener_result(self.call(listener, event), event, stop_on_error)
@@ -234,7 +231,7 @@ class Runner:
         ok, value = result
         if ok:
             if value is False and event.name == "looping":
-                self._core.veto()  # no job starts until the next `looping` event
+                self._core.veto()
             return None
 
         error: BaseException = value

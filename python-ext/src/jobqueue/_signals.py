@@ -1,14 +1,10 @@
 # SPDX-License-Identifier: MIT
 """Manages the Unix signal handlers of a process that runs jobs.
 
-- save() and restore() keep the handlers that one job installs from affecting the next.
-- enable_traces() uses a signal to get a stack trace from a dying process.
-- guard() keeps the application's handlers from raising exceptions in the worker's own code.
-
 There are two tables of handlers, the kernel's and Python's. signal.signal() writes both, but
-getsignal() reads only Python's. The C library (`core`) writes only the kernel's, so they can
-disagree. For example, a worker's child ignores SIGTERM, while Python still lists the handler that
-the child has inherited. Passing that handler to signal.signal() would put it back into effect.
+getsignal() reads only Python's. The C library writes only the kernel's, so they can disagree.
+For example, a worker's child ignores SIGTERM, while Python still lists the handler that the
+child has inherited. Passing that handler to signal.signal() would put it back into effect.
 """
 from __future__ import annotations
 
@@ -96,4 +92,4 @@ def _call_handler(core: _core.Worker, handler: Any, number: int, frame: Any) -> 
             raise
         log_exception("a signal handler", error)
         if isinstance(error, SystemExit):
-            core.retire("")  # the child exits after its current job
+            core.retire("")

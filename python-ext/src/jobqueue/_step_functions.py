@@ -1,9 +1,7 @@
 # SPDX-License-Identifier: MIT
 """Decides from their signatures which arguments the function and the undo of a step receive.
 
-job.step() (see steps.py) calls a function and stores its result. The step's undo is a second
-function, which reverses the first. Either can ask for the Step object as its first argument, for
-example to read step.cursor, the position that an earlier attempt has saved:
+Either can ask for the Step as its first argument:
 
     def export(step: Step[int], path): ...  # by annotation; int is the type of step.cursor
     lambda step: ...                        # by name, if the caller gave no argument for it
@@ -22,7 +20,6 @@ from ._callbacks import is_async, reject_generator
 
 
 def _signature_and_scope(function: Any, step_class: type) -> tuple[inspect.Signature | None, Scope]:
-    """Returns the signature, if any, and the scope in which string annotations are evaluated."""
     if isinstance(function, type):  # a class never takes the Step
         return None, Scope(function)
     try:
@@ -59,7 +56,7 @@ class StepFunction:
         return self.function(*self.args, **self.kwargs)
 
     def result_conversion(self) -> Conversion:
-        """Returns the conversion for the return type. A class returns an instance of itself."""
+        """A class returns an instance of itself."""
         declared = self._signature.return_annotation if self._signature else Any
         declared = self.function if isinstance(self.function, type) else declared
         return Conversion(f'step "{self.name}"', "result", declared, self._scope)
@@ -68,7 +65,7 @@ class StepFunction:
         """Chooses the arguments of this undo. Raises TypeError if it could not be called.
 
         This happens before the step has any effect. `forward` is the function that the undo
-        reverses, or None for job.call(), which runs other jobs instead of a function.
+        reverses, or None for job.call().
         """
         role = f'the undo of the step "{self.name}"'
         reject_generator(self.function, role)
@@ -93,7 +90,6 @@ class StepFunction:
         self.cursor = Conversion(f'step "{self.name}"', "cursor", cursor_type, self._scope)
 
     def _first_annotation(self) -> Any:
-        """Returns the evaluated annotation of the first parameter, or None if it is unknown."""
         if self._first_parameter is None:
             return None
         try:
@@ -102,7 +98,6 @@ class StepFunction:
             return None
 
     def _has_plain_step_parameter(self) -> bool:
-        """Whether the first parameter is `step`, with no annotation, default or keyword value."""
         first = self._first_parameter
         if first is None or first.name != "step" or "step" in self.kwargs:
             return False

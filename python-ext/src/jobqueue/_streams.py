@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: MIT
 """Flushes buffered output, and keeps stdout and stderr usable in a worker's processes.
 
-The master process forks the children that run jobs. Output that is still buffered would be written
-twice after a fork, and would be lost when a child is killed or ends with os._exit().
+Output that is still buffered would be written twice after a fork, and would be lost when a child
+is killed or ends with os._exit().
 """
 from __future__ import annotations
 
@@ -26,7 +26,6 @@ _log_handlers: weakref.WeakSet[Any] = weakref.WeakSet()
 
 
 def flush_output() -> None:
-    """Flushes stdout and stderr, ignoring errors such as a broken pipe."""
     for stream in (sys.stdout, sys.stderr):
         try:
             stream.flush()

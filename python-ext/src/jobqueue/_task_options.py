@@ -66,7 +66,6 @@ class DeclaredPush:
             )
 
     def _debounce(self, delay: Any) -> None:
-        """Expands debounce=delay: the job is unique and delayed, and a new push replaces it."""
         if other := self.fixed.keys() & {"delay", "on_duplicate"}:
             raise ValueError(f"debounce: cannot be combined with {min(other)}, which it sets")
         try:
@@ -114,7 +113,6 @@ class DeclaredPush:
         return options
 
     def _key_text(self, option: str, name: str, value: Any) -> str:
-        """Returns the value of the argument `name` as a part of a unique key or a group."""
         self._reject_secret(option, value)
         if isinstance(value, bool) or not isinstance(value, (str, int)):
             raise ValueError(
@@ -130,7 +128,6 @@ class DeclaredPush:
         return [_PLACEHOLDER.sub(replacement, tag) for tag in self._tags]
 
     def _reject_secret(self, option: str, value: Any) -> Any:
-        """Returns the value, unless it contains a Secret (an encrypted string) at any depth."""
         if CIPHERTEXT.search(repr(value)):
             raise ValueError(
                 f'{option}: the task "{self._task}" cannot derive it from a Secret, whose '

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
 """Adds the current trace to pushed jobs, and gives each attempt a Sentry scope and transaction.
 
-Sentry's SDK is looked up in sys.modules and never imported. See doc/guides/observability.md.
+See doc/guides/observability.md.
 """
 from __future__ import annotations
 
@@ -27,8 +27,7 @@ def _sentry_headers(sdk: Any) -> dict[str, str]:
 
 # Functions that return the current trace headers, by the name of the module that they need. For
 # each pushed job, the C extension calls those whose module is loaded, with that module. It adds the
-# headers to job.context, a map of strings that is stored with the job, and stops at the first
-# header that is already there or does not fit.
+# headers to job.context, and stops at the first header that is already there or does not fit.
 PROPAGATORS: dict[str, Callable[[Any], dict[str, str]]] = {"sentry_sdk": _sentry_headers}
 
 

@@ -1,16 +1,11 @@
 # SPDX-License-Identifier: MIT
 """Finds and rolls back an open transaction, with one adapter, a Client, per database library.
 
-A worker runs many jobs on the application's connections, so no job may leave a transaction open.
-After a job, _transactions.py asks each connection's Client for its state():
-
     state     example                                      what the worker does
     IDLE      the job has committed                        nothing
     UNKNOWN   mysqlclient, which does not tell             roll_back()
     IMPLICIT  a SELECT on a SQLAlchemy session             roll_back()
     EXPLICIT  the job has executed BEGIN, but no COMMIT    roll_back(), and the job fails
-
-A library is looked up in sys.modules and never imported.
 """
 from __future__ import annotations
 
@@ -43,8 +38,6 @@ def _state(in_transaction: bool, autocommit: bool) -> State:
 
 
 class Client:
-    """One connection or session. Each library has a subclass."""
-
     name: str  # for messages
 
     def __init__(self, db: Any) -> None:
@@ -272,7 +265,6 @@ class DjangoClient(Client):
             self.db.close()
 
 
-# (module, class in that module, the Client for its instances)
 _CLIENTS: list[tuple[str, str, type[Client]]] = [
     ("sqlite3", "Connection", SqliteClient),
     ("psycopg", "Connection", PsycopgClient),

@@ -3,10 +3,7 @@
 
 A worker's process runs many jobs on the same connections, so such a transaction would keep its
 locks and take in the writes of later jobs. Only Django's connections and those passed to
-Worker.add_connection() are checked, each through a Client, the adapter for its database library.
-
-A transaction is explicit if the application began it, as with atomic() or BEGIN. It is implicit if
-the library began it at the first query, as an ORM session does.
+Worker.add_connection() are checked.
 """
 from __future__ import annotations
 
@@ -56,8 +53,8 @@ class Transactions:
     Two kinds of transactions date from before the first job, and are exempt from rollbacks:
 
     - Begun by the caller: a test opens a transaction, and runs a worker inside it.
-    - Begun by the setup: a listener of the event child.started, which prepares each process, runs
-      `SET search_path` with autocommit off. A rollback would undo that setting.
+    - Begun by the setup: a listener of the event child.started runs `SET search_path` with
+      autocommit off. A rollback would undo that setting.
 
     While several async jobs run at once, nothing is rolled back, because another job may be using
     the transaction.
@@ -70,8 +67,8 @@ class Transactions:
         self.concurrent_jobs = 0  # the async jobs that are running now
         self.overlapped = False  # jobs ran at once, so a transaction may be that of another job
 
-        # The connections of Worker.add_connection(). Maps the id() of each to its client class and
-        # a function that returns the connection, or None after it was garbage-collected.
+        # The connections of Worker.add_connection(). Maps the id() of each to its class and a
+        # function that returns the connection, or None after it was garbage-collected.
         self.registered: dict[int, tuple[type[Client], Callable[[], Any]]] = {}
         # A handler may register a connection that only its local variable refers to. This list
         # keeps it alive until the job's last check, so that an open transaction is still noticed.
@@ -241,12 +238,10 @@ def handle_rollback_result(
     if not ok:
         log_exception("rolling back an open transaction", result)
         core.abandon_connection()
-    # A rollback in Django's thread for async code finds the name only as it runs.
     return rollback.explicit_connection or (result if ok else None)
 
 
 def uncommitted(connection: str) -> UncommittedTransaction:
-    """Returns the error of a job that has returned inside an explicit transaction."""
     return UncommittedTransaction(
         f"the job left a transaction open on {connection}, so it was rolled back; commit or roll "
         "back before returning"

@@ -1,9 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Implements Queue.wait() and Queue.await_(), which wait for the result of a job.
-
-Both repeat the C library's call _administer("wait", id, seconds). It returns the result, or raises
-WaitTimeout after blocking for that long.
-"""
+"""Implements Queue.wait() and Queue.await_(), which wait for the result of a job."""
 from __future__ import annotations
 
 import asyncio
@@ -73,7 +69,6 @@ class Waiter:
 
 
 async def poll_result(queue: Queue, id: str, timeout: Seconds) -> Any:
-    """Checks the job at growing intervals. The checks run in the Queue's background threads."""
     deadline = _deadline(timeout)
     started = time.monotonic()
     with suppress(TimeoutError):

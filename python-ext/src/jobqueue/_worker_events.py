@@ -1,9 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Calls the listeners (see Worker.on()) of the events that occur outside the run of a job.
-
-These include the start and end of the worker, and of each child, a process that runs its jobs.
-`core` is the C library's worker, and `runner` calls a listener whether it is async or not.
-"""
+"""Calls the listeners of the events that occur outside the run of a job."""
 from __future__ import annotations
 
 from collections.abc import Sequence
@@ -51,11 +47,9 @@ class WorkerEvents:
     def listeners_and_event(
         self, name: str, job: Job | None, queue: str | None, data: dict[str, Any]
     ) -> tuple[Sequence[Listener], Event]:
-        """Returns the listeners and the Event for an event that the C library reports."""
         return self._listeners.get(name, ()), Event(name, job, queue, self._queue.connection, data)
 
     def retire_on_exit(self, error: BaseException | None) -> None:
-        """Makes this child exit before its next job if a listener called sys.exit()."""
         if isinstance(error, SystemExit):
             self._core.retire("a listener called sys.exit()")
 
@@ -65,8 +59,9 @@ class WorkerEvents:
         Returns None, or the last exception if a listener called sys.exit() or the worker stopped
         first.
 
-        Every run_next() starts the worker anew, but a listener that opens a connection should run
-        only once. run_next() therefore sets `resume`, which skips the listeners that succeeded.
+        Every run_next() starts the worker again, but a listener that opens a connection should
+        run only once. run_next() therefore sets `resume`, which skips the listeners that
+        succeeded.
         """
         error = None
         listeners = self._listeners.get("child.started", [])
@@ -113,15 +108,13 @@ class WorkerEvents:
         )
 
     def _end_transactions(self, runner: Runner) -> None:
-        """Rolls back the transactions that listeners leave open between jobs."""
         rollbacks = self._transactions.rollbacks(
-            last=True,  # no later code will commit them
+            last=True,
             failed=False,
-            awaited=runner.awaited,  # an async listener may have used Django in another thread
+            awaited=runner.awaited,
         )
         for rollback in rollbacks:
             ok, result = runner.call(rollback.run)
-            # This returns a name only if the listener had begun the transaction explicitly.
             connection_name = handle_rollback_result(self._core, rollback, ok, result)
             if connection_name:
                 log_open_transaction(connection_name)

@@ -20,7 +20,8 @@ _running = False
 def running_worker(allow_loop: bool = False) -> Iterator[None]:
     """Checks that a worker may run here, and installs the signal handler that interrupts jobs.
 
-    `allow_loop` means that the jobs will not start a second event loop in this thread.
+    Python runs signal handlers only in the main thread. `allow_loop` means that the jobs will
+    not start a second event loop in this thread.
     """
     global _running
     if threading.current_thread() is not threading.main_thread():

@@ -14,7 +14,7 @@ from ._reporting import log_exception
 
 
 def split_output(options: dict[str, Any]) -> tuple[Any, dict[str, Any]]:
-    """Returns the `output` option if it is a stream or callable (else None), and the rest."""
+    """Separates an `output` that is a stream or callable from the options for the library."""
     output = options.get("output")
     if output is None or isinstance(output, (str, bytes)):
         return None, options

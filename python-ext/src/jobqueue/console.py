@@ -3,9 +3,6 @@
 
 The C library parses the arguments and runs the commands. Only `work` needs Python, for which the
 library calls back to import the application's Worker and to run it.
-
-Arguments that may contain a password are wrapped in Dsn, a str whose repr() hides the password from
-error reporters that record local variables.
 """
 from __future__ import annotations
 
@@ -27,7 +24,6 @@ __all__ = ["run"]
 
 
 def _usage_error(message: str) -> int:
-    """Prints a usage error to stderr and returns its exit code."""
     print(f"error: {message}", file=sys.stderr)
     return 2
 
@@ -103,7 +99,6 @@ def run(argv: list[str] | None = None, worker: Worker | None = None) -> int:
         return loaded._core
 
     def work(dsn: str | None, queues: list[str], overrides: Any) -> int:
-        """Runs the given or loaded worker with the command's options. Returns the exit code."""
         assert worker_to_run is not None
         dsn = dsn and Dsn(dsn)
         if worker is not None:  # otherwise load() has prepared the process
@@ -116,7 +111,6 @@ def run(argv: list[str] | None = None, worker: Worker | None = None) -> int:
     argv = [Dsn(a) if isinstance(a, str) else a for a in (sys.argv if argv is None else argv)]
     runtime = f"python {platform.python_version()}"
     core_worker = None if worker is None else worker._core
-    # Whether --max-jobs and --max-time apply to each child process instead of the whole worker.
     limits_per_child = worker is not None and worker._limits_per_child
     return _core.console(argv, core_worker, load, work, runtime, limits_per_child)
 

@@ -1,13 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Exceptions. Invalid arguments raise ValueError or TypeError; other errors are QueueErrors.
-
-The store is the database that holds the jobs. A dead job has failed permanently or was cancelled. A
-flow is a chain, batch or graph of jobs.
-
-A step is a part of a handler whose result or failure is stored, and is replayed when the handler
-runs again (see steps.py). Its undo is a function that reverses it. The undos run if the job is
-cancelled or gives up, which means that it calls fail() or does not catch the failure of a step.
-"""
+"""Exceptions. Invalid arguments raise ValueError or TypeError; other errors are QueueErrors."""
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping

@@ -116,7 +116,6 @@ def _producer_span(tracer: Tracer) -> Iterator[Span]:
 
 
 def _trace_context(module: object) -> dict[str, str]:
-    """Returns the current trace's headers. Every entry of PROPAGATORS is passed its module."""
     carrier: dict[str, str] = {}
     _PROPAGATOR.inject(carrier)
     return carrier
@@ -157,7 +156,7 @@ def _traced_chunk(tracer: Tracer, push_chunk: Callable[[list[Any]], Any], jobs: 
 
 
 def _traced_flow(tracer: Tracer, create_flow: Callable[[Flow], str], flow: Flow) -> str:
-    """Creates a chain, batch or graph in a span. Its jobs may be a generator, without a length."""
+    """The members may be a generator, without a length."""
 
     def counted(members: Iterable[Any]) -> Iterator[Any]:
         for count, member in enumerate(members, 1):
@@ -172,8 +171,6 @@ def _traced_flow(tracer: Tracer, create_flow: Callable[[Flow], str], flow: Flow)
 
 
 class _AttemptSpans:
-    """Starts and ends the spans of the attempts in one process."""
-
     def __init__(self, tracer: Tracer) -> None:
         self._tracer = tracer
         # The spans for which record_outcome() has not run. A span that is still here at its end

@@ -1,9 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Starts several pools with one command (doc/guides/scaling.md).
-
-A pool is a named set of worker processes with its own queues and options, such as {"mail":
-{"queues": ["mail"], "processes": 2}}.
-"""
+"""Starts several named pools with one command (doc/guides/scaling.md)."""
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping

@@ -1,11 +1,8 @@
 # SPDX-License-Identifier: MIT
 """Queue, the client with which an application pushes jobs and waits for them.
 
-push() is inherited from the C extension, and the administrative methods from _admin.py. This file
-adds listeners, waiting, bulk pushes, schedules, flows and the asyncio variants.
-
-The store is the database that holds the jobs. A flow is a chain, batch or graph of jobs, which are
-its members. Private methods that are not defined here, such as _push_chunk(), are in C.
+It inherits the administrative methods from AdminMethods, and push() and private methods such as
+_push_chunk() from the C extension.
 """
 from __future__ import annotations
 
@@ -209,7 +206,6 @@ class Queue(AdminMethods):
                 return job
             if not isinstance(error, PayloadError):
                 raise error  # the job is delivered again when its lease expires
-            # The payload cannot be decoded, so this job fails permanently and the next is tried.
             record_error(job, error)
             # If the failure cannot be stored, whoever reserves the job next will fail it instead.
             with suppress(QueueError):

@@ -1,10 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Read-only records returned by Queue or passed to listeners.
-
-A group is a name, such as a customer's, that jobs share for limits and fairness. A step is a part
-of a handler whose outcome is stored: a function, a sleep, a wait for a signal (a value sent to the
-job) or a call of child jobs. Its undo is a function that reverses it.
-"""
+"""Read-only records returned by Queue or passed to listeners."""
 from __future__ import annotations
 
 from dataclasses import asdict, dataclass, field
@@ -22,7 +17,7 @@ class State(StrEnum):
     READY = "ready"
     DELAYED = "delayed"
     BLOCKED = "blocked"  # waits for a concurrency slot, a rate limit or its group's turn
-    RESERVED = "reserved"  # a worker holds it for a limited time, its lease
+    RESERVED = "reserved"  # a worker holds it under a lease
     DONE = "done"
     DEAD = "dead"  # failed permanently, or cancelled
 

@@ -4,9 +4,8 @@
     payment = job.step("charge", charge, order, undo=refund)
     job.sleep("cool-off", 3600)
 
-A step is a named part of a handler whose outcome is stored. To wait or to retry a step, the job is
-suspended: Suspended ends this run of the handler. The next run starts from the top, and finished
-steps return their stored results.
+To wait or to retry a step, the job is suspended: Suspended ends this run of the handler. The
+next run starts from the top, and finished steps return their stored results.
 
 An undo reverses its step if the job is cancelled or gives up, as by fail(), NotRetryable or a
 step's uncaught failure. For each undo, newest first, the handler runs again up to that step,
@@ -43,8 +42,6 @@ class _DjangoTask(Protocol):
 
 
 class StepMethods:
-    """The step methods, which add_methods() copies to Job."""
-
     __slots__: tuple[str, ...] = ()
 
     def using(

@@ -62,7 +62,6 @@ def set_default(queue: Queue | Callable[[], Queue] | None) -> None:
 
 
 def default() -> Queue:
-    """Returns the Queue that delay() pushes to."""
     global _default
     if callable(_default):  # it may choose by tenant, or join a transaction
         return _default()
@@ -90,7 +89,6 @@ def worker_default(queue: Queue) -> Iterator[None]:
 
 
 def _wants_job(function: Callable[..., Any], first: Parameter) -> bool:
-    """Returns whether `first` is annotated as Job."""
     if first.kind not in (Parameter.POSITIONAL_ONLY, Parameter.POSITIONAL_OR_KEYWORD):
         return False
     try:

@@ -6,9 +6,6 @@
         checkout(order=17)
         job_tester.assert_pushed(send_invoice, invoice=17)
         job_tester.run_pending()
-
-A flow is a chain, batch or graph of jobs, which are its members. steps.py explains signals, child
-jobs, suspension and undos, which concern only handlers that use job.step() and related methods.
 """
 from __future__ import annotations
 
@@ -62,8 +59,7 @@ class JobTester:
     def __init__(self, worker: Worker | None = None) -> None:
         self.worker = worker or Worker(Queue("memory:"))
         self.queue = self.worker.queue
-        # All pushes, even those that were rolled back. A push through Queue.using() has a number,
-        # its label, which appears in self._transactions.rolled_back after a rollback.
+        # All pushes with their labels, even those that were rolled back.
         self._push_log: list[tuple[JobInfo, int]] = []
         # The failures of the job that has just run.
         self._errors: list[BaseException] = []
@@ -80,8 +76,8 @@ class JobTester:
         self.queue.on("job.pushed", self._record_push)
         self._listener = self.queue._listeners[-1]  # as on() has wrapped it; __exit__() removes it
         self.worker._on_attempt_end = self._inspect_attempt
-        # A resolver looks up handlers for unregistered names. Even one that finds nothing makes the
-        # worker attempt such a job, so that _inspect_attempt() can report the missing handler.
+        # Even a resolver that finds nothing makes the worker attempt such a job, so that
+        # _inspect_attempt() can report the missing handler.
         if self.worker._resolver is None:
             self.worker.resolver(lambda name: None)
         return self
@@ -125,7 +121,6 @@ class JobTester:
             raise AssertionError(f"unexpected jobs were pushed:{_format_jobs(jobs)}")
 
     def _surviving_pushes(self) -> list[JobInfo]:
-        """Returns the pushed jobs, without those whose transaction was rolled back."""
         self._transactions.apply_rollbacks()
         return [job for job, label in self._push_log if label not in self._transactions.rolled_back]
 
@@ -209,12 +204,10 @@ class JobTester:
         return count
 
     def _queues(self) -> list[str]:
-        """Returns the names of all queues, after storing the pushes that waited for a commit."""
         self.queue._store_committed()
         return self.queue.queues()
 
     def _flush_errors(self, raise_errors: bool) -> None:
-        """Forgets the saved failures. With `raise_errors`, raises the first of them."""
         errors, self._errors = self._errors, []
         if errors and raise_errors:
             raise errors[0]
@@ -290,7 +283,6 @@ class JobTester:
             self._active_calls.pop()
 
     def _push_and_run(self, push: Callable[..., Any], /, *args: Any, **options: Any) -> Any:
-        """Pushes, and then runs the pending jobs if this is the only active call."""
         with self._counted_call():
             result = push(*args, **options)
             # What the jobs push is not part of this push's transaction.

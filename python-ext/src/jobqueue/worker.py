@@ -1,13 +1,6 @@
 # SPDX-License-Identifier: MIT
 """Worker: handler registration, and the job loop that runs inline or in each child.
 
-With processes=0 the worker is inline: it runs jobs in the calling process. Otherwise that process
-becomes the master, which forks and supervises the children that run jobs. With preload=False,
-children are spawned instead: each executes the program anew.
-
-`self._core` is the C library's worker, which does the supervising and reserves the jobs. Attempt
-(_attempt.py) runs each job. A dead job is one that has failed permanently.
-
 The calls that lead to the job loop:
 
     run() -> _run() -> _run_worker(), once per pool -> _run_child() or _run_inline() -> _loop()
@@ -98,17 +91,16 @@ class Worker:
         self._resolver: Callable[[str], Any] | None = None
         self._middleware: list[Handler] = []
         self._listeners: dict[str, list[Listener]] = {}
-        self._has_outcome_listener = False  # for the end of an attempt, such as job.processed
+        self._has_outcome_listener = False
         self._pools: Pools = {}
         self._on_attempt_end: Callable[[Attempt], None] | None = None  # only for JobTester
 
-        # The helpers of the process that runs jobs.
-        self._runner = Runner(self._core)  # calls the application's functions, async or not
-        self._transactions = Transactions()  # rolls back what a job leaves open
+        self._runner = Runner(self._core)
+        self._transactions = Transactions()
         self._job_log = _job_log.JobLog()
         self._job_log.add_loggers(job_loggers)
         self._events = WorkerEvents(self._core, queue, self._listeners, self._transactions)
-        self._process_state = ProcessState(self._core)  # working directory and signal handlers
+        self._process_state = ProcessState(self._core)
 
         # Set while the worker runs.
         self._is_child = False
@@ -305,7 +297,6 @@ class Worker:
                 self._runner.blocks_caller_loop = False
 
     def _may_await(self) -> bool:
-        """Returns whether a callback is async, or a resolver could supply one."""
         callbacks = [*self._middleware, *chain.from_iterable(self._listeners.values())]
         return (
             self._resolver is not None
@@ -325,8 +316,6 @@ class Worker:
         return jobs > 0
 
     def _run(self, queues: Any, overrides: Any, output: Any) -> int:
-        """Runs the pools if there are some and no queues are given, or else a single worker."""
-
         def run_pool(name: str, queues: list[str], options: dict[str, Any]) -> int:
             self._pool_options = options
             self._core.configure(options)
@@ -372,7 +361,7 @@ class Worker:
         return any(handler.concurrent for handler in self._handlers)
 
     def _log_dead_job(self, info: JobInfo, cause: str) -> None:
-        """Logs a permanent failure. The Celery worker overrides this method."""
+        """The Celery worker overrides this."""
         log_dead_job(info, cause)
 
     # ---- the process that runs jobs ------------------------------------------------------------
@@ -414,8 +403,6 @@ class Worker:
             self._prepare_child_process()
             inherited_handlers = _signals.handlers()
             error = self._events.fire_child_started(self._runner)
-            # Keep the application's signal handlers, including those that the listeners have just
-            # installed, from raising exceptions inside the worker's own code.
             _signals.guard(self._core, inherited_handlers, _process.MASTER_SIGNALS)
             if isinstance(error, SystemExit):
                 self._core.retire("a listener of child.started called sys.exit()")
@@ -436,14 +423,14 @@ class Worker:
             os._exit(1)  # reached only if exit_child() failed to end the process
 
     def _prepare_child_process(self) -> None:
-        if not self._core.is_spawned():  # forked, rather than started with preload=False
+        if not self._core.is_spawned():
             gc.freeze()  # the collector would copy the memory pages shared with the master
             self._runner.forget_loop()
             _process.reset_after_fork(self._core.finish)
         os.register_at_fork(after_in_child=_process.restore_signals)
         _streams.enable_line_buffering()
         self._process_state.save_directory()
-        _signals.enable_traces(self._core)  # for a stack trace if this child crashes or is killed
+        _signals.enable_traces(self._core)
 
     def _shut_down_child(self) -> None:
         # An exit handler must not commit the transaction of a job that was interrupted. In that
@@ -490,7 +477,6 @@ class Worker:
             del attempt
 
     def _make_attempt(self, kind: int, job: Job, handler_index: int, detail: Any) -> Attempt:
-        """`detail` is the decoding error of a STEP_JOB, or the dead JobInfo of a STEP_HOOK."""
         if kind == _core.STEP_HOOK:
             return FailureHookAttempt(self, job, handler_index, detail)
         return Attempt(self, job, handler_index, detail)

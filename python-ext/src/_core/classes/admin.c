@@ -2,10 +2,8 @@
  *
  * Implements all administrative methods of Queue, such as stats() and pause(), with one function.
  *
- * Each method in jobqueue/_admin.py calls Queue._administer(name, *arguments). The library has a
- * table of these operations and their parameter types (jobqueue/sys/admin.h). This file converts
- * the arguments by that table, runs the operation, and converts its result, a tree of values that
- * is called a document.
+ * Queue._administer(name, *arguments) converts the arguments by the library's table of operations
+ * (jobqueue/sys/admin.h).
  */
 #include "classes/queue.h"
 #include "codec/codec.h"
@@ -32,7 +30,6 @@ static bool read_age(core_state *state, PyObject *value, const char *name, jobq_
     return true;
 }
 
-/* Converts `value` to the parameter's type. Returns false after raising. */
 static bool read_argument(core_state *state, operation_call *call, const jobq_parameter *parameter,
                           PyObject *value, jobq_argument *out)
 {

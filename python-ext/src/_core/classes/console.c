@@ -1,10 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Runs the library's command line for jobqueue/console.py. The library parses and runs every
- * command. Only `work` needs Python, so for it the library calls load(), to import the
- * application's Worker, and then work(), to run it. Both forward to callables of console.py.
+ * Runs the library's command line for jobqueue/console.py.
  *
- * The library runs without the GIL (Python's global lock), so each callback takes it first.
+ * The library runs without the GIL, so each callback takes it first.
  */
 #include "classes/worker.h"
 
@@ -14,9 +12,9 @@ typedef struct {
     core_state *state;
     /* load(value of --app, dsn) -> a native Worker that it keeps alive, or an exit code */
     PyObject *load;
-    PyObject *work;              /* work(dsn, queues, option overrides) -> exit code */
-    core_queue *queue;           /* the Queue of a worker that the application passed in, or NULL */
-    PyThreadState *saved_thread; /* needed to take the GIL back */
+    PyObject *work;    /* work(dsn, queues, option overrides) -> exit code */
+    core_queue *queue; /* the Queue of a worker that the application passed in, or NULL */
+    PyThreadState *saved_thread;
 } console_call;
 
 /* Ends a callback: releases the Python callable's result and the GIL. Returns the result if it is
@@ -59,7 +57,7 @@ static int work(void *user_data, const char *Py_UNUSED(app_option), const char *
     for (size_t i = 0; list && i < count; i++) {
         core_list_add(&list, core_str_or_none(queues[i]));
     }
-    /* A capsule carries a C pointer through Python code, here to core_worker_start(). */
+    /* core_worker_start() receives the capsule. */
     PyObject *capsule = PyCapsule_New((void *)overrides, CORE_CONF_CAPSULE, NULL);
     return leave_callback(call, PyObject_CallFunction(call->work, "zNN", dsn, list, capsule));
 }
@@ -101,13 +99,11 @@ PyObject *core_console(PyObject *module, PyObject *args)
     return PyErr_Occurred() ? NULL : PyLong_FromLong(code);
 }
 
-/* Returns whether the process runs under `work --reload` and should report its source files. */
 PyObject *core_console_reloads(PyObject *Py_UNUSED(module), PyObject *Py_UNUSED(args))
 {
     return PyBool_FromLong(jobq_console_reloads());
 }
 
-/* Adds a source file to those whose changes restart the worker under `work --reload`. */
 PyObject *core_console_watch_file(PyObject *Py_UNUSED(module), PyObject *path)
 {
     Py_ssize_t n;

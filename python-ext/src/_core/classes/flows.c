@@ -1,14 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Stores a flow for Queue.chain(), batch() and graph() in jobqueue/queue.py. A flow is a set of
- * jobs (its members) that run in sequence, independently, or after the members that they name.
- *
- * core_queue_store_flow() begins the flow, sets its then/catch/finally jobs, adds the members one
- * at a time and commits it. A dry run only validates them and chooses the flow's id, so that the
- * flow can be stored under that id after the application's transaction has committed.
- *
- * CORE_CALL(queue, rc, call) runs `rc = call` with the Queue locked. core_check() fails if `rc` is
- * an error, and also if an exception is already set.
+ * Stores a flow for Queue.chain(), batch() and graph().
  */
 #include "classes/job.h"
 #include "codec/codec.h"
@@ -20,7 +12,7 @@ typedef struct {
     jobq_message *message; /* reused for each member */
 } flow_builder;
 
-/* Sets the then, catch and finally jobs. Each of the three `callbacks` is a job or None. */
+/* Each of the three `callbacks` is a job or None. */
 static bool set_callbacks(flow_builder *builder, PyObject *const *callbacks)
 {
     for (int which = 0; which < JOBQ_FLOW_CALLBACKS; which++) {
@@ -115,7 +107,8 @@ static void free_builder(flow_builder *builder)
 }
 
 /* Queue._store_flow(kind, members, (then, catch, finally), options, id, dry_run): returns the
- * flow's id. `id` is None, or the result of a dry run. */
+ * flow's id. A dry run only validates the flow and chooses its id, so that it can be stored under
+ * that `id` after the application's transaction has committed. */
 PyObject *core_queue_store_flow(core_queue *self, PyObject *args)
 {
     PyObject *members, *callbacks[JOBQ_FLOW_CALLBACKS], *options, *id = NULL;

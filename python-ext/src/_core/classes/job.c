@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The Job type, passed to handlers and returned by Queue.reserve(). Its methods are in
- * job_methods.c. jobqueue/_job.py and steps.py add more, so the type is mutable.
- *
- * A Job copies its attributes from the library's job (jobq_job) when it is created. They therefore
- * stay readable after the attempt has ended and the library's job is gone.
+ * The Job type. The package adds methods to it, so it is mutable.
  */
 #include "classes/job.h"
 #include "codec/codec.h"
@@ -64,7 +60,6 @@ void core_job_copy_numbers(core_job *self)
     }
 }
 
-/* Stores a new object in *slot. Returns false if creating the object has failed. */
 static bool init_attribute(PyObject **slot, PyObject *value)
 {
     *slot = value;
@@ -81,8 +76,6 @@ static bool copy_attributes(core_job *self, const jobq_job *job)
            init_attribute(&self->context, make_context(job));
 }
 
-/* Creates a Job. It owns `job` only if that came from Queue.reserve() (CORE_JOB_RESERVED).
- * `error_out` is as for decode_payload(), or NULL to leave the payload None. */
 PyObject *core_job_make(core_queue *queue, jobq_job *job, core_job_kind kind, PyObject **error_out)
 {
     core_state *state = queue->state;
@@ -95,7 +88,6 @@ PyObject *core_job_make(core_queue *queue, jobq_job *job, core_job_kind kind, Py
     self->state = state;
     self->module = Py_NewRef(PyType_GetModule(state->job_type));
     self->queue = (core_queue *)Py_NewRef((PyObject *)queue);
-    /* A Queue from using() shares the lock of the Queue that it was made from. */
     self->lock = queue->parent ? &queue->parent->lock : &queue->lock;
     self->job = job;
     self->kind = kind;
@@ -127,7 +119,6 @@ bool core_job_check_not_ended(core_job *self)
     return self->job != NULL;
 }
 
-/* This function and the next let Python's garbage collector find and break reference cycles. */
 static int job_traverse(core_job *self, visitproc visit, void *arg)
 {
     Py_VISIT(Py_TYPE((PyObject *)self));
@@ -178,7 +169,6 @@ static PyObject *job_repr(core_job *self)
 
 /* ---- attributes ------------------------------------------------------------------------------ */
 
-/* Returns the name of the job's core_job_kind. Raises if the job has ended. */
 static PyObject *job_kind(core_job *self, void *Py_UNUSED(closure))
 {
     static const char *const names[] = {[CORE_JOB_HANDLER] = "handler",
@@ -187,9 +177,7 @@ static PyObject *job_kind(core_job *self, void *Py_UNUSED(closure))
     return core_job_check_not_ended(self) ? PyUnicode_FromString(names[self->kind]) : NULL;
 }
 
-/* Returns the JOBQ_INTERRUPT_* (a timeout or a forced stop) that the running job has received, or
- * 0. Jobs that run concurrently as asyncio tasks each have their own value. Otherwise only one job
- * runs, and the module's state has it. */
+/* Returns the JOBQ_INTERRUPT_* that the running job has received, or 0. */
 static PyObject *job_interrupt(core_job *self, void *Py_UNUSED(closure))
 {
     return PyLong_FromLong(self->concurrent ? self->interrupt : self->state->interrupt);

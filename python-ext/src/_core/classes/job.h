@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The C struct behind jobqueue.Job, a job that has been reserved to run. job.c defines the type,
- * and job_methods.c lists its methods. To settle a job is to record its outcome in the store.
+ * The C struct behind jobqueue.Job.
  */
 #ifndef JOBQUEUE_PYTHON_JOB_H
 #define JOBQUEUE_PYTHON_JOB_H
@@ -15,14 +14,13 @@ typedef enum {
     CORE_JOB_EVENT     /* passed to a listener; read-only */
 } core_job_kind;
 
-/* The library identifies a job's numeric properties, such as its failures, by JOBQ_JOB_* constants
- * (jobq_job_number). A Job copies the first ones, up to and including ENQUEUED_AT_MS. */
+/* A Job copies the first jobq_job_number values. */
 enum { CORE_JOB_COPIED_NUMBERS = JOBQ_JOB_ENQUEUED_AT_MS + 1 };
 
 typedef struct {
-    PyObject ob_base;  /* the header of every Python object */
-    core_state *state; /* the global variables of the extension module */
-    PyObject *module;  /* keeps `state` alive */
+    PyObject ob_base;
+    core_state *state;
+    PyObject *module; /* keeps `state` alive */
 
     jobq_job *job; /* the library's job; NULL once it has ended */
     core_job_kind kind;
@@ -31,15 +29,13 @@ typedef struct {
     /* When to take `lock`. Several threads may use a Job, but a store connection is not
      * thread-safe.
      *
-     * A job from Queue.reserve(), or in a worker without child processes, shares the connection of
-     * `queue` with the application. Every call that may use the connection then needs the lock. */
+     * A job from Queue.reserve(), or in an inline worker, shares the connection of `queue` with the
+     * application. Every call that may use the connection then needs the lock. */
     bool needs_lock;
     /* The handler has made a store call for this job. One of its threads may still be in that call,
      * so the worker takes the lock before it settles the job. */
     bool used_store;
 
-    /* How the handler runs. A step is a part of it whose outcome is stored, so that a retry skips
-     * that part. */
     bool has_steps;  /* an earlier run may have stored steps, or this run uses steps */
     bool concurrent; /* runs as an asyncio task alongside other jobs (async_concurrency) */
     int interrupt;   /* JOBQ_INTERRUPT_* (timeout or stop) that a concurrent job received */
@@ -55,7 +51,7 @@ typedef struct {
     PyObject *cleanups;   /* the list of callables that were passed to Job.defer() */
     PyObject *step_state; /* what jobqueue/_steps/run.py tracks, as Job._run */
 
-    core_queue *queue; /* the Queue that the job belongs to */
+    core_queue *queue;
     /* `lock` is held during store calls, and normally points to the lock of `queue`. A concurrent
      * job gets a separate connection from the library, so its `lock` points to `own_lock`. */
     core_lock *lock, own_lock;

@@ -1,18 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * The native methods of a Job that is a member of a flow (a chain, batch or graph): reading another
- * member's result, and adding members.
- *
- * CALL_LOCKED(self, rc, call) runs `rc = call` under the job's lock, because threads may share a
- * Job. Setting `used_store` makes the worker wait for that lock before it ends the job.
+ * The native methods of a Job that is a member of a flow.
  */
 #include "classes/job_methods.h"
 #include "codec/codec.h"
 
 #include <jobqueue/sys/view.h>
 
-/* _result_of(key or None) returns the result of another job in this job's flow (its chain, batch or
- * graph). None means the previous job of a chain. */
+/* _result_of(key or None) */
 PyObject *core_job_result_of(core_job *self, PyObject *key_object)
 {
     core_str_arg key = {.name = "key", .optional = true};
@@ -34,8 +29,7 @@ PyObject *core_job_result_of(core_job *self, PyObject *key_object)
 }
 
 /* _add_members(tuple of jobs) adds jobs to this job's flow. If the handler has a transaction open
- * on the store's database, they are added in that transaction, through a view: a Queue that uses
- * the application's connection. */
+ * on the store's database, they are added in that transaction. */
 PyObject *core_job_add_members(core_job *self, PyObject *items)
 {
     const size_t count = (size_t)PyTuple_Size(items);

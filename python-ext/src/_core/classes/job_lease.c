@@ -1,15 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * The methods of Job with which a long job renews its lease (its temporary reservation), and finds
- * out whether it should stop. Their docstrings are in job_methods.c.
- *
- * CALL_LOCKED_UNLESS_CHILD(self, rc, call) runs `rc = call` under the lock of the store's
- * connection. In a worker's child process, these calls use no connection and need no lock.
+ * The methods with which a long job renews its lease, and finds out whether it should stop.
  */
 #include "classes/job_methods.h"
 #include "classes/worker.h"
 
-/* Renews the lease once. */
 PyObject *core_job_extend(core_job *self, PyObject *Py_UNUSED(args))
 {
     int rc = 0;
@@ -17,7 +12,6 @@ PyObject *core_job_extend(core_job *self, PyObject *Py_UNUSED(args))
     return core_none_or_raise(self->state, rc);
 }
 
-/* Keeps renewing the lease of a job from Queue.reserve(), in a background thread. */
 PyObject *core_job_keep_alive(core_job *self, PyObject *Py_UNUSED(args))
 {
     int rc = 0;
@@ -45,7 +39,6 @@ PyObject *core_job_is_stopping(core_job *self, PyObject *Py_UNUSED(args))
     return core_job_check_not_ended(self) ? PyBool_FromLong(jobq_job_is_stopping(self->job)) : NULL;
 }
 
-/* An interrupt is the worker's request to end a handler early, after a timeout or a forced stop. */
 PyObject *core_job_raise_if_interrupted(core_job *self, PyObject *Py_UNUSED(args))
 {
     const int cancelled = poll_cancelled(self);

@@ -1,14 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The method table of Job, and the small methods that each wrap one function of the C library.
- * Those whose names begin with an underscore are for the package's own Python code. The table at
- * the end documents the others.
- *
- * CALL_LOCKED(self, rc, call) runs `rc = call` under the job's lock, because threads may share a
- * Job. Setting `used_store` makes the worker wait for that lock before it ends the job.
- *
- * core_check() and core_none_or_raise() also fail if an exception is already set. A method with an
- * invalid argument can therefore reach them with `rc` still 0.
+ * The method table of Job, and the small methods that each wrap one function of the library.
  */
 #include "classes/job_methods.h"
 
@@ -61,7 +53,6 @@ static PyObject *job_progress(core_job *self, PyObject *args)
     int rc = 0;
     if (PyArg_ParseTuple(args, "dz#", &percent, &note, &n) &&
         core_job_require_active(self, "progress")) {
-        /* In a worker's child process, this uses no connection and so needs no lock. */
         CALL_LOCKED_UNLESS_CHILD(self, rc, jobq_job_progress(self->job, percent, note, (size_t)n));
     }
     return core_none_or_raise(self->state, rc);
@@ -191,7 +182,6 @@ PyMethodDef core_job_methods[] = {
      "Returns whether this run only serves to undo the job. Before the run's first step, it\n"
      "may read the store."},
 
-    /* Defined above. */
     {"_log", METHOD(job_log), METH_VARARGS, NULL},
     {"_add_hidden_value", METHOD(job_add_hidden_value), METH_VARARGS, NULL},
     {"_mask", METHOD(job_mask), METH_VARARGS, NULL},
@@ -200,7 +190,7 @@ PyMethodDef core_job_methods[] = {
     {"_revise", METHOD(job_revise), METH_O, NULL},
     {"_mark_timed_out", METHOD(job_mark_timed_out), METH_NOARGS, NULL},
 
-    /* How the job has ended (job_outcome.c). */
+    /* Outcome */
     {"_set_result", METHOD(core_job_set_result), METH_VARARGS, NULL},
     {"_set_error", METHOD(core_job_set_error), METH_VARARGS, NULL},
     {"_set_outcome", METHOD(core_job_set_outcome), METH_VARARGS, NULL},
@@ -210,14 +200,14 @@ PyMethodDef core_job_methods[] = {
     {"_apply_cleanup_failure", METHOD(core_job_apply_cleanup_failure), METH_NOARGS, NULL},
     {"_done_statement", METHOD(core_job_done_statement), METH_VARARGS, NULL},
 
-    /* Timeouts and stop requests (job_lease.c). */
+    /* Interrupts */
     {"_set_cooperative", METHOD(core_job_set_cooperative), METH_NOARGS, NULL},
 
-    /* Chains, batches and graphs (job_flow.c). */
+    /* Flows */
     {"_result_of", METHOD(core_job_result_of), METH_O, NULL},
     {"_add_members", METHOD(core_job_add_members), METH_O, NULL},
 
-    /* Steps: parts of a handler whose results are stored, so that a retry skips them (steps.c). */
+    /* Steps */
     {"_step_begin", METHOD(core_job_step_begin), METH_VARARGS, NULL},
     {"_step_checkpoint", METHOD(core_job_step_checkpoint), METH_VARARGS, NULL},
     {"_step_done", METHOD(core_job_step_done), METH_VARARGS, NULL},
@@ -225,13 +215,13 @@ PyMethodDef core_job_methods[] = {
     {"_step_failed", METHOD(core_job_step_failed), METH_VARARGS, NULL},
     {"_steps_caught", METHOD(core_job_steps_caught), METH_O, NULL},
 
-    /* Steps that suspend the job until later (step_waits.c). */
+    /* Waits */
     {"_sleep", METHOD(core_job_sleep), METH_VARARGS, NULL},
     {"_wait_for", METHOD(core_job_wait_for), METH_VARARGS, NULL},
     {"_call", METHOD(core_job_call), METH_VARARGS, NULL},
     {"_reject_wait", METHOD(core_job_reject_wait), METH_VARARGS, NULL},
 
-    /* Reversing the steps of a failed job (step_undo.c). */
+    /* Undos */
     {"_commit", METHOD(core_job_commit), METH_NOARGS, NULL},
     {"_check_undos", METHOD(core_job_check_undos), METH_NOARGS, NULL},
     {NULL, NULL, 0, NULL},

@@ -1,12 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * What the files with the native methods of Job share: locking, and the declarations for the method
- * table in job_methods.c.
- *
- * A handler may use its Job from several threads, but the library's connections are not
- * thread-safe. Calls that may use a connection therefore hold the job's lock, which is recursive.
- * Methods that query the store for a handler also set `used_store`. That makes the worker wait for
- * the lock before it settles the job (stores its outcome), in case such a call is still running.
+ * The native methods of Job, and their locking.
  */
 #ifndef JOBQUEUE_PYTHON_JOB_METHODS_H
 #define JOBQUEUE_PYTHON_JOB_METHODS_H
@@ -29,8 +23,8 @@ static inline bool core_job_begin_call(core_job *self, bool lock)
     return false;
 }
 
-/* Runs `result = call` without the GIL (Python's global lock), and under the job's lock if
- * `take_lock` is true. If the job has ended, it raises instead and leaves `result` unchanged. */
+/* Runs `result = call` without the GIL, and under the job's lock if `take_lock` is true. If the job
+ * has ended, it raises instead and leaves `result` unchanged. */
 #define JOB_CALL(job, take_lock, result, call)   \
     do {                                         \
         const bool locked_ = (take_lock);        \

@@ -7,11 +7,8 @@
  *     raise ValueError("x")   _decide(describe(error))
  *     job.release(30)         _set_outcome(OUTCOME_RELEASED, 30)
  *
- * In a handler, these calls only change the Job in memory. After the handler has ended, the worker
- * settles the job, which means that it writes the outcome to the store. A job from Queue.reserve()
- * (CORE_JOB_RESERVED) has no worker, so _set_outcome() settles it at once.
- *
- * Threads may share a Job, so CALL_LOCKED(self, rc, call) runs `rc = call` under the job's lock.
+ * In a handler, these calls only change the Job in memory. The worker settles the job afterwards. A
+ * job from Queue.reserve() (CORE_JOB_RESERVED) has no worker, so _set_outcome() settles it at once.
  */
 #include "classes/job_methods.h"
 #include "codec/codec.h"
@@ -224,7 +221,7 @@ PyObject *core_job_done_statement(core_job *self, PyObject *args)
         !core_job_require_active(self, "done_statement") || !set_result(self, result)) {
         return NULL;
     }
-    self->used_store = true; /* the worker must wait for the lock before it settles the job */
+    self->used_store = true;
     CALL_LOCKED(self, rc, jobq_job_done_statement(self->job, placeholders, &statement));
     return core_check(self->state, rc) ? core_statement_make(statement) : NULL;
 }

@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Fills a jobq_message, the library's description of a job to push, with the name, payload,
- * options, context and guard (a condition that the store checks atomically with the push).
- *
- * The context is a dict of strings, such as trace ids, that is stored with the job. A function that
- * fails returns false or NULL with an exception set.
+ * Fills a jobq_message with the name, payload, options, context and guard of a job.
  */
 #include "classes/queue.h"
 #include "codec/codec.h"
@@ -44,9 +40,6 @@ static bool set_context(core_state *state, jobq_message *message, PyObject *cont
     return true;
 }
 
-/* Adds the current distributed trace to the context. PROPAGATORS maps the module name of a tracing
- * library to a function that returns its current trace as a dict. Only the libraries that the
- * application has imported are asked. */
 bool core_message_add_trace(core_state *state, jobq_message *message)
 {
     Py_ssize_t position = 0;
@@ -89,8 +82,8 @@ static bool equals_ascii(PyObject *name, const char *ascii)
     return PyUnicode_Check(name) && PyUnicode_CompareWithASCIIString(name, ascii) == 0;
 }
 
-/* Sets one keyword option of a push. `guard` and `context` have their own setters, because they are
- * not in the library's option table. */
+/* `guard` and `context` have their own setters, because they are not in the library's option
+ * table. */
 static bool set_option(core_state *state, jobq_message *message, PyObject *name, PyObject *value)
 {
     if (equals_ascii(name, "context")) {
@@ -102,14 +95,11 @@ static bool set_option(core_state *state, jobq_message *message, PyObject *name,
     return core_conf_set(state, jobq_message_options(message), name, value);
 }
 
-/* These keyword arguments of push() are not options. */
 static bool is_name_or_payload(PyObject *name)
 {
     return equals_ascii(name, "name") || equals_ascii(name, "payload");
 }
 
-/* Sets the options in a dict, which may be NULL. `from_kwargs` means that the dict has all keyword
- * arguments of push(), and so may include the name and the payload. */
 static bool set_options(core_state *state, jobq_message *message, PyObject *options,
                         bool from_kwargs)
 {
@@ -157,9 +147,6 @@ static bool fill_from_tuple(core_state *state, jobq_message *message, PyObject *
            core_message_add_trace(state, message);
 }
 
-/* Fills a message from one item of a list of jobs: a job name, a tuple (name, payload, options), or
- * a @task function. A NULL `message` means that the caller failed to create it, and raises that
- * error. */
 bool core_message_fill_item(core_state *state, jobq_message *message, PyObject *item)
 {
     if (!message) {
@@ -174,7 +161,6 @@ bool core_message_fill_item(core_state *state, jobq_message *message, PyObject *
     if (!is_task) {
         return fill_from_tuple(state, message, item);
     }
-    /* task.message() returns the tuple for a call of the task without arguments. */
     PyObject *tuple = PyObject_CallMethod(item, "message", NULL);
     const bool ok = tuple && fill_from_tuple(state, message, tuple);
     Py_XDECREF(tuple);

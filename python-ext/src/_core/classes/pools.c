@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The library calls behind jobqueue/pools.py, which starts several differently configured workers
- * (pools) with one command. The first process becomes a supervisor, which executes its own command
- * line once for each pool. In those processes, start_pools() returns the pool to run.
+ * The library calls behind jobqueue/pools.py.
  */
 #include "classes/worker.h"
 

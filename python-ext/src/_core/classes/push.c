@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Queue.push() and the chunks of push_many(). Each job is described by a jobq_message, which is
- * filled while holding Python's global lock (message.c) and sent without it. Each Queue caches one
- * message for reuse.
+ * Queue.push() and the chunks of push_many(). A message is filled with the GIL, and sent without.
  */
 #include "classes/queue.h"
 
@@ -34,7 +32,6 @@ static void release_message(core_queue *self, jobq_message *message)
     }
 }
 
-/* Calls the listeners of the event job.pushed. Returns false if that raised. */
 static bool fire_pushed(core_queue *self, const jobq_message *message, PyObject *name)
 {
     PyObject *unused = PyObject_CallFunction(self->on_pushed, "sOs", jobq_message_id(message), name,
@@ -58,7 +55,6 @@ static bool read_keyword(PyObject *kwargs, const char *key, PyObject **value)
     return true;
 }
 
-/* Reads `name` and `payload`, which may be positional or keyword arguments. */
 static bool read_arguments(PyObject *args, PyObject *kwargs, PyObject **name, PyObject **payload)
 {
     if (!PyArg_ParseTuple(args, "|OO:push", name, payload) || !read_keyword(kwargs, "name", name) ||
@@ -71,8 +67,6 @@ static bool read_arguments(PyObject *args, PyObject *kwargs, PyObject **name, Py
     return *name != NULL;
 }
 
-/* Pushes the message and returns the job's id. job.pushed is not fired for a job that already
- * existed. */
 static PyObject *send_message(core_queue *self, jobq_message *message, PyObject *name)
 {
     int rc = 0;
@@ -116,7 +110,6 @@ typedef struct {
     jobq_bulk *bulk;           /* the unsent messages, each with the index of its item */
 } push_chunk;
 
-/* Sets the i-th item's result from its sent message, and fires job.pushed if the job is new. */
 static bool report_result(push_chunk *chunk, int64_t i, const jobq_message *message)
 {
     core_queue *queue = chunk->queue;

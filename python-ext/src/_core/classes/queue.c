@@ -1,12 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The Queue type: its creation, destruction and method table. Most methods are in the other files
- * of this directory. jobqueue/_admin.py adds the administrative methods, and jobqueue/queue.py
- * listeners and asyncio.
- *
- * A Queue wraps a handle (jobq_queue), the library's connection to the store. A Queue that has a
- * `parent` is a view, which Queue.using() creates to push through the application's database
- * connection.
+ * The Queue type: its creation, destruction and method table.
  */
 #include "classes/queue.h"
 #include "classes/queue_doc.h"
@@ -30,8 +24,6 @@ static PyObject *queue_new(PyTypeObject *type, PyObject *Py_UNUSED(args),
         return NULL;
     }
 
-    /* Insert the Queue at the head of the module's list. `link` is the address of the pointer that
-     * points to a Queue, which lets queue_dealloc() remove it without a search. */
     self->next = self->state->queues;
     self->link = &self->state->queues;
     if (self->next) {
@@ -62,7 +54,6 @@ static int queue_init(core_queue *self, PyObject *args, PyObject *kwargs)
     return ok ? 0 : -1;
 }
 
-/* This function and the next let Python's garbage collector find and break reference cycles. */
 static int queue_traverse(core_queue *self, visitproc visit, void *arg)
 {
     Py_VISIT(Py_TYPE((PyObject *)self));
@@ -113,8 +104,6 @@ static void queue_dealloc(core_queue *self)
     Py_DECREF(type);
 }
 
-/* Empties the module's list of Queues before the module is freed, so that a Queue that is freed
- * later does not touch the list. */
 void core_queues_detach(core_state *state)
 {
     for (core_queue *queue = state->queues; queue; queue = queue->next) {
@@ -123,9 +112,9 @@ void core_queues_detach(core_state *state)
     state->queues = NULL;
 }
 
-/* Closes the connections of all Queues before a worker forks. It skips a Queue that another thread
- * is using, because that thread may be waiting for a job indefinitely. Leaving it connected is
- * safe: a child opens its own connection instead of using the inherited one. */
+/* Skips a Queue that another thread is using, because that thread may be waiting for a job
+ * indefinitely. Leaving it connected is safe: a child opens its own connection instead of using the
+ * inherited one. */
 void core_queues_disconnect(core_state *state)
 {
     for (core_queue *queue = state->queues; queue; queue = queue->next) {
@@ -188,8 +177,6 @@ static PyObject *queue_clone(core_queue *self, PyObject *Py_UNUSED(args))
     return (PyObject *)core_queue_clone(self);
 }
 
-/* Keeps a test from pushing to a real store by accident. While a JobTester (the package's test
- * helper) is active, only a Queue in memory may push. */
 bool core_queue_check_may_push(core_queue *self)
 {
     if (!core_queue_check_initialized(self)) {

@@ -1,13 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The native part of jobqueue.Queue: a handle (the library's connection to the store) and the lock
- * that makes it thread-safe.
- *
- * Queue.using(connection) returns a "view": a second Queue object that pushes through the
- * application's own database connection, so that its jobs are part of the application's
- * transaction.
- *
- * A function that fails raises a Python exception, and returns false or NULL.
+ * The native part of jobqueue.Queue: the library's handle, and the lock that makes it thread-safe.
  */
 #ifndef JOBQUEUE_PYTHON_QUEUE_H
 #define JOBQUEUE_PYTHON_QUEUE_H
@@ -33,9 +26,9 @@ void core_lock_release(core_lock *self);
 /* ---- the Queue object ------------------------------------------------------------------------ */
 
 struct core_queue {
-    PyObject ob_base;      /* the header of every Python object */
-    core_state *state;     /* of the extension module */
-    jobq_queue *queue;     /* the handle */
+    PyObject ob_base;
+    core_state *state;
+    jobq_queue *queue;
     core_lock lock;        /* library handles are not thread-safe */
     jobq_message *message; /* a buffer for the next job to push; NULL while in use */
 
@@ -47,15 +40,14 @@ struct core_queue {
     /* NULL, or a callable that returns a view if the application has a transaction open, and
      * otherwise None. Job.add_members() uses it to add jobs to a batch inside that transaction. */
     PyObject *get_current_view;
-    /* NULL, or the function that receives each list of deleted jobs (deletion.c). */
+    /* NULL, or the function that receives each list of deleted jobs. */
     PyObject *deletion_listener;
 
     /* Set only in a view (view.c): */
     core_queue *parent; /* the Queue on which using() was called */
-    PyObject *execute;  /* runs an SQL statement on that connection */
+    PyObject *execute;  /* runs an SQL statement on the application's connection */
 };
 
-/* Raises and returns false if the constructor was not called. */
 static inline bool core_queue_check_initialized(core_queue *self)
 {
     if (!self->queue) {
@@ -100,15 +92,14 @@ void core_queue_relock(core_queue *self);
 /* The same for a call that returns a value. If locking fails, `result` is unchanged. */
 #define CORE_CALL(queue, result, call) CORE_RUN(queue, result = (call))
 
-/* ---- building messages (jobs that are yet to be pushed) -------------------------------------- */
+/* ---- building messages ----------------------------------------------------------------------- */
 
 /* Sets the name, payload and options of a message. `payload` and `options` may be NULL.
  * `from_kwargs` says that `options` holds all keyword arguments of push(), so its keys "name" and
  * "payload" are skipped. */
 bool core_message_fill(core_state *state, jobq_message *message, PyObject *name, PyObject *payload,
                        PyObject *options, bool from_kwargs);
-/* Adds the current distributed trace to the job's metadata (PROPAGATORS in
- * jobqueue/_tracing.py). */
+/* Adds the current distributed trace to the job's context, from CORE_PROPAGATORS. */
 bool core_message_add_trace(core_state *state, jobq_message *message);
 /* Fills a message from an item: a name, a task without arguments, or a tuple (name, payload,
  * options). The caller need not check that creating `message` succeeded: if it is NULL, this raises
@@ -117,30 +108,19 @@ bool core_message_fill_item(core_state *state, jobq_message *message, PyObject *
 /* Returns a NULL-terminated array with a message for each such item of a tuple. */
 jobq_message **core_messages_new(core_state *state, PyObject *items);
 void core_messages_free(jobq_message **messages); /* accepts NULL */
-/* validate_task(name, push_options, handler_options): raises if any of them is invalid. */
 PyObject *core_validate_task(PyObject *module, PyObject *args);
 
-/* ---- Python methods of Queue (docstrings are in queue_doc.h) --------------------------------- */
+/* ---- Python methods of Queue, which their definitions describe ------------------------------- */
 
-/* Pushes one job and returns its id (push.c). */
 PyObject *core_queue_push(core_queue *self, PyObject *args, PyObject *options);
-/* Pushes a list of jobs, and returns an id or an exception for each (push.c). */
 PyObject *core_queue_push_chunk(core_queue *self, PyObject *items);
-/* Pushes a chain, batch or graph, and returns its id (flows.c). */
 PyObject *core_queue_store_flow(core_queue *self, PyObject *args);
-/* Takes one ready job, for a caller that runs it without a worker (reserve.c). */
 PyObject *core_queue_reserve(core_queue *self, PyObject *args);
-/* Creates a view (view.c). */
 PyObject *core_queue_view(core_queue *self, PyObject *args);
-/* Sets self->get_current_view (view.c). */
 PyObject *core_queue_join_with(core_queue *self, PyObject *callable);
-/* Returns whether `dsn` names the SQL database that holds the store (view.c). */
 PyObject *core_queue_uses_database(core_queue *self, PyObject *dsn);
-/* Sets self->deletion_listener (deletion.c). */
 PyObject *core_queue_set_deletion_listener(core_queue *self, PyObject *listener);
-/* Runs the administrative operation that the first argument names (admin.c). */
 PyObject *core_queue_administer(core_queue *self, PyObject *args);
-/* Answers one HTTP request for the dashboard (dashboard.c). */
 PyObject *core_queue_dashboard(core_queue *self, PyObject *args);
 
 #endif

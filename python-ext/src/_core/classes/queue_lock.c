@@ -1,10 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * The recursive lock that lets threads share a Queue, whose connection to the store is not
- * thread-safe. A Queue from Queue.using() shares the lock of its `parent`.
+ * The recursive lock that lets threads share a Queue or a Job.
  *
- * After a fork, the lock may be held by a thread that no longer exists. A lock therefore remembers
- * jobq_fork_generation(), a number that changes with each fork, and is created anew if it differs.
+ * After a fork, it may be held by a thread that no longer exists, so it is created again.
  */
 #include "classes/queue.h"
 
@@ -86,8 +84,6 @@ void core_queue_unlock(core_queue *self)
     core_lock_release(self->parent ? &self->parent->lock : &self->lock);
 }
 
-/* Lets other threads use the Queue while a worker in this process waits for jobs. They may push a
- * job, so core_lock_release() wakes `idle_worker`. core_queue_relock() ends this state. */
 void core_queue_unlock_idle(core_queue *self, jobq_worker *idle_worker)
 {
     self->lock.idle_worker = idle_worker;

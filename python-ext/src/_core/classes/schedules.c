@@ -1,13 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Stores and previews schedules, which push a job periodically. jobqueue/queue.py and worker.py
- * have the public methods.
+ * Stores and previews schedules.
  */
 #include "classes/schedules.h"
 
 #include "codec/codec.h"
 
-/* The arguments that define a schedule: the job as a message, and the schedule's options. */
 typedef struct {
     jobq_message *message;
     jobq_conf *conf;
@@ -40,7 +38,7 @@ static void free_definition(definition *schedule)
     jobq_conf_free(schedule->conf);
 }
 
-/* Creates or updates a schedule in the store. Returns whether anything changed. */
+/* Queue._schedule(name, job, options) -> whether anything changed */
 PyObject *core_queue_schedule(core_queue *self, PyObject *args)
 {
     core_str_arg name = {.name = "name"};
@@ -61,7 +59,7 @@ PyObject *core_queue_schedule(core_queue *self, PyObject *args)
     return ok ? PyBool_FromLong(rc != JOBQ_SCHEDULE_UNCHANGED) : NULL;
 }
 
-/* Declares a schedule, which the worker stores when it starts. */
+/* Worker.schedule(job, options) declares a schedule, which the worker stores when it starts. */
 PyObject *core_worker_schedule(core_worker *self, PyObject *args)
 {
     PyObject *job, *options;
@@ -78,7 +76,6 @@ PyObject *core_worker_schedule(core_worker *self, PyObject *args)
     return result;
 }
 
-/* Stores the declared schedules now, for tests. */
 PyObject *core_worker_store_schedules(core_worker *self, PyObject *Py_UNUSED(args))
 {
     int rc = 0;
@@ -96,7 +93,7 @@ static PyObject *make_runs(core_state *state, const int64_t *runs, int count)
     return list;
 }
 
-/* Returns the next `count` times after `after` at which a schedule with these options would run. */
+/* preview_schedule(options, after, count) -> a list of datetimes */
 PyObject *core_preview_schedule(PyObject *module, PyObject *args)
 {
     core_state *state = core_state_of(module);

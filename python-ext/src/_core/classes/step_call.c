@@ -1,21 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Helpers for the methods of Job that run steps. A step is a named part of a handler whose outcome
- * is stored, and its undo is a function that reverses it.
- *
- * Such a method locks the job, calls the C library without the GIL, converts the resulting step for
- * jobqueue/steps.py, and unlocks the job (STEP_CALL in step_call.h). The lock is a mutex, needed
- * because a handler's threads may share the Job, and the step points into the job's memory.
- *
- * Python receives the step as a tuple of these fields:
- *
- *     state                 a name, such as "running"
- *     handle                identifies a running step in later calls
- *     has a value, value    the step's outcome, or its last checkpoint
- *     error (four fields)   class, message, location and trace
- *     child id              for a step that runs another job
- *     idempotency key       for the application to pass to an external service
- *     has a result, result  only for an undo: what the step's function had returned
+ * Helpers for the methods of Job that run steps.
  */
 #include "classes/step_call.h"
 
@@ -28,8 +13,8 @@ static PyObject *decode_or_none(core_state *state, jobq_step_value value)
                       : Py_NewRef(Py_None);
 }
 
-/* Returns the tuple that is described above. Only a function or an undo that is about to run gets
- * an idempotency key. */
+/* Returns the fields of the Python class Outcome. Only a function or an undo that is about to run
+ * gets an idempotency key. */
 PyObject *core_step_make_tuple(core_job *self, const jobq_step *step)
 {
     char key[JOBQ_STEP_KEY_SIZE] = "";
@@ -54,15 +39,16 @@ PyObject *core_step_make_tuple(core_job *self, const jobq_step *step)
                          step->result.body ? Py_True : Py_False, result);
 }
 
-/* Takes self->lock, which the caller must release. Raises and returns false, without the lock, if
- * the job has ended or is the read-only Job that an event listener receives. */
+/* Takes self->lock, which the caller must release. That serializes the steps of a job, and keeps
+ * the worker from ending it while another thread reads a step, which points into the job's memory.
+ * Raises and returns false, without the lock, if the job has ended or is that of an event. */
 bool core_job_lock(core_job *self)
 {
     if (self->kind == CORE_JOB_EVENT) {
         PyErr_Format(PyExc_RuntimeError, "the job of an event is read-only and cannot run steps");
         return false;
     }
-    self->used_store = true; /* makes the worker wait for the lock before it ends the job */
+    self->used_store = true;
     if (!core_job_begin_call(self, /* lock */ true)) {
         return false;
     }

@@ -1,19 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Calls one of the C library's step functions for a method of Job, and converts the step for
- * jobqueue/steps.py. A step is a named part of a handler whose outcome is stored, so that a later
- * run of the job does not repeat it.
+ * Calls one of the library's step functions for a method of Job.
  */
 #ifndef JOBQUEUE_PYTHON_STEP_CALL_H
 #define JOBQUEUE_PYTHON_STEP_CALL_H
 
 #include "classes/steps.h"
 
-/* Takes the job's lock. That serializes the steps of a job, and keeps the worker from ending the
- * job while another thread reads a step. Returns false after raising. */
 bool core_job_lock(core_job *self);
 
-/* Returns the step as the tuple that step_call.c describes, or NULL after raising. */
 PyObject *core_step_make_tuple(core_job *self, const jobq_step *step);
 
 /* Returns a value that points into `bytes`, which holds MessagePack. */

@@ -1,15 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * The native methods of Job for undoing a failed job. A step (a part of a handler whose outcome is
- * stored) can have an undo, a function that reverses it, such as the refund of a charge. Before
- * such a job fails for good, it can be suspended and run again only to execute its undos.
- *
- * STEP_CALL(self, step, result, call) makes the library call with the job locked, and sets `result`
- * to `step` as a Python tuple.
+ * The native methods of Job for undos.
  */
 #include "classes/step_call.h"
 
-/* _commit() marks a point of no return: the steps so far are never undone. */
 PyObject *core_job_commit(core_job *self, PyObject *Py_UNUSED(unused))
 {
     jobq_step step = {0};

@@ -1,21 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The native methods with which a handler sleeps, waits for a signal (a named value that is sent to
- * the job), or calls child jobs. jobqueue/steps.py wraps them.
- *
- * None of them blocks for the wait. The handler's run ends, and it starts again from the top when
- * the wait is over. The wait is stored under its name as a "step", and each run gets a jobq_step
- * that says how far it is. For job.wait_for("approval"):
- *
- *     run                             step.state   step.value
- *     the first                       SUSPENDED
- *     after the signal has arrived    DONE         the signal's value
- *
- * A call of child jobs can have an "undo", a function that reverses it. If the job gives up, its
- * handler runs again, and the state UNDO tells Python to call that function.
- *
- * The methods return the jobq_step as a tuple. STEP_CALL(self, step, result, call) makes the
- * library call with the job locked, and sets `result` to that tuple.
+ * The native methods with which a handler sleeps, waits for a signal, or calls child jobs.
  */
 #include "classes/step_call.h"
 #include "codec/codec.h"
@@ -86,7 +71,7 @@ static PyObject *call_children(core_job *self, const char *name, const jobq_call
     }
 
     WITHOUT_GIL(rc = jobq_job_call(self->job, name, call, &step, children));
-    core_job_copy_numbers(self); /* storing a step resets counters such as Job.failures */
+    core_job_copy_numbers(self);
     PyObject *list = core_check(self->state, rc) ? PyList_New(0) : NULL;
     /* SKIPPED means that the job is being undone, and this call has no stored outcome. */
     const bool has_outcomes = step.state != JOBQ_STEP_SUSPENDED && step.state != JOBQ_STEP_SKIPPED;

@@ -1,15 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The private methods of Job behind job.step(). A step is a named part of a handler whose outcome
- * is stored, so that a later run of the job does not repeat it.
- *
- * For job.step("charge", f), the Python code calls _step_begin(), and runs f only if the step's
- * state is "running". It then calls _step_done() or _step_failed() with the step's handle, a number
- * that _step_begin() has returned.
- *
- * Each library call writes the step's new state to a jobq_step. STEP_CALL(self, step, result, call)
- * makes the call with the job locked, and sets `result` to that state as a Python tuple (Outcome in
- * jobqueue/_steps/outcome.py). After an error, `result` stays NULL.
+ * The native methods behind the package jobqueue._steps. Most return the step's new state.
  */
 #include "classes/step_call.h"
 #include "codec/codec.h"
@@ -27,7 +18,7 @@ PyObject *core_check_step_caller(PyObject *module, PyObject *args)
 }
 
 /* _step_begin(name, options, undoable) begins a step, or returns its stored outcome. `undoable` is
- * truthy if the step has an undo, a function that reverses it. */
+ * truthy if the step has an undo. */
 PyObject *core_job_step_begin(core_job *self, PyObject *args)
 {
     core_str_arg name = {.name = "name"};
@@ -69,8 +60,7 @@ static PyObject *store_value(core_job *self, PyObject *args, const char *name_in
     return result;
 }
 
-/* _step_checkpoint(handle, cursor) stores the position from which a later run continues the
- * step. */
+/* _step_checkpoint(handle, cursor) */
 PyObject *core_job_step_checkpoint(core_job *self, PyObject *args)
 {
     return store_value(self, args, "cursor", jobq_job_step_checkpoint);

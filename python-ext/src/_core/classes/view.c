@@ -1,13 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * The native part of Queue.using(connection), which returns a view: a Queue whose pushes run on the
- * application's own database connection, and so commit or roll back with its transaction.
+ * The native part of Queue.using(). The library builds the SQL of a push, and the Python callable
+ * view->execute runs each statement on the application's connection.
  *
- * The library builds the SQL and passes each statement to execute(). That hands it to
- * view->execute, a Python callable from jobqueue/_view.py, which runs it on the connection.
- *
- * A native view supports only the push methods. A push holds the lock of the view's parent, the
- * Queue on which using() was called, because the library's handles are not thread-safe.
+ * A view supports only the push methods, and uses the lock of its parent.
  */
 #include "classes/queue.h"
 #include "codec/codec.h"
@@ -107,15 +103,12 @@ PyObject *core_queue_view(core_queue *self, PyObject *args)
     return (PyObject *)view;
 }
 
-/* Queue._join_with(callable) registers a callable that returns the view of the caller's open
- * transaction, or None. Job.add_members() pushes through that view. */
 PyObject *core_queue_join_with(core_queue *self, PyObject *callable)
 {
     core_replace(&self->get_current_view, callable);
     Py_RETURN_NONE;
 }
 
-/* Returns whether `dsn` names the SQL database that holds the store. It does not connect. */
 PyObject *core_queue_uses_database(core_queue *self, PyObject *dsn)
 {
     const char *text = core_queue_check_initialized(self) ? core_read_cstring(dsn, "dsn") : NULL;

@@ -1,13 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The native type behind jobqueue/worker.py: handler registration, control and status. Starting the
- * worker and fetching its steps (the next job or event) are in worker/.
- *
- * A worker runs jobs in a pool of child processes, or inline in the calling process. Most methods
- * here only wrap the library function of the same name in jobqueue/sys/worker.h.
- *
- * A worker has two Queues: `app_queue`, which the application passed to it, and `queue`, which it
- * uses itself. CORE_CALL and CORE_RUN make a library call with the given Queue locked.
+ * The native type behind jobqueue/worker.py: handler registration, control and status. Most methods
+ * only wrap the library function of the same name in jobqueue/sys/worker.h.
  */
 #include "classes/worker.h"
 
@@ -15,8 +9,6 @@
 
 /* ---- the object ------------------------------------------------------------------------------ */
 
-/* Returns the Queue for the worker's own use: a clone with a separate connection. The jobs of a
- * memory store live in one Queue, which is therefore shared. */
 static core_queue *clone_or_share_queue(core_queue *queue)
 {
     const bool can_clone = strcmp(jobq_queue_driver(queue->queue), "memory") != 0;
@@ -39,8 +31,8 @@ static bool create_worker(core_worker *self, core_queue *queue, const jobq_conf 
     return core_worker_install_hooks(self);
 }
 
-/* set_tested(True) moves the worker and its Queue to a memory store for JobTester, the package's
- * test helper. set_tested(False) moves them back. */
+/* set_tested(True) moves the worker and its Queue to a memory store for JobTester.
+ * set_tested(False) moves them back. */
 static PyObject *worker_set_tested(core_worker *self, PyObject *is_tested)
 {
     int rc = 0;
@@ -53,7 +45,7 @@ static PyObject *worker_set_tested(core_worker *self, PyObject *is_tested)
     core_queue *previous = self->queue;
     self->queue = queue;
     jobq_worker_set_queue(self->worker, queue->queue);
-    self->state->testers += is_tested == Py_True ? 1 : -1; /* above 0, real stores refuse pushes */
+    self->state->testers += is_tested == Py_True ? 1 : -1;
     Py_DECREF((PyObject *)previous);
     Py_RETURN_NONE;
 }
@@ -156,8 +148,6 @@ static PyObject *worker_handle(core_worker *self, PyObject *args)
     return result;
 }
 
-/* Makes the worker accept unregistered job names, whose handlers a callback of the application (the
- * resolver) supplies. */
 static PyObject *worker_enable_resolver(core_worker *self, PyObject *Py_UNUSED(args))
 {
     jobq_worker_set_resolver(self->worker, true);
@@ -187,7 +177,6 @@ static PyObject *worker_missing_handler_outcome(core_worker *self, PyObject *job
     return name.p ? PyLong_FromLong(jobq_worker_missing_handler_outcome(self->worker, name)) : NULL;
 }
 
-/* Subscribes to an event, so that the library delivers it as a step. */
 static PyObject *worker_listen(core_worker *self, PyObject *event)
 {
     const char *name = core_read_cstring(event, "event");
@@ -206,22 +195,18 @@ static PyObject *worker_retire(core_worker *self, PyObject *reason)
     return p ? Py_NewRef(Py_None) : NULL;
 }
 
-/* Reports that a database connection is no longer usable, so the child must be replaced. */
 static PyObject *worker_abandon_connection(core_worker *self, PyObject *Py_UNUSED(args))
 {
     jobq_worker_abandon_connection(self->worker);
     Py_RETURN_NONE;
 }
 
-/* Restores the library's signal handlers, which a job may have replaced. */
 static PyObject *worker_reset_signals(core_worker *self, PyObject *Py_UNUSED(args))
 {
     jobq_worker_reset_signals(self->worker);
     Py_RETURN_NONE;
 }
 
-/* Called when a listener of `looping` (the event before each job) returns False. Keeps this process
- * from starting a job until the next such event. */
 static PyObject *worker_veto(core_worker *self, PyObject *Py_UNUSED(args))
 {
     jobq_worker_veto(self->worker);
@@ -236,7 +221,6 @@ static PyObject *worker_back_off(core_worker *self, PyObject *cause)
     return text ? PyBool_FromLong(jobq_worker_back_off(self->worker, text)) : NULL;
 }
 
-/* Lets the running job of an inline worker continue without a timeout. */
 static PyObject *worker_remove_timeout(core_worker *self, PyObject *Py_UNUSED(args))
 {
     jobq_worker_remove_timeout(self->worker);
@@ -288,7 +272,6 @@ static PyObject *worker_is_in_call(core_worker *self, PyObject *Py_UNUSED(args))
     return PyBool_FromLong(self->state->interruptible_depth > 0);
 }
 
-/* Returns whether the worker has started and accepts jobs. */
 static PyObject *worker_ready(core_worker *self, PyObject *Py_UNUSED(args))
 {
     return PyBool_FromLong(!self->starting && jobq_worker_ready(self->worker));
@@ -337,7 +320,6 @@ static PyObject *worker_count_stop_signals(core_worker *self, PyObject *args)
     return PyLong_FromLong(jobq_worker_count_stop_signals(self->worker, number));
 }
 
-/* Returns whether a new worker has taken over after a rolling restart. */
 static PyObject *worker_is_replaced(core_worker *self, PyObject *Py_UNUSED(args))
 {
     return PyBool_FromLong(jobq_worker_is_replaced(self->worker));
@@ -354,7 +336,6 @@ static PyObject *worker_needs_restart(core_worker *self, PyObject *Py_UNUSED(arg
     return PyBool_FromLong(jobq_worker_is_interrupted(self->worker));
 }
 
-/* Returns whether this process is a child that loads the application itself (preload=False). */
 static PyObject *worker_is_spawned(core_worker *Py_UNUSED(self), PyObject *Py_UNUSED(args))
 {
     return PyBool_FromLong(jobq_worker_is_spawned());

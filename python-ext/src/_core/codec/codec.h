@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
  * Converts payloads, times, documents and SQL statements between Python and the library.
- *
- * A function that fails returns NULL or false with a Python exception set.
  */
 #ifndef JOBQUEUE_PYTHON_CODEC_H
 #define JOBQUEUE_PYTHON_CODEC_H
@@ -26,8 +24,8 @@ bool core_time_read_argument(core_state *state, PyObject *value, const char *nam
 /* Creates a datetime in UTC from Unix time. */
 PyObject *core_time_from_ms(core_state *state, int64_t ms);
 
-/* Converts a document, the tree of values that an operation such as stats() returns, and frees it.
- * A NULL document means that its allocation failed, and raises MemoryError. */
+/* Converts a document and frees it. A NULL document means that its allocation failed, and raises
+ * MemoryError. */
 PyObject *core_document_consume(core_state *state, jobq_document *document);
 /* Creates a JobInfo. */
 PyObject *core_info_make(core_state *state, const jobq_info *info);

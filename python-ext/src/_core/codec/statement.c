@@ -1,14 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Converts the library's SQL statements to Python objects. To push or complete a job inside the
- * application's transaction, the library only builds the statement, and Python code executes it on
- * the application's connection.
+ * Converts the library's SQL statements to Python objects.
  */
 #include "codec/codec.h"
 
-/* Returns the value as an int, float, str, bytes or None, or NULL with an exception set. Besides
- * SQL parameters, this converts the result of a Redis script that a handler has executed, which the
- * library also returns as a jobq_param. */
 PyObject *core_param_make(const jobq_param *param)
 {
     const Py_ssize_t n = (Py_ssize_t)param->bytes.n;
@@ -26,7 +21,6 @@ PyObject *core_param_make(const jobq_param *param)
     }
 }
 
-/* Returns the tuple (SQL, parameters), or NULL with an exception set. */
 PyObject *core_statement_make(const jobq_statement *statement)
 {
     PyObject *params = PyTuple_New((Py_ssize_t)statement->param_count);

@@ -12,8 +12,6 @@ bool core_is_datetime(core_state *state, PyObject *value)
     return PyObject_IsInstance(value, core_imported(state, CORE_DATETIME)) == 1;
 }
 
-/* Converts a datetime to the library's timestamp. CORE_UNIX_TIME is a Python helper that returns
- * (seconds, nanoseconds), or raises ValueError if there is no time zone. */
 bool core_time_read(core_state *state, PyObject *value, jobq_token *out)
 {
     long long seconds = 0;
@@ -36,7 +34,6 @@ bool core_time_read_argument(core_state *state, PyObject *value, const char *nam
     return ok;
 }
 
-/* Returns the datetime in UTC for a Unix time. */
 static PyObject *make_time(core_state *state, int64_t seconds, uint32_t microseconds)
 {
     enum { DAY = 24 * 60 * 60 };
@@ -97,7 +94,7 @@ static PyObject *read_time(value_decoder *decoder, const jobq_timestamp *stored)
     PyObject *time;
     if (stored->offset == 0 && stored->zone_n == 0) {
         time = make_time(decoder->state, stored->seconds, stored->nanoseconds / 1000);
-    } else { /* CORE_IN_ZONE is the Python helper in_zone() */
+    } else {
         time =
             PyObject_CallFunction(core_imported(decoder->state, CORE_IN_ZONE), "LIis#",
                                   (long long)stored->seconds, stored->nanoseconds, stored->offset,
@@ -113,8 +110,6 @@ static PyObject *read_time(value_decoder *decoder, const jobq_timestamp *stored)
     return time;
 }
 
-/* Reads the next value with all its contents. A token is a scalar, or the start of a list or map
- * with its size. */
 static PyObject *read_value(value_decoder *decoder)
 {
     jobq_token token;

@@ -1,13 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Encodes Python values as MessagePack with the library's writer. An unsupported value raises an
- * exception that contains its path, such as payload.user.name.
+ * Encodes Python values as MessagePack with the library's writer.
  *
  * Reading an Enum value or a dataclass field can run application code, so the encoder holds a
  * strong reference to each value that it writes.
  *
- * The write_* functions return false after raising. The reject_* functions always raise and return
- * false.
+ * The reject_* functions always raise and return false.
  */
 #include "codec/codec.h"
 
@@ -18,7 +16,7 @@ typedef struct value_path {
     PyObject *container; /* the enclosing value, for cycle detection */
     PyObject *key;       /* NULL if `index` applies */
     Py_ssize_t index;
-    unsigned depth; /* nesting depth */
+    unsigned depth;
 } value_path;
 
 typedef struct {
@@ -138,7 +136,6 @@ static bool write_time(encoder *enc, PyObject *value, const value_path *path)
     }
 
     jobq_timestamp *t = &time.as.time;
-    /* This Python helper returns (the offset from UTC in seconds, the name of the zone). */
     PyObject *zone =
         PyObject_CallFunctionObjArgs(core_imported(enc->state, CORE_ZONE_OF), value, NULL);
     bool ok = zone && PyArg_ParseTuple(zone, "is", &t->offset, &t->zone);
@@ -283,8 +280,7 @@ static bool write_uncommon_type(encoder *enc, PyObject *value, const value_path 
     if (core_is_datetime(enc->state, value)) {
         return write_time(enc, value, path);
     }
-    /* This Python helper copies a dataclass or a dict to a plain dict, and returns None
-     * otherwise. */
+    /* The result is None for anything but a dataclass or a dict. */
     PyObject *map =
         PyObject_CallFunctionObjArgs(core_imported(enc->state, CORE_AS_DICT), value, NULL);
     const bool ok = map == Py_None

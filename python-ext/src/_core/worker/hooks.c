@@ -1,11 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * The callbacks through which the C library's worker tells Python of forks, timeouts and idle time.
+ * The callbacks through which the library's worker tells Python of forks, timeouts and idle time.
  *
- * A worker runs either inline, in the calling process, or as a master process that forks a pool of
- * children. The master holds the GIL (Python's global lock) only around forks and callbacks, so
- * that the application's other threads keep running. PyEval_RestoreThread() takes the GIL, and
- * PyEval_SaveThread() releases it again. Without the GIL, `saved_thread` keeps Python's state.
+ * The master holds the GIL only around forks and callbacks, so that the application's other threads
+ * keep running.
  */
 #include "classes/worker.h"
 
@@ -94,8 +92,6 @@ static void interrupt(void *user_data)
     PyErr_SetInterruptEx(SIGURG);
 }
 
-/* The library calls these two around its waits for jobs. An inline worker holds the Queue's lock
- * while it fetches a job, and releases it here so that other threads can push. */
 static void idle_enter(void *user_data)
 {
     core_worker *self = user_data;

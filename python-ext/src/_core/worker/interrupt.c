@@ -8,7 +8,7 @@
  * raises only inside core_worker_call(), so it cannot hit the worker loop or a different job.
  *
  * A signal handler gets no context, so the worker loop keeps the running job in the module's state,
- * as state->job. state->interruptible_depth counts the active calls of core_worker_call().
+ * as state->job.
  */
 #include "classes/worker.h"
 
@@ -19,9 +19,7 @@
 /* Returns the running job's pending JOBQ_INTERRUPT_*, which the library reports only once, or -1
  * after raising.
  *
- * In a worker without child processes, the check may query the database through state->job_queue.
- * Other threads may use the same Queue object, so it is locked. In a child process, job_queue is
- * NULL. */
+ * In an inline worker, the check may query the store, so state->job_queue is locked. */
 static int take_pending_interrupt(core_state *state)
 {
     core_queue *queue = state->job_queue;

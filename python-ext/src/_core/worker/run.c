@@ -1,28 +1,16 @@
 /* SPDX-License-Identifier: MIT
  *
- * The methods with which the loop in jobqueue/worker.py drives the C library's worker. Each next()
- * returns a "step", the next thing to do. For example:
+ * The methods with which the loop in jobqueue/worker.py drives the library's worker: start(), then
+ * next() and, for a job or failure hook, settle(), and finally finish().
  *
- *     next()     STEP_JOB     Python runs the job's handler,
- *     settle()                and records the outcome: the job has failed for good, and is "dead".
- *     next()     STEP_EVENT   Python calls the event's listeners.
- *     next()     STEP_HOOK    Python runs the dead job's `failed` callback, its "failure hook",
- *     settle()                which is an internal job with an outcome of its own.
- *     next()     STEP_STOP
- *     finish()
- *
- * self->job is the current step's Python Job. It wraps a jobq_job that the library reuses, so
- * settle() and next() invalidate it. self->state->job tells the signal handler (interrupt.c) which
- * jobq_job a timeout would interrupt.
- *
- * The loop runs in a child process of the worker, or "inline" in the application's own process.
- * Inline, it shares its Queue's connection with other threads, so its calls must lock the Queue.
+ * The library reuses the jobq_job that self->job wraps, so settle() and next() invalidate that Job.
+ * An inline worker shares its Queue with other threads, so its calls must lock it.
  */
 #include "classes/worker.h"
 #include "codec/codec.h"
 
-/* Runs a library call without the GIL (Python's global lock). Inline, it holds the Queue's lock,
- * except while the call waits for jobs. */
+/* Runs a library call without the GIL. Inline, it holds the Queue's lock, except while the call
+ * waits for jobs. */
 #define WORKER_CALL(self, result, call)                   \
     do {                                                  \
         const bool locked_ = !(self)->is_child;           \
@@ -102,7 +90,6 @@ static PyObject *begin_job_step(core_worker *self, int step, jobq_job *job)
                          detail);
 }
 
-/* Invalidates the Job of the previous step. */
 static void clear_current_job(core_worker *self)
 {
     if (self->job) {
@@ -196,7 +183,7 @@ PyObject *core_worker_finish(core_worker *self, PyObject *Py_UNUSED(args))
 {
     int code = -1;
     clear_current_job(self);
-    self->finishing = true; /* stop() and restart() now do nothing */
+    self->finishing = true;
     WORKER_CALL(self, code, jobq_worker_finish(self->worker));
     return core_check(self->state, code) ? PyLong_FromLong(code) : NULL;
 }

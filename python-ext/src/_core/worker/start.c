@@ -1,16 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
  * Starts a worker, and passes it the requests to stop or restart.
- *
- * A worker runs either inline, in the calling process, or as a master process that forks a pool of
- * children. As with fork(), start() returns in each of these processes, and tells it its role. It
- * releases the GIL (Python's global lock) meanwhile, so another thread can call stop() at any time.
  */
 #include "classes/worker.h"
 
 /* Starts the worker. With `single_job`, it runs inline and ends after at most one job. Returns this
  * process's JOBQ_ROLE_*, or an error code. The master returns only when its pool has ended, with
- * the exit code in *code_out. */
+ * the exit code in *code_out. The GIL is released meanwhile, so another thread can call stop() at
+ * any time. */
 static int start(core_worker *self, const core_names *names, const jobq_conf *overrides,
                  bool single_job, int *code_out)
 {
@@ -37,8 +34,7 @@ static int start(core_worker *self, const core_names *names, const jobq_conf *ov
 }
 
 /* start(queues, overrides, single_job) -> (ROLE_*, exit code). The overrides are a dict of options
- * or a capsule (a wrapped C pointer) with the command line's options, which classes/console.c
- * owns. */
+ * or a capsule with the command line's options, which classes/console.c owns. */
 PyObject *core_worker_start(core_worker *self, PyObject *args)
 {
     PyObject *queues, *overrides;

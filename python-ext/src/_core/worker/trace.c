@@ -3,9 +3,9 @@
  * Records where a job was when its process is about to be killed or has crashed.
  *
  * The library calls core_trace_write() in a signal handler, where Python's API must not be used.
- * Only the standard module faulthandler can read the stack there. jobqueue/_signals.py has
- * registered it for a spare signal, with a pipe as its output. This file raises that signal, reads
- * the pipe, and rewrites the dump as an ordinary traceback.
+ * Only the standard module faulthandler can read the stack there. enable_traces() has registered it
+ * for a spare signal, with a pipe as its output. This file raises that signal, reads the pipe, and
+ * rewrites the dump as an ordinary traceback.
  */
 #include "classes/worker.h"
 

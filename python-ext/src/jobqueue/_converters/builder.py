@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: MIT
 """Builds the converter for a type annotation.
 
-A converter translates the values of one type to and from the plain values of a job's payload.
 Converters nest as annotations do: list[UUID | None] gives a Collection of a Union.
 
 A Scope says where an annotation was written. For the field `item: T` of a Box[UUID], its `owner` is
@@ -92,13 +91,10 @@ def is_form(annotation: Any, *names: str) -> bool:
 
 
 class _Builder:
-    """Builds the converters for one annotation and the types inside it."""
-
     def __init__(self) -> None:
         self._cache: dict[Any, Converter] = {}
 
     def build(self, annotation: Any, scope: Scope) -> Converter:
-        """Returns the converter for an annotation. `scope` resolves its strings and TypeVars."""
         if isinstance(annotation, (str, typing.ForwardRef)):
             text = annotation if isinstance(annotation, str) else annotation.__forward_arg__
             # The same text, such as "list[T]", can mean another type in another scope.
@@ -235,7 +231,7 @@ class _Builder:
     def _build_record(self, scope: Scope) -> Converter:
         """Returns the converter for the dataclass, NamedTuple or TypedDict in scope.owner."""
         cls = scope.owner
-        annotations = class_annotations(cls)  # {field: (annotation, class that declares it)}
+        annotations = class_annotations(cls)
         scopes = self._base_scopes(scope)
         is_typed_dict = issubclass(cls, dict)
         if dataclasses.is_dataclass(cls):

@@ -1,8 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Converts Literal and Enum arguments to and from the plain values of a payload.
-
-Color.RED is stored as its value, such as "red". A value that is not among the choices is rejected.
-"""
+"""The converters of Literal and Enum."""
 from __future__ import annotations
 
 import contextlib

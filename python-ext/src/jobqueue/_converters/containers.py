@@ -1,12 +1,8 @@
 # SPDX-License-Identifier: MIT
-"""Converts typed containers, such as list[UUID] or a dataclass, to and from a job's payload.
+"""The converters of typed containers, such as list[UUID] or a dataclass.
 
-encode() returns the stored form, a plain list or dict, and decode() rebuilds the container. Each
-element has its own converter. PHP can push jobs too, so decode() also accepts what PHP produces.
-In a constructor, `cls` is the declared class, and `concrete` the one to build: list for Sequence.
-
-A value of the wrong type raises Mismatch. convert_at(key, convert, element) returns
-convert(element), and adds the key to the path that such an error reports.
+decode() also accepts what PHP pushes. In a constructor, `cls` is the declared class, and
+`concrete` the one to build: list for Sequence.
 """
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Converts a pydantic model to and from the plain values of a job's payload, its stored form.
+"""The converter of pydantic models.
 
 If `role` has a default, User(name="Ann") is stored as:
 

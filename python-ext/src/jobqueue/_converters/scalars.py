@@ -1,9 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Converts single values, such as a UUID or a date, to and from the plain values of a payload.
-
-encode() returns the stored form, such as a string, and decode() rebuilds the value. STANDARD, at
-the end, has the converter for each supported class.
-"""
+"""The converters of single values, such as a UUID or a date."""
 from __future__ import annotations
 
 import decimal

@@ -1,10 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Converts a value of a union type, such as `int | UUID`, to and from a job's payload.
-
-Each type has a converter. Its encode() returns a plain value, the stored form, and its decode()
-rebuilds the value. Both raise Mismatch for a value of another type. A few classes can also be
-stored with a tag that names them: {"$py:UUID": "..."}.
-"""
+"""The converter of union types, such as `int | UUID`."""
 from __future__ import annotations
 
 import contextvars
@@ -122,7 +117,6 @@ class Union(Converter):
         return sorted(self._members, key=lambda member: not isinstance(stored, member.stored_cls))
 
     def _tagged_member(self, stored: Any) -> Converter | None:
-        """Returns the member that a tagged value selects. TAGGED maps each tag to a converter."""
         if not is_tagged(stored):
             return None
         tag = next(iter(stored))

@@ -36,7 +36,6 @@ _SCALARS = frozenset((NoneType, bool, int, float, str, bytes))
 
 
 def tagged_form(value: Any) -> dict[str, Any] | None:
-    """Returns the tagged form of a value, or None if its class has none."""
     for tag, converter in TAGGED.items():
         if isinstance(value, converter.cls):
             return {tag: converter.encode(value)}

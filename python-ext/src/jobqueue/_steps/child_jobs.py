@@ -1,18 +1,8 @@
 # SPDX-License-Identifier: MIT
 """Implements job.call() and job.call_all(), which push child jobs and return their results.
 
-    prices = job.call_all("quotes", {"post": quote.message(1), "courier": quote.message(2)})
-
-The call is a durable step (see jobqueue/steps.py), so the parent's handler reaches it twice. Each
-time, call_step() returns a Wait, which calls begin() and passes its Outcome to finish():
-
-1. In the first run, begin() has the C library push both children. It raises Suspended, which ends
-   the run and frees the worker.
-2. When both have ended, the handler runs again from the top. begin() now gets their outcomes, and
-   finish() returns {"post": 5, "courier": 9} or raises ChildFailed.
-
-The call can have an `undo`, a function that reverses the children's work, for example when the
-parent fails later. If the library asks for it, the Wait runs it between begin() and finish().
+The handler reaches the call twice. The first begin() pushes the children and raises Suspended.
+The second, after they have ended, gets their outcomes.
 """
 from __future__ import annotations
 
@@ -64,7 +54,6 @@ def call_step(
     undoable = step if undo else None
 
     def begin() -> Outcome:
-        # The library returns each Outcome as a tuple: one for the whole step, and one per child.
         fields, fields_of_children = job._call(
             name, jobs_to_push, encoded_keys, within, step._options, undoable
         )
@@ -73,8 +62,6 @@ def call_step(
 
     def finish(outcome: Outcome) -> Any:
         if outcome.state == "failed":
-            # If the handler goes on to another step, this failure counts as caught, and a retry of
-            # the job does not repeat the call.
             Run.of(job).branches.note_failure(outcome.handle)
             raise _child_failed(name, messages, outcome)
         results = decode(outcome.result)

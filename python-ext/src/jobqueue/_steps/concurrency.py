@@ -1,20 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Lets the concurrent steps of an async handler finish before an exception ends the handler.
-
-A step is a part of a handler whose outcome is stored, so that later runs do not repeat it (see
-jobqueue/steps.py). Suppose that each of these coroutines runs one, with job.astep():
-
-    await asyncio.gather(book_flight(job), book_hotel(job))
-
-The flight's step raises: Suspended if a later run will retry it, or StepFailed if it has given up.
-gather() would now end the handler, so the exception first waits for two things:
-
-1. The hotel's step must store its result, or the next run would book the hotel again. Run.of(job),
-   the state of this run, has a future in `running` for each such unfinished step.
-2. If the job has failed for good, the handler may be running only to "undo" the hotel's booking.
-   book_hotel() must then get time to reach its step. That wait is left to _branches.py, which
-   tracks the handler's asyncio tasks, its "branches".
-"""
+"""Lets the concurrent steps of an async handler finish before an exception ends the handler."""
 from __future__ import annotations
 
 import asyncio
@@ -54,7 +39,11 @@ def counted_as_running(job: Job) -> Iterator[None]:
 
 
 async def wait_before_raising(job: Job, error: BaseException) -> None:
-    """Waits until a step's exception may be raised (1 and 2 at the top of this file)."""
+    """Waits until a step's exception may end a gather(), and with it the handler.
+
+    The other running steps must store their results, or the next run would repeat them. If the
+    job is being undone, another branch must also get time to reach its undo.
+    """
     run = Run.of(job)
     with suppress(RuntimeError):  # the job has ended
         # One thread makes the run's calls to the C library, in order. This therefore also waits for
@@ -69,10 +58,6 @@ def has_running_steps(job: Job) -> bool:
 
 
 async def let_running_steps_finish(job: Job) -> None:
-    """Waits until the job's async steps have ended and stored their outcomes.
-
-    Call this before the run ends, and before a step's exception can end a gather().
-    """
     while running := Run.of(job).running:
         await asyncio.wait(running)
 

@@ -1,8 +1,7 @@
 # SPDX-License-Identifier: MIT
 """Stores the exception of a step, and recreates it in later runs of the job.
 
-A step is a part of a handler whose outcome is stored (jobqueue/steps.py). Each failed try ends the
-run, and the handler later starts again from the top. If the step "charge" has two tries:
+Each failed try ends the run. If the step "charge" has two tries:
 
     run  the step's function  the step's state  the handler gets
     1    raises OSError       "suspended"       Suspended; run 2 follows after the backoff
@@ -10,7 +9,7 @@ run, and the handler later starts again from the top. If the step "charge" has t
     3    is not called        "failed"          StepFailed, which it may catch
 
 The handler thus never sees the OSError itself. Runs 1 and 2 use prepare_failure(), and run 3 uses
-stored_failure(). A step's "undo", the function that reverses it, is retried in the same way.
+stored_failure(). An undo is retried in the same way.
 """
 from __future__ import annotations
 
@@ -39,14 +38,12 @@ def prepare_failure(
 ) -> Callable[[], Outcome]:
     """Rolls back the step's transactions, and returns a function that stores its failed try.
 
-    Storing is separate because it blocks, so an async caller does it in a thread. An error that
-    concerns the whole attempt, such as the job's timeout, is raised instead.
+    An error that concerns the whole attempt, such as the job's timeout, is raised instead.
 
-    `begun` is the C library's reply when the step began. `timed_out` refers to the step's timeout.
+    `timed_out` refers to the step's timeout.
     """
     if not effects(job, error).fails_step:
         raise error
-    # An open transaction could lock the database in which the failure is about to be stored.
     if Transactions.active and not is_loop_running():
         Transactions.active.roll_back_failed_step()
 
@@ -96,7 +93,6 @@ def _code_of(error: Exception) -> int | str | None:
 
 
 def stored_failure(name: str, outcome: Outcome) -> StepFailed:
-    """Returns the exception for a step whose last try has failed."""
     error = StepFailed(outcome.error_message or "")
     error.step, error.error_class, error.code = name, outcome.error_class, outcome.value
     error._location, error._trace = outcome.error_location or "", outcome.error_trace or ""

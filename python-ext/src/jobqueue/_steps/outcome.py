@@ -1,9 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""The C library's reply when a durable step (see jobqueue/steps.py) begins or ends.
-
-The library stores the steps, so its reply tells the handler whether to run a step, to reverse it by
-calling its undo function, or to use what an earlier run of the job has stored.
-"""
+"""The C library's reply when a step begins or ends."""
 from __future__ import annotations
 
 from typing import Any, NamedTuple
@@ -41,7 +37,6 @@ class Outcome(NamedTuple):
 
 
 def outcome_or_suspend(name: str, fields: tuple[Any, ...]) -> Outcome:
-    """Returns the C library's reply as an Outcome, or raises Suspended if the run must end."""
     outcome = Outcome(*fields)
     if outcome.state == "suspended":
         raise Suspended(f'the job is suspended at the step "{name}"')

@@ -1,17 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""The state that durable steps (see jobqueue/steps.py) share during one run of a job's handler.
-
-A step is a part of a handler whose outcome is stored. Suppose that a handler has the steps "charge"
-and "ship", and that "ship" raises OSError but has tries left:
-
-1. The step saves the OSError in the job's Run, and raises Suspended to end the handler.
-2. The worker gets the OSError from take_retried_error(), and reports it to the listeners.
-3. Later, the handler runs again from the top, with a new Run. "charge" returns its stored result,
-   and "ship" is tried again.
-
-If the job gives up, the "undos" of its steps run, such as a function that refunds the charge. They
-are retried in the same way, and check_undos() tells the worker how they have ended.
-"""
+"""The state that steps share during one run of a job's handler."""
 from __future__ import annotations
 
 import asyncio
@@ -35,8 +23,6 @@ _thread_numbers = itertools.cycle(range(_THREAD_COUNT))
 
 
 class Run:
-    """What the steps of one run of a job share."""
-
     def __init__(self, thread: int = 0) -> None:
         self.running: set[asyncio.Future[None]] = set()  # one for each unfinished astep()
         self.branches = Branches(self.running)  # the handler's asyncio tasks
@@ -61,7 +47,7 @@ class Run:
 
 @functools.cache
 def _thread_of(pid: int, number: int) -> CallThread:
-    """Returns the thread with this number. `pid` gives a forked process its own cache entries."""
+    """`pid` gives a forked process its own cache entries."""
     return CallThread("jobqueue-steps")
 
 
@@ -77,9 +63,9 @@ async def _in_thread(number: int, call: Callable[[], R]) -> R:
 def begin_in_branch(job: Job, begin: Callable[..., R], *args: Any) -> R:
     """Returns begin(*args), the C library's call that begins a step of any kind.
 
-    If a step has raised and the same asyncio task ("branch") begins another, the handler must have
-    caught the exception. The library is told so first, because a manual retry of the job repeats
-    only the failed steps whose exceptions were not caught.
+    If a step has raised and the same branch begins another, the handler must have caught the
+    exception. The library is told so first, because a manual retry of the job repeats only the
+    failed steps whose exceptions were not caught.
     """
     Run.of(job).branches.begin_step(job)
     return begin(*args)
@@ -93,7 +79,6 @@ def take_retried_error(job: Job) -> Exception | None:
 
 
 def has_failed_undo(job: Job) -> bool:
-    """Whether an undo has raised in this run and will be retried."""
     return Run.of(job).has_failed_undo
 
 

@@ -1,22 +1,13 @@
 # SPDX-License-Identifier: MIT
-"""Runs a durable step that calls a function: job.step("charge", charge, undo=refund).
-
-A job's handler can run many times, always from the top. The C library stores each step's outcome,
-so that a finished step is not repeated. Job.step() (jobqueue/steps.py) creates a Step, and calls:
+"""Runs a step that calls a function: job.step("charge", charge, undo=refund).
 
     step._result_of(execute(step, step._begin()))
 
-_begin() asks the library for the step's Outcome so far, whose state decides what happens:
+_begin() returns the step's Outcome so far, whose state decides whether execute() calls the
+function, the undo or nothing.
 
-    "running"   The step is unfinished. execute() calls charge(), and stores its result or error.
-    "undo"      The job is being rolled back. execute() calls refund() instead.
-    "done"      Nothing is called. _result_of() returns the stored result.
-    "failed"    Nothing is called. _result_of() raises the stored error.
-
-If the job must wait, as for the step's next try, Suspended is raised and ends this run.
-
-Storing is a blocking call. The functions named "prepare" therefore return it as a function, which
-sync code calls directly and async code runs in a thread.
+Storing is a blocking call. The functions named "prepare" therefore return it as a function,
+which sync code calls directly and async code runs in a thread.
 """
 from __future__ import annotations
 
@@ -79,11 +70,10 @@ class Step(Generic[C]):
         `decode_children` then turns the outcomes of those jobs into Step.result for the undo.
         """
         self.name, self._job, self._options = name, job, options
-        # _running() loads these. The handle is the step's number in the C library.
+        # _running() loads these.
         self.key, self.result, self.cursor, self._handle = "", None, None, -1
         self._function = function
         self._is_undoing = False
-        # Converts the result to and from its stored form, by the function's return annotation.
         self._result_conversion: Any = function and function.result_conversion()
         self._decode_result: Callable[[Any], Any] = (
             decode_children or self._result_conversion.decode
@@ -149,8 +139,7 @@ class Step(Generic[C]):
             self.cursor = conversion.decode(begun.value) if begun.has_value else None
             self.result = self._decode_result(begun.result) if begun.has_result else None
 
-        # Steps cannot be nested, which check_may_begin() enforces through enclosing_step. The
-        # function's asyncio tasks thus run no steps, and need no tracking (_branches.py).
+        # Steps cannot be nested, so the function's asyncio tasks need no tracking as branches.
         step_token = enclosing_step.set(self)
         branch_token = current_branch.set(None)
         try:
@@ -172,7 +161,6 @@ class Step(Generic[C]):
             if outcome.error_message:  # the function succeeded, but its result was not stored
                 raise InvalidStepValue(outcome.error_message)
             return self._result_conversion.decode(outcome.value)
-        # If the same asyncio task goes on to another step, it must have caught this failure.
         Run.of(self._job).branches.note_failure(outcome.handle)
         raise stored_failure(self.name, outcome)
 

@@ -1,9 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Stores the result or the checkpoint of a durable step (see jobqueue/steps.py).
-
-The value is encoded at once. Writing it blocks, so that part is returned as a function, which an
-async handler runs in a thread. `name` is the step's name, and `handle` its number in the C library.
-"""
+"""Stores the result or the checkpoint of a step."""
 from __future__ import annotations
 
 import contextvars
@@ -65,7 +61,6 @@ def prepare_write(
 
 @contextmanager
 def _as_invalid_step_value(name: str, cause: type[Exception]) -> Iterator[None]:
-    """Turns the block's exceptions of the class `cause` into InvalidStepValue."""
     try:
         yield
     except (JobStop, JobTimeout):

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""The durable steps that wait, such as job.sleep() and job.wait_for() (see jobqueue/steps.py).
+"""The durable steps that wait, such as job.sleep() and job.wait_for().
 
 No process blocks during the wait. Instead, the handler runs twice from the top, and reaches the
 step each time. Wait.begin() calls the C library, which stores the steps, and Wait.finish() acts
@@ -8,10 +8,6 @@ on the reply. For job.sleep("pause", 3600):
     run at   begin()                          finish()
     10:00    stores the wake-up time, 11:00   raises Suspended, which ends the handler
     11:00    finds that the time has come     returns, and the handler continues
-
-A "branch" is one of the handler's asyncio tasks. If a step raises and its branch goes on to begin
-another, the handler must have caught the exception. note_failure() and begin_in_branch() track
-this, because a manual retry repeats only the steps whose failures were not caught.
 """
 from __future__ import annotations
 
@@ -34,8 +30,7 @@ from .step import Step, aexecute, execute, in_seconds
 class Wait(NamedTuple):
     """A step that suspends the job: a sleep, a wait for a signal, or a call of child jobs.
 
-    A call of child jobs can have an undo, a function that reverses it if the job gives up. It then
-    has `undoable`, and execute() runs the undo if the reply of begin() asks for that.
+    `undoable` is set for a call that has an undo.
     """
 
     job: Job
@@ -49,7 +44,6 @@ class Wait(NamedTuple):
         return self.finish(execute(self.undoable, begun) if self.undoable else begun)
 
     async def arun(self) -> Any:
-        """run() for asyncio. Calls of the library block, so a thread makes them one at a time."""
         run = Run.of(self.job)
         overlaps_other_wait = run.active_waits > 0
 
@@ -108,9 +102,6 @@ def signal_step(
 
 
 def not_negative(duration: Any) -> Any:
-    """Replaces a negative duration by 0.
-
-    A handler may pass `deadline - now`, which is negative in a run after the deadline.
-    """
+    """A handler may pass `deadline - now`, which is negative in a run after the deadline."""
     seconds = in_seconds(duration)
     return 0 if isinstance(seconds, (int, float)) and seconds < 0 else duration

@@ -1,9 +1,6 @@
 # SPDX-License-Identifier: MIT
 # mypy: disable-error-code="import"
-"""`python -m jobqueue.celery move`, a command for switching from Celery to jobqueue.
-
-It moves the tasks that still wait in Celery's broker to the store, jobqueue's database.
-"""
+"""`python -m jobqueue.celery move`, which moves the tasks in Celery's broker to the store."""
 from __future__ import annotations
 
 import argparse
@@ -75,7 +72,6 @@ def _move(app: Any, broker: Broker, arguments: argparse.Namespace) -> list[str]:
 
 
 def main() -> int:
-    """Runs the command in sys.argv, and returns its exit code."""
     signal.signal(signal.SIGINT, signal.SIG_DFL)
     parser = _parser()
     arguments = parser.parse_args(take_arguments())

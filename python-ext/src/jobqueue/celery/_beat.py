@@ -44,7 +44,6 @@ class Scheduler(beat.Scheduler):
         return result
 
     def _timing(self, schedule: Any) -> dict[str, Any]:
-        """Converts a Celery schedule to the option `every` or `cron`, or raises ValueError."""
         if type(schedule) is schedules.schedule and not schedule.relative:
             return {"every": schedule.seconds}
         if type(schedule) is not schedules.crontab or schedule.nowfun:

@@ -62,20 +62,13 @@ class Call:
         self.task, self.args, self.kwargs = task, args, kwargs
 
     def arguments(self, envelope: dict[str, Any]) -> dict[str, Any]:
-        """Returns the arguments by name for operators to see, or nothing if they are hidden.
-
-        `envelope` has the headers and the content type of the message.
-        """
         if HIDDEN in envelope["headers"] or envelope["content_type"] not in _PLAIN_CONTENT_TYPES:
             return {}
         names = () if self.task is None else positional_names(self.task.run)
         return named_arguments(names, self.args, self.kwargs)
 
     def add_headers(self, headers: dict[str, Any]) -> None:
-        """Sets the headers TAGS and HIDDEN.
-
-        Raises ValueError if the task declares an invalid tag.
-        """
+        """Sets the headers TAGS and HIDDEN. Raises ValueError for an invalid tag."""
         if self._were_reprs_replaced(headers):
             headers[HIDDEN] = True
 
@@ -92,7 +85,6 @@ class Call:
         return self.reprs is not None and self.reprs != current
 
     def _own_tags(self, headers: Mapping[str, Any]) -> list[str]:
-        """Returns the tags that the caller has given and those that the task declares."""
         tags = _as_list(headers.get(TAGS))
         if getattr(self.task, TAGS, None):
             names = positional_names(self.task.run)
@@ -136,7 +128,6 @@ def hide_if_requested(options: dict[str, Any]) -> None:
 
 
 def _fill_in_current_call(body: Any, headers: dict[str, Any], **details: Any) -> None:
-    """Copies the arguments and the canvas from the message before Celery serializes it."""
     call = current_call.get()
     if call and "task" in headers:  # the unsupported task_protocol 1 lacks this header
         call.args, call.kwargs, call.canvas = body

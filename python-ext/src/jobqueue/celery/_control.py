@@ -2,8 +2,8 @@
 # mypy: disable-error-code="import", allow-subclassing-any
 """Celery's remote control (app.control), without messages to the workers.
 
-The calling process reads or writes the store, jobqueue's database, and composes the replies that
-Celery's workers would have sent. A node is a worker name, such as celery@host.
+The calling process reads or writes the store, and composes the replies that Celery's workers
+would have sent.
 """
 from __future__ import annotations
 
@@ -83,14 +83,12 @@ class Control(control.Control):
     def _revoke_and_cancel(
         self, task_id: Any, terminate: bool, signal: Any = None, **_: Any
     ) -> None:
-        """Marks one or more tasks as revoked, and cancels the jobs that they already have."""
         number = _signal_number(signal or SIGTERM) if terminate else None
         for id in maybe_list(task_id) or ():
             _revocation.mark_revoked(self.app.queue, id, number)
             # Older versions of Celery set this state only when a worker discards the task.
             if VERSION >= (5, 6, 2):
                 self.app.backend.mark_as_revoked(str(id), "revoked")
-            # `hard` also interrupts the job if it is running.
             self.app.queue._cancel_unless_ended(_revocation.job_ids(id), hard=bool(terminate))
 
 

@@ -28,7 +28,11 @@ def is_already_reported(info: JobInfo) -> bool:
 
 
 def report_failure(task: Any, request: Any, info: JobInfo, error: BaseException | None) -> None:
-    """Updates the result backend and sends Celery's signals. `request` is Celery's Request."""
+    """Tells Celery about a task that was revoked, reached its hard time limit or lost its process.
+
+    Such a task cannot store its own result or send its signals. In plain Celery, the worker's
+    main process does that.
+    """
     attempt = _last_attempt(info)
     if info.reason == "cancelled":
         # Cancelling a waiting job also records a "stopped" attempt, but one without a duration.

@@ -10,10 +10,8 @@ CeleryWorker registers a TaskHandler for each task. For each job, it does this:
    the result, and publishes a retry or the next tasks of a canvas.
 4. It completes, retries or fails the job, according to what the tracer returned.
 
-As in Laravel, to release a job is to return it to its queue. `undo=False` fails a job without
-reversing its durable steps (see jobqueue/steps.py).
-
-If the tracer does not finish, for example after a crash, _failure.py reports the task's end.
+If the tracer does not finish, for example after a crash, the failure hook reports the task's
+end.
 """
 from __future__ import annotations
 
@@ -113,15 +111,15 @@ class TaskHandler:
         """Returns the job to its queue, in the group of jobs to which the rate_limit applies.
 
         A producer normally sets that group, but cannot if it knows the task only by name. Nor does
-        it know the parameters' names then, so "$arguments", the copy of the arguments that
-        operators see, is corrected too: {"0": 7} becomes {"invoice": 7}.
+        it know the parameters' names then, so "$arguments" is corrected too: {"0": 7} becomes
+        {"invoice": 7}.
         """
         arguments = Call(self.task, request.args, request.kwargs).arguments(read_envelope(job))
         payload = {**job.payload, "$arguments": arguments, "rate_limited": True}
         group = job_group(request.request_dict, rate_limited=True)
         job.log("The task did not run. It waits for its rate_limit.")
         job._throttle(0)  # the release does not count as an attempt
-        job._revise((job.name, payload, {"group": group}))  # the next attempt gets these
+        job._revise((job.name, payload, {"group": group}))
         job.release()
 
     def _set_outcome(self, run: TaskRun, request: Any, failure: Any) -> None:
@@ -134,7 +132,6 @@ class TaskHandler:
         if job._has_outcome:  # for example, on_reject has released the job
             return
 
-        # This returns whether a timeout or a stop has reached the job, and the exception for it.
         was_interrupted, _ = self.worker._core.received_interrupt()
         if was_interrupted and job.is_cancelled():
             return  # a terminated task counts as revoked, whatever it raised
@@ -156,7 +153,6 @@ class TaskHandler:
             # retry() in the same queue: the job is released, and runs again at retry_at.
             run.retry_if_requested(raised)
         elif not is_retry:
-            # An ordinary exception: the job fails for good.
             job.fail(cause, undo=False)
         elif is_retry_after_error:
             # retry() in another queue has published a new job. This one completes, but metrics
@@ -204,7 +200,6 @@ class TaskHandler:
             core.set_cancel_callback(None)
 
     def failed(self, info: JobInfo, error: BaseException | None) -> None:
-        """The failure hook, which a worker calls when the job has failed for good."""
         if is_already_reported(info):
             return
         report_failure(self.task, self._build_request(info), info, error)

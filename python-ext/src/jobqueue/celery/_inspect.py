@@ -2,8 +2,8 @@
 # mypy: disable-error-code="import"
 """Answers the commands of app.control.inspect(), in the shapes of Celery's replies.
 
-No worker is asked. The answers come from the store (jobqueue's database), which has the jobs and
-each worker's last heartbeat. A node is the set of live workers with one name, such as celery@host.
+No worker is asked. The answers come from the store, which has the jobs and each worker's last
+heartbeat. A node is the set of live workers with one name, such as celery@host.
 
 Celery's lists correspond to the states of jobs as follows:
 

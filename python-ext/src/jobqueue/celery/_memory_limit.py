@@ -21,7 +21,10 @@ def _peak_kb() -> int:
 
 
 def limit_memory(worker: Worker, limit_kb: int) -> None:
-    """Makes the worker replace a child after the job with which it has exceeded the limit."""
+    """Applies worker_max_memory_per_child, which limits the peak resident size of a child.
+
+    The option recycle_memory cannot stand in for it, because that omits the loaded application.
+    """
 
     def leave_room(event: Event) -> None:
         nonlocal limit_kb

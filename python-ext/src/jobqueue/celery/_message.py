@@ -35,7 +35,6 @@ _MAX_REPR = 1024  # characters, as in Celery
 def build_payload(
     call: Call, body: Any, envelope: dict[str, Any], id_was_known: bool, rate_limited: bool
 ) -> dict[str, Any]:
-    """Returns the payload of the job for a task message."""
     return {
         "$arguments": call.arguments(envelope),
         **({"$edits": {}} if envelope["content_type"] == "application/json" else {}),
@@ -103,7 +102,6 @@ def read_envelope(job: Job | JobInfo) -> dict[str, Any]:
 
 
 def was_retried_manually(job: Job) -> bool:
-    """Whether an operator has retried the job after it had failed for good or was cancelled."""
     return bool(job._renewed)
 
 

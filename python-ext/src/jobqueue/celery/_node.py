@@ -87,7 +87,7 @@ class Node:
         """Starts the bootsteps and sends worker_ready.
 
         Call this before any task runs, because receivers of worker_ready often clean up after a
-        crash. If jobqueue's database is unavailable, run_timers() sends the signal later.
+        crash. If the store is unavailable, run_timers() sends the signal later.
         """
         self.has_started = True
         for step in self.worker.steps:

@@ -2,9 +2,6 @@
 # mypy: disable-error-code="import"
 """Finds and moves the tasks that are left in Celery's broker after a switch to jobqueue.
 
-jobqueue's workers read only the store, their own database. BacklogCheck warns of tasks that wait at
-broker_url, and `python -m jobqueue.celery move` moves them with Broker.move().
-
 kombu's Redis transport keeps a queue in one list per priority level, and the messages that workers
 hold in a hash. Its own way to take a message loses it if the process is killed at that moment. Here
 a message goes atomically to a holding list, and leaves that only when the store has it.
@@ -259,8 +256,8 @@ class BacklogCheck:
     def _count(self) -> Counter[str]:
         """Returns the number of tasks in each queue that has any.
 
-        It connects anew each time, because a worker that has an open connection when it starts
-        would load the application again in each child instead of forking.
+        It connects each time, because a worker that has an open connection when it starts would
+        load the application again in each child instead of forking.
         """
         with open_broker(self.app, None, **short_timeouts(self.app)) as broker:
             assert isinstance(broker, RedisBroker)

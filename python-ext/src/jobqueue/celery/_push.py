@@ -5,7 +5,7 @@
 A message consists of the serialized `body` and the `envelope`, which has its headers and
 properties. `call` has the task's arguments and canvas as they were before serialization.
 
-A job's group is a key to which limits apply, and is unrelated to Celery's group().
+A job's group is unrelated to Celery's group().
 """
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def push(
     """Stores a task message. As in Celery, it runs even if another message has its task id.
 
     `id_was_known` means that the task had its id before this call, as in a chain, so it may already
-    have been revoked. `rate_limited` means that the task has a rate_limit.
+    have been revoked.
     """
     headers = envelope["headers"]
     name = headers["task"]
@@ -45,7 +45,7 @@ def push(
     payload = build_payload(call, body, envelope, id_was_known, rate_limited)
     options = _build_options(app, queue, body, envelope, rate_limited)
 
-    run = current_run.get()  # the task that is running, if any
+    run = current_run.get()
     if run and run.is_retry(headers):
         # A retry reuses the running job. It needs a new job if it goes to another queue, or if
         # this run has called retry() before, which is possible with throw=False.
@@ -69,7 +69,6 @@ def push(
 def _build_options(
     app: Any, queue: str, body: Any, envelope: dict[str, Any], rate_limited: bool
 ) -> dict[str, Any]:
-    """Translates the message's headers and properties to options of Queue.push()."""
     headers = envelope["headers"]
     options: dict[str, Any] = {
         "queue": queue,
@@ -88,7 +87,6 @@ def _build_options(
 
 
 def job_group(headers: dict[str, Any], rate_limited: bool) -> str | None:
-    """Returns the group of the task's rate_limit, or else the one that the caller named, if any."""
     name: str = headers["task"]
     group: str | None = headers.get("jobqueue_group")
     if rate_limited and group:

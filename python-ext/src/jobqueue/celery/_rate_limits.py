@@ -1,10 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Turns the rate_limit of Celery tasks into limits in jobqueue's database.
-
-Such a limit applies to the jobs of a queue that have the same key, called their group. The jobs of
-a task with a rate_limit are pushed with the group "task:NAME", and a worker declares the limit for
-that group.
-"""
+"""Turns the rate_limit of a Celery task into a limit on the group of its jobs."""
 from __future__ import annotations
 
 import math

@@ -5,8 +5,6 @@
 Celery retries a task by publishing a new message while the task is still running. Storing that as a
 new job would split the task's history. The transport therefore gives it to TaskRun.revise(). When
 the task has ended, retry_if_requested() returns the job to its queue with the new message.
-
-A job's `_outcome` is None until it is completed, failed or released (returned to its queue).
 """
 from __future__ import annotations
 

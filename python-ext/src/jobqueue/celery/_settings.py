@@ -1,9 +1,6 @@
 # SPDX-License-Identifier: MIT
 # mypy: disable-error-code="import", allow-subclassing-any
-"""Translates Celery's settings, and finds the features that jobqueue does not support.
-
-The store is the database in which jobqueue keeps jobs, and a DSN is its connection string.
-"""
+"""Translates Celery's settings, and finds the features that jobqueue does not support."""
 from __future__ import annotations
 
 import math
@@ -23,7 +20,6 @@ from .._loaded import instances
 from .._passwords import Dsn
 from ..queue import Queue
 
-# Texts for errors and warnings.
 RPC = 'the result backend "rpc" is not supported; use another one, such as Redis or a database'
 EVENTS = "Celery's events are not sent, so Flower shows nothing; use jobqueue's dashboard"
 KEEP_BEAT = "set jobqueue_beat=False and keep running `celery beat`"
@@ -165,7 +161,6 @@ def _declared_max_priority(app: Any, queue_name: str) -> Any:
 
 
 def starts_per_second(task: Any) -> float:
-    """Returns the task's rate_limit, or 0 if it has none."""
     if task is None or not task.rate_limit or task.app.conf.worker_disable_rate_limits:
         return 0
     return float(rate(task.rate_limit))

@@ -1,10 +1,9 @@
 # SPDX-License-Identifier: MIT
 # mypy: disable-error-code="import", allow-subclassing-any
-"""The kombu transport, through which Celery uses jobqueue's database (the store) as its broker.
+"""The kombu transport, through which Celery uses the store as its broker.
 
 Each task message is one job. Publishing goes from app.send_task() through Channel.basic_publish()
-to push() in _push.py. The body is serialized by then, so send_task() also provides a Call, which
-has the original arguments and canvas.
+to push() in _push.py.
 """
 from __future__ import annotations
 

@@ -2,15 +2,8 @@
 # mypy: disable-error-code="import"
 """The worker of a Celery application: its start-up, and the signals of Celery's own worker.
 
-_run_worker() sends Celery's start-up signals, registers a job handler for each task, and saves the
-rate limits in the store, jobqueue's database. It then runs in one of two ways:
-
-- The main process (the master) supervises child processes, which run the tasks. A child is either
-  forked, or spawned: it then executes the program anew, including _run_worker().
-- With --pool=solo or --processes=0, the main process runs the tasks itself.
-
-In both, the main process starts the Node, which runs Celery's bootsteps and timers (see _node.py).
-_run_one() runs a single task, without a Node. `self._core` is the worker of the C library.
+The main process starts the Node, whether it is a master or runs the tasks itself (--pool=solo or
+--processes=0). A spawned child repeats _run_worker(). _run_one() runs a task without a Node.
 """
 from __future__ import annotations
 
@@ -196,7 +189,6 @@ class CeleryWorker(Worker):
         for warning in find_warnings(self.app, self.options, self._runs_beat):
             log.warning("%s", warning)
         if _settings.is_redis(self.app.conf.broker_read_url):
-            # Warn of tasks that remain in the broker which Celery used before jobqueue.
             check = BacklogCheck(self.app, self._served_queues())
             check.run()
             self.timer.call_repeatedly(CHECK_SECONDS, check.run)
@@ -220,7 +212,6 @@ class CeleryWorker(Worker):
         return self._node.run_timers()
 
     def _should_redirect_stdouts(self) -> bool:
-        """Returns whether the output of tasks goes to the log, as in Celery's worker."""
         runs_single_task = not self._node
         # --processes=0 is meant for debuggers, which need the real standard output.
         may_use_debugger = not self._is_child and self.pool_cls != "solo"

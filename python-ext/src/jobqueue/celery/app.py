@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
 # mypy: disable-error-code="import", allow-subclassing-any
-"""The Celery application that publishes to a store (jobqueue's database) instead of a broker."""
+"""The Celery application that publishes to a store instead of a broker."""
 from __future__ import annotations
 
 import os
@@ -105,7 +105,7 @@ class CeleryMixin(_Base):
             "id_was_known": bool(options.get("task_id")),
             "rate_limited": bool(starts_per_second(given_task)),
         }
-        hide_if_requested(options)  # argsrepr or kwargsrepr hides the arguments from operators
+        hide_if_requested(options)
 
         task = given_task
         # Reading self.tasks finalizes the application, which raises without autofinalize.

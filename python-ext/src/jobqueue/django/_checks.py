@@ -2,7 +2,7 @@
 # mypy: disable-error-code="import"
 """The system checks (`manage.py check`) of a jobqueue backend in the TASKS setting.
 
-They do not connect to the store, the database that holds the jobs.
+They do not connect to the store.
 """
 from __future__ import annotations
 

@@ -1,10 +1,6 @@
 # SPDX-License-Identifier: MIT
 # mypy: disable-error-code="name-defined", allow-subclassing-any
-"""The first argument of a Django task that has takes_context=True.
-
-Django's task API is either django.tasks or its backport django_tasks. `packages` lists those that
-are installed, and `tasks` is the one that jobqueue uses.
-"""
+"""The first argument of a Django task that has takes_context=True."""
 from __future__ import annotations
 
 from dataclasses import dataclass

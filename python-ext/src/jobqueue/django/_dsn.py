@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: MIT
 # mypy: disable-error-code="import", allow-subclassing-any
-"""Converts an entry of Django's DATABASES setting to a DSN, the connection string of a Queue.
+"""Converts an entry of Django's DATABASES setting to a DSN.
 
 The database of an alias can change at run time in two ways. A test runner switches to a test
-database, and the store (the database that holds the jobs) follows it. A multi-tenant application
-switches to a tenant's database, and the store stays where the workers read it.
+database, and the store follows it. A multi-tenant application switches to a tenant's database,
+and the store stays where the workers read it.
 """
 from __future__ import annotations
 
@@ -43,8 +43,6 @@ _MYSQL_SESSION_OPTIONS = {
 
 
 class _Location(NamedTuple):
-    """The settings that identify a database."""
-
     name: Any = ""
     host: Any = ""
     port: Any = ""

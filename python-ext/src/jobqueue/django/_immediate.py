@@ -2,14 +2,12 @@
 # mypy: disable-error-code="import, no-any-return", allow-untyped-calls
 """Provides `context.job` under Django's ImmediateBackend, which runs a task during enqueue().
 
-Projects use that backend in development and tests. In a worker, context.job offers durable steps:
-parts of a task whose results are stored, so that a retry skips them (see jobqueue/steps.py). This
-backend stores nothing, so ImmediateJob imitates them:
+That backend stores nothing, so ImmediateJob imitates the steps:
 
 - A step or a child job runs at once, and is not retried.
 - A sleep returns at once, and a wait for a signal times out.
-- A failed step runs its undo, the function that reverses it. If the task does not catch the
-  failure, the undos of the earlier steps run too, newest first.
+- A failed step runs its undo. If the task does not catch the failure, the undos of the earlier
+  steps run too, newest first.
 """
 from __future__ import annotations
 
@@ -35,7 +33,6 @@ from ..tasks import TaskMessage
 from ._api import normalize_json, packages, tasks
 from ._results import new_result, update
 
-# `packages` has django.tasks, its backport django_tasks, or both.
 IMMEDIATE_BACKENDS = tuple(package.backends.immediate.ImmediateBackend for package in packages)
 
 _running_jobs: dict[str, ImmediateJob] = {}  # by the id of the task's result
@@ -74,10 +71,7 @@ for _package in packages:
 
 
 def _done_with(value: Any) -> Outcome:
-    """Returns the outcome of a successful step.
-
-    The value is encoded and decoded, so that the task gets the same types as in a worker.
-    """
+    """The value is encoded and decoded, so that the task gets the same types as in a worker."""
     return Outcome("done", value=decode(encode(value)))
 
 
@@ -89,15 +83,8 @@ class _PendingUndo(NamedTuple):
 class ImmediateJob(StepMethods):
     """Has the id and the step methods of a Job.
 
-    StepMethods provides the public methods, such as step(). They call the private methods below,
-    which a real Job implements in C. For example, step("charge", function) does this:
-
-    1. It calls _step_begin(). The returned Outcome has the state "running", which means that the
-       function must be called, and a handle, the number that identifies the step from then on.
-    2. It calls the function.
-    3. It calls _step_done() or _step_failed(), whose Outcome says what to return or raise.
-
-    The methods ignore the parameters that only matter to a store, such as options for retries.
+    StepMethods calls the private methods below, which a real Job implements in C. They ignore
+    the parameters that only matter to a store, such as options for retries.
     """
 
     attempt = 1
@@ -106,7 +93,7 @@ class ImmediateJob(StepMethods):
     def __init__(self, id: str, alias: str) -> None:
         self.id = id
         self._alias = alias  # the backend's name in settings.TASKS
-        self._run = Run()  # the state that StepMethods keeps during an attempt
+        self._run = Run()
         # Blocking calls of an async task must use the thread that has Django's transaction.
         self._run.in_thread = lambda call: sync_to_async(call)()
         self._handles = itertools.count()
@@ -169,7 +156,6 @@ class ImmediateJob(StepMethods):
         return Outcome("timed_out"), 0
 
     def _commit(self) -> Outcome:
-        """Makes the steps so far final, so that a later failure does not undo them."""
         self._undos.clear()
         return Outcome("done")
 
@@ -197,7 +183,7 @@ class ImmediateJob(StepMethods):
     def is_suspended(self) -> bool:
         return False
 
-    is_cancelled = is_stopping = is_suspended  # always False
+    is_cancelled = is_stopping = is_suspended
 
     def progress(self, percent: float = 0, note: str | None = None) -> None:
         """Does nothing, because there is no worker to report to."""

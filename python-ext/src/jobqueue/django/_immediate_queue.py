@@ -49,8 +49,6 @@ def queue_of(backend: Any) -> Queue | None:
 class _ImmediateQueue(DjangoThreadQueue):
     """Runs each job during its push. As with a Django task, a failure is logged and stored."""
 
-    # These three methods store one job, the jobs of push_many(), and a batch, chain or graph.
-
     def push(self, /, name: str, payload: Any = None, **options: Any) -> str:
         id = super().push(name, payload, **_without_delay(options))
         self._run_ready_jobs()
@@ -116,7 +114,7 @@ class _ReservedJob(ImmediateJob):
     def __init__(self, job: Job) -> None:
         super().__init__(job.id, "default")
         self._job = job
-        self.cleanups = ExitStack()  # the functions given to defer(), to call after the task
+        self.cleanups = ExitStack()
         self.failure: str | BaseException | None = None
 
     def __getattr__(self, name: str) -> Any:
@@ -125,7 +123,6 @@ class _ReservedJob(ImmediateJob):
         return getattr(self._job, name)
 
     def fail(self, reason: str | BaseException, *, undo: bool = True) -> None:
-        """Fails the job once the task returns. With `undo`, its job.step() calls are reversed."""
         self.failure = reason
         if undo:
             self.defer(self._run_undos)

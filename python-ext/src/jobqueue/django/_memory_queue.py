@@ -43,7 +43,6 @@ class MemoryQueue(TransactionAwareQueue):
         return super().find(*args, **options)
 
     def _must_wait(self) -> bool:
-        """Tells the base class whether to put off a push, using _add_commit_callback()."""
         self._store_committed()  # keeps the jobs in the order of their pushes
         connection = connections[self._database]
         return _in_application_atomic(connection) and must_wait_for_commit(self._database)

@@ -30,7 +30,7 @@ from ._api import SUCCESSFUL, tasks
 # priority that becomes 1, 2, ... 9. Values near zero are the most common, so their ranges are the
 # narrowest.
 _PRIORITY_STEPS = (-49, -9, -4, 0, 1, 5, 10, 50, 100)
-# The key under which enqueue() saves its time in the job's context, a map of metadata.
+# The key under which enqueue() saves its time in the job's context.
 ENQUEUED_MS = "django.enqueued_ms"
 _PAYLOAD_KEYS = {"$arguments", "$edits", "args", "kwargs", "priority", "run_after"}
 _STATUSES = {
@@ -132,8 +132,8 @@ def result_of_job(task: Any, job: Any, payload: Any, alias: str) -> Any:
     except (TypeError, ValueError) as error:
         raise _mismatch(f"the arguments of a Django task must be JSON values: {error}") from None
 
-    # Prefer the time that enqueue() returned to the database's own. A job in a flow (such as a
-    # batch or chain) or a rerun may have copied its context from another job, with that job's time.
+    # Prefer the time that enqueue() returned to the database's own. A job in a flow or a rerun may
+    # have copied its context from another job, with that job's time.
     enqueued_ms = str(job.context.get(ENQUEUED_MS))
     is_inherited = job.flow_id or "$rerun_of" in job.context
     if not is_inherited and re.fullmatch("[0-9]{1,14}", enqueued_ms):  # fits in a datetime
@@ -142,7 +142,6 @@ def result_of_job(task: Any, job: Any, payload: Any, alias: str) -> Any:
 
 
 def result_of_info(task: Any, info: JobInfo, alias: str) -> Any:
-    """Returns the TaskResult that describes a stored job."""
     try:
         result = result_of_job(task, info, info.payload, alias)
     except PayloadError:  # the worker reports it, which makes it one of the result's errors

@@ -1,9 +1,6 @@
 # SPDX-License-Identifier: MIT
 # mypy: disable-error-code="import", allow-untyped-calls
-"""Runs a Django task as a job, and sends the signals task_started and task_finished.
-
-DjangoWorker registers a TaskRunner for each task, and report_success() as a listener.
-"""
+"""Runs a Django task as a job, and sends the signals task_started and task_finished."""
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -56,10 +53,7 @@ class TaskRunner:
         return self._finish(job, result, await self.task.func(*args, **result.kwargs))
 
     def failed(self, info: JobInfo, error: BaseException | None) -> None:
-        """Sends task_finished for a job that has failed for good, even through a crash.
-
-        `error` is a RecordedError, which stands for the stored exception, or None if there is none.
-        """
+        """Sends task_finished for a dead job, even one that has crashed."""
         result = result_of_info(self.task, info, self.alias)
         error = RecordedError(info.reason) if error is None else error
         error.add_note(result.errors[-1].traceback if result.errors else "")
@@ -96,9 +90,8 @@ class TaskRunner:
         try:
             value = normalize_json(value)
         except (TypeError, ValueError) as error:
-            # fail() prevents a retry, which would repeat the task's work and fail in the same way.
-            # That work has succeeded, so undo=False keeps its steps (job.step()) from being
-            # reversed.
+            # A retry would repeat the task's work and fail in the same way. That work has
+            # succeeded, so it is not undone.
             job.fail(error, undo=False)
             return None
         self.pending_results[job] = update(
@@ -124,5 +117,4 @@ def report_success(sender: type, pending_results: dict[Job, Any], event: Event) 
 
 
 def _drop_django_log_event(event: dict[str, Any], hint: Any) -> dict[str, Any] | None:
-    """A Sentry event processor that drops the event for Django's log entry about a failed task."""
     return None if event.get("logger") in ("django.tasks", "django_tasks") else event

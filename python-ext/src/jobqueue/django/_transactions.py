@@ -8,7 +8,7 @@ The backend's ENQUEUE option chooses how:
     on_commit       The job is validated, copied and given an id at once, and is stored by a
                     callback of transaction.on_commit().
 
-The same applies to flows (batches, chains and graphs of jobs) and to signals that are sent to jobs.
+The same applies to flows and signals.
 """
 from __future__ import annotations
 
@@ -47,7 +47,6 @@ def must_wait_for_commit(database: str) -> bool:
 
 
 def _in_transaction(connection: Any) -> bool:
-    """Whether the connection is inside atomic() or has autocommit off."""
     if connection.in_atomic_block:
         return True
     # get_autocommit() would connect, which Django forbids in async code.
@@ -56,8 +55,6 @@ def _in_transaction(connection: Any) -> bool:
 
 
 def _in_django_thread(name: str) -> Any:
-    """Returns an async version of the Queue's method `name`."""
-
     async def method(self: Queue, /, *args: Any, **options: Any) -> Any:
         return await sync_to_async(getattr(self, name))(*args, **options)
 
@@ -108,7 +105,6 @@ class TransactionAwareQueue(DjangoThreadQueue):
         return self._joined_queue() or super()
 
     def _must_wait(self) -> bool:
-        """Whether a write must be put off until Django's transaction has committed."""
         return not self._joins_transaction and must_wait_for_commit(self._database)
 
     def _on_commit(self, write: Callable[[], Any]) -> None:
@@ -136,7 +132,6 @@ class TransactionAwareQueue(DjangoThreadQueue):
         return str(options["id"])
 
     def _push_chunk(self, items: list[Message], /) -> list[PushResult]:
-        """Pushes a part of the jobs of push_many(), and returns an id or an error for each."""
         if not self._must_wait():
             return list(self._underlying_queue()._push_chunk(items))
 
@@ -159,7 +154,6 @@ class TransactionAwareQueue(DjangoThreadQueue):
         return results
 
     def _create_flow(self, flow: Flow) -> str:
-        """Stores a batch, chain or graph now or after the commit, and returns its id."""
         if self._must_wait():
             return self._create_flow_on_commit(flow)
         return self._create_flow_now(flow)
@@ -200,7 +194,6 @@ class TransactionAwareQueue(DjangoThreadQueue):
 def _store_flow(
     queue: _core.Queue, flow: Flow, *, id: str | None = None, dry_run: bool = False
 ) -> str:
-    """Writes the flow at once with the C extension's method, and returns its id."""
     return _core.Queue._store_flow(queue, *flow, id, dry_run)
 
 
@@ -212,7 +205,6 @@ def _validated_copy(value: Any) -> Any:
 def _prepare_for_later(
     name: str, payload: Any = None, options: dict[str, Any] | None = None
 ) -> tuple[str, Any, dict[str, Any]]:
-    """Validates and copies a job, and gives it an id."""
     options = deepcopy(options or {})
     options["id"] = options.get("id") or str(uuid.uuid4())
     _core.validate_task(name, options, {})

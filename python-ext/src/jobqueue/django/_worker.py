@@ -44,10 +44,9 @@ class DjangoWorker(Worker):
     there are none, serves its QUEUES. Raises ImproperlyConfigured for an invalid setting.
     """
 
-    _limits_per_child = True  # --max-jobs and --max-time apply to each child process
+    _limits_per_child = True
 
     def __init__(self, backend: Backend, queue: Queue | None = None) -> None:
-        # setting() turns an error in its block into ImproperlyConfigured, naming that setting.
         with setting("DSN"):
             queue = backend.queue if queue is None else queue
         with setting("WORKER"):
@@ -75,10 +74,7 @@ class DjangoWorker(Worker):
         self.on("queue.long_wait", partial(_report_long_wait, type(backend), backend.alias))
 
     def _set_pools(self, pools: dict[str, Any]) -> set[str]:
-        """Configures the pools, and returns the names of the queues that they serve.
-
-        A pool is a named set of processes with its own queues, by default all of the worker's.
-        """
+        """Configures the pools, and returns the names of the queues that they serve."""
         if not pools:
             return set()
         with setting("POOLS"):
@@ -98,7 +94,7 @@ class DjangoWorker(Worker):
             with _reporting_invalid_options(name, overrides):
                 options = TaskOptions(django_task, overrides.get(name, {}))
                 self.handle(name, handler, failed=runner.failed, **options.handler)
-                if options.schedule:  # a recurring task; _core is the C library's worker
+                if options.schedule:
                     self._core.schedule(backend.message(django_task), options.schedule)
 
     def _register_native(self, task: Task[..., Any], options: dict[str, Any]) -> None:
@@ -117,11 +113,9 @@ class DjangoWorker(Worker):
 
 
 def _queues_of_tasks(backend: Backend, native_tasks: list[Task[..., Any]]) -> set[str]:
-    """Returns the queues that the decorators of the backend's tasks and the native tasks name."""
     queues: set[str] = {
         task.queue_name for task in declared.values() if task.backend == backend.alias
     }
-    # _declared.fixed has those options of @jobqueue.task that do not depend on a call's arguments.
     queues |= {task._declared.fixed.get("queue", "default") for task in native_tasks}
     return queues
 
@@ -134,7 +128,6 @@ def _validate_limits(limits: Any) -> None:
 
 
 def _validate_task_options(overrides: dict[str, Any], native_tasks: list[Task[..., Any]]) -> None:
-    """Checks that the setting TASK_OPTIONS maps the names of existing tasks to dicts."""
     names = declared.keys() | {task.name for task in native_tasks}
     for name, options in overrides.items():
         with setting("TASK_OPTIONS", name):
@@ -148,7 +141,6 @@ def _validate_task_options(overrides: dict[str, Any], native_tasks: list[Task[..
 def _reporting_invalid_options(
     task: str, overrides: dict[str, Any]
 ) -> AbstractContextManager[None]:
-    """Turns an invalid option into ImproperlyConfigured, naming TASK_OPTIONS or else the task."""
     return setting("TASK_OPTIONS", task) if task in overrides else setting(f'the task "{task}"')
 
 

@@ -38,7 +38,6 @@ def enable_health_checks() -> None:
 
 
 def abort_queries_of_killed_processes() -> None:
-    """Applies _enable_connection_check() to Django's open and future connections."""
     connection_created.connect(_enable_connection_check)
     for connection in connections.all(initialized_only=True):  # opened during an import
         if connection.connection is not None and connection.get_autocommit():

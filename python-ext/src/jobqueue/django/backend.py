@@ -2,8 +2,7 @@
 # mypy: disable-error-code="import", allow-subclassing-any
 """The backend for django.tasks: it enqueues tasks as jobs and reads their results.
 
-The store is the database that holds the jobs. A flow is a batch, chain or graph of jobs. A native
-task is one declared with @jobqueue.task instead of Django's @task.
+A native task is one declared with @jobqueue.task instead of Django's @task.
 """
 from __future__ import annotations
 
@@ -170,7 +169,6 @@ class Backend(BaseTaskBackend):
                 package.signals.task_enqueued.send(type(self), task_result=result)
 
         name, payload, options = self._message_of(result)
-        # `track` keeps the job and its return value after it has completed.
         options |= {"id": result.id, "track": True, "context": {ENQUEUED_MS: str(enqueued_ms)}}
         self._push(name, payload, options, on_stored)
         return result

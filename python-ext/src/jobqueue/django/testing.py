@@ -3,7 +3,7 @@
 """Helpers for the tests of a Django project.
 
 job_tester() collects enqueued tasks in memory, where a test can inspect and run them. Tests that
-use the real store (the database that holds the jobs) can clean up with EmptyStoreMixin.
+use the real store can clean up with EmptyStoreMixin.
 """
 from __future__ import annotations
 
@@ -63,7 +63,6 @@ class _DjangoJobTester(JobTester):
     """
 
     def __enter__(self) -> JobTester:
-        # Until the tester exits, replace the object with which the worker awaits async tasks.
         runner = _AsgirefRunner(self.worker._core)
         self._at_exit.enter_context(patch.object(self.worker, "_runner", runner))
         return super().__enter__()
@@ -106,8 +105,6 @@ class _AsgirefRunner(Runner):
     """Awaits with async_to_sync(), so that the ORM's async methods run in the calling thread."""
 
     def wait(self, value: Awaitable[Any]) -> tuple[bool, Any]:
-        """Returns (True, result) or (False, exception). A job's timeout cancels the awaitable."""
-
         async def run() -> Any:
             self._core.set_cancel_callback(partial(self._cancel, asyncio.current_task()))
             try:
@@ -115,11 +112,9 @@ class _AsgirefRunner(Runner):
             finally:
                 self._core.set_cancel_callback(None)
 
-        # The C extension's call() lets a timeout interrupt the function, and catches its exception.
         return self._core.call(async_to_sync(run), ())
 
     def allow_reuse(self, job: Job) -> None:
-        """Declares that an interrupted job stopped cleanly, so the worker may run further jobs."""
         job._set_cooperative()
 
 
@@ -162,10 +157,7 @@ def _memory_worker() -> Iterator[Worker]:
 
 
 def _calls_with(task: Any, jobs: list[JobInfo], arguments: dict[str, Any]) -> list[JobInfo]:
-    """Returns the jobs that have these arguments, whether passed by name or by position.
-
-    JobTester.pushed() calls this for a Django task.
-    """
+    """Returns the jobs that have these arguments, whether passed by name or by position."""
     parameters = list(inspect.signature(task.func).parameters.values())
     signature = inspect.Signature(parameters[1:] if task.takes_context else parameters)
     signature.bind_partial(**arguments)  # raises TypeError for a misspelled name

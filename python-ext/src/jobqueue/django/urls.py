@@ -38,7 +38,6 @@ def _serve(
     backend: str | None = None,
     hide_payloads: bool = False,
 ) -> Any:
-    """Checks the user's permissions, and passes the request on to the Dashboard."""
     user = getattr(request, "user", None)  # missing without AuthenticationMiddleware
     may_change = _may(user, "change")
     if not may_change and not _may(user, "view"):
