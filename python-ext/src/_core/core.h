@@ -76,8 +76,11 @@ typedef struct {
 
 extern PyType_Spec core_queue_spec, core_worker_spec, core_job_spec;
 
-core_state *core_state_of(PyObject *module);
-core_state *core_state_of_type(PyTypeObject *type);
+static inline core_state *core_state_of(PyObject *module)
+{
+    return PyModule_GetState(module);
+}
+
 #define core_imported(state, which) ((state)->imports[which])
 
 /* For a statement that may block. It must not use Python's API. */

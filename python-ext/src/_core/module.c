@@ -2,15 +2,12 @@
  *
  * Defines the extension module jobqueue._core: its state, imports, functions and constants.
  */
-#include "classes/schedules.h"
 #include "classes/worker.h"
 #include "codec/codec.h"
 
 #include <dlfcn.h>
 #include <jobqueue/sys/array.h>
 #include <jobqueue/sys/dsn.h>
-
-static struct PyModuleDef definition;
 
 /* ---- imports --------------------------------------------------------------------------------- */
 
@@ -52,26 +49,6 @@ static int import_all(core_state *state)
         }
     }
     return 0;
-}
-
-core_state *core_state_of(PyObject *module)
-{
-    return PyModule_GetState(module);
-}
-
-/* Returns the state of the module that defined `type`. A subclass defined in Python has no
- * associated module, so its base classes are searched. */
-core_state *core_state_of_type(PyTypeObject *type)
-{
-    for (PyTypeObject *t = type; t; t = PyType_GetSlot(t, Py_tp_base)) {
-        PyObject *module = PyType_GetModule(t);
-        if (module && PyModule_GetDef(module) == &definition) {
-            return PyModule_GetState(module);
-        }
-        PyErr_Clear();
-    }
-    PyErr_Format(PyExc_RuntimeError, "the type does not derive from a jobqueue._core type");
-    return NULL;
 }
 
 /* ---- functions ------------------------------------------------------------------------------- */

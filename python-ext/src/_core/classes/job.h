@@ -75,7 +75,4 @@ int core_exception_read(PyObject *description, void *exception_out);
 PyObject *core_exception_effects(PyObject *module, PyObject *args);
 PyObject *core_check_step_caller(PyObject *module, PyObject *args);
 
-/* The type's method table (job_methods.c). */
-extern PyMethodDef core_job_methods[];
-
 #endif

@@ -64,16 +64,20 @@ PyObject *core_job_apply_rollback(core_job *self, PyObject *unused);
 PyObject *core_job_apply_cleanup_failure(core_job *self, PyObject *unused);
 PyObject *core_job_done_statement(core_job *self, PyObject *args);
 
-/* job_lease.c */
-PyObject *core_job_extend(core_job *self, PyObject *args);
-PyObject *core_job_keep_alive(core_job *self, PyObject *args);
-PyObject *core_job_is_cancelled(core_job *self, PyObject *args);
-PyObject *core_job_is_stopping(core_job *self, PyObject *args);
-PyObject *core_job_raise_if_interrupted(core_job *self, PyObject *args);
-PyObject *core_job_set_cooperative(core_job *self, PyObject *args);
-
-/* job_flow.c */
-PyObject *core_job_result_of(core_job *self, PyObject *key_object);
-PyObject *core_job_add_members(core_job *self, PyObject *items);
+/* steps.c */
+PyObject *core_job_step_begin(core_job *self, PyObject *args);
+PyObject *core_job_step_checkpoint(core_job *self, PyObject *args);
+PyObject *core_job_step_done(core_job *self, PyObject *args);
+PyObject *core_job_step_done_without_result(core_job *self, PyObject *args);
+PyObject *core_job_step_failed(core_job *self, PyObject *args);
+PyObject *core_job_steps_caught(core_job *self, PyObject *handles);
+PyObject *core_job_sleep(core_job *self, PyObject *args);
+PyObject *core_job_call(core_job *self, PyObject *args);
+PyObject *core_job_wait_for(core_job *self, PyObject *args);
+PyObject *core_job_reject_wait(core_job *self, PyObject *args);
+PyObject *core_job_is_suspended(core_job *self, PyObject *unused);
+PyObject *core_job_commit(core_job *self, PyObject *unused);
+PyObject *core_job_is_undoing(core_job *self, PyObject *unused);
+PyObject *core_job_check_undos(core_job *self, PyObject *unused);
 
 #endif

@@ -1,58 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * The Queue type: its creation, destruction and method table.
+ * The Queue type: its constructor, its method table and its small methods.
  */
-#include "classes/queue.h"
+#include "classes/job.h"
 #include "classes/queue_doc.h"
-#include "classes/schedules.h"
-#include "classes/steps.h"
 
+#include <jobqueue/sys/dashboard.h>
 #include <jobqueue/sys/view.h>
-
-static PyObject *queue_new(PyTypeObject *type, PyObject *Py_UNUSED(args),
-                           PyObject *Py_UNUSED(kwargs))
-{
-    allocfunc alloc = (allocfunc)PyType_GetSlot(type, Py_tp_alloc);
-    core_queue *self = (core_queue *)alloc(type, 0);
-    if (!self) {
-        return NULL;
-    }
-
-    self->state = core_state_of_type(type);
-    if (!self->state || !core_lock_init(&self->lock)) {
-        Py_DECREF(self);
-        return NULL;
-    }
-
-    self->next = self->state->queues;
-    self->link = &self->state->queues;
-    if (self->next) {
-        self->next->link = &self->next;
-    }
-    self->state->queues = self;
-    return (PyObject *)self;
-}
-
-core_queue *core_queue_alloc(core_state *state)
-{
-    return (core_queue *)queue_new(state->queue_type, NULL, NULL);
-}
-
-static int queue_init(core_queue *self, PyObject *args, PyObject *kwargs)
-{
-    core_str_arg dsn = {.name = "dsn", .optional = true};
-    if (self->queue) {
-        PyErr_Format(PyExc_RuntimeError, "Queue.__init__() was already called");
-        return -1;
-    }
-    if (!PyArg_ParseTuple(args, "|O&:Queue", core_str_arg_read, &dsn)) {
-        return -1;
-    }
-    jobq_conf *conf = core_conf_make(self->state, JOBQ_SCOPE_CONNECTION, kwargs);
-    const bool ok = conf && core_check(self->state, jobq_queue_new(dsn.p, conf, &self->queue));
-    jobq_conf_free(conf);
-    return ok ? 0 : -1;
-}
 
 static int queue_traverse(core_queue *self, visitproc visit, void *arg)
 {
@@ -104,27 +58,42 @@ static void queue_dealloc(core_queue *self)
     Py_DECREF(type);
 }
 
-void core_queues_detach(core_state *state)
+/* Returns the state of the module that defined Queue. A subclass defined in Python has no
+ * associated module, so its base classes are searched. */
+static core_state *find_state(PyTypeObject *type)
 {
-    for (core_queue *queue = state->queues; queue; queue = queue->next) {
-        queue->link = NULL;
+    for (PyTypeObject *t = type; t; t = PyType_GetSlot(t, Py_tp_base)) {
+        PyObject *module = PyType_GetModule(t);
+        if (module && (destructor)PyType_GetSlot(t, Py_tp_dealloc) == (destructor)queue_dealloc) {
+            return PyModule_GetState(module);
+        }
+        PyErr_Clear();
     }
-    state->queues = NULL;
+    PyErr_Format(PyExc_RuntimeError, "the type does not derive from a jobqueue._core type");
+    return NULL;
 }
 
-/* Skips a Queue that another thread is using, because that thread may be waiting for a job
- * indefinitely. Leaving it connected is safe: a child opens its own connection instead of using the
- * inherited one. */
-void core_queues_disconnect(core_state *state)
+static PyObject *queue_new(PyTypeObject *type, PyObject *Py_UNUSED(args),
+                           PyObject *Py_UNUSED(kwargs))
 {
-    for (core_queue *queue = state->queues; queue; queue = queue->next) {
-        const bool has_connection = queue->queue && !queue->parent &&
-                                    strcmp(jobq_queue_driver(queue->queue), "memory") != 0;
-        if (has_connection && PyThread_acquire_lock(queue->lock.mutex, NOWAIT_LOCK)) {
-            jobq_queue_disconnect(queue->queue);
-            PyThread_release_lock(queue->lock.mutex);
-        }
+    core_state *state = find_state(type);
+    return state ? (PyObject *)core_queue_alloc(state, type) : NULL;
+}
+
+static int queue_init(core_queue *self, PyObject *args, PyObject *kwargs)
+{
+    core_str_arg dsn = {.name = "dsn", .optional = true};
+    if (self->queue) {
+        PyErr_Format(PyExc_RuntimeError, "Queue.__init__() was already called");
+        return -1;
     }
+    if (!PyArg_ParseTuple(args, "|O&:Queue", core_str_arg_read, &dsn)) {
+        return -1;
+    }
+    jobq_conf *conf = core_conf_make(self->state, JOBQ_SCOPE_CONNECTION, kwargs);
+    const bool ok = conf && core_check(self->state, jobq_queue_new(dsn.p, conf, &self->queue));
+    jobq_conf_free(conf);
+    return ok ? 0 : -1;
 }
 
 static PyObject *queue_repr(core_queue *self)
@@ -149,47 +118,76 @@ static PyObject *queue_close_if_idle(core_queue *self, PyObject *Py_UNUSED(args)
     return PyErr_Occurred() ? NULL : Py_NewRef(Py_None);
 }
 
-core_queue *core_queue_clone(core_queue *self)
-{
-    if (!core_queue_check_initialized(self)) {
-        return NULL;
-    }
-    core_queue *copy = core_queue_alloc(self->state);
-    if (!copy) {
-        return NULL;
-    }
-
-    copy->get_current_view = Py_XNewRef(self->get_current_view);
-    if (jobq_queue_clone(self->queue, &copy->queue) < 0) {
-        core_raise_last(self->state);
-        Py_DECREF(copy);
-        return NULL;
-    }
-    if (self->deletion_listener) {
-        Py_XDECREF(core_queue_set_deletion_listener(copy, self->deletion_listener));
-    }
-    return copy;
-}
-
 /* Gives wait() a separate handle, so that it does not block other threads. */
 static PyObject *queue_clone(core_queue *self, PyObject *Py_UNUSED(args))
 {
     return (PyObject *)core_queue_clone(self);
 }
 
-bool core_queue_check_may_push(core_queue *self)
+/* _reserve(queues, lease) returns None if no job is ready. Otherwise it returns (Job, error), where
+ * `error` is None or the exception from decoding the payload. */
+static PyObject *queue_reserve(core_queue *self, PyObject *args)
 {
-    if (!core_queue_check_initialized(self)) {
-        return false;
+    PyObject *queues, *lease, *error;
+    int64_t lease_ms;
+    core_names names;
+    jobq_job *job = NULL;
+    int rc = 0;
+    if (!PyArg_ParseTuple(args, "OO", &queues, &lease) ||
+        !core_read_duration(lease, "lease", &lease_ms) ||
+        !core_names_read(&names, queues, "queues")) {
+        return NULL;
     }
-    if (self->state->testers && strcmp(jobq_queue_driver(self->queue), "memory") != 0) {
-        PyErr_Format(PyExc_RuntimeError,
-                     "cannot push to %R while a JobTester uses another Queue; give the tester a "
-                     "Worker of this Queue (in pytest, override the fixture job_worker)",
-                     self->parent ? self->parent : self);
-        return false;
+
+    CORE_CALL(self, rc, jobq_queue_reserve(self->queue, names.names, names.count, lease_ms, &job));
+    core_names_free(&names);
+    if (rc <= 0) { /* no job is ready, or the call failed */
+        return core_none_or_raise(self->state, rc);
     }
-    return true;
+    PyObject *object = core_job_make(self, job, CORE_JOB_RESERVED, &error);
+    return object ? Py_BuildValue("(NN)", object, error) : NULL;
+}
+
+static PyObject *make_headers(const jobq_dashboard_reply *reply)
+{
+    PyObject *headers = PyDict_New();
+    for (size_t i = 0; headers && i < reply->header_count; i++) {
+        if (!core_dict_set(headers, reply->headers[i].name,
+                           core_str_or_none(reply->headers[i].value))) {
+            Py_CLEAR(headers);
+        }
+    }
+    return headers;
+}
+
+/* _dashboard(method, target, base path, CSRF header, CSRF token, body, read_only, hide_payloads,
+ * user) -> (status, headers, body) */
+static PyObject *queue_dashboard(core_queue *self, PyObject *args)
+{
+    jobq_dashboard_request request = {0};
+    jobq_dashboard_reply reply = {0};
+    const char *body;
+    Py_ssize_t body_length;
+    int read_only, hide_payloads, rc = 0;
+    if (!PyArg_ParseTuple(args, "sssssy#pps:handle", &request.method, &request.target,
+                          &request.base_path, &request.csrf_header, &request.csrf_token, &body,
+                          &body_length, &read_only, &hide_payloads, &request.user)) {
+        return NULL;
+    }
+
+    request.body = body;
+    request.body_length = (size_t)body_length;
+    request.read_only = read_only;
+    request.hide_payloads = hide_payloads;
+    CORE_CALL(self, rc, jobq_dashboard_handle(self->queue, &request, &reply));
+    if (!core_check(self->state, rc)) {
+        return NULL;
+    }
+
+    PyObject *result = Py_BuildValue("iNy#", reply.status, make_headers(&reply), reply.body,
+                                     (Py_ssize_t)reply.length);
+    jobq_dashboard_reply_free(&reply);
+    return result;
 }
 
 static PyObject *queue_set_on_pushed(core_queue *self, PyObject *callable)
@@ -233,7 +231,7 @@ static PyMethodDef methods[] = {
     {"_join_with", METHOD(core_queue_join_with), METH_O, NULL},
     {"_push_chunk", METHOD(core_queue_push_chunk), METH_O, NULL},
     {"_on_pushed", METHOD(queue_set_on_pushed), METH_O, NULL},
-    {"_reserve", METHOD(core_queue_reserve), METH_VARARGS, NULL},
+    {"_reserve", METHOD(queue_reserve), METH_VARARGS, NULL},
     {"counters", METHOD(queue_counters), METH_NOARGS, DOC_COUNTERS},
     {"_store_flow", METHOD(core_queue_store_flow), METH_VARARGS, NULL},
     {"_signal", METHOD(core_queue_signal), METH_VARARGS, NULL},
@@ -241,7 +239,7 @@ static PyMethodDef methods[] = {
     {"_schedule", METHOD(core_queue_schedule), METH_VARARGS, NULL},
     {"_administer", METHOD(core_queue_administer), METH_VARARGS, NULL},
     {"_set_deletion_listener", METHOD(core_queue_set_deletion_listener), METH_O, NULL},
-    {"_dashboard", METHOD(core_queue_dashboard), METH_VARARGS, NULL},
+    {"_dashboard", METHOD(queue_dashboard), METH_VARARGS, NULL},
     {"_close_if_idle", METHOD(queue_close_if_idle), METH_NOARGS, NULL},
     {"close", METHOD(queue_close), METH_NOARGS, DOC_CLOSE},
     {NULL, NULL, 0, NULL},

@@ -61,7 +61,7 @@ static inline bool core_queue_check_initialized(core_queue *self)
  * real store. */
 bool core_queue_check_may_push(core_queue *self);
 /* Creates an object without a handle. */
-core_queue *core_queue_alloc(core_state *state);
+core_queue *core_queue_alloc(core_state *state, PyTypeObject *type);
 /* Creates another handle for the same store. Fails for a memory store. */
 core_queue *core_queue_clone(core_queue *self);
 /* Closes the connection of every Queue, so that no child inherits one. They reopen on next use. */
@@ -108,19 +108,22 @@ bool core_message_fill_item(core_state *state, jobq_message *message, PyObject *
 /* Returns a NULL-terminated array with a message for each such item of a tuple. */
 jobq_message **core_messages_new(core_state *state, PyObject *items);
 void core_messages_free(jobq_message **messages); /* accepts NULL */
-PyObject *core_validate_task(PyObject *module, PyObject *args);
 
 /* ---- Python methods of Queue, which their definitions describe ------------------------------- */
 
 PyObject *core_queue_push(core_queue *self, PyObject *args, PyObject *options);
 PyObject *core_queue_push_chunk(core_queue *self, PyObject *items);
+PyObject *core_queue_signal(core_queue *self, PyObject *args);
+PyObject *core_queue_schedule(core_queue *self, PyObject *args);
 PyObject *core_queue_store_flow(core_queue *self, PyObject *args);
-PyObject *core_queue_reserve(core_queue *self, PyObject *args);
 PyObject *core_queue_view(core_queue *self, PyObject *args);
 PyObject *core_queue_join_with(core_queue *self, PyObject *callable);
 PyObject *core_queue_uses_database(core_queue *self, PyObject *dsn);
 PyObject *core_queue_set_deletion_listener(core_queue *self, PyObject *listener);
 PyObject *core_queue_administer(core_queue *self, PyObject *args);
-PyObject *core_queue_dashboard(core_queue *self, PyObject *args);
+
+/* Functions of the module. */
+PyObject *core_validate_task(PyObject *module, PyObject *args);
+PyObject *core_preview_schedule(PyObject *module, PyObject *args);
 
 #endif

@@ -2,7 +2,7 @@
  *
  * Stores and previews schedules.
  */
-#include "classes/schedules.h"
+#include "classes/worker.h"
 
 #include "codec/codec.h"
 

@@ -87,7 +87,7 @@ PyObject *core_queue_view(core_queue *self, PyObject *args)
         return NULL;
     }
 
-    core_queue *view = core_queue_alloc(self->state);
+    core_queue *view = core_queue_alloc(self->state, self->state->queue_type);
     if (!view) {
         return NULL;
     }

@@ -5,8 +5,6 @@
  */
 #include "classes/worker.h"
 
-#include "classes/schedules.h"
-
 /* ---- the object ------------------------------------------------------------------------------ */
 
 static core_queue *clone_or_share_queue(core_queue *queue)

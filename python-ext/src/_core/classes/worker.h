@@ -28,13 +28,13 @@ typedef struct {
     bool finishing;         /* finish() has begun, so stop() and restart() do nothing */
 } core_worker;
 
-/* ---- callbacks (worker/hooks.c, worker/output.c) --------------------------------------------- */
+/* ---- callbacks (worker/hooks.c) -------------------------------------------------------------- */
 
 bool core_worker_install_hooks(core_worker *self);
 PyObject *core_worker_set_output(core_worker *self, PyObject *value);
 PyObject *core_worker_set_master_timer(core_worker *self, PyObject *callable);
 
-/* ---- starting and stopping (worker/start.c) -------------------------------------------------- */
+/* ---- starting and stopping (worker/run.c) ---------------------------------------------------- */
 
 PyObject *core_worker_start(core_worker *self, PyObject *args);
 PyObject *core_worker_stop(core_worker *self, PyObject *unused);
@@ -63,6 +63,11 @@ PyObject *core_worker_poll_interrupt(core_worker *self, PyObject *args);
 
 PyObject *core_worker_set_trace_source(core_worker *self, PyObject *args);
 void core_trace_write(jobq_trace *out);
+
+/* ---- declared schedules (classes/schedules.c) ------------------------------------------------ */
+
+PyObject *core_worker_schedule(core_worker *self, PyObject *args);
+PyObject *core_worker_store_schedules(core_worker *self, PyObject *unused);
 
 /* ---- several pools under one supervisor (pools.c) -------------------------------------------- */
 
