@@ -2,8 +2,8 @@
  *
  * Defines the extension module jobqueue._core: its state, imports, functions and constants.
  */
-#include "classes/worker.h"
 #include "codec/codec.h"
+#include "worker/worker.h"
 
 #include <dlfcn.h>
 #include <jobqueue/sys/array.h>

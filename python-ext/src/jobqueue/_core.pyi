@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
 # Type stubs of the extension module. test_types.py checks them against the module with stubtest.
-# The docstrings are in src/_core/classes; help(jobqueue.Queue) and help(jobqueue.Job) show them.
+# The docstrings are in src/_core; help(jobqueue.Queue) and help(jobqueue.Job) show them.
 from collections.abc import Callable, Iterable
 from datetime import datetime
 from typing import Any, Final, final

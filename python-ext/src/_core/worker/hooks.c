@@ -5,7 +5,7 @@
  * The master holds the GIL only around forks and callbacks, so that the application's other threads
  * keep running.
  */
-#include "classes/worker.h"
+#include "worker/worker.h"
 
 #include <signal.h>
 

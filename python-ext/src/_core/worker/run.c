@@ -6,8 +6,8 @@
  * The library reuses the jobq_job that self->job wraps, so settle() and next() invalidate that Job.
  * An inline worker shares its Queue with other threads, so its calls must lock it.
  */
-#include "classes/worker.h"
 #include "codec/codec.h"
+#include "worker/worker.h"
 
 /* Runs a library call without the GIL. Inline, it holds the Queue's lock, except while the call
  * waits for jobs. */
@@ -54,7 +54,7 @@ static int start(core_worker *self, const core_names *names, const jobq_conf *ov
 }
 
 /* start(queues, overrides, single_job) -> (ROLE_*, exit code). The overrides are a dict of options
- * or a capsule with the command line's options, which classes/console.c owns. */
+ * or a capsule with the command line's options, which worker/console.c owns. */
 PyObject *core_worker_start(core_worker *self, PyObject *args)
 {
     PyObject *queues, *overrides;

@@ -2,8 +2,8 @@
  *
  * Fills a jobq_message with the name, payload, options, context and guard of a job.
  */
-#include "classes/queue.h"
 #include "codec/codec.h"
+#include "queue/queue.h"
 
 static bool set_name(core_state *state, jobq_message *message, PyObject *name)
 {

@@ -6,7 +6,7 @@
 #ifndef JOBQUEUE_PYTHON_WORKER_H
 #define JOBQUEUE_PYTHON_WORKER_H
 
-#include "classes/job.h"
+#include "job/job.h"
 
 typedef struct {
     PyObject ob_base;
@@ -64,7 +64,7 @@ PyObject *core_worker_poll_interrupt(core_worker *self, PyObject *args);
 PyObject *core_worker_set_trace_source(core_worker *self, PyObject *args);
 void core_trace_write(jobq_trace *out);
 
-/* ---- declared schedules (classes/schedules.c) ------------------------------------------------ */
+/* ---- declared schedules (queue/schedules.c) -------------------------------------------------- */
 
 PyObject *core_worker_schedule(core_worker *self, PyObject *args);
 PyObject *core_worker_store_schedules(core_worker *self, PyObject *unused);

@@ -4,7 +4,7 @@
  *
  * The library runs without the GIL, so each callback takes it first.
  */
-#include "classes/worker.h"
+#include "worker/worker.h"
 
 #include <jobqueue/sys/console.h>
 

@@ -2,8 +2,8 @@
  *
  * The Queue type: its constructor, its method table and its small methods.
  */
-#include "classes/job.h"
-#include "classes/queue_doc.h"
+#include "job/job.h"
+#include "queue/doc.h"
 
 #include <jobqueue/sys/dashboard.h>
 #include <jobqueue/sys/view.h>

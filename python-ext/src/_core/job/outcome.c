@@ -10,8 +10,8 @@
  * In a handler, these calls only change the Job in memory. The worker settles the job afterwards. A
  * job from Queue.reserve() (CORE_JOB_RESERVED) has no worker, so _set_outcome() settles it at once.
  */
-#include "classes/job_methods.h"
 #include "codec/codec.h"
+#include "job/methods.h"
 
 /* Sets the job's result. Does nothing if the job is not retained after completion. */
 static bool set_result(core_job *self, PyObject *value)

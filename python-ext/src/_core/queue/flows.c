@@ -2,8 +2,8 @@
  *
  * Stores a flow for Queue.chain(), batch() and graph().
  */
-#include "classes/job.h"
 #include "codec/codec.h"
+#include "job/job.h"
 
 typedef struct {
     core_queue *queue;

@@ -5,7 +5,7 @@
 #ifndef JOBQUEUE_PYTHON_JOB_H
 #define JOBQUEUE_PYTHON_JOB_H
 
-#include "classes/queue.h"
+#include "queue/queue.h"
 
 /* How the application received the Job. */
 typedef enum {

@@ -2,7 +2,7 @@
  *
  * Stores and previews schedules.
  */
-#include "classes/worker.h"
+#include "worker/worker.h"
 
 #include "codec/codec.h"
 

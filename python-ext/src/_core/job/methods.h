@@ -5,7 +5,7 @@
 #ifndef JOBQUEUE_PYTHON_JOB_METHODS_H
 #define JOBQUEUE_PYTHON_JOB_METHODS_H
 
-#include "classes/job.h"
+#include "job/job.h"
 
 /* Takes the job's lock if `lock` is set, then checks that the job has not ended. On failure it
  * raises and returns false, without the lock. */
@@ -54,7 +54,7 @@ static inline bool core_job_require_active(core_job *self, const char *method)
     return !PyErr_Occurred();
 }
 
-/* job_outcome.c */
+/* outcome.c */
 PyObject *core_job_set_result(core_job *self, PyObject *args);
 PyObject *core_job_set_outcome(core_job *self, PyObject *args);
 PyObject *core_job_set_error(core_job *self, PyObject *args);

@@ -5,8 +5,8 @@
  * Queue._administer(name, *arguments) converts the arguments by the library's table of operations
  * (jobqueue/sys/admin.h).
  */
-#include "classes/queue.h"
 #include "codec/codec.h"
+#include "queue/queue.h"
 
 /* The converted arguments of one call, and the memory that they point to. An operation has at most
  * one list of ids and one set of options. */

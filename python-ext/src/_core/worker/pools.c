@@ -2,7 +2,7 @@
  *
  * The library calls behind jobqueue/pools.py.
  */
-#include "classes/worker.h"
+#include "worker/worker.h"
 
 #include <jobqueue/sys/pools.h>
 

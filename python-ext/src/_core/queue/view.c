@@ -5,8 +5,8 @@
  *
  * A view supports only the push methods, and uses the lock of its parent.
  */
-#include "classes/queue.h"
 #include "codec/codec.h"
+#include "queue/queue.h"
 
 #include <jobqueue/sys/view.h>
 

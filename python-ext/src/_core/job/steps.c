@@ -2,8 +2,8 @@
  *
  * The native methods behind the package jobqueue._steps. Most return the step's new state.
  */
-#include "classes/job_methods.h"
 #include "codec/codec.h"
+#include "job/methods.h"
 
 static PyObject *decode_or_none(core_state *state, jobq_step_value value)
 {
