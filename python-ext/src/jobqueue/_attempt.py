@@ -28,8 +28,14 @@ from ._reporting import (
 )
 from ._runner import Callback
 from ._signals import getsignal
-from ._steps.concurrency import has_running_steps, let_running_steps_finish, with_branches
-from ._steps.run import check_undos, has_failed_undo, take_retried_error
+from ._steps.run import (
+    check_undos,
+    has_failed_undo,
+    has_running_steps,
+    let_running_steps_finish,
+    take_retried_error,
+    with_branches,
+)
 from ._tracing import sentry_scope, sentry_status
 from ._transactions import Rollback, handle_rollback_result, uncommitted
 from .errors import QueueError

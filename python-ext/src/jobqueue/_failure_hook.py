@@ -6,7 +6,6 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
 from ._attempt import Attempt
-from ._concurrent_attempt import ConcurrentAttempt
 from ._core import Job
 from ._reporting import log_exception, log_open_transaction
 from ._runner import Callback
@@ -78,21 +77,6 @@ class FailureHookAttempt(Attempt):
     def _handle_uncommitted(self, connection: str, left_by_job: bool) -> None:
         """Only logs a transaction that the hook left open. An ordinary job would fail for it."""
         log_open_transaction(connection)
-
-
-class ConcurrentHook(FailureHookAttempt, ConcurrentAttempt):
-    """The async version, which need not wait until its child has no other job."""
-
-    async def _arun_handler(self) -> None:
-        assert self.info is not None
-        error = recorded_error(self.info)
-        if self.job.failures == 0:
-            exit_request = await self.runner.afire(*self._report_dead_job(self.info, error))
-            self._handle_listener_exit(exit_request)
-        if self.failure_hook is not None:
-            if not self._check_call(*await self.runner.acall(self.failure_hook, self.info, error)):
-                return
-        self._decide()
 
 
 def recorded_error(info: JobInfo) -> RecordedError | None:

@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: MIT
-"""Starts and ends forked processes, so that they never run the code of their parent.
+"""Starts and ends forked processes, which must not share their parent's connections or work.
 
 These are the worker's children, and any process that a handler forks. See doc/guides/forking.md.
 """
 from __future__ import annotations
 
 import atexit
+import gc
 import logging
 import os
 import signal
@@ -15,7 +16,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Any, NoReturn
 
-from ._loaded import instances, loaded
+from ._loaded import django_connections, instances, loaded
 from ._reporting import logging_errors
 from ._streams import flush_buffers, flush_output
 
@@ -23,6 +24,50 @@ from ._streams import flush_buffers, flush_output
 MASTER_SIGNALS: set[int] = {
     getattr(signal, f"SIG{name}") for name in "TERM INT QUIT HUP USR1 USR2 CONT".split()
 }
+
+# Database clients that do not reconnect after a fork, so that children would share an open
+# connection: (module, connection class, test for an open connection).
+_DATABASE_CLIENTS: list[tuple[str, str, Callable[[Any], Any]]] = [
+    ("psycopg", "Connection", lambda connection: not connection.closed),
+    ("psycopg", "AsyncConnection", lambda connection: not connection.closed),
+    ("psycopg2.extensions", "connection", lambda connection: not connection.closed),
+    ("pymysql.connections", "Connection", lambda connection: connection.open),
+    ("MySQLdb.connections", "Connection", lambda connection: connection.open),
+    ("asyncpg", "Connection", lambda connection: not connection.is_closed()),
+    # An open pool needs its threads, even if it has no connection yet.
+    ("psycopg_pool", "ConnectionPool", lambda pool: not pool.closed),
+    ("psycopg_pool", "AsyncConnectionPool", lambda pool: not pool.closed),
+]
+
+
+def prepare_pool() -> str:
+    """Closes Django's connections and flushes buffers. The C extension calls it before forking.
+
+    Returns the name of a database library, such as "psycopg", that still has an open connection
+    which the children would share, or "" if there is none.
+    """
+    with logging_errors("closing Django's database connections"):
+        _close_django_connections()
+    flush_buffers()  # or every child would write their contents again
+    gc.collect()  # closes connections that are no longer reachable
+
+    # Keyed by connection class. The key is None for the libraries that are not imported.
+    clients = {loaded(module, name): (module, test) for module, name, test in _DATABASE_CLIENTS}
+    for connection in instances(tuple(filter(None, clients))):
+        module, is_open = next(clients[cls] for cls in type(connection).__mro__ if cls in clients)
+        with suppress(AttributeError):  # its constructor failed
+            if is_open(connection):
+                return module.partition(".")[0]
+    return ""
+
+
+def _close_django_connections() -> None:
+    """Closes the connections outside atomic() blocks. Django reconnects on the next query."""
+    for connection in django_connections():
+        if not connection.in_atomic_block:
+            connection.close()
+            if getattr(connection, "pool", None):
+                connection.close_pool()
 
 
 def reset_after_fork(finish: Callable[[], Any]) -> None:

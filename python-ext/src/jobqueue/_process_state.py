@@ -10,7 +10,7 @@ from ._reporting import log_exception
 
 
 class ProcessState:
-    """Keeps a job's chdir() or signal handlers from affecting the next job in the same process."""
+    """The worker saves this state before its first job, and restores it after each job."""
 
     def __init__(self, core: _core.Worker) -> None:
         self._core = core

@@ -21,11 +21,9 @@ from typing import Any, Concatenate, ParamSpec, Protocol, TypeVar, cast, overloa
 from ._core import Job, validate_task
 from ._job import add_methods
 from ._steps.child_jobs import call_step, child_message
-from ._steps.concurrency import concurrent_step
 from ._steps.outcome import outcome_or_suspend
-from ._steps.preconditions import check_may_begin
-from ._steps.run import begin_in_branch
-from ._steps.step import Step, Undo, aexecute, execute, function_step
+from ._steps.run import begin_in_branch, concurrent_step
+from ._steps.step import Step, Undo, aexecute, check_may_begin, execute, function_step
 from ._steps.waits import signal_step, sleep_step
 from .queue import Backoff, Member, Seconds
 from .tasks import Task

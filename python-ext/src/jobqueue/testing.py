@@ -25,11 +25,10 @@ from ._callbacks import is_loop_running
 from ._loop_runner import CallerLoopRunner
 from ._memory_transactions import PUSH_METHODS, MemoryTransactions, current_label
 from ._pushed_jobs import name_of, select_jobs
-from ._worker_guard import running_worker
 from .errors import JobUndone
 from .queue import Queue, Seconds
 from .records import Event, JobInfo
-from .worker import Worker
+from .worker import Worker, running_worker
 
 __all__ = ["JobTester"]
 

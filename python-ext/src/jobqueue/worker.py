@@ -10,8 +10,11 @@ from __future__ import annotations
 
 import gc
 import os
+import signal
 import sys
-from collections.abc import Callable, Iterable
+import threading
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass
 from itertools import chain
 from types import ModuleType
@@ -19,7 +22,7 @@ from typing import Any, NoReturn, Unpack
 
 from . import _core, _job_log, _process, _signals, _streams
 from ._attempt import OUTCOME_EVENT_NAMES, Attempt
-from ._callbacks import check_listener, is_async, is_loop_running, reject_generator
+from ._callbacks import check_listener, is_async, is_loop_running, reject_generator, synchronous
 from ._concurrent_loop import ConcurrentLoop
 from ._core import Job
 from ._failure_hook import FailureHookAttempt
@@ -29,8 +32,6 @@ from ._reporting import log_dead_job, log_exception
 from ._runner import Runner
 from ._transactions import Transactions
 from ._worker_events import WorkerEvents, log_killed_attempt
-from ._worker_guard import running_worker
-from ._worker_output import apply_output, split_output
 from .options import HandlerOptions, WorkerOptions
 from .pools import Pools, check_pools, run_pools
 from .queue import Listener, Message, Queue
@@ -38,6 +39,8 @@ from .records import JobInfo
 from .tasks import Task, as_handler, find_tasks, split_options, worker_default
 
 Handler = Callable[..., Any]
+
+_running = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,7 +81,7 @@ class Worker:
         job_loggers: Iterable[str] = (),
         **options: Unpack[WorkerOptions],
     ) -> None:
-        self._output, library_options = split_output(dict(options))
+        self._output, library_options = _split_output(dict(options))
         if all(library_options.get(name) is None for name in ("recycle_memory", "memory")):
             # 0 turns off the replacement of children that use much memory. The library's default
             # suits PHP, and a single import in a Python job can exceed it.
@@ -271,7 +274,7 @@ class Worker:
         for delayed jobs or for retries in backoff. To include retries, set stop_when_empty_for to
         more than the longest backoff.
         """
-        output, overrides = split_output(dict(options))
+        output, overrides = _split_output(dict(options))
         return self._run(queues, overrides, output if output is not None else self._output)
 
     def run_next(self, queues: str | Iterable[str] = ()) -> bool:
@@ -336,7 +339,7 @@ class Worker:
         sys_exit_status: int | None = None
         with running_worker():
             try:
-                apply_output(self._core, output)
+                _apply_output(self._core, output)
                 if not self._core.is_spawned():  # a spawned child must not repeat the event
                     self._events.fire_or_exit(self._runner, "worker.starting")
                 _streams.flush_output()
@@ -489,3 +492,65 @@ def _repeat_sys_exit(status: int | None) -> None:
     """
     if status is not None:
         sys.exit(status or _core.EXIT_INTERRUPTED)
+
+
+@contextmanager
+def running_worker(allow_loop: bool = False) -> Iterator[None]:
+    """Checks that a worker may run here, and installs the signal handler that interrupts jobs.
+
+    Python runs signal handlers only in the main thread. `allow_loop` means that the jobs will
+    not start a second event loop in this thread.
+    """
+    global _running
+    if threading.current_thread() is not threading.main_thread():
+        raise RuntimeError("a worker must run in the main thread")
+    if is_loop_running() and not allow_loop:
+        raise RuntimeError(
+            "a worker cannot be started from a running event loop, except by run_next() with only "
+            "synchronous callbacks and no resolver; in a test, use "
+            "jobqueue.testing.JobTester.arun_pending()"
+        )
+    if _running:
+        raise RuntimeError("another worker is already running in this process")
+    previous = signal.signal(signal.SIGURG, _core.interrupt)
+    _running = True
+    try:
+        yield
+    finally:
+        _running = False
+        signal.signal(signal.SIGURG, previous or signal.SIG_DFL)
+
+
+def _split_output(options: dict[str, Any]) -> tuple[Any, dict[str, Any]]:
+    """Separates an `output` that is a stream or callable from the options for the library."""
+    output = options.get("output")
+    if output is None or isinstance(output, (str, bytes)):
+        return None, options
+    if not callable(output):
+        try:
+            output.fileno()
+        except (AttributeError, OSError, ValueError):
+            raise TypeError(
+                "output: expected auto, jobs, summary, json, quiet, a path with a slash, an open "
+                f"stream with a file descriptor, or a callable, got {type(output).__name__}"
+            ) from None
+    return output, {key: value for key, value in options.items() if key != "output"}
+
+
+def _apply_output(core: _core.Worker, output: Any) -> None:
+    if callable(output):
+        core.set_output(_safe_output(synchronous(output, "the output callable")))
+    elif output is not None:
+        output.flush()
+        core.set_output(output.fileno())
+
+
+def _safe_output(output: Callable[[str], Any]) -> Callable[[str], None]:
+    def write_line(line: str) -> None:
+        try:
+            output(line)
+        except BaseException as error:  # an output error must not stop the worker
+            log_exception("the output callable", error)
+        _streams.flush_files()  # or each child forked later would repeat the buffered output
+
+    return write_line

@@ -13,9 +13,8 @@ from .._core import Job
 from ..errors import ChildFailed
 from ..tasks import Task, TaskMessage
 from .outcome import Outcome, outcome_or_suspend
-from .preconditions import check_may_begin
 from .run import Run
-from .step import FUNCTION_OPTIONS, Step
+from .step import FUNCTION_OPTIONS, Step, check_may_begin
 from .waits import Wait, not_negative
 
 

@@ -12,22 +12,26 @@ which sync code calls directly and async code runs in a thread.
 from __future__ import annotations
 
 import asyncio
+import contextvars
+import functools
 import inspect
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from datetime import timedelta
 from typing import Any, Generic, TypeVar, cast
 
+from .._arguments import Conversion
 from .._branches import current_branch
-from .._callbacks import await_result, check_result, is_awaitable
-from .._core import Job
+from .._callbacks import await_result, check_result, is_awaitable, is_loop_running
+from .._converters.untyped import keeps_types
+from .._core import EXCEPTION_RETRY_AFTER, Job, check_step_caller
+from .._exceptions import Description, describe, effects
+from .._reporting import log_exception, log_failed_attempt
 from .._step_functions import StepFunction
-from ..errors import InvalidStepValue
-from .failures import prepare_failure, stored_failure
-from .outcome import Outcome, outcome_or_suspend
-from .preconditions import check_caller, check_may_begin, enclosing_step
+from .._transactions import Transactions
+from ..errors import InvalidStepValue, JobStop, JobTimeout, LeaseLost, PayloadError, StepFailed
+from .outcome import Outcome, c_string, outcome_or_suspend
 from .run import Run, begin_in_branch
-from .values import prepare_result, prepare_write
 
 C = TypeVar("C")
 Undo = Callable[..., object]
@@ -35,6 +39,11 @@ Undo = Callable[..., object]
 # Seconds after an async step's timeout at which the worker ends the run, if the step still runs.
 _CANCELLATION_GRACE = 1
 FUNCTION_OPTIONS = "tries", "backoff", "timeout"
+
+# The step whose function the calling code is part of.
+_enclosing_step: contextvars.ContextVar[Step[Any] | None] = contextvars.ContextVar(
+    "step", default=None
+)
 
 
 class Step(Generic[C]):
@@ -106,9 +115,9 @@ class Step(Generic[C]):
         return cast(StepFunction, self._undo if self._is_undoing else self._function)
 
     def _prepare_checkpoint(self, cursor: C) -> Callable[[], None]:
-        check_caller(self.name)
+        _check_caller(self.name)
         conversion = self._function_or_undo().cursor
-        store = prepare_write(
+        store = _prepare_write(
             self._job._step_checkpoint, self.name, self._handle, conversion, cursor
         )
 
@@ -140,20 +149,20 @@ class Step(Generic[C]):
             self.result = self._decode_result(begun.result) if begun.has_result else None
 
         # Steps cannot be nested, so the function's asyncio tasks need no tracking as branches.
-        step_token = enclosing_step.set(self)
+        step_token = _enclosing_step.set(self)
         branch_token = current_branch.set(None)
         try:
             yield function
         finally:
-            enclosing_step.reset(step_token)
+            _enclosing_step.reset(step_token)
             current_branch.reset(branch_token)
 
     def _prepare_done(self, result: Any) -> Callable[[], Outcome]:
         """Returns a function that stores the step as done. An undo's result is ignored."""
-        check_caller(self.name)
+        _check_caller(self.name)
         if self._is_undoing:
             return lambda: outcome_or_suspend(self.name, self._job._step_done(self._handle, None))
-        return prepare_result(self._job, self.name, self._handle, self._result_conversion, result)
+        return _prepare_result(self._job, self.name, self._handle, self._result_conversion, result)
 
     def _result_of(self, outcome: Outcome) -> Any:
         """Returns the result of a finished step, or raises StepFailed or InvalidStepValue."""
@@ -162,7 +171,7 @@ class Step(Generic[C]):
                 raise InvalidStepValue(outcome.error_message)
             return self._result_conversion.decode(outcome.value)
         Run.of(self._job).branches.note_failure(outcome.handle)
-        raise stored_failure(self.name, outcome)
+        raise _stored_failure(self.name, outcome)
 
 
 def function_step(
@@ -194,7 +203,7 @@ def execute(step: Step[Any], begun: Outcome) -> Outcome:
             raise TypeError(f'the {role} of the step "{step.name}" is async; await astep()')
         store = step._prepare_done(result)
     except Exception as error:
-        store = prepare_failure(step._job, step.name, begun, step._options, error)
+        store = _prepare_failure(step._job, step.name, begun, step._options, error)
     return store()
 
 
@@ -212,7 +221,7 @@ async def aexecute(step: Step[Any], begun: Outcome) -> Outcome:
     except Exception as error:
         if timeout.expired() and not error.args:
             error.args = (f"the step exceeded its timeout of {step._timeout:g} s",)
-        store = prepare_failure(
+        store = _prepare_failure(
             step._job, step.name, begun, step._options, error, timeout.expired()
         )
     # The function has had its effects, so a cancellation must not drop the outcome.
@@ -221,3 +230,166 @@ async def aexecute(step: Step[Any], begun: Outcome) -> Outcome:
 
 def in_seconds(duration: Any) -> Any:
     return duration.total_seconds() if isinstance(duration, timedelta) else duration
+
+
+# ---- where a step may be used ------------------------------------------------------------------
+
+
+def check_may_begin(job: Job, name: str, options: dict[str, Any], *allowed: str) -> None:
+    """Raises if the step may not begin here, or has an option that is not `allowed`."""
+    for option in options.keys() - allowed:
+        raise TypeError(
+            f'"{option}" does not apply to the step "{name}"; step() accepts tries, backoff '
+            "and timeout, and call() and call_all() accept within and, for an undo, those three"
+        )
+    outer = _enclosing_step.get()
+    _check_caller(name, outer.name if outer and outer._job.id == job.id else None)
+
+
+def _check_caller(name: str, enclosing: str | None = None) -> None:
+    """Raises if the calling code may not begin the step or store its progress."""
+    connection = Transactions.active.find_open() if Transactions.active else None
+    check_step_caller(name, enclosing, connection)
+
+
+# ---- storing a result or checkpoint ------------------------------------------------------------
+
+
+def _prepare_result(
+    job: Job, name: str, handle: int, conversion: Conversion, result: Any
+) -> Callable[[], Outcome]:
+    """Returns a function that stores the step as done, with its result if that is possible.
+
+    Otherwise it stores the reason, because the step has had its effects and must not run again.
+    """
+
+    def store_without_result(error: InvalidStepValue) -> Outcome:
+        fields = job._step_done_without_result(handle, c_string(str(error)))
+        return outcome_or_suspend(name, fields)
+
+    try:
+        store = _prepare_write(job._step_done, name, handle, conversion, result)
+    except InvalidStepValue as error:  # the result cannot be converted
+        return functools.partial(store_without_result, error)
+
+    def call() -> Outcome:
+        try:
+            return store()
+        except InvalidStepValue as error:  # the library rejects it, for example as too large
+            return store_without_result(error)
+
+    return call
+
+
+def _prepare_write(
+    write: Any, name: str, handle: int, conversion: Any, value: Any
+) -> Callable[[], Outcome]:
+    """Encodes the value now, and returns a function that calls write(handle, encoded)."""
+    with _as_invalid_step_value(name, Exception):  # a class's own conversion may raise anything
+        # keeps_types applies only to this encode(). Later runs get the stored value in place of
+        # the original, so a tuple, for example, must not become a list.
+        context = contextvars.copy_context()
+        context.run(keeps_types.set, True)
+        stored = context.run(conversion.encode, value)
+
+    def store() -> Outcome:
+        with _as_invalid_step_value(name, PayloadError):
+            return outcome_or_suspend(name, write(handle, stored))
+
+    return store
+
+
+@contextmanager
+def _as_invalid_step_value(name: str, cause: type[Exception]) -> Iterator[None]:
+    try:
+        yield
+    except (JobStop, JobTimeout):
+        raise
+    except cause as error:
+        message = f'the step "{name}" ran, but its value cannot be stored: {error}'
+        raise InvalidStepValue(message) from error
+
+
+# ---- storing a failure -------------------------------------------------------------------------
+#
+# Each failed try ends the run. If the step "charge" has two tries:
+#
+#     run  the step's function  the step's state  the handler gets
+#     1    raises OSError       "suspended"       Suspended; run 2 follows after the backoff
+#     2    raises OSError       "suspended"       Suspended; run 3 follows at once
+#     3    is not called        "failed"          StepFailed, which it may catch
+#
+# The handler thus never sees the OSError itself. Runs 1 and 2 use _prepare_failure(), and run 3
+# uses _stored_failure(). An undo is retried in the same way.
+
+
+def _prepare_failure(
+    job: Job,
+    name: str,
+    begun: Outcome,
+    options: dict[str, Any],
+    error: Exception,
+    timed_out: bool = False,
+) -> Callable[[], Outcome]:
+    """Rolls back the step's transactions, and returns a function that stores its failed try.
+
+    An error that concerns the whole attempt, such as the job's timeout, is raised instead.
+
+    `timed_out` refers to the step's timeout.
+    """
+    if not effects(job, error).fails_step:
+        raise error
+    if Transactions.active and not is_loop_running():
+        Transactions.active.roll_back_failed_step()
+
+    description = describe(error)
+    if timed_out:  # it is retried after the backoff, whichever exception the function has raised
+        description = Description(
+            EXCEPTION_RETRY_AFTER, -1, b"", (b"timed_out", *description.texts[1:])
+        )
+
+    def store() -> Outcome:
+        try:
+            fields, is_retried = job._step_failed(
+                begun.handle, description, _code_of(error), options
+            )
+        except (LeaseLost, RuntimeError):  # the job was interrupted or has already ended
+            raise error from error.__cause__
+        if is_retried:
+            _note_retry(job, error, is_undo=begun.state == "undo")
+        elif job._has_outcome:  # nothing was stored
+            log_exception("a step that had already set its job's outcome", error)
+        return outcome_or_suspend(name, fields)
+
+    context = contextvars.copy_context()  # log handlers such as Sentry's read it
+    return lambda: context.run(store)
+
+
+def _note_retry(job: Job, error: Exception, is_undo: bool) -> None:
+    """Keeps the error of a try that will be repeated, for the worker's event listeners."""
+    run = Run.of(job)
+    run.retried_error = error
+    if is_undo:
+        run.has_failed_undo = True  # makes the worker log the error
+    else:
+        log_failed_attempt(job, "suspended", error)
+
+
+def _code_of(error: Exception) -> int | str | None:
+    """Returns the exception's `code` or `errno` for StepFailed.code, if it can be stored."""
+    for name in "code", "errno":
+        with suppress(Exception):  # the attribute is missing, or a property that raises
+            code = getattr(error, name)
+            if isinstance(code, str):
+                return c_string(code).decode()
+            if isinstance(code, int) and code.bit_length() < 64:
+                return int(code)
+    return None
+
+
+def _stored_failure(name: str, outcome: Outcome) -> StepFailed:
+    error = StepFailed(outcome.error_message or "")
+    error.step, error.error_class, error.code = name, outcome.error_class, outcome.value
+    error._location, error._trace = outcome.error_location or "", outcome.error_trace or ""
+    error.add_note(f'The step "{name}" failed with {error.error_class}.\n{error._trace}')
+    return error

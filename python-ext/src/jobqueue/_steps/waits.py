@@ -20,11 +20,9 @@ from .._arguments import Conversion
 from .._core import Job
 from ..errors import SignalTimedOut, StepError, Suspended
 from ..queue import Seconds
-from .concurrency import counted_as_running, wait_before_raising
 from .outcome import outcome_or_suspend
-from .preconditions import check_may_begin
-from .run import Run, begin_in_branch
-from .step import Step, aexecute, execute, in_seconds
+from .run import Run, begin_in_branch, counted_as_running, wait_before_raising
+from .step import Step, aexecute, check_may_begin, execute, in_seconds
 
 
 class Wait(NamedTuple):

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Masks secrets in the errors that Celery stores in its result backend.
+"""Masks hidden arguments in a job's errors, and secrets in those of Celery's result backend.
 
 A task reads a jobqueue.Secret with reveal(), and the value can then appear in an exception.
 
@@ -12,6 +12,7 @@ from __future__ import annotations
 import io
 import pickle
 import threading
+from collections.abc import Iterable
 from contextvars import ContextVar
 from functools import partial
 from typing import Any
@@ -22,6 +23,21 @@ from .._secret import reveal_listeners
 # Threads can share a backend, so its wrappers stay and look up the calling task.
 _current: ContextVar[BackendMasking | None] = ContextVar("masking", default=None)
 _wrap_lock = threading.Lock()
+
+
+def mask_values(job: Job, values: Iterable[Any]) -> None:
+    """Keeps hidden arguments out of the job's errors and log, where an exception may put them.
+
+    Registers the strings at any depth, outermost first, until the library accepts no more.
+    """
+    pending, visited = list(values), set()
+    for value in pending:  # the list grows
+        if isinstance(value, str):
+            if not job._add_hidden_value(value.encode(errors="backslashreplace")):
+                return
+        elif isinstance(value, (dict, list, tuple)) and id(value) not in visited:
+            visited.add(id(value))
+            pending += value.values() if isinstance(value, dict) else value
 
 
 class BackendMasking:

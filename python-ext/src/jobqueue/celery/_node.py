@@ -21,7 +21,7 @@ from kombu.utils.imports import symbol_by_name
 
 from .._reporting import log_exception
 from ..errors import QueueError
-from ._ping import POLL_SECONDS, PingResponder
+from ._old_broker import POLL_SECONDS, PingResponder
 from ._settings import is_redis
 
 if TYPE_CHECKING:

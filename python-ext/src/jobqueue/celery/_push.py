@@ -19,10 +19,9 @@ from celery.utils.time import maybe_make_aware
 from ..errors import DuplicateJob
 from ._call import TAGS, Call, has_hidden_arguments
 from ._message import build_payload, with_queue
-from ._rate_limits import rate_limit_group
 from ._retry import TaskRun, current_run
 from ._revocation import is_revoked, job_ids
-from ._settings import job_priority
+from ._settings import job_priority, rate_limit_group
 
 
 def push(

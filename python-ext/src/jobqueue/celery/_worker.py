@@ -9,10 +9,13 @@ from __future__ import annotations
 
 import multiprocessing
 import os
+import resource
 import signal
 import socket
+import sys
 from collections.abc import Callable
 from contextlib import nullcontext
+from functools import partial
 from typing import Any
 
 from celery import signals
@@ -25,16 +28,19 @@ from .._loaded import instances, loaded
 from .._reporting import log
 from .._signals import unguarded
 from ..records import Event, JobInfo
+from ..tasks import find_tasks
 from ..worker import Worker
 from . import _settings
-from ._memory_limit import limit_memory
-from ._node import Node
+from ._beat import Scheduler, job_name
+from ._handler import TaskHandler
+from ._node import Node, find_step_errors
 from ._old_broker import CHECK_SECONDS, BacklogCheck
-from ._rate_limits import declare_rate_limits
-from ._registration import register_application
 from ._shutdown import TERMINATE, Shutdown
-from ._threads import ThreadPool
+from ._threads import ThreadPool, ThreadTaskHandler
 from ._warnings import find_warnings
+
+# Without this room, a limit below the application's size would replace the child after each task.
+_MIN_GROWTH_KB = 32 * 1024
 
 
 def _close_idle_sqlalchemy_connections() -> None:
@@ -112,7 +118,7 @@ class CeleryWorker(Worker):
         if self.pool_cls == "threads":
             self.threads = ThreadPool(self, self.concurrency)
         self._register_tasks()
-        declare_rate_limits(self.app, self._core, served)
+        _settings.declare_rate_limits(self.app, self._core, served)
         self._node = Node(self)
         try:
             if not self._core.is_spawned():
@@ -171,10 +177,10 @@ class CeleryWorker(Worker):
     def _register_tasks(self) -> None:
         if self._has_registered_tasks:
             return
-        register_application(self, self._runs_beat)
+        _register_application(self, self._runs_beat)
         kb = self.options.get("max_memory_per_child") or self.app.conf.worker_max_memory_per_child
         if kb and self.pool_cls == "prefork":
-            limit_memory(self, int(kb))
+            _limit_memory(self, int(kb))
         self._has_registered_tasks = True
 
     def _log_dead_job(self, info: JobInfo, cause: str) -> None:
@@ -241,3 +247,96 @@ class CeleryWorker(Worker):
 
     def _on_child_stopping(self, event: Event) -> None:
         signals.worker_process_shutdown.send(None, pid=os.getpid(), exitcode=0)
+
+
+# ---- registering tasks and schedules -----------------------------------------------------------
+
+
+def _register_application(worker: CeleryWorker, runs_beat: bool) -> None:
+    """Raises ValueError if the application uses features that jobqueue does not support.
+
+    `runs_beat` means that the worker takes the place of `celery beat`.
+    """
+    errors = list(_settings.find_errors(worker.app, worker.pool_cls, runs_beat))
+    errors += find_step_errors(worker.app)  # Celery's bootsteps
+    if not errors and runs_beat:
+        errors = _register_schedules(worker)
+    if errors:
+        raise ValueError("\n  ".join(["jobqueue cannot run this Celery application:", *errors]))
+    _register_celery_tasks(worker)
+    _register_jobqueue_tasks(worker)
+
+
+def _register_celery_tasks(worker: CeleryWorker) -> None:
+    pool = worker.threads or worker
+    handler_class = ThreadTaskHandler if worker.threads else TaskHandler
+    for name, task in sorted(worker.app.tasks.items()):
+        handler = handler_class(worker, task)
+        pool.handle(name, handler.run, failed=handler.failed, **_task_options(worker, task))
+
+
+def _task_options(worker: CeleryWorker, task: Any) -> dict[str, Any]:
+    """Celery delivers a task again only if it has not acknowledged it (rule C16)."""
+    if not task.acks_late:
+        fail_on_crash = "any"
+    elif worker.pool_cls == "prefork" and not task.reject_on_worker_lost:
+        fail_on_crash = "child"
+    else:
+        fail_on_crash = "never"
+    return {
+        "timeout": float(task.time_limit) if task.time_limit else None,
+        "fail_on_timeout": task.acks_on_failure_or_timeout or not task.acks_late,
+        "fail_on_crash": fail_on_crash,
+        # Celery's Request raises this again, after the task's failure has been stored.
+        "dont_retry": [MemoryError],
+    }
+
+
+def _register_jobqueue_tasks(worker: CeleryWorker) -> None:
+    """Registers the functions with @jobqueue.task in Celery's task modules."""
+    names = {handler.name for handler in worker._handlers}
+    modules = filter(None, map(sys.modules.get, sorted(worker.app.loader.task_modules)))
+    worker.register(*(task for task in find_tasks(modules) if task.name not in names))
+
+
+def _register_schedules(worker: CeleryWorker) -> list[str]:
+    """Schedules the entries of beat_schedule. Returns an error for each unsupported one."""
+    errors, scheduler = [], Scheduler(worker.app)
+    pool = worker.threads or worker
+    for key, entry in sorted(scheduler.schedule.items()):
+        try:
+            pool.handle(job_name(entry), partial(scheduler.run_entry, entry))
+            worker._core.schedule((job_name(entry), None, {}), scheduler.options_of(entry))
+        except ValueError as error:
+            errors.append(f'beat_schedule["{key}"]: {error}; {_settings.KEEP_BEAT}')
+    return errors
+
+
+# ---- the memory limit --------------------------------------------------------------------------
+
+
+def _peak_kb() -> int:
+    size = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
+    return size // 1024 if sys.platform == "darwin" else size
+
+
+def _limit_memory(worker: Worker, limit_kb: int) -> None:
+    """Applies worker_max_memory_per_child, which limits the peak resident size of a child.
+
+    The option recycle_memory cannot stand in for it, because that omits the loaded application.
+    """
+
+    def leave_room(event: Event) -> None:
+        nonlocal limit_kb
+        limit_kb = max(limit_kb, _peak_kb() + _MIN_GROWTH_KB)
+
+    def check() -> None:
+        if (size := _peak_kb()) > limit_kb:
+            worker._core.retire(f"it has used {size // 1024} MB, above worker_max_memory_per_child")
+
+    def check_after_job(event: Event) -> None:
+        assert event.job
+        event.job.defer(check)
+
+    worker.on("child.started", leave_room)
+    worker.on("job.processing", check_after_job)

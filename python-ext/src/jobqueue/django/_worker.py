@@ -6,7 +6,7 @@ It runs both Django tasks (@django.tasks.task) and native tasks (@jobqueue.task)
 """
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from contextlib import AbstractContextManager
 from copy import copy
 from functools import partial
@@ -16,15 +16,16 @@ from typing import TYPE_CHECKING, Any
 from asgiref.sync import sync_to_async
 from django.db import close_old_connections
 
+from .. import _core
 from .._callbacks import is_async, is_loop_running
 from .._core import Job, drivers
+from .._declared_limits import DeclaredLimits
 from ..pools import _read as read_pools
 from ..queue import Queue
 from ..records import Event
 from ..tasks import Task
 from ..worker import Worker
 from ._discovery import declared, discover
-from ._limits import declare_limits, reject_short_names
 from ._settings import setting
 from ._task_options import TaskOptions
 from ._task_runner import TaskRunner, report_success
@@ -37,6 +38,8 @@ from .signals import long_wait
 
 if TYPE_CHECKING:
     from .backend import Backend
+
+_LIMIT_NOTE = "from Django's settings"
 
 
 class DjangoWorker(Worker):
@@ -63,7 +66,7 @@ class DjangoWorker(Worker):
 
         self._limits = backend.options.get("LIMITS", ())
         _validate_limits(self._limits)
-        reject_short_names(self._limits, {*declared, *(task.name for task in native_tasks)})
+        _reject_short_names(self._limits, {*declared, *(task.name for task in native_tasks)})
 
         overrides = backend.options.get("TASK_OPTIONS", {})
         _validate_task_options(overrides, native_tasks)
@@ -106,7 +109,7 @@ class DjangoWorker(Worker):
         self.handle(task.name, task, task.version, **options)
 
     def _run_worker(self, queues: Any, overrides: Any, output: Any) -> int:
-        declare_limits(self._core, self._limits)
+        _declare_limits(self._core, self._limits)
         enable_health_checks()
         abort_queries_of_killed_processes()
         return super()._run_worker(queues or self._queues, overrides, output)
@@ -124,7 +127,7 @@ def _validate_limits(limits: Any) -> None:
     """Checks the setting LIMITS by applying it to a throwaway store, if this build has one."""
     if "memory" in drivers():
         with Queue("memory:") as scratch:
-            declare_limits(scratch, limits)
+            _declare_limits(scratch, limits)
 
 
 def _validate_task_options(overrides: dict[str, Any], native_tasks: list[Task[..., Any]]) -> None:
@@ -155,3 +158,25 @@ def _report_long_wait(sender: type, alias: str, event: Event) -> Any:
 def _send_long_wait(sender: type, details: dict[str, Any]) -> None:
     close_old_connections()  # the child may have been idle for longer than CONN_MAX_AGE
     long_wait.send_robust(sender, **details)
+
+
+def _declare_limits(owner: _core.Worker | _core.Queue, limits: Any) -> None:
+    """Raises ImproperlyConfigured for an invalid entry."""
+    declared = DeclaredLimits(owner, _LIMIT_NOTE)
+    for index, limit in enumerate(limits):
+        with setting("LIMITS", index):
+            if not isinstance(limit, dict) or "queue" not in limit:
+                raise TypeError(f'expected a dict with the key "queue", got {limit!r}')
+            note = f"{_LIMIT_NOTE}: {limit['note']}" if limit.get("note") else _LIMIT_NOTE
+            arguments: dict[str, Any] = {**limit, "note": note}
+            declared.add(**arguments)
+
+
+def _reject_short_names(limits: Any, task_names: Collection[str]) -> None:
+    """Rejects a name such as "charge" for shop.tasks.charge, whose limit would apply to no job."""
+    full_names = {name.rpartition(".")[2]: name for name in sorted(task_names)}
+    for index, limit in enumerate(limits):
+        with setting("LIMITS", index):
+            name = limit.get("name") if isinstance(limit, dict) else None
+            if name in full_names and name not in task_names:
+                raise ValueError(f'there is no task "{name}"; write "{full_names[name]}"')

@@ -11,19 +11,21 @@ import uuid
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
+from django.apps import apps
+from django.core import checks
 from django.core.exceptions import ImproperlyConfigured
 from django.core.signals import request_finished
 from django.db import DEFAULT_DB_ALIAS, connections
 
+from .._core import drivers
 from ..queue import Queue
 from ..worker import Worker
 from ._api import BaseTaskBackend, packages, tasks
-from ._checks import check_backend
 from ._discovery import declare, declared, discover
 from ._dsn import dsn_of, is_database_of, store_dsn_of, tenant_of
 from ._memory_queue import MemoryQueue
 from ._results import ENQUEUED_MS, message_of, new_result, result_of_info, time_of_ms, update
-from ._settings import checked_entry
+from ._settings import checked_entry, setting
 from ._task_options import TaskOptions, has_options
 from ._transactions import TransactionAwareQueue
 from ._worker import DjangoWorker
@@ -234,7 +236,7 @@ class Backend(BaseTaskBackend):
 
     def check(self, *args: Any, **kwargs: Any) -> list[Any]:
         """Validates the settings without connecting to the store."""
-        return check_backend(self)
+        return _check_backend(self)
 
 
 def message(task: Any, /, *args: Any, **kwargs: Any) -> Any:
@@ -248,3 +250,47 @@ def message(task: Any, /, *args: Any, **kwargs: Any) -> Any:
     if not task.priority:
         del options["priority"]  # the child inherits its parent's
     return name, payload, options
+
+
+def _check_backend(backend: Backend) -> list[Any]:
+    found = []
+
+    def report(kind: Any, id: str, message: str) -> None:
+        found.append(kind(f'TASKS["{backend.alias}"]: {message}', id=f"jobqueue.{id}"))
+
+    if not apps.is_installed("jobqueue.django"):
+        report(checks.Error, "E001", 'add "jobqueue.django" to INSTALLED_APPS')
+    if backend.database not in connections:
+        message = f'DATABASE "{backend.database}" is not in DATABASES'
+        report(checks.Error, "E002", f"{message}; expected {', '.join(connections)}")
+        return found
+
+    try:
+        with setting("DSN"):
+            driver = backend.queue.driver
+        if "memory" not in drivers():
+            return found  # the worker checks the other settings when it starts
+        # Creating a worker validates the other settings, but also reads from its store. It gets
+        # one in memory, because these checks precede almost every management command.
+        worker = DjangoWorker(backend, Queue("memory:"))
+    except (ImproperlyConfigured, TypeError, ValueError) as error:
+        report(checks.Error, "E003", str(error))
+        return found
+
+    for name in worker.unserved_queues:
+        key = "POOLS" if backend.options.get("POOLS") else "QUEUES"
+        report(checks.Warning, "W002", f'no worker serves the queue "{name}"; add it to {key}')
+
+    connection = connections[backend.database]
+    if backend.in_transaction and driver != connection.vendor:
+        message = f'"in_transaction" requires a DSN of the database "{backend.database}"'
+        report(checks.Error, "E004", f"{message}, got {backend.queue.dsn}")
+    elif driver == "sqlite" and backend.shares_sqlite_file:
+        mode = connection.settings_dict["OPTIONS"].get("transaction_mode") or ""
+        if mode.upper() not in ("IMMEDIATE", "EXCLUSIVE"):
+            message = (
+                'transactions can fail with "database is locked" while a worker runs; set '
+                f'"transaction_mode": "IMMEDIATE" in DATABASES["{backend.database}"]["OPTIONS"]'
+            )
+            report(checks.Warning, "W001", message)
+    return found
