@@ -29,7 +29,7 @@ from uuid import UUID
 import pytest
 
 from jobqueue import Job, PayloadError, Queue, Task, Worker, register_type, task
-from jobqueue._converters import builder
+from jobqueue._arguments.converters import builder
 
 if TYPE_CHECKING:
     from collections.abc import Collection

@@ -12,12 +12,12 @@ import pytest
 
 from conftest import Program, wait_for
 from jobqueue import Queue, StoreError
-from jobqueue._declared_limits import DeclaredLimits
+from jobqueue._queue.declared_limits import DeclaredLimits
 from stores import STORES, fresh_store, server_command
 
 SELECTORS = [{}, {"group": "*"}, {"group": "a"}, {"name": "a"}, {"tag": "a"}, {"arg": "a=1"}]
 HOURLY = """
-from jobqueue._declared_limits import DeclaredLimits
+from jobqueue._queue.declared_limits import DeclaredLimits
 DeclaredLimits(worker._core, "from a test").add("default", rate=1, per=3600)
 worker.handle("job", lambda job, payload: record("ran"))
 worker.on("store.error", lambda event: record("down"))

@@ -13,7 +13,7 @@ from unittest import mock
 import pytest
 
 from conftest import Program
-from jobqueue._reporting import describe_error
+from jobqueue._util.reporting import describe_error
 
 FAILING = """
 @on("a", failed=lambda info, error: worker.stop() or 1 / 0)

@@ -6,7 +6,8 @@ import asyncio
 
 import pytest
 
-from jobqueue import ActionIncomplete, JobUndone, Queue, State, StepFailed, Suspended, _branches
+from jobqueue import ActionIncomplete, JobUndone, Queue, State, StepFailed, Suspended
+from jobqueue._steps import branches
 from test_steps import gather, start, task_group, tester, throw  # noqa: F401
 
 
@@ -184,8 +185,8 @@ def test_an_undo_after_a_caught_failure_is_reached(tester, together, sibling, mo
             await job.astep("hostel", int, 1, undo=undone.append)
         job.fail("no")
 
-    monkeypatch.setattr(_branches, "_IDLE_SECONDS", 0.2)
-    monkeypatch.setattr(_branches, "_IDLE_SECONDS_OF_CREATORS", 0.1)
+    monkeypatch.setattr(branches, "_IDLE_SECONDS", 0.2)
+    monkeypatch.setattr(branches, "_IDLE_SECONDS_OF_CREATORS", 0.1)
     undone = []
     start(tester, trip, tries=1)
     pytest.raises(JobUndone, tester.run_pending)

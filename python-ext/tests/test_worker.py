@@ -80,7 +80,7 @@ def test_error_is_stored(queue: Queue) -> None:
     trace = str(info.last_error["trace"])
     assert "LookupError: no row" in trace and "in fails" in trace and "direct cause" in trace
     assert "hunter2-in-a-variable" not in trace.replace('secret = "hunter2-in-a-variable"', "")
-    assert "_attempt.py" not in trace
+    assert "attempt.py" not in trace
 
 
 def test_passwords_stay_out_of_traces(queue: Queue) -> None:

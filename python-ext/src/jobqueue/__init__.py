@@ -13,9 +13,9 @@ Example:
 from . import _client_libraries  # noqa: F401 - must precede every import of _core
 from . import console
 from . import steps  # noqa: F401 - adds the step methods to Job
-from ._converters.builder import register_type
+from ._arguments.converters.builder import register_type
 from ._core import Job, version as __version__
-from ._secret import Secret
+from ._arguments.secret import Secret
 from ._steps.step import Step
 from .dashboard import Dashboard
 from .errors import (

@@ -14,11 +14,11 @@ from collections.abc import Callable, Iterable
 from typing import Any
 
 from . import _core
-from ._branches import is_replaying_to_undo
 from ._core import Job
-from ._exceptions import describe
-from ._reporting import record_error
-from ._values import placeholders_of
+from ._steps.branches import is_replaying_to_undo
+from ._util.exceptions import describe
+from ._util.reporting import record_error
+from ._util.values import placeholders_of
 from .errors import _interruption
 from .queue import Member, Seconds, Value
 

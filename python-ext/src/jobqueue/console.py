@@ -15,8 +15,8 @@ import sys
 from typing import Any
 
 from . import _core
-from ._passwords import Dsn, take_arguments
-from ._reload import watch_loaded_modules, watch_traceback
+from ._util.passwords import Dsn, take_arguments
+from ._worker.reload import watch_loaded_modules, watch_traceback
 from .errors import QueueError
 from .worker import Worker
 

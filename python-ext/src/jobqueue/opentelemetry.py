@@ -20,9 +20,9 @@ from opentelemetry.trace import Span, SpanKind, StatusCode, Tracer, TracerProvid
 from opentelemetry.trace.propagation.tracecontext import TraceContextTextMapPropagator
 
 from ._core import Job, version
-from ._flows import Flow
-from ._reporting import class_name, message_of
-from ._tracing import PROPAGATORS
+from ._queue.flows import Flow
+from ._util.reporting import class_name, message_of
+from ._util.tracing import PROPAGATORS
 from .queue import Queue
 from .records import Event
 from .worker import Worker

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from . import _core, _streams
+from . import _core
+from ._worker import streams
 
 Pools = Mapping[str, Mapping[str, Any]]
 
@@ -26,7 +27,7 @@ def run_pools(pools: Pools, run: Callable[[str, list[str], dict[str, Any]], int]
     `run` can end with `return worker.run(queues, **options)`.
     """
     checked = _read(pools)
-    _streams.flush_output()
+    streams.flush_output()
     is_pool_process, index_or_exit_code = _core.start_pools([name for name, _, _ in checked])
     if is_pool_process:
         return run(*checked[index_or_exit_code])

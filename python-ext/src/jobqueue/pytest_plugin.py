@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from ._pushed_jobs import is_django_project
+from ._testing.pushed_jobs import is_django_project
 from .queue import Queue
 from .testing import JobTester
 from .worker import Worker

@@ -14,15 +14,15 @@ from datetime import UTC, datetime, timedelta
 from typing import Any, Concatenate, ParamSpec, Protocol, TypeVar, Union, cast
 
 from . import _core
-from ._admin import AdminMethods
-from ._annotations import Scope
-from ._arguments import Conversion
-from ._call_thread import CallThread
-from ._callbacks import check_listener, synchronous
-from ._connections import client_of
-from ._flows import BATCH, CHAIN, GRAPH, Flow, checked_members, graph_member
-from ._reporting import log_exception, record_error
-from ._waiting import Waiter, poll_result
+from ._arguments.annotations import Scope
+from ._arguments.conversion import Conversion
+from ._database.connections import client_of
+from ._queue.admin import AdminMethods
+from ._queue.flows import BATCH, CHAIN, GRAPH, Flow, checked_members, graph_member
+from ._queue.waiting import Waiter, poll_result
+from ._util.call_thread import CallThread
+from ._util.callbacks import check_listener, synchronous
+from ._util.reporting import log_exception, record_error
 from .errors import PayloadError, QueueError, StoreError
 from .records import Event, JobInfo
 
@@ -174,7 +174,7 @@ class Queue(AdminMethods):
 
         The memory store stores jobs at once. Only under a JobTester does a rollback remove them.
         """
-        from ._view import View
+        from ._queue.view import View
 
         if self.driver == "memory":
             client_of(connection)  # checks its type

@@ -20,12 +20,12 @@ from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, TypeVar,
 from weakref import WeakValueDictionary
 
 from . import _core
-from ._annotations import function_scope, signature
-from ._arguments import Arguments
+from ._arguments.annotations import function_scope, signature
+from ._arguments.conversion import Arguments
+from ._arguments.push_options import DeclaredPush
 from ._core import Job
-from ._callbacks import is_async, reject_generator
-from ._reporting import log
-from ._task_options import DeclaredPush
+from ._util.callbacks import is_async, reject_generator
+from ._util.reporting import log
 from .errors import PayloadError, _payload_error
 from .handles import JobHandle
 from .options import SCHEDULE_OPTIONS, TaskOptions, UsingOptions

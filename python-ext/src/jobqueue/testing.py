@@ -20,11 +20,11 @@ from typing import Any
 from unittest.mock import patch
 
 from . import _core, tasks
-from ._attempt import Attempt
-from ._callbacks import is_loop_running
-from ._loop_runner import CallerLoopRunner
-from ._memory_transactions import PUSH_METHODS, MemoryTransactions, current_label
-from ._pushed_jobs import name_of, select_jobs
+from ._testing.loop_runner import CallerLoopRunner
+from ._testing.memory_transactions import PUSH_METHODS, MemoryTransactions, current_label
+from ._testing.pushed_jobs import name_of, select_jobs
+from ._util.callbacks import is_loop_running
+from ._worker.attempt import Attempt
 from .errors import JobUndone
 from .queue import Queue, Seconds
 from .records import Event, JobInfo

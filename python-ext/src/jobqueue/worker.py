@@ -20,18 +20,25 @@ from itertools import chain
 from types import ModuleType
 from typing import Any, NoReturn, Unpack
 
-from . import _core, _job_log, _process, _signals, _streams
-from ._attempt import OUTCOME_EVENT_NAMES, Attempt
-from ._callbacks import check_listener, is_async, is_loop_running, reject_generator, synchronous
-from ._concurrent_loop import ConcurrentLoop
+from . import _core
 from ._core import Job
-from ._failure_hook import FailureHookAttempt
-from ._process_state import ProcessState
-from ._reload import watch_loaded_modules
-from ._reporting import log_dead_job, log_exception
-from ._runner import Runner
-from ._transactions import Transactions
-from ._worker_events import WorkerEvents, log_killed_attempt
+from ._database.transactions import Transactions
+from ._util.callbacks import (
+    check_listener,
+    is_async,
+    is_loop_running,
+    reject_generator,
+    synchronous,
+)
+from ._util.reporting import log_dead_job, log_exception
+from ._worker import job_log, process, signals, streams
+from ._worker.attempt import OUTCOME_EVENT_NAMES, Attempt
+from ._worker.concurrency import ConcurrentLoop
+from ._worker.events import WorkerEvents, log_killed_attempt
+from ._worker.failure_hook import FailureHookAttempt
+from ._worker.process_state import ProcessState
+from ._worker.reload import watch_loaded_modules
+from ._worker.runner import Runner
 from .options import HandlerOptions, WorkerOptions
 from .pools import Pools, check_pools, run_pools
 from .queue import Listener, Message, Queue
@@ -100,7 +107,7 @@ class Worker:
 
         self._runner = Runner(self._core)
         self._transactions = Transactions()
-        self._job_log = _job_log.JobLog()
+        self._job_log = job_log.JobLog()
         self._job_log.add_loggers(job_loggers)
         self._events = WorkerEvents(self._core, queue, self._listeners, self._transactions)
         self._process_state = ProcessState(self._core)
@@ -342,7 +349,7 @@ class Worker:
                 _apply_output(self._core, output)
                 if not self._core.is_spawned():  # a spawned child must not repeat the event
                     self._events.fire_or_exit(self._runner, "worker.starting")
-                _streams.flush_output()
+                streams.flush_output()
                 # Like fork(), start() returns in several processes: at once in each child or an
                 # inline worker, and in the master only when the worker has stopped.
                 single_job = False
@@ -384,7 +391,7 @@ class Worker:
             self._transactions.exempt_caller_transactions()
             error = self._events.fire_child_started(self._runner, resume=single_job)
             if isinstance(error, SystemExit):
-                sys_exit_status = _process.exit_status(error)
+                sys_exit_status = process.exit_status(error)
             else:
                 self._job_log.start()
                 jobs, sys_exit_status = self._loop()
@@ -404,9 +411,9 @@ class Worker:
         Transactions.active = self._transactions
         try:
             self._prepare_child_process()
-            inherited_handlers = _signals.handlers()
+            inherited_handlers = signals.handlers()
             error = self._events.fire_child_started(self._runner)
-            _signals.guard(self._core, inherited_handlers, _process.MASTER_SIGNALS)
+            signals.guard(self._core, inherited_handlers, process.MASTER_SIGNALS)
             if isinstance(error, SystemExit):
                 self._core.retire("a listener of child.started called sys.exit()")
             self._job_log.start()
@@ -417,11 +424,11 @@ class Worker:
             self._shut_down_child()
         except BaseException as error:
             log_exception("the worker loop", error)
-        _streams.flush_output()
+        streams.flush_output()
         try:
             # begin_exit() is repeated, because an exception may have skipped _shut_down_child().
             was_interrupted = self._core.begin_exit()
-            _process.exit_child(self._core.finish, interrupted=was_interrupted)
+            process.exit_child(self._core.finish, interrupted=was_interrupted)
         finally:
             os._exit(1)  # reached only if exit_child() failed to end the process
 
@@ -429,18 +436,18 @@ class Worker:
         if not self._core.is_spawned():
             gc.freeze()  # the collector would copy the memory pages shared with the master
             self._runner.forget_loop()
-            _process.reset_after_fork(self._core.finish)
-        os.register_at_fork(after_in_child=_process.restore_signals)
-        _streams.enable_line_buffering()
+            process.reset_after_fork(self._core.finish)
+        os.register_at_fork(after_in_child=process.restore_signals)
+        streams.enable_line_buffering()
         self._process_state.save_directory()
-        _signals.enable_traces(self._core)
+        signals.enable_traces(self._core)
 
     def _shut_down_child(self) -> None:
         # An exit handler must not commit the transaction of a job that was interrupted. In that
         # case begin_exit() closes the network connections, which leaves only SQLite to roll back.
         was_interrupted = self._core.begin_exit()
         if was_interrupted:
-            _process.roll_back_sqlite()
+            process.roll_back_sqlite()
         self._events.fire_child_stopping(self._runner)
         self._runner.close()
 
@@ -551,6 +558,6 @@ def _safe_output(output: Callable[[str], Any]) -> Callable[[str], None]:
             output(line)
         except BaseException as error:  # an output error must not stop the worker
             log_exception("the output callable", error)
-        _streams.flush_files()  # or each child forked later would repeat the buffered output
+        streams.flush_files()  # or each child forked later would repeat the buffered output
 
     return write_line

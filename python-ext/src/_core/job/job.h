@@ -70,7 +70,7 @@ void core_job_detach(core_job *job);
 /* Raises RuntimeError and returns false if the job has ended. */
 bool core_job_check_not_ended(core_job *self);
 
-/* An "O&" converter from an _exceptions.Description to a jobq_exception that borrows it. */
+/* An "O&" converter from an exceptions.Description to a jobq_exception that borrows it. */
 int core_exception_read(PyObject *description, void *exception_out);
 PyObject *core_exception_effects(PyObject *module, PyObject *args);
 PyObject *core_check_step_caller(PyObject *module, PyObject *args);

@@ -46,7 +46,7 @@ static void prepare_pool(void *user_data, char *client, size_t size)
     core_worker *self = user_data;
     run_master_timer(self); /* first, because it may open a connection */
     PyEval_RestoreThread(self->saved_thread);
-    PyObject *module = PyImport_ImportModule("jobqueue._process");
+    PyObject *module = PyImport_ImportModule("jobqueue._worker.process");
     PyObject *result = module ? PyObject_CallMethod(module, "prepare_pool", NULL) : NULL;
     const char *name = result ? PyUnicode_AsUTF8AndSize(result, NULL) : NULL;
     if (name) {

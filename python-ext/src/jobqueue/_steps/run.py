@@ -11,11 +11,11 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from contextlib import asynccontextmanager, contextmanager, suppress
 from typing import Any, TypeVar, cast
 
-from .._branches import Branches
-from .._call_thread import CallThread
-from .._callbacks import await_result, is_awaitable
 from .._core import Job
+from .._util.call_thread import CallThread
+from .._util.callbacks import await_result, is_awaitable
 from ..errors import JobUndone, StepFailed, Suspended, UndoFailed
+from .branches import Branches
 
 R = TypeVar("R")
 

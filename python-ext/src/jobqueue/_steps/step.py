@@ -20,18 +20,18 @@ from contextlib import contextmanager, suppress
 from datetime import timedelta
 from typing import Any, Generic, TypeVar, cast
 
-from .._arguments import Conversion
-from .._branches import current_branch
-from .._callbacks import await_result, check_result, is_awaitable, is_loop_running
-from .._converters.untyped import keeps_types
+from .._arguments.conversion import Conversion
+from .._arguments.converters.untyped import keeps_types
 from .._core import EXCEPTION_RETRY_AFTER, Job, check_step_caller
-from .._exceptions import Description, describe, effects
-from .._reporting import log_exception, log_failed_attempt
-from .._step_functions import StepFunction
-from .._transactions import Transactions
+from .._database.transactions import Transactions
+from .._util.callbacks import await_result, check_result, is_awaitable, is_loop_running
+from .._util.exceptions import Description, describe, effects
+from .._util.reporting import log_exception, log_failed_attempt
 from ..errors import InvalidStepValue, JobStop, JobTimeout, LeaseLost, PayloadError, StepFailed
+from .branches import current_branch
 from .outcome import Outcome, c_string, outcome_or_suspend
 from .run import Run, begin_in_branch
+from .signatures import StepFunction
 
 C = TypeVar("C")
 Undo = Callable[..., object]

@@ -15,8 +15,8 @@ import functools
 from collections.abc import Callable, Iterable
 from typing import Any, NamedTuple
 
-from .._annotations import Scope
-from .._arguments import Conversion
+from .._arguments.annotations import Scope
+from .._arguments.conversion import Conversion
 from .._core import Job
 from ..errors import SignalTimedOut, StepError, Suspended
 from ..queue import Seconds

@@ -14,7 +14,7 @@ from typing import Any
 
 from celery.app.utils import find_app
 
-from .._passwords import Dsn, take_arguments
+from .._util.passwords import Dsn, take_arguments
 from ._old_broker import Broker, RedisBroker, open_broker, store_message
 from ._settings import as_names
 from .app import CeleryMixin

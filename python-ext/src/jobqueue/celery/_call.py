@@ -26,9 +26,9 @@ from celery import signals
 from celery.exceptions import MaxRetriesExceededError
 from kombu.compression import decompress
 
+from .._arguments.named import named_arguments, positional_names
+from .._arguments.push_options import DeclaredPush
 from .._core import register_secret
-from .._named_arguments import named_arguments, positional_names
-from .._task_options import DeclaredPush
 from ._retry import current_run
 
 TAGS = "jobqueue_tags"  # the name of a message header, and of an option of @app.task

@@ -19,8 +19,8 @@ from celery.apps.beat import Beat
 from celery.exceptions import ImproperlyConfigured
 from kombu.utils.imports import symbol_by_name
 
-from .._reporting import log
-from .._streams import flush_output
+from .._util.reporting import log
+from .._worker.streams import flush_output
 from ..errors import QueueError, StoreError
 from ._beat import job_name
 from ._settings import as_names

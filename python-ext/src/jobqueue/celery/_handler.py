@@ -32,7 +32,7 @@ from kombu.serialization import prepare_accept_content
 from kombu.utils.imports import symbol_by_name
 
 from .._core import Job
-from .._reporting import log, record_error
+from .._util.reporting import log, record_error
 from ..errors import NotRetryable
 from ..records import JobInfo
 from ._call import HIDDEN, Call

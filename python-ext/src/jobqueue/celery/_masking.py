@@ -17,8 +17,8 @@ from contextvars import ContextVar
 from functools import partial
 from typing import Any
 
+from .._arguments.secret import reveal_listeners
 from .._core import Job
-from .._secret import reveal_listeners
 
 # Threads can share a backend, so its wrappers stay and look up the calling task.
 _current: ContextVar[BackendMasking | None] = ContextVar("masking", default=None)

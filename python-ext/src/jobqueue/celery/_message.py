@@ -24,8 +24,8 @@ import kombu
 from kombu.compression import decompress
 from kombu.utils import json
 
+from .._arguments.named import apply_edits, positional_names
 from .._core import Job
-from .._named_arguments import apply_edits, positional_names
 from ..records import JobInfo
 from ._call import Call
 

@@ -19,7 +19,7 @@ from celery.worker.components import Timer as TimerStep
 from kombu.asynchronous import Hub
 from kombu.utils.imports import symbol_by_name
 
-from .._reporting import log_exception
+from .._util.reporting import log_exception
 from ..errors import QueueError
 from ._old_broker import POLL_SECONDS, PingResponder
 from ._settings import is_redis

@@ -19,7 +19,7 @@ import celery
 from kombu.pidbox import Mailbox
 from kombu.utils import json
 
-from .._reporting import log
+from .._util.reporting import log
 from ._call import HIDDEN, REPRS, Call
 from ._message import with_queue
 from ._push import push

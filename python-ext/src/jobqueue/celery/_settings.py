@@ -17,9 +17,9 @@ from celery.utils.nodenames import node_format
 from celery.utils.time import rate
 
 from .. import _core
-from .._declared_limits import DeclaredLimits
-from .._loaded import instances
-from .._passwords import Dsn
+from .._queue.declared_limits import DeclaredLimits
+from .._util.loaded import instances
+from .._util.passwords import Dsn
 from ..queue import Queue
 
 RPC = 'the result backend "rpc" is not supported; use another one, such as Redis or a database'

@@ -10,7 +10,7 @@ from typing import Any
 from celery.app import trace
 
 from .._core import Job
-from .._job_log import current_job
+from .._worker.job_log import current_job
 from ..worker import Handler, Worker
 from ._handler import TaskHandler
 

@@ -24,9 +24,9 @@ from celery.result import denied_join_result
 from celery.utils.nodenames import default_nodename, host_format
 from kombu.asynchronous.timer import Timer
 
-from .._loaded import instances, loaded
-from .._reporting import log
-from .._signals import unguarded
+from .._util.loaded import instances, loaded
+from .._util.reporting import log
+from .._worker.signals import unguarded
 from ..records import Event, JobInfo
 from ..tasks import find_tasks
 from ..worker import Worker

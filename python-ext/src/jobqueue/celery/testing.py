@@ -14,8 +14,8 @@ from celery import Task, signals
 from kombu.serialization import prepare_accept_content
 
 from .. import testing
-from .._attempt import Attempt
 from .._core import OUTCOME_FAILED
+from .._worker.attempt import Attempt
 from ..records import JobInfo
 from ._message import Message
 from ._worker import CeleryWorker

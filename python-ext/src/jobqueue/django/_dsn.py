@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 
 from django.core.exceptions import ImproperlyConfigured
 
-from .._passwords import Dsn
+from .._util.passwords import Dsn
 from ..queue import Queue
 
 # The OPTIONS of a PostgreSQL database that Django or psycopg interprets. The others are libpq's.

@@ -20,13 +20,13 @@ from typing import Any, NamedTuple
 from asgiref.sync import async_to_sync, sync_to_async
 from django.utils.module_loading import import_string
 
-from .._callbacks import await_result, is_awaitable
 from .._core import decode, encode
-from .._exceptions import Description, deliberate_failure, effects
-from .._reporting import class_name, describe_error, log_exception
 from .._steps.outcome import Outcome
 from .._steps.run import Run
 from .._steps.step import Step
+from .._util.callbacks import await_result, is_awaitable
+from .._util.exceptions import Description, deliberate_failure, effects
+from .._util.reporting import class_name, describe_error, log_exception
 from ..errors import UndoFailed
 from ..steps import StepMethods
 from ..tasks import TaskMessage

@@ -17,11 +17,11 @@ from weakref import WeakKeyDictionary
 
 from asgiref.sync import async_to_sync
 
-from .._callbacks import await_result, is_awaitable, is_loop_running
 from .._core import Job
-from .._failure_hook import recorded_error
-from .._flows import Flow
-from .._reporting import log_exception
+from .._queue.flows import Flow
+from .._util.callbacks import await_result, is_awaitable, is_loop_running
+from .._util.reporting import log_exception
+from .._worker.failure_hook import recorded_error
 from ..queue import Message, PushResult, Queue
 from ..records import State
 from ..tasks import TaskMessage, defined

@@ -20,7 +20,7 @@ from typing import Any
 
 from django.conf import settings
 
-from .._named_arguments import apply_edits, named_arguments, positional_names
+from .._arguments.named import apply_edits, named_arguments, positional_names
 from ..errors import PayloadError
 from ..records import JobInfo, State
 from ..tasks import _mismatch

@@ -14,7 +14,7 @@ from typing import Any
 from django.conf import settings
 from django.core.exceptions import ImproperlyConfigured
 
-from .._passwords import Dsn, hide_in_settings
+from .._util.passwords import Dsn, hide_in_settings
 
 # Each pair has the classes that a value may have, and their description for an error message.
 _STRING = (str, "a string")

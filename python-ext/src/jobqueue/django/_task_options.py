@@ -9,7 +9,7 @@ from datetime import UTC, datetime
 from typing import Any, Unpack
 
 from .. import _core
-from .._task_options import DeclaredPush
+from .._arguments.push_options import DeclaredPush
 from ..options import SCHEDULE_OPTIONS, CommonTaskOptions
 from ._api import tasks
 

@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING, Any
 from asgiref.sync import sync_to_async
 from django.utils import timezone
 
-from .._callbacks import is_loop_running
 from .._core import Job
-from .._tracing import sentry_scope
+from .._util.callbacks import is_loop_running
+from .._util.tracing import sentry_scope
 from ..errors import RecordedError
 from ..records import Event, JobInfo
 from ._api import SUCCESSFUL, normalize_json, send_robust, tasks

@@ -23,10 +23,10 @@ from asgiref.sync import sync_to_async
 from django.db import connections, transaction
 
 from .. import _core
-from .._callbacks import is_loop_running
-from .._flows import Flow
-from .._transaction_clients import in_manual_django_transaction
-from .._view import View
+from .._database.transaction_clients import in_manual_django_transaction
+from .._queue.flows import Flow
+from .._queue.view import View
+from .._util.callbacks import is_loop_running
 from ..queue import Message, PushResult, Queue
 
 

@@ -17,9 +17,9 @@ from asgiref.sync import sync_to_async
 from django.db import close_old_connections
 
 from .. import _core
-from .._callbacks import is_async, is_loop_running
 from .._core import Job, drivers
-from .._declared_limits import DeclaredLimits
+from .._queue.declared_limits import DeclaredLimits
+from .._util.callbacks import is_async, is_loop_running
 from ..pools import _read as read_pools
 from ..queue import Queue
 from ..records import Event

@@ -14,8 +14,8 @@ from asgiref.sync import ThreadSensitiveContext, sync_to_async
 from django.db import Error, connections
 from django.db.backends.signals import connection_created
 
-from .._transaction_clients import end_django_transactions
-from .._transactions import uncommitted
+from .._database.transaction_clients import end_django_transactions
+from .._database.transactions import uncommitted
 
 # Makes PostgreSQL check every second, during a query, whether the client is still there.
 # The WHERE clause sets the interval only if it is 0 (off), which keeps a configured value. It also

@@ -21,9 +21,9 @@ from django.conf import settings
 from django.core.signals import setting_changed
 from django.db import connections, transaction
 
-from .._callbacks import await_result
 from .._core import Job
-from .._runner import Runner
+from .._util.callbacks import await_result
+from .._worker.runner import Runner
 from ..records import JobInfo
 from ..testing import JobTester
 from ..worker import Worker
