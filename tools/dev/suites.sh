@@ -19,7 +19,10 @@ MAIN_TESTS=(
     tests/integration/worker/test_{job_lifecycle,pool,signals,timeouts}.c
     tests/integration/features/test_{limits,steps,transactional_push}.c
     tests/integration/failures/test_rescue.c
-    python-ext/tests/test_{arguments,asyncio,flows,guarantees,payload,queue,steps,tasks,testing,transactions,undos,worker}.py
+    python-ext/tests/client/test_{asyncio,guarantees,payload,queue}.py
+    python-ext/tests/orchestration/test_{flows,steps,undos}.py
+    python-ext/tests/tasks/test_{arguments,tasks,testing}.py
+    python-ext/tests/{databases/test_transactions,worker/test_worker}.py
     tests/applications/interop/test_{action_selection,interop,parity}.py
     tests/interfaces/cli/{inspect,push}.bats
     tests/interfaces/server/test_{api,http}.py

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Queue.using() with SQLAlchemy 2 (rule B8). python-ext/tests/test_using.py covers the rest."""
+"""Queue.using() with SQLAlchemy 2 (rule B8). python-ext/tests/databases/test_using.py has more."""
 import asyncio
 from contextlib import nullcontext
 

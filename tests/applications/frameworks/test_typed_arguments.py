@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Task arguments that need pydantic or Python 3.14; see also python-ext/tests/test_arguments.py.
+"""Task arguments that need pydantic or Python 3.14; see python-ext/tests/tasks/test_arguments.py.
 
 This file relies on deferred annotations, so it must not import `annotations` from __future__.
 """

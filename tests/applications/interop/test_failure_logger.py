@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
 """JobQueue\\FailureLogger with Monolog. The worker is failure_logger.php.
 
-The records match those of Python, which python-ext/tests/test_error_reporting.py checks.
+The records match Python's, which python-ext/tests/reporting/test_error_reporting.py checks.
 """
 from __future__ import annotations
 

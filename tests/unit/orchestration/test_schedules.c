@@ -2,7 +2,7 @@
  *
  * Tests schedules through the C API, on a memory store whose clock the tests advance.
  * jobq_queue_reserve() runs the coordinator, which pushes a job for each tick (due time).
- * python-ext/tests/test_schedules.py tests workers, and test_cron.py the computation of ticks.
+ * In python-ext/tests/orchestration, test_schedules.py tests workers, and test_cron.py the ticks.
  */
 #include <jobqueue/jobqueue.h>
 

@@ -161,8 +161,8 @@ def test_a_waiting_branch_does_not_hold_its_semaphore(tester, together):
                 await job.astep(name, function, name, undo=undone.append)
 
         semaphore = asyncio.Semaphore()
-        branches = [book("a", str), book("b", int)]
-        await together(*(reversed(branches) if job.is_undoing() else branches))
+        bookings = [book("a", str), book("b", int)]
+        await together(*(reversed(bookings) if job.is_undoing() else bookings))
 
     undone = []
     start(tester, trip, tries=1)

@@ -27,7 +27,7 @@ from clients import open_database
 from conftest import WorkerRun, Program
 from stores import fresh_store
 
-HERE = str(Path(__file__).parent)
+HERE = str(Path(__file__).parents[1])
 
 
 def run_jobs(program: Program, count: int, source: str, **options: Any) -> WorkerRun:

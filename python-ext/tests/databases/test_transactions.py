@@ -188,7 +188,7 @@ def test_the_statement_carries_the_result(db: Database, program: Program, dsn: s
     queue.push("a", track=True, id="pool")
     run = program.run(
         f"""
-        sys.path.insert(0, {str(Path(__file__).parent)!r})
+        sys.path.insert(0, {str(Path(__file__).parents[1])!r})
         from clients import open_database
         @on("a")
         def a(job, payload):
@@ -256,7 +256,7 @@ def test_handler_completes_its_job_in_a_transaction(
     program.queue.push_many([("a", n, {"id": f"job-{n}"}) for n in range(5)])
     run = program.run(
         f"""
-        sys.path.insert(0, {str(Path(__file__).parent)!r})
+        sys.path.insert(0, {str(Path(__file__).parents[1])!r})
         from clients import open_database
         @on("a")
         def a(job, payload):
