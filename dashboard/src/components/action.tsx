@@ -55,7 +55,6 @@ export const PauseToggle = ({ paused, run }: Action & { paused: boolean }) => (
     <ActionButton label={paused ? "Resume" : "Pause"} icon={paused ? Play : Pause} run={run} />
 );
 
-/** Opens a dialog that confirms and performs the action. */
 export function DialogButton({ dialog, ...button }: ButtonProps & { dialog: VNode }) {
     return <ChangeButton {...button} onClick={() => openDialog(dialog)} />;
 }

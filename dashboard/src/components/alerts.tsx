@@ -1,5 +1,4 @@
-// The warnings above every screen that say why jobs are not running: paused jobs, paused workers,
-// maintenance mode, and queues that no worker serves.
+// The warnings above every screen that say why jobs are not running.
 import { useState } from "preact/hooks";
 import { post } from "../lib/api";
 import { describeFilter, plural } from "../lib/format";
@@ -19,7 +18,6 @@ const INTERVAL_MS = 10_000;
 /** More warnings would fill the screen of a phone. */
 const ROWS_SHOWN = 2;
 
-/** A pause of the jobs in one queue that have a certain name, group, tag or argument. */
 function PauseRow(pause: Pause, index: number) {
     const { queue, name, group, tag, arg, until } = pause;
     const filter = { queue, name, group, tag, arg };

@@ -1,5 +1,4 @@
-// A job's arguments, such as customer=42, which the server extracts from its payload. Each value
-// links to the jobs that have it.
+// A job's arguments. Each value links to the jobs that have it.
 import { filterLink } from "../lib/filter";
 import type { JobSummary } from "../lib/types";
 import { maskSecrets } from "./code";

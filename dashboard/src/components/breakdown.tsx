@@ -1,6 +1,4 @@
-// Shows a breakdown: the most common job types, arguments, errors and so on among a set of jobs,
-// with their counts. It reveals, for example, that one customer fills a queue. Each value links to
-// the jobs that have it. The job list uses BreakdownColumns, and other screens use BacklogCard.
+// Shows a breakdown, which reveals, for example, that one customer fills a queue.
 import { valuesOf } from "../lib/breakdown";
 import { countDueJobs } from "../lib/estimate";
 import type { Filter } from "../lib/filter";
@@ -31,7 +29,6 @@ interface BreakdownProps {
     filter: Filter;
 }
 
-/** Returns the filter terms that select the jobs with this value. */
 function termsOf({ field, value, text }: BreakdownValue, { state }: Filter): Filter {
     if (field !== "error") return { [field]: value };
     // Only dead jobs can be selected by their exact error. Others are searched for its class.
@@ -43,7 +40,6 @@ function termsOf({ field, value, text }: BreakdownValue, { state }: Filter): Fil
 interface ColumnProps extends BreakdownProps {
     title: string;
     values: BreakdownValue[];
-    /** Whether the column shows numbers of jobs or sizes of payloads. */
     measure: "jobs" | "bytes";
 }
 

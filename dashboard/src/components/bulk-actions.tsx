@@ -5,7 +5,6 @@
 // 3. The action runs with the same `until`, so it spares the jobs that have arrived since.
 //
 // One request handles only some of the jobs, so both runs follow a cursor until they are complete.
-// selection.tsx applies the same actions to individual jobs.
 import type { ComponentChildren } from "preact";
 import { useEffect, useId, useState } from "preact/hooks";
 import { post, MAX_PAGE_SIZE, serverInfo } from "../lib/api";
@@ -75,7 +74,6 @@ export const ACTIONS: Record<Verb, Action> = {
     },
 };
 
-/** "Stop" is a hard cancellation, which kills a running job instead of asking it to end. */
 export const actionParams = (verb: Verb): Params => (verb === "Stop" ? { hard: true } : {});
 
 /** Returns props for an action's Dialog. "Keep jobs" avoids two buttons that both say "Cancel". */

@@ -21,7 +21,6 @@ export function Code({ label, children }: { label: string; children: ComponentCh
     );
 }
 
-/** Keys, strings and other values each have their own color. */
 function toneOfToken(token: string) {
     if (token.endsWith(":")) return "accent";
     return token.startsWith('"') ? "success" : "warning";

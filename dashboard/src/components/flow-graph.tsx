@@ -1,5 +1,4 @@
-// Draws a flow (a chain, batch or graph of jobs) as SVG. Each of its jobs, called a member, is a
-// box, with arrows from the members that it waits for. The dagre library computes the layout.
+// Draws a flow as SVG. The dagre library computes the layout.
 import {
     Graph,
     layout,
@@ -138,8 +137,7 @@ export function FlowGraph({ members }: { members: FlowMember[] }) {
     // Members are identified by index, because dagre stores its nodes in plain objects, where a
     // key such as "__proto__" is not safe.
     const indexes = new Map(members.map(({ key }, i) => [key, i]));
-    // `after` has the keys that a member waits for. A large flow is listed only in part, so some of
-    // them may be missing.
+    // A large flow is listed only in part, so some of the keys in `after` may be missing.
     const dependencies = members.map(({ after }) => after.flatMap((key) => indexes.get(key) ?? []));
     const edgeCount = dependencies.flat().length;
     const drawEdges = edgeCount > 0 && edgeCount <= MAX_EDGES;

@@ -1,13 +1,10 @@
 // The buttons on a job's screen, such as Retry, Cancel and Delete, with their confirmations.
 //
-// Which buttons appear depends on the job's state. If its handler saves its progress in steps, it
-// also depends on their undos: the compensating actions that reverse them (see undo.tsx).
-//
 // `undo.pending` counts the undos that have yet to run, and `undo.state` is one of:
 //
 //     pending   The job can be undone, but that has not begun.
 //     undoing   The job was cancelled or has failed, and a worker will run or is running its undos.
-//     undone    All undos have run. The job is dead (it has ended without success).
+//     undone    All undos have run. The job is dead.
 //     failed    An undo has failed for good. The job is dead.
 import { Ban, OctagonX, Play, RefreshCcw, RotateCcw, Send, Trash2, Undo2 } from "lucide-preact";
 import { post } from "../lib/api";

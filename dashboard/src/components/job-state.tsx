@@ -1,5 +1,4 @@
-// Describes the state of a job, in a list and on its own screen. doc/reference/job-states.md
-// defines the states.
+// Describes the state of a job, in a list and on its own screen.
 import type { ComponentChildren } from "preact";
 import { serverNow } from "../lib/api";
 import { duration, label, NO_VALUE, number, roughDuration } from "../lib/format";
@@ -8,7 +7,7 @@ import { StateBadge } from "./badge";
 import { Progress } from "./progress";
 import { Time } from "./time";
 
-/** A blocked job is due, but may not start yet. These texts follow "Waiting for". */
+/** These texts follow "Waiting for". */
 const BLOCKED_BY = {
     group_concurrency: "its group's concurrency limit",
     group_rate: "its group's rate limit",
@@ -44,10 +43,7 @@ export function oldestDue({
     return { value: roughDuration(age), note: `waits for ${WAITING_FOR[cause]}` };
 }
 
-/**
- * A handler can suspend its job until a signal arrives or its child jobs end. Without a timeout,
- * the job is stored as delayed by ten years. A delay longer than this counts as "no timeout".
- */
+/** A job that is suspended without a timeout is stored as delayed by ten years. */
 const NO_TIMEOUT_MS = 5 * 365 * 86_400_000;
 
 const waitsWithoutTimeout = (job: JobSummary) =>
@@ -60,7 +56,6 @@ export function shownState({ state, reason, retrying }: JobSummary): string {
     return retrying ? "retrying" : state;
 }
 
-/** Explains why a job is in its state. Returns null if the state needs no explanation. */
 export function explainState(job: JobSummary): ComponentChildren {
     switch (job.state) {
         case "delayed":

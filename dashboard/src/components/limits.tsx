@@ -15,10 +15,7 @@ import { SetBy } from "./set-by";
 import { Empty } from "./states";
 import { Table, type Column } from "./table";
 
-/**
- * The jobs that a limit or pause applies to: those with one name, group (such as a customer), tag
- * or argument. An empty target is the whole queue.
- */
+/** The jobs that a limit or pause applies to. An empty target is the whole queue. */
 type Target = Partial<Pick<Limit, "name" | "group" | "tag" | "arg">>;
 
 interface PauseButtonProps {

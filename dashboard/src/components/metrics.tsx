@@ -40,7 +40,6 @@ function timeStat(name: string, p95: number | null, median: number | null): Stat
     return { label: `${name} (p95)`, value: duration(p95), note: `median ${duration(median)}` };
 }
 
-/** Returns the statistics that summarize the period. */
 export function periodStats({ totals }: Overview): Stat[] {
     return [
         { label: "Jobs done", value: compact(totals.done), note: `in ${currentPeriod().label}` },

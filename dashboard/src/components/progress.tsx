@@ -30,7 +30,7 @@ export function Progress({ label, total, parts }: ProgressProps) {
 
 type Counts = Pick<Flow, "total" | "done" | "failed"> & { skipped?: number };
 
-/** Shows how many jobs of a flow (a chain, batch or graph) or of a Laravel batch have ended. */
+/** Also used for a Laravel batch. */
 export function FlowProgress({ flow, noun = "Flow" }: { flow: Counts; noun?: string }) {
     const { total, done, failed, skipped = 0 } = flow;
     const parts = { success: done, danger: failed, neutral: skipped };

@@ -55,10 +55,7 @@ export function RerunButton({ job }: { job: Job }) {
     return <DialogButton label="Run again" icon={Repeat} dialog={dialog} />;
 }
 
-/**
- * With `fresh`, the retry discards the saved results of the job's steps (see steps.tsx), because
- * they came from the old arguments.
- */
+/** With `fresh`, the retry discards the job's steps, which ran with the old arguments. */
 export function EditButton({ job, fresh }: { job: Job; fresh?: boolean }) {
     if (job.edit_refusal) return null;
 

@@ -1,5 +1,4 @@
-// A badge that says whether the numbers on the screen are current. They come from a sample: the
-// server counts the jobs of all queues in the background, and less often if counting is slow.
+// A badge that says whether the sample on the screen is current.
 import { relative } from "../lib/format";
 import { outage } from "../lib/poll";
 import { Badge } from "./badge";

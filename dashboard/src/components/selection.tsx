@@ -1,5 +1,5 @@
 // Buttons that retry, move, cancel or delete individual jobs, such as the selected rows of a list.
-// They send one request per job. bulk-actions.tsx defines the actions and their texts.
+// They send one request per job.
 import { get, post } from "../lib/api";
 import { plural } from "../lib/format";
 import { ONCE, useResource } from "../lib/poll";

@@ -1,9 +1,5 @@
 // The card "Steps" on a job's screen, which draws each step as a bar on a time axis.
 //
-// A step is a named part of a handler whose outcome is stored, so that a retry skips it. It runs a
-// function, sleeps, calls child jobs, or waits for a signal (a named value sent to the job). A step
-// can have an undo, which reverses it if the job fails. See doc/guides/steps.md.
-//
 // A step's `state` is what was last stored, and its `status` is what it is doing now. For example,
 // if a job died in a step, the state is still "running", but the status is "unfinished".
 import { ChevronRight } from "lucide-preact";

@@ -1,6 +1,4 @@
-// The axis labels and the bars in the chart of a job's steps (steps.tsx). lib/time-scale.ts
-// computes their positions, as fractions of the axis. Labels and bars are hidden from screen
-// readers, which get the same times as text.
+// The axis labels and the bars in the chart of a job's steps.
 import { duration } from "../lib/format";
 import type { Span, TimeScale } from "../lib/time-scale";
 
@@ -23,7 +21,7 @@ export function TimeAxis({ scale }: { scale: TimeScale }) {
     );
 }
 
-/** One row of the chart: a bar for `span`, over the hatched breaks where the axis is shortened. */
+/** Like the axis, a bar is hidden from screen readers, which get the same times as text. */
 export function TimeBar({ scale, span }: { scale: TimeScale; span: Span | null }) {
     return (
         <span class="time-track" aria-hidden="true">

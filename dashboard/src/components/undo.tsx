@@ -1,8 +1,4 @@
-// The notices and dialogs for a job whose steps can be undone (a saga; see doc/guides/steps.md).
-//
-// A handler can give each of its steps an undo: a compensating action, such as a refund for a
-// charge. The undo is pending from the moment that its step starts. If the job is cancelled or a
-// step fails for good, a worker runs the pending undos, newest first.
+// The notices and dialogs for a job whose steps can be undone.
 import { post } from "../lib/api";
 import { number } from "../lib/format";
 import type { Job, Undo } from "../lib/types";
@@ -23,7 +19,6 @@ export function PendingSteps({ undo: { steps, pending } }: { undo: Undo }) {
     );
 }
 
-/** Says how far the job has been undone, and what the user can do next. */
 export function UndoNotice({ job, undo }: { job: Job; undo: Undo }) {
     const steps = <PendingSteps undo={undo} />;
     switch (undo.state) {
@@ -77,7 +72,6 @@ export function UndoDialog({ job, undo }: { job: Job; undo: Undo }) {
     );
 }
 
-/** Confirms the retry of a job that has been undone. */
 export function BeginAgainDialog({ job }: { job: Job }) {
     const retry = () => post(path`jobs/${job.id}/retry`).then(() => "The job will begin again.");
     return (

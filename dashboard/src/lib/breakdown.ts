@@ -1,4 +1,4 @@
-// Loads a breakdown: how many of the jobs that match a filter have each name, argument and so on.
+// Loads and adds up breakdowns.
 import { get } from "./api";
 import type { Filter } from "./filter";
 import type { Breakdown, BreakdownValue } from "./types";

@@ -1,6 +1,5 @@
-// Autocompletion for the search box (components/search.tsx). It suggests the prefixes of filter
-// terms ("qu" gives "queue:"), and values that occur in the store ("ma" gives "queue:mail").
-// filter.ts defines the terms.
+// Autocompletion for the search box. It suggests the prefixes of filter terms ("qu" gives
+// "queue:"), and values that occur in the store ("ma" gives "queue:mail").
 import { get, MAX_PAGE_SIZE, serverInfo } from "./api";
 import {
     formatTerm,
@@ -96,7 +95,6 @@ function completeValue(word: string, values: KnownValue[]): Completion[] {
     return [...distinct.values()].slice(0, MAX_VALUES_SHOWN);
 }
 
-/** Returns the suggestions for the word being typed. `values` come from loadKnownValues(). */
 export function complete(word: string, values: KnownValue[]): Completion[] {
     const prefixes = completePrefix(word);
     if (!word) return prefixes;

@@ -64,7 +64,6 @@ const unquote = (value: string) => value.replace(/^"([^"]*)"$/, "$1");
 /** The start of a word such as customer=42, which selects by an argument without a prefix. */
 const ARGUMENT_START = /^[\p{L}\d_.-]+=/u;
 
-/** Returns the term and value that a word of the search box stands for. */
 export function parseWord(word: string): [term: Term, value: string] {
     const prefixed = TERM_NAMES.find((term) => word.startsWith(TERMS[term].prefix));
     const term = prefixed ?? (ARGUMENT_START.test(word) ? "arg" : "search");

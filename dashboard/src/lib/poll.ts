@@ -126,7 +126,6 @@ export function useResource<T>(
     return latest.key === key ? latest : {};
 }
 
-/** Polls a GET endpoint of the API while the component is shown. */
 export function usePoll<T>(
     path: string,
     params: Params = {},

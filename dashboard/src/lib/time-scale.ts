@@ -1,6 +1,6 @@
-// Maps times to positions on the axis of the chart of a job's steps (components/steps.tsx). The
-// scale is linear, except that long idle periods are shortened to axis breaks, so that a step of 20
-// ms remains visible next to a wait of a day.
+// Maps times to positions on the axis of the chart of a job's steps. The scale is linear, except
+// that long idle periods are shortened to axis breaks, so that a step of 20 ms remains visible next
+// to a wait of a day.
 
 /** A period of time, in milliseconds since the Unix epoch. */
 export interface Span {
@@ -54,7 +54,6 @@ export function timeScale(spans: Span[]): TimeScale {
     const widthOf = (period: Span) => (isBreak(period) ? breakWidth : lengthOf(period));
     const totalWidth = sum(periods.map(widthOf));
 
-    // The periods are placed side by side, each between the positions `from` and `to`.
     let offset = 0;
     const placed = periods.map((period) => {
         const from = offset / totalWidth;

@@ -1,6 +1,5 @@
-// Separates the application's frames in a stack trace from those of libraries, which
-// components/job-error.tsx collapses, and shortens paths. It knows the formats of PHP, of Python's
-// tracebacks and of faulthandler, and keeps other text.
+// Separates the application's frames in a stack trace from those of libraries, and shortens paths.
+// It knows the formats of PHP, of Python's tracebacks and of faulthandler, and keeps other text.
 
 /** Matches a line, or a Python frame with its source lines. Exception groups indent with "|". */
 const ENTRY = /^([ |]*)File ".*(?:\n\1 .*)*|^.+/gm;

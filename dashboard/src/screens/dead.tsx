@@ -1,5 +1,5 @@
-// The screen of dead jobs: those that have failed for good or were cancelled. They are grouped by
-// name and error, so that all jobs with one cause can be retried or deleted together.
+// The screen of dead jobs. They are grouped by name and error, so that all jobs with one cause can
+// be retried or deleted together.
 import { CircleCheck } from "lucide-preact";
 import { StateBadge } from "../components/badge";
 import { BulkButton } from "../components/bulk-actions";

@@ -1,5 +1,4 @@
-// The screen of one flow: a chain, batch or graph of jobs, which are called its members. It shows
-// the flow's progress, and the members as a graph and as a table.
+// The screen of one flow: its progress, and its members as a graph and as a table.
 import { Ban, RotateCcw } from "lucide-preact";
 import { DialogButton } from "../components/action";
 import { StateBadge } from "../components/badge";

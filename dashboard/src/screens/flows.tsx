@@ -1,4 +1,4 @@
-// The list of flows: chains, batches and graphs of jobs.
+// The list of flows.
 import { Workflow } from "lucide-preact";
 import { StateBadge } from "../components/badge";
 import { ListScreen, type Page } from "../components/list-screen";

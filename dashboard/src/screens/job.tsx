@@ -1,6 +1,4 @@
-// The screen of one job: its error, arguments, result, attempts and properties. If its handler
-// saves its progress in steps, it also shows those (components/steps.tsx). The buttons are in
-// components/job-actions.tsx.
+// The screen of one job: its error, arguments, result, steps, attempts and properties.
 import { EyeOff } from "lucide-preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { ArgumentList } from "../components/arguments";
@@ -47,7 +45,6 @@ function ResultCard({ job }: { job: Job }) {
  * it is an envelope: a framework's serialized job, with a copy of its arguments in `$arguments`.
  */
 function ArgumentsCard({ job }: { job: Job }) {
-    // The properties of a serialized PHP object, decoded so that they are readable.
     const properties = useMemo(() => phpProperties(job), [job.payload]);
     const hasEnvelope = "$arguments" in Object(job.payload);
     const hasMoreThanArguments =

@@ -1,9 +1,5 @@
-// The screen "Jobs". From top to bottom, it has:
-//
-// - the search box, whose filter is kept in the URL (lib/filter.ts);
-// - a tab for each state, with its number of jobs;
-// - the breakdown: the most common job types, arguments and errors among the jobs;
-// - the matching jobs or, if there is no filter beyond a queue, the newest ones.
+// The screen "Jobs". It lists the matching jobs or, if there is no filter beyond a queue, the
+// newest.
 //
 // A filter by more than state and queue is a search. The server must then read the jobs one by one,
 // so the counts and the list arrive in parts. A search can need two breakdowns: one of all states,
@@ -113,7 +109,6 @@ function countsOfMatches(matches: Breakdown) {
 
 interface StateTabsProps {
     filter: Filter;
-    /** Describes the done jobs that the store still has. */
     history?: History;
     /** What a search has found in all states. */
     matches?: Breakdown;
@@ -125,7 +120,6 @@ function StateTabs({ filter, history, matches }: StateTabsProps) {
     if (matches) {
         counts = countsOfMatches(matches);
     } else if (!isSearch(filter) && overview?.sampled_at && history) {
-        // The server counts all jobs periodically, and sets `sampled_at` once it has done so.
         counts = countsOfTabs({ ...overview.totals, done: history.jobs });
     }
 

@@ -1,4 +1,4 @@
-// The schedules, which push a job periodically, and their next runs.
+// The schedules and their next runs.
 import { CalendarClock, Zap } from "lucide-preact";
 import { ActionButton, PauseToggle } from "../components/action";
 import { StateBadge } from "../components/badge";

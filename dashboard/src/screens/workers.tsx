@@ -40,7 +40,7 @@ export function RunningJobs({ jobs, reserved }: { jobs: Worker["jobs"]; reserved
 
 /**
  * A worker without a `host` is a "manual consumer": a loop outside jobqueue that reserves jobs,
- * such as Laravel's queue:work. An "inline" worker runs jobs without child processes.
+ * such as Laravel's queue:work.
  */
 const COLUMNS: Column<Worker>[] = [
     {
