@@ -1,7 +1,8 @@
-// A job's arguments. Each value links to the jobs that have it.
+// A job's arguments and tags. Each value links to the jobs that have it.
 import { filterLink } from "../lib/filter";
 import type { JobSummary } from "../lib/types";
 import { maskSecrets } from "./code";
+import { Name } from "./name";
 import { Properties } from "./page";
 
 /** The server truncates longer values, so a filter for one would find no jobs. */
@@ -74,5 +75,18 @@ export function ArgumentList(props: JobProps) {
         <Properties
             entries={entries.map(([name, value]) => [name, <Values name={name} value={value} />])}
         />
+    );
+}
+
+export function Tags({ tags }: { tags: string[] }) {
+    if (tags.length === 0) return null;
+    return (
+        <div class="row tags">
+            {tags.map((tag) => (
+                <a class="badge tone-neutral" href={filterLink({ tag })}>
+                    <Name>{tag}</Name>
+                </a>
+            ))}
+        </div>
     );
 }

@@ -9,11 +9,10 @@ import { useShortcuts } from "../lib/keys";
 import { useResource } from "../lib/poll";
 import { jobLink, navigate } from "../lib/router";
 import type { JobSummary, WorkerList } from "../lib/types";
-import { ArgumentSummary } from "./arguments";
+import { ArgumentSummary, Tags } from "./arguments";
 import { StateBadge } from "./badge";
 import { errorText, explainState, JobProgress, shownState } from "./job-state";
 import { Name } from "./name";
-import { Tags } from "./tags";
 import { Time, useNow } from "./time";
 import { WorkerLinks } from "./workers";
 

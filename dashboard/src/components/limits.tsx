@@ -11,9 +11,9 @@ import { StateBadge } from "./badge";
 import { Dialog } from "./dialog";
 import { Field, InputField, NoteField, NumberField, PauseFields } from "./form";
 import { Card, CardFooter } from "./page";
-import { SetBy } from "./set-by";
 import { Empty } from "./states";
 import { Table, type Column } from "./table";
+import { Time } from "./time";
 
 /** The jobs that a limit or pause applies to. An empty target is the whole queue. */
 type Target = Partial<Pick<Limit, "name" | "group" | "tag" | "arg">>;
@@ -37,6 +37,16 @@ const describe = (target: Target) => describeFilter(targetOf(target)) || "the wh
 
 const postToQueues = (queues: string[], action: string, params: Params) =>
     Promise.all(queues.map((queue) => post(path`queues/${queue}/${action}`, params)));
+
+export function SetBy({ set_by, set_at, note }: Pick<Limit, "set_by" | "set_at" | "note">) {
+    if (!set_by) return null;
+    return (
+        <>
+            Set by {set_by} <Time at={set_at} />
+            {note ? `: ${note}` : "."}
+        </>
+    );
+}
 
 /** Pauses the target in each of the queues. The button is hidden if the target is empty. */
 export function PauseButton({ queues, target, label = "Pause" }: PauseButtonProps) {

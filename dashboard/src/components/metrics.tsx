@@ -1,11 +1,13 @@
-// The period selector and the charts, which the overview and a queue's screen share.
-import { compact, duration, percent, plural, secondsBetween } from "../lib/format";
-import { usePoll } from "../lib/poll";
+// The period selector, sample status and charts, which the overview and a queue's screen share.
+import { compact, duration, percent, plural, relative, secondsBetween } from "../lib/format";
+import { outage, usePoll } from "../lib/poll";
 import { link, route } from "../lib/router";
 import type { Overview, Queue } from "../lib/types";
+import { Badge } from "./badge";
 import { Chart, type Series } from "./chart";
 import { Tabs } from "./form";
 import type { Stat } from "./page";
+import { useNow } from "./time";
 
 /** The values are those of the URL parameter `minutes`. */
 const PERIODS = [
@@ -18,6 +20,7 @@ const PERIODS = [
 const MIN_RATE_SECONDS = 10;
 /** A chart keeps this many intervals even if the first ones have no data. */
 const MIN_POINTS = 10;
+const STALE_AFTER_MS = 60_000;
 
 export function currentPeriod() {
     return PERIODS.find(({ value }) => value === route.value.query.minutes) ?? PERIODS[0]!;
@@ -30,6 +33,24 @@ export function PeriodTabs() {
 /** Polls the totals and series of one queue, or of all queues, for the selected period. */
 export function useOverview(queue?: string) {
     return usePoll<Overview>("overview", { minutes: currentPeriod().value, queue });
+}
+
+/** `sampledAt` is undefined while the screen loads, and null until the server has a sample. */
+export function SampleStatus({ sampledAt }: { sampledAt: string | null | undefined }) {
+    const now = useNow();
+    if (sampledAt === undefined) return null;
+    if (sampledAt === null) return <Badge tone="neutral">Waiting for the first sample</Badge>;
+
+    if (outage.value) return <Badge tone="danger">Disconnected</Badge>;
+
+    const at = Date.parse(sampledAt);
+    const age = relative(sampledAt, Math.max(now, at));
+    if (now - at > STALE_AFTER_MS) return <Badge tone="warning">Stale: sampled {age}</Badge>;
+    return (
+        <span title={`Sampled ${age}`}>
+            <Badge tone="success">Live</Badge>
+        </span>
+    );
 }
 
 export function failureRate({ done, failed }: { done: number; failed: number }): number | null {

@@ -13,8 +13,8 @@ import { StateBadge, stateLabel } from "./badge";
 import { Dialog, openDialog } from "./dialog";
 import { PauseFields } from "./form";
 import { oldestDue } from "./job-state";
+import { SetBy } from "./limits";
 import { Name } from "./name";
-import { SetBy } from "./set-by";
 import { Empty, Loading } from "./states";
 import { Count, Table, type Column } from "./table";
 

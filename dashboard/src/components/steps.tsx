@@ -19,12 +19,12 @@ import { errorText } from "./job-state";
 import { Card } from "./page";
 import { Pager } from "./table";
 import { Time, useNow } from "./time";
-import { TimeAxis, TimeBar } from "./time-axis";
 
 type Waiting = NonNullable<StepList["waiting_for"]>;
 type Running = NonNullable<StepList["running"]>;
 
 export const STEPS_PER_PAGE = 50;
+const TICKS = [0, 0.25, 0.5, 0.75, 1];
 
 const KINDS = {
     function: "Step",
@@ -93,6 +93,40 @@ function spanOf(step: Step, now: number): Span | null {
 
 const formatDuration = ({ start, end }: Span) =>
     end > start ? duration((end - start) / 1000) : "<1 ms";
+
+const extent = (from: number, to: number) => ({
+    left: `${from * 100}%`,
+    width: `${(to - from) * 100}%`,
+});
+
+/** Labels each tick with the elapsed time, unless it is in an axis break or equals the next. */
+function TimeAxis({ scale }: { scale: TimeScale }) {
+    const labels = TICKS.map(scale.elapsedAt).map((ms) => ms !== null && duration(ms / 1000));
+    return (
+        <div class="time-axis" aria-hidden="true">
+            {labels.map((text, index) => (
+                <span>{text !== labels[index + 1] && text}</span>
+            ))}
+        </div>
+    );
+}
+
+/** Like the axis, a bar is hidden from screen readers, which get the same times as text. */
+function TimeBar({ scale, span }: { scale: TimeScale; span: Span | null }) {
+    return (
+        <span class="time-track" aria-hidden="true">
+            {scale.breaks.map(({ from, to }) => (
+                <span class="time-break" style={extent(from, to)} />
+            ))}
+            {span && (
+                <span
+                    class={`time-bar ${span.isBusy ? "" : "idle"}`}
+                    style={extent(scale.position(span.start), scale.position(span.end))}
+                />
+            )}
+        </span>
+    );
+}
 
 function RetryDialog({ step, job, title }: { step: Step; job: Job; title: string }) {
     async function retry() {

@@ -1,7 +1,7 @@
 // The screen of one job: its error, arguments, result, steps, attempts and properties.
 import { EyeOff } from "lucide-preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
-import { ArgumentList } from "../components/arguments";
+import { ArgumentList, Tags } from "../components/arguments";
 import { StateBadge } from "../components/badge";
 import { Json } from "../components/code";
 import { HistoryCoverage, useHistory } from "../components/history";
@@ -14,7 +14,6 @@ import { Card, PageHeader, Properties } from "../components/page";
 import { FlowProgress } from "../components/progress";
 import { Empty, Loaded, Notice } from "../components/states";
 import { explainRunning, explainWaiting, STEPS_PER_PAGE, StepsCard } from "../components/steps";
-import { Tags } from "../components/tags";
 import { Time } from "../components/time";
 import { Timeline } from "../components/timeline";
 import { UndoNotice } from "../components/undo";

@@ -7,11 +7,11 @@ import {
     MetricsCharts,
     periodStats,
     PeriodTabs,
+    SampleStatus,
     useOverview,
 } from "../components/metrics";
 import { Card, PageHeader, Stats, type Stat } from "../components/page";
 import { QueueTable, useQueues } from "../components/queue-table";
-import { SampleStatus } from "../components/sample-status";
 import { SearchBox } from "../components/search";
 import { Loaded, Loading } from "../components/states";
 import { MAX_PAGE_SIZE } from "../lib/api";

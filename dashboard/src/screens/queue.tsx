@@ -7,12 +7,16 @@ import { MoveQueueButton, SideEffects } from "../components/bulk-actions";
 import { Dialog } from "../components/dialog";
 import { NumberField } from "../components/form";
 import { oldestDue } from "../components/job-state";
-import { LimitsCard } from "../components/limits";
-import { deadStat, MetricsCharts, PeriodTabs, useOverview } from "../components/metrics";
+import { LimitsCard, SetBy } from "../components/limits";
+import {
+    deadStat,
+    MetricsCharts,
+    PeriodTabs,
+    SampleStatus,
+    useOverview,
+} from "../components/metrics";
 import { PageHeader, Stats, type Stat } from "../components/page";
 import { PauseQueueButton, QueueBadge } from "../components/queue-table";
-import { SampleStatus } from "../components/sample-status";
-import { SetBy } from "../components/set-by";
 import { Loaded } from "../components/states";
 import { post } from "../lib/api";
 import { timeToEmpty } from "../lib/estimate";

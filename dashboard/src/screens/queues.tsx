@@ -1,8 +1,8 @@
 // The list of queues.
 import { Filters } from "../components/form";
+import { SampleStatus } from "../components/metrics";
 import { PageHeader } from "../components/page";
 import { QueueTable, useQueues } from "../components/queue-table";
-import { SampleStatus } from "../components/sample-status";
 import { LoadedCard } from "../components/states";
 import { Pager } from "../components/table";
 import { plural } from "../lib/format";
