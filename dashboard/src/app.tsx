@@ -1,12 +1,12 @@
 // Chooses the screen for the current URL, and surrounds it with the sidebar and global notices.
 import { SearchX } from "lucide-preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
-import { Alerts } from "./components/alerts";
-import { closeDialog, DialogHost } from "./components/dialog";
-import { PageHeader } from "./components/page";
-import { Sidebar } from "./components/sidebar";
-import { Empty, Loaded, Notice } from "./components/states";
-import { ToastHost } from "./components/toast";
+import { Alerts } from "./components/monitoring/alerts";
+import { closeDialog, DialogHost } from "./components/ui/dialog";
+import { PageHeader } from "./components/ui/page";
+import { Sidebar } from "./components/ui/sidebar";
+import { Empty, Loaded, Notice } from "./components/ui/states";
+import { ToastHost } from "./components/ui/toast";
 import { get, serverInfo } from "./lib/api";
 import { ONCE, outage, useResource } from "./lib/poll";
 import { route, type Route } from "./lib/router";

@@ -1,12 +1,12 @@
 // Laravel's Bus::batch() batches. DashboardBatches.php in the Laravel package provides their API.
 import { Boxes, CircleCheck } from "lucide-preact";
-import { StateBadge } from "../components/badge";
-import { BulkButton } from "../components/bulk-actions";
-import { Card, PageHeader } from "../components/page";
-import { FlowProgress } from "../components/progress";
-import { Empty, Loaded, Notice } from "../components/states";
-import { Pager, Table, type Column } from "../components/table";
-import { Time } from "../components/time";
+import { BulkButton } from "../components/actions/bulk-actions";
+import { StateBadge } from "../components/ui/badge";
+import { Card, PageHeader } from "../components/ui/page";
+import { FlowProgress } from "../components/ui/progress";
+import { Empty, Loaded, Notice } from "../components/ui/states";
+import { Pager, Table, type Column } from "../components/ui/table";
+import { Time } from "../components/ui/time";
 import { usePoll } from "../lib/poll";
 import { jobLink, link, route } from "../lib/router";
 import type { Flow } from "../lib/types";

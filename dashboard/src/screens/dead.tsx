@@ -1,15 +1,15 @@
 // The screen of dead jobs. They are grouped by name and error, so that all jobs with one cause can
 // be retried or deleted together.
 import { CircleCheck } from "lucide-preact";
-import { StateBadge } from "../components/badge";
-import { BulkButton } from "../components/bulk-actions";
-import { Filters, Tabs, useQueueFilter } from "../components/form";
-import { PauseButton } from "../components/limits";
-import { Name } from "../components/name";
-import { CardFooter, PageHeader } from "../components/page";
-import { Empty, LoadedCard, Notice } from "../components/states";
-import { Count, Table, type Column } from "../components/table";
-import { Time } from "../components/time";
+import { BulkButton } from "../components/actions/bulk-actions";
+import { PauseButton } from "../components/actions/limits";
+import { StateBadge } from "../components/ui/badge";
+import { Filters, Tabs, useQueueFilter } from "../components/ui/form";
+import { Name } from "../components/ui/name";
+import { CardFooter, PageHeader } from "../components/ui/page";
+import { Empty, LoadedCard, Notice } from "../components/ui/states";
+import { Count, Table, type Column } from "../components/ui/table";
+import { Time } from "../components/ui/time";
 import { get } from "../lib/api";
 import { label, plural } from "../lib/format";
 import { ONCE, useResource } from "../lib/poll";

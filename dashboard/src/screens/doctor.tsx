@@ -1,11 +1,11 @@
 // The findings of `jobqueue doctor`, which checks the store's configuration and the workers.
 import { RefreshCw } from "lucide-preact";
 import { useState } from "preact/hooks";
-import { StateBadge } from "../components/badge";
-import { Card, PageHeader } from "../components/page";
-import { Loaded, Notice } from "../components/states";
-import { Table, type Column } from "../components/table";
-import { Time } from "../components/time";
+import { StateBadge } from "../components/ui/badge";
+import { Card, PageHeader } from "../components/ui/page";
+import { Loaded, Notice } from "../components/ui/states";
+import { Table, type Column } from "../components/ui/table";
+import { Time } from "../components/ui/time";
 import { get } from "../lib/api";
 import { label, plural } from "../lib/format";
 import { ONCE, useResource } from "../lib/poll";

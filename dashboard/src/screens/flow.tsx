@@ -1,15 +1,15 @@
 // The screen of one flow: its progress, and its members as a graph and as a table.
 import { Ban, RotateCcw } from "lucide-preact";
-import { DialogButton } from "../components/action";
-import { StateBadge } from "../components/badge";
-import { Dialog } from "../components/dialog";
-import { FlowGraph } from "../components/flow-graph";
-import { Name } from "../components/name";
-import { Card, PageHeader, Stats, type Stat } from "../components/page";
-import { FlowProgress } from "../components/progress";
-import { Loaded, Notice } from "../components/states";
-import { Table, type Column } from "../components/table";
-import { Time } from "../components/time";
+import { FlowGraph } from "../components/jobs/flow-graph";
+import { DialogButton } from "../components/ui/action";
+import { StateBadge } from "../components/ui/badge";
+import { Dialog } from "../components/ui/dialog";
+import { Name } from "../components/ui/name";
+import { Card, PageHeader, Stats, type Stat } from "../components/ui/page";
+import { FlowProgress } from "../components/ui/progress";
+import { Loaded, Notice } from "../components/ui/states";
+import { Table, type Column } from "../components/ui/table";
+import { Time } from "../components/ui/time";
 import { post } from "../lib/api";
 import {
     compact,

@@ -1,12 +1,12 @@
 // The list of flows.
 import { Workflow } from "lucide-preact";
-import { StateBadge } from "../components/badge";
-import { ListScreen, type Page } from "../components/list-screen";
-import { Name } from "../components/name";
-import { FlowProgress } from "../components/progress";
-import { Empty } from "../components/states";
-import type { Column } from "../components/table";
-import { Time } from "../components/time";
+import { StateBadge } from "../components/ui/badge";
+import { ListScreen, type Page } from "../components/ui/list-screen";
+import { Name } from "../components/ui/name";
+import { FlowProgress } from "../components/ui/progress";
+import { Empty } from "../components/ui/states";
+import type { Column } from "../components/ui/table";
+import { Time } from "../components/ui/time";
 import { get } from "../lib/api";
 import { duration, label, NO_VALUE, secondsBetween } from "../lib/format";
 import { flowLink } from "../lib/router";

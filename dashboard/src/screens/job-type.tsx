@@ -1,8 +1,8 @@
 // The screen with the charts of one job type (all jobs of one name): attempts, failures, run time.
-import { Chart, type Series } from "../components/chart";
-import { currentPeriod, failureRate, PeriodTabs } from "../components/metrics";
-import { PageHeader } from "../components/page";
-import { Loaded } from "../components/states";
+import { currentPeriod, failureRate, PeriodTabs } from "../components/monitoring/metrics";
+import { Chart, type Series } from "../components/ui/chart";
+import { PageHeader } from "../components/ui/page";
+import { Loaded } from "../components/ui/states";
 import { compact, duration, percent } from "../lib/format";
 import { usePoll } from "../lib/poll";
 import { link } from "../lib/router";

@@ -1,22 +1,27 @@
 // The screen of one job: its error, arguments, result, steps, attempts and properties.
 import { EyeOff } from "lucide-preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
-import { ArgumentList, Tags } from "../components/arguments";
-import { StateBadge } from "../components/badge";
-import { Json } from "../components/code";
-import { HistoryCoverage, useHistory } from "../components/history";
-import { JobActions } from "../components/job-actions";
-import { JobError } from "../components/job-error";
-import { JobProgress, shownState } from "../components/job-state";
-import { PauseButton } from "../components/limits";
-import { Name } from "../components/name";
-import { Card, PageHeader, Properties } from "../components/page";
-import { FlowProgress } from "../components/progress";
-import { Empty, Loaded, Notice } from "../components/states";
-import { explainRunning, explainWaiting, STEPS_PER_PAGE, StepsCard } from "../components/steps";
-import { Time } from "../components/time";
-import { Timeline } from "../components/timeline";
-import { UndoNotice } from "../components/undo";
+import { JobActions } from "../components/actions/job-actions";
+import { PauseButton } from "../components/actions/limits";
+import { UndoNotice } from "../components/actions/undo";
+import { ArgumentList, Tags } from "../components/jobs/arguments";
+import { HistoryCoverage, useHistory } from "../components/jobs/history";
+import { JobError } from "../components/jobs/job-error";
+import { JobProgress, shownState } from "../components/jobs/job-state";
+import {
+    explainRunning,
+    explainWaiting,
+    STEPS_PER_PAGE,
+    StepsCard,
+} from "../components/jobs/steps";
+import { Timeline } from "../components/jobs/timeline";
+import { StateBadge } from "../components/ui/badge";
+import { Json } from "../components/ui/code";
+import { Name } from "../components/ui/name";
+import { Card, PageHeader, Properties } from "../components/ui/page";
+import { FlowProgress } from "../components/ui/progress";
+import { Empty, Loaded, Notice } from "../components/ui/states";
+import { Time } from "../components/ui/time";
 import { serverInfo } from "../lib/api";
 import { size } from "../lib/format";
 import { phpProperties } from "../lib/php";

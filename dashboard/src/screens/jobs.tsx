@@ -9,16 +9,16 @@
 // died, and `key` identifies one error.
 import { ChartLine, Inbox, SearchX } from "lucide-preact";
 import { useState } from "preact/hooks";
-import { BreakdownColumns, describeBreakdown } from "../components/breakdown";
-import { Tabs } from "../components/form";
-import { HistoryCoverage, useHistory } from "../components/history";
-import { JobError } from "../components/job-error";
-import { JobList } from "../components/job-list";
-import { Card, CardFooter, PageHeader } from "../components/page";
-import { SearchBox } from "../components/search";
-import { Empty, LoadedCard, Notice } from "../components/states";
-import { Pager } from "../components/table";
-import { Time } from "../components/time";
+import { BreakdownColumns, describeBreakdown } from "../components/jobs/breakdown";
+import { HistoryCoverage, useHistory } from "../components/jobs/history";
+import { JobError } from "../components/jobs/job-error";
+import { JobList } from "../components/jobs/job-list";
+import { SearchBox } from "../components/jobs/search";
+import { Tabs } from "../components/ui/form";
+import { Card, CardFooter, PageHeader } from "../components/ui/page";
+import { Empty, LoadedCard, Notice } from "../components/ui/states";
+import { Pager } from "../components/ui/table";
+import { Time } from "../components/ui/time";
 import { get } from "../lib/api";
 import { loadBreakdown, valuesOf } from "../lib/breakdown";
 import { isSearch, readFilter, tabOf, WAITING_TABS, type Filter } from "../lib/filter";

@@ -1,12 +1,12 @@
 // Throughput, failures and run times for each job name.
 import { Timer } from "lucide-preact";
-import { Filters, Tabs, useQueueFilter } from "../components/form";
-import { PauseButton } from "../components/limits";
-import { currentPeriod, failureRate, PeriodTabs } from "../components/metrics";
-import { Name } from "../components/name";
-import { CardFooter, PageHeader } from "../components/page";
-import { Empty, LoadedCard } from "../components/states";
-import { Count, Table, type Column } from "../components/table";
+import { PauseButton } from "../components/actions/limits";
+import { currentPeriod, failureRate, PeriodTabs } from "../components/monitoring/metrics";
+import { Filters, Tabs, useQueueFilter } from "../components/ui/form";
+import { Name } from "../components/ui/name";
+import { CardFooter, PageHeader } from "../components/ui/page";
+import { Empty, LoadedCard } from "../components/ui/states";
+import { Count, Table, type Column } from "../components/ui/table";
 import { bytes, duration, NO_VALUE, number, percent, plural } from "../lib/format";
 import { usePoll } from "../lib/poll";
 import { jobTypeLink, queueLink, route } from "../lib/router";

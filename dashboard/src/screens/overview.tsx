@@ -1,7 +1,8 @@
 // The first screen: totals and charts for all queues.
-import { BacklogCard } from "../components/breakdown";
-import { FailingCard } from "../components/failing";
-import { oldestDue } from "../components/job-state";
+import { BacklogCard } from "../components/jobs/breakdown";
+import { oldestDue } from "../components/jobs/job-state";
+import { SearchBox } from "../components/jobs/search";
+import { FailingCard } from "../components/monitoring/failing";
 import {
     deadStat,
     MetricsCharts,
@@ -9,11 +10,10 @@ import {
     PeriodTabs,
     SampleStatus,
     useOverview,
-} from "../components/metrics";
-import { Card, PageHeader, Stats, type Stat } from "../components/page";
-import { QueueTable, useQueues } from "../components/queue-table";
-import { SearchBox } from "../components/search";
-import { Loaded, Loading } from "../components/states";
+} from "../components/monitoring/metrics";
+import { QueueTable, useQueues } from "../components/monitoring/queue-table";
+import { Card, PageHeader, Stats, type Stat } from "../components/ui/page";
+import { Loaded, Loading } from "../components/ui/states";
 import { MAX_PAGE_SIZE } from "../lib/api";
 import { countDueJobs } from "../lib/estimate";
 import { compact } from "../lib/format";

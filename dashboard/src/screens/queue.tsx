@@ -1,23 +1,23 @@
 // One queue: its counts, limits and charts, and the actions that change it.
 import { Gauge, Trash2 } from "lucide-preact";
-import { DialogButton } from "../components/action";
-import { stateLabel } from "../components/badge";
-import { BacklogCard } from "../components/breakdown";
-import { MoveQueueButton, SideEffects } from "../components/bulk-actions";
-import { Dialog } from "../components/dialog";
-import { NumberField } from "../components/form";
-import { oldestDue } from "../components/job-state";
-import { LimitsCard, SetBy } from "../components/limits";
+import { MoveQueueButton, SideEffects } from "../components/actions/bulk-actions";
+import { LimitsCard, SetBy } from "../components/actions/limits";
+import { BacklogCard } from "../components/jobs/breakdown";
+import { oldestDue } from "../components/jobs/job-state";
 import {
     deadStat,
     MetricsCharts,
     PeriodTabs,
     SampleStatus,
     useOverview,
-} from "../components/metrics";
-import { PageHeader, Stats, type Stat } from "../components/page";
-import { PauseQueueButton, QueueBadge } from "../components/queue-table";
-import { Loaded } from "../components/states";
+} from "../components/monitoring/metrics";
+import { PauseQueueButton, QueueBadge } from "../components/monitoring/queue-table";
+import { DialogButton } from "../components/ui/action";
+import { stateLabel } from "../components/ui/badge";
+import { Dialog } from "../components/ui/dialog";
+import { NumberField } from "../components/ui/form";
+import { PageHeader, Stats, type Stat } from "../components/ui/page";
+import { Loaded } from "../components/ui/states";
 import { post } from "../lib/api";
 import { timeToEmpty } from "../lib/estimate";
 import { compact, number, plural } from "../lib/format";

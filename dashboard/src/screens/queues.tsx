@@ -1,10 +1,10 @@
 // The list of queues.
-import { Filters } from "../components/form";
-import { SampleStatus } from "../components/metrics";
-import { PageHeader } from "../components/page";
-import { QueueTable, useQueues } from "../components/queue-table";
-import { LoadedCard } from "../components/states";
-import { Pager } from "../components/table";
+import { SampleStatus } from "../components/monitoring/metrics";
+import { QueueTable, useQueues } from "../components/monitoring/queue-table";
+import { Filters } from "../components/ui/form";
+import { PageHeader } from "../components/ui/page";
+import { LoadedCard } from "../components/ui/states";
+import { Pager } from "../components/ui/table";
 import { plural } from "../lib/format";
 import { route } from "../lib/router";
 

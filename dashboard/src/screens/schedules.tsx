@@ -1,12 +1,12 @@
 // The schedules and their next runs.
 import { CalendarClock, Zap } from "lucide-preact";
-import { ActionButton, PauseToggle } from "../components/action";
-import { StateBadge } from "../components/badge";
-import { ListScreen, type Page } from "../components/list-screen";
-import { Name } from "../components/name";
-import { Empty } from "../components/states";
-import type { Column } from "../components/table";
-import { Time } from "../components/time";
+import { ActionButton, PauseToggle } from "../components/ui/action";
+import { StateBadge } from "../components/ui/badge";
+import { ListScreen, type Page } from "../components/ui/list-screen";
+import { Name } from "../components/ui/name";
+import { Empty } from "../components/ui/states";
+import type { Column } from "../components/ui/table";
+import { Time } from "../components/ui/time";
 import { get, post, serverNow } from "../lib/api";
 import { absolute, duration, number } from "../lib/format";
 import { jobLink } from "../lib/router";

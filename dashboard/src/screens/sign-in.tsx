@@ -1,8 +1,8 @@
 // Asks for the access token of `jobqueue serve`.
 import { useEffect } from "preact/hooks";
-import { InputField, readForm } from "../components/form";
-import { Brand } from "../components/sidebar";
-import { Notice } from "../components/states";
+import { InputField, readForm } from "../components/ui/form";
+import { Brand } from "../components/ui/sidebar";
+import { Notice } from "../components/ui/states";
 import { signIn, tokenRejected } from "../lib/session";
 
 export function SignInScreen() {

@@ -1,17 +1,17 @@
 // The live workers and the jobs that they are running.
 import { ServerOff } from "lucide-preact";
-import { StateBadge } from "../components/badge";
-import { Name } from "../components/name";
-import { PageHeader } from "../components/page";
-import { Empty, LoadedCard } from "../components/states";
-import { Count, Pager, Table, type Column } from "../components/table";
-import { Time } from "../components/time";
 import {
     hostOf,
     PauseWorkerButton,
     ResumeWorkerButton,
     StopWorkerButton,
-} from "../components/workers";
+} from "../components/actions/workers";
+import { StateBadge } from "../components/ui/badge";
+import { Name } from "../components/ui/name";
+import { PageHeader } from "../components/ui/page";
+import { Empty, LoadedCard } from "../components/ui/states";
+import { Count, Pager, Table, type Column } from "../components/ui/table";
+import { Time } from "../components/ui/time";
 import { bytes, NO_VALUE, plural } from "../lib/format";
 import { usePoll } from "../lib/poll";
 import { jobLink, link, queueLink, route } from "../lib/router";

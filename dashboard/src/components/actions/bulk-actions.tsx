@@ -1,0 +1,297 @@
+// Buttons such as "Retry all", which act on all jobs that match a filter. Each opens a dialog:
+//
+// 1. A dry run counts the jobs. Its reply has the cutoff time `until`.
+// 2. The user confirms that count.
+// 3. The action runs with the same `until`, so it spares the jobs that have arrived since.
+//
+// One request handles only some of the jobs, so both runs follow a cursor until they are complete.
+import type { ComponentChildren } from "preact";
+import { useEffect, useId, useState } from "preact/hooks";
+import { post, MAX_PAGE_SIZE, serverInfo } from "../../lib/api";
+import type { Filter } from "../../lib/filter";
+import { describeFilter, number, plural } from "../../lib/format";
+import { ONCE, usePoll } from "../../lib/poll";
+import type { BulkResult, QueueList } from "../../lib/types";
+import type { Params } from "../../lib/url";
+import { DialogButton } from "../ui/action";
+import { Dialog } from "../ui/dialog";
+import { InputField } from "../ui/form";
+import { Progress } from "../ui/progress";
+import { Notice } from "../ui/states";
+
+const TYPING_PAUSE_MS = 600;
+
+export type Verb = "Retry" | "Run" | "Rerun" | "Move" | "Cancel" | "Stop" | "Delete";
+
+interface Action {
+    /** The last segment of the API's path. */
+    route: string;
+    /** Begins the message afterwards, as in "Retried 3 jobs." */
+    resultVerb: string;
+    /** Explains the action in its confirmation. */
+    effect: string;
+    destructive?: true;
+}
+
+export const ACTIONS: Record<Verb, Action> = {
+    Retry: {
+        route: "retry",
+        resultVerb: "Retried",
+        effect: "The jobs will run again.",
+    },
+    Run: {
+        route: "retry",
+        resultVerb: "Enqueued",
+        effect: "The jobs become due now. Limits and pauses still apply.",
+    },
+    Rerun: {
+        route: "rerun",
+        resultVerb: "Pushed",
+        effect: "Each will be pushed as a new job, which repeats what the old one did.",
+    },
+    Move: {
+        route: "move",
+        resultVerb: "Moved",
+        effect: "Moved jobs keep their ids, due times and order.",
+    },
+    Cancel: {
+        route: "cancel",
+        resultVerb: "Cancelled",
+        effect: "You can retry them later. Their pending undos and failure hooks will run, but not Laravel's failed().",
+        destructive: true,
+    },
+    Stop: {
+        route: "cancel",
+        resultVerb: "Stopping",
+        effect: "The jobs will be killed and kept as cancelled. Their pending undos will run.",
+        destructive: true,
+    },
+    Delete: {
+        route: "delete",
+        resultVerb: "Deleted",
+        effect: "This is permanent. Running jobs must be stopped first.",
+        destructive: true,
+    },
+};
+
+export const actionParams = (verb: Verb): Params => (verb === "Stop" ? { hard: true } : {});
+
+/** Returns props for an action's Dialog. "Keep jobs" avoids two buttons that both say "Cancel". */
+export const dialogStyle = (verb: Verb) => ({
+    dismissLabel: ACTIONS[verb].route === "cancel" ? "Keep jobs" : undefined,
+    destructive: ACTIONS[verb].destructive,
+    stoppable: true,
+});
+
+/** Says what a cancellation or deletion means for other jobs and for a framework's records. */
+export function SideEffects({ verb }: { verb: Verb }) {
+    if (!ACTIONS[verb].destructive) return null;
+    return (
+        <>
+            <p class="muted">Chains, chords and batches wait for or end with their members.</p>
+            {verb === "Delete" && serverInfo.value?.deletes_only_in_store && (
+                <p class="muted">
+                    Like <code>queue:clear</code>, this changes only the store, and not a
+                    framework's failed jobs, results, unique locks or batches.
+                </p>
+            )}
+        </>
+    );
+}
+
+/** Redis Cluster cannot move a job atomically, because its queues are on different nodes. */
+export const storeSupports = (verb: Verb) =>
+    verb !== "Move" || serverInfo.value?.driver !== "redis-cluster";
+
+/** Narrows a filter without a state to the jobs that wait for their next try or have none left. */
+export const failedJobFilters = (filter: Filter): Filter[] =>
+    filter.state ? [filter] : ["retrying", "dead"].map((state) => ({ ...filter, state }));
+
+/** Leaves out the jobs that died long ago, which have nothing to do with a current incident. */
+export const recentlyFailedJobFilters = (filter: Filter): Filter[] =>
+    failedJobFilters(filter).map((each) =>
+        each.state === "dead" && !each.newer_than && !each.older_than
+            ? { ...each, newer_than: "1d" }
+            : each,
+    );
+
+/** Asks for the queue to move jobs to, and suggests the queues that have a worker. */
+export function TargetQueueField({ onChange }: { onChange?: (queue: string) => void }) {
+    const listId = useId();
+    const [target, setTarget] = useState("");
+    const list = usePoll<QueueList>("queues", { search: target, limit: MAX_PAGE_SIZE }, ONCE).data;
+    const served = list?.queues.filter((queue) => queue.workers).map(({ queue }) => queue);
+    const isUnserved = target !== "" && served?.includes(target) === false;
+    return (
+        <>
+            <InputField
+                label="To queue"
+                hint={
+                    isUnserved ? "No worker is known to serve it." : "An existing or a new queue."
+                }
+                name="to"
+                required
+                autocomplete="off"
+                autocapitalize="none"
+                list={listId}
+                onInput={({ currentTarget: { value } }) => {
+                    setTarget(value);
+                    onChange?.(value);
+                }}
+            />
+            <datalist id={listId}>
+                {served?.map((queue) => (
+                    <option key={queue} value={queue} />
+                ))}
+            </datalist>
+        </>
+    );
+}
+
+interface BulkProps {
+    /** The text of the button, by default "VERB all". With `before`, the dialog uses it too. */
+    label?: string;
+    verb: Exclude<Verb, "Rerun">;
+    /** Job names must be full names. Several filters must not overlap: their counts are added. */
+    filter: Filter | Filter[];
+    /**
+     * An additional action, such as the "Resume" of "Resume and retry". It gets the values of the
+     * dialog's fields, and runs first, even if no job matches.
+     */
+    before?: (values: Record<string, string>) => Promise<unknown>;
+    /** The text and form fields for `before`. */
+    children?: ComponentChildren;
+}
+
+/**
+ * Sends each request page by page, until it is complete or `stopped` is aborted. Returns one total
+ * for each request that it began. `onProgress` gets the totals after every page.
+ */
+async function runRequests(
+    verb: Verb,
+    requests: Params[],
+    stopped: AbortSignal,
+    onProgress: (totals: BulkResult[]) => void,
+) {
+    const totals: BulkResult[] = [];
+    for (const [index, request] of requests.entries()) {
+        // Without `all`, the server refuses an empty filter.
+        let params: Params = { ...request, all: true, exact_name: true, ...actionParams(verb) };
+        while (!totals[index]?.complete && !stopped.aborted) {
+            const page = await post<BulkResult>(`bulk/${ACTIONS[verb].route}`, params);
+            const earlier = totals[index];
+            totals[index] = earlier ? { ...page, ...sum([page, earlier]) } : page;
+            params = { ...params, after: page.next, until: page.until };
+            if (!stopped.aborted) onProgress([...totals]);
+        }
+    }
+    return totals;
+}
+
+const sum = (results: BulkResult[]) => ({
+    affected: results.reduce((total, { affected }) => total + affected, 0),
+    skipped: results.reduce((total, { skipped }) => total + skipped, 0),
+    skip_reason: results.find(({ skip_reason }) => skip_reason)?.skip_reason ?? null,
+});
+
+function BulkDialog({ label, verb, filter, before, children }: BulkProps) {
+    const { resultVerb, effect } = ACTIONS[verb];
+    const filters = [filter].flat();
+    const [targetQueue, setTargetQueue] = useState("");
+    // The totals of the dry run and of the real run, with one entry for each filter.
+    const [counted, setCounted] = useState<BulkResult[]>([]);
+    const [applied, setApplied] = useState<BulkResult[]>();
+    const [error, setError] = useState<Error>();
+    // The filters are handled in order, so a run is complete once the last one is.
+    const isComplete = (totals: BulkResult[]) => !!totals[filters.length - 1]?.complete;
+    const needsTarget = verb === "Move" && !targetQueue;
+
+    // The dry run. Which jobs can be moved depends on the target, so a new target repeats it.
+    useEffect(() => {
+        const stopped = new AbortController();
+        const requests = filters.map((each) => ({ ...each, to: targetQueue, dry_run: true }));
+        const count = () => runRequests(verb, requests, stopped.signal, setCounted).catch(setError);
+        if (!needsTarget) setTimeout(count, targetQueue ? TYPING_PAUSE_MS : 0);
+        return () => stopped.abort();
+    }, [targetQueue]);
+
+    function changeTarget(queue: string) {
+        setTargetQueue(queue);
+        setCounted([]);
+        setError(undefined);
+    }
+
+    async function submit(values: Record<string, string>, closed: AbortSignal) {
+        await before?.(values);
+        const requests = filters.map((each, i) => ({
+            ...each,
+            to: targetQueue,
+            until: counted[i]?.until,
+        }));
+        const totals = await runRequests(verb, requests, closed, setApplied);
+        const { affected, skipped, skip_reason } = sum(totals);
+        const stopNote = isComplete(totals) ? "" : " Stopped before the end.";
+        const result = `${resultVerb} ${plural(affected, "job")}.${stopNote}`;
+        if (skipped > 0) throw new Error(`${result} Skipped ${number(skipped)}: ${skip_reason}.`);
+        return result;
+    }
+
+    const { affected: count, skipped, skip_reason } = sum(counted);
+    const summary = `${before ? label : verb} ${plural(count, "job")}`;
+    const titleWhileCounting =
+        counted.length > 0 ? `Counting jobs: ${number(count)} so far…` : `${verb} jobs`;
+    return (
+        <Dialog
+            title={isComplete(counted) ? `${summary}?` : titleWhileCounting}
+            submitLabel={isComplete(counted) ? summary : verb}
+            disabled={!isComplete(counted) || (count === 0 && !before)}
+            {...dialogStyle(verb)}
+            onSubmit={submit}
+        >
+            {verb === "Move" && <TargetQueueField onChange={changeTarget} />}
+            {children}
+            {filters.map((each, i) => (
+                <p>
+                    {i === 0 ? "This applies" : "It also applies"} to all jobs with{" "}
+                    <strong>{describeFilter(each)}</strong>
+                    {filters.length > 1 && counted[i] && ` (${number(counted[i].affected)})`}.
+                </p>
+            ))}
+            <p class="muted">{effect} Jobs that arrive after this count are not affected.</p>
+            <SideEffects verb={verb} />
+            {skipped > 0 && (
+                <p>
+                    {plural(skipped, "matching job")} will be skipped: {skip_reason}
+                </p>
+            )}
+            {filters[0]?.search && (
+                <Notice tone="warning">
+                    A search can select jobs that only mention this text.
+                </Notice>
+            )}
+            {applied && (
+                <Progress
+                    label={`${resultVerb} jobs`}
+                    total={count}
+                    parts={{ accent: sum(applied).affected }}
+                />
+            )}
+            {error && <Notice tone="danger">{error.message}</Notice>}
+        </Dialog>
+    );
+}
+
+export function BulkButton(props: BulkProps) {
+    if (!storeSupports(props.verb)) return null;
+    return (
+        <DialogButton
+            label={props.label ?? `${props.verb} all`}
+            variant={ACTIONS[props.verb].destructive && "caution"}
+            dialog={<BulkDialog {...props} />}
+        />
+    );
+}
+
+export const MoveQueueButton = ({ queue }: { queue: string }) => (
+    <BulkButton label="Move jobs" verb="Move" filter={{ state: "waiting", queue }} />
+);

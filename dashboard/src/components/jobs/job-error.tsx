@@ -1,0 +1,43 @@
+// A job's error with its stack trace, in which the frames of libraries are collapsed.
+import { plural } from "../../lib/format";
+import { parseTrace, type TraceSection } from "../../lib/trace";
+import type { Job } from "../../lib/types";
+import { Code } from "../ui/code";
+
+type JobErrorProps = Partial<NonNullable<Job["last_error"]>>;
+
+function Section({ kind, entries, libraries }: TraceSection) {
+    if (kind !== "library") return <div class={kind}>{entries.join("\n")}</div>;
+    return (
+        <details class="muted">
+            <summary>
+                {plural(entries.length, "library frame")}
+                {libraries.size > 0 && `: ${[...libraries].join(", ")}`}
+            </summary>
+            {entries.join("\n")}
+        </details>
+    );
+}
+
+export function JobError({ class: errorClass, message, location, trace }: JobErrorProps) {
+    const { sections, shorten } = parseTrace(trace ?? "");
+    return (
+        <div class="job-error">
+            {(errorClass || message) && (
+                <p>
+                    {errorClass && (
+                        <span class="danger">
+                            {errorClass}
+                            {message && ": "}
+                        </span>
+                    )}
+                    <span title={message ?? ""}>{shorten(message ?? "")}</span>
+                </p>
+            )}
+            {location && !message?.includes(location) && (
+                <code title={location}>at {shorten(location)}</code>
+            )}
+            {trace && <Code label="Stack trace">{sections.map(Section)}</Code>}
+        </div>
+    );
+}

@@ -1,0 +1,156 @@
+// A card with a time series chart, drawn by uPlot. The legend shows the values under the pointer.
+import { useEffect, useRef, useState } from "preact/hooks";
+import uPlot from "uplot";
+import { clock, NO_VALUE, zonedClock } from "../../lib/format";
+import { theme } from "../../lib/theme";
+import type { Tone } from "./badge";
+import { Card } from "./page";
+
+export interface Series {
+    label: string;
+    tone: Tone;
+    values: (number | null)[];
+    filled?: boolean;
+}
+
+interface ChartProps {
+    title: string;
+    /** Seconds since the Unix epoch, one for each value of a series. */
+    times: number[];
+    series: Series[];
+    format: (value: number) => string;
+}
+
+/** The possible distances between labels on the time axis, in seconds. */
+const TIME_TICKS = [1, 2, 5, 10, 15, 30, 60, 120, 180, 360, 720].map((minutes) => minutes * 60);
+
+/** The value axis ends at this multiple of the highest value. */
+const HEADROOM = 1.1;
+const GRID_COLOR = "#8791a52e";
+/** Appended to a line's #rrggbb color, this gives the translucent color of the area below it. */
+const FILL_ALPHA = "22";
+
+/** Reads a series' color from theme.css, because a canvas cannot use CSS variables. */
+function solidColor(container: HTMLElement, tone: Tone): string {
+    const probe = container.appendChild(document.createElement("span"));
+    probe.className = `tone-${tone}`;
+    const color = getComputedStyle(probe).getPropertyValue("--tone-solid").trim();
+    probe.remove();
+    return color;
+}
+
+/** Returns the indexes of values that have no neighbor, which a line alone would not show. */
+function isolatedPoints(plot: uPlot, seriesIndex: number): number[] {
+    const values = Array.from(plot.data[seriesIndex] ?? []);
+    return values.flatMap((value, i) =>
+        value != null && values[i - 1] == null && values[i + 1] == null ? [i] : [],
+    );
+}
+
+/** Estimates the width of the value axis. uPlot passes null before it has computed the labels. */
+function axisWidth(labels: string[] | null): number {
+    const marginPx = 22;
+    const characterPx = 6.5;
+    const minCharacters = 3;
+    const lengths = (labels ?? []).map((label) => label.length);
+    return marginPx + characterPx * Math.max(minCharacters, ...lengths);
+}
+
+function plotOptions(container: HTMLElement, { series, format }: ChartProps): uPlot.Options {
+    const { color, fontFamily } = getComputedStyle(container);
+    const axis = { stroke: color, font: `11px ${fontFamily}`, ticks: { show: false } };
+    return {
+        width: container.clientWidth,
+        height: container.clientHeight,
+        padding: [12, 16, 0, 0],
+        legend: { show: false },
+        cursor: { y: false, drag: { x: false }, sync: { key: "charts" } },
+        scales: { y: { range: (_plot, _min, max) => [0, max ? max * HEADROOM : 1] } },
+        axes: [
+            {
+                ...axis,
+                size: 28,
+                space: 60,
+                grid: { show: false },
+                values: (_plot, ticks) => ticks.map(clock),
+                incrs: TIME_TICKS,
+            },
+            {
+                ...axis,
+                size: (_plot, labels) => axisWidth(labels),
+                space: 28,
+                grid: { stroke: GRID_COLOR, width: 1 },
+                values: (_plot, ticks) => ticks.map(format),
+            },
+        ],
+        series: [
+            {}, // To uPlot, the times are the first series.
+            ...series.map(({ tone, filled }) => {
+                const stroke = solidColor(container, tone);
+                return {
+                    stroke,
+                    width: 1.75,
+                    fill: filled ? stroke + FILL_ALPHA : undefined,
+                    points: { show: false, filter: isolatedPoints, size: 5, fill: stroke },
+                };
+            }),
+        ],
+    };
+}
+
+/** Shows the values at `index`, the point under the pointer, or else the latest values. */
+function Legend({ times, series, format, index }: ChartProps & { index: number | null }) {
+    const time = index === null ? undefined : times[index];
+    return (
+        <ul class="row legend">
+            {time !== undefined && <li class="legend-time">{zonedClock(time)}</li>}
+            {series.map(({ label, tone, values }) => {
+                // The last interval may have just begun and have no value yet.
+                const value = index === null ? (values.at(-1) ?? values.at(-2)) : values[index];
+                return (
+                    <li key={label} class={`tone-${tone}`}>
+                        {label} <strong>{value == null ? NO_VALUE : format(value)}</strong>
+                    </li>
+                );
+            })}
+        </ul>
+    );
+}
+
+export function Chart(props: ChartProps) {
+    const { title, times, series, format } = props;
+    const container = useRef<HTMLDivElement>(null);
+    const plot = useRef<uPlot>(null);
+    const [index, setIndex] = useState<number | null>(null);
+    const data: uPlot.AlignedData = [times, ...series.map(({ values }) => values)];
+    const peak = Math.max(0, ...series.flatMap(({ values }) => values.map((value) => value ?? 0)));
+
+    // The colors are drawn into the canvas, so a change of the theme creates the plot again.
+    useEffect(() => {
+        const element = container.current!;
+        const hooks = { setCursor: [({ cursor }: uPlot) => setIndex(cursor.idx ?? null)] };
+        const created = new uPlot({ ...plotOptions(element, props), hooks }, data, element);
+        const observer = new ResizeObserver(() =>
+            created.setSize({ width: element.clientWidth, height: element.clientHeight }),
+        );
+        observer.observe(element);
+        plot.current = created;
+        return () => {
+            observer.disconnect();
+            created.destroy();
+        };
+    }, [theme.value]);
+
+    useEffect(() => plot.current?.setData(data), [times, series]);
+
+    return (
+        <Card title={title} aside={<Legend {...props} index={index} />}>
+            <div
+                ref={container}
+                class="chart"
+                role="img"
+                aria-label={`${title} chart. The highest value is ${format(peak)}.`}
+            />
+        </Card>
+    );
+}

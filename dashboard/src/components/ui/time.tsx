@@ -1,0 +1,27 @@
+// A relative time such as "3 min ago", which keeps itself up to date.
+import { signal } from "@preact/signals";
+import { serverNow } from "../../lib/api";
+import { absolute, NO_VALUE, relative } from "../../lib/format";
+
+const ticks = signal(0);
+setInterval(() => {
+    if (!document.hidden) ticks.value++;
+}, 1000);
+
+/** Returns the current time, and renders the calling component again every second. */
+export function useNow(): number {
+    void ticks.value; // Reading a signal subscribes the component to it.
+    return serverNow();
+}
+
+/** `withDate` shows the date, time and zone, which are otherwise only a tooltip. */
+export function Time({ at, withDate }: { at: string | null | undefined; withDate?: boolean }) {
+    const now = useNow();
+    if (!at) return <span class="muted">{NO_VALUE}</span>;
+    return (
+        <time dateTime={at} title={absolute(at)}>
+            {relative(at, now)}
+            {withDate && ` · ${absolute(at)}`}
+        </time>
+    );
+}
