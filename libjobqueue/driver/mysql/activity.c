@@ -1,13 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Adds, reads, trims and pops (reads and deletes) the entries of the activity log, in which workers
- * record metrics and recent jobs for the dashboard. The queries are in sql/queries/activity.sql.
- *
- * An entry (jobq_activity) is identified by its kind, queue, time and label. It holds a few
- * counters (`sums`), a maximum (`peak`) and opaque data, whose meaning depends on the kind.
- *
- * Entries differ in size, so each has a "weight": 1 for an entry of metrics, and more for a large
- * list of recent jobs. Callers say how much to read or keep as a total weight (range->weight).
+ * Adds, reads, trims and pops the entries of the activity log.
  */
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/activity.sql.inc"
@@ -46,8 +39,8 @@ static int insert_entries(mysql_store *store, void *context)
     return jobq__mysql_insert_rows(store, SQL_ACTIVITY_ADD, args, ROW_SIZE, list->count);
 }
 
-/* Adds the entries. Every process that runs jobs calls this regularly, so it also does an unrelated
- * periodic task: merging the rows that track the size of queues with a capacity (capacity.c). */
+/* Every process that runs jobs calls this regularly, so it also does an unrelated periodic task:
+ * compacting the size deltas. */
 int jobq__mysql_add_activity(void *handle, const jobq_activity *entries, size_t count)
 {
     mysql_store *store = handle;
@@ -62,8 +55,6 @@ int jobq__mysql_add_activity(void *handle, const jobq_activity *entries, size_t 
     return rc;
 }
 
-/* Reads the newest entries of the time range into range->entries, until they weigh
- * range->weight. */
 static int select_entries(mysql_store *store, void *context)
 {
     jobq_activity_range *range = context;
@@ -82,8 +73,6 @@ int jobq__mysql_read_activity(void *handle, jobq_activity_range *range)
     return jobq__mysql_run_operation(handle, MYSQL_AUTOCOMMIT, select_entries, range);
 }
 
-/* Deletes a bounded number of entries older than range->from_ms, from any queue. If the range names
- * a queue, also deletes that queue's oldest entries until about range->weight is left. */
 static int trim_entries(mysql_store *store, void *context)
 {
     enum { CUTOFF_AT, CUTOFF_LABEL };
@@ -105,7 +94,6 @@ static int trim_entries(mysql_store *store, void *context)
     if (!row->copy(row, CUTOFF_LABEL, &store->scratch, &label))
         return jobq__error_nomem();
 
-    /* Delete that entry and all older ones. */
     return jobq__mysql_run(
         store, SQL_EXCESS_ACTIVITY_DELETE,
         ARGS(kind, queue, int_arg(row->integer(row, CUTOFF_AT)), bytes_arg(label)));
@@ -118,7 +106,6 @@ int jobq__mysql_trim_activity(void *handle, const jobq_activity_range *range)
     return jobq__mysql_run_operation(handle, MYSQL_AUTOCOMMIT, trim_entries, &copy);
 }
 
-/* Locks the queue's oldest entries, reads them into range->entries, and deletes those it read. */
 static int pop_entries(mysql_store *store, void *context)
 {
     jobq_activity_range *range = context;
@@ -132,7 +119,6 @@ static int pop_entries(mysql_store *store, void *context)
     if (rc != 0 || !range->entries)
         return rc;
 
-    /* Delete up to and including the last entry that was read, with the same query as a trim. */
     last = range->entries;
     while (last->next)
         last = last->next;

@@ -1,15 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Admits jobs: makes jobs ready that were blocked by a rate or concurrency limit. Limits apply to a
- * group of jobs, such as those of one tenant. The coordinator, the code that applies the limits,
- * has already decided on "admissions" such as "the first 5 jobs of acme". In the transaction of
- * kv_commit.c, this file:
- * 1. finds the first blocked jobs of each group, without locking them;
- * 2. locks them by their primary key, so as not to wait for jobs that an application has pushed in
- *    a transaction that is still open;
- * 3. makes them ready;
- * 4. tells the coordinator about groups that had too few jobs, through the journal, its table of
- *    events.
+ * Carries out a commit's admissions. It finds the first blocked jobs of each group without a lock,
+ * and then locks them by their primary key, so as not to wait for jobs that an application has
+ * pushed in a transaction that is still open.
  */
 #include <stdlib.h>
 #include <time.h>
@@ -19,7 +12,7 @@
 
 enum { GROUPS_PER_QUERY = 64, MAX_PAUSE_MS = 16 };
 
-/* The progress of one admission, which is a request to admit the first `count` jobs of a group. */
+/* The progress of one admission. */
 typedef struct {
     int64_t admitted;
     bool is_contended; /* another transaction has locked or removed the group's next job */
@@ -29,7 +22,7 @@ typedef struct {
     const jobq_kv_commit *commit;
     group_progress *groups; /* one for each admission */
     /* The candidates: the first blocked jobs of each group, in the order in which they run. */
-    int64_t seqs[JOBQ_KV_MAX_ITEMS];         /* their primary keys */
+    int64_t seqs[JOBQ_KV_MAX_ITEMS];
     size_t group_indexes[JOBQ_KV_MAX_ITEMS]; /* into `groups` and the commit's admissions */
     size_t count;
     bool any_contended;
@@ -107,7 +100,6 @@ static int lock_candidates(mysql_store *store, admission_call *call)
     return 0;
 }
 
-/* Finds and locks the jobs to admit. */
 static int choose_jobs(mysql_store *store, admission_call *call)
 {
     const size_t total = call->commit->admission_count;
@@ -122,7 +114,6 @@ static int choose_jobs(mysql_store *store, admission_call *call)
     return rc == 0 && call->count > 0 ? lock_candidates(store, call) : rc;
 }
 
-/* Returns the JOBQ_ADMISSION_* flags for candidate i, which say how it counts against limits. */
 static uint8_t candidate_flags(const admission_call *call, size_t i)
 {
     return call->commit->admissions[call->group_indexes[i]].flags;
@@ -157,11 +148,8 @@ static int admit_candidates(mysql_store *store, const admission_call *call)
     return rc;
 }
 
-/* Writes a SHORTFALL entry to the journal. If the coordinator asked for 5 jobs and only 3 were
- * admitted, it then frees the 2 unused slots of the limit, and considers the group empty.
- *
- * The group is not empty if its fourth job was merely locked. An ARRIVAL entry then announces the
- * remaining jobs as if they were new, so that a later round tries again. */
+/* A shortfall makes the coordinator consider the group empty. If the group's next job was merely
+ * locked, an arrival therefore announces the remaining jobs again. */
 static int report_shortfall(mysql_store *store, jobq_slice queue, const jobq_admission *admission,
                             const group_progress *group)
 {
@@ -196,9 +184,9 @@ static int report_shortfalls(mysql_store *store, admission_call *call)
     return rc;
 }
 
-/* Carries out the commit's admissions. Waiting for a job that another client has locked would stop
- * the whole queue. Instead, this tries again after 1, 2, 4, 8 and 16 ms, which outlasts the
- * driver's own transactions, and then leaves that group for a later round. */
+/* Waiting for a job that another client has locked would stop the whole queue. Instead, this tries
+ * again after 1, 2, 4, 8 and 16 ms, which outlasts the driver's own transactions, and then leaves
+ * that group for a later round. */
 int jobq__mysql_admit(mysql_store *store, const jobq_kv_commit *commit)
 {
     admission_call call = {.commit = commit,

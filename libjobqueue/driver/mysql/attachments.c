@@ -1,34 +1,16 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads and changes a job's attachments: named values that are stored with the job, such as a
- * signal sent to it or the saved result of a step of its handler. A delayed job can await one name,
- * and writing that name ends its delay. For example, a job that awaits the signal "approved" sleeps
- * until another process writes that signal.
- *
- * The entry point is jobq__mysql_attachments, near the end. One call can combine these requests:
- *
- *     params->writes    set these values; a NULL value deletes the name
- *     params->only_new  reject the call if one of those names exists
- *     params->awaited   make the job await this name, or get its value if it has one already
- *     params->read      return all values
- *
- * A rejected call changes nothing. It returns 0, with the reason in params->result.
- *
- * A call from the job's own worker is "fenced": it applies only while that worker still has the job
- * reserved, which params->token proves.
- *
- * attachments_fast.c does the common calls in one round trip. For the others, this file locks the
- * job's row, writes the values, updates the job and reads the result.
+ * Reads and changes a job's attachments. The common calls take one round trip. Any other call locks
+ * the job's row, writes the values, updates the job and reads the result.
  */
 #include "driver/mysql/attachments.h"
 
 #include "driver/mysql/sql/queries/attachments.sql.inc"
 #include "driver/mysql/sql/queries/common.sql.inc"
 
-/* The job whose attachments are accessed. */
 typedef struct {
-    int64_t seq;   /* primary key */
-    int64_t state; /* SQL_STATE_*, or the key of the worker that has reserved the job */
+    int64_t seq;
+    int64_t state;
     bool has_attachments;
     jobq_slice awaited;         /* NULL if the job awaits nothing */
     mysql_journal_job identity; /* its queue, id and group */
@@ -58,8 +40,6 @@ static int select_and_lock_job(mysql_store *store, const jobq_attachments *param
                                   row_out);
 }
 
-/* Fills in `job`. Rejects the call in params->result if the worker has lost the job, the job does
- * not exist, or a write finds it done. */
 static int find_job(mysql_store *store, jobq_attachments *params, job_row *job)
 {
     enum { SEQ, STATE, HAS_ATTACHMENTS, AWAITED, NOW, FIRST_IDENTITY_COLUMN };
@@ -84,7 +64,6 @@ static int find_job(mysql_store *store, jobq_attachments *params, job_row *job)
     return jobq__mysql_read_journal_job(store, row, FIRST_IDENTITY_COLUMN, &job->identity);
 }
 
-/* Rejects the call in params->result if one of the names to write exists. */
 static int check_names_are_new(mysql_store *store, jobq_attachments *params, const job_row *job)
 {
     if (!job->has_attachments)
@@ -104,11 +83,8 @@ static int check_names_are_new(mysql_store *store, jobq_attachments *params, con
     return 0;
 }
 
-/* Inserts two boundary rows, which sort before and after the job's attachments. InnoDB also locks
- * the gaps next to the rows that it scans. The boundaries confine such locks to this job.
- *
- * They can exist already if someone has truncated jobqueue_job, so that primary keys are
- * reused. The attachments that the earlier job left behind are then deleted first. */
+/* The boundary rows can exist already if someone has truncated jobqueue_job, so that primary keys
+ * are reused. The attachments that the earlier job left behind are then deleted first. */
 static int add_boundaries(mysql_store *store, const job_row *job)
 {
     const mysql_arg *args =
@@ -154,7 +130,6 @@ static bool writes_name(const jobq_attachments *params, jobq_slice name)
     return false;
 }
 
-/* Sets params->awaited_value if the awaited name has a value already. */
 static int read_awaited_value(mysql_store *store, jobq_attachments *params, const job_row *job)
 {
     jobq__sql_rows *row;
@@ -166,13 +141,10 @@ static int read_awaited_value(mysql_store *store, jobq_attachments *params, cons
     return row->copy(row, 0, params->out, &params->awaited_value) ? 0 : jobq__error_nomem();
 }
 
-/* Wakes the job if it is delayed, because the name that it awaits has been written. */
 static int end_delay(mysql_store *store, job_row *job)
 {
     if (job->state != SQL_STATE_DELAYED)
         return 0;
-    /* A job with a group must pass the group's limits next. The code that applies limits learns of
-     * the job through the journal, the table of job events. */
     jobq__mysql_journal_available(store, &job->identity);
     return jobq__mysql_run(store, SQL_JOBS_WAKE, ARGS(int_arg(job->seq)));
 }
@@ -269,8 +241,6 @@ static int change_and_read(mysql_store *store, void *context)
     return handled ? 0 : use_separate_statements(store, params);
 }
 
-/* A write whose reply is lost fails with JOBQ_EUNKNOWN. With params->no_wait, the call gives up
- * after a few milliseconds if the job's row is locked. */
 int jobq__mysql_attachments(void *handle, jobq_attachments *params)
 {
     const int flags = (params->write_count ? MYSQL_REPORT_UNKNOWN : 0) |
@@ -279,7 +249,6 @@ int jobq__mysql_attachments(void *handle, jobq_attachments *params)
     return jobq__mysql_run_operation(handle, flags, change_and_read, params);
 }
 
-/* Deletes all attachments of the job with primary key `seq`, and notes that in its row. */
 int jobq__mysql_delete_attachments(mysql_store *store, int64_t seq)
 {
     const int rc = jobq__mysql_run(store, SQL_ATTACHMENTS_DELETE, ARGS(int_arg(seq)));

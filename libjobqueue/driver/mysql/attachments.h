@@ -1,22 +1,18 @@
 /* SPDX-License-Identifier: MIT
  *
- * Shared by the two ways to access a job's attachments, the named values that are stored with it:
- * attachments.c handles any call, and attachments_fast.c the common ones in one round trip.
+ * Shared by the two ways to access a job's attachments.
  */
 #ifndef JOBQ_DRIVER_MYSQL_ATTACHMENTS_H
 #define JOBQ_DRIVER_MYSQL_ATTACHMENTS_H
 
 #include "driver/mysql/mysql.h"
 
-/* A call from the job's own worker is "fenced": it applies only while that worker still has the job
- * reserved, so that a stalled worker cannot overwrite the work of its replacement. params->token
- * identifies the reservation by the job's primary key (seq) and a nonce. */
+/* A call from the job's own worker applies only while that worker still has the job reserved. */
 static inline bool is_fenced(const jobq_attachments *params)
 {
     return params->worker.p != NULL;
 }
 
-/* Whether the job begins to wait for an attachment to be written, such as an approval. */
 static inline bool starts_wait(const jobq_attachments *params)
 {
     return is_fenced(params) && params->awaited.p;

@@ -1,14 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads or writes a job's attachments (named values, such as the saved result of a step) in one
- * round trip. Only the common calls are handled here. For any other, and for one that the server
- * rejects, nothing changes and attachments.c takes over.
- *
- * A call from the job's own worker is "fenced": it applies only while that worker still has the job
- * reserved, which params->token proves with the job's primary key (seq) and a random nonce.
- *
- * Besides its `writes`, a call can ask to return all values (`read`), to be rejected if a name
- * exists (`only_new`), or to make the job wait until a name is written (`awaited`).
+ * Reads or writes a job's attachments in one round trip.
  */
 #include "driver/mysql/attachments.h"
 #include "driver/mysql/sql/queries/attachments_fast.sql.inc"
@@ -72,8 +64,7 @@ static int send_compound_write(mysql_store *store, const jobq_attachments *param
         values[i] = params->writes[i].value;
     }
 
-    /* Until the reply arrives, the block's transaction may be open or already committed. If the
-     * connection is lost while in_doubt is set, the write's outcome is reported as unknown. */
+    /* Until the reply arrives, the block's transaction may be open or already committed. */
     store->in_transaction = store->in_doubt = true;
     return jobq__mysql_first_result(store, &call, rows_out);
 }

@@ -1,11 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Keeps the jobs that wait for a limit (blocked jobs) in order when the server's clock is set back.
- *
- * The blocked jobs of a group, such as a tenant, run in the order of available_at. If job A is
- * blocked at 10:05, and the clock is then set back to 10:00, a new job B of the same group would
- * overtake A. B therefore gets its group's latest time, here 10:05, before its transaction commits.
- * Jobs with the same time run in the order of their primary key, `seq`.
+ * The blocked jobs of a group run in the order of available_at. If job A is blocked at 10:05, and
+ * the server's clock is then set back to 10:00, a new job B would overtake A. B therefore gets its
+ * group's latest time, here 10:05, before its transaction commits.
  */
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/blocked_order.sql.inc"

@@ -1,17 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Cancels jobs by id, in one transaction:
- *
- * 1. Lock the jobs that are not finished.
- * 2. Delete those that are waiting, or make them dead.
- * 3. Flag those that a worker has reserved, and increment the counter that workers poll for such
- *    requests (control.c). Its row is locked last, to avoid deadlocks.
- *
- * Removing a waiting job has two side effects. It is reported in the journal, the table of job
- * events that limits, batches and chains read (journal.c). And if another job (its successor) waits
- * for its unique key, the key is passed on.
- *
- * `seq` is a job's primary key.
+ * Cancels jobs by id, in one transaction. Waiting jobs are deleted or made dead. Reserved jobs get
+ * a cancel request. The row of the control version is locked last, to avoid deadlocks.
  */
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/cancel.sql.inc"
@@ -24,12 +14,12 @@ enum {
     JOB_SEQ,
     JOB_STATE,
     JOB_HISTORY,
-    JOB_KEY,             /* its unique key if it has a successor, and otherwise NULL */
-    JOB_HAS_ATTACHMENTS, /* it has saved progress or received signals */
-    JOB_JOURNAL_COLUMNS  /* the first of the columns that the journal needs */
+    JOB_KEY, /* its unique key if it has a successor, and otherwise NULL */
+    JOB_HAS_ATTACHMENTS,
+    JOB_JOURNAL_COLUMNS
 };
-/* Cancelling appends to each job's history of attempts. One UPDATE carries a bounded number of
- * histories, because the server searches that list once for each job. */
+/* One UPDATE carries a bounded number of histories, because the server searches that list once for
+ * each job. */
 enum { MAX_HISTORIES = 64, MAX_HISTORY_BYTES = 256 << 10 };
 
 typedef struct {
@@ -37,8 +27,6 @@ typedef struct {
     size_t count;
 } cancel_call;
 
-/* The jobs of one cancel call. Waiting jobs are cancelled here. Reserved jobs only get a cancel
- * request, on which their worker acts. */
 typedef struct {
     jobq_slice ids[MYSQL_MAX_BATCH]; /* of all requested jobs */
 
@@ -47,14 +35,13 @@ typedef struct {
     jobq_slice histories[MYSQL_MAX_BATCH], queues[MYSQL_MAX_BATCH], keys[MYSQL_MAX_BATCH];
     size_t waiting_count;
 
-    jobq_push *hooks; /* new jobs that run the waiting jobs' `failed` callbacks */
+    jobq_push *hooks;
     size_t hook_count;
 
     int64_t reserved_seqs[MYSQL_MAX_BATCH];
     size_t reserved_count;
 } locked_jobs;
 
-/* Adds the job in `row` to those that will be cancelled, and reports its end in the journal. */
 static int add_waiting_job(mysql_store *store, const jobq_cancel_params *params,
                            const jobq__sql_rows *row, locked_jobs *locked)
 {
@@ -96,7 +83,6 @@ static int lock_unfinished_jobs(mysql_store *store, const cancel_call *call, loc
                             ARGS(bytes_list_arg(locked->ids, call->count)), &rows);
     while (rc == 0 && rows->next(rows)) {
         const size_t i = (size_t)rows->integer(rows, JOB_INDEX);
-        /* In place of a state, a reserved job has the key of its worker. */
         const bool is_reserved = rows->integer(rows, JOB_STATE) >= SQL_FIRST_WORKER;
 
         /* A job that was not requested, or is returned twice, could overflow the arrays. */
@@ -124,7 +110,6 @@ static size_t count_jobs_for_update(const locked_jobs *locked, size_t first)
     return end - first;
 }
 
-/* Makes the waiting jobs dead, and schedules the deletion of those that have a retention period. */
 static int mark_dead(mysql_store *store, const locked_jobs *locked, uint8_t reason)
 {
     int rc = 0;
@@ -134,8 +119,6 @@ static int mark_dead(mysql_store *store, const locked_jobs *locked, uint8_t reas
         const mysql_arg seqs = int_list_arg(locked->seqs + first, count);
         const mysql_arg histories = bytes_list_arg(locked->histories + first, count);
         const mysql_arg retentions = int_list_arg(locked->retentions_ms + first, count);
-        /* The statement repeats a section for each job, to select its history. The count is rounded
-         * up, so that few variants have to be prepared. */
         const mysql_call update = {.sql = SQL_WAITING_JOBS_CANCEL,
                                    .args = ARGS(seqs, int_arg(reason), retentions, histories),
                                    .repeat = jobq__mysql_padded_length(count)};
@@ -149,8 +132,6 @@ static int mark_dead(mysql_store *store, const locked_jobs *locked, uint8_t reas
                            ARGS(int_list_arg(locked->seqs, locked->waiting_count)));
 }
 
-/* Deletes the waiting jobs or makes them dead. Then passes their unique keys to their successors,
- * and enqueues their `failed` callbacks. */
 static int cancel_waiting_jobs(mysql_store *store, const jobq_cancel_params *options,
                                const locked_jobs *locked)
 {
@@ -168,8 +149,6 @@ static int cancel_waiting_jobs(mysql_store *store, const jobq_cancel_params *opt
     return rc < 0 ? rc : jobq__mysql_push_failure_hooks(store, locked->hooks, locked->hook_count);
 }
 
-/* Asks the workers to stop the reserved jobs. A soft request asks the handler to stop, and a hard
- * one stops it by force. */
 static int request_cancellation(mysql_store *store, const locked_jobs *locked, bool is_hard)
 {
     const int rc = jobq__mysql_run(store, SQL_RESERVED_JOBS_REQUEST_CANCEL,
@@ -182,7 +161,6 @@ static int request_cancellation(mysql_store *store, const locked_jobs *locked, b
                            ARGS(int_arg(/* is_restart */ false)));
 }
 
-/* Takes back an earlier request_cancellation. */
 static int withdraw_cancel_requests(mysql_store *store, const locked_jobs *locked)
 {
     return jobq__mysql_run(store, SQL_RESERVED_JOBS_WITHDRAW_CANCEL,

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Enforces queue capacities (the maximum number of jobs) without locks between pushes, and without
- * counting the queue for every push:
+ * Enforces queue capacities without locks between pushes, and without counting the queue for every
+ * push:
  *
  * - jobqueue_capacity.remaining is the free capacity at the time of the last stored count.
  * - Each push since then has added a size delta: a row in jobqueue_size_delta with the number of
@@ -38,8 +38,6 @@ static int compare_with_cached(const void *name, const void *cached)
     return jobq__slice_compare(*(const jobq_slice *)name, jobq__slice(queue->name, queue->length));
 }
 
-/* Whether the queue has a capacity, according to the cache. Internal queues, which hold the jobs
- * that run `failed` callbacks, never have one. */
 bool jobq__mysql_has_capacity_limit(const mysql_store *store, jobq_slice queue)
 {
     const jobq__buf *cached = &store->capacity_cache.queues;
@@ -167,7 +165,6 @@ static int compact_deltas(mysql_store *store, void *queue_name)
     return rc;
 }
 
-/* Compaction is only an optimization, so errors are ignored. */
 void jobq__mysql_compact_deltas(mysql_store *store, jobq_slice queue)
 {
     jobq__mysql_run_operation(store, MYSQL_TRANSACTION, compact_deltas, &queue);

@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Enforces a queue's capacity, its maximum number of jobs.
- *
- * Counting a queue for every push would be slow. A push to a queue with a capacity therefore
- * inserts a "size delta", a row with the number of jobs that it has added. The last count plus the
- * deltas is an estimate of the queue's size. Compaction replaces the deltas by a new count.
+ * Enforces a queue's capacity during a push.
  */
 #ifndef JOBQ_DRIVER_MYSQL_CAPACITY_H
 #define JOBQ_DRIVER_MYSQL_CAPACITY_H
@@ -14,9 +10,9 @@
 /* The unused capacity of a queue during one push. */
 typedef struct {
     jobq_slice queue;
-    int64_t remaining;     /* at least this many jobs still fit; INT64_MAX = no limit */
-    int64_t added;         /* jobs added by this push */
-    bool needs_compaction; /* the queue's size deltas should be compacted */
+    int64_t remaining; /* at least this many jobs still fit; INT64_MAX = no limit */
+    int64_t added;     /* jobs added by this push */
+    bool needs_compaction;
 } mysql_quota;
 
 /* These three read, fill and empty the connection's cached list of the queues with a capacity. */
@@ -33,7 +29,7 @@ void jobq__mysql_compact_deltas(mysql_store *store, jobq_slice queue);
 void jobq__mysql_compact_all_deltas(mysql_store *store);
 
 /* One push can have jobs for several queues, so it keeps a quota for each that has a capacity. It
- * calls the functions below (quotas.c) in the order in which they are declared. */
+ * calls the functions below in the order in which they are declared. */
 typedef struct {
     mysql_quota *list;
     size_t count;
@@ -42,7 +38,6 @@ typedef struct {
 /* Adds the queue's quota, unless it is in the list. job_count is the size of the whole push. */
 int jobq__mysql_quotas_read(mysql_store *store, mysql_quotas *quotas, jobq_slice queue,
                             size_t job_count);
-/* Whether job_count more jobs fit into the queue. */
 bool jobq__mysql_quotas_allow(const mysql_quotas *quotas, jobq_slice queue, size_t job_count);
 /* Counts the item against its queue's quota, if its result says that it has added a job. */
 void jobq__mysql_quotas_charge(mysql_quotas *quotas, const jobq_push *item);

@@ -1,11 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Moves waiting or dead jobs to another queue in one transaction (jobq_queue_change). It locks the
- * jobs, asks the server which of them can move, updates those together, and counts them against
- * the target's capacity. Each job's result starts as JOBQ_ENOTFOUND, and becomes 0 if it is moved.
- *
- * The concurrency and rate limits of both queues must learn of the move, so it is also reported in
- * the journal, the table of job events that they read (journal.c).
+ * Moves waiting or dead jobs to another queue in one transaction. It locks the jobs, asks the
+ * server which of them can move, and updates those together.
  */
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/capacity.sql.inc"
@@ -14,12 +10,12 @@
 
 /* The columns of SQL_JOBS_TO_CHANGE_GET. */
 enum {
-    ID_INDEX,            /* the job's position in change->ids */
-    RESULT,              /* 0, or an error code if its unique key prevents the move */
-    SEQ,                 /* the primary key */
-    HAS_ATTACHMENTS,     /* whether it has saved progress, which is in another table */
-    FENCE,               /* how often it has been delivered to a worker */
-    FIRST_JOURNAL_COLUMN /* the remaining columns are for its journal entry */
+    ID_INDEX, /* the job's position in change->ids */
+    RESULT,   /* 0, or an error code if its unique key prevents the move */
+    SEQ,
+    HAS_ATTACHMENTS,
+    FENCE,
+    FIRST_JOURNAL_COLUMN
 };
 
 typedef struct {
@@ -37,7 +33,7 @@ static int add_if_movable(mysql_store *store, const jobq_queue_change *change,
     mysql_journal_job job;
     int rc;
 
-    /* The caller has checked that the job's saved progress allows a move. If the job has run since
+    /* The caller has checked that the job's attachments allow a move. If the job has run since
      * then, that check is out of date, so the job stays and is reported as not found. */
     if (has_attachments && row->integer(row, FENCE) > change->fences[i])
         return 0;
@@ -48,7 +44,6 @@ static int add_if_movable(mysql_store *store, const jobq_queue_change *change,
     rc = jobq__mysql_read_journal_job(store, row, FIRST_JOURNAL_COLUMN, &job);
     if (rc < 0)
         return rc;
-    /* The job no longer counts against the source's limits. */
     jobq__mysql_journal_end_admission(store, &job);
 
     jobs->has_attachments |= has_attachments;
@@ -72,8 +67,7 @@ static int set_queue(mysql_store *store, jobq_slice target, const movable_jobs *
     return jobq__mysql_run(store, SQL_ATTACHMENTS_QUEUE_SET, update.args);
 }
 
-/* If the target has a capacity, adds the moved jobs to its size estimate (capacity.c). Then writes
- * journal entries for the jobs that must now wait for one of the target's limits. */
+/* Counts the jobs against the target's capacity, and reports those that are blocked there. */
 static int report_to_target(mysql_store *store, jobq_slice target, const movable_jobs *jobs)
 {
     int64_t capacity = 0;
@@ -94,7 +88,7 @@ static int move_jobs(mysql_store *store, void *context)
 {
     const jobq_queue_change *change = context;
     const mysql_arg ids = bytes_list_arg(change->ids, change->count);
-    int64_t found_seqs[MYSQL_MAX_BATCH]; /* primary keys */
+    int64_t found_seqs[MYSQL_MAX_BATCH];
     movable_jobs jobs = {0};
     mysql_arg seqs;
     jobq__sql_rows *rows;
@@ -108,8 +102,8 @@ static int move_jobs(mysql_store *store, void *context)
         return found_count;
 
     seqs = int_list_arg(found_seqs, (size_t)found_count);
-    /* A job cannot move while another job waits for its unique key. Locking is a separate
-     * statement, so that the next query also sees waiters that were added during the lock wait. */
+    /* A job with a successor cannot move. Locking is a separate statement, so that the next query
+     * also sees successors that were added during the lock wait. */
     rc = jobq__mysql_select(store, SQL_JOBS_TO_CHANGE_LOCK, ARGS(seqs), &rows);
     if (rc < 0)
         return rc;
@@ -132,7 +126,6 @@ static int move_jobs(mysql_store *store, void *context)
 
 int jobq__mysql_change_queue(void *handle, jobq_queue_change *change)
 {
-    /* With MYSQL_REPORT_UNKNOWN, a lost reply to the commit results in JOBQ_EUNKNOWN. */
     const int flags = change->dry_run ? MYSQL_AUTOCOMMIT : MYSQL_TRANSACTION | MYSQL_REPORT_UNKNOWN;
 
     return jobq__mysql_run_operation(handle, flags, move_jobs, change);

@@ -1,13 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Clears a queue. Each call deletes a limited number of its waiting jobs in one transaction, and
- * tells the caller whether more may remain.
- *
- * Removing a waiting job has two side effects. It is reported in the journal, the table of job
- * events that limits, batches and chains read (journal.c). And if another job (its successor) waits
- * for its unique key, the key is passed on.
- *
- * `seq` is a job's primary key.
+ * Deletes a limited number of a queue's waiting jobs in one transaction.
  */
 #include <jobqueue/sys/array.h>
 
@@ -17,7 +10,7 @@
 
 typedef struct {
     jobq_slice queue;
-    bool keeps_attached; /* skip the jobs that have saved progress or received signals */
+    bool keeps_attached;
     size_t limit, count, key_count;
     int64_t seqs[MYSQL_MAX_BATCH];
     jobq_slice keys[MYSQL_MAX_BATCH]; /* the unique keys that have a successor */
@@ -51,8 +44,6 @@ static int collect_jobs_to_clear(mysql_store *store, clear_call *call, int state
 
 static int clear(mysql_store *store, void *context)
 {
-    /* All states of waiting jobs. A rescued job is ready again after its worker died, and a blocked
-     * one waits for a limit. */
     static const int states[] = {SQL_STATE_READY, SQL_STATE_RESCUED, SQL_STATE_BLOCKED,
                                  SQL_STATE_DELAYED, SQL_STATE_SUCCESSOR};
     clear_call *call = context;
@@ -68,7 +59,6 @@ static int clear(mysql_store *store, void *context)
     return rc;
 }
 
-/* If the reply to the commit is lost, this fails with JOBQ_EUNKNOWN (MYSQL_REPORT_UNKNOWN). */
 int jobq__mysql_clear(void *handle, jobq_clear_params *params)
 {
     clear_call call = {.queue = params->queue,

@@ -17,7 +17,6 @@ enum { RECENTLY_USED_US = 2000 };
  * gateway drops it. */
 enum { CLIENT_IDLE_S = 200 };
 
-/* Closes the connection, and forgets what was cached about it and its server. */
 void jobq__mysql_disconnect(mysql_store *store)
 {
     jobq__mysql_remember_broken_session(store);
@@ -34,8 +33,7 @@ void jobq__mysql_disconnect(mysql_store *store)
     store->server_start_ms = 0;
 }
 
-/* Returns how long a statement may wait for a row lock. It is a third of read_timeout, so that
- * there is time to retry after a lock wait has timed out. */
+/* A third of read_timeout, so that there is time to retry after a lock wait has timed out. */
 int jobq__mysql_lock_timeout_s(const mysql_store *store)
 {
     enum { MIN_SECONDS = 1, MAX_SECONDS = 3600 };
@@ -87,7 +85,6 @@ static int open_connection(mysql_store *store)
     store->db = db;
     rc = configure_session(store);
     rc = rc ? rc : jobq__mysql_read_server_info(store);
-    /* If the previous connection broke during a statement, that must not take effect later. */
     return rc ? rc : jobq__mysql_kill_abandoned_session(store);
 }
 

@@ -1,13 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Pauses and resumes queues, and asks workers to restart. Each change increments a counter, the
- * control version, which each worker compares with the last one it saw. To avoid deadlocks, a
- * transaction always locks the counter's row last.
+ * Pauses and resumes queues, and asks workers to restart. To avoid deadlocks, a transaction always
+ * locks the row of the control version last.
  */
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/control.sql.inc"
 
-/* Applies a pause, resume or restart, if one is requested, and reads the resulting state. */
 static int apply_control(mysql_store *store, void *context)
 {
     jobq_control *control = context;
@@ -22,7 +20,6 @@ static int apply_control(mysql_store *store, void *context)
                             ARGS(queue, int_arg(control->ttl_ms), bytes_arg(control->attribution)));
     else if (control->action == JOBQ_CONTROL_RESUME)
         rc = jobq__mysql_run(store, SQL_PAUSE_DELETE, ARGS(queue));
-    /* A restart also increments a second counter, `generation`, which workers watch. */
     if (rc == 0 && control->action != JOBQ_CONTROL_READ)
         rc = jobq__mysql_run(store, SQL_CONTROL_VERSION_INCREMENT,
                              ARGS(int_arg(control->action == JOBQ_CONTROL_RESTART)));
@@ -30,7 +27,6 @@ static int apply_control(mysql_store *store, void *context)
     return rc ? rc : jobq__sql_read_control(rows, control);
 }
 
-/* If the reply to a change is lost, this fails with JOBQ_EUNKNOWN (MYSQL_REPORT_UNKNOWN). */
 int jobq__mysql_control(void *handle, jobq_control *control)
 {
     const bool writes = control->action != JOBQ_CONTROL_READ;

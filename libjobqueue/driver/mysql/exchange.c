@@ -1,24 +1,16 @@
 /* SPDX-License-Identifier: MIT
  *
- * A worker's main store call, the exchange. One transaction settles the worker's finished jobs
- * (stores their outcomes) and reserves its next jobs.
- *
- * There are three ways to do this, from the cheapest to the most general:
+ * The exchange, as one transaction. It has three forms, from the cheapest to the most general:
  *
  * 1. The fast path is one compound statement for up to FAST_PATH_MAX_JOBS jobs (fast_path.c). It
  *    "declines" unusual cases, such as an expired lease, which go to 2.
- * 2. The slow path uses separate statements, each of which settles many jobs (slow_path.c).
+ * 2. The slow path uses separate statements, each of which settles many jobs.
  * 3. With one_by_one, the slow path settles each job separately. This follows a "mismatch": 1 or 2
  *    has rolled back because it could settle only 9 of 10 jobs, say, as the worker had lost one.
  *
  * An application's transaction may hold the lock on a finished job's row. If the caller asks not to
  * wait for that (settles_without_lock_wait), the exchange fails at once and sets found_lock. The
  * caller then settles the other jobs without the locked one.
- *
- * Both paths append the reserved jobs to exchange->out. They also fill `status` (mysql_status) with
- * the server's time, the worker's record, and whether jobs are ready or due.
- *
- * The entry point is jobq__mysql_exchange, at the end. run_exchange chooses the path.
  */
 #include "driver/mysql/exchange.h"
 
@@ -35,7 +27,6 @@ static bool has_reserved_jobs(const exchange_call *call)
 
 /* ---- the fast path --------------------------------------------------------------------------- */
 
-/* Returns the total payload size of the jobs that this exchange has reserved so far. */
 static size_t reserved_bytes(const exchange_call *call)
 {
     const jobq_record *job = call->start.last ? call->start.last->next : call->exchange->out->first;
@@ -124,9 +115,8 @@ static int detect_locked_jobs(mysql_store *store, const exchange_call *call,
     return 0;
 }
 
-/* Copies the status to the exchange's outputs. next_due_ms tells the worker when maintenance is
- * next needed: when a delay, a lease or the retention of a finished job ends. The status was read
- * before the jobs were settled, so their new delays and retentions are added here. */
+/* The status was read before the jobs were settled, so their new delays and retentions are added
+ * here. */
 static void report_status(jobq_exchange *exchange, const mysql_status *status)
 {
     exchange->now_ms = status->now_ms;
@@ -153,8 +143,6 @@ static bool is_row_lock_error(int rc)
                                 jobq__mysql_last_error_is(MYSQL_LOCK_NOWAIT));
 }
 
-/* One try of the exchange. After an error such as a deadlock, jobq__mysql_run_operation calls this
- * again if store->should_retry is set. */
 static int run_exchange(mysql_store *store, void *context)
 {
     exchange_call *call = context;
@@ -180,8 +168,6 @@ static int run_exchange(mysql_store *store, void *context)
 
 int jobq__mysql_exchange(void *handle, jobq_exchange *exchange)
 {
-    /* If the reply is lost, the outcomes may or may not be stored. MYSQL_REPORT_UNKNOWN reports
-     * that as JOBQ_EUNKNOWN. Leases need the server's start time: a restart extends them. */
     const int flags =
         MYSQL_NEEDS_SERVER_START | (exchange->settle_count ? MYSQL_REPORT_UNKNOWN : 0);
     mysql_store *store = handle;

@@ -1,14 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The functions from which exchange.c builds an "exchange", the transaction in which a worker
- * settles its finished jobs (records their outcomes) and reserves new ones. There are two ways:
- *
- * - The fast path does everything in one statement, but handles only simple cases, on MariaDB.
- * - The slow path handles all cases, with separate statements for settling and for reserving.
- *
- * In all functions, `exchange` is the worker's request, and exchange->out receives the reserved
- * jobs. `status` holds what an exchange reads first, such as the server's time and whether the
- * worker's lease is valid.
+ * The parts of an exchange. In all of them, `status` is what the exchange has read first.
  */
 #ifndef JOBQ_DRIVER_MYSQL_EXCHANGE_H
 #define JOBQ_DRIVER_MYSQL_EXCHANGE_H
@@ -34,10 +26,10 @@ static inline bool settles_without_lock_wait(const jobq_exchange *exchange)
 
 /* ---- reading reserved jobs, for both paths (reserve.c) --------------------------------------- */
 
-/* The positions of the columns in the row of a reserved job. sql/schema/ describes them. */
+/* The positions of the columns in the row of a reserved job. */
 enum {
-    JOB_SEQ,  /* the primary key */
-    JOB_RANK, /* encodes the priority */
+    JOB_SEQ,
+    JOB_RANK,
     JOB_AVAILABLE_AT,
     JOB_ID,
     JOB_NAME,
@@ -61,16 +53,12 @@ enum {
 typedef struct {
     jobq_exchange *exchange;
     mysql_status *status;
-    /* A random number. Adding a job's primary key gives its "nonce", with which the worker later
-     * proves that this delivery of the job is its own. */
+    /* A random number. Adding a job's seq gives its nonce. */
     int64_t nonce_base;
-    /* The number of jobs, the size of their bodies, and how many were recovered from a dead worker
-     * ("rescued"). */
     size_t count, bytes, rescued_count;
     bool more_ready; /* more jobs may be ready */
 } reservation;
 
-/* Returns a reservation without jobs, and with a new nonce_base. */
 reservation jobq__mysql_new_reservation(jobq_exchange *exchange, mysql_status *status);
 /* Appends the job in the current row to exchange->out, and counts it in `reserved`. The name
  * `queue` is not copied, so its memory must belong to exchange->out. Returns 0 or an error code. */

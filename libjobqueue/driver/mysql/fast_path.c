@@ -1,16 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The fast path for a small exchange on MariaDB. An exchange is the call in which a worker settles
- * its finished jobs (records their outcomes) and reserves new ones. Here it takes one round trip: a
- * compound statement (fast_exchange in sql/queries/fast_path.sql) does everything and commits.
- *
- * The statement has one of three results:
- * - SQL_FAST_PATH_OK: it has committed.
- * - SQL_FAST_PATH_DECLINED: it has met a case that it does not handle, such as an expired lease.
- * - SQL_FAST_PATH_MISMATCH: a job could not be settled, for example because the worker has lost it.
- *
- * In the last two cases nothing has changed, and exchange.c uses separate statements (the slow
- * path). An error leaves the transaction open for the caller to roll back.
+ * The fast path: on MariaDB, one compound statement performs a small exchange and commits.
  */
 #include "driver/mysql/exchange.h"
 
@@ -19,15 +9,12 @@ enum { MAX_QUEUES = 8, MAX_RESULT_BYTES = 1024 };
  * jobs, the slow path's round trips cost less. */
 enum { MAX_SEPARATE_SETTLEMENTS = 16 };
 
-/* Whether settling the job also writes an event to the journal table, for example to give the job's
- * result to its batch, or to free its place in a concurrency limit. */
 static bool needs_journal_entry(const jobq_settlement *settlement)
 {
     return jobq__sql_token_uses_journal(settlement->token);
 }
 
-/* The statement can record the start of a rate-limited job, and delete a completed job. It cannot
- * retain the job (keep_ms) or push the job for a `failed` callback (failure_hook). */
+/* The statement can only record the start of a job, or delete a completed one. */
 static bool is_supported(const jobq_settlement *settlement)
 {
     const bool deletes_job = settlement->op == JOBQ_OP_DONE && settlement->keep_ms <= 0;
@@ -38,7 +25,6 @@ static bool is_supported(const jobq_settlement *settlement)
            !has_large_result;
 }
 
-/* True if all jobs have completed and none needs a journal entry. */
 static bool can_settle_with_one_delete(const jobq_exchange *exchange)
 {
     for (size_t i = 0; i < exchange->settle_count; i++)
@@ -47,9 +33,9 @@ static bool can_settle_with_one_delete(const jobq_exchange *exchange)
     return true;
 }
 
-/* Whether the exchange is small and simple enough. If the previous one reserved FAST_PATH_MAX_JOBS
- * or more (store->reserved_count), the queue probably has a backlog, and a worker that wants more
- * than that is better served by the slow path. */
+/* If the previous exchange reserved FAST_PATH_MAX_JOBS or more (store->reserved_count), the queue
+ * probably has a backlog, and a worker that wants more than that is better served by the slow
+ * path. */
 bool jobq__mysql_can_use_fast_path(const mysql_store *store, const jobq_exchange *exchange)
 {
     const bool expects_large_batch =
@@ -69,9 +55,9 @@ bool jobq__mysql_can_use_fast_path(const mysql_store *store, const jobq_exchange
 
 /* The settlements as one array per field, which is how the statement takes them. */
 typedef struct {
-    int64_t seqs[FAST_PATH_MAX_JOBS];   /* the jobs' primary keys */
-    int64_t nonces[FAST_PATH_MAX_JOBS]; /* random numbers that identify their reservations */
-    int64_t ops[FAST_PATH_MAX_JOBS];    /* JOBQ_OP_STARTED or JOBQ_OP_DONE */
+    int64_t seqs[FAST_PATH_MAX_JOBS];
+    int64_t nonces[FAST_PATH_MAX_JOBS];
+    int64_t ops[FAST_PATH_MAX_JOBS]; /* JOBQ_OP_STARTED or JOBQ_OP_DONE */
     jobq_slice results[FAST_PATH_MAX_JOBS];
 } settlement_lists;
 
@@ -88,9 +74,7 @@ static void fill_settlement_lists(const jobq_exchange *exchange, settlement_list
     }
 }
 
-/* Executes the statement. Returns 1 with its first result set, 0 if there is none, or an error.
- * `coordinator_list` is a JSON array of queues. For each, the statement also reports whether the
- * coordinator, which applies limits and schedules, has work to do. */
+/* Returns 1 with the statement's first result set, 0 if there is none, or an error. */
 static int send_statement(mysql_store *store, const reservation *reserved, size_t max_jobs,
                           const settlement_lists *lists, jobq_slice coordinator_list,
                           jobq__sql_rows **rows_out)
@@ -117,8 +101,6 @@ static int send_statement(mysql_store *store, const reservation *reserved, size_
             int_list_arg(lists->ops, settle_count), bytes_list_arg(lists->results, settle_count)),
         .repeat = queue_count};
 
-    /* Tell the error handling what a failure from here on means: a transaction may be open, and if
-     * the connection breaks, the settlements may have been committed. */
     store->in_transaction = true;
     store->in_doubt = settle_count > 0;
     return jobq__mysql_first_result(store, &call, rows_out);
@@ -197,8 +179,7 @@ static int run_statement(mysql_store *store, reservation *reserved, size_t max_j
     return read_final_result(store, rows, reserved, max_jobs);
 }
 
-/* Returns SQL_FAST_PATH_OK after a commit, another SQL_FAST_PATH_* value if nothing has changed, or
- * an error. A server that turns out not to support compound statements counts as declining. */
+/* A server that turns out not to support compound statements counts as declining. */
 int jobq__mysql_fast_exchange(mysql_store *store, jobq_exchange *exchange, mysql_status *status)
 {
     const size_t wanted = exchange->queue_count > 0 ? exchange->want : 0;

@@ -23,8 +23,6 @@ static bool shift_entry(jobq_slice *history, jobq_slice *entry_out)
     return true;
 }
 
-/* Replaces *history by a temporary copy that ends with `entry`. Without an entry, *history becomes
- * NULL, which tells the queries to keep the stored history. */
 int jobq__mysql_append_history(mysql_store *store, jobq_slice *history, jobq_slice entry)
 {
     jobq_slice kept = *history, skipped;

@@ -1,15 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Writes the journal, a table of job events. It is read by the coordinator, the code that workers
- * take turns to run in order to apply limits and to advance batches and chains.
+ * A transaction collects its journal entries in store->journal and inserts them just before it
+ * commits. That takes one statement for any number of jobs. The entries get their primary key while
+ * the jobs are still locked, so the entries of one job are always in order.
  *
- * A transaction collects its entries in store->journal and inserts them just before it commits.
- * That takes one statement for any number of jobs. The entries get their primary key while the jobs
- * are still locked, so the entries of one job are always in order.
- *
- * One kind of entry is merged first. An "arrival" says that a job of a group, such as a tenant, has
- * become blocked: it waits for the group's limits. A push of 100 jobs for one tenant inserts a
- * single arrival with the count 100.
+ * The arrivals of a group are merged first.
  */
 #include <stdlib.h>
 
@@ -62,8 +57,6 @@ bool jobq__mysql_journal_is_pending(const mysql_store *store, jobq_slice queue)
     return false;
 }
 
-/* Keeps the jobs that this transaction has blocked from overtaking older jobs of their groups.
- * Blocked jobs are ordered by time, so that could happen after the server's clock is set back. */
 static int keep_group_order(mysql_store *store, const pending_entry *pending, size_t total)
 {
     jobq_slice ids[MYSQL_MAX_BATCH];

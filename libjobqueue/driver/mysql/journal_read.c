@@ -1,12 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads a page of a queue's journal, a table of job events, and deletes the entries once they are
- * processed. The caller is the coordinator, the code that workers take turns to run in order to
- * apply limits and to advance batches and chains.
- *
- * A page has two lists, each with its own limit. `arrivals` report new jobs that wait for the
- * limits of a group, such as a tenant, and are sorted by group. `entries` has all other events,
- * oldest first. An entry's position[0] is its primary key, `seq`.
+ * An entry's position[0] is its primary key, `seq`.
  */
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/journal.sql.inc"
@@ -21,7 +15,6 @@ int jobq__mysql_fail_and_retry_read(mysql_store *store)
                                   "mysql: the coordinator's data kept changing while it was read");
 }
 
-/* Fills in the `data` of the request's entries that have the primary keys `seqs`. */
 static int read_large_data(mysql_store *store, jobq_kv_read *request, const int64_t *seqs,
                            size_t count)
 {
@@ -49,9 +42,8 @@ static bool has_room_for_entry(const jobq_kv_read *request, size_t bytes)
            (bytes == 0 || bytes < request->max_bytes);
 }
 
-/* Divides the rows of SQL_JOURNAL_GET between request->arrivals and request->entries, and drops the
- * rows beyond the request's limits. If an entry's data, such as a job's result, is large, its row
- * has only the size. A second query fetches the omitted data, so that none is sent in vain. */
+/* If an entry's data, such as a job's result, is large, its row has only the size. A second query
+ * fetches the omitted data, so that none is sent in vain. */
 static int read_entries(mysql_store *store, jobq__sql_rows *rows, jobq_kv_read *request)
 {
     int64_t omitted_seqs[JOBQ_KV_MAX_ITEMS];

@@ -1,13 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads the input of a queue's coordinator (jobq_kv_read). The coordinator is the code that applies
- * limits, fires schedules and advances flows (doc/internals/coordination.md). The steps are:
- * 1. Take the queue's claim, a lock that expires. It is stored in a row, so no transaction stays
- *    open while the coordinator computes.
- * 2. Read the requested keys and key ranges of its state. Further queries fetch large values.
- * 3. Read the job events that it has not processed yet (journal_read.c).
- *
- * kv_commit.c stores the outcome.
+ * The claim is stored in a row, so no transaction stays open while the coordinator computes.
  */
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/kv.sql.inc"
@@ -33,8 +26,6 @@ typedef struct {
     size_t range_bytes[JOBQ_KV_MAX_RANGES]; /* the size of each range's items so far */
 } read_call;
 
-/* request->claim is the number that identifies the caller's claim, or 0 to read without one. If the
- * row has another number, the caller did not get the claim. */
 static void read_status(const jobq__sql_rows *row, jobq_kv_read *request)
 {
     request->claim_refused = request->claim && row->integer(row, CLAIM) != request->claim;
@@ -43,8 +34,7 @@ static void read_status(const jobq__sql_rows *row, jobq_kv_read *request)
     request->flags = request->claim_refused ? 0 : (uint8_t)row->integer(row, FLAGS);
 }
 
-/* Copies the row's value to each of `keys` that has its name. A key may have been requested more
- * than once. */
+/* A key may have been requested more than once. */
 static int read_value(const jobq__sql_rows *row, jobq_kv **keys, size_t count, jobq_batch *out)
 {
     char buffer[JOBQ_KV_MAX_KEY + 1];
@@ -56,7 +46,6 @@ static int read_value(const jobq__sql_rows *row, jobq_kv **keys, size_t count, j
     return 0;
 }
 
-/* Appends the row to the range with this index, or sets range->more if the range is full. */
 static int read_range_item(const jobq__sql_rows *row, read_call *call, size_t index)
 {
     jobq_kv_range *range = &call->request->ranges[index];
@@ -77,7 +66,6 @@ static int read_range_item(const jobq__sql_rows *row, read_call *call, size_t in
     return 0;
 }
 
-/* Runs SQL_KEYS_GET for `keys` and the first `range_count` ranges of the request. */
 static int select_keys(mysql_store *store, const jobq_kv_read *request, jobq_kv **keys,
                        size_t key_count, size_t range_count, jobq__sql_rows **rows_out)
 {

@@ -1,21 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Stores the outcome of a "round", one run of a queue's coordinator. That is the code that applies
- * limits, fires schedules and advances chains and batches (doc/internals/coordination.md).
- *
- * A round takes the queue's "claim", an expiring lock (kv.c). It reads its state from a key-value
- * table and new events from the "journal", and decides in memory what to change. Suppose that job A
- * of the chain [A, B] is done. One transaction (run_commit) then:
- *
- * 1. releases the claim. This comes first, because it fails if another process has taken over, and
- *    its row lock makes the next round wait for the commit;
- * 2. pushes B;
- * 3. writes the keys with the chain's progress, and deletes the journal entry "A is done";
- * 4. regroups any jobs that wait for limits (lanes.c), and makes those ready that may now run
- *    (admit.c).
- *
- * Other code commits without a claim, to push jobs, change keys, or add "messages" to the journal,
- * which are requests to the coordinator.
+ * A commit releases the claim first, because that fails if another process has taken over, and its
+ * row lock makes the next round wait for the commit.
  *
  * All rows are locked by their primary key. A commit therefore never waits for the jobs and journal
  * entries that an open transaction of the application has inserted.
@@ -40,7 +26,6 @@ static int check_size(const mysql_store *store, const char *what, jobq_slice val
                                   (long long)store->max_packet);
 }
 
-/* Applies the writes that have a value. A write without one is a deletion (delete_keys). */
 static int set_keys(mysql_store *store, const jobq_kv_commit *commit)
 {
     enum { QUEUE, NAME, VALUE, ROW_SIZE };
@@ -120,18 +105,13 @@ static bool has_changes(const jobq_kv_commit *commit)
 }
 
 /* Releases the claim, or sets commit->result if another process has taken it over. A commit without
- * changes needs only this statement, and so no transaction.
- *
- * jobq__mysql_begin_short makes the server end the transaction after a short idle time. Otherwise a
- * frozen process would keep its row locks, and stop the queue. */
+ * changes needs only this statement, and so no transaction. */
 static int begin_and_release_claim(mysql_store *store, jobq_kv_commit *commit)
 {
     int rc = has_changes(commit) ? jobq__mysql_begin_short(store) : 0;
 
     if (rc < 0)
         return rc;
-    /* Outside a transaction, the statement commits by itself. in_doubt tells the error handling
-     * that the write may have happened even if the connection breaks. */
     store->in_doubt = !store->in_transaction;
     rc = jobq__mysql_run(store, SQL_CLAIM_RELEASE,
                          ARGS(bytes_arg(commit->queue), int_arg(commit->claim),
@@ -182,8 +162,7 @@ static int push_jobs(mysql_store *store, commit_call *call)
     return rc;
 }
 
-/* Runs the two steps that can meet a row which an application's open transaction has locked. While
- * store->no_wait is set, statements fail instead of waiting for such a lock. */
+/* Runs the two steps that can meet a row which an application's open transaction has locked. */
 static int check_key_and_push(mysql_store *store, commit_call *call)
 {
     jobq_kv_commit *commit = call->commit;
@@ -230,7 +209,6 @@ static int apply_changes(mysql_store *store, const jobq_kv_commit *commit)
     return rc == 0 && commit->admission_count ? jobq__mysql_admit(store, commit) : rc;
 }
 
-/* Makes one attempt. jobq__mysql_run_operation sends the COMMIT, or retries after a deadlock. */
 static int run_commit(mysql_store *store, void *context)
 {
     commit_call *call = context;

@@ -1,17 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Lets the coordinator look at waiting jobs without locking them (peek), and move them between
- * lanes. The coordinator is the code that applies concurrency and rate limits
- * (doc/internals/coordination.md).
- *
- * A lane holds those jobs of a group to which the same limits and pauses apply. For example, if
- * SendMail jobs are paused, those of the group "tenant-1" move to a lane of their own, so that they
- * do not hold up its other jobs. The column group_name holds the lane: the group's name with an
- * optional suffix.
- *
- * The jobs of a lane are blocked until the coordinator admits them, that is, makes them ready. A
- * move blocks the job in its new lane, even if it was admitted. It is skipped if the job is locked
- * or has changed since the peek.
+ * Peeks at blocked and admitted jobs without a lock, and moves them between lanes.
  */
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/lanes.sql.inc"
@@ -54,8 +43,7 @@ static int peek_blocked(mysql_store *store, jobq_peek *peek, size_t first)
     return read_jobs(store, &query, peek);
 }
 
-/* Reads admitted jobs that no worker has reserved yet, which the coordinator may block again,
- * for example in favour of more urgent ones. With below_priority 2, it reads priority 0, then 1. */
+/* With below_priority 2, reads priority 0 and then 1. */
 static int peek_admitted(mysql_store *store, jobq_peek *peek)
 {
     const jobq_peek_range *range = &peek->ranges[0];
@@ -66,14 +54,12 @@ static int peek_admitted(mysql_store *store, jobq_peek *peek)
                                            int_arg((int64_t)range->limit)),
                               .repeat = count};
 
-    /* Jobs are delivered in the order of the column `rank`, which has two values for each priority,
-     * such as 18 and 19. Admitted jobs have the even one, so that they go first. */
+    /* Admitted jobs have the even rank of their priority. */
     for (size_t priority = 0; priority < count; priority++)
         ranks[priority] = jobq__sql_rank((int)priority) & ~1;
     return read_jobs(store, &query, peek);
 }
 
-/* Each range names a lane and a number of jobs. A range without a lane asks for admitted jobs. */
 static int peek_ranges(mysql_store *store, void *context)
 {
     jobq_peek *peek = context;
@@ -93,17 +79,16 @@ int jobq__mysql_peek(void *handle, jobq_peek *peek)
 
 /* ---- moves ----------------------------------------------------------------------------------- */
 
-/* The parameters of SQL_JOBS_MOVE: the primary keys of the jobs, and their new values. */
+/* The parameters of SQL_JOBS_MOVE. */
 typedef struct {
     int64_t seqs[MOVES_PER_QUERY];
     jobq_slice lanes[MOVES_PER_QUERY];
-    int64_t due_times[MOVES_PER_QUERY];  /* these order the jobs within a lane */
-    int64_t admissions[MOVES_PER_QUERY]; /* JOBQ_ADMISSION_*: how the job counts against limits */
-    int64_t go_first[MOVES_PER_QUERY];   /* 1 puts the job at the front of its lane */
+    int64_t due_times[MOVES_PER_QUERY];
+    int64_t admissions[MOVES_PER_QUERY];
+    int64_t go_first[MOVES_PER_QUERY];
     size_t count;
 } move_lists;
 
-/* Adds a job to the pending UPDATE, and reports its move in the journal of job events. */
 static void add_move(mysql_store *store, move_lists *lists, const jobq_move *move,
                      mysql_journal_job *job)
 {

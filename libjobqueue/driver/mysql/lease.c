@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Worker records and their leases. A worker renews its lease with a heartbeat. If the lease
- * expires, maintenance rescues the worker's jobs, that is, makes them ready again. A renewal is a
- * single UPDATE unless the worker is new or its jobs have been rescued.
+ * Worker records and their leases. A renewal is a single UPDATE unless the worker is new or its
+ * jobs have been rescued.
  */
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/lease.sql.inc"
@@ -26,8 +25,6 @@ static int write_worker(mysql_store *store, const char *sql, const jobq_renewal 
                                 bytes_arg(renewal->status), bytes_arg(renewal->schedules)));
 }
 
-/* Makes sure that a worker has a record and a valid lease, in the transaction that reserves jobs
- * for it. status->worker is the record's primary key, or 0 if there is none yet. */
 int jobq__mysql_ensure_worker(mysql_store *store, jobq_slice id, int64_t lease_ms,
                               mysql_status *status)
 {
@@ -83,7 +80,6 @@ static int renew(mysql_store *store, void *context)
     return rc;
 }
 
-/* If jobs were rescued, the lease is still renewed, but an error tells the worker of its loss. */
 int jobq__mysql_renew(void *handle, jobq_renewal *renewal)
 {
     renew_call call = {.renewal = renewal};

@@ -2,13 +2,10 @@
  *
  * Finds and lists jobs without reserving them.
  *
- * The query for a page of a listing has two parts (sql/queries/list_page.sql). A subquery, such as
- * SQL_READY_KEYS, finds the primary keys of the page's jobs. The SELECT around it reads those jobs
- * in one of three forms. Prepared statements are cached by the address of their SQL, so every
- * combination is a constant in page_queries.
- *
- * The queries take the server's start time to tell whether a reserved job's lease has expired,
- * because a restart extends all leases.
+ * The query for a page of a listing has two parts. A subquery, such as SQL_READY_KEYS, finds the
+ * primary keys of the page's jobs. The SELECT around it reads those jobs in one of three forms.
+ * Prepared statements are cached by the address of their SQL, so every combination is a constant in
+ * page_queries.
  */
 #include <jobqueue/inspect.h>
 
@@ -33,8 +30,7 @@ enum {
     [WITHOUT_PAYLOAD] = PAGE_QUERY(SQL_PAGE_SELECT_WITHOUT_PAYLOAD, keys, order), \
     [WITHOUT_LARGE] = PAGE_QUERY(SQL_PAGE_SELECT_WITHOUT_LARGE, keys, order)
 
-/* page_queries is indexed by job state. These further listings are numbered after the states. A
- * blocked job is one that waits for a concurrency or rate limit. */
+/* page_queries is indexed by job state. These further listings are numbered after the states. */
 enum { DEAD_IN_ALL_QUEUES = JOBQ_STATES, BLOCKED_IN_GROUP, RETRYING };
 
 static const char *const page_queries[][LISTING_FORMS] = {
@@ -83,8 +79,6 @@ static int choose_form(const jobq_list_params *params)
     return params->omits_large ? WITHOUT_LARGE : WHOLE_JOBS;
 }
 
-/* Reads one page. `after` is the sort key of the previous page's last job. All listings get the
- * same arguments, and each uses those that it needs. */
 static int list(mysql_store *store, void *context)
 {
     jobq_list_params *params = context;

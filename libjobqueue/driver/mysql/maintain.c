@@ -1,12 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Maintenance in bounded steps: makes due jobs ready (promotion), makes the jobs of workers whose
- * lease has expired ready again (rescue.c), and deletes jobs whose retention has ended. Locked rows
- * are left for the next call. If nothing is due, nothing is written. `seq` is a job's primary key.
- *
- * The journal is a table of job events, from which the library applies limits and advances batches
- * and chains. Maintenance writes to it when a job that limits apply to becomes due, and when a dead
- * job of a batch or chain is deleted.
+ * Maintenance in bounded steps: promotes due jobs, rescues jobs, and deletes jobs whose retention
+ * has ended. Locked rows are left for the next call. If nothing is due, nothing is written.
  */
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/common.sql.inc"
@@ -153,7 +148,6 @@ static int maintain(mysql_store *store, void *context)
     if (rc < 0 || !is_due(params))
         return rc;
     rc = run_step(store, params, &promote_due);
-    /* Rescues are not allowed just after an outage, in which no worker could renew its lease. */
     if (rc == 0 && params->allow_rescue) {
         rc = jobq__mysql_rescue_expired(store, params, max_handled(params));
         rc = rc ? rc : purge_old_workers(store, params);
@@ -186,7 +180,7 @@ static int rescue_ownerless_jobs(mysql_store *store, void *context)
 }
 
 /* Frees jobs that would wait forever, for example after someone has deleted rows by hand:
- * - a "successor", which waits for another job to release its unique key, if that job is gone;
+ * - a successor whose owner is gone;
  * - an ownerless job, which has no lease that could expire.
  * Neither has a due time, so this runs periodically. After an error, the next run tries again. */
 static void repair_stuck_jobs(mysql_store *store, jobq_maintenance *params)

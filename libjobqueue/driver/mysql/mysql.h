@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Internal interface of the driver for MariaDB and MySQL. A job is one row of jobqueue_job from its
- * push to its deletion, and `seq` is its primary key. sql/schema/ describes the tables, and the
- * SQL_* macros are generated from sql/queries/. Unless stated otherwise, a function returns 0 or a
- * negative error code.
+ * Internal interface of the driver for MariaDB and MySQL. Unless stated otherwise, a function of
+ * the driver returns 0 or a negative error code.
  */
 #ifndef JOBQ_DRIVER_MYSQL_H
 #define JOBQ_DRIVER_MYSQL_H
@@ -36,24 +34,20 @@ int jobq__mysql_read_server_info(mysql_store *store);
 int jobq__mysql_check_schema(mysql_store *store); /* fails unless the schema is usable */
 const char *jobq__mysql_table_name(size_t index); /* index < MYSQL_TABLE_COUNT */
 
-/* Applications call the stored routines to push or complete a job in their own transaction. */
 int jobq__mysql_has_procedures(mysql_store *store);  /* 1, 0 or an error */
 int jobq__mysql_create_routines(mysql_store *store); /* as far as the user's privileges allow */
 
 /* ---- values stored with a job (attachments.c) ------------------------------------------------ */
 
-/* Deletes the named values that are stored with a job, such as the results of its steps, and keeps
- * the job. The current transaction must have locked the job. */
+/* The current transaction must have locked the job. */
 int jobq__mysql_delete_attachments(mysql_store *store, int64_t seq);
 
 /* ---- jobs that wait for limits (admit.c, blocked_order.c, lanes.c) --------------------------- */
 
-/* Makes the waiting jobs ready that commit->admissions asks for, in the current transaction. */
+/* These run in the current transaction. */
 int jobq__mysql_admit(mysql_store *store, const jobq_kv_commit *commit);
-/* Keeps up to MYSQL_MAX_BATCH jobs that have just begun to wait from overtaking older ones. */
+/* Takes up to MYSQL_MAX_BATCH jobs that have just become blocked. */
 int jobq__mysql_move_behind_groups(mysql_store *store, const jobq_slice *ids, size_t id_count);
-/* Jobs that wait for different limits are kept in separate waiting lines, called lanes. This moves
- * jobs between lanes in the current transaction, and skips those that are locked or changed. */
 int jobq__mysql_move_jobs(mysql_store *store, jobq_slice queue, const jobq_move *moves,
                           size_t count);
 
@@ -62,8 +56,8 @@ int jobq__mysql_move_jobs(mysql_store *store, jobq_slice queue, const jobq_move 
 /* Creates the worker's record, or restarts its lease if it has expired. */
 int jobq__mysql_ensure_worker(mysql_store *store, jobq_slice id, int64_t lease_ms,
                               mysql_status *status);
-/* Makes the jobs of workers whose lease has expired ready again. Counts them in params->handled,
- * and stops when that reaches max_handled, which must not exceed MYSQL_MAX_BATCH. */
+/* Counts the rescued jobs in params->handled, and stops when that reaches max_handled, which must
+ * not exceed MYSQL_MAX_BATCH. */
 int jobq__mysql_rescue_expired(mysql_store *store, jobq_maintenance *params, size_t max_handled);
 
 /* Appends `entry` to a job's history of attempts, by replacing *history with a longer copy in
@@ -74,8 +68,6 @@ int jobq__mysql_read_history(const jobq__sql_rows *rows, int column, jobq_batch 
                              jobq_record *job);
 
 /* ---- entry points (driver.c) ----------------------------------------------------------------- */
-
-/* driver/interface.h documents these as the members of jobq_driver. `handle` is a mysql_store. */
 
 extern const jobq_driver jobq__mysql_driver;
 

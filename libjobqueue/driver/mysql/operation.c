@@ -1,16 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
  * Transactions, and the retry loop around every operation of the driver.
- *
- * When a statement fails, client/error.c classifies the error. It reads two fields of the store:
- *
- *     in_doubt        a commit is under way, so a lost reply leaves the outcome unknown
- *     report_unknown  the caller wants such an outcome reported as JOBQ_EUNKNOWN
- *
- * It sets two others, on which the retry loop acts:
- *
- *     should_retry    the error is transient, such as a deadlock
- *     broken          the connection must be closed
  */
 #include <stdio.h>
 #include <time.h>
@@ -33,9 +23,7 @@ int jobq__mysql_begin(mysql_store *store)
     return rc;
 }
 
-/* Starts a transaction that the server rolls back if this process is silent for
- * SHORT_TRANSACTION_IDLE_S, so that a frozen process cannot keep its locks. One statement turns
- * autocommit off and lowers wait_timeout. */
+/* One statement turns autocommit off and lowers wait_timeout. */
 int jobq__mysql_begin_short(mysql_store *store)
 {
     char sql[sizeof(SQL_SHORT_TRANSACTION_BEGIN) + 16];
@@ -58,9 +46,7 @@ static int end_short_transaction(mysql_store *store)
     return rc;
 }
 
-/* Commits, after inserting the events (such as "job done") that the transaction has buffered in
- * store->journal. After a failure the transaction still counts as open, so that it is rolled
- * back. */
+/* After a failure the transaction still counts as open, so that it is rolled back. */
 int jobq__mysql_commit(mysql_store *store)
 {
     int rc = jobq__mysql_flush_journal(store);
@@ -96,7 +82,6 @@ void jobq__mysql_roll_back(mysql_store *store)
     store->should_retry = should_retry;
 }
 
-/* Gives a long operation, such as a migration, another read_timeout for its next statements. */
 void jobq__mysql_restart_deadline(mysql_store *store)
 {
     store->deadline_us = jobq__clock_mono_us() + store->config->read_timeout_ms * 1000;
@@ -108,7 +93,6 @@ static int run_attempt(mysql_store *store, int flags, int (*work)(mysql_store *,
     const bool needs_current_schema = !(flags & MYSQL_ANY_SCHEMA);
     int rc = needs_current_schema ? jobq__mysql_check_schema(store) : 0;
 
-    /* Work that checks leases needs the server's start time, because a restart extends them. */
     if (rc == 0 && (flags & MYSQL_NEEDS_SERVER_START))
         rc = jobq__mysql_load_server_start(store);
     if (rc == 0 && (flags & MYSQL_TRANSACTION))
@@ -151,8 +135,6 @@ static bool back_off(const mysql_store *store, int retries)
     return true;
 }
 
-/* Connects if necessary, calls `work`, and commits if a transaction is open. Transient errors are
- * retried until read_timeout has passed. A positive result of `work` is returned as 0. */
 int jobq__mysql_run_operation(mysql_store *store, int flags, int (*work)(mysql_store *, void *),
                               void *context)
 {
@@ -200,7 +182,6 @@ static int run_single_query(mysql_store *store, void *context)
     return rc ? rc : query->read(rows, query->out);
 }
 
-/* Runs one statement with retries. `read` copies its rows to `out`, or is NULL if it has none. */
 int jobq__mysql_run_query_operation(mysql_store *store, const char *sql, const mysql_arg *args,
                                     int (*read)(jobq__sql_rows *, jobq_batch *), jobq_batch *out)
 {

@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Connections, retries and transactions. Each call from the library into the driver runs as an
- * "operation": jobq__mysql_run_operation connects, calls a function that executes the statements,
- * and calls it again after a transient error such as a deadlock.
- *
- * Unless stated otherwise, a function returns 0 or a negative error code.
+ * Operations, their transactions and the connection.
  */
 #ifndef JOBQ_DRIVER_MYSQL_OPERATION_H
 #define JOBQ_DRIVER_MYSQL_OPERATION_H
@@ -49,13 +45,11 @@ enum { MYSQL_SERVER_IDLE_S = 300 };
 /* Connects, unless the current connection is still usable. */
 int jobq__mysql_connect(mysql_store *store);
 void jobq__mysql_disconnect(mysql_store *store);
-/* Returns how many seconds a statement may wait for a row lock. */
 int jobq__mysql_lock_timeout_s(const mysql_store *store);
 
 /* Fails unless the server is at least MariaDB 10.6 or MySQL 8. */
 int jobq__mysql_check_server_version(const char *version);
-/* Sets store->server_start_ms. Queries that check leases need it, because after a restart of the
- * server every worker gets a full lease period to reconnect. */
+/* Sets store->server_start_ms, unless it is known. */
 int jobq__mysql_load_server_start(mysql_store *store);
 /* A connection that is dropped during a statement is recorded. The next connection kills that
  * session first, so that the old statement cannot take effect later. */

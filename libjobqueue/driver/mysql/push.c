@@ -1,23 +1,19 @@
 /* SPDX-License-Identifier: MIT
  *
- * Stores a batch of jobs, its "items". The entry point is jobq__mysql_push, at the end. A rejected
- * item, such as a duplicate, is not an error of the call, and only gets the reason in its `result`.
- *
- * store_batch cuts the batch into chunks, with one multi-row INSERT each. To save round trips, it
+ * A push cuts its batch into chunks, with one multi-row INSERT each. To save round trips, it
  * normally checks nothing beforehand, and lets the INSERT fail in the rare cases:
  *
  * - A duplicate id or unique key violates a unique index. A chunk of 16 is then repeated as four
  *   chunks of 4, and the one that fails again as single rows, which isolates the duplicate.
- * - A queue's capacity (maximum number of jobs) has changed since the connection cached it. The
- *   INSERT "validates" the cache: if it is given version 5 and the server has 6, it fails on
- *   purpose by writing NULL to a NOT NULL column. The push reloads the cache and starts again.
+ * - A queue's capacity has changed since the connection cached it. The INSERT "validates" the
+ *   cache: if it is given version 5 and the server has 6, it fails on purpose by writing NULL to a
+ *   NOT NULL column. The push reloads the cache and starts again.
  *
  * An item is instead checked first and stored alone (push_with_checks) if:
  *
  * - it is to replace the job that has its unique key;
- * - it has a unique key and the caller sets check_keys_first, because an INSERT would wait for any
- *   transaction that has locked the job with that key;
- * - its queue is nearly full. The batch's "quotas" say how many more jobs fit (quotas.c).
+ * - it has a unique key and the caller sets check_keys_first;
+ * - its queue is nearly full.
  */
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/common.sql.inc"
@@ -41,7 +37,6 @@ int64_t jobq__mysql_max_job_bytes(int64_t max_packet)
     return max_packet - jobq__min(max_packet / 4, MAX_HEADROOM_BYTES);
 }
 
-/* Whether the item's queue can take job_count more jobs. */
 static bool queue_has_room(const mysql_push_batch *batch, const jobq_push *item, size_t job_count)
 {
     if (batch->quotas.count == 0 || item->ignore_capacity)
@@ -65,8 +60,7 @@ static bool needs_single_push(const mysql_push_batch *batch, size_t index)
     return is_replacing(item) || (batch->check_keys_first && item->unique.p) || may_not_fit;
 }
 
-/* The number of items in the INSERT that starts at `first`. jobq__mysql_rows_per_insert rounds a
- * number down to one of the sizes for which statements are prepared, such as 21 to 16. */
+/* The number of items in the INSERT that starts at `first`. */
 static size_t chunk_size(const mysql_store *store, const mysql_push_batch *batch, size_t first)
 {
     const size_t max_rows = jobq__mysql_rows_per_insert(store, batch->count - first);
@@ -96,8 +90,7 @@ void jobq__mysql_job_args(const mysql_store *store, const jobq_push *item, mysql
            MYSQL_JOB_ARG_COUNT * sizeof(*args));
 }
 
-/* Always returns an error. If the INSERT has failed its validation, this also prepares the retry.
- * The validation fails on a read-only server too, so a query must tell that from a stale cache. */
+/* The validation fails on a read-only server too, so a query must tell that from a stale cache. */
 int jobq__mysql_handle_insert_error(mysql_store *store, int error)
 {
     struct jobq_error saved;
@@ -133,9 +126,7 @@ static const char *choose_insert(const jobq_push *items, size_t count, bool vali
     return validate ? SQL_INSERT_PLAIN_JOBS : SQL_INSERT_PLAIN_JOB_UNVALIDATED;
 }
 
-/* A due job with a group, such as a tenant, is stored as blocked until the group's rate and
- * concurrency limits let it run. The code for limits learns of it from the journal, a table of
- * events. Whether a job with at_ms is due depends on the server's clock, so that takes a query. */
+/* Whether a job with at_ms is due depends on the server's clock, so that takes a query. */
 static int report_blocked_jobs(mysql_store *store, const jobq_push *items, size_t count)
 {
     jobq_slice timed_ids[MYSQL_MAX_BATCH];
@@ -170,7 +161,6 @@ int jobq__mysql_insert_jobs(mysql_store *store, jobq_push *items, size_t count)
         return jobq__error_nomem();
     for (size_t i = 0; i < count; i++)
         jobq__mysql_job_args(store, &items[i], args + i * MYSQL_JOB_ARG_COUNT);
-    /* Outside a transaction the INSERT commits by itself, so a lost reply leaves it in doubt. */
     store->in_doubt = !store->in_transaction;
     rc = jobq__mysql_run_call(store, &call);
     store->in_doubt = false;
@@ -304,7 +294,6 @@ int jobq__mysql_push_batch(mysql_store *store, mysql_push_batch *batch)
     return rc ? rc : store_batch(store, batch);
 }
 
-/* Stores the internal jobs that run the `failed` callbacks of dead jobs. No capacity applies. */
 int jobq__mysql_push_failure_hooks(mysql_store *store, jobq_push *hooks, size_t count)
 {
     mysql_push_batch batch = {.items = hooks, .count = count, .fail_if_oversized = true};

@@ -2,7 +2,6 @@
  *
  * Stores new jobs, for a push and for other operations that create jobs in their own transaction. A
  * rejected job, such as a duplicate, is not an error: it only gets the reason in its `result`.
- * Unless stated otherwise, a function returns 0 or a negative error code.
  */
 #ifndef JOBQ_DRIVER_MYSQL_PUSH_H
 #define JOBQ_DRIVER_MYSQL_PUSH_H
@@ -11,7 +10,6 @@
 
 /* ---- inserting jobs (push.c) ----------------------------------------------------------------- */
 
-/* The jobs of one push. */
 typedef struct {
     jobq_push *items;
     size_t count;
@@ -20,14 +18,13 @@ typedef struct {
      * application has completed the key's owner in a transaction that is still open, the INSERT
      * waits for that transaction. */
     bool check_keys_first;
-    mysql_quotas quotas; /* set by the push: the room left in queues with a capacity (size limit) */
+    mysql_quotas quotas; /* set by the push */
 } mysql_push_batch;
 /* Stores the jobs, in the current transaction if there is one. After the operation, pass its result
  * to jobq__mysql_end_push, which frees the quotas. */
 int jobq__mysql_push_batch(mysql_store *store, mysql_push_batch *batch);
 void jobq__mysql_end_push(mysql_store *store, mysql_push_batch *batch, int rc);
-/* Inserts failure-hook jobs, which run the application's `failed` callback for a dead job, in the
- * current transaction. */
+/* Inserts the jobs in the current transaction. No capacity applies. */
 int jobq__mysql_push_failure_hooks(mysql_store *store, jobq_push *hooks, size_t count);
 
 /* Stores all of the items or none. Returns JOBQ_EEXISTS if an id or a unique key is in use. */
@@ -55,9 +52,6 @@ int jobq__mysql_reject_if_duplicate(mysql_store *store, jobq_push *item);
 int jobq__mysql_push_replacing(mysql_store *store, jobq_push *item, bool has_room);
 
 /* ---- unique jobs (unique.c, successor.c) ----------------------------------------------------- */
-
-/* One job at a time owns a unique key. A push can replace that owner, as in debouncing. If the
- * owner is already running, the new job becomes its "successor", and waits for the key. */
 
 /* Replaces the job that owns the item's unique key. Returns 1 after setting item->result, or 0 if
  * the key is free. `has_room` says whether the queue can take another job. */

@@ -1,23 +1,18 @@
 /* SPDX-License-Identifier: MIT
  *
- * Handles a pushed job (an item) whose id or unique key another job may have. push.c calls this
- * after an INSERT has hit a unique index, or if it must know before the INSERT.
- *
  *     another job has                       what happens                 item->result
  *     the id                                the item is rejected         JOBQ_EEXISTS
  *     the id, but its retention has ended   that job is deleted          not set yet
  *     the unique key                        the item is rejected         JOBQ_PUSH_CONFLICT
- *     the key, and on_duplicate=replace     the item replaces that job   see jobq__mysql_replace
+ *     the key, and on_duplicate=replace     the item replaces that job   JOBQ_PUSH_REPLACED
  *
- * A rejection is not an error of the call, and appears only in item->result. Errors are negative
- * return values. Among those, JOBQ_EEXISTS means that an INSERT has hit either unique index.
+ * As a return value, JOBQ_EEXISTS means that an INSERT has hit either unique index.
  */
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/push_conflict.sql.inc"
 
-/* Deletes a finished job whose retention has ended, by its primary key `seq`. With uses_journal,
- * the job's batch or chain must learn of the deletion. The event for that and the DELETE then need
- * a transaction, which is started and committed here if none is open. */
+/* The journal entry and the DELETE need a transaction, which is started and committed here if none
+ * is open. */
 static int delete_expired_job(mysql_store *store, int64_t seq, bool uses_journal)
 {
     const bool own_transaction = uses_journal && !store->in_transaction;
@@ -29,8 +24,6 @@ static int delete_expired_job(mysql_store *store, int64_t seq, bool uses_journal
     return rc == 0 && own_transaction ? jobq__mysql_commit(store) : rc;
 }
 
-/* Returns 1 after rejecting the item because its id is in use. Returns 0 if the id is free, either
- * because no job had it or because this call has deleted an expired one. */
 int jobq__mysql_reject_or_free_id(mysql_store *store, jobq_push *item)
 {
     enum { EXPIRED_SEQ, USES_JOURNAL }; /* the columns; the first is 0 unless the job has expired */
@@ -46,7 +39,6 @@ int jobq__mysql_reject_or_free_id(mysql_store *store, jobq_push *item)
     return 1;
 }
 
-/* If another job has the item's id or unique key, sets the item's result and returns 1. */
 int jobq__mysql_reject_if_duplicate(mysql_store *store, jobq_push *item)
 {
     jobq__sql_rows *row;
@@ -63,8 +55,7 @@ int jobq__mysql_reject_if_duplicate(mysql_store *store, jobq_push *item)
     return rc;
 }
 
-/* Rejects the item if its id is in use, and otherwise tries to replace the owner of its unique key.
- * Returns 1 if the item now has its result, 0 if no job owns the key, or an error. */
+/* Returns 1 if the item now has its result, 0 if no job owns the key, or an error. */
 static int reject_or_replace(mysql_store *store, jobq_push *item, bool id_may_exist, bool has_room)
 {
     const int rejected = id_may_exist ? jobq__mysql_reject_or_free_id(store, item) : 0;

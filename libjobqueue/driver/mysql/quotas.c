@@ -1,12 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Tracks how many more jobs fit into each queue during one push. Only a queue with a capacity, a
- * maximum number of jobs, has such a quota. push.c reads the quotas first, charges each stored job
- * to its queue's quota, and saves the totals before it commits.
- *
- * A saved total is a "size delta", from which later pushes estimate the queue's size instead of
- * counting its jobs (capacity.c).
- */
+/* SPDX-License-Identifier: MIT */
 #include "driver/mysql/capacity.h"
 #include "util/alloc.h"
 
@@ -38,10 +30,7 @@ bool jobq__mysql_quotas_allow(const mysql_quotas *quotas, jobq_slice queue, size
     return !quota || quota->remaining >= (int64_t)job_count;
 }
 
-/* Returns whether the item has increased the number of jobs. A push with on_duplicate=replace
- * usually overwrites a waiting job, which adds nothing. If the job that owns the unique key is
- * reserved, the item is stored as a new job that waits for the key. That case is recognized by
- * key_owner being the item's own id. */
+/* A replacing push adds a job only if it becomes a successor. key_owner is then its own id. */
 static bool has_added_job(const jobq_push *item)
 {
     if (item->result == JOBQ_PUSH_REPLACED)

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Rescues the jobs of dead workers, that is, makes them ready again. A worker counts as dead when
- * its lease, which it must keep renewing, has expired. The periodic maintenance (maintain.c) calls
- * this. Each worker takes one transaction, which locks its record and then its jobs.
+ * Rescues the jobs of workers whose lease has expired. Each worker takes one transaction, which
+ * locks its record and then its jobs.
  */
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/rescue.sql.inc"
@@ -32,8 +31,7 @@ static jobq_slice build_crash_entry(mysql_store *store, const jobq_maintenance *
 }
 
 /* Locks the worker's record and fills in the rest of `worker`. Returns 1, 0 if the record is locked
- * elsewhere or no longer expired, or an error. The query needs the server's start time because
- * after a restart, every worker gets one lease period to reconnect. */
+ * elsewhere or no longer expired, or an error. */
 static int lock_and_read_worker(mysql_store *store, const jobq_maintenance *params,
                                 expired_worker *worker)
 {
@@ -55,7 +53,6 @@ static int lock_and_read_worker(mysql_store *store, const jobq_maintenance *para
     return worker->crash_entry.p ? 1 : jobq__error_nomem();
 }
 
-/* A job's primary key (seq) and a random number (nonce) identify one reservation of it. */
 static bool was_running(const expired_worker *worker, int64_t seq, int64_t nonce)
 {
     const jobq_lease_token *tokens = worker->running.p;
@@ -66,10 +63,8 @@ static bool was_running(const expired_worker *worker, int64_t seq, int64_t nonce
     return false;
 }
 
-/* Makes an expired worker's jobs ready again. A job that the worker had reported as running counts
- * as a crash. Any other job counts as a "stall", which uses up no attempt. A job might kill every
- * worker before the start is reported, so stalls_per_crash consecutive stalls count as one crash.
- * Returns the number of jobs, or an error. */
+/* A job might kill every worker before the start is reported, so stalls_per_crash consecutive
+ * stalls count as one crash. Returns the number of jobs, or an error. */
 static int rescue_jobs(mysql_store *store, const jobq_maintenance *params,
                        const expired_worker *worker, size_t max_jobs)
 {
@@ -128,7 +123,6 @@ static int rescue_worker(mysql_store *store, jobq_maintenance *params, int64_t k
     return rc;
 }
 
-/* Rescues the jobs of each expired worker, in the order of the workers' keys. */
 int jobq__mysql_rescue_expired(mysql_store *store, jobq_maintenance *params, size_t max_handled)
 {
     int64_t previous_key = 0;

@@ -1,17 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reserves jobs with separate statements when fast_path.c cannot be used. It scans a queue's ready
- * jobs and its rescued jobs (recovered from a worker whose lease expired) with SKIP LOCKED, merges
- * the two scans, and marks the chosen jobs with one UPDATE. Large bodies are fetched afterwards,
- * for the chosen jobs only.
- *
- * `seq` is a job's primary key, and `rank` encodes its priority. Each delivery of a job gets a
- * random number, the nonce, which the worker must present to acknowledge the job.
- *
- * The worker's request (jobq_exchange) has three limits: `want` jobs, want_rescued rescued jobs
- * among them, and want_bytes of bodies unless that is 0. A `reservation` counts what has been taken
- * so far. The caller has read a mysql_status, which has the key of the worker's record and says
- * whether any rescued jobs exist.
+ * Reserves jobs on the slow path. It scans a queue's ready jobs and its rescued jobs with SKIP
+ * LOCKED, merges the two scans, and marks the chosen jobs with one UPDATE. Large bodies are fetched
+ * afterwards, for the chosen jobs only.
  */
 #include <jobqueue/sys/array.h>
 
@@ -63,21 +54,17 @@ static bool read_job(const jobq__sql_rows *row, jobq_batch *out, jobq_record *jo
     job->tracked = row->integer(row, JOB_TRACKED);
     job->dedup_ms = row->integer(row, JOB_DEDUP_MS);
     jobq__sql_read_counters(row, JOB_COUNTERS, job);
-    /* This tells the worker that an earlier run may have saved progress (in attachments). `fence`
-     * counts all deliveries so far, so 0 means that there was no earlier run. */
+    /* Only an earlier delivery can have stored steps, and `fence` counts those. */
     job->has_attachments = job->fence > 0 && row->integer(row, JOB_HAS_ATTACHMENTS);
     return true;
 }
 
-/* Whether the job's end must be written to the journal, a table of events, for example to free a
- * place in its group's concurrency limit or to advance its batch. The lease token carries this
- * flag, so that acknowledging a job does not require reading it first. */
+/* The lease token carries this flag, so that settling a job does not require reading it first. */
 static bool uses_journal(const jobq_record *job)
 {
     return job->group.p || job->journaled;
 }
 
-/* Appends the row's job to the exchange's output, as it will be once it is marked as reserved. */
 int jobq__mysql_add_reserved_job(reservation *reserved, const jobq__sql_rows *row, jobq_slice queue,
                                  bool was_rescued)
 {
@@ -146,7 +133,6 @@ static bool took_all_jobs(const reservation *reserved)
     return wants_more(reserved);
 }
 
-/* Chooses jobs from the two scans in delivery order, and adds them to the exchange's output. */
 static int merge_scans(reservation *reserved, chosen_jobs *chosen, jobq_slice queue,
                        job_scan *ready, job_scan *rescued)
 {
@@ -236,8 +222,6 @@ static int fetch_bodies(mysql_store *store, jobq_record **jobs, size_t remaining
     return rc;
 }
 
-/* Assigns the chosen jobs to the worker, after creating its record or restarting its lease if
- * needed. */
 static int mark_reserved(mysql_store *store, const reservation *reserved, const int64_t *seqs)
 {
     int rc = jobq__mysql_ensure_worker(store, reserved->exchange->worker,

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Inserts jobs exactly as another store has returned them, when a store is copied (jobq_restore).
- * One transaction stores the jobs, their attachments (such as the results of steps) and the queue's
- * journal (job events that are not processed yet).
+ * Inserts jobs and journal entries that were read from another store, in one transaction.
  */
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/attachments.sql.inc"
@@ -29,9 +27,7 @@ static int set_job_args(mysql_store *store, const jobq_record *job, mysql_arg *r
     return rc;
 }
 
-/* Inserts the attachments of the job with primary key `seq`. Two boundary rows always enclose
- * them, so that InnoDB's gap locks do not reach another job's (sql/schema/job_data.sql).
- * There may be many large values, so each gets a new timeout. */
+/* There may be many large values, so each gets a new timeout. */
 static int restore_attachments(mysql_store *store, const jobq_record *job, int64_t seq)
 {
     int rc = jobq__mysql_run(store, SQL_ATTACHMENT_BOUNDARIES_ADD,
@@ -72,7 +68,6 @@ static int restore_jobs(mysql_store *store, const jobq_record *jobs, size_t coun
     for (size_t i = 0; i < count && rc == 0; i++)
         if (jobs[i].has_attachments)
             rc = restore_attachments(store, &jobs[i], seqs[i]);
-    /* Schedule the deletion of the dead jobs among them that are kept for a limited time. */
     return rc ? rc : jobq__mysql_run(store, SQL_EXPIRY_ADD, ARGS(int_list_arg(seqs, count)));
 }
 

@@ -93,8 +93,7 @@ int jobq__mysql_read_server_info(mysql_store *store)
     return 0;
 }
 
-/* Fails unless the schema is usable. An unusable version is not cached, because another process may
- * migrate before the next call. */
+/* An unusable version is not cached, because another process may migrate before the next call. */
 int jobq__mysql_check_schema(mysql_store *store)
 {
     int rc = store->schema_is_cached ? 0 : jobq__mysql_read_server_info(store);
@@ -104,8 +103,8 @@ int jobq__mysql_check_schema(mysql_store *store)
     return rc < 0 ? rc : 0;
 }
 
-/* Returns JOBQ__SCHEMA_OUTDATED, JOBQ__SCHEMA_CURRENT, JOBQ__SCHEMA_NEWER or an error. As above,
- * only a usable version stays cached. */
+/* Returns JOBQ__SCHEMA_OUTDATED, JOBQ__SCHEMA_CURRENT, JOBQ__SCHEMA_NEWER or an error. Only a
+ * usable version stays cached. */
 static int classify_schema(mysql_store *store)
 {
     int rc = store->schema_is_cached ? 0 : jobq__mysql_read_server_info(store);

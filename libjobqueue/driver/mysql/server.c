@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
  * The server's version, start time and clock, and the cleanup of abandoned sessions.
- *
- * The start time matters because workers cannot renew their leases while the server is down, so
- * they get a grace period after it. A session is abandoned when its connection is dropped during a
- * statement. It must be killed, or that statement could take effect later.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,8 +11,7 @@
 #include "driver/mysql/sql/queries/session.sql.inc"
 #include "util/clock.h"
 
-/* Requires MariaDB 10.6 or MySQL 8. Some servers put an old version in front for old clients:
- * "5.5.5-10.11.6-MariaDB". */
+/* Some servers put an old version in front for old clients: "5.5.5-10.11.6-MariaDB". */
 int jobq__mysql_check_server_version(const char *version)
 {
     const bool is_mariadb = strstr(version, "MariaDB") != NULL;

@@ -1,11 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Applies settlements, the outcomes that a worker reports for its jobs, in the transaction of
- * exchange.c. Most only delete a completed job or requeue one. This file handles those in bulk,
- * without reading the jobs, and passes the others to settle_each.c.
- *
- * Every statement checks the worker and the lease token, which identifies one reservation by the
- * job's primary key (seq) and a random number (nonce).
+ * Applies settlements on the slow path. Most only delete a completed job or requeue one, and are
+ * applied in bulk, without reading the jobs. For the others, one query locks and reads the jobs,
+ * and each is then checked, journaled and changed in turn.
  *
  * The bulk statements are optimistic. They do not match a job that the worker has lost, or that
  * needs more cleanup, such as a job with saved steps. If fewer rows match than expected, the result
@@ -38,9 +35,7 @@ static int compare_tokens(const void *a, const void *b)
     return (left->seq > right->seq) - (left->seq < right->seq);
 }
 
-/* A plain settlement only deletes or requeues its job, so one statement can apply it to many jobs.
- * It does not keep the finished job (keep_ms), push a `failed` callback (failure_hook), report to a
- * limit, batch or chain (the journal), or store an error or history entry. */
+/* A plain settlement only deletes or requeues its job, so it can be applied in bulk. */
 static bool is_plain(const jobq_settlement *settlement)
 {
     if (settlement->keep_ms > 0 || settlement->failure_hook)
@@ -74,7 +69,6 @@ static bool has_few_ranges(const bulk_jobs *bulk)
     return ranges <= 1 + bulk->count / MIN_JOBS_PER_RANGE;
 }
 
-/* Deletes completed jobs, with one statement for each range. */
 static int complete_ranges(mysql_store *store, const bulk_jobs *bulk)
 {
     const int64_t *seqs = bulk->seqs;

@@ -1,28 +1,21 @@
 /* SPDX-License-Identifier: MIT
  *
- * The parts of settling jobs individually. A settlement is what a worker reports about a job that
- * it has reserved, such as that it is done or must be retried. settle.c uses these functions for
- * settlements that need more than deleting or requeuing the job. All run in the caller's
- * transaction, and an int result is 0 or a negative error code.
+ * The parts of settling jobs individually.
  */
 #ifndef JOBQ_DRIVER_MYSQL_SETTLE_H
 #define JOBQ_DRIVER_MYSQL_SETTLE_H
 
 #include "driver/mysql/mysql.h"
 
-/* Applies the settlements in order, and sets the `result` of each (settle_each.c). `worker` is the
- * key of the worker's record. If a job that waited for a unique key gets it, *next_due is lowered
- * to that job's due time. */
+/* Applies the settlements in order, and sets the `result` of each. If a successor gets its unique
+ * key, *next_due is lowered to its due time. */
 int jobq__mysql_settle_each(mysql_store *store, jobq_settlement *const *settlements, size_t count,
                             int64_t worker, int64_t *next_due);
 
-/* Reports a settlement to the job's limits, batch or chain (settle_journal.c). is_cancelled
- * says that the job has a cancel request. retry_delay_ms applies only to a retry. */
 void jobq__mysql_journal_settlement(mysql_store *store, const jobq_settlement *settlement,
                                     mysql_journal_job *job, bool is_cancelled,
                                     int64_t retry_delay_ms);
 
-/* A framework can give a retry a new payload, priority and group. */
 static inline bool has_new_payload(const jobq_settlement *settlement)
 {
     return settlement->body.p != NULL;
@@ -33,10 +26,10 @@ static inline bool has_new_payload(const jobq_settlement *settlement)
 enum { MAX_JOBS_WITH_DATA = 64 };
 
 /* Collects adjacent settlements of the same kind, so that three retries in a row, for example, take
- * one UPDATE (settle_statement.c). Call jobq__mysql_shared_add for each, and flush at the end. */
+ * one UPDATE. It must be flushed before any statement that depends on it, and at the end. */
 typedef struct {
     size_t count;
-    int64_t *seqs; /* the jobs' primary keys; the caller provides room for all settlements */
+    int64_t *seqs;               /* the caller provides room for all settlements */
     const jobq_settlement *last; /* supplies what all share, such as the kind and the retention */
 
     /* The values of each job. Unused if the statement stores none, as in a DELETE. */
@@ -45,12 +38,9 @@ typedef struct {
     int64_t delays[MAX_JOBS_WITH_DATA];
 } shared_statement;
 
-/* Adds the job `seq`, whose earlier attempts are `history`. It flushes by itself when the kind
- * of settlement changes or the statement is full. */
 int jobq__mysql_shared_add(mysql_store *store, shared_statement *shared,
                            const jobq_settlement *settlement, int64_t seq, jobq_slice history,
                            int64_t retry_delay_ms);
-/* Executes the statement, unless it has no jobs, and empties it. */
 int jobq__mysql_shared_flush(mysql_store *store, shared_statement *shared);
 
 #endif

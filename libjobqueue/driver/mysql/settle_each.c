@@ -1,21 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Applies settlements one by one, for the cases that settle.c cannot handle in bulk. A settlement
- * is what a worker reports about a job that it has reserved (JOBQ_OP_*):
- * - DONE, RETRY or DEAD: the outcome of a run.
- * - REQUEUE or BLOCK: the job goes back to the queue, or goes to wait for a limit.
- * - STARTED, PROGRESS or FREE_KEY (release the unique key): the job stays reserved.
- *
- * One query locks and reads all the jobs. Then, for each settlement:
- * 1. Check that the worker still has the job. The settlement's token identifies the reservation by
- *    the job's primary key (seq) and a random number (nonce).
- * 2. Report it in the journal, the table of events for limits, batches and chains.
- * 3. Change the job's row. Similar changes are collected in a shared statement, which must be
- *    flushed before any statement that depends on them.
- * 4. Pass a released unique key to the job that waits for it.
- *
- * A settlement's stored_result is the handler's return value or progress. Its `result` is an
- * output: 0 if it was applied, or JOBQ_ELEASE if the worker has lost the job.
+ * Applies settlements one by one, for the cases that cannot be handled in bulk.
  */
 #include <stdlib.h>
 
@@ -27,11 +12,11 @@ typedef struct {
     int64_t seq, nonce, worker;
     bool is_reserved; /* false once a settlement has ended the reservation */
     jobq_slice history;
-    jobq_slice contended_key; /* its unique key, if another job (the successor) waits for the key */
+    jobq_slice contended_key; /* its unique key, if it has a successor */
     bool is_cancelled;
-    bool has_attachments;      /* it has saved steps or signals */
-    bool is_awaiting;          /* it waits for a signal or child job that has not reported yet */
-    mysql_journal_job journal; /* the columns that go into its journal entries */
+    bool has_attachments;
+    bool is_awaiting; /* its awaited key has not been written yet */
+    mysql_journal_job journal;
 } locked_job;
 
 static int compare_seqs(const void *a, const void *b)
@@ -96,9 +81,8 @@ static locked_job *find_reserved_job(locked_job *jobs, size_t count, int64_t wor
     return job->nonce == jobq__sql_token_nonce(token) ? job : NULL;
 }
 
-/* Returns the delay of a RETRY. A handler that waits for a signal or child job is also settled as a
- * RETRY, with `awaits` set and its timeout as the delay. If the event has happened in the meantime,
- * the job runs again at once. So does a job with a cancel request, to be cancelled promptly. */
+/* A job whose awaited key was written in the meantime runs again at once. So does a job with a
+ * cancel request, to be cancelled promptly. */
 static int64_t retry_delay(const jobq_settlement *settlement, const locked_job *job)
 {
     const bool wait_has_ended = settlement->awaits && !job->is_awaiting;
@@ -131,7 +115,6 @@ static int replace_payload(mysql_store *store, const jobq_settlement *settlement
 static int write_settlement(mysql_store *store, shared_statement *shared,
                             const jobq_settlement *settlement, const locked_job *job)
 {
-    /* A tombstone is a done job that is kept only to detect a repeated push of its id. */
     const bool keeps_only_id =
         settlement->op == JOBQ_OP_DONE && settlement->keep_ms > 0 && settlement->keep_tombstone;
     int rc;
@@ -161,8 +144,6 @@ static bool releases_key(const jobq_settlement *settlement)
            settlement->op == JOBQ_OP_FREE_KEY;
 }
 
-/* If the settlement releases the job's unique key, passes the key to the job that waits for it, its
- * successor. Lowers *next_due, the earliest time at which a job is due, to the successor's time. */
 static int pass_key_to_successor(mysql_store *store, shared_statement *shared,
                                  const jobq_settlement *settlement, locked_job *job,
                                  int64_t *next_due)
@@ -216,7 +197,6 @@ int jobq__mysql_settle_each(mysql_store *store, jobq_settlement *const *settleme
 {
     locked_job *jobs = jobq_batch_alloc(&store->scratch, count * sizeof(locked_job));
     shared_statement shared = {.seqs = jobq_batch_alloc(&store->scratch, count * sizeof(int64_t))};
-    /* The jobs to push that run the `failed` callbacks of dead jobs. */
     jobq_push *hooks = jobq_batch_alloc(&store->scratch, count * sizeof(jobq_push));
     size_t job_count = 0, hook_count = 0;
     int rc;

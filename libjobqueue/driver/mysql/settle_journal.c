@@ -1,11 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Turns a settlement, which is what a worker reports about a reserved job, into entries of the
- * journal. That is the table of job events from which workers later advance batches and chains, and
- * free the slots of concurrency limits.
- *
- * A job that a limit has allowed to run has "admission" flags, which say that it occupies a slot.
- * An entry carries the job's new flags, and 0 frees the slot.
+ * Turns a settlement into journal entries.
  */
 #include "driver/mysql/settle.h"
 
@@ -24,8 +19,7 @@ static jobq_journal_entry journal_entry_for(const jobq_settlement *settlement,
                                     .reason =
                                         is_cancelled ? JOBQ_REASON_CANCELLED : settlement->reason};
 
-    /* A retry frees its slot, but keeps ORDERED: if its group runs in strict order, later jobs must
-     * not overtake it during the delay. */
+    /* A retry keeps ORDERED, so that no later job of its group overtakes it during the delay. */
     if (settlement->op == JOBQ_OP_RETRY)
         entry.new_admission &= JOBQ_ADMISSION_ORDERED;
     else if (settlement->op == JOBQ_OP_STARTED && job->admission)
@@ -33,10 +27,7 @@ static jobq_journal_entry journal_entry_for(const jobq_settlement *settlement,
     return entry;
 }
 
-/* Reports a settlement in the journal. Limits apply to a group of jobs, such as one customer's, so
- * a job that moves to another group first frees its slot in the old group. BLOCK sends a job back
- * to wait for a limit, so it is reported as "available", which asks for a new slot. So is a retry
- * without a delay. */
+/* A job that moves to another group first frees its slot in the old one. */
 void jobq__mysql_journal_settlement(mysql_store *store, const jobq_settlement *settlement,
                                     mysql_journal_job *job, bool is_cancelled,
                                     int64_t retry_delay_ms)

@@ -1,19 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Lets several settlements (the outcomes that a worker reports for its jobs) share one statement,
- * to save round trips. For example, RETRY, RETRY, RETRY, DEAD takes two UPDATEs, the first with
- * lists of three errors and three delays. Only adjacent settlements are combined.
- *
- * The caller, settle_each.c, has locked the jobs and checked that the worker still has them. `seq`
- * is a job's primary key, and keep_ms says how long a finished job is kept.
+ * Lets adjacent settlements share one statement, to save round trips.
  */
 #include "driver/mysql/settle.h"
 #include "driver/mysql/sql/queries/common.sql.inc"
 #include "driver/mysql/sql/queries/settle_statement.sql.inc"
 
-/* Whether the settlement's statement stores values that differ from job to job, such as errors.
- * A DELETE has none. Nor do STARTED (the handler has begun) and BLOCK (the job must
- * wait for a limit). */
+/* Whether the settlement's statement stores values that differ from job to job, such as errors. */
 static bool has_per_job_data(const jobq_settlement *settlement)
 {
     if (settlement->op == JOBQ_OP_DONE)
@@ -36,7 +29,7 @@ static const char *sql_for_settlement(const jobq_settlement *settlement)
 }
 
 /* All statements get the same arguments, and each uses those that it needs. The comments give their
- * names in sql/queries/settle_statement.sql where those differ. */
+ * names in the SQL where those differ. */
 static int execute_shared(mysql_store *store, const shared_statement *shared)
 {
     const jobq_settlement *settlement = shared->last;
@@ -64,13 +57,11 @@ static int execute_shared(mysql_store *store, const shared_statement *shared)
         int_arg(settlement->awaits), /* keeps_awaiting */
         {.type = ARG_END},
     };
-    /* `repeat` is the number of placeholders in each list of per-job values. */
     const mysql_call call = {.sql = sql_for_settlement(settlement),
                              .args = args,
                              .repeat = data_count ? jobq__mysql_padded_length(data_count) : 0};
     const int rc = jobq__mysql_run_call(store, &call);
 
-    /* Schedule the deletion of dead jobs that are kept for a limited time. */
     if (rc == 0 && settlement->op == JOBQ_OP_DEAD && settlement->keep_ms > 0)
         return jobq__mysql_run(store, SQL_EXPIRY_ADD, ARGS(seqs));
     return rc;
@@ -100,9 +91,9 @@ static bool can_share(const jobq_settlement *a, const jobq_settlement *b)
            a->reason == b->reason && a->awaits == b->awaits;
 }
 
-/* Adds the settlement to the shared statement. A settlement of another kind ends that statement,
- * which keeps the changes of one job in order. A job with much data gets a statement of its own,
- * so that no statement exceeds max_allowed_packet. */
+/* A settlement of another kind ends the shared statement, which keeps the changes of one job in
+ * order. A job with much data gets a statement of its own, so that no statement exceeds
+ * max_allowed_packet. */
 int jobq__mysql_shared_add(mysql_store *store, shared_statement *shared,
                            const jobq_settlement *settlement, int64_t seq, jobq_slice history,
                            int64_t retry_delay_ms)

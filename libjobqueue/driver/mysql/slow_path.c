@@ -1,13 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Performs a worker's exchange with separate statements: one transaction settles its finished jobs
- * (stores their outcomes) and reserves its next jobs. Unlike fast_path.c, this handles every case.
- *
- * It first tries to settle many jobs at once. If that matches too few rows (a mismatch), for
- * example because a lease was lost, it rolls back and settles them one by one.
- *
- * `status` is read before the transaction. It has the server's time, the worker's record, and
- * whether jobs are ready.
+ * Performs an exchange with separate statements.
  */
 #include "driver/mysql/exchange.h"
 
@@ -19,7 +12,6 @@ static bool requeues_any_job(const jobq_exchange *exchange)
     return false;
 }
 
-/* Stores the list of jobs that the worker has started, which count as crashed if it dies. */
 static int store_running_list(mysql_store *store, jobq_exchange *exchange, int64_t worker)
 {
     const int rc = jobq__mysql_run(store, SQL_RUNNING_LIST_SET,
@@ -29,9 +21,7 @@ static int store_running_list(mysql_store *store, jobq_exchange *exchange, int64
     return rc;
 }
 
-/* Settling a job can leave follow-up work, such as advancing the job's batch. That is recorded as
- * an event in the queue's journal. This tells the worker to process such events now, through
- * exchange->status, an optional output with one element per queue. */
+/* The status was read before the settlements, whose journal entries make a round due. */
 static void report_new_journal_events(mysql_store *store, jobq_exchange *exchange, int64_t now_ms)
 {
     for (size_t i = 0; exchange->status && i < exchange->queue_count; i++)
@@ -46,8 +36,7 @@ static int settle_and_reserve(mysql_store *store, jobq_exchange *exchange, mysql
 {
     int rc = jobq__mysql_begin(store);
 
-    /* Jobs that were rescued from a dead worker wait in a state of their own, which is scanned only
-     * if any_rescued is set. Requeuing may put a job back into that state. */
+    /* Rescued jobs are scanned only if any_rescued is set, and requeuing may add one. */
     if (requeues_any_job(exchange))
         status->any_rescued = true;
 
@@ -67,7 +56,8 @@ static int settle_and_reserve(mysql_store *store, jobq_exchange *exchange, mysql
     return wants_jobs(exchange) ? jobq__mysql_reserve(store, exchange, status) : 0;
 }
 
-/* The caller keeps *one_by_one, so that a retry after a deadlock does not repeat a mismatch. */
+/* Leaves the commit to the caller. A mismatch sets *one_by_one, so that a retry after a deadlock
+ * does not repeat it. */
 int jobq__mysql_slow_exchange(mysql_store *store, jobq_exchange *exchange, mysql_status *status,
                               bool *one_by_one)
 {
@@ -85,6 +75,6 @@ int jobq__mysql_slow_exchange(mysql_store *store, jobq_exchange *exchange, mysql
         rc = settle_and_reserve(store, exchange, status, *one_by_one);
     }
     if (check_ready && !status->any_ready)
-        exchange->exhausted = true; /* tells the worker that no ready job is left */
+        exchange->exhausted = true;
     return rc;
 }

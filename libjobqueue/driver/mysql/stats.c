@@ -19,8 +19,6 @@ typedef struct {
     jobq_counts *counts;
 } count_call;
 
-/* The queries need the server's start time to tell whose lease has expired, because workers get
- * time to reconnect after a restart. */
 static int count_jobs(mysql_store *store, void *context)
 {
     const count_call *call = context;
@@ -41,9 +39,6 @@ int jobq__mysql_counts(void *handle, jobq_slice queue, jobq_counts *counts_out)
                                      &(count_call){queue, counts_out});
 }
 
-/* Counts one page of a queue's unfinished jobs, so that no query takes long on a large queue.
- * page->part selects the state, and lane, rank, time and seq are the cursor into its index.
- * JOBQ_BACKLOG_OTHER counts the few jobs in all other states at once, and needs no cursor. */
 static int count_backlog(mysql_store *store, void *context)
 {
     static const int states[JOBQ_BACKLOG_PARTS] = {[JOBQ_BACKLOG_READY] = SQL_STATE_READY,
@@ -65,7 +60,6 @@ int jobq__mysql_count_backlog(void *handle, jobq_backlog_page *page)
     return jobq__mysql_run_operation(handle, MYSQL_AUTOCOMMIT, count_backlog, page);
 }
 
-/* Lists the queues in order, by fetching the names after the last one until there are no more. */
 int jobq__mysql_queues(void *handle, jobq_batch *out)
 {
     for (jobq_slice previous = {"", 0};; previous = out->last->queue) {
@@ -79,8 +73,6 @@ int jobq__mysql_queues(void *handle, jobq_batch *out)
     }
 }
 
-/* Lists the queues in which an application's transaction has left a push or signal that a worker
- * has yet to carry out. */
 int jobq__mysql_deferred_queues(void *handle, jobq_batch *out)
 {
     return jobq__mysql_run_query_operation(handle, SQL_DEFERRED_QUEUES, NULL,

@@ -1,19 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * The status query, which tells a worker in one round trip what needs doing: whether its lease is
- * still valid, whether jobs are ready, and when maintenance is due. It also returns the control
- * version, a counter that changes with each pause, restart or cancel request.
- *
- * A jobq_exchange is a worker's request to acknowledge and reserve jobs, and names the worker and
- * its queues. Each queue has a coordinator, the code that applies its limits, fires its schedules
- * and advances its workflows. The query's result goes to two places:
- *
- * - The values above go into a mysql_status.
- * - If the exchange asks for them, there is a "coordinator row" for each queue, which says when to
- *   run its coordinator. These rows go into the array exchange->status.
- *
- * The queries (sql/queries/status.sql) take the queue names twice: as an SQL list to look for
- * ready jobs, and as a JSON array from which they make one row per queue.
+ * The status query, which tells a worker in one round trip what needs doing. It takes the queue
+ * names twice: as an SQL list to look for ready jobs, and as a JSON array from which it makes one
+ * "coordinator row" per queue.
  *
  * A read-only server returns SQL_CONTROL_READ_ONLY as its control version, so that idle workers
  * notice a failover too.
@@ -22,8 +11,6 @@
 #include "driver/mysql/sql/queries/common.sql.inc"
 #include "driver/mysql/sql/queries/status.sql.inc"
 
-/* Formats names as a JSON array of hexadecimal strings, so that one parameter can hold any number
- * of them. For example, the queues a and bc become ["61","6263"]. */
 int jobq__mysql_format_queue_list(mysql_store *store, const jobq_slice *queues, size_t count,
                                   jobq_slice *list_out)
 {
@@ -52,7 +39,6 @@ static bool wants_coordinator_rows(const jobq_exchange *exchange)
     return exchange->status && exchange->queue_count > 0;
 }
 
-/* Formats the JSON array of the queues, or a NULL slice if no coordinator rows are wanted. */
 int jobq__mysql_format_coordinator_list(mysql_store *store, const jobq_exchange *exchange,
                                         jobq_slice *list_out)
 {
@@ -62,16 +48,15 @@ int jobq__mysql_format_coordinator_list(mysql_store *store, const jobq_exchange 
     return jobq__mysql_format_queue_list(store, exchange->queues, exchange->queue_count, list_out);
 }
 
-/* Stores in the exchange when one queue's coordinator must run. */
 static void read_coordinator_row(const jobq__sql_rows *row, int first,
                                  const jobq_exchange *exchange, int64_t now_ms)
 {
     enum {
-        POSITION,      /* of the queue in the JSON array, counted from 1 */
-        FLAGS,         /* JOBQ_QUEUE_* */
-        WAKE_AT,       /* when the coordinator must next run */
-        CLAIMED_UNTIL, /* until when a process has locked the coordinator */
-        HAS_EVENTS     /* the coordinator has job events to process, so it is due now */
+        POSITION, /* of the queue in the JSON array, counted from 1 */
+        FLAGS,
+        WAKE_AT,
+        CLAIMED_UNTIL,
+        HAS_EVENTS
     };
     jobq_queue_status *coordinators = exchange->status;
     const size_t index = (size_t)row->integer(row, first + POSITION) - 1;
@@ -87,16 +72,14 @@ static void read_coordinator_row(const jobq__sql_rows *row, int first,
         mark_due(&coordinators[index], now_ms);
 }
 
-/* Reads the result of a status query. `rows` must be at its first row. Reading starts at column
- * number `first`, because fast_path.c selects other columns before it. */
 void jobq__mysql_read_status_rows(jobq__sql_rows *rows, int first, const jobq_exchange *exchange,
                                   bool ready_checked, mysql_status *out)
 {
     enum {
         NOW,
-        WORKER, /* the key of this worker's record, or 0 */
+        WORKER,
         LEASE_VALID,
-        ANY_RESCUED,       /* jobs that were taken back from a dead worker are waiting */
+        ANY_RESCUED,
         NEXT_DELAYED,      /* when the next delayed job is due */
         NEXT_DONE,         /* when the retention of a done job next ends */
         NEXT_DEAD,         /* the same for a dead job */
@@ -156,8 +139,6 @@ int jobq__mysql_read_status(mysql_store *store, const jobq_exchange *exchange, b
     return out->control_version == SQL_CONTROL_READ_ONLY ? jobq__mysql_fail_read_only(store) : 0;
 }
 
-/* A cheaper query for idle workers: whether the queues have ready jobs or their coordinator must
- * run, and how soon the next delayed job is due (-1 if there is none). */
 int jobq__mysql_poll_queues(mysql_store *store, const jobq_slice *queues, size_t queue_count,
                             mysql_poll *out)
 {

@@ -1,33 +1,25 @@
 /* SPDX-License-Identifier: MIT
  *
- * Read-only checks for work (status.c, wait.c, watch.c). They let a worker skip statements that
- * would find nothing. There are two kinds of work:
- * - Ready jobs, which a worker reserves in an "exchange", the call that also stores (settles) the
- *   outcomes of its finished jobs.
- * - A run of a queue's "coordinator", the code that applies limits, fires schedules and advances
- *   batches and chains.
+ * Read-only checks for work, which let a worker skip statements that would find nothing.
  */
 #ifndef JOBQ_DRIVER_MYSQL_STATUS_H
 #define JOBQ_DRIVER_MYSQL_STATUS_H
 
 #include "driver/mysql/store.h"
 
-/* An overview that one query reads before an exchange, or before maintenance (making delayed jobs
- * ready and recovering the jobs of dead workers). It shows which further statements are needed. */
+/* What one query reads before an exchange or before maintenance. */
 typedef struct {
     int64_t now_ms;
-    int64_t worker;            /* key of the worker's record, 0 = none */
-    bool lease_valid;          /* the worker's lease has not expired */
-    bool any_rescued;          /* jobs of a worker whose lease expired are ready again */
+    int64_t worker; /* key of the worker's record, 0 = none */
+    bool lease_valid;
+    bool any_rescued;
     bool any_ready;            /* in the requested queues */
     bool ready_checked;        /* any_ready is valid */
     int64_t next_due;          /* earliest due or expiry time of a job; 0 = none */
     int64_t next_lease_expiry; /* earliest lease expiry of another worker; 0 = none */
-    int64_t control_version;   /* a counter of pauses, restarts and cancel requests */
+    int64_t control_version;
 } mysql_status;
-/* Fills *out for the exchange's worker and queues. The same query can also tell when the
- * coordinator has work in each queue. That goes into the array exchange->status, unless it is
- * NULL. */
+/* Fills *out for the exchange's worker and queues, and also exchange->status unless it is NULL. */
 int jobq__mysql_read_status(mysql_store *store, const jobq_exchange *exchange, bool check_ready,
                             mysql_status *out);
 /* Does the same from the result of a query that the caller has run. `rows` must be at its first
@@ -46,17 +38,15 @@ int jobq__mysql_format_coordinator_list(mysql_store *store, const jobq_exchange 
 /* What an idle worker learns from one poll of its queues. */
 typedef struct {
     bool any_ready;
-    bool any_coordinator_due; /* the coordinator has work in one of the queues */
-    int64_t due_in_ms;        /* of the next delayed job, -1 = none */
-    int64_t control_version;  /* as in mysql_status */
+    bool any_coordinator_due;
+    int64_t due_in_ms; /* of the next delayed job, -1 = none */
+    int64_t control_version;
 } mysql_poll;
 int jobq__mysql_poll_queues(mysql_store *store, const jobq_slice *queues, size_t queue_count,
                             mysql_poll *out);
-/* Finds out which of very many queues have work (watch.c). `context` is a jobq_watch, which has the
- * names and receives the answer. */
+/* `context` is a jobq_watch. */
 int jobq__mysql_find_work(mysql_store *store, void *context);
 
-/* Notes in a queue's status that the coordinator has work there now. */
 static inline void mark_due(jobq_queue_status *status, int64_t now_ms)
 {
     jobq__keep_earliest(&status->due_at_ms, now_ms);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The state of one connection to MariaDB or MySQL. Nearly every function of the driver takes it as
- * its first parameter.
+ * The state of one connection to MariaDB or MySQL.
  */
 #ifndef JOBQ_DRIVER_MYSQL_STORE_H
 #define JOBQ_DRIVER_MYSQL_STORE_H
@@ -20,8 +19,7 @@ typedef struct {
     char name[130]; /* includes the prefix byte of an internal queue and a NUL */
 } mysql_queue;
 
-/* One connection to the database, and what the driver remembers between calls. Fields that end in
- * _us are times on the monotonic clock. */
+/* Fields that end in _us are times on the monotonic clock. */
 struct mysql_store {
     /* From the DSN. */
     const jobq_driver_config *config;
@@ -53,8 +51,7 @@ struct mysql_store {
         int64_t server_id, server_start_ms;
     } abandoned; /* kill this session, whose statement may still be executing */
 
-    /* Each call of the driver is an "operation", which is attempted again after a transient error
-     * (jobq__mysql_run_operation). These fields describe the current attempt. */
+    /* The current attempt of the operation. */
     int64_t deadline_us;
     jobq_batch scratch;  /* temporary memory, freed when the attempt ends */
     bool was_connected;  /* the connection was already open when the attempt began */
@@ -63,7 +60,7 @@ struct mysql_store {
     /* The attempt's transaction (operation.c). */
     bool in_transaction;
     bool has_short_timeout; /* the server will end the transaction after a few idle seconds */
-    jobq__buf journal;      /* job events that the commit will insert (journal.c) */
+    jobq__buf journal;      /* the entries that the commit will insert */
 
     /* Set before executing a statement, and cleared afterwards. */
     bool no_wait;  /* fail instead of waiting for a row lock */
@@ -78,20 +75,19 @@ struct mysql_store {
     bool broken;       /* drop the connection when the attempt ends */
     bool timed_out;    /* the deadline passed while waiting for the server */
 
-    /* Left by a worker's last "exchange", the call that stores (settles) the outcomes of jobs and
-     * reserves new ones, for the next exchange or wait for jobs (wait.c). */
+    /* Left by the last exchange, for the next exchange or wait. */
     size_t reserved_count;  /* a high count suggests a backlog */
     bool contended;         /* it met jobs that others had locked */
     int64_t last_active_us; /* when an exchange last settled or reserved a job */
     struct {
-        int64_t at_us;           /* 0 = jobs may be ready */
-        uint64_t queues_hash;    /* identifies the queues that were empty */
-        int64_t due_in_ms;       /* of the next delayed job; -1 = none */
-        int64_t control_version; /* a counter of pauses, restarts and cancel requests */
+        int64_t at_us;        /* 0 = jobs may be ready */
+        uint64_t queues_hash; /* identifies the queues that were empty */
+        int64_t due_in_ms;    /* of the next delayed job; -1 = none */
+        int64_t control_version;
     } found_empty; /* the last exchange found no ready jobs, so a wait can skip its first poll */
 
-    /* Which queues have a capacity, a maximum number of jobs. The database has a version number for
-     * the capacities, and the INSERT of a push fails if the cached version is out of date. */
+    /* Which queues have a capacity. The database has a version number for the capacities, and the
+     * INSERT of a push fails if the cached version is out of date. */
     struct {
         jobq__buf queues;     /* a mysql_queue for each queue that has a capacity, sorted by name */
         int64_t version;      /* as read when the cache was loaded */
@@ -101,7 +97,7 @@ struct mysql_store {
     /* The timing of periodic work. */
     int64_t poll_interval_ms; /* between polls for jobs; grows while idle (wait.c) */
     int64_t last_repair_us;   /* when maintenance last looked for stuck jobs (maintain.c) */
-    int64_t compact_at_ms;    /* monotonic; when to next merge the rows that track queue sizes */
+    int64_t compact_at_ms;    /* monotonic; when to next compact the size deltas */
 };
 
 #endif

@@ -1,17 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Passes a unique key from the job that owned it to the job that waits for it, its "successor".
- *
- * For example, "reindex product 7" is pushed again while it is running. The new job is stored as
- * the successor (unique.c), and cannot run until the first job ends and releases the key.
+ * Passes a released unique key to its successor.
  */
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/successor.sql.inc"
 
-/* Makes a successor the owner of its key. The first UPDATE matches only a job without a group. A
- * job with one is subject to the group's limits, which learn of it from an entry in the journal
- * table. For such a job, the UPDATE is repeated in a transaction that also writes the entry. The
- * enclosing jobq__mysql_run_operation() commits it. */
+/* The first UPDATE matches only a job without a group. For any other, it is repeated in a
+ * transaction that also writes the journal entry. The enclosing operation commits that. */
 static int promote_successor(mysql_store *store, int64_t seq, jobq_slice id)
 {
     int rc = jobq__mysql_run(store, SQL_SUCCESSOR_PROMOTE,
@@ -26,7 +21,6 @@ static int promote_successor(mysql_store *store, int64_t seq, jobq_slice id)
     return rc < 0 || store->matched_rows == 0 ? rc : jobq__mysql_journal_if_blocked(store, &id, 1);
 }
 
-/* Gives a released key to its successor, if any, and lowers *next_due to that job's due time. */
 int jobq__mysql_pass_key(mysql_store *store, jobq_slice queue, jobq_slice key, int64_t *next_due)
 {
     enum { SEQ, AVAILABLE_AT, ID };
@@ -44,8 +38,7 @@ int jobq__mysql_pass_key(mysql_store *store, jobq_slice queue, jobq_slice key, i
     return promote_successor(store, row->integer(row, SEQ), id);
 }
 
-/* Promotes successors whose owner has vanished, for example by a manual DELETE. JOBQ_EEXISTS means
- * that a new job has taken the key in the meantime. */
+/* JOBQ_EEXISTS means that a new job has taken the key in the meantime. */
 static int pass_ownerless_keys(mysql_store *store, void *unused)
 {
     enum { QUEUE, KEY };

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Builds statements that push or complete a job in the application's own transaction. They are not
- * run here, but on the application's connection, such as a PDO. Each calls a stored routine, which
- * is a function or a procedure. For a store in the database `shop`:
+ * Builds statements that push or complete a job in the application's own transaction. Each calls a
+ * stored routine. For a store in the database `shop`:
  *
  *     push             SELECT ... `shop`.jobqueue_push(...)   a function
  *     push, fallback   CALL `shop`.jobqueue_push(...)         a procedure
@@ -129,8 +128,6 @@ static int build_simple_push(const mysql_store *store, jobq_tx_params *params)
     return build_statement(store, params, SQL_TX_PUSH_SIMPLE, values, JOBQ_ARRAY_LENGTH(values));
 }
 
-/* With keep_tombstone, the done job is kept without its body, to detect a repeated push of its
- * id. */
 static int build_done(const mysql_store *store, jobq_tx_params *params)
 {
     const jobq_settlement *done = params->done;
@@ -146,11 +143,7 @@ static int build_done(const mysql_store *store, jobq_tx_params *params)
     return build_statement(store, params, SQL_TX_DONE, values, JOBQ_ARRAY_LENGTH(values));
 }
 
-/* Builds the statement for whichever of these is set:
- * - params->push: a job to push;
- * - params->done: a job to complete;
- * - params->sql: a query from jobq__mysql_tx_dialect, which only lacks the database name.
- * If params->database is set, identify() has checked the routines, so no connection is needed. */
+/* If params->database is set, identify() has checked the routines, so no connection is needed. */
 int jobq__mysql_tx_statement(void *handle, jobq_tx_params *params)
 {
     mysql_store *store = handle;
@@ -184,19 +177,12 @@ static int read_database(mysql_store *store, void *out)
     return 0;
 }
 
-/* Reads the database's id and schema version, and whether pushes can use the function. */
 static int identify(void *store, jobq_database *database)
 {
     return jobq__mysql_run_operation(store, MYSQL_AUTOCOMMIT, read_database, database);
 }
 
-/* The further queries that the library runs on the application's connection, for example to start a
- * batch or send a signal (sql/queries/tx_flows.sql). */
 const jobq_tx_dialect jobq__mysql_tx_dialect = {
-    JOBQ__SQL_TX_QUERIES,
-    .default_port = 3306,
-    .sends_hex = true, /* binary parameters are passed as hexadecimal text */
-    .max_simple_pushes = INT64_MAX,
-    .identify = identify,
-    .key_get_latest = SQL_TX_KEY_GET_LATEST, /* a read that ignores the transaction's snapshot */
+    JOBQ__SQL_TX_QUERIES,           .default_port = 3306, .sends_hex = true,
+    .max_simple_pushes = INT64_MAX, .identify = identify, .key_get_latest = SQL_TX_KEY_GET_LATEST,
 };

@@ -1,19 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Pushes that replace the job that owns a unique key, as debouncing does. For example, an
- * application pushes "reindex product 7" after every edit:
- *
- * - If the earlier job, the key's owner, is still waiting, it is overwritten.
- * - If the owner has started, the new job becomes its successor, and receives the key when the
- *   owner releases it (successor.c). A job has started if it is reserved or has attachments (saved
- *   progress or signals).
- * - If there is a successor already, the successor is overwritten.
+ * Pushes that replace the owner of a unique key. An owner that is still waiting is overwritten. If
+ * it has started, that is, it is reserved or has attachments, the push creates or overwrites its
+ * successor instead.
  *
  * The owner's has_successor column tells the transaction that ends it to pass the key on. The
  * owner's row is always locked before the successor's.
- *
- * A job that has a group is subject to that group's limits. Changes to it must also be written to
- * the journal, the table of job events that the limits read (journal.c).
  */
 #include <time.h>
 
@@ -27,7 +19,7 @@ enum { MAX_LOOKUPS = 8 };
 
 /* The owner or the successor of a unique key. */
 typedef struct {
-    int64_t seq; /* primary key; 0 = no such job */
+    int64_t seq; /* 0 = no such job */
     int64_t ready_for_ms;
     bool is_reserved, has_group, has_attachments;
     char id[JOBQ_ID_SIZE];
@@ -52,7 +44,6 @@ static int find_keyed_jobs(mysql_store *store, const jobq_push *item, keyed_job 
         keyed_job *job = rows->integer(rows, KEY_STATE) == SQL_KEY_OWNER ? owner : successor;
 
         job->seq = rows->integer(rows, SEQ);
-        /* In place of a state, a reserved job has the number of its worker. */
         job->is_reserved = rows->integer(rows, STATE_OR_WORKER) >= SQL_FIRST_WORKER;
         job->has_group = rows->integer(rows, HAS_GROUP);
         job->has_attachments = rows->integer(rows, HAS_ATTACHMENTS);
@@ -81,9 +72,7 @@ static void yield_to_workers(const mysql_store *store, const keyed_job *job)
         nanosleep(&(struct timespec){0, (long)(jobq__rng_unit() * (double)max_ms * 1e6)}, NULL);
 }
 
-/* Executes the replacement of a job that has or gets a group. Reports that the job no longer counts
- * against its old limits, and whether it now waits for new ones. Returns 1, 0 if no row matched, or
- * an error. */
+/* For a job that has or gets a group. Returns 1, 0 if no row matched, or an error. */
 static int update_with_journal(mysql_store *store, int64_t seq, const char *sql,
                                const mysql_arg *args)
 {
@@ -109,8 +98,6 @@ static int update_without_journal(mysql_store *store, const char *sql, const mys
 {
     int rc;
 
-    /* Outside a transaction, the UPDATE commits by itself. in_doubt says that it may therefore have
-     * taken effect even if the connection fails before the reply. */
     store->in_doubt = !store->in_transaction;
     rc = jobq__mysql_run(store, sql, args);
     store->in_doubt = false;
@@ -134,7 +121,6 @@ static int update_job(mysql_store *store, const jobq_push *item, const keyed_job
                         : update_without_journal(store, sql, args);
 }
 
-/* Like update_job, but also deletes the old payload's attachments in the same transaction. */
 static int update_job_and_delete_attachments(mysql_store *store, const jobq_push *item,
                                              const keyed_job *job, const char *sql)
 {
@@ -179,8 +165,8 @@ static int lock_started_owner(mysql_store *store, int64_t seq, jobq_slice queue)
     return rc < 0 ? rc : is_started_owner != 0;
 }
 
-/* Stores the item as a new job that waits for the key. Returns 1 if item->result is final, 0 if a
- * concurrent change requires another lookup, or an error. */
+/* Returns 1 if item->result is final, 0 if a concurrent change requires another lookup, or an
+ * error. */
 static int add_successor(mysql_store *store, jobq_push *item, int64_t owner_seq, bool has_room)
 {
     mysql_arg args[MYSQL_JOB_ARG_COUNT + 1] = {[MYSQL_JOB_ARG_COUNT] = {.type = ARG_END}};

@@ -1,13 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * An operator's actions on jobs that are given by id (jobq_update_params): retry a dead job, delete
- * a job, or run a delayed job now. One query locks the jobs and says for each whether the action is
- * possible. It is then applied to all of them at once.
- *
- * Each change is also written to the journal, the queue's event log (journal.c). That is how a
- * batch learns that its job was deleted, or a concurrency limit that another job wants to run.
- *
- * The entry point, jobq__mysql_update_jobs, is at the end.
+ * Retries dead jobs, runs delayed jobs now, or deletes jobs. One query locks the jobs and says for
+ * each whether the action is possible. It is then applied to all of them at once.
  */
 #include "driver/common/lane.h"
 #include "driver/mysql/mysql.h"
@@ -17,15 +11,15 @@
 
 /* The columns of SQL_JOBS_TO_UPDATE_GET. */
 enum {
-    ID_INDEX,            /* the job's position in params->ids */
-    RESULT,              /* 0, or an error code that says why the action is not possible */
-    SEQ,                 /* the primary key */
-    STATE,               /* SQL_STATE_* */
-    KEEP_UNTIL,          /* the time of its scheduled deletion in jobqueue_expiry, if any */
-    HAS_ATTACHMENTS,     /* whether it has saved progress */
-    FENCE,               /* how often it has been delivered to a worker */
-    KEY,                 /* the unique key that a retry takes or a deletion passes on, or NULL */
-    FIRST_JOURNAL_COLUMN /* jobq__mysql_read_journal_job reads the columns from here on */
+    ID_INDEX, /* the job's position in params->ids */
+    RESULT,   /* 0, or an error code that says why the action is not possible */
+    SEQ,
+    STATE,
+    KEEP_UNTIL, /* the time of its scheduled deletion in jobqueue_expiry, if any */
+    HAS_ATTACHMENTS,
+    FENCE,
+    KEY, /* the unique key that a retry takes or a deletion passes on, or NULL */
+    FIRST_JOURNAL_COLUMN
 };
 
 /* The jobs that one statement changes. */
@@ -38,11 +32,7 @@ typedef struct {
 
 /* ---- changing jobs --------------------------------------------------------------------------- */
 
-/* Journals that the job was retried, and that it wants to run in its group, such as a customer.
- *
- * If a limit applies to only some jobs of a group, they wait apart from the others, under the
- * group's name plus a suffix (driver/common/lane.h). A retry removes that suffix from the stored job, so
- * the second entry must name the plain group. */
+/* A retry removes the suffix of the job's lane, so the arrival must name the plain group. */
 static void journal_retry(mysql_store *store, mysql_journal_job *job)
 {
     jobq__mysql_journal_change(store, job, (jobq_journal_entry){.event = JOBQ_JOB_EVENT_RETRIED});
@@ -111,7 +101,6 @@ static int change_jobs(mysql_store *store, int action, const job_set *set)
         return jobq__mysql_run_taking_keys(store,
                                            &(mysql_call){.sql = SQL_DEAD_JOBS_RETRY, .args = seqs});
     rc = rc ? rc : jobq__mysql_run(store, SQL_JOBS_DELETE, seqs);
-    /* Give the unique key of each deleted job to the job that waits for it. */
     for (size_t i = 0; i < set->count && rc == 0; i++)
         if (set->keys[i].p)
             rc = jobq__mysql_pass_key(store, set->queues[i], set->keys[i],
@@ -132,9 +121,7 @@ static int count_retries_against_capacity(mysql_store *store, const jobq_update_
     return jobq__mysql_run(store, SQL_CANCELLED_JOBS_USE_CAPACITY, ARGS(seqs));
 }
 
-/* Returns 0 if the action applies to the job, or else the reason why not. A caller that has
- * inspected the jobs first can pass the delivery counts that it saw in `fences`. A job that has run
- * again since then is reported as not found. */
+/* Returns 0 if the action applies to the job, or else the reason why not. */
 static int read_result(const jobq_update_params *params, const jobq__sql_rows *row, size_t i)
 {
     if (params->fences && row->integer(row, FENCE) > params->fences[i])
@@ -181,8 +168,6 @@ static int update_jobs(mysql_store *store, const jobq_update_params *params)
     rc = count_retries_against_capacity(store, params, seqs);
     if (rc < 0)
         return rc;
-    /* `states` is a bit mask of the states to act on. only_plain refuses the jobs that belong to a
-     * batch or chain, or have saved progress. */
     rc = jobq__mysql_select(
         store, params->dry_run ? SQL_JOBS_TO_UPDATE_GET : SQL_JOBS_TO_UPDATE_GET " FOR UPDATE",
         ARGS(ids, seqs, int_arg(params->action), int_arg(params->states),
@@ -191,7 +176,6 @@ static int update_jobs(mysql_store *store, const jobq_update_params *params)
     return rc ? rc : apply_action(store, params, rows);
 }
 
-/* Stores a job's new payload, and records the edit in the job's history. */
 static int edit_payload(mysql_store *store, jobq_slice id, const jobq_payload_edit *edit)
 {
     enum { EDITED_SEQ, EDITED_HISTORY };
@@ -211,8 +195,7 @@ static int edit_payload(mysql_store *store, jobq_slice id, const jobq_payload_ed
                                 bytes_arg(edit->body), bytes_arg(history)));
 }
 
-/* An action on a single job can come with a new payload, as in "fix the arguments and retry". The
- * edit comes second because it must not happen if the action is refused. */
+/* The edit comes second because it must not happen if the action is refused. */
 static int update_and_edit(mysql_store *store, void *context)
 {
     const jobq_update_params *params = context;

@@ -5,10 +5,6 @@
  * with each poll, even from one wait to the next. Only reserving or settling a job shortens them,
  * and by a fixed factor. A job thus causes the same number of polls, however many workers are idle.
  *
- * A poll also reads the "control version", which every pause, restart or cancel request increments.
- * The wait ends if that differs from the version that the worker has seen.
- *
- * A worker alternates between waits and "exchanges", the calls that acknowledge and reserve jobs.
  * The last exchange decides how jobq__mysql_wait begins:
  *
  *     the exchange found                  recorded in          the wait begins with
@@ -43,10 +39,7 @@ static bool has_queues(const jobq_wait *wait)
     return wait->queue_count > 0 || wait->watch;
 }
 
-/* The poll for a worker with very many queues, which passes them as a "watch" instead of in
- * wait->queues. The usual query, given no queues, reads only the control version and the next due
- * time. watch.c then searches all queues together. It sets watch->is_due if one has work now, and
- * watch->timer_ms to when one will. */
+/* Given no queues, the usual poll reads only the control version and the next due time. */
 static int poll_watch(mysql_store *store, jobq_watch *watch, mysql_poll *found)
 {
     int rc = jobq__mysql_poll_queues(store, NULL, 0, found);
@@ -60,10 +53,7 @@ static int poll_watch(mysql_store *store, jobq_watch *watch, mysql_poll *found)
     return rc;
 }
 
-/* Sets state->result if the wait should end. The result is JOBQ_WAIT_JOBS if:
- * - a job is ready or due;
- * - a queue has limits, schedules or batches that a worker must process (any_coordinator_due); or
- * - the caller waits for one particular job, and that job has finished. */
+/* Sets state->result if the wait should end. */
 static int poll_once(mysql_store *store, void *context)
 {
     poll_state *state = context;
@@ -93,13 +83,12 @@ static int poll_once(mysql_store *store, void *context)
 
 /* ---- reusing the result of the last exchange ------------------------------------------------- */
 
-/* Whether a queue has limits, schedules or batches that a worker must process now. */
 static bool has_coordination_work(const jobq_exchange *exchange)
 {
     for (size_t i = 0; exchange->status && i < exchange->queue_count; i++) {
         const jobq_queue_status *queue = &exchange->status[i];
 
-        if (queue->flags & JOBQ_QUEUE_HAS_RUNNABLE) /* a limit has room for a waiting job */
+        if (queue->flags & JOBQ_QUEUE_HAS_RUNNABLE)
             return true;
         if (queue->due_at_ms && queue->due_at_ms <= exchange->now_ms)
             return true;
@@ -117,15 +106,13 @@ static bool found_no_more_work(const jobq_exchange *exchange)
            !maintenance_is_due && !has_coordination_work(exchange);
 }
 
-/* Remembers in store->found_empty whether an exchange that returned `rc` left no work. `active`
- * says that it settled or reserved jobs. */
 void jobq__mysql_prepare_next_wait(mysql_store *store, const jobq_exchange *exchange, int rc,
                                    bool active)
 {
     const int64_t now_us = jobq__clock_mono_us();
 
-    /* Some exchanges check only the internal queues that hold `failed` callbacks.
-     * Finding those empty must not overwrite what is known about the ordinary queues. */
+    /* Some exchanges check only the internal queues of failure hooks. Finding those empty must not
+     * overwrite what is known about the ordinary queues. */
     if (rc == 0 && !active && exchange->queue_count > 0 &&
         jobq__queue_is_internal(exchange->queues[0]))
         return;
@@ -134,7 +121,7 @@ void jobq__mysql_prepare_next_wait(mysql_store *store, const jobq_exchange *exch
         store->poll_interval_ms /= SPEEDUP_PER_EXCHANGE;
     }
 
-    store->found_empty.at_us = 0; /* forget the previous result */
+    store->found_empty.at_us = 0;
     if (rc < 0 || !found_no_more_work(exchange))
         return;
     store->found_empty.at_us = now_us;
@@ -182,7 +169,6 @@ static int64_t schedule_next_poll(mysql_store *store, const jobq_wait *wait, int
 static int sleep_until_poll(mysql_store *store, const jobq_wait *wait, int64_t due_in_ms,
                             int64_t deadline_us)
 {
-    /* The caller can end the wait early by making wake_fd readable. */
     struct pollfd wakeup = {.fd = wait->wake_fd, .events = POLLIN};
     const int64_t next_us = schedule_next_poll(store, wait, due_in_ms, deadline_us);
     const int rc = jobq__os_poll_us(&wakeup, 1, next_us - jobq__clock_mono_us());

@@ -3,13 +3,13 @@
  * Finds which of a worker's many queues have work (jobq_watch), without one lookup for each idle
  * queue.
  *
- * Work has three sources, each an index sorted by queue: ready jobs, jobs rescued from dead
- * workers, and job events that await processing. One query, a "page", reads up to 32 entries from
- * each source, starting after the same queue name. A first page might be:
+ * Work has three sources, each an index sorted by queue: ready jobs, rescued jobs and the journal.
+ * One query, a "page", reads up to 32 entries from each source, starting after the same queue name.
+ * A first page might be:
  *
  *     ready jobs    2 of "audit", 30 of "mail"   full: the queues after "mail" are unknown
  *     rescued jobs  1 of "sms"                   complete
- *     job events    32 of "video"                full: the queues after "video" are unknown
+ *     journal       32 of "video"                full: the queues after "video" are unknown
  *
  * The next page starts after "mail", the lowest name at which a full source ended. That skips the
  * rest of "mail", even if it has a million jobs. "sms" and "video" appear again, which is harmless.

@@ -1,14 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
  * A thin layer over libmariadb: calls with a deadline, cached prepared statements, results and
- * errors. Unless stated otherwise, a function returns 0, or sets the last error and returns its
- * code.
+ * errors.
  *
  * Most of the driver needs only jobq__mysql_run for writes and jobq__mysql_select for reads:
  *
  *     rc = jobq__mysql_run(store, SQL_WORKER_DEREGISTER, ARGS(bytes_arg(worker_id)));
- *
- * `store` holds the connection, and the SQL_* constants are generated from ../sql/queries/.
  */
 #ifndef JOBQ_DRIVER_MYSQL_CLIENT_H
 #define JOBQ_DRIVER_MYSQL_CLIENT_H
@@ -138,7 +135,7 @@ int jobq__mysql_insert_rows(mysql_store *store, const char *sql, const mysql_arg
 void jobq__mysql_free_statements(mysql_store *store);
 
 /* Whether the server has MariaDB's bulk execution, which runs one prepared statement for many rows
- * of arguments in a single round trip (bulk.c). */
+ * of arguments in a single round trip. */
 bool jobq__mysql_supports_bulk(MYSQL *db);
 /* Rounds up to a power of four. Each list length needs its own prepared statement, so lists are
  * padded to such a length to keep the number of statements small. */
@@ -166,7 +163,7 @@ int jobq__mysql_select_ints(mysql_store *store, const char *sql, const mysql_arg
 /* For statements with several results. These return 1 for a result set, or 0 after the last one. */
 int jobq__mysql_first_result(mysql_store *store, const mysql_call *call, jobq__sql_rows **rows_out);
 int jobq__mysql_next_result(mysql_store *store, jobq__sql_rows *rows);
-/* Frees all buffered results. ../operation.c does this after each try of a driver operation. */
+/* Frees all buffered results, at the end of an attempt. */
 void jobq__mysql_free_results(mysql_store *store);
 
 int jobq__mysql_column_count(const jobq__sql_rows *rows);

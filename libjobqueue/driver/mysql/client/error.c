@@ -1,11 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
  * Maps the error numbers of the server and the client library to library errors.
- *
- * An error also decides whether operation.c retries (store->should_retry) and whether it drops the
- * connection (store->broken). store->in_doubt is set while a commit awaits its reply. If that reply
- * is lost, operations that have set store->report_unknown fail with JOBQ_EUNKNOWN, so that the
- * caller does not blindly repeat the write.
  */
 #include <jobqueue/sys/array.h>
 
@@ -157,7 +152,6 @@ static int timeout_error(const mysql_store *store)
                                   (long long)store->config->read_timeout_ms);
 }
 
-/* Returns the last error, after changing it to JOBQ_EUNKNOWN if a write may have been committed. */
 int jobq__mysql_lost_reply_error(mysql_store *store)
 {
     struct jobq_error saved;
@@ -224,9 +218,6 @@ bool jobq__mysql_last_error_is(int mysql_code)
     return jobq_error_native(jobq_error_last()) == mysql_code;
 }
 
-/* Handles the failure of a BEGIN ... END block. If the server or a proxy does not support such
- * blocks, disables them and returns 0, so that the caller falls back to separate statements.
- * Otherwise returns `error`. */
 int jobq__mysql_handle_compound_error(mysql_store *store, int error)
 {
     if (error == JOBQ_ENOMEM || error == JOBQ_EPROTO)

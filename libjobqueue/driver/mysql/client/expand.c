@@ -5,15 +5,11 @@
  *
  * - With a list of four, `IN (?1)` becomes `IN (?,?,?,?)`.
  * - With two rows, `VALUES [(?1, ?2),]` becomes `VALUES (?, ?),(?, ?)`.
- *
- * A mysql_call (client.h) has the query and its arguments. If its `row_size` is not 0, `args` has a
- * row of that many arguments for each copy of the section.
  */
 #include <stdlib.h>
 
 #include "driver/mysql/client/statement.h"
 
-/* The state of expanding one query. */
 typedef struct {
     const mysql_call *call;
     size_t list_length, repeat;

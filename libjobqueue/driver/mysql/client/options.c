@@ -28,7 +28,7 @@ static bool implies_tls(const jobq_driver_config *config)
 int jobq__mysql_parse_options(mysql_store *store)
 {
     const jobq_driver_config *config = store->config;
-    const char *tls = jobq__dsn_option(config, "tls"); /* dsn_alias.c has made it on or off */
+    const char *tls = jobq__dsn_option(config, "tls"); /* normalized to on or off */
     int rc = 0;
 
     store->socket = jobq__dsn_option(config, "socket");

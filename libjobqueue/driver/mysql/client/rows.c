@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads the results of prepared statements through jobq__sql_rows, the cursor interface that all
- * SQL drivers share. The cursor is the first member of its statement, so one can be cast to the
- * other. Results are buffered on the client. client.h documents the exported functions.
+ * Reads the results of prepared statements through jobq__sql_rows.
  */
 #include "driver/mysql/client/statement.h"
 #include "util/alloc.h"
@@ -54,7 +52,6 @@ size_t jobq__mysql_read_string(const jobq__sql_rows *rows, int column, char *buf
     return length;
 }
 
-/* Copies a column into memory owned by `out`. Returns false if out of memory. */
 static bool copy_bytes(const jobq__sql_rows *rows, int column, jobq_batch *out, jobq_slice *to)
 {
     const size_t size = statement_of(rows)->columns[column].length + 1;

@@ -1,14 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
  * Prepares, caches and executes statements. Values are always bound as parameters.
- *
- * A mysql_call (client.h) has a query and its arguments. The query can take lists, as in `IN
- * (?,?,?,?)`, or `repeat` rows of `row_size` arguments, as in a multi-row INSERT (expand.c). Each
- * length needs its own prepared statement. To keep their number small, lists are padded to a power
- * of four.
- *
- * With `bulk`, only one row is prepared, and MariaDB executes it for all rows in one request
- * (bulk.c).
  */
 #include "driver/mysql/client/statement.h"
 #include "util/alloc.h"
@@ -183,7 +175,7 @@ static int bind_args(mysql_statement *statement, const mysql_call *call)
         statement->was_bulk = true;
         return jobq__mysql_bind_bulk(statement, call);
     }
-    /* libmariadb remembers the row count of a bulk execution (bulk.c) until it is reset. */
+    /* libmariadb remembers the row count of a bulk execution until it is reset. */
     if (statement->was_bulk)
         mysql_stmt_attr_set(statement->stmt, STMT_ATTR_ARRAY_SIZE, &no_rows);
     statement->was_bulk = false;
@@ -193,7 +185,6 @@ static int bind_args(mysql_statement *statement, const mysql_call *call)
     return 0;
 }
 
-/* Sets *out only on success. */
 int jobq__mysql_execute(mysql_store *store, const mysql_call *call, mysql_statement **out)
 {
     mysql_statement *statement = find_or_prepare(store, call);
@@ -240,8 +231,7 @@ int jobq__mysql_run_taking_keys(mysql_store *store, const mysql_call *call)
 
 enum { MAX_ROWS_WITHOUT_BULK = 256, MAX_STATEMENT_BYTES = 4 << 20, ARG_OVERHEAD_BYTES = 16 };
 
-/* Returns how many of `count` rows the next INSERT takes. Rows cannot be padded as lists are, so
- * without bulk execution, 21 rows are inserted as 16, 4 and 1. */
+/* Rows cannot be padded as lists are, so without bulk execution, 21 are sent as 16, 4 and 1. */
 size_t jobq__mysql_rows_per_insert(const mysql_store *store, size_t count)
 {
     const size_t max_rows = store->supports_bulk ? MYSQL_MAX_BATCH : MAX_ROWS_WITHOUT_BULK;

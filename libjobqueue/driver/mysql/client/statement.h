@@ -1,12 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * A prepared statement and its result. statement.c prepares and executes it; rows.c reads the rows.
- *
- * A mysql_call (client.h) has a query and its arguments. One query can need several prepared
- * statements, because two constructs expand to a variable number of placeholders:
- *
- *     a list argument     IN (:ids)         becomes  IN (?,?,?,?)    if list_length is 4
- *     a repeated section  VALUES [(:ids),]  becomes  VALUES (?),(?)  if repeat is 2
+ * A prepared statement and its result.
  */
 #ifndef JOBQ_DRIVER_MYSQL_STATEMENT_H
 #define JOBQ_DRIVER_MYSQL_STATEMENT_H
@@ -43,9 +37,8 @@ struct mysql_statement {
     MYSQL_BIND *param_binds;
     size_t param_count;
 
-    /* In a bulk execution, MariaDB runs the statement for many rows of arguments in one request. */
-    jobq__buf bulk_arrays; /* the memory for those arguments */
-    bool was_bulk;         /* the last execution was of this kind */
+    jobq__buf bulk_arrays; /* the arguments of a bulk execution */
+    bool was_bulk;         /* the last execution was one */
 
     /* The result. */
     bool has_result; /* its rows are buffered, and have not been freed yet */
@@ -60,14 +53,12 @@ static inline bool is_list(const mysql_arg *arg)
 }
 
 /* Appends the text to prepare to `sql`, and a mysql_placeholder for each of its ? to
- * `placeholders`. Lists get `list_length` elements, and sections `repeat` copies (expand.c). */
+ * `placeholders`. Lists get `list_length` elements, and sections `repeat` copies. */
 void jobq__mysql_expand_query(const mysql_call *call, size_t list_length, size_t repeat,
                               jobq__buf *sql, jobq__buf *placeholders);
 /* Prepares the query unless it is cached, and executes it. Sets *out only on success. */
 int jobq__mysql_execute(mysql_store *store, const mysql_call *call, mysql_statement **out);
-/* Binds the call's rows of arguments for a bulk execution (bulk.c). */
 int jobq__mysql_bind_bulk(mysql_statement *statement, const mysql_call *call);
-/* Binds the columns of the current result, if it has any. */
 int jobq__mysql_bind_columns(mysql_statement *statement);
 /* Frees the buffered rows, if any. The statement stays prepared. */
 void jobq__mysql_free_result(mysql_statement *statement);

@@ -1,12 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- The activity log, in which workers record metrics and recent jobs for the dashboard (activity.c).
---
--- An entry is identified by its kind, queue, time (`at`) and label. It holds four counters (sum1 to
--- sum4), a maximum (peak) and opaque data, whose meaning depends on the kind. Its `weight` is its
--- size: usually 1, and more if it has much data.
---
--- Callers say how much to read or keep as a total weight. With a :total_weight of 4:
+-- The activity log. Callers say how much to read or keep as a total weight. With a total of 4:
 --
 --     at     weight  weight_of_newer
 --     10:02  1       0                read or kept
@@ -14,7 +8,7 @@
 --     10:00  1       6                excess
 
 -- name: activity_add
--- The row in [brackets] is repeated for each entry. An existing entry is merged with the new one.
+-- An existing entry is merged with the new one.
 -- params: kind, queue, at, label, weight, sum1, sum2, sum3, sum4, peak, data
 INSERT INTO jobqueue_activity (kind, queue, at, label, weight, sum1, sum2, sum3, sum4, peak, data)
 VALUES [(:kind, :queue, :at, :label, :weight, :sum1, :sum2, :sum3, :sum4, :peak, :data),]

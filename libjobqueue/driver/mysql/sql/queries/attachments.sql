@@ -1,23 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- Reads and writes a job's attachments (attachments.c): named values that are stored with a job,
--- such as the results of its steps. The job with the primary key (seq) 7 might have these rows:
+-- Reading and writing a job's attachments. Job 7 might have these rows:
 --
 --     job  name             value
 --     7    ''               the job's queue     first boundary
 --     7    'charge'         a step's result
 --     7    {last_boundary}  the job's id        last boundary
---
--- InnoDB locks the gaps next to the rows that it deletes. The two boundary rows keep those locks
--- away from the attachments of jobs 6 and 8.
---
--- A job can wait for an attachment, such as an approval. It is then delayed, with the attachment's
--- name in jobqueue_job.awaited. Writing that attachment wakes the job.
---
--- A write finds and locks the job, changes its attachments, and then updates the job. The queries
--- are in that order. attachments_fast.sql has shortcuts for the common cases.
---
--- {x} inserts a constant or a fragment of SQL. common.sql explains the notation.
 
 -- include: change_state.sql
 
@@ -32,8 +20,6 @@ AND id = :id
 AND (:queue IS NULL OR queue = :queue)
 
 -- fragment: is_reserved_by_caller(job)
--- A reserved job has its worker's key in state_or_worker, and a random `nonce` that tells this
--- reservation from earlier ones.
 {job}.seq = :seq
 AND {job}.nonce = :nonce
 AND {job}.id = :id
@@ -79,7 +65,6 @@ INSERT INTO jobqueue_attachment (job, name, value)
 VALUES (:seq, X'', :queue), (:seq, {last_boundary}, :id);
 
 -- name: attachments_set
--- The row in [brackets] is repeated for each attachment.
 -- params: seq, name, value
 INSERT INTO jobqueue_attachment (job, name, value)
 VALUES [(:seq, :name, :value),]
@@ -104,7 +89,6 @@ UPDATE jobqueue_job SET has_attachments = :has_attachments, awaited = :awaited W
 UPDATE jobqueue_job SET has_attachments = 0 WHERE seq = :seq;
 
 -- fragment: wake_jobs(seqs)
--- Ends the delay of jobs. They become ready, or blocked if they must still wait for a limit.
 UPDATE jobqueue_job FORCE INDEX (PRIMARY)
 SET available_at = LEAST(available_at, {now}),
     state_or_worker = {ready_or_blocked},

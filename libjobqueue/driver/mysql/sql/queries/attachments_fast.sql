@@ -1,13 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Reads or writes a job's attachments in one round trip (attachments_fast.c). A write that does not
--- apply changes nothing, and the caller then uses the separate statements of attachments.sql.
---
--- Attachments are named values that are stored with a job, such as the results of its steps. A job
--- can wait for one, such as an approval. It is then delayed, with the attachment's name in its
--- column `awaited`, and writing that attachment wakes it. `seq` is a job's primary key.
---
--- {x} inserts a constant or a fragment of SQL. common.sql explains the notation.
+-- A write that does not apply changes nothing, and the caller then uses the separate statements.
 
 -- include: attachments.sql
 -- include: change_state.sql
@@ -80,7 +73,7 @@ BEGIN NOT ATOMIC
         v_can_handle = (
             v_seq IS NOT NULL
             AND v_state <> {STATE_DONE}
-            -- The rate or concurrency limits of the job's group would have to be told.
+            -- That would need a journal entry.
             AND NOT (v_wakes AND v_has_group)
         );
     IF v_can_handle AND :only_new AND v_had_attachments THEN
@@ -90,15 +83,15 @@ BEGIN NOT ATOMIC
     END IF;
 
     IF v_can_handle THEN
-        -- 3. A job's first write adds two boundary rows, which keep InnoDB's gap locks away from
-        -- other jobs. An earlier job may have left rows here if jobqueue_job was truncated.
+        -- 3. A job's first write adds the boundary rows. An earlier job may have left rows here if
+        --    jobqueue_job was truncated.
         IF :count > 0 AND NOT v_had_attachments THEN
             DELETE a FROM jobqueue_attachment a FORCE INDEX (PRIMARY) WHERE job = v_seq;
             INSERT INTO jobqueue_attachment (job, name, value)
             VALUES (v_seq, X'', v_queue), (v_seq, {last_boundary}, :id);
         END IF;
 
-        -- 4. Write the values. The statement in [brackets] is repeated for each name and value.
+        -- 4. Write the values.
         [INSERT INTO jobqueue_attachment (job, name, value) VALUES (v_seq, :names, :values)
         ON DUPLICATE KEY UPDATE value = VALUES(value);]
 

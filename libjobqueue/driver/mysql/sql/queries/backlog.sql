@@ -1,16 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- Counts a queue's unfinished jobs a page at a time, so that no query takes long on a large queue
--- (stats.c). The caller pages through the ready, delayed and blocked jobs, and adds backlog_other.
---
--- Names in braces are constants of common.sql, which explains the notation.
+-- The backlog is counted a page at a time, so that no query takes long on a large queue.
 
 -- name: backlog_page
 -- Counts up to :limit jobs in one state. Returns the count and the last job's position in the
 -- index, which the caller passes as :after_* for the next page. Returns no row after the last job.
---
--- The index sorts the jobs by block_key (the group of a job that waits for a limit), rank (the
--- priority), available_at and seq (the primary key).
 -- params: queue, state, limit, after_block_key, after_rank, after_time, after_seq
 SELECT COUNT(*) OVER () AS job_count, block_key, `rank`, available_at, seq
 FROM (
@@ -40,8 +34,8 @@ FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
 WHERE queue = :queue
     AND (
         state_or_worker IN (
-            {STATE_RESCUED},  -- ready again after its worker died
-            {STATE_SUCCESSOR} -- waits for another job's unique key
+            {STATE_RESCUED},
+            {STATE_SUCCESSOR}
         )
-        OR state_or_worker >= {FIRST_WORKER} -- reserved: the value is a worker's key
+        OR state_or_worker >= {FIRST_WORKER}
     );

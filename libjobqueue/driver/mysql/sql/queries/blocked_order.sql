@@ -1,16 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Keeps blocked jobs, which wait for a rate or concurrency limit, in order when the server's clock
--- is set back (blocked_order.c). Jobs of the same group (block_key) and priority (rank) run in the
--- order of available_at, and then of their primary key (seq):
---
---     seq  available_at
---     1    10:05
---     2    10:00         pushed after the clock was set back, so it would overtake job 1
---
--- overtaking_jobs_get returns job 2 with the time 10:05, and available_at_set gives it that time.
---
--- {x} inserts a constant or a fragment of SQL. common.sql explains the notation.
+-- Keeping blocked jobs in order when the server's clock is set back.
 
 -- name: overtaking_jobs_get
 -- :ids are the jobs that have just been blocked.

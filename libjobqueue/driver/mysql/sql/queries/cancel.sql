@@ -1,22 +1,13 @@
 -- SPDX-License-Identifier: MIT
 --
--- Cancels jobs (cancel.c) and clears queues (clear.c). Cancelling makes a waiting job dead.
--- For a reserved job, its worker is asked to stop it.
---
--- `seq` is a job's primary key. state_or_worker is its STATE_* or, from FIRST_WORKER up, the key of
--- the worker that has reserved it.
---
--- {x} inserts a constant or a fragment of SQL. common.sql explains the notation.
+-- Cancelling jobs and clearing queues.
 
 -- include: change_state.sql
 
 -- fragment: key_to_pass_on
--- The job's unique key, if another job (its "successor") waits for it. The caller gives the key to
--- that job once this one is gone.
 IF(has_successor, unique_key, NULL)
 
 -- name: unfinished_jobs_lock
--- Locks the jobs to cancel.
 -- params: ids
 SELECT FIELD(id, :ids) - 1 AS index_in_ids,
     seq,
@@ -24,15 +15,14 @@ SELECT FIELD(id, :ids) - 1 AS index_in_ids,
     history,
     {key_to_pass_on} AS key_to_pass_on,
     has_attachments,
-    {journal_columns} -- for reporting the change to the job's limits and its batch
+    {journal_columns}
 FROM jobqueue_job FORCE INDEX (jobqueue_job_id)
 WHERE id IN (:ids)
     AND state_or_worker NOT IN ({STATE_DONE}, {STATE_DEAD})
 FOR UPDATE;
 
 -- name: waiting_jobs_cancel
--- :histories has the new history of each job in :seqs, or NULL to keep the old one. set_dead stores
--- the :reason, and keeps each job for its milliseconds in :retentions.
+-- :histories has the new history of each job in :seqs, or NULL to keep the old one.
 -- params: seqs, reason, retentions, histories
 UPDATE jobqueue_job FORCE INDEX (PRIMARY)
 SET {set_dead(CAST(CASE seq [ WHEN :seqs THEN :retentions] END AS SIGNED))},
@@ -40,8 +30,7 @@ SET {set_dead(CAST(CASE seq [ WHEN :seqs THEN :retentions] END AS SIGNED))},
 WHERE seq IN (:seqs);
 
 -- name: reserved_jobs_request_cancel
--- Asks the jobs' workers to stop them. GREATEST keeps a cooperative request (1) from replacing a
--- forced one (2).
+-- GREATEST keeps a cooperative request (1) from replacing a forced one (2).
 -- params: seqs, cancel
 UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET cancel = GREATEST(cancel, :cancel)
 WHERE seq IN (:seqs);
@@ -51,8 +40,8 @@ WHERE seq IN (:seqs);
 UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET cancel = 0 WHERE seq IN (:seqs);
 
 -- name: waiting_jobs_lock
--- Locks the next jobs that clearing a queue deletes. Attachments are saved progress or signals.
--- Locked rows are skipped, because another transaction is reserving or changing them.
+-- Locks the next jobs that clearing a queue deletes. Locked rows are skipped, because another
+-- transaction is reserving or changing them.
 -- params: queue, state, limit, keep_if_has_attachments
 SELECT seq, {key_to_pass_on} AS key_to_pass_on, {journal_columns}
 FROM jobqueue_job FORCE INDEX (jobqueue_job_state)

@@ -1,14 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- Enforces a queue's capacity, its maximum number of jobs, without counting the jobs for every push
--- (capacity.c). For example, with a capacity of 1000:
+-- Capacities and size deltas. For example, with a capacity of 1000:
 --
 -- 1. The queue is counted and has 900 jobs, so jobqueue_capacity.remaining is set to 100.
 -- 2. Two pushes add 10 and 20 jobs. Each inserts that number, a "delta", into jobqueue_size_delta.
 -- 3. The next push knows that at least 100 - 30 jobs fit. More may fit, if jobs have finished.
 -- 4. Eventually, "compaction" counts the queue again and deletes the deltas.
---
--- {x} inserts a constant or a fragment of SQL. common.sql explains the notation.
 
 -- ---- setting and reading capacities -------------------------------------------------------------
 
@@ -23,9 +20,8 @@ ON DUPLICATE KEY UPDATE capacity = :capacity, remaining = 0;
 SELECT capacity FROM jobqueue_capacity WHERE queue = :queue;
 
 -- name: capacity_version_increment
--- Connections cache the capacities. So that they notice a change, the row with the empty queue name
--- has a version number in its column `capacity`. The version starts at the current time, so that it
--- does not repeat after TRUNCATE.
+-- The version is in the row with the empty name. It starts at the current time, so that it does not
+-- repeat after TRUNCATE.
 INSERT INTO jobqueue_capacity (queue, capacity) VALUES ('', {now})
 ON DUPLICATE KEY UPDATE capacity = capacity + 1;
 
@@ -56,7 +52,6 @@ INSERT INTO jobqueue_size_delta (queue, added) VALUES (:queue, :added);
         {STATE_SUCCESSOR}, {STATE_BLOCKED}))
 
 -- fragment: count_reserved
--- A reserved job has its worker's key in place of a state.
 (SELECT COUNT(*)
  FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
  WHERE queue = :queue

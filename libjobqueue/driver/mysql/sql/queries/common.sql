@@ -1,29 +1,14 @@
 -- SPDX-License-Identifier: MIT
 --
--- Constants, fragments and queries that several parts of the driver use. ../schema/ describes
--- the columns. At build time, libjobqueue/embed-sql.sh turns the files of this directory into C
--- strings. The notation is:
---
--- - "name: x" starts a query, which C knows as SQL_X.
--- - :x is a parameter. C passes them in the order of the "params" lines. A parameter can be a list,
---   as in IN (:ids).
--- - {X} is a constant, defined in SQL or as JOBQ_X in a C header.
--- - {x} or {x(arguments)} inserts the SQL of "fragment: x", from the same file, from this one, or
---   from a file that is named in an "include:" line.
--- - A section in [brackets] is repeated for each row or list element (client/client.h).
+-- Constants, fragments and queries that several parts of the driver use. libjobqueue/embed-sql.sh
+-- describes the notation, and mysql_call in client/client.h the lists and [repeated sections].
 --
 -- Queries on jobqueue_job name their index, so that their plans do not depend on table statistics.
 
 -- ---- constants ----------------------------------------------------------------------------------
 
 -- The values of jobqueue_job.state_or_worker. From FIRST_WORKER up, the job is reserved, and the
--- value is its worker's key. The less obvious states are:
---
---   RESCUED    ready again, because its worker's lease (its time-limited claim to its jobs) expired
---   DEAD       failed for good, or cancelled
---   SUCCESSOR  waits for a reserved job to release its unique key
---   BLOCKED    waits for a rate or concurrency limit
---
+-- value is its worker's key.
 -- constant: STATE_READY = 0
 -- constant: STATE_RESCUED = 1
 -- constant: STATE_DELAYED = 2
@@ -39,19 +24,17 @@
 -- constant: CATEGORY_RETRY = 1
 -- constant: CATEGORY_CANCELLED = 2
 
--- jobqueue_job.due is when a delayed job becomes ready, a done job expires, or a dead job died.
--- due_state says which: it is STATE_DELAYED, STATE_DONE, STATE_DEAD, or this for a cancelled job.
+-- The jobqueue_job.due_state of a cancelled job.
 -- constant: DUE_CANCELLED = 7
 
--- The values of jobqueue_job.key_state: the job owns its unique key, or waits for it.
+-- The values of jobqueue_job.key_state.
 -- constant: KEY_OWNER = 1
 -- constant: KEY_SUCCESSOR = 2
 
--- Returned instead of the control version (a counter of pauses, restarts and cancel requests) if
--- the server accepts no writes.
+-- Returned instead of the control version if the server accepts no writes.
 -- constant: CONTROL_READ_ONLY = -1
 
--- Queries that read many stored values or job events at once omit any data above this size.
+-- Queries that read many stored values or journal entries at once omit any data above this size.
 -- constant: MAX_INLINE_BYTES = 4096
 
 -- constant: MAX_BIGINT = 9223372036854775807
@@ -103,9 +86,9 @@ CASE {job}.state_or_worker
 END
 
 -- fragment: has_failed_step
--- A handler can consist of steps with their own retries. When a step fails, the job stores the
--- error and suspends itself for the backoff, while `failures` stays 0. If `awaited` is set, the job
--- has instead suspended itself to wait for something else, such as a signal.
+-- When a step fails, the job stores the error and suspends itself for the backoff, while `failures`
+-- stays 0. If `awaited` is set, the job has instead suspended itself to wait for something else,
+-- such as a signal.
 (suspensions > 0 AND awaited IS NULL AND error IS NOT NULL)
 
 -- fragment: category_of_waiting_job
@@ -117,7 +100,6 @@ IF(failures > 0 OR crashes > 0 OR {has_failed_step}, {CATEGORY_RETRY}, {CATEGORY
      WHERE w.worker = {job}.state_or_worker AND {lease_expiry(w)} > {now}) IS NULL)
 
 -- fragment: is_retrying(job)
--- Whether the job waits for another try after a failure.
 category = {CATEGORY_RETRY}
 AND died_at = 0
 AND awaited IS NULL
@@ -131,16 +113,12 @@ AND (
 AND {has_no_live_worker({job})}
 
 -- fragment: key_has_owner(job)
--- Whether any job owns the unique key of the given job.
 ((SELECT 1 FROM jobqueue_job o FORCE INDEX (jobqueue_job_unique)
   WHERE o.queue = {job}.queue AND o.unique_key = {job}.unique_key AND o.key_state = {KEY_OWNER}
 ) IS NOT NULL)
 
 -- ---- the order of jobs --------------------------------------------------------------------------
 
--- Rate and concurrency limits apply to groups of jobs, such as those of the tenant "acme". A job
--- with a group is blocked until its limits "admit" it, which makes it ready.
---
 -- The index jobqueue_job_state is (state_or_worker, queue, block_key, rank, available_at, seq).
 -- block_key sorts the blocked jobs by group. Each priority has two ranks, from 0 and 1 for priority
 -- 9 to 18 and 19 for priority 0. Jobs of priority 0 are thus in this order:
@@ -172,14 +150,13 @@ queue = {queue} AND block_key = X''
 block_key BETWEEN {group} AND {normal_block_key({group})}
 
 -- fragment: group_without_suffix
--- The group with which the job was pushed. If a limit applies to only some jobs of a group, they
--- are set apart by appending the byte LANE_SEPARATOR and a suffix to their group_name.
+-- The group with which the job was pushed, without the suffix of its lane.
 SUBSTRING_INDEX(group_name, CHAR({LANE_SEPARATOR}), 1)
 
 -- ---- reading and updating columns ---------------------------------------------------------------
 
 -- fragment: counter_columns
--- The columns that jobq__sql_read_counters() reads. ../schema/ describes them.
+-- The columns that jobq__sql_read_counters() reads.
 deliveries, failures, crashes, releases, stalls, snoozes, snoozed_since, snoozed_for, fence,
 enqueued_at, deadline_base, suspensions
 
@@ -196,40 +173,32 @@ CASE seq [ WHEN :seqs THEN {list}] END
 -- ---- queue capacity -----------------------------------------------------------------------------
 
 -- fragment: current_capacity_version
--- A number that changes whenever the capacity (maximum size) of any queue changes. It is kept in
--- the row with the empty name.
+-- Changes whenever the capacity of any queue does.
 IFNULL((SELECT capacity FROM jobqueue_capacity WHERE queue = ''), 0)
 
 -- fragment: count_cancelled(name)
--- The dead jobs of a queue that were cancelled. They occupy no capacity.
 (SELECT COUNT(*) FROM jobqueue_job FORCE INDEX (jobqueue_job_queue)
  WHERE queue = {name} AND category = {CATEGORY_CANCELLED})
 
 -- ---- the journal --------------------------------------------------------------------------------
 
--- The journal is a table of events, from which limits, batches and chains learn of changes to jobs.
-
 -- fragment: journal_columns
--- The columns that jobq__mysql_read_journal_job() reads, to describe a job in an event.
+-- The columns that jobq__mysql_read_journal_job() reads.
 queue,
 id,
 group_name,
-admission,                  -- flags that say how the job counts against limits
-journaled,                  -- whether its end must be reported, for example to advance its batch
-IF(journaled, header, NULL) -- its options
+admission,
+journaled,
+IF(journaled, header, NULL)
 
 -- fragment: has_journal(queue)
--- Whether the queue has unprocessed job events.
 ((SELECT 1 FROM jobqueue_journal entry FORCE INDEX (jobqueue_journal_queue)
   WHERE entry.queue = {queue} LIMIT 1) IS NOT NULL)
 
 -- ---- deleting jobs and their attachments --------------------------------------------------------
 
 -- fragment: last_boundary
--- Attachments are named values that are stored with a job, such as the results of its steps. When
--- InnoDB deletes a range of rows, it also locks the gaps next to them, which could block inserts
--- for the neighbouring job. Two "boundary" rows therefore enclose each job's attachments. The first
--- has the empty name, and this fragment is the name of the last.
+-- The name of a job's last boundary row (sql/schema/job_data.sql).
 REPEAT(X'FF', 256)
 
 -- fragment: is_between_boundaries(name)

@@ -1,14 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- Pauses queues and restarts workers (control.c).
---
--- Workers poll the single row of jobqueue_control. When its control_version changes, they reread
--- the pauses and their cancel requests. When its `generation` changes, they restart.
---
--- {now} is the server's clock in milliseconds.
+-- Pausing queues and restarting workers.
 
 -- name: pause_set
--- With a :ttl of 0, the pause lasts until it is deleted. :attribution says who paused and why.
+-- With a :ttl of 0, the pause lasts until it is deleted.
 -- params: queue, ttl, attribution
 INSERT INTO jobqueue_pause (queue, expires_at, attribution)
 VALUES (:queue, IF(:ttl > 0, {now} + :ttl, 0), :attribution)

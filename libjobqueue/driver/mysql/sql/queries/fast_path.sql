@@ -1,12 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- One compound statement that settles a worker's finished jobs (stores their outcomes), reserves
--- its next jobs and commits, all in one round trip (fast_path.c). It needs MariaDB, and leaves
--- unusual cases to the separate statements of settle.sql and reserve.sql.
---
--- A worker holds its jobs under a lease. If that expires, the jobs are "rescued" for other workers.
---
--- {x} inserts a constant or a fragment of SQL. common.sql explains the notation.
+-- The compound statement of the fast path, fast_exchange, and its parts. It needs MariaDB.
 
 -- include: listed_queues.sql
 -- include: status.sql
@@ -22,16 +16,15 @@
 -- constant: FAST_PATH_DECLINED = 2
 
 -- fragment: status_variables
--- What the worker needs to decide what to do next.
 v_now,
 v_worker,          -- the key of this worker's record, or 0 if it has none
 v_lease_valid,
-v_any_rescued,     -- whether a rescued job is waiting
+v_any_rescued,
 v_next_delayed,    -- this and the next three are the times at which maintenance is due
 v_next_done_expiry,
 v_next_dead_expiry,
 v_next_lease_expiry,
-v_control_version, -- counts pauses, restarts and cancel requests, or is CONTROL_READ_ONLY
+v_control_version,
 v_any_ready        -- whether :queues have a ready job
 
 -- name: fast_exchange

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- The part of the compound statement in fast_path.sql that reserves jobs. For each queue, a SELECT
--- locks jobs and sends them to the client. One UPDATE then assigns them all to the worker.
+-- For each queue, a SELECT locks jobs and sends them to the client. One UPDATE then assigns them
+-- all to the worker.
 --
 -- The UPDATE cannot repeat the SELECT, which could find different jobs. The SELECT therefore notes
 -- the primary keys (seq) of the jobs that it chooses, and the total size of their bodies, in two
@@ -11,8 +11,6 @@
 --     17   600        yes     ",17"           600
 --     18   600        yes     ",17,18"        1200
 --     19   600        no      ",17,18"        1200
---
--- {x} inserts a constant or fragment of this file, reserve.sql or common.sql.
 
 -- fragment: set_no_jobs_chosen
 @jobqueue_seqs = '',
@@ -45,7 +43,7 @@ STRAIGHT_JOIN jobqueue_job FORCE INDEX (PRIMARY)
     ON seq = seen_seq
     AND state_or_worker = {STATE_READY}
     AND queue = seen_queue
-ORDER BY seen_rank, seen_at, seen_seq -- by priority, and then by age
+ORDER BY seen_rank, seen_at, seen_seq
 LIMIT {limit}
 FOR UPDATE SKIP LOCKED
 
@@ -55,7 +53,7 @@ UPDATE JSON_TABLE(
     '$[*]' COLUMNS (seq BIGINT PATH '$')
 ) chosen
 STRAIGHT_JOIN jobqueue_job j FORCE INDEX (PRIMARY) ON j.seq = chosen.seq
-SET j.state_or_worker = {worker}, -- a reserved job has its worker's key in place of a state
-    j.nonce = :nonce_base + j.seq, -- identifies this reservation; :nonce_base is random
-    j.fence = {plus_one(j.fence)}, -- the handler's fencing token, which is never reset
+SET j.state_or_worker = {worker},
+    j.nonce = :nonce_base + j.seq,
+    j.fence = {plus_one(j.fence)},
     j.deliveries = {plus_one(j.deliveries)}

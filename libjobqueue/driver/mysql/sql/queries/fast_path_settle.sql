@@ -1,28 +1,16 @@
 -- SPDX-License-Identifier: MIT
 --
--- The part of the compound statement in fast_path.sql that "settles" a worker's jobs: it records
--- that they have completed, or that they have started, which rate limits need to know. Four lists
--- have :settle_count elements, one for each job:
---
---     :seqs     its primary key
---     :nonces   the random number that identifies its reservation
---     :ops      OP_DONE or OP_STARTED
---     :results  its return value, if its batch or chain needs that
---
--- Suppose that the jobs A, B and C have completed, and that no limit, batch or chain needs to know.
--- Such jobs are "plain", so the statement tries delete_plain_jobs before settle_one_by_one:
+-- Suppose that the jobs A, B and C have completed, and that none needs a journal entry. Such jobs
+-- are "plain", so the statement tries delete_plain_jobs before settle_one_by_one:
 --
 --     A  is deleted by delete_plain_jobs, as most jobs are
---     B  has attachments (saved progress), so it is left for settle_one_by_one
+--     B  has attachments, so it is left for settle_one_by_one
 --     C  now belongs to another worker, so it fails can_settle in both
 --
 -- Because C remains unsettled, the statement rolls back, and the driver uses settle.sql instead.
---
--- {x} inserts a constant or a fragment of SQL. common.sql explains the notation.
 
 -- fragment: can_settle(worker)
--- `worker` is the worker's key, which its reserved jobs have in place of a state.
-has_successor = 0 -- no other job waits for its unique key, which would have to be passed on
+has_successor = 0 -- its unique key would have to be passed on
 AND state_or_worker = {worker}
 AND state_or_worker >= {FIRST_WORKER} -- a worker without a record has 0, which is also STATE_READY
 
@@ -35,15 +23,11 @@ WHERE seq IN (:seqs)
     AND {can_settle({worker})}
 
 -- fragment: settle_one_by_one(worker, unsettled)
--- Decrements the variable `unsettled` for each job that it settles. Two columns say who must learn
--- of the change, through the table jobqueue_journal:
---
---     admission  flags for how the job counts against rate and concurrency limits; 0 if it does not
---     journaled  whether a batch or chain waits for the job's end
+-- Decrements the variable `unsettled` for each job that it settles.
 BEGIN
     DECLARE v_index, v_admission, v_new_admission, v_reports_end, v_has_attachments INT DEFAULT 0;
     DECLARE v_seq, v_nonce BIGINT;
-    DECLARE v_queue, v_id, v_group VARBINARY({LANE_MAX}); -- the longest group name
+    DECLARE v_queue, v_id, v_group VARBINARY({LANE_MAX});
     DECLARE v_header LONGBLOB;
     DECLARE CONTINUE HANDLER FOR NOT FOUND SET v_queue = NULL;
 
@@ -78,7 +62,7 @@ BEGIN
                 END IF;
             END IF;
 
-            -- 3. Tell the job's batch or chain, and its limits.
+            -- 3. Write the journal entry.
             IF v_reports_end OR v_new_admission <> v_admission THEN
                 INSERT INTO jobqueue_journal
                 SET queue = v_queue,

@@ -1,11 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Looks up jobs by id (list.c). Listings (list_page.sql) return the same columns.
---
--- A job's column state_or_worker holds its STATE_*, or the key of the worker that has reserved it.
--- The queries join the job `j` with that worker `w`, which is NULL unless its lease is still valid.
---
--- {x} inserts a constant or a fragment of SQL. common.sql explains the notation.
+-- The columns that lookups and listings return for the job `j`. Its worker `w` is NULL unless the
+-- lease is still valid.
 
 -- fragment: job_columns(header, body, error, history, result, omitted_bytes)
 -- The columns that jobq__sql_read_jobs() reads. Those that can be large are arguments, so that a
@@ -13,7 +9,7 @@
 j.queue,
 -- A job that is due, or whose lease has expired, is reported as ready before maintenance moves it.
 IF(w.worker IS NULL, {reported_state(j)}, {RESERVED}) AS state,
-j.rank, -- encodes the priority
+j.rank,
 j.available_at,
 j.id,
 j.name,
@@ -21,11 +17,11 @@ j.version,
 j.unique_key,
 {counter_columns},
 j.died_at,
-j.reason, -- why it died
-j.rescued, -- whether it was taken back from a dead worker
+j.reason,
+j.rescued,
 w.id AS worker_id,
 {lease_expiry(w)} AS reserved_until,
-j.cancel, -- a pending cancel request
+j.cancel,
 {header} AS header,
 {body} AS body,
 {error} AS error,
@@ -35,19 +31,19 @@ CASE j.state_or_worker
     WHEN {STATE_DONE} THEN j.due
     WHEN {STATE_DEAD} THEN j.keep_until
 END AS retained_until,
-j.group_name, -- the jobs with which it shares rate and concurrency limits
-j.admission, -- how it counts against those limits
-j.journaled, -- whether its end is reported to a batch, chain or parent
-j.tracked, -- the push option `track`
-j.dedup_ms, -- the push option `idempotent_for`
+j.group_name,
+j.admission,
+j.journaled,
+j.tracked,
+j.dedup_ms,
 CASE j.key_state
     WHEN {KEY_OWNER} THEN {UNIQUE_OWNER}
-    WHEN {KEY_SUCCESSOR} THEN {UNIQUE_SUCCESSOR} -- it waits for the owner to release the key
+    WHEN {KEY_SUCCESSOR} THEN {UNIQUE_SUCCESSOR}
 END AS unique_key_role,
 {is_at_front_of_group} AS is_at_front_of_group,
-j.has_attachments, -- whether it has saved progress or signals
-j.awaited, -- the signal or result that it waits for
-j.seq, -- the primary key
+j.has_attachments,
+j.awaited,
+j.seq,
 {omitted_bytes} AS omitted_body_bytes
 
 -- fragment: all_columns
@@ -68,7 +64,6 @@ j.seq, -- the primary key
 {job_columns(NULL, NULL, NULL, NULL, NULL, 0)}
 
 -- name: jobs_find
--- lease_expiry uses :server_start, because workers get time to reconnect after a server restart.
 -- params: server_start, ids, queue
 SELECT {all_columns}
 FROM jobqueue_job j FORCE INDEX (jobqueue_job_id)

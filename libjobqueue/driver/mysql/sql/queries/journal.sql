@@ -1,18 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Writes and reads the journal (journal.h), a table of job events. The coordinator, the code that
--- applies limits and advances chains and batches, reads the entries, acts on them and deletes them.
---
--- For example, the jobs of the group "acme" have a concurrency limit, so they start as "blocked":
---
---     kind     arrival_group  group_name  job_count
---     ARRIVAL  "acme"                     3          three jobs have become blocked
---     CHANGE   ""             "acme"                 one has ended, so the next may run
---
--- Only arrivals have an arrival_group. The index on (queue, arrival_group, seq) therefore sorts
--- arrivals by group, and all other entries by age. `seq` is the primary key of an entry or a job.
---
--- {x} inserts a constant or a fragment of SQL. common.sql explains the notation.
+-- Writing and reading the journal.
 
 -- ---- 1. reading the jobs that entries will describe ---------------------------------------------
 
@@ -20,12 +8,10 @@
 -- AUTO_INCREMENT counter for the whole statement, and all other writers would wait.
 
 -- name: journal_jobs_lock
--- For jobs that are about to change, such as delayed jobs that have become due.
 -- params: seqs
 SELECT {journal_columns} FROM jobqueue_job FORCE INDEX (PRIMARY) WHERE seq IN (:seqs) FOR UPDATE;
 
 -- name: expired_dead_lock
--- For dead jobs that are about to be deleted because their retention has ended.
 -- params: seqs
 SELECT {journal_columns}
 FROM jobqueue_job FORCE INDEX (PRIMARY)
@@ -35,7 +21,6 @@ WHERE seq IN (:seqs)
 FOR UPDATE;
 
 -- name: blocked_jobs_get
--- Reads those of the given jobs that are blocked now, so that the caller can report their arrival.
 -- params: ids
 SELECT {journal_columns} FROM jobqueue_job FORCE INDEX (jobqueue_job_id)
 WHERE id IN (:ids) AND state_or_worker = {STATE_BLOCKED};
@@ -43,16 +28,15 @@ WHERE id IN (:ids) AND state_or_worker = {STATE_BLOCKED};
 -- ---- 2. writing entries -------------------------------------------------------------------------
 
 -- name: journal_add
--- The row in [brackets] is repeated for each entry. Each kind uses only some of the columns.
 -- params: queue, kind, arrival_group, group_name, old_admission, new_admission, event, reason
 -- params: job_count, mark, job_id, header, data
 INSERT INTO jobqueue_journal (
     queue, kind, arrival_group, group_name,
-    old_admission, new_admission, -- how the job counted against its limits before and after
-    event, reason, -- what happened to a job of a batch or chain, and why it died
+    old_admission, new_admission,
+    event, reason,
     job_count,
-    mark, -- a number of the coordinator's own, which the driver only hands back
-    job_id, header, data -- the job's id, options and result
+    mark,
+    job_id, header, data
 ) VALUES [(
     :queue, :kind, :arrival_group, :group_name,
     :old_admission, :new_admission,

@@ -1,20 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
--- The storage of a queue's coordinator (kv.c, kv_commit.c). The coordinator is the code that
--- applies limits, fires schedules and advances batches and chains. Each time it runs, it:
---
--- 1. takes the queue's claim, a lock that expires;
--- 2. reads its state from the key-value table jobqueue_kv;
--- 3. in one transaction, releases the claim and writes the changed keys.
---
--- {x} inserts a constant or a fragment of SQL. common.sql explains the notation.
+-- A queue's claim, status and keys, in the order in which a round uses them.
 
 -- ---- 1. taking the claim ------------------------------------------------------------------------
 
 -- name: claim_take
--- Stores :claim, a number that identifies the caller's claim, if the previous one has expired or
--- :force is set. The caller learns from keys_get whether it succeeded. The row lock makes this
--- statement wait for a commit that is in progress.
+-- The caller learns from keys_get whether it succeeded. The row lock makes this statement wait for
+-- a commit that is in progress.
 -- params: queue, claim, duration, force
 INSERT INTO jobqueue_coordinator (queue, claim, claimed_until)
 VALUES (:queue, :claim, {now} + :duration)
@@ -49,8 +41,8 @@ FROM jobqueue_kv FORCE INDEX (PRIMARY)
 WHERE queue = :queue
     AND name IN (:names)
 
--- The keys in a range. The section in [brackets] is repeated for each range. A large value is left
--- out, because it may not fit into the number of bytes that the caller wants.
+-- The keys in a range. A large value is left out, because it may not fit into the number of bytes
+-- that the caller wants.
 [ UNION ALL (
     SELECT CAST(:range_index AS SIGNED) AS part,
         name,
@@ -73,8 +65,8 @@ WHERE queue = :queue
 UPDATE jobqueue_coordinator
 SET claim = 0,
     claimed_until = 0,
-    wake_at = :wake_at, -- when the coordinator must next run
-    flags = :flags      -- JOBQ_QUEUE_*, which tell workers, for example, that the queue has a limit
+    wake_at = :wake_at,
+    flags = :flags
 WHERE queue = :queue AND claim = :claim;
 
 -- name: key_lock
@@ -99,6 +91,5 @@ ON DUPLICATE KEY UPDATE value = VALUES(value);
 DELETE kv FROM jobqueue_kv kv FORCE INDEX (PRIMARY) WHERE queue = :queue AND name IN (:names);
 
 -- name: commit_status
--- The journal is the table of job events that the coordinator has yet to process.
 -- params: queue
 SELECT {now} AS now_ms, {has_journal(:queue)} AS has_more_work;

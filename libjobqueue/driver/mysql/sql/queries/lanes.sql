@@ -1,36 +1,28 @@
 -- SPDX-License-Identifier: MIT
 --
--- Lets the code that applies concurrency and rate limits read waiting jobs without locking them
--- (peek), and move them between lanes. lanes.c runs these queries.
---
--- Jobs that share limits, such as those of the customer "acme", form a group. They are "blocked"
--- until the limits "admit" them, which makes them ready. If acme's exports have a limit of their
--- own, they move to a separate waiting line, a "lane", so that they do not hold up its other jobs.
--- A lane is stored like a group, with a suffix in its name. block_key sorts the blocked jobs:
+-- Peeking at jobs, and moving them between lanes. block_key sorts the blocked jobs:
 --
 --     job                          group_name      block_key
 --     a retry that must run first  "acme"          "acme"
 --     a normal job                 "acme"          "acme\0"
 --     an export                    "acme<suffix>"  "acme<suffix>\0"
---
--- {x} inserts a constant or a fragment of SQL. common.sql explains the notation.
 
 -- fragment: peeked_columns
 id,
 name,
-header,    -- the job's options
+header,
 group_name,
-admission, -- flags that say how the job counts against limits
+admission,
 (failures <> 0 OR crashes <> 0 OR releases <> 0 OR suspensions <> 0) AS was_attempted,
 enqueued_at,
 {is_at_front_of_group} AS goes_first,
-`rank`,    -- encodes the priority, and whether the job is admitted
+`rank`,
 available_at,
-seq        -- the primary key
+seq
 
 -- fragment: first_jobs_of_lanes(body)
--- Returns the first :limit blocked jobs of each :lane. The section in [brackets] is repeated for
--- each lane. The empty first SELECT lets every repetition start with UNION ALL.
+-- Returns the first :limit blocked jobs of each :lane. The empty first SELECT lets every repetition
+-- start with UNION ALL.
 SELECT 0 AS lane_index, {peeked_columns}, {body} FROM jobqueue_job WHERE FALSE
 [ UNION ALL (
     SELECT CAST(:lane_index AS SIGNED) AS lane_index, {peeked_columns}, {body}
@@ -52,8 +44,7 @@ SELECT 0 AS lane_index, {peeked_columns}, {body} FROM jobqueue_job WHERE FALSE
 {first_jobs_of_lanes(body)};
 
 -- name: admitted_peek
--- Returns admitted jobs that no worker has reserved yet, for each :admitted_rank in turn. The
--- caller may block them again, because a limit has changed or more urgent jobs have arrived.
+-- Returns admitted jobs that no worker has reserved yet, for each :admitted_rank in turn.
 -- params: queue, admitted_rank, limit
 SELECT 0 AS lane_index, {peeked_columns}, NULL AS body FROM jobqueue_job WHERE FALSE
 [ UNION ALL (
@@ -68,8 +59,6 @@ SELECT 0 AS lane_index, {peeked_columns}, NULL AS body FROM jobqueue_job WHERE F
 LIMIT :limit;
 
 -- name: movable_lock
--- Locks the jobs for jobs_move. The caller uses the columns to skip a job that has changed since
--- the peek, and to report the move in the journal of job events.
 -- params: seqs, queue
 SELECT seq, available_at, {journal_columns}
 FROM jobqueue_job FORCE INDEX (PRIMARY)
@@ -79,8 +68,7 @@ WHERE seq IN (:seqs)
 FOR UPDATE SKIP LOCKED;
 
 -- name: jobs_move
--- Blocks each job in its new lane, even if it was admitted. Each parameter is a list with one
--- element per job, which of_this_job picks.
+-- Blocks each job in its new lane, even if it was admitted.
 -- params: seqs, lanes, due_times, admissions, go_first
 UPDATE jobqueue_job FORCE INDEX (PRIMARY)
 SET state_or_worker = {STATE_BLOCKED},

@@ -1,13 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Worker records and their leases (lease.c). A worker adds its record, keeps renewing its lease,
--- and deletes the record when it stops. If the lease expires, maintenance makes the worker's jobs
--- ready again, and sets `rescued` in its record.
---
--- Besides its `id`, a worker has a numeric key, the column `worker`. The jobs that it has reserved
--- have that key in place of a state, in jobqueue_job.state_or_worker.
---
--- {x} inserts a constant or a fragment of SQL. common.sql explains the notation.
+-- Worker records and their leases.
 
 -- fragment: new_worker_key
 -- The time in microseconds, followed by ten bits of the connection id. AUTO_INCREMENT would restart
@@ -21,7 +14,7 @@ SET worker = LAST_INSERT_ID({new_worker_key}), -- the client gets the key as the
     id = :id,
     lease_expires_at = {now} + :lease,
     lease = :lease,
-    running = :running, -- the jobs that it has started, which count as crashed if the lease expires
+    running = :running,
     -- The worker's description of itself:
     host = :host,
     pid = :pid,
@@ -66,7 +59,6 @@ SELECT rescued FROM jobqueue_worker WHERE id = :id FOR UPDATE;
 UPDATE jobqueue_worker SET {set_renewed} WHERE id = :id;
 
 -- name: renewal_result
--- control_version changes with every pause, restart and cancel request.
 -- params: id
 SELECT {now} AS now_ms,
     (SELECT COUNT(*)
@@ -88,22 +80,19 @@ WHERE worker = :worker;
 DELETE FROM jobqueue_worker WHERE id = :id AND NOT {has_jobs(jobqueue_worker)};
 
 -- name: worker_reservations
--- Lists a worker's reserved jobs.
 -- params: id
 SELECT j.id,
     j.queue,
-    j.seq,   -- the primary key
-    j.nonce, -- the random number that identifies the reservation
-    -- Whether the limits of the job's group, or its batch or chain, must be told of its outcome.
+    j.seq,
+    j.nonce,
     j.group_name IS NOT NULL OR j.journaled AS reports_outcome,
-    j.cancel -- a pending cancel request
+    j.cancel
 FROM jobqueue_worker w
 STRAIGHT_JOIN jobqueue_job j FORCE INDEX (jobqueue_job_state) ON j.state_or_worker = w.worker
 WHERE w.id = :id
 ORDER BY j.seq;
 
 -- name: workers_list
--- Lists the workers that are alive or still have jobs.
 -- params: bytes_per_running_job
 SELECT w.id, w.host, w.queues, w.handlers, w.label, w.status, w.schedules, w.pid, w.processes,
     w.started_at, w.lease_expires_at, w.lease,

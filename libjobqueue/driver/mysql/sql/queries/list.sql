@@ -1,23 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- Chooses the jobs for one page of a listing. list.c wraps each query in the clauses of
--- list_page.sql, which sort the jobs and add their columns. Blocked and dead jobs are in
--- list_blocked.sql and list_dead.sql.
+-- Chooses the jobs for one page of a listing.
 --
 -- This is keyset pagination. A query yields each job's primary key (seq) and its sort key
 -- (sort_rank, sort_time, sort_seq), with 0 for a part that it does not sort by. The "cursor"
 -- (:after_rank, :after_time, :after_seq) is the sort key of the previous page's last job. All
 -- queries get the same parameters, and use those that they need.
---
--- Within a queue, the index jobqueue_job_state is sorted by:
---
---     state_or_worker  a STATE_* constant, or the key of the worker that has reserved the job
---     rank             1, 3, ... 19 for the priorities 9 to 0. The even ranks are for jobs that a
---                      limit has just let through, so no delayed job has one.
---     available_at     when the job is due
---     seq
---
--- {x} inserts a constant or a fragment of SQL. common.sql explains the notation.
 
 -- name: retrying_keys
 -- params: server_start, queue, limit, after_rank, after_time, after_seq
@@ -60,11 +48,10 @@ ORDER BY `rank`, available_at, seq LIMIT :limit
 -- params: server_start, queue, limit, after_rank, after_time, after_seq
 ({keys_in_state({STATE_READY})})
 UNION ALL
--- Jobs that were taken back from a dead worker.
 ({keys_in_state({STATE_RESCUED})})
 UNION ALL
--- Delayed jobs that are due. Naming every rank lets the server seek to the due jobs of each,
--- instead of reading all delayed jobs.
+-- Delayed jobs that are due. They have only odd ranks. Naming every one lets the server seek to the
+-- due jobs of each, instead of reading all delayed jobs.
 (SELECT seq, `rank` AS sort_rank, available_at AS sort_time, seq AS sort_seq
  FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
  WHERE {is_in_queue(:queue)}
@@ -102,7 +89,7 @@ UNION ALL
 {delayed_of_rank(9)} UNION ALL {delayed_of_rank(11)} UNION ALL
 {delayed_of_rank(13)} UNION ALL {delayed_of_rank(15)} UNION ALL
 {delayed_of_rank(17)} UNION ALL {delayed_of_rank(19)} UNION ALL
--- Jobs that wait for another job to release their unique key also count as delayed.
+-- Successors also count as delayed.
 (SELECT seq, 0 AS sort_rank, available_at AS sort_time, seq AS sort_seq
  FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
  WHERE {is_in_queue(:queue)}

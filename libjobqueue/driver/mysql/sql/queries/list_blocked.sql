@@ -1,12 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Chooses one page of blocked jobs, which wait for a rate or concurrency limit. list.c wraps each
--- query in the clauses of list_page.sql, which add the jobs' columns. All listings get the same
--- parameters, and use those that they need.
---
--- The jobs are listed by group, such as the tenant "acme", and then by `rank` (the priority, 0 to
--- 19), due time and primary key (seq). Some jobs are at the front of their group whatever their
--- rank, for example a retry in a group that must run in order. block_key gives that order:
+-- Blocked jobs are listed by group, and then by rank, due time and seq. Some jobs are at the front
+-- of their group whatever their rank, for example a retry in a group that must run in order.
+-- block_key gives that order:
 --
 --     job                     block_key  rank  sort_rank
 --     at the front of "acme"  "acme"     19    19
@@ -15,8 +11,6 @@
 --
 -- The "cursor" (:after_*) has the group and the sort_* values of the previous page's last job. It
 -- has no field for "at the front", so sort_rank adds RANKS (20) for a normal job.
---
--- {x} inserts a constant or a fragment of SQL. common.sql explains the notation.
 
 -- fragment: is_normal_job
 RIGHT(block_key, 1) = X'00'
@@ -53,9 +47,8 @@ LIMIT :limit
 {blocked_keys_where(TRUE)};
 
 -- name: blocked_keys_in_group
--- The first page's cursor starts at :group, so only an upper bound is needed. Jobs of "acme" that
--- have a narrower limit are stored under "acme\2" and a suffix, where \2 is LANE_SEPARATOR. The
--- bound "acme\3" includes them.
+-- The first page's cursor starts at :group, so only an upper bound is needed. The lanes of "acme"
+-- are named "acme\2" and a suffix, where \2 is LANE_SEPARATOR. The bound "acme\3" includes them.
 -- params: server_start, queue, limit, after_rank, after_time, after_seq, reason, min_age
 -- params: after_group, group
 {blocked_keys_where(block_key < CONCAT(:group, CHAR({LANE_SEPARATOR} + 1)))};

@@ -1,19 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- Chooses one page of dead jobs, which have failed for good or were cancelled. list.c wraps each
--- query in the clauses of list_page.sql, which sort the jobs and add their columns. All listings
--- get the same parameters, and use those that they need.
---
 -- Every listing is sorted by ascending sort_* values. To put the newest job first, these queries
 -- negate its time of death and its primary key (seq):
 --
 --     seq  died_at  sort_time  sort_seq
 --     8    2000     -2000      -8
 --     5    1000     -1000      -5
---
--- The "cursor" (:after_time, :after_seq) has the sort_* values of the previous page's last job.
---
--- {x} inserts a constant or a fragment of SQL. common.sql explains the notation.
 
 -- :reason is one cause of death, REASON_ANY_FAILURE, or this for no filter.
 -- constant: ALL_REASONS = 0

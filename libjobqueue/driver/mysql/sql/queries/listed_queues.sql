@@ -1,13 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Fragments with which one query inspects all queues that a worker lists in :queue_list. They are
--- used by status.sql, watch.sql and fast_path.sql.
---
--- Most concern a queue's "coordinator", the code that applies limits and advances batches and
--- chains. Its input is the "journal", a table of job events. One worker at a time runs it, under a
--- lock that expires at claimed_until.
---
--- {x} inserts a constant or a fragment of this file or common.sql, which explains the notation.
+-- Fragments with which one query inspects all queues that a worker lists in :queue_list.
 
 -- fragment: listed_queues
 -- The table `listed`. :queue_list is a JSON array of hexadecimal names, so that one prepared
@@ -29,17 +22,17 @@ LEFT JOIN jobqueue_coordinator c FORCE INDEX (PRIMARY) ON c.queue = UNHEX(listed
 -- fragment: coordinator_columns
 -- What status.c reads from each row of {coordinators}.
 listed.number,
-c.flags,   -- QUEUE_*, such as whether the queue has a limit
-c.wake_at, -- when the coordinator must next run; 0: never
-IF(c.claimed_until > {now}, c.claimed_until, 0), -- 0 unless a worker is running it
+c.flags,
+c.wake_at,
+IF(c.claimed_until > {now}, c.claimed_until, 0),
 {has_journal(UNHEX(listed.hex_name))}
 
 -- fragment: is_any_coordinator_due
 (SELECT 1 FROM {coordinators}
- WHERE IFNULL(c.claimed_until, 0) <= {now}       -- no worker is running it
+ WHERE IFNULL(c.claimed_until, 0) <= {now}
     AND (
-        c.flags & {QUEUE_HAS_RUNNABLE}           -- its limits would let more jobs start
-        OR c.wake_at BETWEEN 1 AND {now}         -- its timer is set and due
-        OR {has_journal(UNHEX(listed.hex_name))} -- it has events to process
+        c.flags & {QUEUE_HAS_RUNNABLE}
+        OR c.wake_at BETWEEN 1 AND {now}
+        OR {has_journal(UNHEX(listed.hex_name))}
     )
  LIMIT 1) IS NOT NULL

@@ -1,16 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- The periodic maintenance (maintain.c), except for the jobs of dead workers (rescue.sql). It:
---
--- 1. makes delayed jobs ready when they are due ("promotes" them);
--- 2. deletes done and dead jobs whose retention has ended;
--- 3. deletes the records of workers that have been gone for an hour.
---
--- Each task locks some rows with a *_lock query, and then changes them by primary key, which is
--- `seq` for a job. A *_lock query returns that key and needs_journal_entry: whether the change must
--- be written to the table of job events, from which limits, batches and chains learn of it.
---
--- {x} inserts a constant or a fragment of SQL. common.sql explains the notation.
+-- Each step of maintenance locks some rows with a *_lock query, and then changes them by their
+-- primary key.
 
 -- include: change_state.sql
 
@@ -29,7 +20,6 @@
 -- ---- 1. delayed jobs ----------------------------------------------------------------------------
 
 -- name: due_jobs_lock
--- `due` is when a delayed job becomes ready or a done job expires, and due_state says which.
 -- params: now, limit
 SELECT seq, group_name IS NOT NULL AS needs_journal_entry
 FROM jobqueue_job candidate FORCE INDEX (jobqueue_job_due)
@@ -41,7 +31,6 @@ ORDER BY due, seq
 LIMIT :limit;
 
 -- name: due_jobs_promote
--- A job with a group becomes blocked until the group's limits allow it, and any other job ready.
 -- params: seqs
 UPDATE jobqueue_job FORCE INDEX (PRIMARY)
 SET state_or_worker = {ready_or_blocked},
@@ -51,7 +40,6 @@ WHERE seq IN (:seqs);
 -- ---- 2. done and dead jobs ----------------------------------------------------------------------
 
 -- name: expired_done_lock
--- The caller deletes these jobs with jobs_delete (common.sql).
 -- params: now, limit
 SELECT seq, FALSE AS needs_journal_entry
 FROM jobqueue_job candidate FORCE INDEX (jobqueue_job_due)
@@ -63,8 +51,7 @@ ORDER BY due, seq
 LIMIT :limit;
 
 -- name: expiries_lock
--- jobqueue_expiry says when to delete each dead job. This locks its due rows together with their
--- jobs. `journaled` marks the jobs of a batch or chain.
+-- Locks the due rows together with their jobs.
 -- params: now, limit
 SELECT seq,
     (SELECT j.journaled FROM jobqueue_job j WHERE j.seq = candidate.seq) AS needs_journal_entry
@@ -80,7 +67,6 @@ LIMIT :limit
 FOR UPDATE SKIP LOCKED;
 
 -- name: expired_dead_delete
--- Deletes the jobs with their attachments, such as saved progress.
 -- params: seqs
 DELETE j, a
 FROM jobqueue_job j FORCE INDEX (PRIMARY)

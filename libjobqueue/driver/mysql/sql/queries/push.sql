@@ -1,23 +1,15 @@
 -- SPDX-License-Identifier: MIT
 --
--- Inserts new jobs (push.c). The three statements go from the cheapest to the most general. A
--- "plain" job is ready at once, and needs none of the columns that only insert_jobs sets.
+-- Inserts new jobs. The three statements go from the cheapest to the most general. A "plain" job is
+-- ready at once, and needs none of the columns that only insert_jobs sets.
 --
---     rank           encodes the priority
---     header, body   the job's options and its payload
---     deadline_base  the time from which relative deadlines are measured
---     key_state      KEY_OWNER if the job has a unique key; a unique index then rejects duplicates
---
--- The row in [brackets] is repeated for each job. Within a row, a column name stands for the value
--- given to that column earlier in the same row.
---
--- {x} inserts a constant or a fragment of SQL. common.sql explains the notation.
+-- Within a row, a column name stands for the value given to that column earlier in the same row.
 
 -- fragment: is_client_outdated
--- Whether a queue's capacity (maximum size) has changed since the client read the capacities, or
--- the server has become a replica. To save a round trip, the INSERT itself validates this, and
--- fails on purpose by setting the job's state to NULL. push.c then reloads the capacities or
--- reconnects, and tries again.
+-- Whether a queue's capacity has changed since the client read the capacities, or the server has
+-- become a replica. To save a round trip, the INSERT itself validates this, and fails on purpose by
+-- setting the job's state to NULL. push.c then reloads the capacities or reconnects, and tries
+-- again.
 {current_capacity_version} <> :known_capacity_version OR {is_read_only}
 
 -- name: insert_plain_job_unvalidated
@@ -49,17 +41,16 @@ INSERT INTO jobqueue_job (
 ),];
 
 -- name: insert_jobs
--- :run_at is an absolute due time, or 0 to use :delay. A due job that has a group, such as a
--- tenant, starts as "blocked": it waits for the group's rate and concurrency limits.
+-- :run_at is an absolute due time, or 0 to use :delay.
 -- params: id, queue, name, version, rank, unique_key, header, body, known_capacity_version
 -- params: run_at, delay, group_name, journaled, tracked, dedup_ms
 INSERT INTO jobqueue_job (
     id, queue, name, version, `rank`, unique_key, header, body, group_name,
-    journaled,         -- whether its end is reported to a batch, chain or parent
-    tracked, dedup_ms, -- the push options `track` and `idempotent_for`
+    journaled,
+    tracked, dedup_ms,
     enqueued_at, deadline_base, key_state, available_at, state_or_worker,
-    due,               -- indexes delayed jobs by time
-    block_key          -- indexes blocked jobs by group
+    due,
+    block_key
 ) VALUES [(
     :id, :queue, :name, :version, :rank, :unique_key, :header, :body, :group_name,
     :journaled,

@@ -1,9 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Finds out why the INSERT of a job hit a duplicate key (push_conflict.c). Another job has either
--- the same id or the same unique key. `seq` is a job's primary key.
---
--- {x} inserts a constant or a fragment of SQL. common.sql explains the notation.
+-- Finding out why the INSERT of a job hit a duplicate key.
 
 -- fragment: retained_until
 -- When the retention of a done job (`due`) or a dead job (keep_until) ends. NULL for other jobs.
@@ -17,13 +14,11 @@ IF(state_or_worker = {STATE_DONE}, due, keep_until)
 -- Returns no row if the id is unused.
 -- params: id
 SELECT IF({is_expired}, seq, 0) AS expired_seq,
-    -- A batch or chain must be told when one of its jobs (`journaled`) is deleted while dead.
     journaled AND state_or_worker = {STATE_DEAD} AS must_report_deletion
 FROM jobqueue_job
 WHERE id = :id;
 
 -- name: expired_job_delete
--- Deletes the job with its attachments, such as saved progress.
 -- params: seq
 DELETE j, a
 FROM jobqueue_job j FORCE INDEX (PRIMARY)
@@ -31,7 +26,6 @@ LEFT JOIN jobqueue_attachment a FORCE INDEX (PRIMARY) ON j.has_attachments AND a
 WHERE seq = :seq AND {is_expired};
 
 -- name: key_owner_get
--- Returns the job that holds a unique key.
 -- params: queue, unique_key
 SELECT id
 FROM jobqueue_job

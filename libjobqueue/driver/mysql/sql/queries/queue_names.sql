@@ -1,35 +1,26 @@
 -- SPDX-License-Identifier: MIT
 --
--- Lists the names of queues (stats.c). There is no table of queues: a queue exists as long as some
--- other table mentions it.
---
--- {x} inserts a constant or a fragment of this file or common.sql, which explains the notation.
+-- There is no table of queues: a queue exists as long as some other table mentions it.
 
 -- fragment: queues_after_previous(all_or_distinct, limit)
 -- Takes the next names from each table's index, and then the first of all those.
---
--- Queues with jobs:
 (SELECT {all_or_distinct} queue FROM jobqueue_job FORCE INDEX (jobqueue_job_queue)
  WHERE queue > :previous
  ORDER BY queue LIMIT {limit})
 UNION
--- With recent metrics:
 (SELECT {all_or_distinct} queue FROM jobqueue_activity FORCE INDEX (PRIMARY)
  WHERE kind = {ACTIVITY_METRICS}
     AND queue > :previous
  ORDER BY queue LIMIT {limit})
 UNION
--- With limits, schedules, batches or chains:
 (SELECT {all_or_distinct} queue FROM jobqueue_kv FORCE INDEX (PRIMARY)
  WHERE queue > :previous
  ORDER BY queue LIMIT {limit})
 UNION
--- With events that no worker has processed yet:
 (SELECT {all_or_distinct} queue FROM jobqueue_journal FORCE INDEX (jobqueue_journal_queue)
  WHERE queue > :previous
  ORDER BY queue LIMIT {limit})
 UNION
--- With a maximum size:
 (SELECT queue FROM jobqueue_capacity
  WHERE queue > :previous
     AND capacity > 0

@@ -1,16 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- "Rescues" the jobs of workers whose lease has expired, that is, makes them ready again. rescue.c
--- finds such a worker, locks it and its jobs, updates the jobs, and flags the worker.
---
--- `seq` is a job's primary key. state_or_worker is its STATE_* or, from FIRST_WORKER up, the key of
--- the worker that has reserved it.
---
--- {x} inserts a constant or a fragment of SQL. common.sql explains the notation.
+-- Rescuing the jobs of workers whose lease has expired.
 
 -- name: expired_worker_next
--- Finds the next worker that still has jobs although its lease has expired. lease_expiry gives
--- every worker one lease period after :server_start to reconnect to a restarted server.
 -- params: server_start, previous_worker
 SELECT w.worker
 FROM jobqueue_worker w
@@ -21,8 +13,6 @@ ORDER BY w.worker
 LIMIT 1;
 
 -- name: expired_worker_lock
--- `running` lists the jobs that the worker had started, by seq and nonce. The nonce identifies one
--- reservation of a job.
 -- params: server_start, worker
 SELECT w.running, w.id FROM jobqueue_worker w
 WHERE w.worker = :worker AND {lease_expiry(w)} <= {now}
@@ -40,7 +30,6 @@ rescued = 1,
 nonce = 0 -- ends the old worker's reservation
 
 -- name: stalled_jobs_rescue
--- For jobs that the worker had reserved but not started. Such a "stall" uses up no attempt.
 -- params: seqs
 UPDATE jobqueue_job FORCE INDEX (PRIMARY)
 SET {set_rescued},
@@ -48,18 +37,16 @@ SET {set_rescued},
 WHERE seq IN (:seqs);
 
 -- name: crashed_job_rescue
--- For a job that was running.
 -- params: seq, history
 UPDATE jobqueue_job
 SET {set_rescued},
     stalls = 0,                  -- only consecutive stalls count
     crashes = {plus_one(crashes)},
-    category = {CATEGORY_RETRY}, -- it is listed as retrying from now on
+    category = {CATEGORY_RETRY},
     history = IFNULL(:history, history)
 WHERE seq = :seq;
 
 -- name: worker_flag_rescued
--- If the worker is alive after all, its next lease renewal tells it that it has lost jobs.
 -- params: worker
 UPDATE jobqueue_worker SET rescued = 1 WHERE worker = :worker;
 

@@ -1,25 +1,17 @@
 -- SPDX-License-Identifier: MIT
 --
--- Reserves jobs for a worker (reserve.c). One transaction:
+-- Reserves jobs for a worker. One transaction:
 --
 -- 1. locks and reads the first jobs of a queue (ready_lock, rescued_lock);
 -- 2. reads the large bodies of those that the worker takes (bodies_get);
 -- 3. assigns those jobs to the worker (reserve_list or reserve_range).
---
--- A "rescued" job is ready again because the lease of its previous worker expired.
---
--- `seq` is a job's primary key. state_or_worker is its STATE_* or, from FIRST_WORKER up, the key of
--- the worker that has reserved it.
---
--- {x} inserts a constant or a fragment of SQL. common.sql explains the notation.
 
 -- fragment: job_columns_before_body
--- What a worker needs to run a job, in the order of exchange.h. ../schema/ describes them.
+-- In the order of JOB_* in exchange.h.
 seq, `rank`, available_at, id, name, version, unique_key, {counter_columns}, cancel, group_name,
 admission, journaled, tracked, dedup_ms, has_attachments, header
 
 -- fragment: scan_queue(state, queue)
--- Reads a queue's jobs from the index. Their `rank` encodes the priority, and the lowest is first.
 SELECT `rank` AS seen_rank, available_at AS seen_at, seq AS seen_seq, queue AS seen_queue
 FROM jobqueue_job candidate FORCE INDEX (jobqueue_job_state)
 WHERE state_or_worker = {state}
@@ -57,11 +49,9 @@ FOR UPDATE SKIP LOCKED
 SELECT seq, body FROM jobqueue_job FORCE INDEX (PRIMARY) WHERE seq IN (:seqs);
 
 -- fragment: set_reserved
--- :nonce_base is random. The worker must present the nonce with the job's outcome, so a late
--- outcome of an earlier reservation has no effect.
 state_or_worker = :worker,
 nonce = :nonce_base + seq,
-fence = {plus_one(fence)}, -- the handler's fencing token; unlike `deliveries`, it is never reset
+fence = {plus_one(fence)},
 deliveries = {plus_one(deliveries)}
 
 -- fragment: worker_exists
@@ -87,7 +77,5 @@ ORDER BY seq
 LIMIT :count;
 
 -- name: running_list_set
--- Records the jobs that the worker has started. They count as crashed if its lease expires.
--- `rescued` is 1 if the worker has lost jobs that way since it last renewed its lease.
 -- params: worker, running
 UPDATE jobqueue_worker SET running = :running WHERE worker = :worker AND rescued = 0;

@@ -1,7 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Inserts jobs exactly as another store has returned them, when a store is copied (restore.c).
--- ../schema/job.sql describes the columns.
+-- Inserting jobs that were read from another store.
 --
 -- Most columns are copied. Those that exist only in this driver are derived from :state, the state
 -- that the API reports. No restored job is reserved. For example:
@@ -10,11 +9,9 @@
 --   READY     STATE_READY       NULL           STATE_DELAYED (the column's default)
 --   DELAYED   STATE_DELAYED     available_at   STATE_DELAYED
 --   DONE      STATE_DONE        :keep_until    STATE_DONE
---
--- {x} inserts a constant or a fragment of this file or common.sql, which explains the notation.
 
 -- name: jobs_restore
--- The row in [brackets] is repeated for each job. A value can refer to the columns before it.
+-- A value can refer to the columns before it.
 -- params: id, name, unique_key, group_name, header, body, awaited, error, result
 -- params: deliveries, failures, crashes, releases, stalls, snoozes, snoozed_since, snoozed_for
 -- params: fence, enqueued_at, deadline_base, suspensions, state, rank, version, available_at
@@ -40,7 +37,7 @@ INSERT INTO jobqueue_job (
     :rank, :version, :available_at, :died_at, :reason,
     :rescued, :cancel, :admission, :journaled, :tracked, :dedup_ms, :has_attachments,
 
-    -- key_state: the job owns its unique key, or is the "successor" that waits for that key.
+    -- key_state
     CASE :unique_role
         WHEN {UNIQUE_OWNER} THEN {KEY_OWNER}
         WHEN {UNIQUE_SUCCESSOR} THEN {KEY_SUCCESSOR}
@@ -50,7 +47,7 @@ INSERT INTO jobqueue_job (
     -- the flag only costs a lookup when the owner ends.
     IF(key_state = {KEY_OWNER}, 1, 0),
 
-    -- state_or_worker: a `rescued` job is ready again after its worker died.
+    -- state_or_worker
     CASE :state
         WHEN {READY} THEN IF(rescued, {STATE_RESCUED}, {STATE_READY})
         WHEN {DELAYED} THEN IF(key_state = {KEY_SUCCESSOR}, {STATE_SUCCESSOR}, {STATE_DELAYED})
@@ -59,32 +56,31 @@ INSERT INTO jobqueue_job (
         ELSE {STATE_DEAD}
     END,
 
-    -- due: the time by which maintenance finds the job.
+    -- due
     CASE state_or_worker
         WHEN {STATE_DELAYED} THEN available_at
         WHEN {STATE_DONE} THEN :keep_until
         WHEN {STATE_DEAD} THEN died_at
     END,
 
-    -- due_state: which of those times `due` is.
+    -- due_state
     CASE
         WHEN due IS NULL THEN {STATE_DELAYED}
         WHEN :state = {DEAD} AND reason = {REASON_CANCELLED} THEN {DUE_CANCELLED}
         ELSE state_or_worker
     END,
 
-    -- keep_until: when a dead job expires.
+    -- keep_until
     IF(state_or_worker = {STATE_DEAD} AND :keep_until > 0, :keep_until, NULL),
 
-    -- block_key: sorts the jobs that wait for a limit by group. In the group "acme" it is "acme\0",
-    -- or just "acme" for a job that must sort ahead of the others.
+    -- block_key
     CASE
         WHEN state_or_worker <> {STATE_BLOCKED} THEN X''
         WHEN :goes_first THEN group_name
         ELSE CONCAT(group_name, X'00')
     END,
 
-    -- category: lets an index find cancelled and retrying jobs.
+    -- category
     CASE due_state
         WHEN {DUE_CANCELLED} THEN {CATEGORY_CANCELLED}
         WHEN {STATE_DELAYED} THEN {category_of_waiting_job}

@@ -1,12 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- Inspects, migrates and repairs the schema (schema.c). Statements with printf placeholders are
--- formatted in C and not prepared.
---
--- {x} inserts a constant or a fragment of this file or common.sql, which explains the notation.
+-- Inspects, migrates and repairs the schema. Statements with printf placeholders are formatted in C
+-- and not prepared.
 
 -- name: schema_version_set
--- The versions are kept in a table's comment, because a row would not survive TRUNCATE.
 ALTER TABLE jobqueue_control COMMENT = 'jobqueue schema_version=%d compatible_version=%d';
 
 -- name: server_info
@@ -49,10 +46,8 @@ SELECT DISTINCT state_or_worker AS worker,
     0 AS lease,
     0 AS started_at
 FROM jobqueue_job
--- A reserved job has its worker's key in place of a state.
 WHERE state_or_worker >= {FIRST_WORKER};
 
 -- name: expiries_rebuild
--- Likewise refills jobqueue_expiry, which says when to delete each dead job.
 INSERT IGNORE INTO jobqueue_expiry (keep_until, seq)
 SELECT keep_until, seq FROM jobqueue_job WHERE keep_until IS NOT NULL;

@@ -1,23 +1,16 @@
 -- SPDX-License-Identifier: MIT
 --
--- Stores the two simplest outcomes of reserved jobs, with one statement for many jobs (settle.c):
--- a completed job is deleted, and a job that the worker gives back becomes ready again. The other
--- outcomes are in settle_each.sql.
---
--- {x} inserts a constant or a fragment of this file or common.sql, which explains the notation.
+-- Settling jobs on the slow path.
 
 -- fragment: is_still_reserved
--- An outcome counts only if the worker still has the job. While a job is reserved, state_or_worker
--- is its worker's key, and `nonce` is a random number that identifies the reservation. Nonces are
--- unique, so they need not be paired with the primary keys in :seqs.
+-- Nonces are unique, so they need not be paired with the primary keys in :seqs.
 seq IN (:seqs)
 AND nonce IN (:nonces)
 AND state_or_worker = :worker
 
 -- fragment: needs_no_cleanup
--- Other jobs are left for settle_each.sql.
-has_successor = 0       -- no job waits for its unique key
-AND has_attachments = 0 -- it has no saved progress to delete
+has_successor = 0
+AND has_attachments = 0
 
 -- name: complete_list
 -- params: worker, seqs, nonces
@@ -26,8 +19,7 @@ WHERE {is_still_reserved}
     AND {needs_no_cleanup};
 
 -- name: complete_range
--- Like complete_list, for consecutive jobs that were reserved together. If jobs 7 and 8 were
--- reserved with the random :nonce_base 5000, their nonces are 5007 and 5008.
+-- Like complete_list, for consecutive jobs that were reserved together.
 -- params: worker, first, last, nonce_base, count
 DELETE FROM jobqueue_job
 WHERE seq BETWEEN :first AND :last
@@ -38,11 +30,9 @@ WHERE seq BETWEEN :first AND :last
 ORDER BY seq LIMIT :count;
 
 -- fragment: state_before_reservation
--- A job that was taken back from a dead worker (`rescued`) has a ready state of its own.
 IF(rescued, {STATE_RESCUED}, {STATE_READY})
 
 -- name: requeue_list
--- Returns jobs to their old positions in the queue.
 -- params: worker, seqs, nonces
 UPDATE jobqueue_job FORCE INDEX (PRIMARY)
 SET state_or_worker = {state_before_reservation},

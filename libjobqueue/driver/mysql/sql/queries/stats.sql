@@ -1,17 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Counts a queue's jobs by state, and finds how long its oldest ready job has waited (stats.c).
---
--- The stored state can lag behind the clock, so it is not always the one that is reported:
---
---   state_or_worker                                      is reported as
---   STATE_RESCUED (taken back from a dead worker)        ready
---   STATE_DELAYED                                        delayed, or ready once it is due
---   STATE_SUCCESSOR (waits for another job's unique key) delayed
---   a worker's key (FIRST_WORKER or higher)              reserved, or ready once the lease expires
---
--- {x} inserts a constant or fragment of this file or common.sql. {lease_expiry(w)} uses the
--- parameter :server_start, because workers get time to reconnect after a restart of the server.
+-- Counting a queue's jobs by their reported state, and listing the queues.
 
 -- fragment: count_jobs(condition)
 (SELECT COUNT(*) FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
@@ -43,7 +32,7 @@ SELECT {now} AS now_ms,
     {count_jobs(state_or_worker = {STATE_DEAD})} AS dead_count,
     NULL AS oldest_ready_at, -- the caller runs oldest_ready if any job is ready
     (SELECT capacity FROM jobqueue_capacity WHERE queue = :queue) AS queue_capacity,
-    {count_jobs(state_or_worker = {STATE_BLOCKED})} AS blocked_count, -- waiting for a limit
+    {count_jobs(state_or_worker = {STATE_BLOCKED})} AS blocked_count,
     {count_cancelled(:queue)} AS cancelled_count,
     (SELECT COUNT(*) FROM jobqueue_job j FORCE INDEX (jobqueue_job_queue)
      WHERE queue = :queue AND {is_retrying(j)}) AS retrying_count
@@ -75,7 +64,6 @@ WHERE queue = :queue
     AND available_at <= {now}
 
 -- fragment: oldest_of_ranks(admitted_rank, normal_rank)
--- Each priority has two ranks: one for jobs that a limit has let through, and one for all others.
 {oldest_in_state({STATE_READY}, {admitted_rank})}
 UNION ALL {oldest_in_state({STATE_READY}, {normal_rank})}
 UNION ALL {oldest_in_state({STATE_RESCUED}, {admitted_rank})}

@@ -1,12 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Read-only queries that tell a worker what to do next (status.c, wait.c): whether jobs are ready,
--- when the next one is due, and whether its own lease is still valid.
---
--- A job's column state_or_worker holds its STATE_*, or the key of the worker that has reserved it.
--- If that worker's lease expires, the job is "rescued": it becomes ready again, in STATE_RESCUED.
---
--- {x} inserts a constant or a fragment of this file, listed_queues.sql or common.sql.
+-- Read-only queries that tell a worker what to do next.
 
 -- include: listed_queues.sql
 
@@ -22,8 +16,6 @@ EXISTS (SELECT 1 FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
     AND due >= 0) -- skips the index entries of ready and reserved jobs, whose `due` is NULL
 
 -- fragment: control_version
--- A counter of pauses, restarts and cancel requests, which a worker rereads when the counter
--- changes. A read-only server reports CONTROL_READ_ONLY instead.
 IF({is_read_only}, {CONTROL_READ_ONLY},
     IFNULL((SELECT control_version FROM jobqueue_control WHERE id = 1), 0))
 
@@ -55,7 +47,6 @@ IFNULL(me.lease_expires_at > {now}, 0),        -- whether its lease is valid
 {control_version}
 
 -- name: status
--- {lease_expiry} needs :server_start, because workers get time to reconnect after a restart.
 -- params: server_start, worker_id
 SELECT {status_columns}
 FROM {this_worker};
@@ -66,8 +57,7 @@ SELECT {status_columns}, {any_ready}
 FROM {this_worker};
 
 -- name: status_with_ready_check_and_coordinators
--- Returns a row for each queue in :queue_list. It adds the state of the queue's "coordinator", the
--- code that workers take turns to run in order to apply limits and advance batches and chains.
+-- Returns a row for each queue in :queue_list.
 -- params: server_start, worker_id, queues, queue_list
 SELECT {status_columns}, {any_ready}, {coordinator_columns}
 FROM {this_worker}

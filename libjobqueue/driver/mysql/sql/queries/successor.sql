@@ -1,10 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Passes a unique key on to the job that waits for it (successor.c). A push cannot replace a key's
--- owner that has already started, so it stores a "successor" (unique.sql). When the owner releases
--- the key, the successor becomes the owner and can run.
---
--- {x} inserts a constant or a fragment of SQL. common.sql explains the notation.
+-- Passing a unique key on to its successor.
 
 -- include: change_state.sql
 
@@ -17,8 +13,7 @@ WHERE queue = :queue
     AND key_state = {KEY_SUCCESSOR};
 
 -- name: successor_promote
--- A job that has a group is "blocked" until the group's limits let it run. The limits must be told
--- of it, so such a job is skipped unless the caller is going to do that.
+-- A job with a group needs a journal entry, so it is skipped unless the caller will write one.
 -- params: seq, caller_updates_limits
 UPDATE jobqueue_job FORCE INDEX (PRIMARY)
 SET key_state = {KEY_OWNER},
@@ -29,7 +24,6 @@ WHERE seq = :seq
     AND (group_name IS NULL OR :caller_updates_limits);
 
 -- name: successors_without_owner
--- Finds successors that would wait forever, for example because the owner was deleted by hand.
 SELECT successor.queue, successor.unique_key
 FROM jobqueue_job successor FORCE INDEX (jobqueue_job_state)
 WHERE successor.state_or_worker = {STATE_SUCCESSOR}

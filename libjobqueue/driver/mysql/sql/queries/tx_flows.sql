@@ -1,13 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Statements with which an application creates a batch or chain, or signals a job, in its own
--- transaction. It checks that the queue has room, writes the batch's state to the key-value table
--- jobqueue_kv, and leaves a message from which a worker does the rest after the commit.
---
--- The statements run on the application's connection, so they have plain ? parameters. `~` stands
--- for the quoted name of the store's database (tx_statement.c).
---
--- {x} inserts a constant or a fragment of this file or common.sql, which explains the notation.
+-- Creating a flow or signalling a job in the application's transaction.
 
 -- name: tx_capacity_get
 SELECT capacity FROM ~.jobqueue_capacity WHERE queue = ?;
@@ -25,7 +18,7 @@ FROM (
         MIN(queue) AS queue_name -- for the subquery above, because the name is bound only once
     FROM ~.jobqueue_job FORCE INDEX (jobqueue_job_state)
     WHERE queue = ?
-        AND (state_or_worker >= {FIRST_WORKER} -- reserved: the value is a worker's key
+        AND (state_or_worker >= {FIRST_WORKER}
             OR state_or_worker IN ({STATE_READY}, {STATE_RESCUED}, {STATE_DELAYED}, {STATE_DEAD},
                 {STATE_SUCCESSOR}, {STATE_BLOCKED}))
 ) not_done;
@@ -57,8 +50,6 @@ SELECT HEX(value) FROM ~.jobqueue_kv WHERE queue = ? AND name = {binary_paramete
 LOCK IN SHARE MODE;
 
 -- name: tx_message_add
--- Stores a request, such as to push a job or to send it a signal, as a message in the queue's event
--- log (the journal). A worker carries the request out after the application has committed.
 -- For a message, `mark` is the time at which it was written.
 INSERT INTO ~.jobqueue_journal (queue, kind, mark, job_id, data)
 VALUES (?, {JOURNAL_MESSAGE}, {now}, ?, {binary_parameter});

@@ -1,10 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Statements with which an application pushes or completes jobs in its own transaction
--- (tx_statement.c). Those named tx_* run on the application's connection, so they have plain ?
--- parameters. `~` stands for the quoted name of the store's database.
---
--- {x} inserts a constant or a fragment of this file or common.sql, which explains the notation.
+-- The statements for the application's own transaction. Those named tx_* run on the application's
+-- connection, so they have plain ? parameters. `~` stands for the quoted name of the store's
+-- database.
 
 -- fragment: database_id
 -- A checksum that tells whether the application's connection leads to the store's database.
@@ -37,7 +35,7 @@ WHERE routine_schema = DATABASE()
 IFNULL(? = {database_id}, TRUE)
 
 -- fragment: job_parameters
--- ../routines/store_job.sql describes them.
+-- The parameters of jobqueue_store_job.
 ?, ?, ?, ?, -- id, queue, name, version
 ?, ?, ?, ?, -- rank, delay_ms, at, group
 ?, ?, ?,    -- journaled, tracked, dedup_ms
@@ -66,6 +64,4 @@ CALL ~.jobqueue_push_simple(
     {is_expected_database});
 
 -- name: tx_done
--- Marks a reserved job as done, so that it completes together with the application's writes.
--- ../routines/done.sql describes the parameters.
 CALL ~.jobqueue_done(?, ?, ?, ?, ?, ?);

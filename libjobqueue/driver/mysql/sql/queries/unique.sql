@@ -1,18 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- Pushes that replace the job that owns a unique key, as debouncing does (unique.c). For example,
--- an application pushes "reindex product 7" after every edit. The push looks the key up, and then:
+-- A replacing push looks its unique key up, and then:
 --
--- 1. If the earlier job, the key's "owner", is still waiting, the push overwrites it.
--- 2. If the owner has started, the push stores a "successor", which waits until the owner releases
---    the key (successor.sql).
--- 3. If there is a successor already, the push overwrites that.
---
--- `seq` is a job's primary key. state_or_worker is its STATE_* or, from FIRST_WORKER up, the worker
--- that has reserved it. Attachments are its saved progress and signals. ../schema/job.sql describes
--- all columns.
---
--- {x} inserts a constant or a fragment of SQL. common.sql explains the notation.
+-- 1. overwrites the owner, if that is still waiting;
+-- 2. stores a successor, if the owner has started;
+-- 3. overwrites the successor, if there is one already.
 
 -- include: change_state.sql
 
@@ -46,14 +38,14 @@ IF(:max_wait > 0, enqueued_at + :max_wait, {MAX_BIGINT})
 -- fragment: set_new_payload
 name = :name,
 version = :version,
-`rank` = :rank, -- the priority
+`rank` = :rank,
 body = :body,
 result = NULL,
 header = :header,
-tracked = (tracked OR :tracked), -- the result is kept if either push asked for that
+tracked = (tracked OR :tracked),
 available_at = GREATEST({now}, LEAST({requested_time}, {latest_allowed_time})),
 group_name = :group,
-admission = 0, -- it no longer counts against its old group's limits
+admission = 0,
 {set_never_attempted}
 
 -- fragment: is_caller_prepared
@@ -63,7 +55,7 @@ admission = 0, -- it no longer counts against its old group's limits
 AND (has_attachments = 0 OR :caller_deletes_attachments)
 
 -- name: key_owner_replace
--- Case 1. A job that has a group is "blocked" until the group's limits let it run.
+-- Case 1.
 -- params: seq, name, version, rank, header, body, at, delay, max_wait, group
 -- params: caller_updates_limits, caller_deletes_attachments, tracked, queue
 UPDATE jobqueue_job FORCE INDEX (PRIMARY)
@@ -106,8 +98,7 @@ SET id = :id,
     enqueued_at = {now},
     deadline_base = enqueued_at,
     available_at = GREATEST(enqueued_at, IF(:at > 0, :at, enqueued_at + :delay)),
-    -- The client caches which queues have a maximum size. If that cache is stale, the NULL makes
-    -- the INSERT fail on purpose. The client then reloads the cache and tries again.
+    -- The NULL makes the INSERT fail on purpose if the client's cache of capacities is stale.
     state_or_worker =
         IF({current_capacity_version} = :cached_capacity_version, {STATE_SUCCESSOR}, NULL);
 

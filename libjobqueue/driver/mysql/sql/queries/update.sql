@@ -1,18 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- An operator's actions on jobs that are given by id: retry, delete, run now and edit (update.c).
--- The caller finds the jobs, checks that the action applies to each, and then changes them.
---
--- `seq` is a job's primary key. state_or_worker is its STATE_* or, from FIRST_WORKER up, the key of
--- the worker that has reserved it.
---
--- {x} inserts a constant or a fragment of SQL. common.sql explains the notation.
+-- Retrying jobs, running them now, deleting them and editing them.
 
 -- include: change_state.sql
 
 -- name: unreserved_jobs_find
--- Finds the primary keys of the jobs to update, without locking. Reserved jobs are left out before
--- any lock is taken, because an application's transaction can keep them locked for a long time.
 -- params: ids
 SELECT seq FROM jobqueue_job FORCE INDEX (jobqueue_job_id)
 WHERE id IN (:ids) AND state_or_worker < {FIRST_WORKER};
@@ -23,7 +15,6 @@ WHERE id IN (:ids) AND state_or_worker < {FIRST_WORKER};
 -- params: ids, seqs, action, state_mask, only_plain
 SELECT FIELD(id, :ids) - 1 AS index_in_ids,
     CASE
-        -- The job is not "plain": it belongs to a batch or chain, or has saved progress.
         WHEN :only_plain AND (journaled OR has_attachments) THEN {EPENDING}
         WHEN :action = {UPDATE_DELETE} THEN 0
         -- The dead job's retention has ended.
@@ -38,10 +29,10 @@ SELECT FIELD(id, :ids) - 1 AS index_in_ids,
     state_or_worker,
     keep_until,
     has_attachments,
-    fence, -- counts deliveries, so the caller sees whether the job has run since it was selected
+    fence,
     -- A retry takes the unique key. A deletion gives it to the job that waits for it, if any.
     IF(:action = {UPDATE_RETRY} OR (has_successor AND key_state = {KEY_OWNER}), unique_key, NULL),
-    {journal_columns} -- for reporting the change to the job's limits and its batch
+    {journal_columns}
 FROM jobqueue_job j FORCE INDEX (PRIMARY)
 WHERE seq IN (:seqs)
     AND state_or_worker < {FIRST_WORKER}
@@ -49,9 +40,6 @@ WHERE seq IN (:seqs)
 ORDER BY index_in_ids;
 
 -- name: cancelled_jobs_use_capacity
--- A queue can have a maximum size, towards which cancelled jobs do not count. Before such jobs are
--- retried, this adds them to the queue's estimated size (capacity.c). If the retry is then refused,
--- the estimate is too high. That is harmless: a push counts the jobs before reporting a full queue.
 -- params: seqs
 INSERT INTO jobqueue_size_delta (queue, added)
 SELECT j.queue, COUNT(*) FROM jobqueue_job j FORCE INDEX (PRIMARY)
@@ -60,15 +48,14 @@ WHERE j.seq IN (:seqs) AND j.reason = {REASON_CANCELLED}
 GROUP BY j.queue;
 
 -- name: dead_jobs_retry
--- Requeues each dead job as if it had just been pushed. It becomes ready or, if it has a group,
--- blocked until the group's limits let it run. The job takes its unique key again, so the statement
--- fails with a duplicate key if another job has taken that.
+-- Each job takes its unique key again, so the statement fails with a duplicate key if another job
+-- has taken that.
 -- params: seqs
 UPDATE jobqueue_job FORCE INDEX (PRIMARY)
 SET key_state = IF(unique_key IS NULL, NULL, {KEY_OWNER}),
     {set_never_attempted},
     available_at = {now},
-    group_name = {group_without_suffix}, -- the group with which it was pushed
+    group_name = {group_without_suffix},
     state_or_worker = {ready_or_blocked},
     {set_state_dependent_columns},
     reason = 0,
@@ -77,7 +64,6 @@ SET key_state = IF(unique_key IS NULL, NULL, {KEY_OWNER}),
 WHERE seq IN (:seqs);
 
 -- name: job_expiries_delete
--- Removes dead jobs from jobqueue_expiry, which schedules their deletion for the time keep_until.
 -- params: seqs
 DELETE e FROM jobqueue_job j FORCE INDEX (PRIMARY)
 STRAIGHT_JOIN jobqueue_expiry e FORCE INDEX (PRIMARY)
@@ -85,7 +71,6 @@ STRAIGHT_JOIN jobqueue_expiry e FORCE INDEX (PRIMARY)
 WHERE j.seq IN (:seqs);
 
 -- name: job_history_get
--- Locks a job for job_edit, which also records the edit in the job's history.
 -- params: id
 SELECT seq, history FROM jobqueue_job WHERE id = :id FOR UPDATE;
 

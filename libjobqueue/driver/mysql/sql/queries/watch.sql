@@ -1,11 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Finds out which of many queues have work (watch.c, reserve.c). Work is one of:
---
--- - A job to reserve. It is in STATE_READY, or in STATE_RESCUED if its last worker died.
--- - A run of the queue's "coordinator", the code that applies limits and advances batches and
---   chains. Its input is the "journal", a table of job events. A worker that is already running it
---   holds a lock until claimed_until.
+-- Finds out which of many queues have a job to reserve or need a round.
 --
 -- reserve.c wants only jobs, and uses the first query. watch.c wants all work. It repeats
 -- work_page_get, and switches to listed_work_get if there are too many pages. Both return rows like
@@ -15,10 +10,6 @@
 --   mail            0              0  a job can be reserved now
 --   video           0            800  there are events, but a worker has the lock for 800 ms more
 --   report        300      0 or less  the coordinator's timer is due in 300 ms
---
--- {x} inserts a constant or a fragment of this file, listed_queues.sql or common.sql.
--- {listed_queues} turns the parameter :queue_list into the table `listed`, with each queue's
--- position (number) and name (hex_name).
 
 -- include: listed_queues.sql
 
@@ -47,8 +38,7 @@ ORDER BY listed.number;
 
 -- name: work_page_get
 -- Finds the queues that have work without a lookup for each idle queue, by reading the next few
--- entries of three indexes. If "a" has 2 ready jobs and "m" has 1,000, the first page has 2 rows
--- for "a" and 30 for "m". The next page, after "m", skips the other 970.
+-- entries of three indexes.
 -- params: after_queue, lookahead_ms
 (SELECT queue, 0 AS due_in_ms, 0 AS locked_for_ms, {SOURCE_READY} AS source
  FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
@@ -79,8 +69,8 @@ UNION ALL
  FROM jobqueue_coordinator
  WHERE LENGTH(:after_queue) = 0                        -- only on the first page
     AND (
-        flags & {QUEUE_HAS_RUNNABLE}                   -- its limits would let more jobs start
-        OR wake_at BETWEEN 1 AND {now} + :lookahead_ms -- its timer is set, and due soon
+        flags & {QUEUE_HAS_RUNNABLE}
+        OR wake_at BETWEEN 1 AND {now} + :lookahead_ms
     ));
 
 -- name: listed_work_get

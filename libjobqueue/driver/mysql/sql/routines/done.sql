@@ -1,14 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Completes a reserved job in the caller's transaction. Returns no result set. Fails with SQLSTATE
--- 45000 if the worker has lost the job. p_seq is the job's primary key, and p_nonce is the random
--- number that identifies its reservation.
+-- 45000 if the worker has lost the job.
 --
 -- An ordinary job needs only steps 1 to 3, which lock it and then keep or delete it. Steps 4 and 5
 -- let other jobs proceed that were waiting for this one. They are part of this procedure because
 -- they must commit or roll back with the completion.
---
--- ../schema/job.sql describes the columns, and ../queries/common.sql the names in braces.
 CREATE PROCEDURE jobqueue_done(
     p_seq BIGINT,
     p_nonce BIGINT,
@@ -16,8 +13,7 @@ CREATE PROCEDURE jobqueue_done(
     p_keep_ms BIGINT,
     p_result LONGBLOB,
     p_history_entry LONGBLOB,
-    -- Whether a retained job loses its body and attachments (saved progress), because it is kept
-    -- only to detect a repeated push of its id.
+    -- Whether a retained job becomes a tombstone.
     p_drop_body BOOLEAN
 )
 SQL SECURITY INVOKER MODIFIES SQL DATA
@@ -48,8 +44,7 @@ BEGIN
     -- Set a savepoint, or start a transaction if the caller has none.
     CALL jobqueue_begin(v_own_transaction);
 
-    -- 1. Lock the job. While a job is reserved, state_or_worker is its worker's number instead of a
-    -- state.
+    -- 1. Lock the job.
     SELECT history, has_attachments,
         queue, unique_key, has_successor,
         group_name, admission, journaled,
@@ -91,8 +86,7 @@ BEGIN
             p_history_entry);
     END; END IF;
 
-    -- 3. Keep the job as done until the time `due`, or delete it. Either way, it gives up its
-    -- reservation (nonce), its unique key (key_state) and its share of any limits (admission).
+    -- 3. Keep the job as done until the time `due`, or delete it.
     IF v_has_attachments AND (p_keep_ms <= 0 OR p_drop_body) THEN
         {delete_attachments};
         SET v_has_attachments = FALSE;
@@ -117,8 +111,7 @@ BEGIN
         DELETE FROM jobqueue_job WHERE seq = p_seq;
     END IF;
 
-    -- 4. Pass the unique key on. A push cannot replace a job that is running, so it stores the new
-    -- job as a "successor" that waits for the key.
+    -- 4. Pass the unique key to its successor.
     IF v_has_successor THEN BEGIN
         DECLARE v_rank INT;
         DECLARE v_available_at BIGINT;
@@ -127,7 +120,6 @@ BEGIN
             CASE
                 WHEN available_at > v_now THEN {STATE_DELAYED}
                 WHEN group_name IS NULL THEN {STATE_READY}
-                -- It must wait until the limits of its group, such as a customer, let it run.
                 ELSE {STATE_BLOCKED}
             END
         INTO v_successor_group, v_rank, v_available_at,
@@ -138,9 +130,8 @@ BEGIN
             AND key_state = {KEY_SUCCESSOR}
         FOR UPDATE;
 
-        -- Blocked jobs are sorted by block_key (the group and a zero byte), rank (the priority) and
-        -- time. If one was blocked at 10:05 and the clock was then set back to 10:00, the successor
-        -- also gets the time 10:05, so that it does not overtake that job.
+        -- If a job of the group was blocked at 10:05 and the clock was then set back to 10:00, the
+        -- successor also gets the time 10:05, so that it does not overtake that job.
         IF v_successor_state = {STATE_BLOCKED}
             -- Skipped under SERIALIZABLE, where the read would block other pushes. MariaDB executes
             -- only the first versioned comment, and MySQL only the second.
@@ -168,11 +159,7 @@ BEGIN
         END IF;
     END; END IF;
 
-    -- 5. Write to the journal, the event log from which workers apply limits and advance batches
-    -- and chains. These inserts lock no row that another transaction needs.
-    --
-    -- Report the job's end if it counted against a limit (v_admission), or if a batch or chain
-    -- waits for its result (v_journaled).
+    -- 5. Write the journal entries. These inserts lock no row that another transaction needs.
     IF v_admission <> 0 OR v_journaled THEN
         INSERT INTO jobqueue_journal
         SET queue = v_queue,
@@ -184,7 +171,6 @@ BEGIN
             header = v_header,
             data = IF(v_journaled, p_result, NULL);
     END IF;
-    -- Report that the successor has begun to wait for its group's limits.
     IF v_successor_state = {STATE_BLOCKED} THEN
         INSERT INTO jobqueue_journal
         SET queue = v_queue,

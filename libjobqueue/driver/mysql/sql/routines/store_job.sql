@@ -10,28 +10,18 @@
 -- - A reused id (steps 1, 4 and 5). The job "invoice-7" has finished, and is kept until 10:00. A
 --   push of that id at 09:59 is a duplicate. At 10:01 the old job has expired, and the push
 --   overwrites its row if maintenance has not deleted it yet.
--- - A job in a group, such as a customer with a concurrency limit (steps 3 and 6). It is stored as
---   blocked, and a worker makes it ready when the limit allows.
---
--- A push never updates limits, batches or chains itself. It adds events to the "journal", a table
--- that workers read after the caller has committed.
---
--- ../schema/job.sql describes the columns, and ../queries/common.sql the names in braces.
+-- - A job in a group (steps 3 and 6), which is stored as blocked.
 CREATE PROCEDURE jobqueue_store_job(
     p_id VARBINARY(128),
     p_queue VARBINARY(129),
     p_name VARBINARY(255),
     p_version INT,
-    -- The priority, encoded as in jobqueue_job.
     p_rank INT,
     p_delay_ms BIGINT,
     -- An absolute time that overrides p_delay_ms, or 0.
     p_at BIGINT,
-    -- The job's group or NULL.
     p_group VARBINARY(128),
-    -- Whether the job's end must be reported in the journal, for its batch or chain.
     p_journaled BOOLEAN,
-    -- Whether the job's result is kept, and for how long its id stays in use after it has ended.
     p_tracked BOOLEAN,
     p_dedup_ms BIGINT,
     p_header LONGBLOB,
@@ -51,7 +41,6 @@ store: BEGIN
         WHEN p_group IS NULL THEN {STATE_READY}
         ELSE {STATE_BLOCKED} END;
     DECLARE v_due BIGINT DEFAULT IF(v_state = {STATE_DELAYED}, v_available_at, NULL);
-    -- The sort key that keeps the blocked jobs of a group together.
     DECLARE v_block_key VARBINARY(129)
         DEFAULT IF(v_state = {STATE_BLOCKED}, CONCAT(p_group, X'00'), X'');
     DECLARE v_capacity, v_remaining BIGINT;
@@ -136,7 +125,6 @@ store: BEGIN
             ) INTO v_remaining
             FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
             WHERE queue = p_queue
-                -- A reserved job has its worker's key in place of a state.
                 AND (state_or_worker >= {FIRST_WORKER}
                     OR state_or_worker IN ({STATE_READY}, {STATE_RESCUED}, {STATE_DELAYED},
                         {STATE_DEAD}, {STATE_SUCCESSOR}, {STATE_BLOCKED}));
@@ -187,7 +175,6 @@ store: BEGIN
             body = p_body;
     ELSE
         IF v_old_has_attachments THEN
-            -- Deletes the saved steps and signals of the job v_seq (queries/common.sql).
             {delete_attachments};
         END IF;
         UPDATE jobqueue_job

@@ -14,9 +14,8 @@ CREATE TABLE IF NOT EXISTS jobqueue_capacity (
     remaining BIGINT NOT NULL DEFAULT 0
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- One row for each push to a queue with a capacity, since that queue was last counted. If
--- `remaining` is 100 and these rows add up to 30, at least 70 more jobs fit. Most pushes thus need
--- neither count the jobs nor lock a shared counter (capacity.c).
+-- One row for each push to a queue with a capacity, since that queue was last counted. Most pushes
+-- thus need neither count the jobs nor lock a shared counter.
 CREATE TABLE IF NOT EXISTS jobqueue_size_delta (
     id    BIGINT NOT NULL AUTO_INCREMENT PRIMARY KEY,
     queue VARBINARY(129) NOT NULL,

@@ -1,33 +1,20 @@
 -- SPDX-License-Identifier: MIT
 --
--- The table of jobs. Names in braces are constants (../queries/common.sql).
--- Times are milliseconds since the Unix epoch, by the server's clock.
---
--- Rate and concurrency limits apply to groups of jobs, such as those of one tenant. A job that has
--- a group is "blocked" until it is "admitted", that is, until the limits let it run.
+-- The table of jobs.
 
 -- One row per job, from its push to its deletion.
 CREATE TABLE IF NOT EXISTS jobqueue_job (
     seq             BIGINT NOT NULL AUTO_INCREMENT PRIMARY KEY,
-    -- One of:
-    --   0    ready
-    --   1    rescued: ready again after its worker died
-    --   2    delayed
-    --   3    done
-    --   4    dead: failed for good, or cancelled
-    --   5    successor: waits for another job's unique key (see key_state)
-    --   6    blocked: waits for a limit
-    --   16+  reserved by the worker that has this number in jobqueue_worker.worker
+    -- A STATE_* constant of queries/common.sql. From FIRST_WORKER up, the job is reserved, and this
+    -- is the key of its worker.
     state_or_worker BIGINT NOT NULL DEFAULT {STATE_READY},
     -- Lower ranks are delivered first. Each priority has two: 0 and 1 for priority 9, down to 18
     -- and 19 for priority 0. A job that has been admitted gets the lower of the two.
     `rank`          TINYINT NOT NULL DEFAULT 19,
     -- 1 if the job was rescued from a worker whose lease had expired.
     rescued         TINYINT NOT NULL DEFAULT 0,
-    -- A unique_key prevents duplicates, and the job that owns it has key_state 1. While that job is
-    -- reserved, one more job with the key can be pushed, to run after it. This "successor" has
-    -- key_state 2, and the owner gets has_successor. The index jobqueue_job_unique allows one of
-    -- each, and ignores the other jobs, which have NULL.
+    -- KEY_OWNER or KEY_SUCCESSOR. The index jobqueue_job_unique allows one of each, and ignores the
+    -- other jobs, which have NULL.
     key_state       TINYINT,
     has_successor   TINYINT NOT NULL DEFAULT 0,
     -- 1 if the job has rows in jobqueue_attachment.
@@ -50,10 +37,9 @@ CREATE TABLE IF NOT EXISTS jobqueue_job (
     -- With `name`, this selects the handler.
     version         INT NOT NULL DEFAULT 1,
 
-    -- A random number that identifies the current reservation; 0 unless the job is reserved.
+    -- 0 unless the job is reserved.
     nonce           BIGINT NOT NULL DEFAULT 0,
-    -- Counts reservations like `deliveries`, but is never reset. Handlers use it as a fencing
-    -- token.
+    -- Counts reservations like `deliveries`, but is never reset.
     fence           BIGINT NOT NULL DEFAULT 0,
     deliveries      BIGINT NOT NULL DEFAULT 0,
     failures        BIGINT NOT NULL DEFAULT 0,
@@ -86,20 +72,18 @@ CREATE TABLE IF NOT EXISTS jobqueue_job (
     keep_until      BIGINT,
 
     id              VARBINARY(128) NOT NULL,
-    -- Internal queues, which hold the jobs that run `failed` callbacks, have the prefix 0x01.
+    -- Includes the prefix byte of an internal queue.
     queue           VARBINARY(129) NOT NULL,
     name            VARBINARY(255) NOT NULL,
     unique_key      VARBINARY(1024),
-    -- The group whose limits apply to the job, or NULL.
+    -- The job's lane, or NULL.
     group_name      VARBINARY({LANE_MAX}),
     -- Sorts blocked jobs by group within the index jobqueue_job_state, which saves a second index.
     -- It is empty for other jobs. A blocked job of the group acme has acme plus a zero byte. A job
     -- that must go to the front of that group has just acme, which sorts first.
     block_key       VARBINARY(255) NOT NULL DEFAULT '',
-    -- If the job is delayed to wait for a value, such as a signal from the application: the name of
-    -- that value in jobqueue_attachment. Writing the value ends the delay.
+    -- The name of the attachment whose write ends the job's delay.
     awaited         VARBINARY(255),
-    -- The encoded options that only workers read, such as `tries`. `body` is the payload.
     header          LONGBLOB,
     body            LONGBLOB,
     error           LONGBLOB,

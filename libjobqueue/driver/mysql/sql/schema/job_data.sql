@@ -1,9 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Tables for the data that only some jobs have. The jobs themselves are in job.sql.
+-- Tables for the data that only some jobs have.
 
--- Named values that are stored with a job, such as its saved progress and the signals sent to it. A
--- foreign key would prevent TRUNCATE, so the statements that delete a job also delete these rows.
+-- A foreign key would prevent TRUNCATE, so the statements that delete a job also delete these rows.
 --
 -- When an application completes a job in its own transaction, deleting these rows also locks the
 -- index gaps next to them until the commit. That would block inserts for the neighbouring job. Two

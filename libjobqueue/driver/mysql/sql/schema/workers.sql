@@ -1,12 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
 -- The workers, and operators' requests to them, such as to pause or restart.
--- Times are milliseconds since the Unix epoch, by the server's clock.
 
--- One row per worker. A worker keeps renewing its lease, which covers all of its reserved jobs. If
--- the lease expires, those jobs are "rescued": they become ready again.
 CREATE TABLE IF NOT EXISTS jobqueue_worker (
-    -- The key that jobqueue_job.state_or_worker refers to (see worker_add in ../queries/lease.sql).
+    -- The key that jobqueue_job.state_or_worker refers to.
     worker           BIGINT NOT NULL PRIMARY KEY,
     id               VARBINARY(128) NOT NULL,
     lease_expires_at BIGINT NOT NULL,
@@ -34,9 +31,7 @@ CREATE TABLE IF NOT EXISTS jobqueue_worker (
 -- also records the schema version (schema.c).
 CREATE TABLE IF NOT EXISTS jobqueue_control (
     id              TINYINT NOT NULL PRIMARY KEY,
-    -- Incremented by every pause, resume, restart and cancel request.
     control_version BIGINT NOT NULL DEFAULT 0 CHECK (control_version BETWEEN 0 AND 1 << 47),
-    -- Incremented by every restart request.
     generation      BIGINT NOT NULL DEFAULT 0 CHECK (generation BETWEEN 0 AND 1 << 47)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin;
 
