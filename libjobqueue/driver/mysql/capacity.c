@@ -25,12 +25,6 @@ enum { MIN_COMPACTION_GAIN = 16 };
 
 /* ---- the cache of limited queues ------------------------------------------------------------- */
 
-void jobq__mysql_clear_capacities(mysql_store *store)
-{
-    jobq__buf_free(&store->capacity_cache.queues);
-    memset(&store->capacity_cache, 0, sizeof(store->capacity_cache));
-}
-
 static int compare_with_cached(const void *name, const void *cached)
 {
     const mysql_queue *queue = cached;

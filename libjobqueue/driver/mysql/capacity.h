@@ -15,10 +15,9 @@ typedef struct {
     bool needs_compaction;
 } mysql_quota;
 
-/* These three read, fill and empty the connection's cached list of the queues with a capacity. */
+/* These read and fill the connection's cached list of the queues with a capacity. */
 bool jobq__mysql_has_capacity_limit(const mysql_store *store, jobq_slice queue);
 int jobq__mysql_load_capacities(mysql_store *store);
-void jobq__mysql_clear_capacities(mysql_store *store);
 
 /* Sets quota->remaining from the estimate. If `needed` jobs may not fit, counts the queue. */
 int jobq__mysql_read_quota(mysql_store *store, int64_t needed, mysql_quota *quota);

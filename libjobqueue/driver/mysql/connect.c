@@ -3,11 +3,20 @@
  * Opens, reuses and closes the connection to the server.
  */
 #include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 #include <sys/socket.h>
+#include <time.h>
 
 #include "driver/mysql/mysql.h"
+#include "driver/mysql/sql/queries/common.sql.inc"
+#include "driver/mysql/sql/queries/schema.sql.inc"
 #include "driver/mysql/sql/queries/session.sql.inc"
 #include "util/clock.h"
+#include "util/os/bundled.h"
+#include "util/os/fd.h"
+
+const char *const jobq__mysql_option_names[] = {"socket", "tls", NULL};
 
 enum { DEFAULT_PORT = 3306 };
 /* A connection used this recently is not checked before reuse, which saves a system call per
@@ -17,9 +26,229 @@ enum { RECENTLY_USED_US = 2000 };
  * gateway drops it. */
 enum { CLIENT_IDLE_S = 200 };
 
+/* ---- options --------------------------------------------------------------------------------- */
+
+/* The error's driver field is NULL, because the mistake is in the DSN and not on the server. */
+static int config_error(const char *problem)
+{
+    return jobq__error_set_driver(
+        JOBQ_ECONF, JOBQ__FATAL, NULL, 0,
+        "mysql: %s (DSN format: mysql://USER:PASSWORD@HOST:PORT/DATABASE; "
+        "driver-specific options: socket, tls)",
+        problem);
+}
+
+static bool implies_tls(const jobq_driver_config *config)
+{
+    return config->ca || config->cert || config->key || (config->verify && config->verify_explicit);
+}
+
+int jobq__mysql_parse_options(mysql_store *store)
+{
+    const jobq_driver_config *config = store->config;
+    const char *tls = jobq__dsn_option(config, "tls"); /* normalized to on or off */
+    int rc = 0;
+
+    store->socket = jobq__dsn_option(config, "socket");
+    store->tls = tls ? strcmp(tls, "off") != 0 : implies_tls(config);
+    if (!store->tls && implies_tls(config))
+        rc = config_error("tls=off cannot be combined with ca, cert, key or verify=true");
+
+    store->database = config->path.n ? config->path.p : "";
+    if (store->database[0] == '/') /* mysql:///name?socket=... */
+        store->database++;
+    if (rc == 0 && !store->database[0])
+        rc = config_error("the DSN has no database name");
+    if (rc == 0 && config->host.p && memchr(config->host.p, ',', config->host.n))
+        rc = config_error("the DSN lists several hosts, but only one is supported");
+    return rc;
+}
+
+/* For "localhost" without a port, the client library connects to its default Unix socket. */
+static bool uses_default_socket(const mysql_store *store)
+{
+    const jobq_driver_config *config = store->config;
+
+    return !store->socket && !config->port && config->host.p &&
+           strcmp(config->host.p, "localhost") == 0;
+}
+
+/* Passes the options to libmariadb. Call it before connecting. */
+static int apply_options(const mysql_store *store, MYSQL *db)
+{
+    const jobq_driver_config *config = store->config;
+    const my_bool on = 1, verify = config->verify;
+    const unsigned int protocol = store->socket ? MYSQL_PROTOCOL_SOCKET : MYSQL_PROTOCOL_TCP;
+    const unsigned int disabled = 0;
+    const char *default_socket = uses_default_socket(store) ? jobq__bundled_mysql_socket() : NULL;
+    int failed = mysql_options(db, MYSQL_OPT_NONBLOCK, 0);
+
+    failed |= mysql_options(db, MYSQL_SET_CHARSET_NAME, "utf8mb4");
+    failed |= mysql_options(db, MYSQL_OPT_LOCAL_INFILE, &disabled);
+    failed |= mysql_options(db, MYSQL_OPT_CONNECT_ATTR_RESET, NULL);
+    failed |= mysql_options4(db, MYSQL_OPT_CONNECT_ATTR_ADD, "program_name", "jobqueue");
+    if (!uses_default_socket(store))
+        failed |= mysql_options(db, MYSQL_OPT_PROTOCOL, &protocol);
+    if (default_socket)
+        failed |= mysql_options(db, MARIADB_OPT_UNIXSOCKET, default_socket);
+    if (store->tls) {
+        const char *ca = config->ca ? config->ca : jobq__bundled_ca_file();
+
+        failed |= mysql_ssl_set(db, config->key, config->cert, NULL, NULL, NULL);
+        /* The CA is passed only with verify=true. Given a CA, libmariadb verifies the certificate
+         * even if MYSQL_OPT_SSL_VERIFY_SERVER_CERT is off. */
+        if (verify && ca)
+            failed |= mysql_options(
+                db, jobq__is_directory(ca) ? MYSQL_OPT_SSL_CAPATH : MYSQL_OPT_SSL_CA, ca);
+        failed |= mysql_options(db, MYSQL_OPT_SSL_ENFORCE, &on);
+        failed |= mysql_options(db, MYSQL_OPT_SSL_VERIFY_SERVER_CERT, &verify);
+    }
+    return failed ? jobq__error_nomem() : 0;
+}
+
+/* ---- the server ------------------------------------------------------------------------------ */
+
+/* Some servers put an old version in front for old clients: "5.5.5-10.11.6-MariaDB". */
+int jobq__mysql_check_server_version(const char *version)
+{
+    const bool is_mariadb = strstr(version, "MariaDB") != NULL;
+    const bool has_prefix = is_mariadb && strncmp(version, "5.5.5-", 6) == 0;
+    char *end;
+    const long major = strtol(has_prefix ? version + 6 : version, &end, 10);
+    const long minor = *end == '.' ? strtol(end + 1, NULL, 10) : -1;
+    const bool is_supported = is_mariadb ? major > 10 || (major == 10 && minor >= 6) : major >= 8;
+
+    if (minor >= 0 && is_supported)
+        return 0;
+    return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, "mysql", 0,
+                                  "mysql: server version %s does not support SKIP LOCKED; MariaDB "
+                                  "10.6 or MySQL 8 or newer is required",
+                                  version);
+}
+
+int jobq__mysql_read_server_info(mysql_store *store)
+{
+    enum { MAX_PACKET, SESSION, SERVER_ID, VERSION, COMPATIBLE_VERSION, COLUMNS };
+    int64_t info[COLUMNS] = {0};
+    const int rc = jobq__mysql_query_ints(store, SQL_SERVER_INFO, info, COLUMNS);
+
+    if (rc < 0)
+        return rc;
+    store->max_packet = info[MAX_PACKET];
+    store->session = info[SESSION];
+    store->server_id = info[SERVER_ID];
+    store->schema = (jobq__schema){info[VERSION], info[COMPATIBLE_VERSION]};
+    store->schema_is_cached = true;
+    return 0;
+}
+
+/* An unusable version is not cached, because another process may migrate before the next call. */
+int jobq__mysql_check_schema(mysql_store *store)
+{
+    int rc = store->schema_is_cached ? 0 : jobq__mysql_read_server_info(store);
+
+    rc = rc ? rc : jobq__schema_require(store->schema, "mysql", NULL);
+    store->schema_is_cached = rc >= 0;
+    return rc < 0 ? rc : 0;
+}
+
+int jobq__mysql_load_server_start(mysql_store *store)
+{
+    jobq__sql_rows *row;
+    int64_t now_ms = 0, uptime_s;
+    int found, rc;
+
+    if (store->server_start_ms)
+        return 0;
+    found = jobq__mysql_select_row(store, SQL_SERVER_UPTIME, NULL, &row);
+    if (found < 0)
+        return found;
+    uptime_s = found ? row->integer(row, /* the Value column */ 1) : 0;
+    rc = jobq__mysql_select_ints(store, SQL_NOW, NULL, &now_ms, 1);
+    if (rc < 0)
+        return rc;
+    /* If a clock change has made the uptime implausible, assume that the server has just
+     * started. */
+    if (uptime_s < 0 || uptime_s > now_ms / 1000)
+        uptime_s = 0;
+    store->server_start_ms = now_ms - uptime_s * 1000;
+    return 0;
+}
+
+/* ---- abandoned sessions ---------------------------------------------------------------------- */
+
+/* A session is abandoned when its connection is dropped during a statement. The next connection
+ * kills it first, so that the old statement cannot take effect later. */
+
+/* The start time is derived from an uptime in whole seconds, so two readings can differ
+ * slightly. */
+enum { START_TOLERANCE_MS = 3000 };
+enum { KILL_TIMEOUT_US = 1000000, KILL_POLL_NS = 5000000 };
+
+/* Records the session of a broken connection, so that the next connection can kill it. That needs
+ * server_start_ms to recognize the server. It is known whenever it matters, because every call that
+ * acknowledges or reserves jobs loads it. */
+static void remember_broken_session(mysql_store *store)
+{
+    if (store->broken && store->session && store->server_start_ms && !store->abandoned.session) {
+        store->abandoned.session = store->session;
+        store->abandoned.server_id = store->server_id;
+        store->abandoned.server_start_ms = store->server_start_ms;
+    }
+    store->session = 0;
+}
+
+/* Kills the session and waits for it to end. Only a broken connection is an error, because KILL may
+ * be denied, and a proxy may use different session ids. */
+static int kill_session(mysql_store *store, int64_t session)
+{
+    const int64_t deadline_us = jobq__clock_mono_us() + KILL_TIMEOUT_US;
+    char sql[sizeof(SQL_SESSION_EXISTS) + 32];
+    int64_t exists = 1;
+    int rc;
+
+    snprintf(sql, sizeof(sql), "KILL %lld", (long long)session);
+    rc = jobq__mysql_query(store, sql);
+    snprintf(sql, sizeof(sql), SQL_SESSION_EXISTS, (long long)session);
+    /* The session stays in the process list until its transaction is rolled back. */
+    while (rc == 0 && exists && jobq__clock_mono_us() < deadline_us) {
+        rc = jobq__mysql_query_ints(store, sql, &exists, 1);
+        if (rc == 0 && exists)
+            nanosleep(&(struct timespec){0, KILL_POLL_NS}, NULL);
+    }
+    if (rc < 0 && store->broken)
+        return rc;
+    jobq__error_clear();
+    return 0;
+}
+
+static int kill_abandoned_session(mysql_store *store)
+{
+    int rc;
+
+    if (!store->abandoned.session)
+        return 0;
+    rc = jobq__mysql_load_server_start(store);
+    /* After a restart or a failover, the same session id may belong to another client. */
+    if (rc == 0 && store->abandoned.server_id == store->server_id &&
+        llabs(store->server_start_ms - store->abandoned.server_start_ms) < START_TOLERANCE_MS)
+        rc = kill_session(store, store->abandoned.session);
+    if (rc == 0)
+        store->abandoned.session = 0;
+    return rc;
+}
+
+/* ---- opening and closing --------------------------------------------------------------------- */
+
+void jobq__mysql_clear_capacities(mysql_store *store)
+{
+    jobq__buf_free(&store->capacity_cache.queues);
+    memset(&store->capacity_cache, 0, sizeof(store->capacity_cache));
+}
+
 void jobq__mysql_disconnect(mysql_store *store)
 {
-    jobq__mysql_remember_broken_session(store);
+    remember_broken_session(store);
     if (store->db && store->broken) /* do not send COM_QUIT in the middle of another command */
         shutdown(mysql_get_socket(store->db), SHUT_RDWR);
     if (store->db)
@@ -74,7 +303,7 @@ static int open_connection(mysql_store *store)
     if (!db)
         return jobq__error_nomem();
     store->deadline_us = jobq__clock_mono_us() + config->connect_timeout_ms * 1000;
-    rc = jobq__mysql_apply_options(store, db);
+    rc = apply_options(store, db);
     rc = rc ? rc : jobq__mysql_wire_connect(store, db, store->socket ? NULL : host, port);
     rc = rc ? rc : jobq__mysql_check_server_version(mysql_get_server_info(db));
     if (rc < 0) {
@@ -85,7 +314,7 @@ static int open_connection(mysql_store *store)
     store->db = db;
     rc = configure_session(store);
     rc = rc ? rc : jobq__mysql_read_server_info(store);
-    return rc ? rc : jobq__mysql_kill_abandoned_session(store);
+    return rc ? rc : kill_abandoned_session(store);
 }
 
 int jobq__mysql_connect(mysql_store *store)

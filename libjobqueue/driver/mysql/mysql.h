@@ -29,9 +29,6 @@ enum { MYSQL_TABLE_COUNT = 12 };
 #define PROCEDURES_ADVICE \
     "grant CREATE ROUTINE, ALTER ROUTINE and EXECUTE on the database, and run `jobqueue migrate`"
 
-/* Reads max_allowed_packet, the connection and server ids, and the schema version. */
-int jobq__mysql_read_server_info(mysql_store *store);
-int jobq__mysql_check_schema(mysql_store *store); /* fails unless the schema is usable */
 const char *jobq__mysql_table_name(size_t index); /* index < MYSQL_TABLE_COUNT */
 
 int jobq__mysql_has_procedures(mysql_store *store);  /* 1, 0 or an error */
@@ -51,7 +48,7 @@ int jobq__mysql_move_behind_groups(mysql_store *store, const jobq_slice *ids, si
 int jobq__mysql_move_jobs(mysql_store *store, jobq_slice queue, const jobq_move *moves,
                           size_t count);
 
-/* ---- workers and the history of attempts (lease.c, rescue.c, history.c) ---------------------- */
+/* ---- workers (lease.c, rescue.c) ------------------------------------------------------------- */
 
 /* Creates the worker's record, or restarts its lease if it has expired. */
 int jobq__mysql_ensure_worker(mysql_store *store, jobq_slice id, int64_t lease_ms,
@@ -59,13 +56,6 @@ int jobq__mysql_ensure_worker(mysql_store *store, jobq_slice id, int64_t lease_m
 /* Counts the rescued jobs in params->handled, and stops when that reaches max_handled, which must
  * not exceed MYSQL_MAX_BATCH. */
 int jobq__mysql_rescue_expired(mysql_store *store, jobq_maintenance *params, size_t max_handled);
-
-/* Appends `entry` to a job's history of attempts, by replacing *history with a longer copy in
- * store->scratch. Without an entry, *history becomes NULL, which the queries treat as unchanged. */
-int jobq__mysql_append_history(mysql_store *store, jobq_slice *history, jobq_slice entry);
-/* Decodes such a history from a column into job->history, which is allocated in `out`. */
-int jobq__mysql_read_history(const jobq__sql_rows *rows, int column, jobq_batch *out,
-                             jobq_record *job);
 
 /* ---- entry points (driver.c) ----------------------------------------------------------------- */
 

@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "driver/mysql/mysql.h"
+#include "driver/mysql/sql/queries/common.sql.inc"
 #include "driver/mysql/sql/queries/session.sql.inc"
 #include "util/clock.h"
 #include "util/rng.h"
@@ -187,4 +188,14 @@ int jobq__mysql_run_query_operation(mysql_store *store, const char *sql, const m
 {
     return jobq__mysql_run_operation(store, MYSQL_AUTOCOMMIT, run_single_query,
                                      &(single_query){sql, args, read, out});
+}
+
+static int read_clock(mysql_store *store, void *now_ms_out)
+{
+    return jobq__mysql_select_ints(store, SQL_NOW, NULL, now_ms_out, 1);
+}
+
+int jobq__mysql_now(void *handle, int64_t *now_ms_out)
+{
+    return jobq__mysql_run_operation(handle, MYSQL_AUTOCOMMIT, read_clock, now_ms_out);
 }

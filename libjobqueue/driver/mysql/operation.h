@@ -36,7 +36,7 @@ int jobq__mysql_begin_short(mysql_store *store);
 int jobq__mysql_commit(mysql_store *store); /* first inserts the events in store->journal */
 void jobq__mysql_roll_back(mysql_store *store);
 
-/* ---- the connection (connect.c, server.c) ---------------------------------------------------- */
+/* ---- the connection (connect.c) -------------------------------------------------------------- */
 
 /* The server closes a session that is silent for this long, which releases the row locks of a
  * client that vanished in a transaction. */
@@ -45,15 +45,15 @@ enum { MYSQL_SERVER_IDLE_S = 300 };
 /* Connects, unless the current connection is still usable. */
 int jobq__mysql_connect(mysql_store *store);
 void jobq__mysql_disconnect(mysql_store *store);
+void jobq__mysql_clear_capacities(mysql_store *store); /* empties store->capacity_cache */
 int jobq__mysql_lock_timeout_s(const mysql_store *store);
 
 /* Fails unless the server is at least MariaDB 10.6 or MySQL 8. */
 int jobq__mysql_check_server_version(const char *version);
+/* Reads max_allowed_packet, the connection and server ids, and the schema version. */
+int jobq__mysql_read_server_info(mysql_store *store);
+int jobq__mysql_check_schema(mysql_store *store); /* fails unless the schema is usable */
 /* Sets store->server_start_ms, unless it is known. */
 int jobq__mysql_load_server_start(mysql_store *store);
-/* A connection that is dropped during a statement is recorded. The next connection kills that
- * session first, so that the old statement cannot take effect later. */
-void jobq__mysql_remember_broken_session(mysql_store *store);
-int jobq__mysql_kill_abandoned_session(mysql_store *store);
 
 #endif

@@ -21,7 +21,7 @@
 #include "util/alloc.h"
 #include "util/clock.h"
 
-enum { MAX_HEADROOM_BYTES = 256 << 10, ROW_OVERHEAD_BYTES = 512, VALIDATE_EVERY_US = 10000 };
+enum { ROW_OVERHEAD_BYTES = 512, VALIDATE_EVERY_US = 10000 };
 
 /* ---- splitting a batch into statements ------------------------------------------------------- */
 
@@ -29,12 +29,6 @@ static int64_t job_bytes(const jobq_push *item)
 {
     return (int64_t)(item->id.n + item->queue.n + item->name.n + item->unique.n + item->header.n +
                      item->body.n + item->group.n + ROW_OVERHEAD_BYTES);
-}
-
-/* Leaves headroom below max_allowed_packet for the error and history that a job may get later. */
-int64_t jobq__mysql_max_job_bytes(int64_t max_packet)
-{
-    return max_packet - jobq__min(max_packet / 4, MAX_HEADROOM_BYTES);
 }
 
 static bool queue_has_room(const mysql_push_batch *batch, const jobq_push *item, size_t job_count)

@@ -35,8 +35,6 @@ void jobq__mysql_job_args(const mysql_store *store, const jobq_push *item, mysql
 /* Handles a failed INSERT. If it failed because the cached capacities were stale, reloads them and
  * marks the operation for a retry. Returns the error. */
 int jobq__mysql_handle_insert_error(mysql_store *store, int error);
-/* Returns the size of the largest job that a server with this max_allowed_packet can store. */
-int64_t jobq__mysql_max_job_bytes(int64_t max_packet);
 
 /* ---- ids and unique keys that are in use (push_conflict.c) ----------------------------------- */
 

@@ -77,32 +77,6 @@ static const struct {
 
 /* ---- inspection ------------------------------------------------------------------------------ */
 
-int jobq__mysql_read_server_info(mysql_store *store)
-{
-    enum { MAX_PACKET, SESSION, SERVER_ID, VERSION, COMPATIBLE_VERSION, COLUMNS };
-    int64_t info[COLUMNS] = {0};
-    const int rc = jobq__mysql_query_ints(store, SQL_SERVER_INFO, info, COLUMNS);
-
-    if (rc < 0)
-        return rc;
-    store->max_packet = info[MAX_PACKET];
-    store->session = info[SESSION];
-    store->server_id = info[SERVER_ID];
-    store->schema = (jobq__schema){info[VERSION], info[COMPATIBLE_VERSION]};
-    store->schema_is_cached = true;
-    return 0;
-}
-
-/* An unusable version is not cached, because another process may migrate before the next call. */
-int jobq__mysql_check_schema(mysql_store *store)
-{
-    int rc = store->schema_is_cached ? 0 : jobq__mysql_read_server_info(store);
-
-    rc = rc ? rc : jobq__schema_require(store->schema, "mysql", NULL);
-    store->schema_is_cached = rc >= 0;
-    return rc < 0 ? rc : 0;
-}
-
 /* Returns JOBQ__SCHEMA_OUTDATED, JOBQ__SCHEMA_CURRENT, JOBQ__SCHEMA_NEWER or an error. Only a
  * usable version stays cached. */
 static int classify_schema(mysql_store *store)

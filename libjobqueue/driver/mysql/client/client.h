@@ -17,14 +17,12 @@
 typedef struct mysql_store mysql_store;
 typedef struct mysql_statement mysql_statement;
 
-/* ---- the options of the DSN (options.c) ------------------------------------------------------ */
+/* ---- the options of the DSN (connect.c) ------------------------------------------------------ */
 
 /* The options that are specific to this driver. The list ends with NULL. */
 extern const char *const jobq__mysql_option_names[];
 /* Validates the options in store->config, and copies them to the fields of `store`. */
 int jobq__mysql_parse_options(mysql_store *store);
-/* Passes the options to libmariadb. Call it before connecting. */
-int jobq__mysql_apply_options(const mysql_store *store, MYSQL *db);
 
 /* ---- network calls (wire.c) ------------------------------------------------------------------ */
 
@@ -143,10 +141,12 @@ size_t jobq__mysql_padded_length(size_t length);
 /* Returns how many of `count` rows the next INSERT should have. Without bulk execution this is a
  * power of four, to limit the number of prepared statements. */
 size_t jobq__mysql_rows_per_insert(const mysql_store *store, size_t count);
+/* Returns the size of the largest job that a server with this max_allowed_packet can store. */
+int64_t jobq__mysql_max_job_bytes(int64_t max_packet);
 /* The size up to which rows are combined in one statement. */
 int64_t jobq__mysql_max_statement_bytes(const mysql_store *store);
 
-/* ---- reading results (rows.c) ---------------------------------------------------------------- */
+/* ---- results (statement.c, rows.c) ----------------------------------------------------------- */
 
 /* Executes a query. Its result is buffered, so other queries can run while it is being read. It is
  * valid until the same query runs again, or until jobq__mysql_free_results. */
@@ -170,5 +170,9 @@ int jobq__mysql_column_count(const jobq__sql_rows *rows);
 bool jobq__mysql_is_null(const jobq__sql_rows *rows, int column);
 /* Copies a column as a NUL-terminated string, truncated to fit. Returns its length. */
 size_t jobq__mysql_read_string(const jobq__sql_rows *rows, int column, char *buffer, size_t size);
+
+/* Appends `entry` to a job's history of attempts, by replacing *history with a longer copy in
+ * store->scratch. Without an entry, *history becomes NULL, which the queries treat as unchanged. */
+int jobq__mysql_append_history(mysql_store *store, jobq_slice *history, jobq_slice entry);
 
 #endif

@@ -3,7 +3,10 @@
  * Reads the results of prepared statements through jobq__sql_rows.
  */
 #include "driver/mysql/client/statement.h"
+#include "driver/mysql/mysql.h"
 #include "util/alloc.h"
+
+enum { PREFIX_BYTES = 4 };
 
 /* ---- columns --------------------------------------------------------------------------------- */
 
@@ -75,6 +78,72 @@ static int next_row(jobq__sql_rows *rows)
     return rc == 0 || rc == MYSQL_DATA_TRUNCATED;
 }
 
+/* ---- the history column ---------------------------------------------------------------------- */
+
+/* jobqueue_job.history holds up to JOBQ__HISTORY_MAX entries, oldest
+ * first, each prefixed with its length as a 32-bit big-endian number. */
+
+/* Removes the first entry from *history. Returns false if there is no complete entry. */
+static bool shift_entry(jobq_slice *history, jobq_slice *entry_out)
+{
+    const unsigned char *p = history->p;
+    size_t length;
+
+    if (history->n < PREFIX_BYTES)
+        return false;
+    length = (size_t)p[0] << 24 | (size_t)p[1] << 16 | (size_t)p[2] << 8 | p[3];
+    if (length > history->n - PREFIX_BYTES)
+        return false;
+    *entry_out = jobq__slice(p + PREFIX_BYTES, length);
+    *history = jobq__slice(p + PREFIX_BYTES + length, history->n - PREFIX_BYTES - length);
+    return true;
+}
+
+int jobq__mysql_append_history(mysql_store *store, jobq_slice *history, jobq_slice entry)
+{
+    jobq_slice kept = *history, skipped;
+    unsigned char *copy;
+    size_t count = 0;
+
+    *history = jobq__slice(NULL, 0);
+    if (!entry.p)
+        return 0;
+
+    /* Drop the oldest entries until there is room for one more. */
+    for (jobq_slice rest = kept; shift_entry(&rest, &skipped);)
+        if (++count >= JOBQ__HISTORY_MAX)
+            shift_entry(&kept, &skipped);
+
+    copy = jobq_batch_alloc(&store->scratch, kept.n + PREFIX_BYTES + entry.n);
+    if (!copy)
+        return jobq__error_nomem();
+    if (kept.n)
+        memcpy(copy, kept.p, kept.n);
+    for (size_t i = 0; i < PREFIX_BYTES; i++)
+        copy[kept.n + i] = (unsigned char)(entry.n >> (24 - 8 * i));
+    memcpy(copy + kept.n + PREFIX_BYTES, entry.p, entry.n);
+    *history = jobq__slice(copy, kept.n + PREFIX_BYTES + entry.n);
+    return 0;
+}
+
+/* Decodes such a history from a column into job->history, which is allocated in `out`. */
+static int read_history(const jobq__sql_rows *rows, int column, jobq_batch *out, jobq_record *job)
+{
+    jobq_slice history;
+
+    if (jobq__mysql_is_null(rows, column))
+        return 0;
+    job->history = jobq_batch_alloc(out, JOBQ__HISTORY_MAX * sizeof(*job->history));
+    if (!job->history || !rows->copy(rows, column, out, &history))
+        return jobq__error_nomem();
+    while (job->history_count < JOBQ__HISTORY_MAX &&
+           shift_entry(&history, &job->history[job->history_count]))
+        job->history_count++;
+    return 0;
+}
+
+/* ---- binding --------------------------------------------------------------------------------- */
+
 static bool is_integer(const MYSQL_FIELD *field)
 {
     return IS_NUM(field->type) && field->type != MYSQL_TYPE_FLOAT &&
@@ -102,8 +171,7 @@ int jobq__mysql_bind_columns(mysql_statement *statement)
 {
     const MYSQL_FIELD *fields = mariadb_stmt_fetch_fields(statement->stmt);
 
-    statement->rows =
-        (jobq__sql_rows){next_row, read_integer, copy_bytes, jobq__mysql_read_history};
+    statement->rows = (jobq__sql_rows){next_row, read_integer, copy_bytes, read_history};
     statement->column_count = mysql_stmt_field_count(statement->stmt);
     if (statement->column_count == 0)
         return 0;
@@ -118,116 +186,4 @@ int jobq__mysql_bind_columns(mysql_statement *statement)
     if (mysql_stmt_bind_result(statement->stmt, statement->column_binds))
         return jobq__error_nomem();
     return 0;
-}
-
-/* ---- results --------------------------------------------------------------------------------- */
-
-void jobq__mysql_free_result(mysql_statement *statement)
-{
-    if (statement->has_result)
-        mysql_stmt_free_result(statement->stmt);
-    statement->has_result = false;
-}
-
-void jobq__mysql_free_results(mysql_store *store)
-{
-    for (mysql_statement *statement = store->statements; statement; statement = statement->next)
-        jobq__mysql_free_result(statement);
-}
-
-/* Sets has_result only on success, so that a partly read result is never freed. If it were freed,
- * libmariadb would wait for the rest of it the next time the statement is executed. */
-static int store_result(mysql_store *store, mysql_statement *statement)
-{
-    const int rc = jobq__mysql_wire_store_result(store, statement->stmt);
-
-    statement->has_result = rc == 0;
-    return rc;
-}
-
-int jobq__mysql_select(mysql_store *store, const char *sql, const mysql_arg *args,
-                       jobq__sql_rows **rows_out)
-{
-    mysql_statement *statement = NULL;
-    const int rc = jobq__mysql_execute(store, &(mysql_call){.sql = sql, .args = args}, &statement);
-
-    if (!statement)
-        return rc;
-    *rows_out = &statement->rows;
-    return store_result(store, statement);
-}
-
-int jobq__mysql_select_row(mysql_store *store, const char *sql, const mysql_arg *args,
-                           jobq__sql_rows **row_out)
-{
-    jobq__sql_rows *rows = NULL;
-    const int rc = jobq__mysql_select(store, sql, args, &rows);
-
-    if (row_out)
-        *row_out = rows;
-    return rc < 0 || !rows ? rc : next_row(rows);
-}
-
-int jobq__mysql_select_ints(mysql_store *store, const char *sql, const mysql_arg *args,
-                            int64_t *values, size_t max)
-{
-    jobq__sql_rows *rows = NULL;
-    const int rc = jobq__mysql_select(store, sql, args, &rows);
-    size_t count = 0;
-
-    if (rc < 0 || !rows)
-        return rc;
-    while (count < max && next_row(rows))
-        values[count++] = read_integer(rows, 0);
-    return (int)count;
-}
-
-/* Buffers the current result. Returns 1, 0 if it is not a result set, or an error. */
-static int store_if_result_set(mysql_store *store, mysql_statement *statement)
-{
-    int rc = jobq__mysql_bind_columns(statement);
-
-    if (rc < 0 || statement->column_count == 0)
-        return rc;
-    rc = store_result(store, statement);
-    return rc < 0 ? rc : 1;
-}
-
-int jobq__mysql_first_result(mysql_store *store, const mysql_call *call, jobq__sql_rows **rows_out)
-{
-    mysql_statement *statement = NULL;
-    const int rc = jobq__mysql_execute(store, call, &statement);
-
-    if (!statement)
-        return rc;
-    *rows_out = &statement->rows;
-    return store_if_result_set(store, statement);
-}
-
-int jobq__mysql_select_call(mysql_store *store, const mysql_call *call, jobq__sql_rows **rows_out)
-{
-    const int found = jobq__mysql_first_result(store, call, rows_out);
-
-    if (found < 0)
-        return found;
-    return found ? 0 : jobq__mysql_missing_result_error();
-}
-
-/* Advances to the next result set, skipping results that have no columns. Returns 1, 0 after the
- * last one, or an error. */
-int jobq__mysql_next_result(mysql_store *store, jobq__sql_rows *rows)
-{
-    mysql_statement *statement = (mysql_statement *)rows;
-
-    jobq__mysql_free_result(statement);
-    for (;;) {
-        const int has_next = jobq__mysql_wire_next_result(store, statement->stmt);
-        int is_result_set;
-
-        if (has_next <= 0)
-            return has_next;
-        is_result_set = store_if_result_set(store, statement);
-        if (is_result_set != 0)
-            return is_result_set;
-    }
 }

@@ -3,7 +3,73 @@
  * Prepares, caches and executes statements. Values are always bound as parameters.
  */
 #include "driver/mysql/client/statement.h"
+
 #include "util/alloc.h"
+
+/* ---- bulk execution -------------------------------------------------------------------------- */
+
+/* Runs one statement for many rows of arguments in a single round trip. The rows
+ * are transposed into one array per parameter. Only MariaDB supports this. The execution is atomic,
+ * so if one row fails, all do.
+ *
+ * https://mariadb.com/kb/en/com_stmt_bulk_execute/ */
+
+/* The version string is not enough, because a proxy may lack this protocol extension. */
+bool jobq__mysql_supports_bulk(MYSQL *db)
+{
+    unsigned long capabilities = 0; /* the upper 32 capability bits */
+
+    return !mariadb_get_infov(db, MARIADB_CONNECTION_EXTENDED_SERVER_CAPABILITIES, &capabilities) &&
+           (capabilities & (unsigned long)(MARIADB_CLIENT_STMT_BULK_OPERATIONS >> 32)) != 0;
+}
+
+typedef union {
+    const void *bytes;
+    int64_t integer;
+} bulk_value;
+
+/* Binds the call's rows of arguments (call->repeat of them) to the statement's parameters. */
+static int bind_bulk(mysql_statement *statement, const mysql_call *call)
+{
+    const unsigned int row_count = (unsigned int)call->repeat;
+    const size_t cells = statement->param_count * row_count;
+    bulk_value *value;
+    unsigned long *length;
+    char *indicator;
+
+    /* One buffer holds three arrays: the values, their lengths and their NULL indicators. */
+    jobq__buf_reset(&statement->bulk_arrays);
+    if (!jobq__buf_reserve(&statement->bulk_arrays,
+                           cells * (sizeof(*value) + sizeof(*length) + sizeof(*indicator))))
+        return jobq__error_nomem();
+    value = (void *)statement->bulk_arrays.p;
+    length = (void *)(value + cells);
+    indicator = (void *)(length + cells);
+    for (size_t param = 0; param < statement->param_count; param++) {
+        const mysql_arg *first = &call->args[statement->placeholders[param].arg];
+        MYSQL_BIND *bind = &statement->param_binds[param];
+        const bool is_int = first->type == ARG_INT;
+
+        bind->buffer_type = is_int ? MYSQL_TYPE_LONGLONG : MYSQL_TYPE_BLOB;
+        bind->buffer = value;
+        bind->length = length;
+        bind->u.indicator = indicator;
+        for (size_t row = 0; row < row_count; row++) {
+            const mysql_arg *arg = first + row * call->row_size;
+
+            if (is_int)
+                value->integer = arg->integer;
+            else
+                value->bytes = arg->data;
+            value++;
+            *length++ = arg->count;
+            *indicator++ = is_int || arg->data ? STMT_INDICATOR_NONE : STMT_INDICATOR_NULL;
+        }
+    }
+    return mysql_stmt_attr_set(statement->stmt, STMT_ATTR_ARRAY_SIZE, &row_count)
+               ? jobq__error_nomem()
+               : 0;
+}
 
 /* ---- the statement cache --------------------------------------------------------------------- */
 
@@ -22,6 +88,20 @@ void jobq__mysql_free_statements(mysql_store *store)
         jobq__free(statement->column_binds);
         jobq__free(statement);
     }
+}
+
+/* Frees the buffered rows, if any. The statement stays prepared. */
+static void free_result(mysql_statement *statement)
+{
+    if (statement->has_result)
+        mysql_stmt_free_result(statement->stmt);
+    statement->has_result = false;
+}
+
+void jobq__mysql_free_results(mysql_store *store)
+{
+    for (mysql_statement *statement = store->statements; statement; statement = statement->next)
+        free_result(statement);
 }
 
 /* The new entry matches no query until its `sql` is set. It is freed with the connection. */
@@ -173,7 +253,7 @@ static int bind_args(mysql_statement *statement, const mysql_call *call)
     memset(statement->param_binds, 0, statement->param_count * sizeof(*statement->param_binds));
     if (call->bulk && call->repeat > 1) {
         statement->was_bulk = true;
-        return jobq__mysql_bind_bulk(statement, call);
+        return bind_bulk(statement, call);
     }
     /* libmariadb remembers the row count of a bulk execution until it is reset. */
     if (statement->was_bulk)
@@ -185,14 +265,15 @@ static int bind_args(mysql_statement *statement, const mysql_call *call)
     return 0;
 }
 
-int jobq__mysql_execute(mysql_store *store, const mysql_call *call, mysql_statement **out)
+/* Prepares the query unless it is cached, and executes it. Sets *out only on success. */
+static int execute(mysql_store *store, const mysql_call *call, mysql_statement **out)
 {
     mysql_statement *statement = find_or_prepare(store, call);
     int rc;
 
     if (!statement)
         return jobq__error_code();
-    jobq__mysql_free_result(statement);
+    free_result(statement);
     rc = bind_args(statement, call);
     if (rc == 0 && statement->param_count &&
         mysql_stmt_bind_param(statement->stmt, statement->param_binds))
@@ -206,7 +287,7 @@ int jobq__mysql_execute(mysql_store *store, const mysql_call *call, mysql_statem
 int jobq__mysql_run_call(mysql_store *store, const mysql_call *call)
 {
     mysql_statement *statement = NULL;
-    const int rc = jobq__mysql_execute(store, call, &statement);
+    const int rc = execute(store, call, &statement);
 
     store->matched_rows = statement ? (size_t)mysql_stmt_affected_rows(statement->stmt) : 0;
     store->insert_id = statement ? (int64_t)mysql_stmt_insert_id(statement->stmt) : 0;
@@ -229,7 +310,12 @@ int jobq__mysql_run_taking_keys(mysql_store *store, const mysql_call *call)
 
 /* ---- multi-row inserts ----------------------------------------------------------------------- */
 
-enum { MAX_ROWS_WITHOUT_BULK = 256, MAX_STATEMENT_BYTES = 4 << 20, ARG_OVERHEAD_BYTES = 16 };
+enum {
+    MAX_ROWS_WITHOUT_BULK = 256,
+    MAX_STATEMENT_BYTES = 4 << 20,
+    MAX_HEADROOM_BYTES = 256 << 10,
+    ARG_OVERHEAD_BYTES = 16
+};
 
 /* Rows cannot be padded as lists are, so without bulk execution, 21 are sent as 16, 4 and 1. */
 size_t jobq__mysql_rows_per_insert(const mysql_store *store, size_t count)
@@ -241,6 +327,12 @@ size_t jobq__mysql_rows_per_insert(const mysql_store *store, size_t count)
     if (store->supports_bulk)
         return count;
     return jobq__mysql_padded_length(count + 1) / 4; /* rounds down to a power of four */
+}
+
+/* Leaves headroom below max_allowed_packet for the error and history that a job may get later. */
+int64_t jobq__mysql_max_job_bytes(int64_t max_packet)
+{
+    return max_packet - jobq__min(max_packet / 4, MAX_HEADROOM_BYTES);
 }
 
 int64_t jobq__mysql_max_statement_bytes(const mysql_store *store)
@@ -279,4 +371,103 @@ int jobq__mysql_insert_rows(mysql_store *store, const char *sql, const mysql_arg
         rc = jobq__mysql_run_call(store, &call);
     }
     return rc;
+}
+
+/* ---- queries with results -------------------------------------------------------------------- */
+
+/* Sets has_result only on success, so that a partly read result is never freed. If it were freed,
+ * libmariadb would wait for the rest of it the next time the statement is executed. */
+static int store_result(mysql_store *store, mysql_statement *statement)
+{
+    const int rc = jobq__mysql_wire_store_result(store, statement->stmt);
+
+    statement->has_result = rc == 0;
+    return rc;
+}
+
+int jobq__mysql_select(mysql_store *store, const char *sql, const mysql_arg *args,
+                       jobq__sql_rows **rows_out)
+{
+    mysql_statement *statement = NULL;
+    const int rc = execute(store, &(mysql_call){.sql = sql, .args = args}, &statement);
+
+    if (!statement)
+        return rc;
+    *rows_out = &statement->rows;
+    return store_result(store, statement);
+}
+
+int jobq__mysql_select_row(mysql_store *store, const char *sql, const mysql_arg *args,
+                           jobq__sql_rows **row_out)
+{
+    jobq__sql_rows *rows = NULL;
+    const int rc = jobq__mysql_select(store, sql, args, &rows);
+
+    if (row_out)
+        *row_out = rows;
+    return rc < 0 || !rows ? rc : rows->next(rows);
+}
+
+int jobq__mysql_select_ints(mysql_store *store, const char *sql, const mysql_arg *args,
+                            int64_t *values, size_t max)
+{
+    jobq__sql_rows *rows = NULL;
+    const int rc = jobq__mysql_select(store, sql, args, &rows);
+    size_t count = 0;
+
+    if (rc < 0 || !rows)
+        return rc;
+    while (count < max && rows->next(rows))
+        values[count++] = rows->integer(rows, 0);
+    return (int)count;
+}
+
+/* Buffers the current result. Returns 1, 0 if it is not a result set, or an error. */
+static int store_if_result_set(mysql_store *store, mysql_statement *statement)
+{
+    int rc = jobq__mysql_bind_columns(statement);
+
+    if (rc < 0 || statement->column_count == 0)
+        return rc;
+    rc = store_result(store, statement);
+    return rc < 0 ? rc : 1;
+}
+
+int jobq__mysql_first_result(mysql_store *store, const mysql_call *call, jobq__sql_rows **rows_out)
+{
+    mysql_statement *statement = NULL;
+    const int rc = execute(store, call, &statement);
+
+    if (!statement)
+        return rc;
+    *rows_out = &statement->rows;
+    return store_if_result_set(store, statement);
+}
+
+int jobq__mysql_select_call(mysql_store *store, const mysql_call *call, jobq__sql_rows **rows_out)
+{
+    const int found = jobq__mysql_first_result(store, call, rows_out);
+
+    if (found < 0)
+        return found;
+    return found ? 0 : jobq__mysql_missing_result_error();
+}
+
+/* Advances to the next result set, skipping results that have no columns. Returns 1, 0 after the
+ * last one, or an error. */
+int jobq__mysql_next_result(mysql_store *store, jobq__sql_rows *rows)
+{
+    mysql_statement *statement = (mysql_statement *)rows;
+
+    free_result(statement);
+    for (;;) {
+        const int has_next = jobq__mysql_wire_next_result(store, statement->stmt);
+        int is_result_set;
+
+        if (has_next <= 0)
+            return has_next;
+        is_result_set = store_if_result_set(store, statement);
+        if (is_result_set != 0)
+            return is_result_set;
+    }
 }

@@ -56,11 +56,6 @@ static inline bool is_list(const mysql_arg *arg)
  * `placeholders`. Lists get `list_length` elements, and sections `repeat` copies. */
 void jobq__mysql_expand_query(const mysql_call *call, size_t list_length, size_t repeat,
                               jobq__buf *sql, jobq__buf *placeholders);
-/* Prepares the query unless it is cached, and executes it. Sets *out only on success. */
-int jobq__mysql_execute(mysql_store *store, const mysql_call *call, mysql_statement **out);
-int jobq__mysql_bind_bulk(mysql_statement *statement, const mysql_call *call);
 int jobq__mysql_bind_columns(mysql_statement *statement);
-/* Frees the buffered rows, if any. The statement stays prepared. */
-void jobq__mysql_free_result(mysql_statement *statement);
 
 #endif
