@@ -14,10 +14,13 @@
  * Each connection caches which queues have a capacity. The INSERT in push.c validates that cache
  * against a version number.
  */
+#include "driver/mysql/capacity.h"
+
 #include <stdlib.h>
 
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/capacity.sql.inc"
+#include "util/alloc.h"
 
 /* A push that had to count the queue requests a compaction, so that the next pushes need not count.
  * That is only worthwhile if at least this many jobs still fit. */
@@ -98,7 +101,7 @@ int jobq__mysql_capacity(void *handle, jobq_capacity_params *params)
 
 /* Sets quota->remaining to the number of jobs that still fit, or to INT64_MAX if there is no limit.
  * It uses the lower bound if that is at least `needed`, and otherwise counts the queue. */
-int jobq__mysql_read_quota(mysql_store *store, int64_t needed, mysql_quota *quota)
+static int read_quota(mysql_store *store, int64_t needed, mysql_quota *quota)
 {
     enum { CAPACITY, LOWER_BOUND, DELTA_COUNT };
     const mysql_arg *queue = ARGS(bytes_arg(quota->queue));
@@ -159,7 +162,8 @@ static int compact_deltas(mysql_store *store, void *queue_name)
     return rc;
 }
 
-void jobq__mysql_compact_deltas(mysql_store *store, jobq_slice queue)
+/* Runs as an operation of its own. Compaction is an optimization, so errors are ignored. */
+static void run_compaction(mysql_store *store, jobq_slice queue)
 {
     jobq__mysql_run_operation(store, MYSQL_TRANSACTION, compact_deltas, &queue);
     jobq__error_clear();
@@ -172,7 +176,73 @@ void jobq__mysql_compact_all_deltas(mysql_store *store)
     if (jobq__mysql_run_query_operation(store, SQL_QUEUES_TO_COMPACT, NULL,
                                         jobq__sql_read_queue_names, &queues) == 0)
         for (const jobq_record *record = queues.first; record; record = record->next)
-            jobq__mysql_compact_deltas(store, record->queue);
+            run_compaction(store, record->queue);
     jobq__error_clear();
     jobq__batch_free(&queues);
+}
+
+/* ---- the quotas of a push -------------------------------------------------------------------- */
+
+static mysql_quota *find_quota(const mysql_quotas *quotas, jobq_slice queue)
+{
+    for (size_t i = 0; i < quotas->count; i++)
+        if (jobq__slice_equal(quotas->list[i].queue, queue))
+            return &quotas->list[i];
+    return NULL;
+}
+
+int jobq__mysql_quotas_read(mysql_store *store, mysql_quotas *quotas, jobq_slice queue,
+                            size_t job_count)
+{
+    if (find_quota(quotas, queue))
+        return 0;
+    if (!quotas->list)
+        quotas->list = jobq__alloc(job_count * sizeof(*quotas->list));
+    if (!quotas->list)
+        return jobq__error_nomem();
+    quotas->list[quotas->count] = (mysql_quota){.queue = queue};
+    return read_quota(store, (int64_t)job_count, &quotas->list[quotas->count++]);
+}
+
+bool jobq__mysql_quotas_allow(const mysql_quotas *quotas, jobq_slice queue, size_t job_count)
+{
+    const mysql_quota *quota = find_quota(quotas, queue);
+
+    return !quota || quota->remaining >= (int64_t)job_count;
+}
+
+/* A replacing push adds a job only if it becomes a successor. key_owner is then its own id. */
+static bool has_added_job(const jobq_push *item)
+{
+    if (item->result == JOBQ_PUSH_REPLACED)
+        return jobq__slice_equal(item->id, jobq__slice_text(item->key_owner));
+    return item->result == JOBQ_PUSH_STORED;
+}
+
+void jobq__mysql_quotas_charge(mysql_quotas *quotas, const jobq_push *item)
+{
+    mysql_quota *quota = find_quota(quotas, item->queue);
+
+    if (quota && has_added_job(item)) {
+        if (quota->remaining < INT64_MAX) /* INT64_MAX means unlimited */
+            quota->remaining--;
+        quota->added++;
+    }
+}
+
+int jobq__mysql_quotas_save(mysql_store *store, const mysql_quotas *quotas)
+{
+    int rc = 0;
+
+    for (size_t i = 0; i < quotas->count && rc >= 0; i++)
+        rc = jobq__mysql_add_size_delta(store, &quotas->list[i]);
+    return rc < 0 ? rc : 0;
+}
+
+void jobq__mysql_quotas_finish(mysql_store *store, mysql_quotas *quotas, bool push_succeeded)
+{
+    for (size_t i = 0; i < quotas->count && push_succeeded; i++)
+        if (quotas->list[i].needs_compaction)
+            run_compaction(store, quotas->list[i].queue);
+    jobq__free(quotas->list);
 }

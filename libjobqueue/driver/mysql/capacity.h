@@ -19,12 +19,9 @@ typedef struct {
 bool jobq__mysql_has_capacity_limit(const mysql_store *store, jobq_slice queue);
 int jobq__mysql_load_capacities(mysql_store *store);
 
-/* Sets quota->remaining from the estimate. If `needed` jobs may not fit, counts the queue. */
-int jobq__mysql_read_quota(mysql_store *store, int64_t needed, mysql_quota *quota);
 /* Records quota->added as a size delta. Must run in the transaction that inserts the jobs. */
 int jobq__mysql_add_size_delta(mysql_store *store, const mysql_quota *quota);
-/* These run as operations of their own. Compaction is an optimization, so errors are ignored. */
-void jobq__mysql_compact_deltas(mysql_store *store, jobq_slice queue);
+/* Runs operations of its own, and ignores their errors. */
 void jobq__mysql_compact_all_deltas(mysql_store *store);
 
 /* One push can have jobs for several queues, so it keeps a quota for each that has a capacity. It

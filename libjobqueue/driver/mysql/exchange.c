@@ -20,9 +20,81 @@ typedef struct {
     bool one_by_one;           /* set after a mismatch, and kept for further tries */
 } exchange_call;
 
-static bool has_reserved_jobs(const exchange_call *call)
+/* ---- the slow path --------------------------------------------------------------------------- */
+
+static bool requeues_any_job(const jobq_exchange *exchange)
 {
-    return jobq__sql_end_of_batch(call->exchange->out).count > call->start.count;
+    for (size_t i = 0; i < exchange->settle_count; i++)
+        if (exchange->settle[i].op == JOBQ_OP_REQUEUE)
+            return true;
+    return false;
+}
+
+static int store_running_list(mysql_store *store, jobq_exchange *exchange, int64_t worker)
+{
+    const int rc = jobq__mysql_run(store, SQL_RUNNING_LIST_SET,
+                                   ARGS(int_arg(worker), bytes_arg(jobq__running_bytes(exchange))));
+
+    exchange->running_stored = rc == 0 && store->matched_rows > 0;
+    return rc;
+}
+
+/* The status was read before the settlements, whose journal entries make a round due. */
+static void report_new_journal_events(mysql_store *store, jobq_exchange *exchange, int64_t now_ms)
+{
+    for (size_t i = 0; exchange->status && i < exchange->queue_count; i++)
+        if (jobq__mysql_journal_is_pending(store, exchange->queues[i]))
+            mark_due(&exchange->status[i], now_ms);
+}
+
+/* Starts the transaction and leaves it open for jobq__mysql_run_operation to commit. Returns 0,
+ * SETTLE_MISMATCH or an error. */
+static int settle_and_reserve(mysql_store *store, jobq_exchange *exchange, mysql_status *status,
+                              bool one_by_one)
+{
+    int rc = jobq__mysql_begin(store);
+
+    /* Rescued jobs are scanned only if any_rescued is set, and requeuing may add one. */
+    if (requeues_any_job(exchange))
+        status->any_rescued = true;
+
+    /* This write comes first because it locks the worker's row. Maintenance also locks a worker
+     * before its jobs, and the opposite order could deadlock. */
+    exchange->running_stored = false;
+    if (rc == 0 && exchange->running_count)
+        rc = store_running_list(store, exchange, status->worker);
+
+    store->no_wait = settles_without_lock_wait(exchange);
+    rc = rc ? rc : jobq__mysql_settle(store, exchange, status, one_by_one);
+    store->no_wait = false;
+    if (rc != 0)
+        return rc;
+
+    report_new_journal_events(store, exchange, status->now_ms);
+    return wants_jobs(exchange) ? jobq__mysql_reserve(store, exchange, status) : 0;
+}
+
+/* Leaves the commit to the caller. A mismatch sets *one_by_one, so that a retry after a deadlock
+ * does not repeat it. */
+static int run_slow_path(mysql_store *store, jobq_exchange *exchange, mysql_status *status,
+                         bool *one_by_one)
+{
+    const bool must_write = jobq__exchange_must_persist(exchange);
+    /* With nothing to write, check for ready jobs before starting a transaction. */
+    const bool check_ready = !must_write && wants_jobs(exchange);
+    int rc = jobq__mysql_read_status(store, exchange, check_ready, status);
+
+    store->reserved_count = 0; /* in case jobq__mysql_reserve, which sets it, is not called */
+    if (rc == 0 && (must_write || status->any_ready))
+        rc = settle_and_reserve(store, exchange, status, *one_by_one);
+    if (rc == SETTLE_MISMATCH) {
+        jobq__mysql_roll_back(store);
+        *one_by_one = true;
+        rc = settle_and_reserve(store, exchange, status, *one_by_one);
+    }
+    if (check_ready && !status->any_ready)
+        exchange->exhausted = true;
+    return rc;
 }
 
 /* ---- the fast path --------------------------------------------------------------------------- */
@@ -80,7 +152,7 @@ static int run_fast_path_or_fall_back(mysql_store *store, exchange_call *call, m
     if (rc == SQL_FAST_PATH_MISMATCH || rc == SQL_FAST_PATH_DECLINED) {
         call->one_by_one = rc == SQL_FAST_PATH_MISMATCH;
         jobq__sql_truncate_batch(call->exchange->out, call->start);
-        return jobq__mysql_slow_exchange(store, call->exchange, status, &call->one_by_one);
+        return run_slow_path(store, call->exchange, status, &call->one_by_one);
     }
     if (rc == 0 && store->reserved_count >= FAST_PATH_MAX_JOBS &&
         call->exchange->want > store->reserved_count)
@@ -89,6 +161,11 @@ static int run_fast_path_or_fall_back(mysql_store *store, exchange_call *call, m
 }
 
 /* ---- results for the worker ------------------------------------------------------------------ */
+
+static bool has_reserved_jobs(const exchange_call *call)
+{
+    return jobq__sql_end_of_batch(call->exchange->out).count > call->start.count;
+}
 
 /* Reserving skips the jobs that other transactions have locked, so an empty result does not prove
  * that the queues are empty. If nothing was reserved although jobs are ready, this sets
@@ -154,7 +231,7 @@ static int run_exchange(mysql_store *store, void *context)
     if (!call->one_by_one && jobq__mysql_can_use_fast_path(store, exchange))
         rc = run_fast_path_or_fall_back(store, call, &status);
     else
-        rc = jobq__mysql_slow_exchange(store, call->exchange, &status, &call->one_by_one);
+        rc = run_slow_path(store, call->exchange, &status, &call->one_by_one);
     exchange->found_lock = is_row_lock_error(rc) && settles_without_lock_wait(exchange);
     if (rc == 0 && wants_jobs(exchange))
         rc = detect_locked_jobs(store, call, &status);

@@ -65,12 +65,7 @@ reservation jobq__mysql_new_reservation(jobq_exchange *exchange, mysql_status *s
 int jobq__mysql_add_reserved_job(reservation *reserved, const jobq__sql_rows *row, jobq_slice queue,
                                  bool was_rescued);
 
-/* ---- the slow path (slow_path.c, reserve.c, settle.c) ---------------------------------------- */
-
-/* Runs the whole exchange, and leaves the commit to the caller. *one_by_one is passed to
- * jobq__mysql_settle, and is set after a mismatch. Returns 0 or an error code. */
-int jobq__mysql_slow_exchange(mysql_store *store, jobq_exchange *exchange, mysql_status *status,
-                              bool *one_by_one);
+/* ---- the slow path (reserve.c, settle.c) ----------------------------------------------------- */
 
 /* Reserves up to exchange->want jobs into exchange->out. Must be called in a transaction. */
 int jobq__mysql_reserve(mysql_store *store, jobq_exchange *exchange, mysql_status *status);

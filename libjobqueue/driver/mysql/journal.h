@@ -7,7 +7,7 @@
 
 #include "driver/mysql/store.h"
 
-/* ---- adding entries (journal.c) -------------------------------------------------------------- */
+/* ---- adding entries -------------------------------------------------------------------------- */
 
 /* These add entries to the current transaction. The slices must stay valid until its commit, which
  * also reports a failed allocation. The job's row must be locked. */
@@ -19,7 +19,7 @@ void jobq__mysql_journal_arrival(mysql_store *store, jobq_slice queue, jobq_slic
 bool jobq__mysql_journal_is_pending(const mysql_store *store, jobq_slice queue);
 int jobq__mysql_flush_journal(mysql_store *store);
 
-/* ---- the entries for a change to a job (journal_jobs.c) -------------------------------------- */
+/* ---- the entries for a change to a job ------------------------------------------------------- */
 
 /* What the journal needs to know about a job. The slices are in store->scratch. */
 typedef struct {
@@ -47,7 +47,7 @@ int jobq__mysql_journal_if_blocked(mysql_store *store, const jobq_slice *ids, si
 int jobq__mysql_journal_promotions(mysql_store *store, const int64_t *seqs, size_t count);
 int jobq__mysql_journal_expiries(mysql_store *store, const int64_t *seqs, size_t count);
 
-/* ---- reading (journal_read.c) ---------------------------------------------------------------- */
+/* ---- reading --------------------------------------------------------------------------------- */
 
 int jobq__mysql_read_journal(mysql_store *store, jobq_kv_read *request);
 int jobq__mysql_delete_entries(mysql_store *store, const jobq_kv_commit *commit);

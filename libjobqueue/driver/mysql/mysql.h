@@ -39,12 +39,10 @@ int jobq__mysql_create_routines(mysql_store *store); /* as far as the user's pri
 /* The current transaction must have locked the job. */
 int jobq__mysql_delete_attachments(mysql_store *store, int64_t seq);
 
-/* ---- jobs that wait for limits (admit.c, blocked_order.c, lanes.c) --------------------------- */
+/* ---- blocked jobs (admit.c, lanes.c) --------------------------------------------------------- */
 
 /* These run in the current transaction. */
 int jobq__mysql_admit(mysql_store *store, const jobq_kv_commit *commit);
-/* Takes up to MYSQL_MAX_BATCH jobs that have just become blocked. */
-int jobq__mysql_move_behind_groups(mysql_store *store, const jobq_slice *ids, size_t id_count);
 int jobq__mysql_move_jobs(mysql_store *store, jobq_slice queue, const jobq_move *moves,
                           size_t count);
 

@@ -8,7 +8,7 @@
 
 #include "driver/mysql/capacity.h"
 
-/* ---- inserting jobs (push.c) ----------------------------------------------------------------- */
+/* ---- pushing (push.c, insert.c) -------------------------------------------------------------- */
 
 typedef struct {
     jobq_push *items;
@@ -36,24 +36,16 @@ void jobq__mysql_job_args(const mysql_store *store, const jobq_push *item, mysql
  * marks the operation for a retry. Returns the error. */
 int jobq__mysql_handle_insert_error(mysql_store *store, int error);
 
-/* ---- ids and unique keys that are in use (push_conflict.c) ----------------------------------- */
+/* ---- ids and unique keys (unique.c) ---------------------------------------------------------- */
 
 /* How often an INSERT is tried if the job that it conflicts with keeps disappearing. */
 enum { MYSQL_MAX_CONFLICT_ATTEMPTS = 5 };
 
-/* If the item's id is in use, sets its result to JOBQ_EEXISTS and returns 1. If the id belongs to a
- * finished job whose retention has ended, deletes that job instead. */
-int jobq__mysql_reject_or_free_id(mysql_store *store, jobq_push *item);
 /* If another job has the item's id or unique key, sets the item's result and returns 1. */
 int jobq__mysql_reject_if_duplicate(mysql_store *store, jobq_push *item);
 /* Pushes an item with on_duplicate=replace. `has_room`: its queue can take another job. */
 int jobq__mysql_push_replacing(mysql_store *store, jobq_push *item, bool has_room);
 
-/* ---- unique jobs (unique.c, successor.c) ----------------------------------------------------- */
-
-/* Replaces the job that owns the item's unique key. Returns 1 after setting item->result, or 0 if
- * the key is free. `has_room` says whether the queue can take another job. */
-int jobq__mysql_replace(mysql_store *store, jobq_push *item, bool has_room);
 /* Passes a unique key that the current transaction has released to its successor, if any. Unless
  * next_due is NULL, lowers *next_due to the successor's due time. */
 int jobq__mysql_pass_key(mysql_store *store, jobq_slice queue, jobq_slice key, int64_t *next_due);

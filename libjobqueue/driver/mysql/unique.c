@@ -1,17 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Pushes that replace the owner of a unique key. An owner that is still waiting is overwritten. If
- * it has started, that is, it is reserved or has attachments, the push creates or overwrites its
- * successor instead.
- *
- * The owner's has_successor column tells the transaction that ends it to pass the key on. The
- * owner's row is always locked before the successor's.
+ * Handles a push whose id or unique key is in use, and passes released keys to their successors.
  */
 #include <time.h>
 
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/common.sql.inc"
 #include "driver/mysql/sql/queries/journal.sql.inc"
+#include "driver/mysql/sql/queries/push_conflict.sql.inc"
+#include "driver/mysql/sql/queries/successor.sql.inc"
 #include "driver/mysql/sql/queries/unique.sql.inc"
 #include "util/rng.h"
 
@@ -24,6 +21,72 @@ typedef struct {
     bool is_reserved, has_group, has_attachments;
     char id[JOBQ_ID_SIZE];
 } keyed_job;
+
+/* ---- conflicts ------------------------------------------------------------------------------- */
+
+/* The cases are:
+ *
+ *     another job has                       what happens                 item->result
+ *     the id                                the item is rejected         JOBQ_EEXISTS
+ *     the id, but its retention has ended   that job is deleted          not set yet
+ *     the unique key                        the item is rejected         JOBQ_PUSH_CONFLICT
+ *     the key, and on_duplicate=replace     the item replaces that job   JOBQ_PUSH_REPLACED
+ *
+ * As a return value, JOBQ_EEXISTS means that an INSERT has hit either unique index. */
+
+/* The journal entry and the DELETE need a transaction, which is started and committed here if none
+ * is open. */
+static int delete_expired_job(mysql_store *store, int64_t seq, bool uses_journal)
+{
+    const bool own_transaction = uses_journal && !store->in_transaction;
+    int rc = own_transaction ? jobq__mysql_begin(store) : 0;
+
+    if (rc == 0 && uses_journal)
+        rc = jobq__mysql_journal_expiries(store, &seq, 1);
+    rc = rc ? rc : jobq__mysql_run(store, SQL_EXPIRED_JOB_DELETE, ARGS(int_arg(seq)));
+    return rc == 0 && own_transaction ? jobq__mysql_commit(store) : rc;
+}
+
+/* If the item's id is in use, sets its result to JOBQ_EEXISTS and returns 1. If the id belongs to a
+ * finished job whose retention has ended, deletes that job instead. */
+static int reject_or_free_id(mysql_store *store, jobq_push *item)
+{
+    enum { EXPIRED_SEQ, USES_JOURNAL }; /* the columns; the first is 0 unless the job has expired */
+    jobq__sql_rows *row;
+    const int rc = jobq__mysql_select_row(store, SQL_ID_LOOKUP, ARGS(bytes_arg(item->id)), &row);
+
+    if (rc <= 0)
+        return rc;
+    if (row->integer(row, EXPIRED_SEQ))
+        return delete_expired_job(store, row->integer(row, EXPIRED_SEQ),
+                                  row->integer(row, USES_JOURNAL));
+    item->result = JOBQ_EEXISTS;
+    return 1;
+}
+
+int jobq__mysql_reject_if_duplicate(mysql_store *store, jobq_push *item)
+{
+    jobq__sql_rows *row;
+    int rc = reject_or_free_id(store, item);
+
+    if (rc != 0 || !item->unique.p)
+        return rc;
+    rc = jobq__mysql_select_row(store, SQL_KEY_OWNER_GET,
+                                ARGS(bytes_arg(item->queue), bytes_arg(item->unique)), &row);
+    if (rc > 0) {
+        jobq__mysql_read_string(row, 0, item->key_owner, sizeof(item->key_owner));
+        item->result = JOBQ_PUSH_CONFLICT;
+    }
+    return rc;
+}
+
+/* ---- replacing ------------------------------------------------------------------------------- */
+
+/* An owner that is still waiting is overwritten. If it has started, that is, it is reserved or has
+ * attachments, the push creates or overwrites its successor instead.
+ *
+ * The owner's has_successor column tells the transaction that ends it to pass the key on. The
+ * owner's row is always locked before the successor's. */
 
 static bool has_started(const keyed_job *job)
 {
@@ -185,7 +248,7 @@ static int add_successor(mysql_store *store, jobq_push *item, int64_t owner_seq,
     /* A concurrent push has stored the same id or another successor. If the id is in use, the item
      * is rejected. Otherwise the lookup is repeated. */
     if (rc == JOBQ_EEXISTS)
-        return jobq__mysql_reject_or_free_id(store, item);
+        return reject_or_free_id(store, item);
     if (rc < 0)
         return jobq__mysql_handle_insert_error(store, rc);
     rc = jobq__mysql_run(store, SQL_KEY_OWNER_FLAG_SUCCESSOR, ARGS(int_arg(owner_seq)));
@@ -201,7 +264,7 @@ static int add_successor(mysql_store *store, jobq_push *item, int64_t owner_seq,
  * an error. The lookup is repeated if the jobs change before they are written.
  * With JOBQ_PUSH_REPLACED, item->key_owner is the id of the job that now has the item's payload,
  * even if that is a successor. */
-int jobq__mysql_replace(mysql_store *store, jobq_push *item, bool has_room)
+static int replace_job(mysql_store *store, jobq_push *item, bool has_room)
 {
     int rc = 0;
 
@@ -219,4 +282,100 @@ int jobq__mysql_replace(mysql_store *store, jobq_push *item, bool has_room)
             rc = overwrite(store, item, &owner, SQL_KEY_OWNER_REPLACE);
     }
     return rc ? rc : request_retry(store);
+}
+
+/* Returns 1 if the item now has its result, 0 if no job owns the key, or an error. */
+static int reject_or_replace(mysql_store *store, jobq_push *item, bool id_may_exist, bool has_room)
+{
+    const int rejected = id_may_exist ? reject_or_free_id(store, item) : 0;
+
+    return rejected != 0 ? rejected : replace_job(store, item, has_room);
+}
+
+/* Replaces the job that owns the item's unique key, or inserts the item if the key is free. Returns
+ * 0 once the item has its result. If the INSERT finds the id or key taken after all, as by a
+ * concurrent push, the loop looks them up again.
+ *
+ * `has_room` is false if the queue has reached its capacity. The item can then still overwrite a
+ * waiting job, but cannot be added as a new one. */
+int jobq__mysql_push_replacing(mysql_store *store, jobq_push *item, bool has_room)
+{
+    int rc = JOBQ_EEXISTS;
+
+    for (int attempt = 0; attempt < MYSQL_MAX_CONFLICT_ATTEMPTS && rc == JOBQ_EEXISTS; attempt++) {
+        /* An id that was generated for this push is looked up only after an INSERT has failed. */
+        const bool id_may_exist = attempt > 0 || !item->fresh_id;
+        const int handled = reject_or_replace(store, item, id_may_exist, has_room);
+
+        if (handled != 0)
+            return handled < 0 ? handled : 0;
+
+        /* The key is free, so this is an ordinary push. */
+        if (!has_room) {
+            item->result = JOBQ_EFULL;
+            return 0;
+        }
+        rc = jobq__mysql_insert_jobs(store, item, 1);
+    }
+    return rc;
+}
+
+/* ---- passing a key on ------------------------------------------------------------------------ */
+
+/* The first UPDATE matches only a job without a group. For any other, it is repeated in a
+ * transaction that also writes the journal entry. The enclosing operation commits that. */
+static int promote_successor(mysql_store *store, int64_t seq, jobq_slice id)
+{
+    int rc = jobq__mysql_run(store, SQL_SUCCESSOR_PROMOTE,
+                             ARGS(int_arg(seq), int_arg(/* uses_journal */ false)));
+
+    if (rc < 0 || store->matched_rows > 0)
+        return rc;
+    rc = jobq__mysql_begin(store);
+    if (rc == 0)
+        rc = jobq__mysql_run(store, SQL_SUCCESSOR_PROMOTE,
+                             ARGS(int_arg(seq), int_arg(/* uses_journal */ true)));
+    return rc < 0 || store->matched_rows == 0 ? rc : jobq__mysql_journal_if_blocked(store, &id, 1);
+}
+
+int jobq__mysql_pass_key(mysql_store *store, jobq_slice queue, jobq_slice key, int64_t *next_due)
+{
+    enum { SEQ, AVAILABLE_AT, ID };
+    jobq_slice id;
+    jobq__sql_rows *row;
+    const int rc = jobq__mysql_select_row(store, SQL_SUCCESSOR_GET,
+                                          ARGS(bytes_arg(queue), bytes_arg(key)), &row);
+
+    if (rc <= 0)
+        return rc;
+    if (next_due)
+        jobq__keep_earliest(next_due, row->integer(row, AVAILABLE_AT));
+    if (!row->copy(row, ID, &store->scratch, &id))
+        return jobq__error_nomem();
+    return promote_successor(store, row->integer(row, SEQ), id);
+}
+
+/* JOBQ_EEXISTS means that a new job has taken the key in the meantime. */
+static int pass_ownerless_keys(mysql_store *store, void *unused)
+{
+    enum { QUEUE, KEY };
+    jobq__sql_rows *rows;
+    int rc = jobq__mysql_select(store, SQL_SUCCESSORS_WITHOUT_OWNER, NULL, &rows);
+
+    (void)unused;
+    while ((rc == 0 || rc == JOBQ_EEXISTS) && rows->next(rows)) {
+        jobq_slice queue, key;
+
+        if (!rows->copy(rows, QUEUE, &store->scratch, &queue) ||
+            !rows->copy(rows, KEY, &store->scratch, &key))
+            return jobq__error_nomem();
+        rc = jobq__mysql_pass_key(store, queue, key, NULL);
+    }
+    return rc;
+}
+
+void jobq__mysql_repair_successors(mysql_store *store)
+{
+    jobq__mysql_run_operation(store, MYSQL_AUTOCOMMIT, pass_ownerless_keys, NULL);
+    jobq__error_clear();
 }
