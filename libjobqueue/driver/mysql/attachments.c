@@ -5,7 +5,6 @@
  */
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/attachments.sql.inc"
-#include "driver/mysql/sql/queries/attachments_fast.sql.inc"
 #include "driver/mysql/sql/queries/common.sql.inc"
 
 enum { MAX_WRITES_AT_ONCE = 4 };

@@ -5,7 +5,6 @@
 #include <stdlib.h>
 
 #include "driver/mysql/mysql.h"
-#include "driver/mysql/sql/queries/blocked_order.sql.inc"
 #include "driver/mysql/sql/queries/journal.sql.inc"
 
 typedef struct {

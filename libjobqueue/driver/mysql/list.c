@@ -12,9 +12,6 @@
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/find.sql.inc"
 #include "driver/mysql/sql/queries/list.sql.inc"
-#include "driver/mysql/sql/queries/list_blocked.sql.inc"
-#include "driver/mysql/sql/queries/list_dead.sql.inc"
-#include "driver/mysql/sql/queries/list_page.sql.inc"
 
 /* How much of each job is read. */
 enum {

@@ -14,8 +14,6 @@
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/common.sql.inc"
 #include "driver/mysql/sql/queries/settle.sql.inc"
-#include "driver/mysql/sql/queries/settle_each.sql.inc"
-#include "driver/mysql/sql/queries/settle_statement.sql.inc"
 
 /* The most jobs in a statement that has a list of values for each column. The server searches those
  * lists once for each job, so the cost grows quadratically. */

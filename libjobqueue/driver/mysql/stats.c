@@ -3,9 +3,7 @@
  * Counts the jobs of a queue and lists the queues.
  */
 #include "driver/mysql/mysql.h"
-#include "driver/mysql/sql/queries/backlog.sql.inc"
 #include "driver/mysql/sql/queries/common.sql.inc"
-#include "driver/mysql/sql/queries/queue_names.sql.inc"
 #include "driver/mysql/sql/queries/stats.sql.inc"
 
 /* Fetching the next queue name is one index lookup. Fetching a page of names saves round trips, but

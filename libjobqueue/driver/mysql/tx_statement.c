@@ -18,7 +18,6 @@
 #include <jobqueue/sys/array.h>
 
 #include "driver/mysql/mysql.h"
-#include "driver/mysql/sql/queries/tx_flows.sql.inc"
 #include "driver/mysql/sql/queries/tx_statement.sql.inc"
 #include "driver/sql/sql.h"
 #include "util/str.h"

@@ -7,8 +7,6 @@
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/common.sql.inc"
 #include "driver/mysql/sql/queries/journal.sql.inc"
-#include "driver/mysql/sql/queries/push_conflict.sql.inc"
-#include "driver/mysql/sql/queries/successor.sql.inc"
 #include "driver/mysql/sql/queries/unique.sql.inc"
 #include "util/rng.h"
 

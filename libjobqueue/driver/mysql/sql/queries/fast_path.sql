@@ -1,12 +1,151 @@
 -- SPDX-License-Identifier: MIT
 --
 -- The compound statement of the fast path, fast_exchange, and its parts. It needs MariaDB.
-
--- include: listed_queues.sql
 -- include: status.sql
 -- include: reserve.sql
--- include: fast_path_settle.sql
--- include: fast_path_reserve.sql
+
+-- ---- settling -----------------------------------------------------------------------------------
+
+-- Suppose that the jobs A, B and C have completed, and that none needs a journal entry. Such jobs
+-- are "plain", so the statement tries delete_plain_jobs before settle_one_by_one:
+--
+--     A  is deleted by delete_plain_jobs, as most jobs are
+--     B  has attachments, so it is left for settle_one_by_one
+--     C  now belongs to another worker, so it fails can_settle in both
+--
+-- Because C remains unsettled, the statement rolls back, and the driver uses settle.sql instead.
+
+-- fragment: can_settle(worker)
+has_successor = 0 -- its unique key would have to be passed on
+AND state_or_worker = {worker}
+AND state_or_worker >= {FIRST_WORKER} -- a worker without a record has 0, which is also STATE_READY
+
+-- fragment: delete_plain_jobs(worker)
+-- The lists need not be paired: a job that was reserved again has a new random nonce.
+DELETE j FROM jobqueue_job j FORCE INDEX (PRIMARY)
+WHERE seq IN (:seqs)
+    AND nonce IN (:nonces)
+    AND has_attachments = 0
+    AND {can_settle({worker})}
+
+-- fragment: settle_one_by_one(worker, unsettled)
+-- Decrements the variable `unsettled` for each job that it settles.
+BEGIN
+    DECLARE v_index, v_admission, v_new_admission, v_reports_end, v_has_attachments INT DEFAULT 0;
+    DECLARE v_seq, v_nonce BIGINT;
+    DECLARE v_queue, v_id, v_group VARBINARY({LANE_MAX});
+    DECLARE v_header LONGBLOB;
+    DECLARE CONTINUE HANDLER FOR NOT FOUND SET v_queue = NULL;
+
+    WHILE v_index < :settle_count DO
+        -- 1. Lock and read the next job. ELT(i, :list) is the i-th element of a list.
+        SET v_index = v_index + 1,
+            v_seq = ELT(v_index, :seqs),
+            v_nonce = ELT(v_index, :nonces);
+        SELECT queue, id, group_name, admission,
+            journaled, IF(journaled, header, NULL), has_attachments
+        INTO v_queue, v_id, v_group, v_admission,
+            v_reports_end, v_header, v_has_attachments
+        FROM jobqueue_job FORCE INDEX (PRIMARY)
+        WHERE seq = v_seq
+            AND nonce = v_nonce
+            AND {can_settle({worker})}
+        FOR UPDATE;
+
+        IF v_queue IS NOT NULL THEN -- the job was found
+            SET {unsettled} = {unsettled} - 1;
+
+            -- 2. Flag a started job, or delete a completed one.
+            IF ELT(v_index, :ops) = {OP_STARTED} THEN
+                SET v_new_admission = IF(v_admission, v_admission | {ADMISSION_STARTED}, 0),
+                    v_reports_end = 0;
+                UPDATE jobqueue_job SET admission = v_new_admission WHERE seq = v_seq;
+            ELSE
+                SET v_new_admission = 0;
+                DELETE FROM jobqueue_job WHERE seq = v_seq;
+                IF v_has_attachments THEN
+                    DELETE a FROM jobqueue_attachment a FORCE INDEX (PRIMARY) WHERE job = v_seq;
+                END IF;
+            END IF;
+
+            -- 3. Write the journal entry.
+            IF v_reports_end OR v_new_admission <> v_admission THEN
+                INSERT INTO jobqueue_journal
+                SET queue = v_queue,
+                    kind = {JOURNAL_CHANGE},
+                    group_name = v_group,
+                    old_admission = v_admission,
+                    new_admission = v_new_admission,
+                    event = IF(v_reports_end, {JOB_EVENT_DONE}, 0),
+                    job_id = IF(v_reports_end, v_id, NULL),
+                    header = IF(v_reports_end, v_header, NULL),
+                    data = IF(v_reports_end, ELT(v_index, :results), NULL);
+            END IF;
+        END IF;
+    END WHILE;
+END
+
+-- ---- reserving ----------------------------------------------------------------------------------
+
+-- For each queue, a SELECT locks jobs and sends them to the client. One UPDATE then assigns them
+-- all to the worker.
+--
+-- The UPDATE cannot repeat the SELECT, which could find different jobs. The SELECT therefore notes
+-- the primary keys (seq) of the jobs that it chooses, and the total size of their bodies, in two
+-- session variables. With a :max_bytes of 1000:
+--
+--     seq  body size  chosen  @jobqueue_seqs  @jobqueue_bytes
+--     17   600        yes     ",17"           600
+--     18   600        yes     ",17,18"        1200
+--     19   600        no      ",17,18"        1200
+
+-- fragment: set_no_jobs_chosen
+@jobqueue_seqs = '',
+@jobqueue_bytes = 0
+
+-- fragment: has_chosen_jobs
+@jobqueue_seqs <> ''
+
+-- fragment: is_below_max_bytes
+@jobqueue_bytes < :max_bytes
+
+-- fragment: choose_this_job
+-- Adds the current row to both variables, and is always true. The comparisons only turn the two
+-- assignments into one expression.
+LENGTH(@jobqueue_seqs := CONCAT(@jobqueue_seqs, ',', seq)) > 0
+AND (@jobqueue_bytes := @jobqueue_bytes + IFNULL(OCTET_LENGTH(body), 0)) >= 0
+
+-- fragment: choose_and_send_jobs(queue, queue_index, limit)
+-- The compound statement may run with a lock timeout of 0. MariaDB would then fail the commit if
+-- SKIP LOCKED has skipped a row, so this SELECT has a timeout of its own.
+SET STATEMENT innodb_lock_wait_timeout = 1 FOR
+SELECT {job_columns_before_body},
+    IF({is_below_max_bytes}, body, NULL),
+    OCTET_LENGTH(body),
+    IF({is_below_max_bytes}, {choose_this_job}, 0), -- whether the job is chosen
+    {queue_index} -- tells the client which of its queues the job is from
+-- As in reserve.sql, scan the index without locks, and then lock each job that is still ready.
+FROM ({scan_queue({STATE_READY}, {queue})}) seen
+STRAIGHT_JOIN jobqueue_job FORCE INDEX (PRIMARY)
+    ON seq = seen_seq
+    AND state_or_worker = {STATE_READY}
+    AND queue = seen_queue
+ORDER BY seen_rank, seen_at, seen_seq
+LIMIT {limit}
+FOR UPDATE SKIP LOCKED
+
+-- fragment: reserve_chosen_jobs(worker)
+UPDATE JSON_TABLE(
+    CONCAT('[', SUBSTRING(@jobqueue_seqs, 2), ']'), -- ",17,18" becomes the array [17,18]
+    '$[*]' COLUMNS (seq BIGINT PATH '$')
+) chosen
+STRAIGHT_JOIN jobqueue_job j FORCE INDEX (PRIMARY) ON j.seq = chosen.seq
+SET j.state_or_worker = {worker},
+    j.nonce = :nonce_base + j.seq,
+    j.fence = {plus_one(j.fence)},
+    j.deliveries = {plus_one(j.deliveries)}
+
+-- ---- the statement ------------------------------------------------------------------------------
 
 -- The statement's result. Unless it is OK, nothing is changed, and the caller starts again with the
 -- separate statements. DECLINED means an unusual case, such as an expired lease. MISMATCH means

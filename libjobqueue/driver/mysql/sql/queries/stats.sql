@@ -92,3 +92,91 @@ SELECT MIN(ready_at) FROM (
         ON j.state_or_worker = w.worker AND j.queue = :queue
     WHERE {lease_expiry(w)} <= {now}
 ) candidates;
+
+-- ---- the backlog --------------------------------------------------------------------------------
+
+-- The backlog is counted a page at a time, so that no query takes long on a large queue.
+
+-- name: backlog_page
+-- Counts up to :limit jobs in one state. Returns the count and the last job's position in the
+-- index, which the caller passes as :after_* for the next page. Returns no row after the last job.
+-- params: queue, state, limit, after_block_key, after_rank, after_time, after_seq
+SELECT COUNT(*) OVER () AS job_count, block_key, `rank`, available_at, seq
+FROM (
+    SELECT block_key, `rank`, available_at, seq
+    FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
+    WHERE queue = :queue
+        AND state_or_worker = :state
+        -- (block_key, rank, available_at, seq) > (:after_*), in a form that can use the index.
+        AND (block_key > :after_block_key
+            OR (block_key = :after_block_key AND `rank` > :after_rank)
+            OR (block_key = :after_block_key AND `rank` = :after_rank
+                AND available_at > :after_time)
+            OR (block_key = :after_block_key AND `rank` = :after_rank
+                AND available_at = :after_time AND seq > :after_seq))
+    ORDER BY block_key, `rank`, available_at, seq
+    LIMIT :limit
+) page
+ORDER BY block_key DESC, `rank` DESC, available_at DESC, seq DESC
+LIMIT 1;
+
+-- name: backlog_other
+-- Counts the few unfinished jobs in all other states at once. The row has the same shape as that of
+-- backlog_page, but its position is unused.
+-- params: queue
+SELECT COUNT(*) AS job_count, '' AS block_key, 0 AS `rank`, 0 AS available_at, 0 AS seq
+FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
+WHERE queue = :queue
+    AND (
+        state_or_worker IN (
+            {STATE_RESCUED},
+            {STATE_SUCCESSOR}
+        )
+        OR state_or_worker >= {FIRST_WORKER}
+    );
+
+-- ---- queue names --------------------------------------------------------------------------------
+
+-- There is no table of queues: a queue exists as long as some other table mentions it.
+
+-- fragment: queues_after_previous(all_or_distinct, limit)
+-- Takes the next names from each table's index, and then the first of all those.
+(SELECT {all_or_distinct} queue FROM jobqueue_job FORCE INDEX (jobqueue_job_queue)
+ WHERE queue > :previous
+ ORDER BY queue LIMIT {limit})
+UNION
+(SELECT {all_or_distinct} queue FROM jobqueue_activity FORCE INDEX (PRIMARY)
+ WHERE kind = {ACTIVITY_METRICS}
+    AND queue > :previous
+ ORDER BY queue LIMIT {limit})
+UNION
+(SELECT {all_or_distinct} queue FROM jobqueue_kv FORCE INDEX (PRIMARY)
+ WHERE queue > :previous
+ ORDER BY queue LIMIT {limit})
+UNION
+(SELECT {all_or_distinct} queue FROM jobqueue_journal FORCE INDEX (jobqueue_journal_queue)
+ WHERE queue > :previous
+ ORDER BY queue LIMIT {limit})
+UNION
+(SELECT queue FROM jobqueue_capacity
+ WHERE queue > :previous
+    AND capacity > 0
+ ORDER BY queue LIMIT {limit})
+ORDER BY queue LIMIT {limit}
+
+-- name: next_queue
+-- A single name needs no DISTINCT, and takes one lookup in each index.
+-- params: previous
+{queues_after_previous(ALL, 1)};
+
+-- name: next_queues
+-- Can be slow: with stale table statistics, DISTINCT reads the index entries of all jobs.
+-- params: previous
+{queues_after_previous(DISTINCT, 500)};
+
+-- name: deferred_queues
+-- The queues in which an application's transaction has left a push or signal that a worker has yet
+-- to carry out. Such a request is stored as a journal message that names a job.
+SELECT DISTINCT queue FROM jobqueue_journal FORCE INDEX (jobqueue_journal_job)
+WHERE kind = {JOURNAL_MESSAGE}
+    AND job_id IS NOT NULL;

@@ -1,12 +1,48 @@
 -- SPDX-License-Identifier: MIT
 --
+-- Ids and unique keys that are in use.
+-- include: change_state.sql
+
+-- ---- conflicts ----------------------------------------------------------------------------------
+
+-- fragment: retained_until
+-- When the retention of a done job (`due`) or a dead job (keep_until) ends. NULL for other jobs.
+IF(state_or_worker = {STATE_DONE}, due, keep_until)
+
+-- fragment: is_expired
+-- The id of an expired job is free for reuse, even before maintenance deletes the row.
+({retained_until} <= {now} IS TRUE)
+
+-- name: id_lookup
+-- Returns no row if the id is unused.
+-- params: id
+SELECT IF({is_expired}, seq, 0) AS expired_seq,
+    journaled AND state_or_worker = {STATE_DEAD} AS must_report_deletion
+FROM jobqueue_job
+WHERE id = :id;
+
+-- name: expired_job_delete
+-- params: seq
+DELETE j, a
+FROM jobqueue_job j FORCE INDEX (PRIMARY)
+LEFT JOIN jobqueue_attachment a FORCE INDEX (PRIMARY) ON j.has_attachments AND a.job = j.seq
+WHERE seq = :seq AND {is_expired};
+
+-- name: key_owner_get
+-- params: queue, unique_key
+SELECT id
+FROM jobqueue_job
+WHERE queue = :queue
+    AND unique_key = :unique_key
+    AND key_state = {KEY_OWNER};
+
+-- ---- replacing ----------------------------------------------------------------------------------
+
 -- A replacing push looks its unique key up, and then:
 --
 -- 1. overwrites the owner, if that is still waiting;
 -- 2. stores a successor, if the owner has started;
 -- 3. overwrites the successor, if there is one already.
-
--- include: change_state.sql
 
 -- name: key_jobs_get
 -- Looks up the owner and the successor of a key, without locking them.
@@ -117,3 +153,31 @@ WHERE seq = :seq
     AND queue = :queue
     AND key_state = {KEY_SUCCESSOR}
     AND {is_caller_prepared};
+
+-- ---- passing a key on ---------------------------------------------------------------------------
+
+-- name: successor_get
+-- params: queue, key
+SELECT seq, available_at, id
+FROM jobqueue_job FORCE INDEX (jobqueue_job_unique)
+WHERE queue = :queue
+    AND unique_key = :key
+    AND key_state = {KEY_SUCCESSOR};
+
+-- name: successor_promote
+-- A job with a group needs a journal entry, so it is skipped unless the caller will write one.
+-- params: seq, caller_updates_limits
+UPDATE jobqueue_job FORCE INDEX (PRIMARY)
+SET key_state = {KEY_OWNER},
+    state_or_worker = IF(available_at > {now}, {STATE_DELAYED}, {ready_or_blocked}),
+    {set_state_dependent_columns}
+WHERE seq = :seq
+    AND key_state = {KEY_SUCCESSOR}
+    AND (group_name IS NULL OR :caller_updates_limits);
+
+-- name: successors_without_owner
+SELECT successor.queue, successor.unique_key
+FROM jobqueue_job successor FORCE INDEX (jobqueue_job_state)
+WHERE successor.state_or_worker = {STATE_SUCCESSOR}
+    AND NOT {key_has_owner(successor)}
+LIMIT 32;

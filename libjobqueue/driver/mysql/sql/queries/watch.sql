@@ -11,7 +11,7 @@
 --   video           0            800  there are events, but a worker has the lock for 800 ms more
 --   report        300      0 or less  the coordinator's timer is due in 300 ms
 
--- include: listed_queues.sql
+-- include: status.sql
 
 -- fragment: listed_has_jobs(state)
 (SELECT 1 FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
