@@ -17,11 +17,6 @@ int jobq__flow_not_found(jobq_slice id);
 int jobq__flow_load(jobq__txn *txn, jobq_slice id, jobq__flow_summary *out);
 /* Finds a flow's home queue and reads its status. Returns 0, JOBQ_ENOTFOUND or a store error. */
 int jobq__flow_find(jobq_queue *queue, jobq_slice id, jobq_flow_status *out);
-/* Like jobq__flow_find, for a caller that knows the home queue. */
-int jobq__flow_status_read(jobq__store *store, jobq_slice home, jobq_slice id,
-                           jobq_flow_status *out);
-/* Decodes the stored summary `value`. A damaged one gives the state JOBQ_FLOW_UNREADABLE. */
-jobq_flow_status jobq__flow_status_decode(jobq_slice id, jobq_slice value, jobq_slice home);
 
 /* ---- result.c -------------------------------------------------------------------------------- */
 

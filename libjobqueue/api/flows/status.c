@@ -74,7 +74,7 @@ static jobq_flow_status status_from_summary(const jobq__flow_summary *summary, j
     return status;
 }
 
-jobq_flow_status jobq__flow_status_decode(jobq_slice id, jobq_slice value, jobq_slice home)
+static jobq_flow_status decode_status(jobq_slice id, jobq_slice value, jobq_slice home)
 {
     jobq__flow_summary summary;
 
@@ -103,8 +103,7 @@ int jobq__flow_load(jobq__txn *txn, jobq_slice id, jobq__flow_summary *out)
     return txn->error ? txn->error : jobq__flow_not_found(id);
 }
 
-int jobq__flow_status_read(jobq__store *store, jobq_slice home, jobq_slice id,
-                           jobq_flow_status *out)
+static int read_status(jobq__store *store, jobq_slice home, jobq_slice id, jobq_flow_status *out)
 {
     jobq_slice value;
     jobq__txn txn;
@@ -113,7 +112,7 @@ int jobq__flow_status_read(jobq__store *store, jobq_slice home, jobq_slice id,
     jobq__txn_init(&txn, store, home);
     value = jobq__txn_get(&txn, jobq__flow_summary_key(&txn, id));
     if (value.p)
-        *out = jobq__flow_status_decode(id, value, home);
+        *out = decode_status(id, value, home);
     else
         rc = txn.error ? txn.error : jobq__flow_not_found(id);
     jobq__txn_free(&txn);
@@ -131,7 +130,7 @@ static int search_queues(jobq__store *store, jobq_slice id, jobq_flow_status *ou
     for (const jobq_record *listed = queues.first; listed && rc == JOBQ_ENOTFOUND;
          listed = listed->next)
         if (jobq__flow_may_be_in(id, listed->queue))
-            rc = jobq__flow_status_read(store, listed->queue, id, out);
+            rc = read_status(store, listed->queue, id, out);
     jobq__batch_free(&queues);
     return rc;
 }
@@ -144,7 +143,7 @@ int jobq__flow_find(jobq_queue *queue, jobq_slice id, jobq_flow_status *out)
     if (!jobq_id_is_flow(id.p, id.n))
         return jobq__flow_not_found(id.p ? id : jobq__slice_text(""));
     if (jobq__flow_may_be_in(id, default_queue))
-        rc = jobq__flow_status_read(queue->store, default_queue, id, out);
+        rc = read_status(queue->store, default_queue, id, out);
     if (rc == JOBQ_ENOTFOUND)
         rc = search_queues(queue->store, id, out);
     if (rc == 0)
@@ -198,7 +197,7 @@ static int list_queue(jobq__store *store, jobq_slice name, flow_list *list)
     for (size_t i = 0; i < range.count; i++) {
         if (jobq__flow_id_of_summary_key(range.items[i].key, id)) {
             const jobq_flow_status status =
-                jobq__flow_status_decode(jobq__slice_text(id), range.items[i].value, name);
+                decode_status(jobq__slice_text(id), range.items[i].value, name);
 
             insert_sorted(list, &status);
         }
@@ -259,7 +258,7 @@ static int poll_flow(jobq__store *store, int64_t until_ms, jobq_flow_status *sta
      * the queue's pending flow events have been applied, so apply them and read it again. */
     if (status->state == JOBQ_FLOW_FAILED) {
         jobq__coordinator_catch_up(store, home, /* timeout_ms */ 0);
-        rc = jobq__flow_status_read(store, home, id, status);
+        rc = read_status(store, home, id, status);
     }
     while (rc == 0 && status->finished_at_ms == 0) {
         const int64_t left_ms = until_ms - jobq__clock_mono_ms();
@@ -270,7 +269,7 @@ static int poll_flow(jobq__store *store, int64_t until_ms, jobq_flow_status *sta
             return jobq__error_set(JOBQ_EINTR, "the wait for flow \"%s\" was interrupted",
                                    found.id);
         pause_ms = 2 * pause_ms < MAX_POLL_MS ? 2 * pause_ms : MAX_POLL_MS;
-        rc = jobq__flow_status_read(store, home, id, status);
+        rc = read_status(store, home, id, status);
     }
     return rc;
 }

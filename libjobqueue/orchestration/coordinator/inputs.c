@@ -15,7 +15,7 @@
 
 /* The page sizes. Each entry may change several keys, and all changes must fit into one commit
  * (JOBQ_KV_MAX_KEYS). */
-enum { JOBQ__JOURNAL_PAGE = 500, JOBQ__ARRIVAL_PAGE = 500 };
+enum { JOURNAL_PAGE = 500, ARRIVAL_PAGE = 500 };
 
 enum { MAX_GROUP_BYTES = JOBQ_LANE_MAX };
 
@@ -46,14 +46,14 @@ static void prefetch_arrival_cursor(jobq__txn *txn)
 static void resume_at_cursor(jobq__txn *txn, jobq_kv_read *read)
 {
     jobq_kv_read next = {.queue = txn->queue,
-                         .max_arrivals = JOBQ__ARRIVAL_PAGE,
+                         .max_arrivals = ARRIVAL_PAGE,
                          .arrivals_after = jobq__txn_get(txn, arrival_cursor_key(txn)),
                          .max_bytes = read->max_bytes,
                          .out = read->out};
     const bool has_valid_cursor =
         next.arrivals_after.n > 0 && next.arrivals_after.n <= MAX_GROUP_BYTES;
 
-    if (read->arrival_count < JOBQ__ARRIVAL_PAGE || !has_valid_cursor)
+    if (read->arrival_count < ARRIVAL_PAGE || !has_valid_cursor)
         return;
     jobq__txn_fail(txn, jobq__store_kv_read(txn->store, &next));
     if (!txn->error && next.arrival_count > 0) {
@@ -74,8 +74,8 @@ static void consume_entries(jobq__txn *txn, const jobq_kv_read *read, size_t cou
     commit->entry_count = count - commit->arrival_count;
 
     /* After a full page of arrivals, the next round continues with the following groups. */
-    if (commit->arrival_count == JOBQ__ARRIVAL_PAGE)
-        jobq__txn_put(txn, arrival_cursor_key(txn), read->arrivals[JOBQ__ARRIVAL_PAGE - 1].group);
+    if (commit->arrival_count == ARRIVAL_PAGE)
+        jobq__txn_put(txn, arrival_cursor_key(txn), read->arrivals[ARRIVAL_PAGE - 1].group);
     else
         jobq__txn_delete(txn, arrival_cursor_key(txn));
 }
@@ -219,7 +219,7 @@ static void list_new_inputs(jobq__txn *txn, jobq__inputs *inputs)
         next++->entry = read->arrivals[i];
     for (size_t i = 0; i < read->entry_count; i++)
         next++->entry = read->entries[i];
-    inputs->has_backlog = read->entry_count == JOBQ__JOURNAL_PAGE;
+    inputs->has_backlog = read->entry_count == JOURNAL_PAGE;
 }
 
 static void list_set_aside_inputs(jobq__txn *txn, jobq__inputs *inputs)
@@ -234,10 +234,9 @@ int jobq__inputs_read(jobq__txn *txn, int64_t claim_ms, jobq__inputs *out)
 {
     int claimed;
 
-    *out = (jobq__inputs){.read = {.claim_ms = claim_ms,
-                                   .max_entries = JOBQ__JOURNAL_PAGE,
-                                   .max_arrivals = JOBQ__ARRIVAL_PAGE},
-                          .timers = jobq__timers_range(txn, MAX_TIMERS)};
+    *out = (jobq__inputs){
+        .read = {.claim_ms = claim_ms, .max_entries = JOURNAL_PAGE, .max_arrivals = ARRIVAL_PAGE},
+        .timers = jobq__timers_range(txn, MAX_TIMERS)};
     prefetch_arrival_cursor(txn);
     jobq__aside_prefetch(txn);
     jobq__txn_prefetch_range(txn, &out->timers);

@@ -3,8 +3,6 @@
 
 #define MAX_COUNT JOBQ__RECORD_NUMBER_MAX
 
-#define MAX_COUNT JOBQ__RECORD_NUMBER_MAX
-
 enum { NOT_INDEXED = 0 }; /* the runnable_turn of a group that has no RUNNABLE key */
 
 /* ---- the queue ------------------------------------------------------------------------------- */

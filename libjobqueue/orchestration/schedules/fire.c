@@ -23,13 +23,15 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-enum { CHECKS_PER_ROUND = 100 };
+enum { CHECKS_PER_ROUND = 100 }; /* schedules, after the clock was set back */
 
 enum {
     MISSED_AFTER_MS = 60000, /* missed=skip drops a tick that is later than this */
     MIN_RETRY_MS = 1000,
     MAX_RETRY_MS = 30000
 };
+
+enum { MAX_MISSED_JOBS = 100 }; /* missed=all pushes at most this many of the latest ticks */
 
 /* What all schedules of one round share. */
 typedef struct {
@@ -91,7 +93,7 @@ static void apply_conflicts(jobq__txn *txn, const jobq_journal_entry *entry)
     assumed_last_ms = jobq__decode_int(&in);
     actual_last_ms = jobq__decode_int(&in);
     is_in_range = name.n <= JOBQ__SCHEDULE_NAME_MAX && conflicts >= 1 &&
-                  conflicts <= JOBQ__MAX_MISSED_JOBS && actual_last_ms >= 0 &&
+                  conflicts <= MAX_MISSED_JOBS && actual_last_ms >= 0 &&
                   actual_last_ms <= JOBQ__NEVER_MS;
 
     if (in.failed || !is_in_range) {
@@ -288,7 +290,7 @@ static void set_retry_timer(jobq__txn *txn, const jobq__schedule *schedule)
 static int64_t first_tick_to_push(const jobq__schedule *schedule, const jobq__timing *timing,
                                   int64_t now_ms)
 {
-    const int ticks_to_keep = schedule->missed == JOBQ__MISSED_ALL ? JOBQ__MAX_MISSED_JOBS : 1;
+    const int ticks_to_keep = schedule->missed == JOBQ__MISSED_ALL ? MAX_MISSED_JOBS : 1;
     const int64_t tick_ms =
         jobq__timing_skip_to_last(timing, schedule->next_ms, now_ms, ticks_to_keep);
 

@@ -8,8 +8,6 @@
 #include "orchestration/coordinator/txn/round.h"
 #include "orchestration/coordinator/txn/txn.h"
 
-enum { JOBQ__MAX_MISSED_JOBS = 100 }; /* missed=all pushes at most this many of the latest ticks */
-
 /* If the store's clock is set back by more than this, the schedules' ticks are corrected. */
 enum { JOBQ__CLOCK_STEP_MS = 1000 };
 
