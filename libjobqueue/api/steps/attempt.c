@@ -11,7 +11,7 @@
  *     2    undoes "charge"   SUSPENDED
  *     3    undoes "reserve"  NOT_RETRYABLE, with the error of run 1
  *
- * After run 1, the worker stores an undo request and retries the job (undo_review.c). Runs 2 and 3
+ * After run 1, the worker stores an undo request and retries the job (request_undo.c). Runs 2 and 3
  * find that request when they load the steps, which sets job->undo_run.
  *
  * Runs 1 and 3 end in jobq__job_force_failure. It sets job->suspended to stop the handler, and

@@ -4,7 +4,7 @@
  * steps only return their stored outcomes:
  *
  *     run 1  The steps "reserve" and "charge" succeed. The job then gives up or is cancelled, and
- *            an undo "request" with the reason and error is stored beside the steps.
+ *            an undo request with the reason and error is stored beside the steps.
  *     run 2  jobq__undo_load finds the request, and sets job->undo_run. The handler reaches
  *            "charge", whose undo refunds it. jobq__undo_end_run suspends the job.
  *     run 3  The same happens for "reserve". No undo is left, so the job becomes dead with the

@@ -9,8 +9,6 @@
 
 #include <jobqueue/steps.h>
 
-/* ---- undo runs ------------------------------------------------------------------------------- */
-
 /* The type of job->undo_run, which is NULL in an ordinary run. */
 struct jobq__undo_run {
     jobq__undos undos; /* how many were left when the run began, and which is next */

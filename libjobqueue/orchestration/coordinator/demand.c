@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * If a fetch wants 10 jobs:
+ * The demand follows from what a fetch has returned. If a fetch wants 10 jobs:
  *
  *     it gets                      demand   because
  *     3 jobs                       20       nothing is ready now; this covers two more fetches

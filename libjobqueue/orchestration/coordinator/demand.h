@@ -27,8 +27,8 @@ typedef struct {
 /* Call this after a successful fetch. Fills one element of `out` for each of its queues. */
 void jobq__demand_measure(const jobq_exchange *exchange, jobq__queue_demand *out);
 
-/* `status` is from the fetch; `demand` and `min_priority` are from jobq__demand_measure. Another
- * process may already be doing the work. */
+/* Whether a round would achieve anything in a queue. `status` is from the fetch; `demand` and
+ * `min_priority` are from jobq__demand_measure. Another process may already be doing the work. */
 bool jobq__round_has_work(const jobq_queue_status *status, size_t demand, uint8_t min_priority,
                           int64_t now_ms);
 

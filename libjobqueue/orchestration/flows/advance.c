@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The chain Resize -> Upload takes two rounds:
+ * A round applies all events to the summaries, and then runs the resulting tasks. The chain Resize
+ * -> Upload takes two rounds:
  *
  *                        round 1: "Resize is done"   round 2: "Upload is done"
  *     load_flow          started = 1, done = 0       started = 2, done = 1

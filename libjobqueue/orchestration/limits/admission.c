@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Suppose that the group "acme" has a concurrency of 2, two running jobs and five blocked ones.
- * When one job ends, the next round:
+ * Start reading at jobq__limits_run, at the end. Suppose that the group "acme" has a concurrency of
+ * 2, two running jobs and five blocked ones. When one job ends, the next round:
  *
  * 1. Loads acme, because the journal names it, and the groups whose turn is next.
  * 2. Lowers acme's usage from 2 to 1, which makes it runnable.

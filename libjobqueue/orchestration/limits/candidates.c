@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Suppose that a group has the jobs Export 1, Export 2 and Mail, and that only one Export may run
- * at a time.
+ * A round reads, chooses and records the candidates. Suppose that a group has the jobs Export 1,
+ * Export 2 and Mail, and that only one Export may run at a time.
  *
  * 1. jobq__candidates_read merges the first jobs of each lane into a sorted list of candidates.
  * 2. jobq__candidates_next, called repeatedly, returns the first that may start. The caller sets

@@ -8,24 +8,13 @@ enum { END, MORE };
 
 /* ---- wait lists ------------------------------------------------------------------------------ */
 
-/* Encodes and decodes the keys of a "wait list", a stored index of the jobs that wait for the same
- * limits.
- *
- * Suppose that at most 2 Export jobs may run at once. Each customer's waiting exports form a "lane"
- * (lanes.h), and each lane has a key in the queue's sorted key-value map:
+/* The keys with the same condition are one wait list, which is sorted by turn:
  *
  *                 |---- condition ----|
  *     key type    selectors    priority   turn   lane
  *     WAIT_LIST   {Export}     5          70     Alice's exports
- *     WAIT_LIST   {Export}     5          85     Bob's exports
- *
- * The selectors are hashes of the job names, tags or arguments whose limits the lane waits for. The
- * priority is that of its most urgent job, and the turn is its place in line.
- *
- * The keys with the same condition are one wait list. When another export may start, a worker reads
- * the first keys with that prefix, and finds that Alice is next. */
+ *     WAIT_LIST   {Export}     5          85     Bob's exports */
 
-/* The stored form of a condition and of its selectors. Invalid input sets in->failed. */
 static void encode_condition(jobq__buf *out, jobq__condition condition)
 {
     jobq__encode_bytes(out, condition.selectors);
@@ -49,8 +38,7 @@ static jobq__condition decode_condition(jobq__decoder *in)
     return condition;
 }
 
-/* Writes the prefix that all keys of a wait list share to the transaction's encoding buffer, and
- * returns that buffer. jobq__txn_encoded then returns a copy of the buffer's contents. */
+/* Writes the prefix that all keys of a wait list share to the encoder. */
 static jobq__buf *begin_wait_list_key(jobq__txn *txn, jobq__condition condition)
 {
     jobq__buf *key = jobq__txn_encoder(txn);
@@ -60,7 +48,6 @@ static jobq__buf *begin_wait_list_key(jobq__txn *txn, jobq__condition condition)
     return key;
 }
 
-/* Builds the key of the lane `name`. */
 static jobq_slice make_wait_list_key(jobq__txn *txn, jobq__condition condition, int64_t turn,
                                      jobq_slice name)
 {
@@ -71,7 +58,6 @@ static jobq_slice make_wait_list_key(jobq__txn *txn, jobq__condition condition, 
     return jobq__txn_encoded(txn);
 }
 
-/* Returns a request for the list's first `limit` keys, for the caller to read into list->page. */
 jobq_kv_range jobq__wait_list_range(jobq__txn *txn, const jobq__wait_list *list, size_t limit)
 {
     jobq_slice prefix;
@@ -81,7 +67,6 @@ jobq_kv_range jobq__wait_list_range(jobq__txn *txn, const jobq__wait_list *list,
     return jobq__txn_prefix_range(txn, prefix, limit);
 }
 
-/* Returns the lane's name in the i-th key that was read from the list. */
 jobq_slice jobq__wait_list_lane(const jobq__wait_list *list, size_t i, int64_t *turn_out)
 {
     jobq__decoder in = jobq__decoder_of(list->page.items[i].key);
@@ -298,7 +283,7 @@ jobq__lane *jobq__lane_get(jobq__txn *txn, jobq__lane *base, jobq_slice selector
     return last->next;
 }
 
-/* The three cases are:
+/* The three cases, with the example of lanes.h:
  * - Its jobs match a selector, as Alice's exports do.
  * - Its group must run in order, so that her mails wait for the limit of an export ahead of them.
  * - Workers are busy with more urgent jobs. The condition then has the priority of the lane's first

@@ -24,9 +24,8 @@
 /* What a lane's next job waits for, apart from the limits of its group and queue. */
 typedef struct {
     jobq_slice selectors; /* concatenated hashes; the limit of each must allow another job */
-    /* The highest priority in the lane, or JOBQ__TOP_PRIORITY if unknown. While workers are busy
-     * with ready jobs of priority 5, a less urgent job would occupy its limit without starting. The
-     * round then has a `min_priority` of 5, and skips the lanes below that. */
+    /* The highest priority in the lane, or JOBQ__TOP_PRIORITY if unknown. A round skips the lanes
+     * below its min_priority. */
     uint8_t priority;
 } jobq__condition;
 
@@ -38,8 +37,8 @@ typedef struct jobq__wait_list {
 
     /* The remaining fields last for one round. */
 
-    /* Whether a lane of the jobs without a group (the "default group") is in this list. Such a lane
-     * needs no key, because every round loads that group anyway. */
+    /* Whether a lane of the default group is in this list. Such a lane needs no key, because every
+     * round loads that group anyway. */
     bool has_default_group_lane;
     jobq_kv_range page; /* the keys that this round has read */
 } jobq__wait_list;

@@ -60,7 +60,7 @@ bool jobq__queue_has_runnable(jobq__queue_state *queue, uint8_t min_priority);
 /* Returns how many of the `demand` wanted jobs fit into the queue's own limit and one commit. */
 int64_t jobq__queue_admissible(const jobq__queue_state *queue, size_t demand);
 
-/* Direct access to the record, for rebuild.c. Decoding needs out->rules, and returns false if the
+/* Direct access to the record, for repair.c. Decoding needs out->rules, and returns false if the
  * record is unreadable. */
 jobq_slice jobq__queue_state_key(jobq__txn *txn);
 bool jobq__queue_state_decode(jobq__txn *txn, jobq_slice value, jobq__queue_state *out);
@@ -109,7 +109,7 @@ jobq_kv_range jobq__runnable_range(jobq__txn *txn, size_t limit);
 jobq_slice jobq__runnable_key(jobq__txn *txn, int64_t turn, jobq_slice group);
 jobq_slice jobq__runnable_key_group(jobq_slice key);
 
-/* Direct access to the record, for rebuild.c. Decoding needs out->name, and returns false if the
+/* Direct access to the record, for repair.c. Decoding needs out->name, and returns false if the
  * record is unreadable. */
 bool jobq__group_state_decode(jobq__txn *txn, jobq_slice value, const jobq__rule *rule,
                               jobq__group_state *out);

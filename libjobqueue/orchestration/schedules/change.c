@@ -49,8 +49,8 @@ typedef int attempt_fn(schedule_ref *ref, void *argument);
  *     being removed        -       bulk        -                  random
  *
  * Another process may move the schedule to another queue at any time, so writes use optimistic
- * concurrency. The caller reads the location into a schedule_ref. If that is out of date by
- * the time of a write, the write returns LOCATION_CHANGED, and the caller starts again. */
+ * concurrency. The caller reads the location into a schedule_ref. If that is out of date by the
+ * time of a write, the write returns LOCATION_CHANGED, and the caller starts again. */
 
 static int fail_not_found(jobq_slice name)
 {
@@ -369,8 +369,8 @@ static void stop_ticks(jobq__txn *txn, const schedule_ref *ref, const void *unus
     jobq__schedule_put(txn, &schedule);
 }
 
-/* Step 3: stores the definition that the location carries. put_definition reads the
- * next tick from the old queue. */
+/* Step 3: stores the definition that the location carries. put_definition reads the next tick from
+ * the old queue. */
 static void put_moved(jobq__txn *txn, const schedule_ref *ref, const void *argument)
 {
     const jobq_slice *encoded_definition = argument;

@@ -8,11 +8,6 @@
 
 #include <jobqueue/statement.h>
 
-/* ---- the footer's rule ----------------------------------------------------------------------- */
-
-/* The rule in the footer of a time zone file, such as "CET-1CEST,M3.5.0,M10.5.0/3" (RFC 8536,
- * section 3.3). It gives the zone's offsets after the last transition that the file lists. */
-
 /* A stretch of Unix time, from `start` up to but excluding `end`, in which local time is `offset`
  * seconds ahead of UTC. INT64_MIN and INT64_MAX mean that it is unbounded. */
 typedef struct {
@@ -31,13 +26,13 @@ typedef struct {
     int64_t seconds; /* after local midnight; may be negative or exceed a day */
 } jobq__zone_change;
 
+/* The rule in the footer of a time zone file, such as "CET-1CEST,M3.5.0,M10.5.0/3" (RFC 8536,
+ * section 3.3). It gives the zone's offsets after the last transition that the file lists. */
 typedef struct {
     int64_t standard_offset, dst_offset; /* seconds ahead of UTC */
     bool has_dst;
     jobq__zone_change dst_start, dst_end;
 } jobq__zone_rule;
-
-/* ---- the file's tables ----------------------------------------------------------------------- */
 
 /* A zone is a list of transitions, the times at which its offset from UTC changes. The tables point
  * into the file's contents. A zero-initialized zone is UTC. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Suppose that "charge" has the undo "refund". If it fails, the handler catches the exception and
- * goes on to "invoice":
+ * Only a failed step needs more than a look at its state. Suppose that "charge" has the undo
+ * "refund". If it fails, the handler catches the exception and goes on to "invoice":
  *
  *     record of "charge"             when the handler reaches "charge"
  *     none, or RUNNING               execute it
@@ -214,8 +214,8 @@ int jobq__steps_begin(jobq_job *job, const char *name, jobq_step_kind kind, bool
     return 0;
 }
 
-/* A crash or a "stall" (a run that was cut short without using a try) shows that a run was
- * interrupted, but not where, because the start of a step's first try is usually not stored.
+/* A crash or a stall shows that a run was interrupted, but not where, because the start of a step's
+ * first try is usually not stored.
  *
  * Suppose that a handler has the steps A, B and C, and that only A is stored after a crash. The
  * crash may have happened in B. It cannot have happened in C, because B would then be stored. So

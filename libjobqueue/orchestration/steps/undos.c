@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * This job has failed in run 4, and is half undone:
+ * The state of a rollback is not stored, but computed from the attachments. This job has failed in
+ * run 4, and is half undone:
  *
  *     position   step       its undo
  *     1          sign_up    not needed, because of the commit

@@ -196,7 +196,7 @@ static flow_message message_of(const jobq_journal_entry *entry)
                                                : (flow_message){0};
 }
 
-/* A message to the own queue cannot be duplicated, so it has no source or number. */
+/* A message to the same queue cannot be duplicated, so it has no source or number. */
 void jobq__event_list_flush(jobq__event_list *list, jobq__txn *txn)
 {
     if (list->count > 0)

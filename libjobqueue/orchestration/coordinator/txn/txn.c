@@ -21,6 +21,7 @@ typedef struct jobq__txn_item {
     bool is_changed; /* the commit must write it */
 } item;
 
+/* For jobq__txn_run: */
 enum {
     CLAIM_MS = 1000, /* when the claim expires */
     /* How long to wait for the claim before taking it by force. Busy workers could otherwise keep

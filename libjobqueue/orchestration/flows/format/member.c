@@ -3,9 +3,10 @@
 
 /* ---- nodes ----------------------------------------------------------------------------------- */
 
-/* A member has up to two records, keyed by the flow's id and its own index. Its "node" lists the
- * members that wait for it, and holds its job until that can be pushed. Its "unmet" count says how
- * many members it still waits for. If C needs A and B, and D needs C, the flow starts with:
+/* Dependencies take up to two records per member, keyed by the flow's id and its own index. Its
+ * "node" lists the members that wait for it, and holds its job until that can be pushed. Its
+ * "unmet" count says how many members it still waits for. If C needs A and B, and D needs C, the
+ * flow starts with:
  *
  *     member   index   node.dependents   node.push        unmet
  *     A        0       C                 already pushed
