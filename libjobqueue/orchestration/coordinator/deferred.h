@@ -10,7 +10,7 @@
 
 #include <jobqueue/steps.h>
 
-#include "orchestration/coordinator/txn/round.h"
+#include "orchestration/coordinator/txn/round_data.h"
 
 /* ---- in the application ---------------------------------------------------------------------- */
 

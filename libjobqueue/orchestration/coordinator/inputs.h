@@ -9,7 +9,7 @@
 #define JOBQ_ORCHESTRATION_COORDINATOR_INPUTS_H
 
 #include "orchestration/coordinator/txn/aside.h"
-#include "orchestration/coordinator/txn/round.h"
+#include "orchestration/coordinator/txn/round_data.h"
 
 /* The inputs of one round. The transaction owns their memory, which outlasts a rollback. */
 typedef struct {

@@ -15,7 +15,7 @@
 #include "orchestration/coordinator/deferred.h"
 #include "orchestration/coordinator/inputs.h"
 #include "orchestration/coordinator/txn/outbox.h"
-#include "orchestration/coordinator/txn/round.h"
+#include "orchestration/coordinator/txn/round_data.h"
 #include "orchestration/flows/advance.h"
 #include "orchestration/limits/admission.h"
 #include "util/clock.h"

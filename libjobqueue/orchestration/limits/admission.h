@@ -5,7 +5,7 @@
 #ifndef JOBQ_ORCHESTRATION_LIMITS_ADMISSION_H
 #define JOBQ_ORCHESTRATION_LIMITS_ADMISSION_H
 
-#include "orchestration/coordinator/txn/round.h"
+#include "orchestration/coordinator/txn/round_data.h"
 
 /* Call this before the round takes the claim, so that the data arrives in the same round trip.
  * `next_groups` then receives the start of the runnable index. */

@@ -5,7 +5,7 @@
 #ifndef JOBQ_ORCHESTRATION_LIMITS_FAIRNESS_H
 #define JOBQ_ORCHESTRATION_LIMITS_FAIRNESS_H
 
-#include "orchestration/coordinator/txn/round.h"
+#include "orchestration/coordinator/txn/round_data.h"
 #include "orchestration/limits/stride.h"
 
 /* The first jobs or groups in line may be unable to run, for example because of a pause. A round

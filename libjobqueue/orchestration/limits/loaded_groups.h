@@ -11,7 +11,7 @@
 #ifndef JOBQ_ORCHESTRATION_LIMITS_LOADED_GROUPS_H
 #define JOBQ_ORCHESTRATION_LIMITS_LOADED_GROUPS_H
 
-#include "orchestration/coordinator/txn/round.h"
+#include "orchestration/coordinator/txn/round_data.h"
 #include "orchestration/limits/state.h"
 
 /* Step 1: makes the transaction's next read fill `next_groups` with the first runnable keys. */

@@ -5,7 +5,7 @@
 #ifndef JOBQ_ORCHESTRATION_SCHEDULES_FIRE_H
 #define JOBQ_ORCHESTRATION_SCHEDULES_FIRE_H
 
-#include "orchestration/coordinator/txn/round.h"
+#include "orchestration/coordinator/txn/round_data.h"
 #include "orchestration/coordinator/txn/txn.h"
 
 /* If the store's clock is set back by more than this, the schedules' ticks are corrected. */

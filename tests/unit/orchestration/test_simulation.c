@@ -20,7 +20,7 @@
 #include "driver/store/store.h"
 #include "orchestration/coordinator/demand.h"
 #include "orchestration/coordinator/round.h"
-#include "orchestration/coordinator/txn/round.h"
+#include "orchestration/coordinator/txn/round_data.h"
 #include "unit/core/limit_options.h"
 #include "unit/core/store.h"
 #include "util/clock.h"

@@ -7,7 +7,7 @@
 #ifndef JOBQ_ORCHESTRATION_COORDINATOR_TXN_ASIDE_H
 #define JOBQ_ORCHESTRATION_COORDINATOR_TXN_ASIDE_H
 
-#include "orchestration/coordinator/txn/round.h"
+#include "orchestration/coordinator/txn/round_data.h"
 
 /* ---- the stored inputs ----------------------------------------------------------------------- */
 

@@ -14,7 +14,7 @@
 #ifndef JOBQ_ORCHESTRATION_COORDINATOR_TXN_OUTBOX_H
 #define JOBQ_ORCHESTRATION_COORDINATOR_TXN_OUTBOX_H
 
-#include "orchestration/coordinator/txn/round.h"
+#include "orchestration/coordinator/txn/round_data.h"
 
 /* ---- building a message ---------------------------------------------------------------------- */
 

@@ -6,8 +6,8 @@
  * cannot finish its work sets a timer for the rest. One that cannot handle an input fails the
  * transaction, and the round then finds that input and sets it aside.
  */
-#ifndef JOBQ_ORCHESTRATION_COORDINATOR_TXN_ROUND_H
-#define JOBQ_ORCHESTRATION_COORDINATOR_TXN_ROUND_H
+#ifndef JOBQ_ORCHESTRATION_COORDINATOR_TXN_ROUND_DATA_H
+#define JOBQ_ORCHESTRATION_COORDINATOR_TXN_ROUND_DATA_H
 
 #include "orchestration/coordinator/txn/timers.h"
 
