@@ -17,8 +17,6 @@ typedef struct {
     jobq_job_number field;
 } job_variable;
 
-/* STALLS counts consecutive deliveries lost to an expired lease. FENCE is a fencing token, which
- * increases with every delivery. */
 static const job_variable numbers[] = {
     {"VERSION", JOBQ_JOB_VERSION},       {"PRIORITY", JOBQ_JOB_PRIORITY},
     {"ATTEMPT", JOBQ_JOB_ATTEMPT},       {"FAILURES", JOBQ_JOB_FAILURES},
@@ -43,8 +41,8 @@ static char *format_variable(const char *name, const char *value)
     return asprintf(&entry, "JOBQUEUE_%s=%s", name, value) < 0 ? NULL : entry;
 }
 
-/* Returns the job's context (the key-value pairs that the push attached) as a JSON object, or NULL.
- * The pairs are written as MessagePack and then converted, so that the library escapes them. */
+/* Returns the job's context as a JSON object, or NULL. The pairs are written as MessagePack and
+ * then converted, so that the library escapes them. */
 static char *context_to_json(const jobq_job *job)
 {
     jobq_writer *writer = jobq_writer_new(/* max bytes */ 1 << 20);

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Runs an external program for each job. exec.c implements the worker, spawn.c starts the program,
- * program.c waits for it, split_args.c splits its command line, and environment.c builds its
- * environment.
+ * What the parts of `jobqueue work --exec` share.
  */
 #ifndef JOBQUEUE_CLI_EXEC_H
 #define JOBQUEUE_CLI_EXEC_H
@@ -49,8 +47,7 @@ void os_kill_on_parent_exit(void);
 /* Resolves an executable, searching $PATH if the name has no slash. Returns 0 or an errno. */
 int program_find(const char *name, char *path, size_t size);
 /* Starts the program with `in` as its stdin and `err` as its stderr. Returns 0 or an errno value.
- * The program stays in this process group, because the worker's supervisor process kills the group
- * on a timeout. */
+ * The program stays in this process group, because the master kills the group on a timeout. */
 int program_spawn(const char *path, char *const *args, char *const *env, int in, int err,
                   pid_t *pid_out);
 /* Call at the start of main. The worker starts each job's program through "jobqueue --exec-child",

@@ -170,8 +170,8 @@ static bool try_reap(pid_t pid, program_result *result)
     return rc == pid || (rc < 0 && errno == ECHILD);
 }
 
-/* Forwards an interrupt (a timeout or a stop request) as SIGTERM. The worker's supervisor process
- * sends SIGKILL if that is not enough. */
+/* Forwards an interrupt (a timeout or a stop request) as SIGTERM. The master sends SIGKILL if that
+ * is not enough. */
 static void forward_interrupt(jobq_job *job, pid_t pid, program_result *result)
 {
     char drained[64];

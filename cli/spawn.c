@@ -85,7 +85,7 @@ int program_run_wrapper(int argc, char **argv)
     enum { OPTION = 1, PARENT_PID, PATH, FIRST_ARG };
 
     if (argc <= FIRST_ARG || strcmp(argv[OPTION], wrapper_option) != 0)
-        return -1; /* this process is not the wrapper, so main() continues */
+        return -1;
     os_kill_on_parent_exit();
     /* The worker died before the signal was requested, so the kernel will not send it. */
     if (getppid() != (pid_t)strtol(argv[PARENT_PID], NULL, 10))

@@ -3,8 +3,6 @@
  * Prepares the store for a command. jobq__cli_open creates the queue handle, deals with a SQLite
  * file that does not exist, and expands what the user has abbreviated: a job name without its
  * namespace, and short ids. The file also builds lists of arguments.
- *
- * Unless noted, an int result is 0, or the exit code of an error that has already been printed.
  */
 #include "console/cli.h"
 
@@ -64,14 +62,6 @@ static bool may_create_store(const jobq__cli *cli)
     return cli->if_missing == JOBQ__IF_MISSING_WARN;
 }
 
-/* If the store is a file that does not exist, does what the command has chosen in cli->if_missing:
- *
- * - CREATE and WARN let the driver create the file, silently or with a notice.
- * - EMPTY reads from an empty store instead. Read-only commands must not create the file, because
- *   the path may be misspelled.
- * - FAIL is for monitoring commands, to which an empty store would look healthy.
- * - FAIL_IF_DEFAULT is WARN if the user has given a DSN, and otherwise FAIL. It is for services
- *   such as the dashboard, which may start before the workers have created the file. */
 static int handle_missing_store(jobq__cli *cli)
 {
     const jobq__store *store = cli->queue->store;
@@ -152,7 +142,7 @@ static bool is_id_argument(const jobq__cli *cli, size_t i)
 {
     const char *syntax = cli->command->arguments;
 
-    /* In "QUEUE|FLOW", only the prefix tells the id of a flow (such as a batch) from a queue. */
+    /* In "QUEUE|FLOW", only the prefix tells the id of a flow from a queue. */
     if (strstr(syntax, "FLOW"))
         return strncmp(cli->parsed.args.items[i], JOBQ__FLOW_ID_PREFIX,
                        strlen(JOBQ__FLOW_ID_PREFIX)) == 0;

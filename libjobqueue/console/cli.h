@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
  * The state of one invocation of the command line: its parsed arguments and its store connection.
- * commands.c lists the commands, option_table.c lists their options, and cmd/ implements them.
- *
- * The binding is the host program that embeds the command line: the jobqueue program, PHP or
- * Python.
  */
 #ifndef JOBQ_CONSOLE_CLI_H
 #define JOBQ_CONSOLE_CLI_H
@@ -21,7 +17,9 @@
 /* ALARM means that a monitoring command ran, and found a problem. */
 enum { JOBQ__EXIT_OK = 0, JOBQ__EXIT_FAILED = 1, JOBQ__EXIT_USAGE = 2, JOBQ__EXIT_ALARM = 3 };
 
-/* What a command does if the store is a SQLite file that does not exist. */
+/* What a command does if the store is a SQLite file that does not exist. A read-only command must
+ * not create it, because the path may be misspelled. A monitoring command must fail, because an
+ * empty store would look healthy. */
 typedef enum {
     JOBQ__IF_MISSING_CREATE, /* create it silently */
     JOBQ__IF_MISSING_WARN,   /* create it, and print a notice */
@@ -65,8 +63,8 @@ typedef struct {
     jobq__arg_list contexts, assignments; /* --context and --set */
     const char *to, *step, *signal_key;
     bool dry_run, force, fresh;
-    bool hard;         /* cancel also interrupts running handlers */
-    bool without_undo; /* also delete jobs whose compensations (as in a saga) have not run */
+    bool hard;
+    bool without_undo;
 
     /* Pauses, limits and schedules */
     jobq_selector selector; /* --name, --tag, --arg and --group */
@@ -115,16 +113,13 @@ typedef struct {
     bool store_missing; /* the store does not exist, and `queue` is an empty substitute */
     const char *display_dsn;
 
-    /* Output. A command writes its result to the object `json`. Without --json the writes have no
-     * effect, so they need no condition. Printing an error or notice closes the object, unless a
-     * list or object inside it is still open. */
+    /* Output. Printing an error or notice closes the object `json`, unless a list or object inside
+     * it is still open. */
     jobq__json *json;
     jobq__terminal terminal;
 
     jobq__arena arena; /* for temporary strings and lists; freed when the command returns */
 } jobq__cli;
-
-/* These functions return 0, or print an error and return the exit code. */
 
 /* Opens or reopens cli->queue, which connects on its first use. Also replaces an abbreviated --name
  * or ids in cli->parsed with the full ones, so read those only after this call. */

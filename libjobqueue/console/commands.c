@@ -1,15 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * The tables of commands and of their aliases, which drive parsing, help, the manual page and shell
- * completion. commands.h describes the members, and option_table.c lists each command's options.
- *
- * `scope` selects the library options that a command also accepts, such as those of a push.
- * `if_missing` says what it does if the store is a SQLite file that does not exist; by default it
- * creates the file.
- *
- * In the help texts, a dead job has failed for good, and a blocked job is held back by a limit or
- * pause. A flow is a chain, batch or graph of jobs. An undo reverses a part of a job, like a saga's
- * compensation. A signal to a job is a named value for which its handler can wait.
+ * completion.
  */
 #include "console/commands.h"
 
@@ -408,8 +400,7 @@ static const jobq__command commands[] = {
     },
 };
 
-/* The names of Laravel's queue commands, where they differ from ours. An alias implies its
- * `option`. Any name may have the prefix "queue:", and with `needs_prefix` it must. */
+/* The names of Laravel's queue commands, where they differ from ours. */
 static const jobq__alias aliases[] = {
     {.name = "continue", .command = "resume"},
     {.name = "failed", .command = "jobs", .option = "--state=dead"},

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The entry point of the command line: parses the arguments and runs the command. The binding is
- * the host program that calls it: the jobqueue program, PHP or Python.
+ * The entry point of the command line: parses the arguments and runs the command.
  */
 #include <errno.h>
 #include <string.h>
@@ -88,7 +87,6 @@ int jobq_console_main(const jobq_console *console, int argc, char *const *argv)
     code = jobq__cli_parse(&cli, argc, argv);
     if (code == 0) {
         jobq__terminal_detect(&cli.terminal, cli.parsed.no_color);
-        /* Commands write their JSON result unconditionally. Without a stream, it is discarded. */
         cli.json->out = jobq__cli_prints_json(&cli) ? stdout : NULL;
         code = run_command(&cli);
         jobq__json_end(cli.json);

@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The table of the options that exist only on the command line, such as --json.
- *
- * Each row names one of the setters that precede the table. A setter validates a value and stores
- * it in the option's member of cli->parsed. It returns 0, or prints an error and returns the exit
- * code.
+ * A setter validates a value and stores it in the option's member of cli->parsed.
  */
 #include "console/option_table.h"
 
@@ -429,7 +425,5 @@ const jobq__cli_option jobq__cli_options[] = {
 
 const size_t jobq__cli_option_count = JOBQ_ARRAY_LENGTH(jobq__cli_options);
 
-/* The option that names the code that runs the jobs. The host program provides its name (--exec,
- * --bootstrap or --app), placeholder and description. */
 const jobq__cli_option jobq__source_option = {
     "", "", "", "work " ACTION_COMMANDS, FIELD(source), set_string};

@@ -13,16 +13,14 @@ typedef struct jobq__cli_option {
     const char *description; /* NULL hides the option from the help */
     const char *commands;    /* that accept it, separated by spaces; NULL for all */
     size_t offset;           /* of the field in cli->parsed that receives the value */
-    /* Validates a value and stores it in cli->parsed. Returns 0, or prints an error and returns the
-     * exit code. */
+    /* Validates a value and stores it in cli->parsed. */
     int (*set)(jobq__cli *cli, const struct jobq__cli_option *option, const char *value);
 } jobq__cli_option;
 
 extern const jobq__cli_option jobq__cli_options[];
 extern const size_t jobq__cli_option_count;
 
-/* The option that names the code that runs the jobs. The host program provides its name (--exec,
- * --bootstrap or --app), placeholder and description. */
+/* The binding provides its name, placeholder and description. */
 extern const jobq__cli_option jobq__source_option;
 
 #endif

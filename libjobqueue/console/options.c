@@ -1,12 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Looks up the options of a command for the parser, the help and the completion scripts. A
- * jobq__option_view describes an option of any of these kinds:
- *
- *  - Console options, such as --json, exist only on the command line (option_table.c).
- *  - Library options, such as --tries, are those that DSNs, PHP and Python also use (config/).
- *  - The source option names the code that runs the jobs. The binding, the program that embeds the
- *    command line, chooses its name: --exec in jobqueue, --bootstrap in PHP and --app in Python.
+ * The table of the console options, and the lookup of all options of a command.
  */
 #include "console/options.h"
 
@@ -73,8 +67,6 @@ static bool is_reached(size_t *to_skip)
     return false;
 }
 
-/* Gets the i-th library option of a scope, that is, of a place where options can be set, such as a
- * worker or a push. */
 bool jobq__option_in_scope(int scope, size_t i, jobq__option_view *out)
 {
     size_t to_skip = i;
@@ -115,8 +107,7 @@ static bool accepts_source(const jobq_console *binding, const jobq__command *com
     return command->run == jobq__cmd_work || binding->load;
 }
 
-/* Gets the command's i-th visible option, or returns false past the end. The source option comes
- * first, then the console options, then the library options. */
+/* The source option comes first, then the console options, then the library options. */
 bool jobq__option_at(const jobq_console *binding, const jobq__command *command, size_t i,
                      jobq__option_view *out)
 {

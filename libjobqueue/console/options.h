@@ -14,8 +14,7 @@ typedef enum {
     JOBQ__SECTION_GLOBAL
 } jobq__option_section;
 
-/* Describes a console option (command line only, see option_table.c) or a library option (defined
- * in the table that DSNs and the language bindings also use). */
+/* A console option, a library option or the source option. */
 typedef struct {
     char name[48];        /* kebab-case, without the leading dashes */
     char placeholder[24]; /* "DURATION"; "" for a flag */
@@ -28,7 +27,7 @@ typedef struct {
 } jobq__option_view;
 
 /* Gets the command's i-th option, or the i-th global option if `command` is NULL. Returns false
- * past the end. `binding` describes the host program, which may add an option such as --exec. */
+ * past the end. */
 bool jobq__option_at(const jobq_console *binding, const jobq__command *command, size_t i,
                      jobq__option_view *out);
 /* Gets the i-th library option of a scope (JOBQ_SCOPE_*, such as worker or push). Returns false
@@ -41,8 +40,7 @@ bool jobq__option_needs_value(const jobq__option_view *view);
 /* Returns "default X; RANGE", only the range, or NULL if the option has neither. For a flag that
  * is on by default, says how to turn it off. */
 const char *jobq__option_value_help(jobq__cli *cli, const jobq__option_view *view);
-/* Sets a console option. `value` is NULL if none was given. Returns 0, or prints an error and
- * returns the exit code. */
+/* Sets a console option. `value` is NULL if none was given. */
 int jobq__option_apply(jobq__cli *cli, const jobq__option_view *view, const char *value);
 
 #endif

@@ -2,10 +2,6 @@
  *
  * Parses argv into a command, options and positional arguments. Errors suggest a similar name, or
  * the command that a misplaced option belongs to.
- *
- * Options of the library, such as --tries, are stored in cli->conf, and those that only the command
- * line has, such as --json, in cli->parsed. Unless noted, an int result is 0, or the exit code of
- * an error that has already been printed.
  */
 #include "console/parse.h"
 
@@ -57,9 +53,7 @@ static const char *list_valid_uses(const jobq__cli *cli, const char *name, jobq_
     return jobq__buf_text(out);
 }
 
-/* The jobqueue program, PHP and Python share this parser, but each has its own option to name the
- * code that runs the jobs. Rejects such an option by saying whose it is. Returns 0 for other
- * names. */
+/* Rejects the source option of another binding by saying whose it is. Returns 0 for other names. */
 static int reject_other_programs_option(jobq__cli *cli, const char *name)
 {
     static const struct {

@@ -7,8 +7,7 @@
 
 #include "console/cli.h"
 
-/* Sets cli->command, cli->parsed and cli->conf. Returns 0, or prints an error and returns
- * the exit code. */
+/* Sets cli->command, cli->parsed and cli->conf. */
 int jobq__cli_parse(jobq__cli *cli, int argc, char *const *argv);
 
 #endif

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: MIT
  *
- * Takes over the terminal for a full-screen view such as "stats --watch", and reads its keys.
  * Signals that would end the program are blocked and polled instead, so that the terminal is always
  * restored.
  */
@@ -90,7 +89,6 @@ static int read_keys(char keys_out[JOBQ__SCREEN_MAX_KEYS])
     return count;
 }
 
-/* Returns the number of keys that were pressed, or -1 if the program should end. */
 int jobq__screen_wait(jobq__screen *screen, int64_t timeout_ms,
                       char keys_out[JOBQ__SCREEN_MAX_KEYS])
 {

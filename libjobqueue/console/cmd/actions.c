@@ -2,8 +2,6 @@
  *
  * The cancel, retry, delete and move commands. run_action asks for confirmation if needed, lets the
  * library apply the action, and prints totals such as "3 retried, 1 skipped".
- *
- * An int result is 0, or the exit code of an error that has already been printed.
  */
 #include <jobqueue/sys/fields.h>
 #include <jobqueue/sys/rerun.h>
@@ -223,7 +221,6 @@ static void warn_if_target_idle(jobq__cli *cli, const char *to)
     jobq_workers_free(workers);
 }
 
-/* Returns the exit code. */
 static int report(const action_command *command)
 {
     jobq__cli *cli = command->cli;

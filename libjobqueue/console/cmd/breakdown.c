@@ -2,7 +2,7 @@
  *
  * "jobs --breakdown": instead of listing the matching jobs, counts them by state, queue, name,
  * argument, tag and so on. Each row is one value of one field, such as the queue "mail", with its
- * share of the jobs. A '>' before a column title aligns it right.
+ * share of the jobs.
  */
 #include "console/cmd/breakdown.h"
 

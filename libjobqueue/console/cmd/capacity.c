@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
  * The capacity command: shows or sets the maximum number of jobs in a queue.
- *
- * Writes to cli->json have no effect without --json.
  */
 #include <string.h>
 

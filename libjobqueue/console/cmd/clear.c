@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
  * The clear command: deletes the waiting jobs of queues.
- *
- * An int result is 0, or the exit code of an error that has already been printed. Writes to
- * cli->json have no effect without --json.
  */
 #include <jobqueue/control.h>
 #include <string.h>

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
  * The doctor command: prints one line per finding of the health checks.
- *
- * Writes to cli->json have no effect without --json.
  */
 
 #include "console/commands.h"

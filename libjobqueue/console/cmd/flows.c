@@ -1,11 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The commands for flows. A flow is a chain, batch or graph of jobs. Those jobs are its members,
- * and each has a key, which names it within the flow. "flows" lists the flows, while "jobs", "show"
- * and "wait" come here when they are given the id of one.
- *
- * Functions return an exit code. Writes to cli->json have no effect without --json. A '>' before a
- * column title aligns it right.
+ * The flows command, and what "jobs", "show" and "wait" do with the id of a flow.
  */
 #include "console/cmd/flows.h"
 
@@ -209,8 +204,8 @@ static void print_status(jobq__cli *cli, const jobq_flow_status *flow)
     printf("%-10s %" PRId64 " (%" PRId64 " pending, %" PRId64 " done, %" PRId64 " failed, %" PRId64
            " skipped)\n",
            "members", flow->total, flow->pending, flow->done, flow->failed, flow->skipped);
-    /* These have failed for good. Unlike `failed`, the number includes the flow's callback jobs,
-     * and leaves out cancelled and deleted members. */
+    /* Unlike `failed`, the number includes the flow's callback jobs, and leaves out cancelled and
+     * deleted members. */
     if (flow->dead > 0)
         printf("%-10s %" PRId64 "\n", "dead jobs", flow->dead);
     if (flow->failed_job_id[0])

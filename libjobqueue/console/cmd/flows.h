@@ -1,14 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * What the commands "show", "wait" and "jobs" do if they are given the id of a flow, that is,
- * of a chain, batch or graph of jobs.
+ * What the commands "show", "wait" and "jobs" do if they are given the id of a flow.
  */
 #ifndef JOBQ_CONSOLE_CMD_FLOWS_H
 #define JOBQ_CONSOLE_CMD_FLOWS_H
 
 #include "console/cli.h"
 
-/* The store must be open. Both return the exit code. */
+/* The store must be open. */
 int jobq__flow_show(jobq__cli *cli, const char *id);
 int jobq__flow_wait(jobq__cli *cli, const char *id, int64_t timeout_ms);
 /* Implements "jobs" for the flow in the first argument. */

@@ -1,10 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * The help command, which describes the commands, the library's options or the version. Its text
- * comes from the command and option tables. `cli->binding` describes the host program (jobqueue,
- * PHP or Python).
- *
- * Writes to cli->json have no effect without --json.
+ * comes from the command and option tables.
  */
 #include <jobqueue/sys/array.h>
 #include <jobqueue/sys/binding.h>
@@ -16,7 +13,6 @@
 
 /* ---- help options ---------------------------------------------------------------------------- */
 
-/* An option's scopes are the places where it can be set. */
 static const struct {
     int scope;
     const char *name;
@@ -185,7 +181,6 @@ static void print_command(jobq__cli *cli, const jobq__command *command)
            command->exit_codes ? command->exit_codes : "0 success");
 }
 
-/* Answers "help NAME", where NAME is a command, "options" or "version". Returns the exit code. */
 static int show_subject(jobq__cli *cli, const char *name)
 {
     const jobq__command *command = jobq__command_find(name);

@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The jobs command: lists one page of the jobs that match a filter. The id of a flow (a chain,
- * batch or graph of jobs) is passed on to flows.c.
- *
- * An int result is an exit code. Writes to cli->json have no effect without --json.
+ * The jobs command: lists one page of the jobs that match a filter.
  */
 #include <string.h>
 
@@ -23,8 +20,6 @@ static void print_empty_page(jobq__cli *cli, const char *notice)
         jobq__cli_notice(cli, "%s", notice);
 }
 
-/* Implements --breakdown, which prints grouped counts of the matching jobs instead of a list. If no
- * job matches, prints `empty_notice` and returns `empty_code`. */
 static int show_breakdown(jobq__cli *cli, const char *empty_notice, int empty_code)
 {
     const int64_t count = jobq__print_breakdown(cli);
@@ -64,7 +59,7 @@ static int list_jobs(jobq__cli *cli, const char *empty_notice, int empty_code)
     if (has_jobs)
         jobq__print_job_page(cli, scan, first_job);
     rc = jobq_scan_finish(scan, &result);
-    if (has_jobs) /* result.next is the cursor of the next page, or "" */
+    if (has_jobs)
         jobq__json_string(cli->json, "next", *result.next ? result.next : NULL);
     if (rc < 0)
         return jobq__cli_fail(cli);
@@ -74,7 +69,7 @@ static int list_jobs(jobq__cli *cli, const char *empty_notice, int empty_code)
                          result.next);
     if (!has_jobs)
         print_empty_page(cli, empty_notice);
-    if (result.has_read_history) /* say how far back the history of done jobs goes */
+    if (result.has_read_history)
         jobq__note_history_range(cli, parsed->filter.queue);
     return has_jobs ? JOBQ__EXIT_OK : empty_code;
 }
@@ -97,7 +92,7 @@ static int list_queue(jobq__cli *cli, const char *queue)
         filter->queue = queue;
 
     /* A plain "jobs mail" lists the ready jobs, whereas a search such as "jobs mail --tag=vip"
-     * covers all states. has_filter is set by any filter option except --state. */
+     * covers all states. */
     if (queue && !cli->parsed.has_filter) {
         if (!filter->state)
             filter->state = "ready";

@@ -1,13 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The limit command, which sets, removes or lists concurrency and rate limits. A table title that
- * starts with '>' is aligned to the right.
- *
- * A limit applies to a whole queue, or to the jobs that a selector picks by name, tag, argument or
- * group (a key given at the push, such as a tenant). cli->conf has the limit's settings, such as
- * --rate, and its `set_count` says how many were given.
- *
- * An int result is an exit code. Writes to cli->json have no effect without --json.
+ * The limit command, which sets, removes or lists concurrency and rate limits.
  */
 #include <jobqueue/limits.h>
 #include <string.h>
@@ -62,7 +55,7 @@ static int change_limit(jobq__cli *cli)
         return jobq__cli_usage(cli, "--remove removes the whole limit and takes no other options; "
                                     "to drop one option, set the limit again without it");
     if (cli->parsed.remove)
-        cli->if_missing = JOBQ__IF_MISSING_EMPTY; /* do not create a missing SQLite file */
+        cli->if_missing = JOBQ__IF_MISSING_EMPTY;
     code = cli->parsed.remove ? jobq__cli_open(cli) : jobq__cli_open_known_queues(cli, &queue, 1);
     if (code)
         return code;
@@ -88,7 +81,6 @@ static const char *format_usage(jobq__cli *cli, int64_t used, int64_t limit)
     return jobq__cli_format(cli, "%lld of %lld", (long long)used, (long long)limit);
 }
 
-/* Formats whether the jobs of a group must run in order. */
 static const char *format_ordered(const jobq_limit *limit)
 {
     if (limit->ordered < 0) /* not set */
@@ -136,7 +128,7 @@ static void write_json(jobq__cli *cli, const jobq_limits *limits, const jobq_lim
     jobq_pauses_fields(pauses, "pauses", JOBQ__JSON_FIELDS(cli->json));
 }
 
-/* Also lists the pauses of selected jobs, for which the library uses the same type. */
+/* Also lists the pauses of selected jobs. */
 static int list_limits(jobq__cli *cli)
 {
     const char *queue = cli->parsed.args.count > 0 ? cli->parsed.args.items[0] : NULL;
@@ -156,7 +148,7 @@ static int list_limits(jobq__cli *cli)
         print_table(cli, limits);
     else
         jobq__cli_notice(cli, "no limits");
-    jobq__print_pauses(cli, pauses); /* prints nothing with --json */
+    jobq__print_pauses(cli, pauses);
     jobq_limits_free(pauses);
     jobq_limits_free(limits);
     return code;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Parses one input line of "push -" into a message, that is, a job to be pushed. An example:
+ * Parses one input line of "push -" into a message. An example:
  *
  *   {"name": "mail.send", "payload": {"to": 7}, "queue": "mail", "delay": 60}
  *
@@ -102,8 +102,7 @@ static int read_context(line_parser *parser, const jobq_token *map)
     return rc;
 }
 
-/* A guard is a Redis script that must return true for the job to be pushed. The message takes it as
- * MessagePack. null means that there is no guard. */
+/* The message takes a guard as MessagePack. null means that there is none. */
 static int read_guard(line_parser *parser, const jobq_token *value)
 {
     jobq_writer *writer = jobq_writer_new(SIZE_MAX);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Converts one input line of "push -" into a message, that is, a job to be pushed.
+ * Converts one input line of "push -" into a message.
  */
 #ifndef JOBQ_CONSOLE_CMD_NDJSON_H
 #define JOBQ_CONSOLE_CMD_NDJSON_H

@@ -10,9 +10,6 @@
  *     pause --worker=ID         a worker
  *
  * A queue name of NULL stands for the global pause.
- *
- * An int result is 0, or the exit code of an error that has already been printed. Writes to
- * cli->json have no effect without --json.
  */
 #include <jobqueue/control.h>
 #include <string.h>
@@ -26,7 +23,6 @@ static bool has_selector(jobq__cli *cli)
     return jobq__selector_label(cli, cli->parsed.selector) != NULL;
 }
 
-/* Opens the store and lists the queues in the arguments. */
 static int open_named_queues(jobq__cli *cli, bool pause, jobq__arg_list *queues)
 {
     int code;

@@ -1,9 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Describes pauses and limits for the commands that set or list them. Their selector says to which
- * jobs of a queue they apply: those with a name, tag, argument or group. Their attribution says who
- * set them, when and why.
- */
+/* SPDX-License-Identifier: MIT */
 #include "console/cmd/pauses.h"
 
 #include <string.h>
@@ -83,7 +78,6 @@ const char *jobq__attribution_label(jobq__cli *cli, jobq_attribution attribution
                             jobq__cli_sanitize(cli, attribution.note));
 }
 
-/* The library describes a pause with the same struct as a limit. */
 void jobq__print_pause(jobq__cli *cli, const jobq_limit *pause)
 {
     const char *jobs = jobq__selector_label(

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Describes pauses and limits, both of which the library returns as a jobq_limit. Their selector
- * restricts them to the jobs with a certain name, tag, argument or group. Their attribution says
- * who set them, when and why.
+ * Describes pauses and limits, both of which the library returns as a jobq_limit. Their attribution
+ * says who set them, when and why.
  */
 #ifndef JOBQ_CONSOLE_CMD_PAUSES_H
 #define JOBQ_CONSOLE_CMD_PAUSES_H

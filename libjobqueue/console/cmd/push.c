@@ -4,9 +4,7 @@
  *
  *     push NAME [JSON]      one job
  *     push NAME --raw       one job, whose encoded payload (its "body") is on standard input
- *     push -, push --raw    one job per line of standard input, which push_stdin.c handles
- *
- * A message is a job that has yet to be pushed. Writes to cli->json have no effect without --json.
+ *     push -, push --raw    one job per line of standard input
  */
 #include "console/cmd/push.h"
 
@@ -98,8 +96,6 @@ static void print_result(jobq__cli *cli, const jobq_message *message, int result
         jobq__cli_notice(cli, "%s", explain_duplicate(cli, result));
 }
 
-/* Prints the error and returns the exit code. JOBQ_EUNKNOWN means that the job may have been
- * stored, for example because the connection broke before the reply. */
 static int report_push_error(jobq__cli *cli, const jobq_message *message)
 {
     const jobq_error *err = jobq_error_last();

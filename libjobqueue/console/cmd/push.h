@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Builds a message (a job to be pushed) from the command line, for the push and schedule commands.
+ * Builds a message from the command line, for the push and schedule commands.
  */
 #ifndef JOBQ_CONSOLE_CMD_PUSH_H
 #define JOBQ_CONSOLE_CMD_PUSH_H

@@ -3,9 +3,6 @@
  * "push -" and "push --raw": reads one job per line from standard input and pushes them in bounded
  * chunks. A chunk is also sent when no input is available, so that jobs from a slow producer are
  * not delayed. Rejected lines are reported and skipped. A store error ends the command.
- *
- * Each line is a JSON object, which ndjson.c parses. The command prints one id per job or, with
- * --json, a list of results followed by totals. Writes to cli->json have no effect without --json.
  */
 #include <errno.h>
 #include <jobqueue/sys/bulk.h>
@@ -41,7 +38,6 @@ typedef struct {
 
 /* ---- reporting ------------------------------------------------------------------------------- */
 
-/* Counts and prints a job that was stored, replaced another, or was dropped as a duplicate. */
 static void report_accepted(bulk_push *bulk, int64_t line_number, const jobq_message *m)
 {
     const char *id = jobq_message_id(m);
@@ -116,7 +112,6 @@ static void send_chunk(bulk_push *bulk)
 
 /* ---- lines ----------------------------------------------------------------------------------- */
 
-/* Parses a line and adds its job to the chunk, which is sent if it is then full. */
 static void add_message(bulk_push *bulk, const char *p, size_t n)
 {
     jobq_message *m = jobq_bulk_next(bulk->chunk);
@@ -141,8 +136,7 @@ static bool is_blank(jobq__buf *line)
     return strspn(jobq__buf_text(line), " \t\r") >= line->n;
 }
 
-/* Processes the line that has been collected in partial_line, unless it is blank, and empties the
- * buffer. A buffer that a long line has enlarged is freed. */
+/* A buffer that a long line has enlarged is freed. */
 static void end_line(bulk_push *bulk)
 {
     bulk->line_number++;

@@ -2,9 +2,6 @@
  *
  * The restart and stop commands. They store a request for the workers, and do not wait for them to
  * react.
- *
- * An int result is 0, or the exit code of an error that has already been printed. Writes to
- * cli->json have no effect without --json.
  */
 #include <jobqueue/control.h>
 #include <jobqueue/sys/binding.h>
@@ -56,7 +53,6 @@ int jobq__cmd_restart(jobq__cli *cli)
     if (code)
         return code;
 
-    /* The JSON result has the generation: how often all workers have been asked to restart. */
     generation = jobq_queue_restart_mark(cli->queue).generation;
     if (generation < 0)
         return jobq__cli_fail(cli);

@@ -1,16 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * The schedule command, which manages schedules (periodic jobs). Its forms are:
+ * The schedule command. Its forms are:
  *
  *   schedule [--queue=QUEUE]             lists the schedules
  *   schedule --cron=...                  prints when such a schedule would run
  *   schedule NAME JOB [JSON] --cron=...  creates or updates one
  *   schedule NAME                        prints its next runs
  *   schedule NAME --pause                controls it, as do --resume, --run and --remove
- *
- * cli->conf has the options that a schedule stores, such as --cron and --queue, and its `set_count`
- * says how many were given. An int result is an exit code. Writes to cli->json have no effect
- * without --json.
  */
 #include <jobqueue/schedule.h>
 #include <string.h>
@@ -96,7 +92,6 @@ static int print_runs(jobq__cli *cli, const char *name)
     return JOBQ__EXIT_OK;
 }
 
-/* Applies --pause, --resume, --remove or --run. Without any of them, prints the next runs. */
 static int control_schedule(jobq__cli *cli, const char *name)
 {
     const size_t n = strlen(name);
@@ -130,7 +125,6 @@ static const char *format_status(jobq__cli *cli, const jobq_schedule_info *sched
     return schedule->held ? jobq__cli_format(cli, "held: %s", schedule->held) : "active";
 }
 
-/* Builds both a table and JSON. --json decides which of them is printed. */
 static void print_schedules(jobq__cli *cli, const jobq_schedules *schedules)
 {
     const jobq_schedule_info *schedule;
@@ -209,7 +203,7 @@ int jobq__cmd_schedule(jobq__cli *cli)
         return jobq__cli_usage(cli, "to create or change a schedule, give both NAME and JOB");
 
     if (!has_job)
-        cli->if_missing = JOBQ__IF_MISSING_EMPTY; /* do not create a missing SQLite file */
+        cli->if_missing = JOBQ__IF_MISSING_EMPTY;
     if (!has_name)
         return list_or_preview(cli);
 

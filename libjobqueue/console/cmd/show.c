@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The show command: prints one job, or exports it with --raw. The id of a flow (a chain, batch or
- * graph of jobs) is passed on to flows.c. An int result is an exit code.
+ * The show command: prints one job, or exports it with --raw.
  */
 #include <jobqueue/steps.h>
 #include <string.h>
@@ -33,8 +32,8 @@ static void set_has_steps(const jobq_step_info *step, void *has_steps)
     *(bool *)has_steps = true;
 }
 
-/* Prints the job as a line for "push -". A job with steps (parts of its handler whose results are
- * stored) is refused, because the export lacks those results and the steps would run again. */
+/* Prints the job as a line for "push -". A job with steps is refused, because the export lacks
+ * those results and the steps would run again. */
 static int export_job(jobq__cli *cli, const char *id, const jobq_info *info)
 {
     bool has_steps = false;

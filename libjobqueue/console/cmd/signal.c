@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The signal command: sends a job a named value for which its handler can wait, such as an
- * approval. This is not a Unix signal.
- *
- * An int result is 0, or the exit code of an error that has already been printed. Writes to
- * cli->json have no effect without --json.
+ * The signal command, which sends a signal to a job with steps.
  */
 #include <jobqueue/steps.h>
 #include <string.h>

@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * The stats command: prints the job counts of each queue, its pauses and the job names that are
- * failing. --minutes adds throughput and run times. A '>' before a column title aligns it right.
- *
- * Unless noted, an int result is 0, or the exit code of an error that has already been printed.
+ * failing. --minutes adds throughput and run times.
  */
 #include <jobqueue/control.h>
 #include <jobqueue/sys/array.h>
@@ -18,13 +16,11 @@
 #include "server/snapshot.h"
 #include "util/str.h"
 
-/* Everything that is shown about one queue. */
 typedef struct {
     const char *queue;
     jobq_health health;
     jobq_worker_count workers;
 
-    /* The library describes a pause with the same type as a limit. */
     const jobq_limit *queue_pause; /* the queue's own pause, or else that of all queues, or NULL */
     int64_t paused_until_ms;       /* 0 if it is not paused, or paused indefinitely */
     jobq_limits *partial_pauses;   /* of the jobs with some name, tag, argument or group */
@@ -242,7 +238,7 @@ static int print_failing(jobq__cli *cli)
 
     if (out.count > 0) {
         printf("\nfailing in the last %lld minutes:\n", (long long)(span_ms / 60000));
-        jobq__table_end(&out.table); /* prints the rows that add_failing has collected */
+        jobq__table_end(&out.table);
     }
     return 0;
 }

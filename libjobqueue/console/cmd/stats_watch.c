@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * "stats --watch": an interactive terminal view of queues and workers. run_loop redraws the screen,
- * and then waits for a key or the next refresh. A table title that starts with '>' is aligned to
- * the right.
+ * and then waits for a key or the next refresh.
  */
 #include <jobqueue/control.h>
 #include <jobqueue/sys/array.h>
@@ -265,7 +264,7 @@ static void run_loop(watch_view *view, jobq__screen *screen)
 
         draw(view);
         count = jobq__screen_wait(screen, refresh_ms, keys);
-        if (count < 0) /* a signal such as SIGTERM, or the terminal was closed */
+        if (count < 0)
             return;
         for (int i = 0; i < count && !view->stop; i++)
             handle_key(view, keys[i]);

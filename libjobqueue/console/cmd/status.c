@@ -2,8 +2,6 @@
  *
  * The status command, a health check (rule N12). Each problem is printed as an error, so with
  * --quiet the command prints exactly what cron should mail.
- *
- * An int result is 0, or the exit code of an error that has already been printed.
  */
 #include <jobqueue/schedule.h>
 #include <string.h>

@@ -2,8 +2,6 @@
  *
  * The migrate command, which creates or updates the store's schema, and the copy command, which
  * copies a whole store into another.
- *
- * Writes to cli->json have no effect without --json.
  */
 
 #include "api/copy/copy.h"

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The wait command: waits for a job to finish and prints its result. flows.c does the same for a
- * flow, that is, a chain, batch or graph of jobs.
+ * The wait command: waits for a job to finish and prints its result.
  */
 #include <string.h>
 
@@ -48,7 +47,7 @@ int jobq__cmd_wait(jobq__cli *cli)
     if (jobq_id_is_flow(id, strlen(id)))
         return jobq__flow_wait(cli, id, timeout_ms);
     rc = jobq_queue_wait(cli->queue, id, strlen(id), timeout_ms, &info);
-    /* An error that comes with `info` means that the job is dead: it has failed for good. */
+    /* An error that comes with `info` means that the job is dead. */
     if (rc < 0 && !info)
         return jobq__cli_fail(cli);
     if (rc < 0)

@@ -1,14 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * The work command. It validates the options, and leaves running the worker to the "binding", the
- * program that embeds this command line (jobqueue, PHP or Python). There are two cases:
+ * The work command. It validates the options, and leaves running the worker to the binding. There
+ * are two cases:
  *
  * - An option names the code that runs the jobs, as in `work --app=tasks`, and the binding loads
  *   it.
  * - The application is already loaded, and has passed its worker as binding.ready_worker.
- *
- * jobq__cmd_work, at the end, is the entry point. Unless noted, an int result is 0, or the exit
- * code of an error that has already been printed.
  */
 #include <string.h>
 #include <sys/stat.h>
@@ -21,7 +18,6 @@
 
 /* ---- what the binding calls for --reload ----------------------------------------------------- */
 
-/* Tells the binding whether this process runs under --reload. */
 bool jobq_console_reloads(void)
 {
     return jobq__pools_is_reload_mode();
@@ -39,13 +35,8 @@ void jobq_console_loaded(const char *path, size_t n)
 
 /* ---- options --------------------------------------------------------------------------------- */
 
-/* cli->parsed has the arguments and the command's own options. cli->conf has the worker options
- * from the command line, with their values in its member `s`. */
-
-/* Points the application's worker at another store.
- *
- * A store's restart mark counts its restart requests, and a worker stops when the mark differs from
- * the one that it remembers. It must therefore remember that of the new store. */
+/* A worker stops when the store's restart mark differs from the one that it remembers, so it must
+ * remember that of the new store. */
 static int switch_connection(jobq__cli *cli, jobq_worker *worker, const char *connection)
 {
     if (jobq_queue_select(worker->queue, connection) < 0)
@@ -88,8 +79,7 @@ static int select_output(jobq__cli *cli)
     return jobq_conf_set(cli->conf, "output", format, strlen(format)) < 0 ? jobq__cli_fail(cli) : 0;
 }
 
-/* Requires the source option (--exec, --bootstrap or --app), which names the code that runs the
- * jobs. A binding that passes its own worker has no such option. */
+/* A binding that passes its own worker has no source option. */
 static int check_source(const jobq__cli *cli)
 {
     const char *option = cli->binding.source_option, *hint = "";

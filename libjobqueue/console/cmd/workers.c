@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The workers command, which lists the live workers (those whose heartbeat has not expired).
- *
- * An int result is an exit code. Writes to cli->json have no effect without --json.
+ * The workers command, which lists the live workers.
  */
 
 #include <string.h>
@@ -70,7 +68,6 @@ static void print_running_jobs(jobq__cli *cli, const jobq_workers *workers)
     jobq__table_end(&t);
 }
 
-/* Builds both a table and JSON. --json decides which of them is printed. */
 static void print_workers(jobq__cli *cli, const jobq_workers *workers)
 {
     size_t job_count = 0;

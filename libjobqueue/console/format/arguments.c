@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Formats a job's arguments for the terminal. Arguments are the named values of a payload by which
- * jobs can be selected, such as customer=42. The library provides them as a MessagePack map.
+ * The library provides a job's arguments as a MessagePack map.
  */
 #include "console/format/arguments.h"
 

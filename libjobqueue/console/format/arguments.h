@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Formats a job's arguments (the named values of its payload, such as customer=42) for the
- * terminal. The strings are sanitized and belong to `cli`.
+ * Formats a job's arguments for the terminal. The strings are sanitized and belong to `cli`.
  */
 #ifndef JOBQ_CONSOLE_FORMAT_ARGUMENTS_H
 #define JOBQ_CONSOLE_FORMAT_ARGUMENTS_H

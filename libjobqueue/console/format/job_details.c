@@ -6,9 +6,7 @@
  *     queue      mail
  *     state      dead (timed_out)
  *
- * print_details, at the end, lists the fields in order. Internal details appear only with --raw. A
- * dead job has failed for good, and a reserved job is held by a worker. Steps are the parts of a
- * handler whose results are stored; steps.c prints them.
+ * print_details, at the end, lists the fields in order. Internal details appear only with --raw.
  */
 #include <jobqueue/sys/array.h>
 #include <jobqueue/sys/rerun.h>
@@ -32,8 +30,7 @@ static void print_field(const char *label, const char *string)
         printf("%-10s %s\n", label, string);
 }
 
-/* Returns a colon and what a blocked job waits for, or "" for other jobs. A group is a key given
- * at the push, such as a tenant, to which limits can apply. */
+/* Returns a colon and what a blocked job waits for, or "" for other jobs. */
 static const char *describe_blockage(jobq__cli *cli, const jobq_info *info)
 {
     const char *cause = jobq__describe_wait(jobq__job_string(cli, info, JOBQ_INFO_BLOCKED_BY));
@@ -78,9 +75,7 @@ static void print_state(jobq__cli *cli, const jobq_info *info)
     putchar('\n');
 }
 
-/* Prints a line such as "attempt 2 (2 deliveries, 1 failure, ...)". A delivery hands the job to a
- * worker, and a release puts it back without a failure. A stall is a delivery whose lease expired
- * before the job was recorded as running. */
+/* Prints a line such as "attempt 2 (2 deliveries, 1 failure, ...)". */
 static void print_counters(const jobq_info *info)
 {
     static const struct {

@@ -1,11 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Prints a page of the "jobs" command. Each job is added to both a table and cli->json, and --json
- * decides which of them is printed. In the table's titles, '>' aligns a column to the right, and
- * '?' omits it if it is empty.
- *
- * A dead job has failed for good. A blocked job is held back by a limit or a pause. A reserved job
- * is held by a worker, and is shown as running.
+ * Prints a page of the "jobs" command.
  */
 #include "console/format/job_page.h"
 
@@ -18,7 +13,6 @@
 #include "console/format/status.h"
 #include "console/format/table.h"
 
-/* A job is snoozed (put back for later) when a worker has no handler for it. */
 static const char *format_last_error(jobq__cli *cli, const jobq_info *info)
 {
     return jobq_info_number(info, JOBQ_INFO_SNOOZED) ? "snoozed: no matching handler yet"
@@ -177,7 +171,6 @@ void jobq__print_job_page(jobq__cli *cli, jobq_scan *scan, const jobq_info *job)
     }
     jobq__json_close(cli->json, ']');
     end_table(&jobs, cli);
-    /* An undo reverses a completed step of a job that has failed, like a saga's compensation. */
     if (failed_undos > 0 && jobq__cli_prints_text(cli))
         jobq__cli_notice(cli,
                          "an undo failed in %lld of these jobs, so steps may still be in effect; "

@@ -1,8 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Prints errors and notices, maps errors to exit codes, and formats values for display. Returned
- * strings are valid until the command ends, and are "" if memory runs out.
- */
+/* SPDX-License-Identifier: MIT */
 #include "console/format/print.h"
 
 #include <jobqueue/sys/array.h>
@@ -16,8 +12,6 @@
 
 enum { LINE_SIZE = 2048 };
 
-/* Prints a line in which a quoted command such as "jobqueue migrate" gets the name under which the
- * user runs this program, such as "python -m jobqueue". */
 void jobq__cli_print_hint(const jobq__cli *cli, FILE *out, const char *text)
 {
     const char *match;

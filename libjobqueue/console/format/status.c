@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Describes the states of jobs and queues for the command line's tables. The library calls a job
- * "reserved" while a worker holds it. The tables say "running", although the worker may only have
- * prefetched the job.
+ * The library calls a job "reserved" while a worker holds it. The tables say "running", although
+ * the worker may only have prefetched the job.
  */
 #include "console/format/status.h"
 

@@ -1,13 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Prints the steps of a job for "show". A step is a named part of a handler whose outcome is
- * stored: a function, a sleep, a wait for a signal or a call of child jobs. An undo is a function
- * that reverses a step after the job has failed or was cancelled, like a saga's compensation.
- *
- * A signal is a named value that is sent to the job. A step's key is an idempotency key for
- * external services. The summary is the library's list of a job's steps, and is NULL if it could
- * not be read.
- */
+/* SPDX-License-Identifier: MIT */
 #include "console/format/steps.h"
 
 #include "console/format/print.h"
@@ -98,9 +89,8 @@ static const char *format_result(jobq__cli *cli, const jobq_step_info *info)
 {
     const jobq_step *step = &info->step;
     const jobq_step_value value = step->value;
-    /* A long step can save a cursor from which it continues, and that is its value until it ends.
-     * A signal that arrived before the job waited for it also has the state RUNNING, but its value
-     * is the one that was sent. */
+    /* A running step's value is its checkpoint. A signal that arrived before the job waited for it
+     * also has the state RUNNING, but its value is the one that was sent. */
     const bool is_checkpoint =
         step->state == JOBQ_STEP_RUNNING && info->kind != JOBQ_STEP_KIND_SIGNAL;
     const char *text;

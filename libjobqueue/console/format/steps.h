@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Prints the steps of a job (the named parts of its handler, whose outcomes are stored) as text or
- * as JSON. A job is undone when its steps are reversed, as in a saga.
+ * Prints the steps of a job as text or as JSON.
  */
 #ifndef JOBQ_CONSOLE_FORMAT_STEPS_H
 #define JOBQ_CONSOLE_FORMAT_STEPS_H

@@ -90,8 +90,7 @@ void jobq__table_add_int(jobq__table *table, int64_t value)
     jobq__table_add(table, cell);
 }
 
-/* The titles are stored as the first row of cells. A leading '>' aligns the column to the right,
- * and a leading '?' hides it until it gets a cell that is not empty. */
+/* The titles are stored as the first row of cells. */
 void jobq__table_begin(jobq__table *table, const jobq__cli *cli, ...)
 {
     const char *title;

@@ -1,7 +1,4 @@
-/* SPDX-License-Identifier: MIT
- *
- * Terminal detection, colours and the progress bar.
- */
+/* SPDX-License-Identifier: MIT */
 #include "console/format/terminal.h"
 
 #include <stdio.h>

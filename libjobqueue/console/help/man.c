@@ -191,8 +191,6 @@ static void print_options(jobq__cli *cli, const jobq__command *command,
         puts(".El");
 }
 
-/* Prints a command's subsection. Its summary begins with a lowercase letter, which is
- * capitalized. */
 static void print_command(jobq__cli *cli, const jobq__command *command)
 {
     const char *example = jobq__command_example(cli, command);
@@ -212,7 +210,6 @@ static void print_command(jobq__cli *cli, const jobq__command *command)
                                    command->exit_codes ? command->exit_codes : "0 success"));
 }
 
-/* Prints a section of related commands, under the topic's title in capitals. */
 static void print_topic(jobq__cli *cli, jobq__topic topic)
 {
     const jobq__command *command;
