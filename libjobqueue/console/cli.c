@@ -95,7 +95,7 @@ static int handle_missing_store(jobq__cli *cli)
 static jobq_name_lookup build_name_lookup(const jobq__cli *cli)
 {
     const jobq__cli_args *parsed = &cli->parsed;
-    const bool is_action = cli->command->run != jobq__cmd_jobs;
+    const bool is_action = !jobq__command_is(cli->command, "jobs");
     jobq_name_lookup lookup = {.name = parsed->selector.name};
 
     /* "jobs" and the actions (retry, delete, move and cancel) keep --name in `filter`. */
@@ -110,7 +110,7 @@ static jobq_name_lookup build_name_lookup(const jobq__cli *cli)
         lookup.queue = parsed->args.items[0];
     if (parsed->remove)
         lookup.use = JOBQ_NAME_FOR_LIMIT_REMOVAL;
-    else if (cli->command->run == jobq__cmd_resume)
+    else if (jobq__command_is(cli->command, "resume"))
         lookup.use = JOBQ_NAME_FOR_RESUME;
     else
         lookup.use = JOBQ_NAME_FOR_NEW_RULE;

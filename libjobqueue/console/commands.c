@@ -396,7 +396,6 @@ static const jobq__command commands[] = {
         .details = "\"help options\" lists the library's options with their defaults, ranges and "
                    "scopes. \"help version\", or --version, also shows the available drivers.",
         .max_args = 1,
-        .run = jobq__cmd_help,
     },
 };
 
@@ -442,7 +441,7 @@ const char *jobq__command_example(jobq__cli *cli, const jobq__command *command)
 {
     const jobq_console *binding = &cli->binding;
 
-    if (command->run == jobq__cmd_work && binding->source_option)
+    if (jobq__command_is(command, "work") && binding->source_option)
         return jobq__cli_format(cli, "%s %s --%s=%s", cli->program, command->example,
                                 binding->source_option, binding->source_placeholder);
     return jobq__cli_format(cli, "%s %s", cli->program, command->example);

@@ -5,6 +5,8 @@
 #ifndef JOBQ_CONSOLE_COMMANDS_H
 #define JOBQ_CONSOLE_COMMANDS_H
 
+#include <string.h>
+
 #include "console/cli.h"
 
 enum { JOBQ__ANY_NUMBER = -1 };
@@ -34,8 +36,13 @@ typedef struct jobq__command {
     jobq__if_missing if_missing; /* what it does if the store's SQLite file does not exist */
     int min_args, max_args;      /* max_args may be JOBQ__ANY_NUMBER */
     const char *exit_codes;      /* help text; NULL if there is only "0 success" */
-    int (*run)(jobq__cli *cli);  /* returns the exit code */
+    int (*run)(jobq__cli *cli);  /* NULL for "help", which reads this table */
 } jobq__command;
+
+static inline bool jobq__command_is(const jobq__command *command, const char *name)
+{
+    return command && strcmp(command->name, name) == 0;
+}
 
 /* Another name of a command. The list of commands in the help omits it. */
 typedef struct {

@@ -41,7 +41,9 @@ static int run_command(jobq__cli *cli)
         return jobq__cli_usage(cli, "no command given; run \"%s help\" for a list", cli->program);
     cli->if_missing = cli->command->if_missing;
     code = check_arguments(cli);
-    return code ? code : cli->command->run(cli);
+    if (code)
+        return code;
+    return cli->command->run ? cli->command->run(cli) : jobq__cmd_help(cli);
 }
 
 /* A full disk or closed pipe under stdout must not look like success. */

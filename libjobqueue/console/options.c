@@ -104,7 +104,7 @@ static bool accepts_source(const jobq_console *binding, const jobq__command *com
 {
     if (!command || !binding->source_option || !accepts_option(command, &jobq__source_option))
         return false;
-    return command->run == jobq__cmd_work || binding->load;
+    return jobq__command_is(command, "work") || binding->load;
 }
 
 /* The source option comes first, then the console options, then the library options. */
@@ -115,10 +115,10 @@ bool jobq__option_at(const jobq_console *binding, const jobq__command *command, 
 
     if (accepts_source(binding, command) && is_reached(&to_skip)) {
         describe_source_option(binding, out);
-        if (command->run == jobq__cmd_delete)
+        if (jobq__command_is(command, "delete"))
             out->description =
                 "use this application's store, and also delete its records of the jobs";
-        else if (command->run != jobq__cmd_work)
+        else if (!jobq__command_is(command, "work"))
             out->description = "use this application's store";
         return true;
     }

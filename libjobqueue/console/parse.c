@@ -80,7 +80,7 @@ static int reject_option(jobq__cli *cli, const char *name)
 
     jobq__buf_free(&buffer);
     /* Celery's users will try --concurrency, which here is an option of "limit". */
-    if (cli->command && strcmp(cli->command->name, "work") == 0 && strcmp(name, "concurrency") == 0)
+    if (jobq__command_is(cli->command, "work") && strcmp(name, "concurrency") == 0)
         return jobq__cli_usage(cli, "unknown option --concurrency, did you mean --processes?");
     if (*uses && cli->command)
         return jobq__cli_usage(cli, "\"%s\" does not accept --%s; it is an option of %s",
@@ -103,7 +103,7 @@ static int reject_option(jobq__cli *cli, const char *name)
 /* Options of Laravel's queue:work that Supervisor files pass, and that have no meaning here. */
 static bool is_ignored(const jobq__cli *cli, const char *arg)
 {
-    return cli->command && strcmp(cli->command->name, "work") == 0 &&
+    return jobq__command_is(cli->command, "work") &&
            jobq__str_list_contains(
                "--daemon --force --no-interaction -n --ansi --no-ansi -v -vv -vvv", arg,
                strlen(arg));
@@ -112,7 +112,7 @@ static bool is_ignored(const jobq__cli *cli, const char *arg)
 /* Accepts --delay, which is Laravel's former name for the worker's --backoff. */
 static const char *resolve_option_alias(const jobq__cli *cli, const char *name)
 {
-    const bool is_work = cli->command && strcmp(cli->command->name, "work") == 0;
+    const bool is_work = jobq__command_is(cli->command, "work");
 
     return is_work && strcmp(name, "delay") == 0 ? "backoff" : name;
 }

@@ -201,7 +201,7 @@ int jobq__cmd_help(jobq__cli *cli)
 {
     if (cli->parsed.completion)
         return jobq__completion_print(cli, cli->parsed.completion);
-    if (cli->command && cli->command->run != jobq__cmd_help)
+    if (cli->command && !jobq__command_is(cli->command, "help"))
         return show_subject(cli, cli->command->name);
     if (cli->parsed.args.count > 0)
         return show_subject(cli, cli->parsed.args.items[0]);
