@@ -13,19 +13,6 @@
 int exec_work(void *user_data, const char *command_line, const char *dsn, const char *const *queues,
               size_t count, const jobq_conf *overrides);
 
-/* ---- split_args.c ---------------------------------------------------------------------------- */
-
-/* Splits a command line at unquoted whitespace. A backslash escapes the next character; inside
- * double quotes it only escapes " and \. Returns a NULL-terminated array in a single allocation,
- * which the caller frees, or NULL with *error_out set. */
-char **split_args(const char *command_line, const char **error_out);
-
-/* ---- environment.c --------------------------------------------------------------------------- */
-
-/* Returns the current environment plus the job's JOBQUEUE_* variables, or NULL if out of memory. */
-char **job_env_new(const jobq_job *job);
-void job_env_free(char **env);
-
 /* ---- platform.c ------------------------------------------------------------------------------ */
 
 #ifndef __linux__
@@ -42,21 +29,15 @@ int os_process_fd(pid_t pid);
 extern const bool os_can_kill_on_parent_exit;
 void os_kill_on_parent_exit(void);
 
-/* ---- spawn.c --------------------------------------------------------------------------------- */
+/* ---- program.c ------------------------------------------------------------------------------- */
 
 /* Resolves an executable, searching $PATH if the name has no slash. Returns 0 or an errno. */
 int program_find(const char *name, char *path, size_t size);
-/* Starts the program with `in` as its stdin and `err` as its stderr. Returns 0 or an errno value.
- * The program stays in this process group, because the master kills the group on a timeout. */
-int program_spawn(const char *path, char *const *args, char *const *env, int in, int err,
-                  pid_t *pid_out);
 /* Call at the start of main. The worker starts each job's program through "jobqueue --exec-child",
  * a wrapper that makes the program die when the worker dies. If this process is that wrapper, the
  * function executes the program, and returns an exit code only if that fails. In any other process
  * it returns -1. */
 int program_run_wrapper(int argc, char **argv);
-
-/* ---- program.c ------------------------------------------------------------------------------- */
 
 enum { LAST_LINE_SIZE = 1024 };
 

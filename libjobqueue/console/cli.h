@@ -42,7 +42,7 @@ typedef struct jobq__threshold {
     int64_t value;
 } jobq__threshold;
 
-/* The parsed command line. Most members have the name of their option (see option_table.c).
+/* The parsed command line. Most members have the name of their option (see options.c).
  * An option that was not given leaves its member zero, unless noted. */
 typedef struct {
     jobq__arg_list args; /* the positional arguments after the command */

@@ -94,8 +94,6 @@ int jobq__cmd_migrate(jobq__cli *cli);
 int jobq__cmd_copy(jobq__cli *cli);
 int jobq__cmd_help(jobq__cli *cli);
 
-/* Forms of the commands above that are implemented in another file. */
-int jobq__cmd_push_stdin(jobq__cli *cli);
 int jobq__cmd_stats_watch(jobq__cli *cli); /* stats --watch */
 
 /* Precedes the question that confirms a cancellation or deletion. */

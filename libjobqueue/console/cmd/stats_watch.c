@@ -3,10 +3,17 @@
  * "stats --watch": an interactive terminal view of queues and workers. run_loop redraws the screen,
  * and then waits for a key or the next refresh.
  */
+#include <errno.h>
 #include <jobqueue/control.h>
 #include <jobqueue/sys/array.h>
+#include <poll.h>
+#include <signal.h>
 #include <stdarg.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <stdio.h>
 #include <string.h>
+#include <termios.h>
 #include <unistd.h>
 
 #include "console/cmd/pauses.h"
@@ -14,11 +21,19 @@
 #include "console/format/print.h"
 #include "console/format/status.h"
 #include "console/format/table.h"
-#include "console/screen.h"
 #include "core/control/pauses.h"
 #include "core/queue.h"
 #include "util/clock.h"
+#include "util/os/platform.h"
 #include "util/str.h"
+
+enum { MAX_KEYS = 64 };
+
+typedef struct {
+    struct termios saved_mode;
+    sigset_t signals, saved_mask;
+    int signal_fd;
+} screen_state;
 
 enum { REFRESH_MS = 1000, HEADER_ROWS = 3, MIN_ROWS = 8, CTRL_C = 3 };
 enum { FRAME_ROWS = 4 }; /* two table headings, the gap between the tables, and the status line */
@@ -30,6 +45,110 @@ typedef struct {
     bool stop, confirming; /* `confirming` is set while the retry prompt is shown */
     char message[256];     /* status line */
 } watch_view;
+
+/* ---- the screen ------------------------------------------------------------------------------ */
+
+/* Signals that would end the program are blocked and polled instead, so that the terminal is always
+ * restored. */
+
+/* Disables line buffering and echo. Ctrl-C is read as a key, so that the terminal is always
+ * restored on exit. */
+static bool enter_raw_mode(struct termios *saved)
+{
+    struct termios raw;
+
+    if (tcgetattr(STDIN_FILENO, saved) != 0)
+        return false;
+    raw = *saved;
+    raw.c_lflag &= (tcflag_t) ~(ICANON | ECHO | ISIG);
+    raw.c_cc[VMIN] = 0;
+    raw.c_cc[VTIME] = 0;
+    fputs("\033[?1049h\033[?25l", stdout); /* alternate screen, hide cursor */
+    return tcsetattr(STDIN_FILENO, TCSADRAIN, &raw) == 0;
+}
+
+static void restore_terminal(const struct termios *saved)
+{
+    fputs("\033[?25h\033[?1049l", stdout);
+    fflush(stdout);
+    tcsetattr(STDIN_FILENO, TCSADRAIN, saved);
+}
+
+/* Blocks the signals that the view handles, and returns a descriptor that is readable when one is
+ * pending, or -1. *set receives those signals, and *saved the previous mask. */
+static int block_signals_and_open_fd(sigset_t *set, sigset_t *saved)
+{
+    static const int handled[] = {SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGWINCH};
+
+    sigemptyset(set);
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(handled); i++)
+        sigaddset(set, handled[i]);
+    pthread_sigmask(SIG_BLOCK, set, saved);
+    return jobq__os_signal_fd(set);
+}
+
+/* Returns false if the terminal cannot be set up. Call close_screen in either case. */
+static bool open_screen(screen_state *screen)
+{
+    screen->signal_fd = block_signals_and_open_fd(&screen->signals, &screen->saved_mask);
+    return enter_raw_mode(&screen->saved_mode);
+}
+
+static void close_screen(const screen_state *screen)
+{
+    restore_terminal(&screen->saved_mode);
+    if (screen->signal_fd >= 0)
+        close(screen->signal_fd);
+    pthread_sigmask(SIG_SETMASK, &screen->saved_mask, NULL);
+}
+
+/* Up and down arrive as ESC [ A and ESC [ B (or with O in place of the bracket), and act like k and
+ * j. Any other last byte becomes a space. */
+static char arrow_to_key(char last_byte)
+{
+    if (last_byte == 'A')
+        return 'k';
+    return last_byte == 'B' ? 'j' : ' ';
+}
+
+static int read_keys(char keys_out[MAX_KEYS])
+{
+    char bytes[MAX_KEYS];
+    const ssize_t n = read(STDIN_FILENO, bytes, sizeof(bytes));
+    int count = 0;
+
+    for (ssize_t i = 0; i < n; i++) {
+        if (bytes[i] == '\033' && i + 2 < n && (bytes[i + 1] == '[' || bytes[i + 1] == 'O')) {
+            i += 2;
+            keys_out[count++] = arrow_to_key(bytes[i]);
+        } else {
+            keys_out[count++] = bytes[i];
+        }
+    }
+    return count;
+}
+
+/* Waits for keys, and returns their number, which is 0 after the timeout or a resize. The up and
+ * down arrows are returned as 'k' and 'j'. Returns -1 if the program should end, after a signal
+ * such as SIGTERM or because the terminal was closed. */
+static int wait_for_keys(screen_state *screen, int64_t timeout_ms, char keys_out[MAX_KEYS])
+{
+    struct pollfd fds[] = {{screen->signal_fd, POLLIN, 0}, {STDIN_FILENO, POLLIN, 0}};
+    bool stop = false;
+    int received, count = 0;
+
+    if (poll(fds, 2, (int)timeout_ms) < 0 && errno != EINTR)
+        stop = true;
+    while ((received = jobq__os_signal_wait(&screen->signals, 0)) > 0)
+        stop = stop || received != SIGWINCH; /* a resize only redraws */
+    if (fds[1].revents & POLLIN)
+        count = read_keys(keys_out);
+    else if (fds[1].revents) /* the terminal was closed */
+        stop = true;
+    return stop ? -1 : count;
+}
+
+/* ---- the view -------------------------------------------------------------------------------- */
 
 JOBQ_PRINTF(2, 3)
 static void set_status(watch_view *view, const char *fmt, ...)
@@ -253,17 +372,17 @@ static void handle_key(watch_view *view, char key)
     }
 }
 
-static void run_loop(watch_view *view, jobq__screen *screen)
+static void run_loop(watch_view *view, screen_state *screen)
 {
     const int64_t refresh_ms =
         view->cli->parsed.interval_ms ? view->cli->parsed.interval_ms : REFRESH_MS;
 
     while (!view->stop && !ferror(stdout)) {
-        char keys[JOBQ__SCREEN_MAX_KEYS];
+        char keys[MAX_KEYS];
         int count;
 
         draw(view);
-        count = jobq__screen_wait(screen, refresh_ms, keys);
+        count = wait_for_keys(screen, refresh_ms, keys);
         if (count < 0)
             return;
         for (int i = 0; i < count && !view->stop; i++)
@@ -274,7 +393,7 @@ static void run_loop(watch_view *view, jobq__screen *screen)
 int jobq__cmd_stats_watch(jobq__cli *cli)
 {
     watch_view view = {.cli = cli};
-    jobq__screen screen;
+    screen_state screen;
     int code;
 
     if (cli->parsed.json || cli->parsed.quiet || cli->parsed.minutes || cli->parsed.args.count)
@@ -289,9 +408,9 @@ int jobq__cmd_stats_watch(jobq__cli *cli)
 
     if (!fetch_queue_names(&view)) /* fail early if the store is unreachable */
         return jobq__cli_fail(cli);
-    if (jobq__screen_open(&screen))
+    if (open_screen(&screen))
         run_loop(&view, &screen);
-    jobq__screen_close(&screen);
+    close_screen(&screen);
     jobq_names_free(view.names, view.count);
     return JOBQ__EXIT_OK;
 }

@@ -6,6 +6,7 @@
 #define JOBQ_CONSOLE_FORMAT_JOB_H
 
 #include "console/cli.h"
+#include "payload/arguments.h"
 
 /* A payload or result, converted to JSON. Both pointers are NULL if the job has no result. */
 typedef struct {
@@ -26,8 +27,12 @@ const char *jobq__job_error_summary(jobq__cli *cli, const jobq_info *info);
 void jobq__job_json(jobq__json *json, const jobq_info *info);
 /* Prints the job in the format selected by --json and --quiet. */
 void jobq__job_print(jobq__cli *cli, const jobq_info *info);
-/* Prints a line of JSON from which "push -" recreates the job. The body is copied byte for byte, so
- * that an undecodable body can be repaired and pushed again. */
-void jobq__job_export(jobq__cli *cli, const jobq_info *info);
+
+/* Formats each argument as "NAME=VALUE", the form that --arg accepts. The strings are sanitized.
+ * Returns their number. */
+size_t jobq__format_arguments(jobq__cli *cli, const jobq_info *info,
+                              const char *out[JOBQ__ARGUMENTS_MAX]);
+/* Returns as much of the arguments as fits into a table's cell, or "-". */
+const char *jobq__summarize_arguments(jobq__cli *cli, const jobq_info *info);
 
 #endif
