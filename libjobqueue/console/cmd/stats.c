@@ -8,8 +8,8 @@
 #include <jobqueue/sys/history.h>
 #include <string.h>
 
-#include "console/cmd/pauses.h"
 #include "console/commands.h"
+#include "console/format/pauses.h"
 #include "console/format/print.h"
 #include "console/format/status.h"
 #include "console/format/table.h"

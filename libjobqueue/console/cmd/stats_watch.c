@@ -16,8 +16,8 @@
 #include <termios.h>
 #include <unistd.h>
 
-#include "console/cmd/pauses.h"
 #include "console/commands.h"
+#include "console/format/pauses.h"
 #include "console/format/print.h"
 #include "console/format/status.h"
 #include "console/format/table.h"

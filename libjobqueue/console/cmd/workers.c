@@ -6,8 +6,8 @@
 #include <string.h>
 
 #include "api/inspect/fields.h"
-#include "console/cmd/pauses.h"
 #include "console/commands.h"
+#include "console/format/pauses.h"
 #include "console/format/print.h"
 #include "console/format/status.h"
 #include "console/format/table.h"

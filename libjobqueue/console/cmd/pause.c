@@ -14,8 +14,8 @@
 #include <jobqueue/control.h>
 #include <string.h>
 
-#include "console/cmd/pauses.h"
 #include "console/commands.h"
+#include "console/format/pauses.h"
 #include "console/format/print.h"
 
 static bool has_selector(jobq__cli *cli)

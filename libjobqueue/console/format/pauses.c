@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "console/cmd/pauses.h"
+#include "console/format/pauses.h"
 
 #include <string.h>
 

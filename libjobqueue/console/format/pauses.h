@@ -3,8 +3,8 @@
  * Describes pauses and limits, both of which the library returns as a jobq_limit. Their attribution
  * says who set them, when and why.
  */
-#ifndef JOBQ_CONSOLE_CMD_PAUSES_H
-#define JOBQ_CONSOLE_CMD_PAUSES_H
+#ifndef JOBQ_CONSOLE_FORMAT_PAUSES_H
+#define JOBQ_CONSOLE_FORMAT_PAUSES_H
 
 #include "console/cli.h"
 
