@@ -6,11 +6,11 @@
 #ifndef JOBQ_DRIVER_MYSQL_H
 #define JOBQ_DRIVER_MYSQL_H
 
-#include "driver/mysql/capacity.h"
-#include "driver/mysql/journal.h"
-#include "driver/mysql/operation.h"
-#include "driver/mysql/push.h"
-#include "driver/mysql/status.h"
+#include "driver/mysql/admin/capacity.h"
+#include "driver/mysql/client/operation.h"
+#include "driver/mysql/coordinator/journal.h"
+#include "driver/mysql/jobs/push.h"
+#include "driver/mysql/jobs/status.h"
 #include "driver/mysql/store.h"
 
 /* The most keys of the key-value table in one statement, which thus stays below 256 KiB. */

@@ -1,0 +1,187 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Builds statements that push or complete a job in the application's own transaction. Each calls a
+ * stored routine. For a store in the database `shop`:
+ *
+ *     push             SELECT ... `shop`.jobqueue_push(...)   a function
+ *     push, fallback   CALL `shop`.jobqueue_push(...)         a procedure
+ *     push, simple     CALL `shop`.jobqueue_push_simple(...)  a procedure
+ *     complete         CALL `shop`.jobqueue_done(...)         a procedure
+ *
+ * The function is preferred, because one statement can call it for many jobs. But with binary
+ * logging, creating a function requires the SUPER privilege, so it may be missing.
+ *
+ * The application might pass a connection to the wrong database. Queue::using() therefore gets an
+ * id for the right one from identify(), and passes it back in params->database. A push stores
+ * nothing if the connection's database has another id.
+ */
+#include <jobqueue/sys/array.h>
+
+#include "driver/mysql/mysql.h"
+#include "driver/mysql/sql/queries/jobs/tx_statement.sql.inc"
+#include "driver/sql/sql.h"
+#include "util/str.h"
+
+/* Fails unless the stored procedures exist, and finds out whether pushes can use the function. With
+ * automatic migration it first creates missing ones, because the privilege may have been granted
+ * after the tables were created. */
+static int ensure_routines(mysql_store *store, void *unused)
+{
+    int64_t function_usable = 0;
+    int found = jobq__mysql_has_procedures(store); /* 1, 0 or an error */
+    int rc;
+
+    (void)unused;
+    store->has_routines = false;
+    if (!found && store->config->migrate) {
+        rc = jobq__mysql_create_routines(store);
+        if (rc < 0)
+            return rc;
+        found = jobq__mysql_has_procedures(store);
+    }
+    if (found < 0)
+        return found;
+    if (!found)
+        return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, "mysql", 0,
+                                      "mysql: " PROCEDURES_MISSING ": " PROCEDURES_ADVICE);
+
+    rc = jobq__mysql_query_ints(store, SQL_PUSH_FUNCTION_IS_USABLE, &function_usable, 1);
+    store->use_push_function = function_usable > 0;
+    store->has_routines = rc == 0;
+    return rc;
+}
+
+/* Returns the statement to the caller, with each ~ in `template` replaced by the quoted database
+ * name. */
+static int build_statement(const mysql_store *store, jobq_tx_params *params, const char *template,
+                           const jobq_param *values, size_t count)
+{
+    jobq__buf sql = {0};
+    int rc;
+
+    for (const char *tilde; (tilde = strchr(template, '~')) != NULL; template = tilde + 1) {
+        jobq__buf_addf(&sql, "%.*s`", (int)(tilde - template), template);
+        for (const char *p = store->database; *p; p++) {
+            if (*p == '`')
+                jobq__buf_addc(&sql, '`');
+            jobq__buf_addc(&sql, *p);
+        }
+        jobq__buf_addc(&sql, '`');
+    }
+    jobq__buf_adds(&sql, template);
+    jobq__buf_addc(&sql, '\0');
+    rc = sql.failed ? jobq__error_nomem() : jobq__tx_set_statement(params, sql.p, values, count);
+    jobq__buf_free(&sql);
+    return rc;
+}
+
+/* The values are the parameters of sql/routines/store_job.sql, and then the database's id.
+ *
+ * Checking a unique key would lock rows until the application commits. Such a push is `deferred`:
+ * the statement stores only the encoded request, which a worker carries out after the commit. */
+static int build_push(const mysql_store *store, jobq_tx_params *params)
+{
+    const jobq_push *item = params->push;
+    const bool has_function =
+        params->database ? params->database->has_push_function : store->use_push_function;
+    const char *sql = has_function ? SQL_TX_PUSH_WITH_FUNCTION : SQL_TX_PUSH_WITH_PROCEDURE;
+    const jobq_param values[] = {
+        jobq__sql_blob(item->id),
+        jobq__sql_blob(item->queue),
+        jobq__sql_blob(item->name),
+        jobq__sql_integer(item->version),
+        jobq__sql_integer(jobq__sql_rank(item->priority)),
+        jobq__sql_integer(item->delay_ms > 0 ? item->delay_ms : 0),
+        jobq__sql_integer(item->at_ms),
+        jobq__sql_blob(item->group),
+        jobq__sql_integer(item->journaled),
+        jobq__sql_integer(item->tracked),
+        jobq__sql_integer(item->dedup_ms),
+        jobq__sql_blob(item->header),
+        jobq__sql_blob(item->deferred.p ? item->deferred : item->body),
+        jobq__sql_integer(item->deferred.p != NULL),
+        jobq__tx_database_id(params),
+    };
+
+    return build_statement(store, params, sql, values, JOBQ_ARRAY_LENGTH(values));
+}
+
+static int build_simple_push(const mysql_store *store, jobq_tx_params *params)
+{
+    const jobq_push *item = params->push;
+    const jobq_param values[] = {
+        jobq__sql_blob(item->id),
+        jobq__sql_blob(item->queue),
+        jobq__sql_blob(item->name),
+        jobq__sql_integer(item->version),
+        jobq__sql_integer(jobq__sql_rank(item->priority)),
+        jobq__sql_integer(item->delay_ms > 0 ? item->delay_ms : 0),
+        jobq__sql_integer(item->at_ms),
+        jobq__sql_integer(item->tracked),
+        jobq__sql_integer(item->dedup_ms),
+        jobq__sql_blob(item->header),
+        jobq__sql_blob(item->body),
+        jobq__tx_database_id(params),
+    };
+
+    return build_statement(store, params, SQL_TX_PUSH_SIMPLE, values, JOBQ_ARRAY_LENGTH(values));
+}
+
+static int build_done(const mysql_store *store, jobq_tx_params *params)
+{
+    const jobq_settlement *done = params->done;
+    const jobq_param values[] = {
+        jobq__sql_integer(jobq__sql_token_seq(done->token)),
+        jobq__sql_integer(jobq__sql_token_nonce(done->token)),
+        jobq__sql_integer(done->keep_ms),
+        jobq__sql_blob(done->stored_result),
+        jobq__sql_blob(done->history),
+        jobq__sql_integer(done->keep_tombstone),
+    };
+
+    return build_statement(store, params, SQL_TX_DONE, values, JOBQ_ARRAY_LENGTH(values));
+}
+
+/* If params->database is set, identify() has checked the routines, so no connection is needed. */
+int jobq__mysql_tx_statement(void *handle, jobq_tx_params *params)
+{
+    mysql_store *store = handle;
+
+    if (!store->has_routines && !params->database) {
+        const int rc = jobq__mysql_run_operation(store, MYSQL_AUTOCOMMIT, ensure_routines, NULL);
+
+        if (rc < 0)
+            return rc;
+    }
+    if (params->sql)
+        return build_statement(store, params, params->sql, NULL, 0);
+    if (params->is_simple)
+        return build_simple_push(store, params);
+    return params->push ? build_push(store, params) : build_done(store, params);
+}
+
+static int read_database(mysql_store *store, void *out)
+{
+    enum { ID, VERSION, NAME, COLUMNS };
+    jobq_database *database = out;
+    int64_t row[COLUMNS] = {0};
+    int rc = ensure_routines(store, NULL);
+
+    rc = rc ? rc : jobq__mysql_query_ints(store, SQL_TX_DATABASE_GET, row, COLUMNS);
+    if (rc < 0)
+        return rc;
+    jobq__format(database->id, sizeof(database->id), "%lld", (long long)row[ID]);
+    database->version = row[VERSION];
+    database->has_push_function = store->use_push_function;
+    return 0;
+}
+
+static int identify(void *store, jobq_database *database)
+{
+    return jobq__mysql_run_operation(store, MYSQL_AUTOCOMMIT, read_database, database);
+}
+
+const jobq_tx_dialect jobq__mysql_tx_dialect = {
+    JOBQ__SQL_TX_QUERIES,           .default_port = 3306, .sends_hex = true,
+    .max_simple_pushes = INT64_MAX, .identify = identify, .key_get_latest = SQL_TX_KEY_GET_LATEST,
+};
