@@ -1,7 +1,5 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides who may use `jobqueue serve`. The router calls these checks before it runs a handler.
- *
  * A bearer token is the only credential. The Host check additionally stops DNS rebinding, where a
  * hostile site points its own name at this server. The Origin check stops other sites' scripts.
  */

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Deadlines, parameters and replies that several handlers of the dashboard's JSON API use. api.h
- * documents the functions.
+ * Deadlines, parameters and replies that several handlers use.
  */
 #include "server/api.h"
 #include "util/clock.h"
@@ -43,14 +42,12 @@ int jobq__api_reply_ok(jobq__request *request, int rc)
     return 0;
 }
 
-/* Returns how many bytes of an error message a list shows. */
 size_t jobq__api_message_length(const char *message)
 {
     return message ? jobq__utf8_truncate(message, strlen(message), JOBQ__API_MAX_MESSAGE) : 0;
 }
 
-/* Returns the JSON fields that must be hidden, separated by spaces, or NULL for none.
- * Errors and logs are hidden with the payload because they often quote it. */
+/* Errors and logs are hidden with the payload because they often quote it. */
 const char *jobq__api_hidden_fields(const jobq__server *server)
 {
     return server->options.hide_payloads

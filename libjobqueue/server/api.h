@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * What the handlers in api_*.c share. openapi.json describes their parameters and replies.
- *
- * One thread serves all requests. A handler whose work grows with the number of jobs therefore
- * stops at a deadline and tells the client how to continue.
+ * What the handlers share.
  */
 #ifndef JOBQ_SERVER_API_H
 #define JOBQ_SERVER_API_H
@@ -33,16 +30,14 @@ bool jobq__api_is_past(int64_t deadline_ms);
 int jobq__api_limit(jobq__request *request);
 /* Records a 400 reply for a malformed parameter `after`, and returns a negative value. */
 int jobq__api_fail_bad_cursor(jobq__request *request);
-/* Takes the result `rc` of a library call. Returns it if it is an error. Otherwise writes the reply
- * {"ok": true} and returns 0. */
+/* Returns `rc` if it is an error. Otherwise writes the reply {"ok": true} and returns 0. */
 int jobq__api_reply_ok(jobq__request *request, int rc);
 /* Applies an action to the job or flow whose id is in the path, and writes the reply. `edit` may be
  * NULL. */
 int jobq__api_apply_to_id(jobq__request *request, jobq_action_kind kind,
                           const struct jobq_edit *edit);
 
-/* Returns the names of the JSON fields that the option hide_payloads hides, or NULL if it is
- * off. */
+/* Returns the JSON fields that hide_payloads hides, separated by spaces, or NULL if it is off. */
 const char *jobq__api_hidden_fields(const jobq__server *server);
 /* With that option, fails the request if `arg` is set, because the result would confirm a guess. */
 int jobq__api_check_arg(jobq__request *request, const char *arg);
@@ -51,7 +46,6 @@ int jobq__api_check_arg(jobq__request *request, const char *arg);
 void jobq__api_write_pace(jobq__json *json, jobq__pace pace);
 /* Writes the fields of a job that lists show, as an object. */
 void jobq__api_write_summary(jobq__json *json, jobq_queue *queue, const jobq_info *job);
-/* The handler of /api/newest. */
 int jobq__api_list_newest(jobq__request *request);
 
 /* These write the replies of /api/dead/groups and /api/doctor. They also run on background threads

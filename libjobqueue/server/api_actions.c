@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The HTTP handlers that cancel, retry, delete or move one job, or the jobs that match a filter.
+ * Cancels, retries, deletes or moves one job, or the jobs that match a filter.
  *
  * With a filter, a request works for a limited time and returns a cursor in `next`. The client
  * repeats it with that cursor as `after`, until the reply says `complete`. It copies `until` from
@@ -99,8 +99,7 @@ static int read_filter_and_cursor(jobq__request *request, jobq_action *action, j
     return 0;
 }
 
-/* Writes how far the action got. If a short job name was resolved, the cursor gets the full name as
- * a prefix. */
+/* If a short job name was resolved, the cursor gets the full name as a prefix. */
 static void write_progress(jobq__request *request, const jobq_scan_result *scan)
 {
     jobq_scan_result result = *scan;

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * GET /api/dead/groups: groups the dead (permanently failed) jobs that have failed in the same way,
- * largest group first. Such jobs have the same failure key, a hash of their name, error class and
- * error message. A request reads a limited number of jobs, and returns a cursor for the rest.
+ * GET /api/dead/groups: groups the dead jobs that have failed in the same way, largest group first.
  */
 #include <jobqueue/sys/step_summary.h>
 #include <stdlib.h>
@@ -105,7 +103,7 @@ static void write_group(jobq__json *json, const dead_group *group)
     jobq__json_close(json, '}');
 }
 
-/* Computes the reply, either during a request or on a background thread (background.c). */
+/* Also runs on a background thread, where request->server is NULL. */
 int jobq__api_write_dead_groups(jobq__request *request)
 {
     const jobq_filter filter = {.size = sizeof(filter),

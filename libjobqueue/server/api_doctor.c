@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * GET /api/doctor: the health checks of `jobqueue doctor`, whose results are called findings. The
- * checks count the jobs of every queue, which can take seconds.
+ * GET /api/doctor: the health checks of `jobqueue doctor`. The checks count the jobs of every
+ * queue, which can take seconds.
  *
  * - `jobqueue serve` runs them on a background thread. A client repeats its request until the reply
  *   says `complete`.
- * - A dashboard that is embedded in an application has no threads, and runs them in the request. To
- *   save time it can use the sampler, the server's cache of job counts (sampler.h).
+ * - An embedded dashboard runs them in the request, and can use the snapshot's counts.
  *
  * The parameter `refresh` bypasses cached findings and counts.
  */
@@ -26,7 +25,6 @@ typedef struct {
     jobq__sampler *sampler;
 } doctor_report;
 
-/* Gives the checks the cached counts of the queue `name`. Returns false if there are none. */
 static bool get_sampled_stats(void *user_data, const char *name, int64_t *stats_out)
 {
     const doctor_report *report = user_data;
@@ -63,8 +61,7 @@ static void end_report(const doctor_report *report)
     jobq__json_bool(report->json, "complete", true);
 }
 
-/* Runs the checks and writes their findings. Without a `sampler`, the checks count the jobs in the
- * store. */
+/* Without a `sampler`, the checks count the jobs in the store. */
 static void run_checks(jobq__request *request, jobq__sampler *sampler)
 {
     doctor_report report = begin_report(request->json, sampler);
@@ -76,7 +73,7 @@ static void run_checks(jobq__request *request, jobq__sampler *sampler)
     end_report(&report);
 }
 
-/* The task of the background thread. */
+/* Runs on a background thread, where request->server is NULL. */
 int jobq__api_write_findings(jobq__request *request)
 {
     run_checks(request, /* sampler */ NULL);
@@ -107,7 +104,6 @@ static bool are_checks_too_slow(jobq__sampler *sampler)
     return is_slow;
 }
 
-/* Replies for an embedded dashboard. */
 static int check_during_request(jobq__request *request, bool refresh)
 {
     jobq__sampler *sampler = request->server->sampler;
@@ -144,8 +140,7 @@ static int get_doctor(jobq__request *request)
     return 0;
 }
 
-/* `never_blocks` keeps the route available while the store hangs. The event loop waits only briefly
- * for the background thread, and never for the store. */
+/* The event loop waits only briefly for the background thread, and never for the store. */
 const jobq__route jobq__api_doctor_routes[] = {
     {"GET", "/api/doctor", .handle = get_doctor, .never_blocks = true},
     {0},

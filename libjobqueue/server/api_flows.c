@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The HTTP handlers that list, show, cancel and retry flows. A flow is a chain, batch or graph of
- * jobs, which are called its members. The routes are at the end of the file.
- *
- * request->queue is the handle of the store, and request->path_parameter is the flow's id.
+ * Lists, shows, cancels and retries flows.
  */
 #include <jobqueue/flow.h>
 
@@ -47,8 +44,8 @@ static int merge_flows_of_queue(jobq__request *request, const char *queue_name, 
     return 0;
 }
 
-/* Merges the flows of one queue after another into the list, because the store keeps flows by
- * queue. If time runs out, the reply's `next_queue` names the first queue that was not read. */
+/* The store keeps flows by queue. If time runs out, the reply's `next_queue` names the first queue
+ * that was not read. */
 static int merge_flows_of_all_queues(jobq__request *request, flow_list *list)
 {
     const char *from = jobq__request_string(request, "from_queue");
@@ -151,7 +148,6 @@ static int get_flow(jobq__request *request)
 
     if (rc < 0)
         return rc;
-    /* A flow whose stored data cannot be decoded is shown without members. */
     if (status.state != JOBQ_FLOW_UNREADABLE)
         rc = jobq_queue_flow_members(request->queue, status.id, strlen(status.id), /* state */ NULL,
                                      /* after */ -1, JOBQ__API_MAX_ITEMS, &members);
@@ -176,7 +172,6 @@ static int cancel_flow(jobq__request *request)
     return rc < 0 ? rc : jobq__api_apply_to_id(request, JOBQ_ACTION_CANCEL, /* edit */ NULL);
 }
 
-/* Retries the flow's dead (permanently failed) jobs. */
 static int retry_flow(jobq__request *request)
 {
     jobq_flow_status status;

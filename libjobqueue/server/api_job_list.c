@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The HTTP handlers that list and search jobs, and count them by their fields. The routes are at
- * the end of the file, and openapi.json describes their replies.
- *
- * The jobs come from a scan (scan.h), which reads the store for a limited time and returns a cursor
- * for the next request. request->queue is the handle of the store.
+ * Lists and searches jobs, and counts them by their fields.
  */
 #include <jobqueue/sys/breakdown.h>
 #include <jobqueue/sys/step_summary.h>
@@ -13,9 +9,8 @@
 
 #include "server/scan.h"
 
-/* A job can suspend itself until someone sends it a named value (a signal), and counts as delayed
- * meanwhile. Returns whether it waits for a signal whose name contains `text` ("*" for any). A
- * store error fails the request and sets *error_out. */
+/* Whether the job waits for a signal whose name contains `text` ("*" for any). A store error fails
+ * the request and sets *error_out. */
 static bool waits_for_signal(jobq__request *request, const jobq_info *job, const char *text,
                              int *error_out)
 {
@@ -61,8 +56,8 @@ static int write_matching_jobs(jobq__request *request, jobq_scan *scan, int limi
 }
 
 /* Whether the filter looks for particular jobs. A plain list may skip the queues that are empty
- * according to the server's cached counts. A search must not, because it would miss a job that was
- * pushed since they were counted. */
+ * according to the snapshot. A search must not, because it would miss a job that was pushed since
+ * they were counted. */
 static bool is_search(const jobq_filter *filter)
 {
     return filter->search || filter->name || filter->tag || filter->arg || filter->group ||

@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Writes a job as JSON for the HTTP API: in full for GET /api/jobs/{id}, or as the summary that
- * lists show, which has fewer fields. openapi.json describes both.
- *
- * Most fields come from jobq_info_fields, which calls a visitor for each. A flow is a chain, batch
- * or graph of jobs.
+ * Writes a job as JSON, in full or as the summary that lists show.
  */
 #include <jobqueue/flow.h>
 #include <jobqueue/sys/rerun.h>
@@ -109,8 +105,7 @@ void jobq__api_write_summary(jobq__json *json, jobq_queue *queue, const jobq_inf
     jobq__json_close(json, '}');
 }
 
-/* Writes null for the job's data, for the option hide_payloads. That includes payload_error and
- * result_error, because they can quote the data. */
+/* payload_error and result_error are hidden too, because they can quote the data. */
 static void write_hidden_data(jobq__json *json)
 {
     jobq__json_null(json, "payload");
@@ -120,8 +115,6 @@ static void write_hidden_data(jobq__json *json)
     jobq__json_null(json, "context");
 }
 
-/* Writes the flow that the job belongs to and the id of the job that started that flow, or
- * nulls. */
 static int write_flow(jobq__request *request, const jobq_info *job)
 {
     jobq_flow_status status;

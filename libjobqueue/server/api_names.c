@@ -1,11 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The HTTP handlers for statistics by job name (the job's class or task):
- *
- *     /api/names         counts, run times and resource use of each name
- *     /api/names/series  counts and run times of one name over time
- *     /api/failing       the names that have recently failed, with their latest error
- *     /api/history       how many completed jobs the store retains, and their size
+ * Statistics by job name, and the size of the history of done jobs.
  */
 #include <jobqueue/sys/array.h>
 #include <jobqueue/sys/history.h>
@@ -19,13 +14,11 @@
 
 enum { MAX_FAILING_NAMES = 10, HISTORY_CACHE_MS = 30000 };
 
-/* Returns the mean run time, or -1 if no attempt has run. */
 static int64_t mean_run_us(const jobq_name_metrics *metrics)
 {
     return metrics->runs ? metrics->run_sum_us / metrics->runs : -1;
 }
 
-/* Returns the mean CPU time of the attempts for which it was measured, or -1 if there are none. */
 static int64_t mean_cpu_us(const jobq_name_metrics *metrics)
 {
     return metrics->measured ? metrics->usage.cpu_us / metrics->measured : -1;

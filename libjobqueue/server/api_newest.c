@@ -25,8 +25,8 @@ typedef struct {
     entry entries[JOBQ__API_MAX_ITEMS + 1]; /* newest first; the extra one is about to be dropped */
     size_t count, limit;
     jobq_queue *queue;
-    const char *hidden_fields; /* the JSON fields to write as null, or NULL */
-    bool is_complete;          /* no job that could be newer was left unread */
+    const char *hidden_fields;
+    bool is_complete; /* no job that could be newer was left unread */
 } newest_jobs;
 
 static bool is_newer(const entry *a, const entry *b)
@@ -51,7 +51,6 @@ static bool render_summary(entry *item, const jobq_info *job, const newest_jobs 
     return fclose(json.out) == 0 && is_written;
 }
 
-/* Inserts the job at its sorted position, and drops the oldest entry if the list is full. */
 static int add_job(newest_jobs *list, const jobq_info *job)
 {
     entry added = {.enqueued_at_ms = jobq_info_number(job, JOBQ_INFO_ENQUEUED_AT_MS)};
@@ -121,7 +120,7 @@ static int add_unfinished(jobq_scan *scan, newest_jobs *list)
     return rc;
 }
 
-/* Adds the jobs that are in `state`. For dead jobs, the reason "any" includes cancelled ones. */
+/* For dead jobs, the reason "any" includes cancelled ones. */
 static int add_state(jobq__request *request, newest_jobs *list, jobq_state state)
 {
     const bool is_finished = state == JOBQ_DONE || state == JOBQ_DEAD;

@@ -1,11 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The HTTP handlers under /api/queues/{name}, which show, pause, resume and clear one queue, and
- * set its capacity and limits. The routes are at the end of the file.
- *
- * The capacity is the most jobs that the queue may hold. A limit restricts how its jobs run, such
- * as their concurrency or rate. request->queue is the handle of the store, and
- * request->path_parameter is the queue's name.
+ * Shows, pauses, resumes and clears one queue, and sets its capacity and limits.
  */
 #include <jobqueue/control.h>
 #include <jobqueue/filter.h>
@@ -103,9 +98,6 @@ static int get_queue(jobq__request *request)
     return write_limits(request);
 }
 
-/* Reads which of the queue's jobs a pause or limit applies to: those with a certain group (such as
- * a customer), job name, tag or argument, or else all. A short job name is expanded to the full
- * one, and `use` says where to look that up. */
 static int read_selector(jobq__request *request, jobq_name_use use, jobq_selector *out)
 {
     *out = (jobq_selector){.group = jobq__request_string(request, "group"),
@@ -171,8 +163,7 @@ static int stop_at_deadline(void *user_data, int64_t deleted)
     return deadline->has_stopped;
 }
 
-/* Deletes jobs until the deadline. The client repeats its request until the reply is `complete`.
- * With `without_undo`, it also deletes jobs whose rollback functions have yet to run. */
+/* Deletes jobs until the deadline. The client repeats its request until the reply is `complete`. */
 static int clear_queue(jobq__request *request)
 {
     const char *name = request->path_parameter;

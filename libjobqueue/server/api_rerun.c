@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The HTTP handlers that rerun a finished job as a new job, or retry a job with edited arguments.
- * api_actions.c has their routes. New arguments are sent in the body:
- *
- *     {"arguments": "{\"user\": 42}"}
+ * Reruns a finished job as a new job, or retries a job with edited arguments.
  */
 #include <jobqueue/sys/rerun.h>
 
@@ -20,8 +17,7 @@ static const char *error_message_or_null(int rc)
     return rc < 0 ? jobq_error_message(jobq_error_last()) : NULL;
 }
 
-/* Tells the dashboard whether it can offer to rerun and edit the job. A refusal is the reason why
- * it cannot, or null. */
+/* A refusal is the reason why the action is not possible, or null. */
 void jobq__api_write_rerun_fields(jobq__request *request, const jobq_info *job)
 {
     char *arguments = NULL;
@@ -83,8 +79,7 @@ static int read_edit(jobq__request *request, edit_input *input)
     return 0;
 }
 
-/* Frees the input and passes on the operation's result `rc`. If the job does not support the
- * operation or its queue is full, the reply is 409. */
+/* Frees the input, and returns `rc`. */
 static int finish_edit_request(jobq__request *request, edit_input *input, int rc)
 {
     if (rc == JOBQ_EUNSUPPORTED || rc == JOBQ_EFULL)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The HTTP handlers that list, pause, resume and run schedules (recurring jobs).
+ * Lists, pauses, resumes and runs schedules.
  *
  * The store keeps schedules by queue, so the list visits the queues in turn until its deadline. The
  * cursor for the next request is "QUEUE,N": the first N schedules of QUEUE were listed.
@@ -62,7 +62,6 @@ static void write_schedule(jobq__json *json, const jobq_schedule_info *schedule)
     jobq__json_close(json, '}');
 }
 
-/* Writes as many of the queue's remaining schedules as fit into the reply. */
 static int write_schedules_of_queue(jobq__request *request, const char *name,
                                     list_position *position)
 {
@@ -160,8 +159,8 @@ static int resume_schedule(jobq__request *request)
                               jobq_queue_resume_schedule(request->queue, name, strlen(name)));
 }
 
-/* Pushes the schedule's job now. If an existing job prevents that (overlap=skip or a unique key),
- * the reply has that job's id and `pushed: false`. */
+/* If an existing job prevents the push (overlap=skip or a unique key), the reply has its id and
+ * `pushed: false`. */
 static int run_schedule(jobq__request *request)
 {
     const char *name = request->path_parameter;

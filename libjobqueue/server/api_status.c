@@ -1,14 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * The handlers that describe the server, and that list and control the workers.
+ * Describes the server, and lists and controls the workers.
  */
 #include <jobqueue/control.h>
 #include <jobqueue/sys/admin.h>
 
 #include "server/api.h"
 
-/* Replies with the server's version and settings. It does not contact the store, so that the
- * dashboard can load while the store is down. */
+/* Does not contact the store, so that the dashboard can load while the store is down. */
 static int get_info(jobq__request *request)
 {
     const jobq_server_options *options = &request->server->options;

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The HTTP handlers that list a job's steps and send it a signal. A step is a named part of a job's
- * handler whose result is stored, so that a retry skips it. A step can suspend the job until it is
- * sent a signal, which is a named JSON value such as an approval.
+ * Lists a job's steps, and sends it signals.
  */
 #include <jobqueue/sys/step_summary.h>
 
@@ -11,7 +9,6 @@
 
 #include "server/api.h"
 
-/* Writes the step at which the job is suspended. `step` is NULL if there is none. */
 static void write_waiting(jobq__json *json, const jobq_step_entry *step)
 {
     if (!step) {
@@ -27,7 +24,7 @@ static void write_waiting(jobq__json *json, const jobq_step_entry *step)
     jobq__json_close(json, '}');
 }
 
-/* Lists a page of steps. The cursor (`after` and `next`) is the number of steps already listed. */
+/* The cursor (`after` and `next`) is the number of steps already listed. */
 static int list_steps(jobq__request *request)
 {
     const int limit = jobq__api_limit(request);
@@ -64,8 +61,6 @@ static int list_steps(jobq__request *request)
     return 0;
 }
 
-/* Sends the signal `name` with the body as its value, or null without a body. `key` is an optional
- * idempotency key. The reply has `ok: false` if the job has already ended. */
 static int send_signal(jobq__request *request)
 {
     jobq_step_value value = {"null", strlen("null"), JOBQ_FORMAT_JSON};

@@ -57,8 +57,6 @@ static const char *find_built_in(const char *path, size_t *length_out)
     return NULL;
 }
 
-/* Copies a file from disk to `out`. Returns false if it is unreadable or its name starts with
- * ".". */
 static bool write_file(const char *directory, const char *name, FILE *out)
 {
     char path[4096], buffer[4096];
@@ -142,7 +140,6 @@ static const char *find_file_name(const char *path, char *out, size_t size)
     return out;
 }
 
-/* Writes the file for a URL path and returns its content type, or NULL if there is no such file. */
 const char *jobq__assets_write(const jobq__server *server, const char *path, FILE *out)
 {
     const bool is_index = strcmp(path, "/") == 0;

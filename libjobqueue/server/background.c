@@ -1,22 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Computes the dashboard's replies that take too long for the HTTP server's event loop. There are
- * two such "tasks": grouping the dead jobs, and the health checks. Each "run" of a task has its own
- * thread and store connection, and writes JSON into memory. A request gets it in one of two ways.
- *
- * jobq__background_reply_if_cached never waits. It is only for large stores, where all clients
- * share the latest result. For the dead jobs, whose interval_ms is 10 s:
+ * Whether a cached result is sent depends on its age. For the dead jobs, whose interval_ms is 10 s:
  *
  *     age of the result   is it sent?   does a new run start?
  *     under 10 s          yes           no
  *     10 to 30 s          yes           yes
  *     over 30 s           no            yes
- *
- * A result is not sent either if a request has changed the store since its run began.
- *
- * Without a cached result, a request groups the dead jobs itself. For the health checks, it calls
- * jobq__background_await, which starts a run and waits briefly. If the run takes longer, the client
- * repeats its request until the result is there.
  */
 #include "server/background.h"
 
@@ -50,8 +39,8 @@ struct jobq__background_run {
     /* Set before the thread starts. */
     int64_t started_at_ms;
     int (*handle)(jobq__request *request);
-    jobq__request request;     /* has a store connection, but no client or parameters */
-    const char *hidden_fields; /* the JSON fields to write as null, or NULL */
+    jobq__request request; /* has a store connection, but no client or parameters */
+    const char *hidden_fields;
 
     /* Set by the thread. The event loop may read them once is_finished is true. */
     char *text; /* the reply's JSON, without the outer braces */
@@ -144,8 +133,6 @@ static void write_result(jobq__request *request, jobq__background_run *run)
     run->was_sent = true;
 }
 
-/* Refreshes the cached result of a large store. A dashboard that is embedded in an application has
- * no threads, and so starts no runs. */
 void jobq__background_start_if_due(jobq__server *server, jobq__background_kind kind)
 {
     jobq__background_task *task = &server->tasks[kind];
@@ -159,7 +146,6 @@ void jobq__background_start_if_due(jobq__server *server, jobq__background_kind k
         start_run(server, kind);
 }
 
-/* Writes the latest result and returns true, or returns false if there is no usable one. */
 bool jobq__background_reply_if_cached(jobq__request *request, jobq__background_kind kind)
 {
     jobq__server *server = request->server;
@@ -177,9 +163,8 @@ bool jobq__background_reply_if_cached(jobq__request *request, jobq__background_k
     return true;
 }
 
-/* Waits briefly for a new result, starting a run if necessary. Returns 1 after writing it, 0 if the
- * run is still in progress, or an error code. After 0, the client repeats its request. A run that
- * has finished in between is then used instead of starting another. */
+/* A run that has finished between two requests of the client is used instead of starting
+ * another. */
 int jobq__background_await(jobq__request *request, jobq__background_kind kind)
 {
     const int64_t deadline_ms = jobq__api_deadline();

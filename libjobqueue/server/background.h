@@ -9,7 +9,7 @@
 
 #include "server/request.h"
 
-/* Starts the task if the store is large (snapshot.h) and the task's interval has passed. */
+/* Starts the task if the store is large and the task's interval has passed. */
 void jobq__background_start_if_due(jobq__server *server, jobq__background_kind kind);
 
 /* Writes the latest result as the reply and returns true, provided that the store is large, the

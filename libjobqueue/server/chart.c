@@ -4,9 +4,6 @@
  * interval of one or more minutes:
  *
  *     {"at": ..., "backlog": 12, "done": 340, "failed": 2, "wait_p50": 0.004, ...}
- *
- * A "minute" is a number of minutes since the Unix epoch. The backlog is the number of waiting and
- * running jobs.
  */
 #include "server/chart.h"
 
@@ -106,7 +103,6 @@ static void write_point(jobq__json *json, const jobq__chart_data *source, int64_
     jobq__json_close(json, '}');
 }
 
-/* Writes all points of the chart, and adds their metrics to `total`. */
 void jobq__chart_write_series(jobq__json *json, const jobq__chart_data *source,
                               jobq__chart_axis axis, int64_t current_backlog, jobq_metrics *total)
 {

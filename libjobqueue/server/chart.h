@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
  * Turns per-minute job metrics into the JSON for the dashboard's charts.
- *
- * A "minute" is a number of minutes since the Unix epoch. The backlog is the number of waiting and
- * running jobs.
  */
 #ifndef JOBQ_SERVER_CHART_H
 #define JOBQ_SERVER_CHART_H
@@ -23,7 +20,6 @@ typedef struct {
     const jobq__backlogs *backlogs;
 } jobq__chart_data;
 
-/* Returns the axis for the last `minutes`. */
 jobq__chart_axis jobq__chart_choose_axis(int64_t minutes);
 
 /* Writes `series`, the list of the chart's points, and adds their metrics to `total`. The last
@@ -31,7 +27,6 @@ jobq__chart_axis jobq__chart_choose_axis(int64_t minutes);
 void jobq__chart_write_series(jobq__json *json, const jobq__chart_data *source,
                               jobq__chart_axis axis, int64_t current_backlog, jobq_metrics *total);
 
-/* Writes the numbers of done and failed jobs, and percentiles of their wait and run times. */
 void jobq__chart_write_activity(jobq__json *json, const jobq_metrics *metrics);
 
 #endif

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Limits the number, duration and buffered input of HTTP connections, so that slow or idle clients
- * cannot exhaust the server. jobq__ev holds libevent's functions, which are loaded at run time.
+ * cannot exhaust the server.
  *
  * libevent's HTTP server (evhttp) does not report when it closes a connection, so the list holds a
  * reference to each socket object and checks whether evhttp has released it.
@@ -81,15 +81,13 @@ struct bufferevent *jobq__connections_add(jobq__connections *connections, struct
         return NULL;
     close_finished(connections);
     if (connections->count == JOBQ__MAX_CONNECTIONS)
-        close_at(connections, 0); /* the one that has been idle longest */
+        close_at(connections, 0);
     jobq__ev.evbuffer_add_cb(jobq__ev.bufferevent_get_input(socket), limit_input, socket);
     jobq__ev.bufferevent_incref(socket);
     append(connections, socket, FIRST_REQUEST_SECONDS);
     return socket;
 }
 
-/* Restarts the connection's timeout and moves it to the end of the list, as the most recently
- * used. */
 void jobq__connections_renew(jobq__connections *connections, const struct bufferevent *socket)
 {
     for (size_t i = 0; i < connections->count; i++)

@@ -26,7 +26,6 @@ typedef struct {
 struct bufferevent *jobq__connections_add(jobq__connections *connections, struct event_base *base);
 /* Gives a connection time to receive a reply and send its next request. */
 void jobq__connections_renew(jobq__connections *connections, const struct bufferevent *socket);
-/* Closes the connections whose time is up. Call it once a second. */
 void jobq__connections_tick(jobq__connections *connections);
 void jobq__connections_close_all(jobq__connections *connections);
 

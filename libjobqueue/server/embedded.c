@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * Serves the dashboard from a route of a Laravel, Symfony or Django application. The application
- * authorizes the request and calls jobq_dashboard_handle (jobqueue/sys/dashboard.h), which passes
- * it to the same router that `jobqueue serve` uses.
+ * authorizes the request and calls jobq_dashboard_handle, which passes it to the same router that
+ * `jobqueue serve` uses.
  */
 #include <jobqueue/sys/dashboard.h>
 #include <jobqueue/sys/persistent.h>
@@ -18,9 +18,8 @@ static void free_sampler(void *sampler)
     jobq__sampler_stop(sampler);
 }
 
-/* Returns the sampler, which caches the job counts (sampler.h), or NULL if out of memory. It is
- * stored with the queue's connection, so that it lasts from one request to the next. It is
- * "inline": it counts during requests instead of on a thread. */
+/* The sampler is stored with the queue's connection, so that it lasts from one request to the next.
+ * Returns NULL if out of memory. */
 static jobq__sampler *get_or_create_sampler(jobq_queue *queue)
 {
     jobq__sampler *sampler = jobq_queue_attachment(queue);
@@ -65,7 +64,7 @@ int jobq_dashboard_handle(jobq_queue *queue, const jobq_dashboard_request *reque
     bool has_memory = server.sampler && target;
 
     if (has_memory) {
-        /* The target (the path and query string) may lack the slash that the router needs. */
+        /* The target may lack the slash that the router needs. */
         snprintf(target, size, "%s%s", *request->target == '/' ? "" : "/", request->target);
         has_memory = jobq__router_handle(&server, &http, &reply);
     }

@@ -2,8 +2,6 @@
  *
  * Runs libevent's HTTP server (evhttp), and adds the security headers to the router's replies.
  * evhttp itself answers requests that it cannot parse or that exceed its size limits.
- *
- * jobq__ev holds libevent's functions, which are loaded at run time (libevent.h).
  */
 #include "server/http.h"
 
@@ -33,8 +31,6 @@ typedef struct {
     jobq__connections connections;
 } event_loop;
 
-/* Returns the method as the router expects it: HEAD counts as GET, and "" is any unsupported
- * one. */
 static const char *method_name(enum evhttp_cmd_type method)
 {
     if (method == EVHTTP_REQ_GET || method == EVHTTP_REQ_HEAD)

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Loads libevent when the server starts, and fills jobq__ev with its functions. Producers and
- * workers therefore do not need it. It is never unloaded, because the host program may use it too.
- * The self-contained wheel and PHP modules (JOBQ_BUNDLED_CLIENTS) are linked with their own copy.
+ * Loads libevent. It is never unloaded, because the host program may use it too. The self-contained
+ * wheel and PHP modules (JOBQ_BUNDLED_CLIENTS) are linked with their own copy.
  */
 #include "server/libevent.h"
 

@@ -101,8 +101,7 @@ static int check_items(const char *source, const char *list)
     return 0;
 }
 
-/* Returns 0, or JOBQ_EINVAL if the value shows that the request is not local. If `header` is NULL,
- * `value` is the peer's address, which nginx gives as "unix:" for a Unix socket. */
+/* nginx gives the peer's address as "unix:" for a Unix socket. */
 int jobq_dashboard_check_local(const char *header, const char *value)
 {
     jobq__error_clear();

@@ -1,11 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The HTTP handlers for the dashboard's charts and totals (/api/overview), its list of queues
- * (/api/queues) and the health check (/health). They do not count jobs, but read the snapshot: a
- * cached copy of all counts and metrics, which the sampler keeps up to date (sampler.h).
- *
- * A "minute" is a number of minutes since the Unix epoch. The backlog is the number of waiting and
- * running ("reserved") jobs. A queue is "served" if some worker takes jobs from it.
+ * The dashboard's charts and totals, its list of queues, and the health check. Their counts come
+ * from the snapshot.
  */
 #include <jobqueue/error.h>
 #include <string.h>
@@ -111,7 +107,6 @@ static void write_overview(jobq__json *json, const jobq__snapshot *snapshot, con
     jobq__json_close(json, '}');
 }
 
-/* Reads the length of the charts' period from the request. */
 static int read_period(jobq__request *request, int64_t *minutes)
 {
     const int rc = jobq__request_minutes(request, minutes);
@@ -130,7 +125,6 @@ static void prepare_other_pages(jobq__server *server)
         jobq__background_start_if_due(server, (jobq__background_kind)kind);
 }
 
-/* Replies with the charts of the last hour, 6 hours or day, for one queue or for all. */
 static int get_overview(jobq__request *request)
 {
     const char *name = jobq__request_string(request, "queue");

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Serves /metrics in Prometheus's text format. doc/operations/prometheus.md lists the metrics.
+ * Serves the snapshot as /metrics, in Prometheus's text format. doc/operations/prometheus.md lists
+ * the metrics.
  *
- * The values come from the snapshot, a cache that a background thread fills by reading ("sampling")
- * the store. A jobq__queue_sample is the cached data of one queue. The format requires the lines of
- * one metric to be adjacent, so the output is ordered by metric and then by queue.
+ * The format requires the lines of one metric to be adjacent, so the output is ordered by metric
+ * and then by queue.
  */
 #include <inttypes.h>
 #include <jobqueue/sys/array.h>

@@ -1,17 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Refreshes the snapshot, which is the server's copy of every queue's counts and metrics. A refresh
- * (jobq__refresher_run):
+ * A refresh:
  *
  * 1. checks that the store is up,
  * 2. counts the queues that requests have changed, and
- * 3. if the time budget allows, makes a "pass": it reads the counts and metrics of every queue.
+ * 3. if the time budget allows, makes a pass.
  *
  * The budget limits the load on the store. If a pass takes 200 ms, there is one every 10 seconds.
  * After five minutes without a pass, one is "forced", even if it is over budget or no client asks.
  *
- * A dashboard that is embedded in an application has no thread for this, and refreshes "inline",
- * during a request. Its pass stops at a deadline and continues in a later request.
+ * An inline pass stops at a deadline and continues in a later request.
  */
 #include "server/refresh.h"
 

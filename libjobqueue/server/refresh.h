@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Refreshes the snapshot, the server's copy of every queue's counts and metrics, for the sampler
- * (sampler.h). The expensive part is a "pass", which reads every queue. Passes have a budget of
- * about 2% of the time.
+ * Reads the store into the snapshot.
  */
 #ifndef JOBQ_SERVER_REFRESH_H
 #define JOBQ_SERVER_REFRESH_H

@@ -13,8 +13,6 @@
 #include "util/duration.h"
 #include "util/str.h"
 
-/* Records an error reply, unless the request already has one. Always returns JOBQ_EINVAL, which
- * only tells the callers that the request has failed. */
 int jobq__request_fail(jobq__request *request, int status, const char *code, const char *fmt, ...)
 {
     va_list args;
@@ -48,8 +46,8 @@ static int status_of_error(int rc)
     return 500;
 }
 
-/* Records the error reply for the result `rc` of a library call, and returns `rc`. The thread's
- * last error supplies the message, unless it has another code and so belongs to another call. */
+/* The thread's last error supplies the message, unless it has another code and so belongs to
+ * another call. */
 int jobq__request_fail_library(jobq__request *request, int rc)
 {
     const jobq_error *error = jobq_error_last();
@@ -100,8 +98,6 @@ int jobq__request_parse_query(jobq__request *request, char *query)
     return 0;
 }
 
-/* Rejects unknown and empty parameters of a POST. Ignoring a mistyped filter would apply the action
- * to more jobs than intended. */
 int jobq__request_check_post_parameters(jobq__request *request, const jobq__route *route)
 {
     const char *allowed = route->parameters;

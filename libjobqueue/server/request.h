@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The interface between the HTTP router and the handlers. A module exports a table of routes, which
- * router.c lists. The router checks the access token, the origin and read-only mode before it calls
- * a handler. Only POST requests change the store, and the router logs their URLs.
+ * The interface between the HTTP router and the handlers.
  *
  * Parameters are always in the query string. An application's data, such as a job's arguments,
  * belongs in the body, so that it is not logged.
@@ -20,7 +18,7 @@ enum { JOBQ__REQUEST_MAX_PARAMS = 24 };
 
 typedef struct {
     jobq__server *server;
-    jobq_queue *queue; /* the handle of the store, which gives access to all named queues */
+    jobq_queue *queue;
     /* The path segment that matched "{...}" in the route, or NULL. Like the values of parameters,
      * it is percent-decoded, not empty and contains no NUL byte, but may be invalid UTF-8. */
     const char *path_parameter;

@@ -3,12 +3,7 @@
  * Checks an HTTP request, finds its route or static file, and runs the handler. The reply is built
  * in memory, so that an error can replace it. POST requests, which change the store, are logged.
  *
- * It serves both `jobqueue serve` and a dashboard that is embedded in an application. The latter
- * skips the checks of the access token, host and origin, because the application has authorized the
- * request.
- *
- * As in HTTP, the "target" is the path with the query string. Functions that return int return 0,
- * or a negative value after recording an error reply in the request.
+ * Functions that return int return 0, or a negative value after recording an error reply.
  */
 #include "server/router.h"
 
@@ -50,7 +45,6 @@ static const jobq__route *const tables[] = {
     jobq__api_action_routes,   NULL,
 };
 
-/* One request and its reply. */
 typedef struct {
     const jobq__http_request *http;
     jobq__http_reply *reply;
@@ -66,7 +60,6 @@ static void set_extra_header(jobq__http_reply *reply, const char *name, const ch
     snprintf(reply->header_value, sizeof(reply->header_value), "%s", value);
 }
 
-/* Sets call->path and call->query. */
 static int split_target(http_call *call)
 {
     const jobq__server *server = call->request.server;
@@ -171,7 +164,6 @@ static const char *find_queue_name(const jobq__request *request, const jobq__rou
     return jobq__request_string(request, "queue");
 }
 
-/* Returns 0 if the handler may run, or records an error reply. */
 static int authorize_and_parse(http_call *call, const jobq__route *route)
 {
     jobq__request *request = &call->request;
@@ -309,7 +301,6 @@ static bool write_error(const jobq__request *request, jobq__http_reply *reply)
     return close_body(out);
 }
 
-/* Fills in the reply, which may be an error reply. Returns false only if out of memory. */
 bool jobq__router_handle(jobq__server *server, const jobq__http_request *http,
                          jobq__http_reply *reply_out)
 {

@@ -1,15 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * The thread that keeps a snapshot of every queue's counts and metrics up to date, so that HTTP
- * requests need not count jobs. refresh.c does the work, and this file decides when:
+ * The sampler's thread refreshes the snapshot:
  *
  * - every two seconds while clients use the snapshot;
  * - at once when a request has changed the store, or is the first after an idle period. Requests
  *   then wait briefly for the new data;
- * - otherwise every five minutes, when a "pass" (a read of every queue) is forced.
- *
- * A dashboard that is embedded in an application has no thread. Its sampler is "inline", and
- * refreshes the snapshot when a request locks it.
+ * - otherwise every five minutes, when a pass is forced.
  */
 #include "server/sampler.h"
 
@@ -30,7 +26,7 @@ enum {
 };
 
 struct jobq__sampler {
-    jobq__snapshot_cache cache; /* the snapshot, its lock and the connection to the store */
+    jobq__snapshot_cache cache;
     jobq__refresher refresher;
     pthread_t thread;
 
@@ -64,8 +60,6 @@ static bool is_active(const jobq__sampler *sampler, int64_t now_ms)
            now_ms < sampler->active_until_ms[JOBQ__SAMPLE_QUEUES];
 }
 
-/* Returns when the thread must refresh next: at once on request, regularly while clients use the
- * snapshot, and otherwise for the next forced pass. */
 static int64_t next_refresh_ms(const jobq__sampler *sampler, int64_t now_ms)
 {
     if (sampler->refreshes_completed != sampler->refreshes_requested)
@@ -137,7 +131,6 @@ void jobq__sampler_note_change(jobq__sampler *sampler, const char *name)
     pthread_mutex_unlock(&sampler->cache.lock);
 }
 
-/* Fails the request with 503 if the store is known to hang. */
 int jobq__sampler_check_timeout(jobq__sampler *sampler, jobq__request *request)
 {
     int rc = 0;
@@ -152,8 +145,6 @@ int jobq__sampler_check_timeout(jobq__sampler *sampler, jobq__request *request)
     return rc;
 }
 
-/* Returns the locked snapshot. If a refresh is pending, because a request has changed the store or
- * the sampler was idle, it first waits up to JOBQ__REFRESH_WAIT_MS for the new data. */
 const jobq__snapshot *jobq__sampler_lock(jobq__sampler *sampler, jobq__sample_kind kind)
 {
     const int64_t now_ms = jobq__clock_mono_ms();
@@ -175,8 +166,6 @@ const jobq__snapshot *jobq__sampler_lock(jobq__sampler *sampler, jobq__sample_ki
     return &sampler->cache.snapshot;
 }
 
-/* Returns the locked snapshot without waiting for a refresh. Job lists call this to skip empty
- * queues. They skip none in a store with few queues, so there the call does not wake the thread. */
 const jobq__snapshot *jobq__sampler_lock_nowait(jobq__sampler *sampler)
 {
     const int64_t now_ms = jobq__clock_mono_ms();
@@ -224,7 +213,6 @@ jobq__sampler *jobq__sampler_new(bool is_inline)
     return sampler;
 }
 
-/* Lends the application's store connection to an inline sampler. */
 void jobq__sampler_use_queue(jobq__sampler *sampler, jobq_queue *queue)
 {
     sampler->cache.store = queue;

@@ -1,14 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * The sampler keeps the snapshot up to date, which is the server's cache of every queue's job
- * counts and metrics (snapshot.h). Counting takes time in proportion to the number of jobs on the
- * SQL stores, so requests read the snapshot instead. The load on the store then does not depend on
- * the number of clients. The sampler limits its counting to about 2% of the time.
- *
- * In `jobqueue serve`, the sampler is a thread with its own connection. It becomes idle when no
- * request has used it for two minutes. A dashboard that is embedded in an application has no
- * threads. Its sampler is "inline": jobq__sampler_lock refreshes the snapshot, for about a second
- * at most.
+ * The sampler keeps the snapshot up to date. In `jobqueue serve`, it is a thread with its own
+ * connection. An inline sampler instead refreshes the snapshot in jobq__sampler_lock, for about a
+ * second at most.
  */
 #ifndef JOBQ_SERVER_SAMPLER_H
 #define JOBQ_SERVER_SAMPLER_H
@@ -48,7 +42,6 @@ const jobq__snapshot *jobq__sampler_lock(jobq__sampler *sampler, jobq__sample_ki
 const jobq__snapshot *jobq__sampler_lock_nowait(jobq__sampler *sampler);
 void jobq__sampler_unlock(jobq__sampler *sampler);
 
-/* Returns true if the store is up and has more than JOBQ__MANY_QUEUES or JOBQ__MANY_JOBS. */
 bool jobq__sampler_is_store_large(jobq__sampler *sampler);
 
 /* The routes that are served from the snapshot. */

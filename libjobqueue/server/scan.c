@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Turns a request's query parameters into a job filter and the options of a scan, which reads the
- * matching jobs for a limited time. scan.h documents the functions.
- *
- * Visiting hundreds of empty queues would use up that time. A scan can therefore skip the queues
- * that are empty according to the "sample": the cached counts of the sampler (sampler.h).
+ * The filter and the scan of a request.
  */
 #include "server/scan.h"
 
@@ -14,9 +10,8 @@
 #include "util/duration.h"
 #include "util/str.h"
 
-/* Expands a short job name in *name ("send") to the full one ("mail.send"), which it stores in
- * request->job_name. The lookup may scan jobs. It gets more time for an action than for a list,
- * which clients request repeatedly. */
+/* The lookup may scan jobs. It gets more time for an action than for a list, which clients request
+ * repeatedly. */
 int jobq__api_resolve_name(jobq__request *request, const char *queue, jobq_name_use use,
                            const char **name)
 {
@@ -145,8 +140,6 @@ static bool move_to_next_queue_with_retries(void *sampler, jobq_state state,
     return move_to_next_queue(sampler, state, /* wants_retries */ true, name);
 }
 
-/* Sets `options` so that the scan skips empty queues, and returns the time of the sample that it
- * relies on. Returns 0 and changes nothing if skipping would not help or the sample is outdated. */
 int64_t jobq__api_skip_empty_queues(const jobq__request *request, const jobq_filter *filter,
                                     jobq_scan_options *options)
 {
@@ -160,7 +153,7 @@ int64_t jobq__api_skip_empty_queues(const jobq__request *request, const jobq_fil
         return 0;
 
     /* There is nothing to skip in a scan of one queue, or of dead jobs, which the store lists for
-     * all queues together. A `reason` (why a job died) also selects dead jobs. */
+     * all queues together. A `reason` also selects dead jobs. */
     if (filter->queue || filter->reason || (filter->state && strcmp(filter->state, "dead") == 0))
         return 0;
 

@@ -1,12 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Helpers for the dashboard's HTTP handlers that list jobs or act on many, as selected by a query
- * such as ?state=dead&name=send. A handler:
- *
- * 1. turns the query parameters into a filter,
- * 2. runs a scan (jobqueue/filter.h), which reads the matching jobs for a limited time, and
- * 3. reports how far the scan got. To continue it, the client repeats the request with the reply's
- *    cursor `next` in the parameter `after`.
+ * Turns a query such as ?state=dead&name=send into a filter and a scan (jobqueue/filter.h).
  */
 #ifndef JOBQ_SERVER_SCAN_H
 #define JOBQ_SERVER_SCAN_H
@@ -35,7 +29,6 @@ int jobq__api_resolve_name(jobq__request *request, const char *queue, jobq_name_
 /* Reads a filter from the query parameters, and leaves its job name as given. */
 int jobq__api_parse_filter(jobq__request *request, jobq_filter *filter_out);
 
-/* Does both, for a handler that lists jobs: reads the filter and resolves its job name. */
 int jobq__api_parse_and_resolve_filter(jobq__request *request, jobq_filter *filter_out);
 
 /* ---- the scan -------------------------------------------------------------------------------- */
@@ -45,10 +38,10 @@ int jobq__api_parse_and_resolve_filter(jobq__request *request, jobq_filter *filt
 jobq_scan_options jobq__api_scan_options(const jobq__request *request, size_t expected);
 
 /* With hundreds of queues, a scan could use up its time on empty ones. This changes `options` to
- * skip the queues that are empty according to the server's cached job counts (sampler.h).
+ * skip the queues that are empty according to the snapshot.
  *
- * The scan may then miss newer jobs, so this returns the time of those counts for the reply. It
- * returns 0 and changes nothing if skipping would not help or the counts are outdated. */
+ * The scan may then miss newer jobs, so this returns the time of the snapshot's counts for the
+ * reply. It returns 0 and changes nothing if skipping would not help or the counts are outdated. */
 int64_t jobq__api_skip_empty_queues(const jobq__request *request, const jobq_filter *filter,
                                     jobq_scan_options *options);
 

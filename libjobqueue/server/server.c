@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Starts `jobqueue serve`, the HTTP server of the dashboard, the JSON API and /metrics: validates
- * the options, opens the listening socket and runs the event loop.
+ * Starts `jobqueue serve`: validates the options, opens the listening socket and runs the event
+ * loop.
  */
 #include "server/server.h"
 
@@ -93,8 +93,6 @@ static bool is_loopback(const struct addrinfo *address)
     return address->ai_family == AF_INET6 && IN6_IS_ADDR_LOOPBACK(&v6->sin6_addr);
 }
 
-/* Sets the access token that clients must send. It comes from --token-file. A server that listens
- * only on a loopback address may generate a random one instead. */
 static int set_token(jobq__server *server, const struct addrinfo *address)
 {
     unsigned char bytes[24];
@@ -156,7 +154,7 @@ static int serve(jobq__server *server, struct addrinfo *address)
     if (listener < 0)
         return listener;
 
-    rc = jobq__sampler_start(server); /* the thread that caches the job counts */
+    rc = jobq__sampler_start(server);
     if (rc < 0) {
         close(listener);
         return rc;

@@ -1,10 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The state that all requests share. One thread runs the event loop and every handler. The sampler
- * is a second thread, which keeps a snapshot of all queues so that requests need not count jobs.
- *
- * When an application serves the dashboard ("embedded"), this state lasts for one request, except
- * for the sampler. There are then no threads, background tasks or access token.
+ * The state that all requests share. In an embedded dashboard it lasts for one request, except for
+ * the sampler.
  */
 #ifndef JOBQ_SERVER_SERVER_H
 #define JOBQ_SERVER_SERVER_H
@@ -19,8 +16,8 @@ typedef struct jobq__sampler jobq__sampler;
 
 /* The slow replies that are computed on threads of their own (background.h). */
 typedef enum {
-    JOBQ__BACKGROUND_DEAD_GROUPS, /* permanently failed jobs, grouped by their error */
-    JOBQ__BACKGROUND_DOCTOR,      /* the health checks */
+    JOBQ__BACKGROUND_DEAD_GROUPS,
+    JOBQ__BACKGROUND_DOCTOR,
     JOBQ__BACKGROUND_KINDS
 } jobq__background_kind;
 typedef struct jobq__background_run jobq__background_run;
@@ -29,7 +26,7 @@ typedef struct {
     jobq__background_run *latest;  /* the last finished one with its result, or NULL */
 } jobq__background_task;
 
-/* The number of unfinished jobs in each minute of a period, from jobq_queue_backlogs. */
+/* The backlog in each minute of a period. */
 typedef struct {
     int64_t first_minute, last_minute; /* counted from the Unix epoch */
     int64_t values[24 * 60];

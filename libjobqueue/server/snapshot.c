@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Updates the snapshot, the server's cached copy of every queue's counts and metrics (snapshot.h),
- * with what snapshot_cache.c has read. Nothing here uses the store or takes a lock.
+ * The snapshot as a data structure. Nothing here uses the store or takes a lock.
  *
  * The store keeps metrics by queue and minute. A minute is read repeatedly while it still grows, so
  * sums must get only its increase. If the queue "mail" had 30 done jobs for 12:00 at the previous
@@ -56,8 +55,6 @@ static jobq__queue_sample *create_queue(const jobq__snapshot *snapshot, const ch
     return queue;
 }
 
-/* Makes the snapshot's queues match `names`, by merging the two sorted lists. Known queues keep
- * their data, new ones are added, and the rest are freed. */
 int jobq__snapshot_set_names(jobq__snapshot *snapshot, char **names, size_t count, int64_t now_ms)
 {
     /* There is one spare element, because calloc(0) may return NULL. */
@@ -133,7 +130,6 @@ jobq__totals jobq__snapshot_totals(const jobq__snapshot *snapshot, const char *n
     return totals;
 }
 
-/* Whether a request would take too long to count the jobs or to visit every queue. */
 bool jobq__snapshot_is_large(const jobq__snapshot *snapshot)
 {
     if (!snapshot->is_store_up)
@@ -143,8 +139,6 @@ bool jobq__snapshot_is_large(const jobq__snapshot *snapshot)
                JOBQ__MANY_JOBS;
 }
 
-/* Returns false if the queue had no jobs in `state` when it was counted. Reserved (running) jobs
- * change too quickly for that, so a queue with a worker may always have some. */
 bool jobq__sample_may_have_jobs(const jobq__queue_sample *queue, jobq_state state)
 {
     static const jobq_stat counts[JOBQ_STATES] = {[JOBQ_READY] = JOBQ_STAT_READY,

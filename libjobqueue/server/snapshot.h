@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * The snapshot is the server's copy of every queue's counts and metrics. The sampler (sampler.h)
- * fills it and guards it with a lock. It takes about 4 kB per queue, however many jobs there are.
+ * The snapshot, which the sampler fills and guards with a lock. It takes about 4 kB per queue,
+ * however many jobs there are.
  *
- * A "minute" is a number of minutes since the Unix epoch. Arrays that hold one element per minute
- * are ring buffers, indexed by the minute modulo their length.
+ * Arrays that hold one element per minute are ring buffers, indexed by the minute modulo their
+ * length.
  */
 #ifndef JOBQ_SERVER_SNAPSHOT_H
 #define JOBQ_SERVER_SNAPSHOT_H
@@ -43,9 +43,9 @@ typedef struct {
     bool has_stats;          /* the queue has been counted; replies omit it until then */
     bool is_changed;         /* a request has changed the queue since it was counted */
     bool may_have_done_jobs; /* only checked beyond JOBQ__MANY_QUEUES queues; otherwise true */
-    int64_t overdue_schedules, skipped_runs; /* of its recurring jobs */
-    int64_t metrics_read_at_ms;              /* 0 if its metrics have not been read yet */
-    jobq_metrics counters;                   /* for Prometheus: totals since the server started */
+    int64_t overdue_schedules, skipped_runs;
+    int64_t metrics_read_at_ms; /* 0 if its metrics have not been read yet */
+    jobq_metrics counters;      /* for Prometheus: totals since the server started */
     jobq_metrics reread_minutes[JOBQ__REREAD_MINUTES]; /* as last read, so nothing counts twice */
     jobq__minute_outcomes last_hour[JOBQ__HOUR_MINUTES];
     char name[];
@@ -57,7 +57,7 @@ typedef struct {
     bool has_changed_queues; /* some queue has is_changed set */
     int64_t listed_at_ms;    /* when the names were read; 0 = never */
     jobq_worker_count workers;
-    int64_t stalled_flows; /* chains, batches and graphs of jobs that are stuck or unreadable */
+    int64_t stalled_flows;                   /* includes unreadable ones */
     jobq_limits *paused_queues;              /* the details of the pauses; may be NULL */
     jobq_metrics minutes[JOBQ__DAY_MINUTES]; /* the sum of all queues */
 

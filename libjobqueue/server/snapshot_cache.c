@@ -1,8 +1,5 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads the store into the snapshot, which is the server's copy of every queue's counts and metrics
- * (snapshot.h). Each function updates one part, and refresh.c decides when.
- *
  * A function queries the store first, and takes the lock only to save the result, so a slow query
  * does not block HTTP requests. No other thread adds or removes queues, so their list can be read
  * without the lock.
@@ -110,7 +107,6 @@ static void ignore_finding(void *user_data, const jobq_finding *finding)
     (void)finding;
 }
 
-/* Counts the flows (chains, batches and graphs of jobs) that are stuck or unreadable. */
 int jobq__cache_update_stalled_flows(jobq__snapshot_cache *cache)
 {
     const int problems = jobq_queue_check_flows(cache->store, ignore_finding, NULL);
@@ -181,7 +177,6 @@ static int read_pace(jobq__snapshot_cache *cache, const jobq__queue_sample *queu
     return 0;
 }
 
-/* Counts the jobs of one queue. If the queue is paused, it also reads the details of the pauses. */
 int jobq__cache_update_stats(jobq__snapshot_cache *cache, jobq__queue_sample *queue)
 {
     bool may_have_done_jobs = true;

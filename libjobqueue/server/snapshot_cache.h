@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads the store into the snapshot, which is the server's copy of every queue's counts and metrics
- * (snapshot.h). Only one thread may call these functions, and it must not hold the lock.
+ * Reads parts of the snapshot from the store. Only one thread may call these functions, and it must
+ * not hold the lock.
  */
 #ifndef JOBQ_SERVER_SNAPSHOT_CACHE_H
 #define JOBQ_SERVER_SNAPSHOT_CACHE_H
@@ -16,9 +16,7 @@ typedef struct {
     jobq__snapshot snapshot;
 } jobq__snapshot_cache;
 
-/* Returns whether the store is up, and records that in the snapshot. */
 bool jobq__cache_check_store(jobq__snapshot_cache *cache);
-/* Counts a failed update and checks the store. Returns whether it is still up. */
 bool jobq__cache_note_error(jobq__snapshot_cache *cache);
 
 /* Each of these reads one part of the snapshot again, and returns 0 or an error code. */
