@@ -12,8 +12,9 @@
 
 extern const jobq__route jobq__api_action_routes[], jobq__api_dead_routes[],
     jobq__api_doctor_routes[], jobq__api_flow_routes[], jobq__api_job_routes[],
-    jobq__api_job_list_routes[], jobq__api_name_routes[], jobq__api_queue_routes[],
-    jobq__api_schedule_routes[], jobq__api_status_routes[], jobq__api_step_routes[];
+    jobq__api_name_routes[], jobq__api_queue_routes[], jobq__api_schedule_routes[],
+    jobq__api_status_routes[], jobq__api_step_routes[], jobq__overview_routes[],
+    jobq__prometheus_routes[];
 
 enum {
     JOBQ__API_BUDGET_MS = 100,  /* no further page of jobs is loaded after this time */
@@ -44,9 +45,6 @@ int jobq__api_check_arg(jobq__request *request, const char *arg);
 
 /* Writes the fields from which the dashboard estimates when a queue will be empty. */
 void jobq__api_write_pace(jobq__json *json, jobq__pace pace);
-/* Writes the fields of a job that lists show, as an object. */
-void jobq__api_write_summary(jobq__json *json, jobq_queue *queue, const jobq_info *job);
-int jobq__api_list_newest(jobq__request *request);
 
 /* These write the replies of /api/dead/groups and /api/doctor. They also run on background threads
  * (background.h), where request->server is NULL. */
@@ -59,9 +57,5 @@ size_t jobq__api_message_length(const char *message);
 
 /* Writes whether the dashboard can offer to rerun the job and to edit its arguments. */
 void jobq__api_write_rerun_fields(jobq__request *request, const jobq_info *job);
-/* Pushes a copy of the finished job whose id is in the path, and replies with the new id. */
-int jobq__api_rerun(jobq__request *request);
-/* Retries the job in the path with the arguments in the body. */
-int jobq__api_retry_edited(jobq__request *request);
 
 #endif

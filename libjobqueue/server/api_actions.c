@@ -7,10 +7,14 @@
  * the reply of its dry run, to omit the jobs that arrived after the user saw the count.
  */
 #include <inttypes.h>
+#include <jobqueue/payload.h>
 #include <jobqueue/sys/fields.h>
+#include <jobqueue/sys/rerun.h>
 #include <string.h>
 
+#include "server/api.h"
 #include "server/scan.h"
+#include "util/error.h"
 #include "util/str.h"
 
 #define PARAMETERS JOBQ__FILTER_PARAMETERS ", all, dry_run, until, after"
@@ -20,6 +24,10 @@ typedef struct {
     size_t count;
     bool has_unknown_id;
 } job_report;
+
+static const char hidden_message[] = "this dashboard hides payloads; use `jobqueue retry ID --set`";
+
+/* ---- applying an action ---------------------------------------------------------------------- */
 
 static void write_job(void *user_data, const jobq_action_job *job)
 {
@@ -131,6 +139,115 @@ static int apply_to_filter(jobq__request *request, jobq_action_kind kind)
     return rc == JOBQ_EINCOMPLETE ? 0 : rc;
 }
 
+/* ---- reruns and edited arguments ------------------------------------------------------------- */
+
+static const char *error_message_or_null(int rc)
+{
+    return rc < 0 ? jobq_error_message(jobq_error_last()) : NULL;
+}
+
+/* A refusal is the reason why the action is not possible, or null. */
+void jobq__api_write_rerun_fields(jobq__request *request, const jobq_info *job)
+{
+    char *arguments = NULL;
+    size_t n;
+    const char *origin = jobq_info_rerun_of(job, &n);
+
+    jobq__json_string_n(request->json, "rerun_of", origin, n);
+    jobq__json_string(request->json, "rerun_refusal",
+                      error_message_or_null(jobq_info_check_rerun(job)));
+    jobq__json_string(request->json, "edit_refusal",
+                      request->server->options.hide_payloads
+                          ? hidden_message
+                          : error_message_or_null(jobq_info_editable_arguments(job, &arguments)));
+    jobq__json_string(request->json, "editable_arguments", arguments);
+    jobq_text_free(arguments);
+}
+
+/* The job that the path names, and the new arguments from the body, if any. */
+typedef struct {
+    jobq_info *job;
+    jobq_reader *body; /* owns the JSON of `edit` */
+    jobq_edit edit;
+} edit_input;
+
+/* Parses the body, which is {"arguments": "..."} or {} for no change. Returns false for anything
+ * else. The arguments are JSON in a string, so that a client cannot round their numbers. */
+static bool parse_edit(jobq_reader *body, jobq_edit *edit)
+{
+    static const char key[] = "arguments";
+    jobq_token token;
+
+    if (jobq_reader_next(body, &token) <= 0 || token.kind != JOBQ_MAP || token.as.count > 1)
+        return false;
+    if (token.as.count == 0)
+        return true;
+    if (jobq_reader_next(body, &token) <= 0 || token.kind != JOBQ_STR ||
+        token.as.text.n != strlen(key) || memcmp(token.as.text.p, key, strlen(key)) != 0)
+        return false;
+    if (jobq_reader_next(body, &token) <= 0 || token.kind != JOBQ_STR)
+        return false;
+    *edit = (jobq_edit){.json = token.as.text.p, .json_length = token.as.text.n};
+    return true;
+}
+
+/* Returns 0 or an error code. Call finish_edit_request in either case. */
+static int read_edit(jobq__request *request, edit_input *input)
+{
+    if (request->body_length > 0) {
+        input->body = jobq_reader_new();
+        if (!input->body)
+            return jobq__error_nomem();
+        jobq_reader_open(input->body, JOBQ_FORMAT_JSON, request->body, request->body_length);
+        if (!parse_edit(input->body, &input->edit))
+            return jobq__request_fail(request, 400, "invalid_argument",
+                                      "the body must be {\"arguments\": \"JSON in a string\"}");
+    }
+    if (input->edit.json && request->server->options.hide_payloads)
+        return jobq__request_fail(request, 409, "conflict", "%s", hidden_message);
+    return 0;
+}
+
+/* Frees the input, and returns `rc`. */
+static int finish_edit_request(jobq__request *request, edit_input *input, int rc)
+{
+    if (rc == JOBQ_EUNSUPPORTED || rc == JOBQ_EFULL)
+        rc = jobq__request_fail(request, 409, "conflict", "%s", error_message_or_null(rc));
+    jobq_info_free(input->job);
+    jobq_reader_free(input->body);
+    return rc;
+}
+
+/* Pushes a copy of the finished job whose id is in the path, and replies with the new id. */
+static int rerun_job(jobq__request *request)
+{
+    char id[JOBQ_ID_SIZE];
+    edit_input input = {0};
+    int rc = read_edit(request, &input);
+
+    if (rc == 0)
+        rc = jobq_queue_find_recent(request->queue, request->path_parameter,
+                                    strlen(request->path_parameter), &input.job);
+    if (rc == 0)
+        rc = jobq_queue_rerun(request->queue, input.job, &input.edit, id);
+    if (rc == 0)
+        jobq__json_string(request->json, "id", id);
+    return finish_edit_request(request, &input, rc);
+}
+
+/* Retries the job in the path with the arguments in the body. */
+static int retry_edited(jobq__request *request)
+{
+    edit_input input = {0};
+    int rc = read_edit(request, &input);
+
+    if (rc == 0)
+        rc = jobq__api_apply_to_id(request, JOBQ_ACTION_RETRY, &input.edit);
+    return finish_edit_request(request, &input, rc);
+}
+
+/* ---- the routes ------------------------------------------------------------------------------ */
+
 static int apply(jobq__request *request, jobq_action_kind kind)
 {
     const char *id = request->path_parameter;
@@ -140,7 +257,7 @@ static int apply(jobq__request *request, jobq_action_kind kind)
     if (jobq_id_is_flow(id, strlen(id))) /* the routes of flows bound their work */
         return jobq__request_fail(request, 404, "not_found", "no job has the id \"%s\"", id);
     if (kind == JOBQ_ACTION_RETRY && request->body_length > 0)
-        return jobq__api_retry_edited(request);
+        return retry_edited(request);
     return jobq__api_apply_to_id(request, kind, /* edit */ NULL);
 }
 
@@ -169,7 +286,7 @@ const jobq__route jobq__api_action_routes[] = {
     {"POST", "/api/jobs/{id}/retry", .handle = retry_jobs, .parameters = "dry_run, fresh, step"},
     {"POST", "/api/jobs/{id}/delete", .handle = delete_jobs, .parameters = "dry_run, without_undo"},
     {"POST", "/api/jobs/{id}/move", .handle = move_jobs, .parameters = "dry_run, to"},
-    {"POST", "/api/jobs/{id}/rerun", .handle = jobq__api_rerun},
+    {"POST", "/api/jobs/{id}/rerun", .handle = rerun_job},
     {"POST", "/api/bulk/cancel", .handle = cancel_jobs, .parameters = PARAMETERS ", hard"},
     {"POST", "/api/bulk/retry", .handle = retry_jobs, .parameters = PARAMETERS},
     {"POST", "/api/bulk/delete", .handle = delete_jobs, .parameters = PARAMETERS ", without_undo"},

@@ -8,9 +8,10 @@
 #include <jobqueue/sys/array.h>
 #include <signal.h>
 #include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
-#include "server/connections.h"
 #include "server/libevent.h"
 #include "server/router.h"
 
@@ -23,13 +24,132 @@ enum { MAX_HEADER_BYTES = 32 * 1024, MAX_BODY_BYTES = 32 * 1024 };
 static const int signals[] = {SIGINT, SIGTERM, SIGHUP, SIGPIPE};
 enum { SIGNAL_COUNT = JOBQ_ARRAY_LENGTH(signals) };
 
+enum { FIRST_REQUEST_SECONDS = 10, NEXT_REQUEST_SECONDS = 75, MAX_INPUT_BYTES = 64 * 1024 };
+enum { MAX_CONNECTIONS = 256 };
+
+typedef struct {
+    struct {
+        struct bufferevent *socket;
+        int seconds_left;
+    } list[MAX_CONNECTIONS]; /* longest idle first */
+    size_t count;
+} connection_list; /* zero-initialise */
+
 typedef struct {
     jobq__server *server;
     struct event_base *base;
     struct evhttp *http;
     struct event *timer, *signal_events[SIGNAL_COUNT];
-    jobq__connections connections;
+    connection_list connections;
 } event_loop;
+
+/* ---- connections ----------------------------------------------------------------------------- */
+
+/* Limits the number of connections, their duration and their buffered input. libevent 2.1 has only
+ * an idle timeout, which a client can evade by sending one byte at a time.
+ *
+ * evhttp does not report when it closes a connection, so the list holds a reference to each socket
+ * object and checks whether evhttp has released it. */
+
+/* Shuts the socket down. evhttp then reads the end of the stream and frees the connection. */
+static void disconnect(struct bufferevent *socket)
+{
+    shutdown(jobq__ev.bufferevent_getfd(socket), SHUT_RDWR);
+}
+
+static void append(connection_list *connections, struct bufferevent *socket, int seconds)
+{
+    connections->list[connections->count].socket = socket;
+    connections->list[connections->count++].seconds_left = seconds;
+}
+
+static struct bufferevent *remove_at(connection_list *connections, size_t i)
+{
+    struct bufferevent *socket = connections->list[i].socket;
+
+    connections->count--;
+    memmove(connections->list + i, connections->list + i + 1,
+            (connections->count - i) * sizeof(connections->list[0]));
+    return socket;
+}
+
+static void close_at(connection_list *connections, size_t i)
+{
+    struct bufferevent *socket = remove_at(connections, i);
+
+    disconnect(socket);
+    jobq__ev.bufferevent_decref(socket);
+}
+
+/* Whether evhttp is done with the socket. It then calls bufferevent_free, which clears the
+ * callbacks even though our reference keeps the object alive. */
+static bool is_released(struct bufferevent *socket)
+{
+    bufferevent_event_cb on_event = NULL;
+
+    jobq__ev.bufferevent_getcb(socket, NULL, NULL, &on_event, NULL);
+    return !on_event;
+}
+
+static void close_finished(connection_list *connections)
+{
+    for (size_t i = connections->count; i-- > 0;)
+        if (connections->list[i].seconds_left < 0 || is_released(connections->list[i].socket))
+            close_at(connections, i);
+}
+
+/* Disconnects a client that has sent too much unprocessed input. evhttp's own size limits do not
+ * cover what a client sends while a reply is being written. */
+static void limit_input(struct evbuffer *input, const struct evbuffer_cb_info *change, void *socket)
+{
+    (void)change;
+    if (jobq__ev.evbuffer_get_length(input) > MAX_INPUT_BYTES)
+        disconnect(socket);
+}
+
+/* Creates the socket object for a new connection, or returns NULL if out of memory. At the limit,
+ * it closes the connection that has been idle longest, so idle clients cannot lock others out. */
+static struct bufferevent *add_connection(connection_list *connections, struct event_base *base)
+{
+    struct bufferevent *socket = jobq__ev.bufferevent_socket_new(base, -1, BEV_OPT_CLOSE_ON_FREE);
+
+    if (!socket)
+        return NULL;
+    close_finished(connections);
+    if (connections->count == MAX_CONNECTIONS)
+        close_at(connections, 0);
+    jobq__ev.evbuffer_add_cb(jobq__ev.bufferevent_get_input(socket), limit_input, socket);
+    jobq__ev.bufferevent_incref(socket);
+    append(connections, socket, FIRST_REQUEST_SECONDS);
+    return socket;
+}
+
+/* Gives a connection time to receive a reply and send its next request. */
+static void renew_connection(connection_list *connections, const struct bufferevent *socket)
+{
+    for (size_t i = 0; i < connections->count; i++)
+        if (connections->list[i].socket == socket) {
+            append(connections, remove_at(connections, i), NEXT_REQUEST_SECONDS);
+            return;
+        }
+}
+
+/* Runs once a second and closes the connections that have timed out. It counts calls instead of
+ * reading a clock, so that clients do not time out while a slow handler blocks the event loop. */
+static void expire_connections(connection_list *connections)
+{
+    for (size_t i = 0; i < connections->count; i++)
+        connections->list[i].seconds_left--;
+    close_finished(connections);
+}
+
+static void close_connections(connection_list *connections)
+{
+    while (connections->count > 0)
+        close_at(connections, connections->count - 1);
+}
+
+/* ---- requests and the event loop ------------------------------------------------------------- */
 
 static const char *method_name(enum evhttp_cmd_type method)
 {
@@ -90,8 +210,7 @@ static void on_request(struct evhttp_request *request, void *user_data)
     const bool is_body_lost = http.body_length > 0 && !http.body; /* for lack of memory */
     jobq__http_reply reply = {0};
 
-    jobq__connections_renew(&loop->connections,
-                            jobq__ev.evhttp_connection_get_bufferevent(connection));
+    renew_connection(&loop->connections, jobq__ev.evhttp_connection_get_bufferevent(connection));
     if (is_body_lost || !jobq__router_handle(loop->server, &http, &reply) ||
         !send_reply(request, &reply))
         jobq__ev.evhttp_send_error(request, HTTP_INTERNAL, "Out of memory");
@@ -100,14 +219,14 @@ static void on_request(struct evhttp_request *request, void *user_data)
 
 static struct bufferevent *on_connection(struct event_base *base, void *connections)
 {
-    return jobq__connections_add(connections, base);
+    return add_connection(connections, base);
 }
 
 static void on_timer(evutil_socket_t unused, short events, void *connections)
 {
     (void)unused;
     (void)events;
-    jobq__connections_tick(connections);
+    expire_connections(connections);
 }
 
 static void on_signal(evutil_socket_t number, short events, void *base)
@@ -142,7 +261,7 @@ static bool open_loop(event_loop *loop)
 
 static void close_loop(event_loop *loop)
 {
-    jobq__connections_close_all(&loop->connections);
+    close_connections(&loop->connections);
     if (loop->http)
         jobq__ev.evhttp_free(loop->http);
     if (loop->timer)

@@ -8,9 +8,25 @@
 
 #include "server/api.h"
 #include "server/background.h"
-#include "server/chart.h"
+#include "server/request.h"
 #include "server/sampler.h"
+#include "server/snapshot.h"
+#include "util/clock.h"
 #include "util/str.h"
+
+/* The time axis: `points` intervals of `step` minutes. */
+typedef struct {
+    int64_t first_minute, current_minute, step, points;
+} chart_axis;
+
+/* The data behind a series: per-minute metrics in any order, and the backlog of each minute. */
+typedef struct {
+    const jobq_metrics *metrics;
+    size_t count;
+    const jobq__backlogs *backlogs;
+} chart_data;
+
+enum { MAX_POINTS = 120 };
 
 /* Returns the locked snapshot. If the store is down, fails the request and returns NULL. A store
  * that has not been checked yet does not count as down. */
@@ -34,11 +50,128 @@ static void write_sample_time(jobq__json *json, const jobq__snapshot *snapshot)
     jobq__json_seconds(json, "sample_age", at_ms ? jobq__clock_wall_ms() - at_ms : -1);
 }
 
+/* ---- charts ---------------------------------------------------------------------------------- */
+
+/* Turns per-minute job metrics into the JSON for the dashboard's charts. Each point sums up an
+ * interval of one or more minutes:
+ *
+ *     {"at": ..., "backlog": 12, "done": 340, "failed": 2, "wait_p50": 0.004, ...} */
+
+/* Divides the last `minutes` into at most MAX_POINTS intervals. They start at multiples of the
+ * step, so that past points do not change between requests. */
+static chart_axis choose_axis(int64_t minutes)
+{
+    chart_axis axis = {.current_minute = jobq__clock_wall_ms() / JOBQ__MINUTE_MS,
+                       .step = (minutes + MAX_POINTS - 1) / MAX_POINTS};
+
+    axis.points = minutes / axis.step;
+    axis.first_minute = (axis.current_minute / axis.step - axis.points + 1) * axis.step;
+    return axis;
+}
+
+/* Estimates a percentile (`fraction` is 0.95 for p95) of a histogram whose bucket i counts the
+ * durations from 2^(i-1) to 2^i ms. It interpolates within a bucket, as Prometheus does. Returns -1
+ * for an empty histogram. */
+static double estimate_percentile_ms(const int64_t *buckets, double fraction)
+{
+    double rank = 0, lower_ms = 0, upper_ms = 1;
+
+    /* The p95 of 200 durations has the rank 190. The second loop counts down to its bucket. */
+    for (size_t i = 0; i < JOBQ_RUN_BUCKETS; i++)
+        rank += (double)buckets[i] * fraction;
+    if (rank <= 0)
+        return -1;
+
+    for (size_t i = 0; i + 1 < JOBQ_RUN_BUCKETS; i++) {
+        if (rank <= (double)buckets[i])
+            return lower_ms + (upper_ms - lower_ms) * rank / (double)buckets[i];
+        rank -= (double)buckets[i];
+        lower_ms = upper_ms;
+        upper_ms *= 2;
+    }
+    return lower_ms; /* the last bucket has no upper bound */
+}
+
+static void write_percentile(jobq__json *json, const char *key, const int64_t *buckets,
+                             double fraction)
+{
+    const double ms = estimate_percentile_ms(buckets, fraction);
+
+    /* The histogram does not resolve less than a millisecond, so this rounds up. */
+    jobq__json_seconds(json, key, ms < 0 ? -1 : (int64_t)(ms + 0.999));
+}
+
+static void write_activity(jobq__json *json, const jobq_metrics *metrics)
+{
+    jobq__json_int(json, "done", metrics->counts[JOBQ_METRIC_DONE]);
+    jobq__json_int(json, "failed", metrics->counts[JOBQ_METRIC_FAILED]);
+    write_percentile(json, "wait_p50", metrics->waits, 0.50);
+    write_percentile(json, "wait_p95", metrics->waits, 0.95);
+    write_percentile(json, "wait_p99", metrics->waits, 0.99);
+    write_percentile(json, "run_p50", metrics->runs, 0.50);
+    write_percentile(json, "run_p95", metrics->runs, 0.95);
+    write_percentile(json, "run_p99", metrics->runs, 0.99);
+}
+
+/* Returns the last backlog that workers recorded in an interval, or -1 if they recorded nothing. */
+static int64_t last_recorded_backlog(const jobq__backlogs *backlogs, int64_t first_minute,
+                                     int64_t last_minute)
+{
+    for (int64_t minute = last_minute; minute >= first_minute; minute--) {
+        const int64_t backlog = backlogs->values[minute - backlogs->first_minute];
+
+        if (backlog >= 0)
+            return backlog;
+    }
+    return -1;
+}
+
+/* Writes the chart's point for an interval, and adds its metrics to `total`. A negative `backlog`
+ * is unknown. */
+static void write_point(jobq__json *json, const chart_data *source, int64_t first_minute,
+                        int64_t last_minute, int64_t backlog, jobq_metrics *total)
+{
+    const int64_t from_ms = first_minute * JOBQ__MINUTE_MS, to_ms = last_minute * JOBQ__MINUTE_MS;
+    jobq_metrics sum = {0};
+
+    for (size_t i = 0; i < source->count; i++)
+        if (source->metrics[i].at_ms >= from_ms && source->metrics[i].at_ms <= to_ms)
+            jobq__metrics_sum(&sum, &source->metrics[i]);
+    jobq__metrics_sum(total, &sum);
+
+    jobq__json_open(json, NULL, '{');
+    jobq__json_time(json, "at", from_ms);
+    if (backlog < 0)
+        jobq__json_null(json, "backlog");
+    else
+        jobq__json_int(json, "backlog", backlog);
+    write_activity(json, &sum);
+    jobq__json_close(json, '}');
+}
+
+/* Writes `series`, the list of the chart's points, and adds their metrics to `total`. The last
+ * point shows `current_backlog`, or the recorded backlog if that is negative. */
+static void write_series(jobq__json *json, const chart_data *source, chart_axis axis,
+                         int64_t current_backlog, jobq_metrics *total)
+{
+    jobq__json_open(json, "series", '[');
+    for (int64_t first = axis.first_minute; first <= axis.current_minute; first += axis.step) {
+        const int64_t last = first + axis.step - 1;
+        const bool includes_now = last >= axis.current_minute;
+        const int64_t backlog = includes_now && current_backlog >= 0
+                                    ? current_backlog
+                                    : last_recorded_backlog(source->backlogs, first, last);
+
+        write_point(json, source, first, last, backlog, total);
+    }
+    jobq__json_close(json, ']');
+}
+
 /* ---- the overview ---------------------------------------------------------------------------- */
 
 /* Reads the past backlogs of the queue `name`, or of all queues if that is NULL. The latter is
  * slow, so its result is cached until the next minute. */
-static int read_backlogs(jobq__request *request, const char *name, jobq__chart_axis axis,
+static int read_backlogs(jobq__request *request, const char *name, chart_axis axis,
                          jobq__backlogs *out)
 {
     jobq__backlogs *cached = &request->server->backlogs;
@@ -74,9 +207,9 @@ static void write_oldest_due(jobq__json *json, const jobq__queue_sample *queue)
 }
 
 static void write_overview(jobq__json *json, const jobq__snapshot *snapshot, const char *name,
-                           const jobq__chart_data *chart_data, jobq__chart_axis axis)
+                           const chart_data *data, chart_axis axis)
 {
-    jobq_metrics total = {0}; /* of the whole period; jobq__chart_write_series adds it up */
+    jobq_metrics total = {0}; /* of the whole period; write_series adds it up */
     const jobq__totals totals = jobq__snapshot_totals(snapshot, name);
     const int64_t *stats = totals.stats;
 
@@ -89,7 +222,7 @@ static void write_overview(jobq__json *json, const jobq__snapshot *snapshot, con
         if (is_unserved(snapshot->queues[i]))
             jobq__json_string(json, NULL, snapshot->queues[i]->name);
     jobq__json_close(json, ']');
-    jobq__chart_write_series(json, chart_data, axis, stats[JOBQ_STAT_BACKLOG], &total);
+    write_series(json, data, axis, stats[JOBQ_STAT_BACKLOG], &total);
 
     jobq__json_open(json, "totals", '{');
     jobq__json_int(json, "queues", totals.queues);
@@ -103,7 +236,7 @@ static void write_overview(jobq__json *json, const jobq__snapshot *snapshot, con
     jobq__json_int(json, "backlog", stats[JOBQ_STAT_BACKLOG]);
     jobq__json_int(json, "recently_dead", totals.recently_dead);
     write_oldest_due(json, totals.oldest);
-    jobq__chart_write_activity(json, &total);
+    write_activity(json, &total);
     jobq__json_close(json, '}');
 }
 
@@ -132,7 +265,7 @@ static int get_overview(jobq__request *request)
     jobq_metrics *queue_metrics = NULL;
     jobq_limits *pauses = NULL;
     jobq__backlogs backlogs;
-    jobq__chart_axis axis;
+    chart_axis axis;
     size_t metric_count = 0;
     int64_t minutes = JOBQ__HOUR_MINUTES;
     int rc = read_period(request, &minutes);
@@ -142,7 +275,7 @@ static int get_overview(jobq__request *request)
     if (rc == 0 && name)
         rc = jobq_queue_metrics(request->queue, name, strlen(name), minutes, &queue_metrics,
                                 &metric_count);
-    axis = jobq__chart_choose_axis(minutes);
+    axis = choose_axis(minutes);
     if (rc >= 0)
         rc = read_backlogs(request, name, axis, &backlogs);
     if (rc >= 0)
@@ -154,8 +287,8 @@ static int get_overview(jobq__request *request)
 
     snapshot = lock_snapshot(request);
     if (snapshot) {
-        const jobq__chart_data all_queues = {snapshot->minutes, JOBQ__DAY_MINUTES, &backlogs};
-        const jobq__chart_data one_queue = {queue_metrics, metric_count, &backlogs};
+        const chart_data all_queues = {snapshot->minutes, JOBQ__DAY_MINUTES, &backlogs};
+        const chart_data one_queue = {queue_metrics, metric_count, &backlogs};
 
         write_overview(request->json, snapshot, name, name ? &one_queue : &all_queues, axis);
         jobq_pauses_fields(pauses, "pauses", JOBQ__JSON_FIELDS(request->json));

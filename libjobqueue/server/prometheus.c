@@ -9,6 +9,7 @@
 #include <inttypes.h>
 #include <jobqueue/sys/array.h>
 
+#include "server/api.h"
 #include "server/sampler.h"
 
 static void print_header(FILE *out, const char *metric, const char *type, const char *help)

@@ -1,11 +1,19 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads the store into the snapshot.
+ * Reads the store into the snapshot. Only one thread may do so.
  */
 #ifndef JOBQ_SERVER_REFRESH_H
 #define JOBQ_SERVER_REFRESH_H
 
-#include "server/snapshot_cache.h"
+#include <pthread.h>
+
+#include "server/snapshot.h"
+
+typedef struct {
+    jobq_queue *store;    /* the connection to read from */
+    pthread_mutex_t lock; /* guards the snapshot */
+    jobq__snapshot snapshot;
+} jobq__snapshot_cache;
 
 enum {
     /* The longest time between two passes, even if no client needs one or the budget is spent. */

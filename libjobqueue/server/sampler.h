@@ -44,7 +44,4 @@ void jobq__sampler_unlock(jobq__sampler *sampler);
 
 bool jobq__sampler_is_store_large(jobq__sampler *sampler);
 
-/* The routes that are served from the snapshot. */
-extern const jobq__route jobq__overview_routes[], jobq__prometheus_routes[];
-
 #endif
