@@ -46,11 +46,6 @@ int jobq__api_check_arg(jobq__request *request, const char *arg);
 /* Writes the fields from which the dashboard estimates when a queue will be empty. */
 void jobq__api_write_pace(jobq__json *json, jobq__pace pace);
 
-/* These write the replies of /api/dead/groups and /api/doctor. They also run on background threads
- * (background.h), where request->server is NULL. */
-int jobq__api_write_dead_groups(jobq__request *request);
-int jobq__api_write_findings(jobq__request *request);
-
 /* Returns the length of `message` (may be NULL) after cutting it to JOBQ__API_MAX_MESSAGE bytes at
  * a character boundary. */
 size_t jobq__api_message_length(const char *message);

@@ -104,7 +104,7 @@ static void write_group(jobq__json *json, const dead_group *group)
 }
 
 /* Also runs on a background thread, where request->server is NULL. */
-int jobq__api_write_dead_groups(jobq__request *request)
+static int write_dead_groups(jobq__request *request)
 {
     const jobq_filter filter = {.size = sizeof(filter),
                                 .state = "dead",
@@ -141,6 +141,9 @@ int jobq__api_write_dead_groups(jobq__request *request)
     return rc;
 }
 
+const jobq__background_reply jobq__dead_groups_reply = {
+    .kind = JOBQ__BACKGROUND_DEAD_GROUPS, .handle = write_dead_groups, .interval_ms = 10000};
+
 static int list_groups(jobq__request *request)
 {
     const bool has_parameters = jobq__request_string(request, "queue") ||
@@ -148,9 +151,9 @@ static int list_groups(jobq__request *request)
                                 jobq__request_string(request, "reason");
 
     /* For a large store, a background task prepares the first page of all dead jobs. */
-    if (!has_parameters && jobq__background_reply_if_cached(request, JOBQ__BACKGROUND_DEAD_GROUPS))
+    if (!has_parameters && jobq__background_reply_if_cached(request, &jobq__dead_groups_reply))
         return 0;
-    return jobq__api_write_dead_groups(request);
+    return write_dead_groups(request);
 }
 
 const jobq__route jobq__api_dead_routes[] = {

@@ -74,11 +74,14 @@ static void run_checks(jobq__request *request, jobq__sampler *sampler)
 }
 
 /* Runs on a background thread, where request->server is NULL. */
-int jobq__api_write_findings(jobq__request *request)
+static int write_findings(jobq__request *request)
 {
     run_checks(request, /* sampler */ NULL);
     return 0;
 }
+
+const jobq__background_reply jobq__doctor_reply = {
+    .kind = JOBQ__BACKGROUND_DOCTOR, .handle = write_findings, .interval_ms = 300000};
 
 static void report_store_too_large(jobq__request *request)
 {
@@ -127,9 +130,9 @@ static int get_doctor(jobq__request *request)
         return JOBQ_EINVAL;
     if (request->server->embedded)
         return check_during_request(request, refresh);
-    if (!refresh && jobq__background_reply_if_cached(request, JOBQ__BACKGROUND_DOCTOR))
+    if (!refresh && jobq__background_reply_if_cached(request, &jobq__doctor_reply))
         return 0;
-    replied = jobq__background_await(request, JOBQ__BACKGROUND_DOCTOR);
+    replied = jobq__background_await(request, &jobq__doctor_reply);
     if (replied != 0)
         return replied; /* 1 if the findings were written, or an error code */
 

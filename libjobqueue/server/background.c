@@ -23,14 +23,6 @@ enum {
     UNSENT_RESULT_MS = 5000 /* how long a result that no client has received counts as new */
 };
 
-static const struct {
-    int (*handle)(jobq__request *request);
-    int64_t interval_ms; /* the age at which a result is computed again */
-} kinds[JOBQ__BACKGROUND_KINDS] = {
-    [JOBQ__BACKGROUND_DEAD_GROUPS] = {jobq__api_write_dead_groups, 10000},
-    [JOBQ__BACKGROUND_DOCTOR] = {jobq__api_write_findings, 300000},
-};
-
 /* One execution of a task. A task has at most two: `running`, and the `latest` finished one. */
 struct jobq__background_run {
     pthread_t thread;
@@ -73,7 +65,7 @@ static void *run_handler(void *argument)
     return NULL;
 }
 
-static int start_run(jobq__server *server, jobq__background_kind kind)
+static int start_run(jobq__server *server, const jobq__background_reply *reply)
 {
     jobq__background_run *run = calloc(1, sizeof(*run));
     int rc;
@@ -82,7 +74,7 @@ static int start_run(jobq__server *server, jobq__background_kind kind)
         return JOBQ_ENOMEM;
 
     run->started_at_ms = jobq__clock_wall_ms();
-    run->handle = kinds[kind].handle;
+    run->handle = reply->handle;
     run->hidden_fields = jobq__api_hidden_fields(server);
     rc = jobq_queue_clone(server->queue, &run->request.queue);
     if (rc == 0 && jobq__thread_start(&run->thread, run_handler, run) != 0) {
@@ -90,7 +82,7 @@ static int start_run(jobq__server *server, jobq__background_kind kind)
         rc = JOBQ_ENOMEM;
     }
     if (rc == 0)
-        server->tasks[kind].running = run;
+        server->tasks[reply->kind].running = run;
     else
         free(run);
     return rc;
@@ -133,27 +125,27 @@ static void write_result(jobq__request *request, jobq__background_run *run)
     run->was_sent = true;
 }
 
-void jobq__background_start_if_due(jobq__server *server, jobq__background_kind kind)
+void jobq__background_start_if_due(jobq__server *server, const jobq__background_reply *reply)
 {
-    jobq__background_task *task = &server->tasks[kind];
+    jobq__background_task *task = &server->tasks[reply->kind];
 
     if (server->embedded || !collect_finished_run(task))
         return;
-    if (is_younger_than(task->latest, kinds[kind].interval_ms))
+    if (is_younger_than(task->latest, reply->interval_ms))
         return;
     /* If the task cannot start, requests compute their own replies. */
     if (jobq__sampler_is_store_large(server->sampler))
-        start_run(server, kind);
+        start_run(server, reply);
 }
 
-bool jobq__background_reply_if_cached(jobq__request *request, jobq__background_kind kind)
+bool jobq__background_reply_if_cached(jobq__request *request, const jobq__background_reply *reply)
 {
     jobq__server *server = request->server;
     jobq__background_run *run;
 
-    jobq__background_start_if_due(server, kind);
-    run = server->tasks[kind].latest;
-    if (!is_younger_than(run, MAX_AGE_INTERVALS * kinds[kind].interval_ms) || run->has_failed)
+    jobq__background_start_if_due(server, reply);
+    run = server->tasks[reply->kind].latest;
+    if (!is_younger_than(run, MAX_AGE_INTERVALS * reply->interval_ms) || run->has_failed)
         return false;
     if (run->started_at_ms <= server->changed_at_ms)
         return false; /* the user would not see the effect of their action */
@@ -165,16 +157,16 @@ bool jobq__background_reply_if_cached(jobq__request *request, jobq__background_k
 
 /* A run that has finished between two requests of the client is used instead of starting
  * another. */
-int jobq__background_await(jobq__request *request, jobq__background_kind kind)
+int jobq__background_await(jobq__request *request, const jobq__background_reply *reply)
 {
     const int64_t deadline_ms = jobq__api_deadline();
-    jobq__background_task *task = &request->server->tasks[kind];
+    jobq__background_task *task = &request->server->tasks[reply->kind];
     const bool is_running = !collect_finished_run(task);
     const bool has_new_result =
         is_younger_than(task->latest, UNSENT_RESULT_MS) && !task->latest->was_sent;
 
     if (!is_running && !has_new_result) {
-        const int rc = start_run(request->server, kind);
+        const int rc = start_run(request->server, reply);
 
         if (rc < 0)
             return rc;

@@ -254,8 +254,8 @@ static int read_period(jobq__request *request, int64_t *minutes)
  * so that they are ready when the user gets there. */
 static void prepare_other_pages(jobq__server *server)
 {
-    for (int kind = 0; kind < JOBQ__BACKGROUND_KINDS; kind++)
-        jobq__background_start_if_due(server, (jobq__background_kind)kind);
+    jobq__background_start_if_due(server, &jobq__dead_groups_reply);
+    jobq__background_start_if_due(server, &jobq__doctor_reply);
 }
 
 static int get_overview(jobq__request *request)
