@@ -14,9 +14,9 @@
 #include <strings.h>
 #include <sys/socket.h>
 
-#include "server/access.h"
-#include "server/router.h"
-#include "server/sampler.h"
+#include "server/cache/sampler.h"
+#include "server/http/access.h"
+#include "server/http/router.h"
 #include "util/error.h"
 
 /* The headers that list host names or client addresses. */

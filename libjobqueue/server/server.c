@@ -15,11 +15,11 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "server/access.h"
-#include "server/background.h"
-#include "server/http.h"
-#include "server/libevent.h"
-#include "server/sampler.h"
+#include "server/cache/sampler.h"
+#include "server/http/access.h"
+#include "server/http/http.h"
+#include "server/http/libevent.h"
+#include "server/routes/background.h"
 #include "util/rng.h"
 #include "util/str.h"
 

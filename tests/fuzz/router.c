@@ -4,14 +4,14 @@
  * of flags, and then one line each for the target, the body, and the headers Host, Origin and
  * Authorization. A missing header gets a value that the server accepts.
  */
-#include "server/router.h"
+#include "server/http/router.h"
 
 #include <jobqueue/jobqueue.h>
 
 #include "fuzz.h"
 #include "lines.h"
-#include "server/background.h"
-#include "server/sampler.h"
+#include "server/cache/sampler.h"
+#include "server/routes/background.h"
 
 enum { IS_POST = 1, IS_EMBEDDED = 2, HIDES_PAYLOADS = 4, IS_READ_ONLY = 8 };
 

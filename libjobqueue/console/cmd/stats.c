@@ -13,7 +13,7 @@
 #include "console/format/print.h"
 #include "console/format/status.h"
 #include "console/format/table.h"
-#include "server/snapshot.h"
+#include "server/cache/snapshot.h"
 #include "util/str.h"
 
 typedef struct {

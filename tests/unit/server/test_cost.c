@@ -10,9 +10,9 @@
 #include "core/queue.h"
 #include "core/retry/retry.h"
 #include "driver/store/store.h"
-#include "server/background.h"
-#include "server/router.h"
-#include "server/sampler.h"
+#include "server/cache/sampler.h"
+#include "server/http/router.h"
+#include "server/routes/background.h"
 #include "util/clock.h"
 #include "util/os/fd.h"
 

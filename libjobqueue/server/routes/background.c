@@ -7,14 +7,14 @@
  *     10 to 30 s          yes           yes
  *     over 30 s           no            yes
  */
-#include "server/background.h"
+#include "server/routes/background.h"
 
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <time.h>
 
-#include "server/api.h"
-#include "server/sampler.h"
+#include "server/cache/sampler.h"
+#include "server/routes/api.h"
 #include "util/os/process.h"
 
 enum {

@@ -3,7 +3,7 @@
  * A bearer token is the only credential. The Host check additionally stops DNS rebinding, where a
  * hostile site points its own name at this server. The Origin check stops other sites' scripts.
  */
-#include "server/access.h"
+#include "server/http/access.h"
 
 #include <arpa/inet.h>
 #include <errno.h>

@@ -12,8 +12,8 @@
 #include <jobqueue/sys/rerun.h>
 #include <string.h>
 
-#include "server/api.h"
-#include "server/scan.h"
+#include "server/routes/api.h"
+#include "server/routes/scan.h"
 #include "util/error.h"
 #include "util/str.h"
 

@@ -8,8 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "server/sampler.h"
-#include "server/scan.h"
+#include "server/cache/sampler.h"
+#include "server/routes/scan.h"
 #include "util/clock.h"
 
 enum { MAX_FAILING_NAMES = 10, HISTORY_CACHE_MS = 30000 };

@@ -10,8 +10,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "server/api.h"
-#include "server/scan.h"
+#include "server/routes/api.h"
+#include "server/routes/scan.h"
 #include "util/str.h"
 
 /* Once this many jobs of a state were read, at most `limit` jobs are read from each queue. */

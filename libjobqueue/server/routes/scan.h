@@ -7,7 +7,7 @@
 
 #include <jobqueue/filter.h>
 
-#include "server/api.h"
+#include "server/routes/api.h"
 
 /* ---- the filter ------------------------------------------------------------------------------ */
 

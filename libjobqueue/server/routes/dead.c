@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "server/background.h"
-#include "server/scan.h"
+#include "server/routes/background.h"
+#include "server/routes/scan.h"
 
 enum { NAME_SIZE = 256, REASON_SIZE = 32, MAX_JOBS = 10000 /* per request */ };
 

@@ -9,8 +9,8 @@
 #include <inttypes.h>
 #include <jobqueue/sys/array.h>
 
-#include "server/api.h"
-#include "server/sampler.h"
+#include "server/cache/sampler.h"
+#include "server/routes/api.h"
 
 static void print_header(FILE *out, const char *metric, const char *type, const char *help)
 {

@@ -7,8 +7,8 @@
 
 #include <jobqueue/filter.h>
 
+#include "server/cache/snapshot.h"
 #include "server/request.h"
-#include "server/snapshot.h"
 
 extern const jobq__route jobq__api_action_routes[], jobq__api_dead_routes[],
     jobq__api_doctor_routes[], jobq__api_flow_routes[], jobq__api_job_routes[],

@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "server/api.h"
+#include "server/routes/api.h"
 
 enum { SHOWN_RUNS = 5, QUEUE_NAME_SIZE = 129 };
 

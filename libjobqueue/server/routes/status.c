@@ -5,7 +5,7 @@
 #include <jobqueue/control.h>
 #include <jobqueue/sys/admin.h>
 
-#include "server/api.h"
+#include "server/routes/api.h"
 
 /* Does not contact the store, so that the dashboard can load while the store is down. */
 static int get_info(jobq__request *request)

@@ -11,7 +11,7 @@
  *
  * An inline pass stops at a deadline and continues in a later request.
  */
-#include "server/refresh.h"
+#include "server/cache/refresh.h"
 
 #include <jobqueue/error.h>
 #include <jobqueue/flow.h>

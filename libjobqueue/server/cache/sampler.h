@@ -7,8 +7,8 @@
 #ifndef JOBQ_SERVER_SAMPLER_H
 #define JOBQ_SERVER_SAMPLER_H
 
+#include "server/cache/snapshot.h"
 #include "server/request.h"
-#include "server/snapshot.h"
 #include "util/clock.h"
 
 /* Starts the thread and sets server->sampler. It succeeds even if the store is down. Returns 0, or

@@ -3,7 +3,7 @@
  * Runs libevent's HTTP server (evhttp), and adds the security headers to the router's replies.
  * evhttp itself answers requests that it cannot parse or that exceed its size limits.
  */
-#include "server/http.h"
+#include "server/http/http.h"
 
 #include <jobqueue/sys/array.h>
 #include <signal.h>
@@ -12,8 +12,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "server/libevent.h"
-#include "server/router.h"
+#include "server/http/libevent.h"
+#include "server/http/router.h"
 
 #if JOBQ__HAVE_LIBEVENT
 

@@ -7,7 +7,7 @@
  *   then wait briefly for the new data;
  * - otherwise every five minutes, when a pass is forced.
  */
-#include "server/sampler.h"
+#include "server/cache/sampler.h"
 
 #include <jobqueue/error.h>
 #include <jobqueue/sys/binding.h>
@@ -15,7 +15,7 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "server/refresh.h"
+#include "server/cache/refresh.h"
 #include "util/clock.h"
 #include "util/os/process.h"
 

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "server/api.h"
+#include "server/routes/api.h"
 
 /* The library retries all dead jobs of a flow in one call, which cannot stop at a deadline. */
 enum { MAX_RETRIED_JOBS = 5000 };

@@ -2,7 +2,7 @@
  *
  * Deadlines, parameters and replies that several handlers use.
  */
-#include "server/api.h"
+#include "server/routes/api.h"
 #include "util/clock.h"
 #include "util/str.h"
 

@@ -2,11 +2,11 @@
  *
  * The filter and the scan of a request.
  */
-#include "server/scan.h"
+#include "server/routes/scan.h"
 
 #include <string.h>
 
-#include "server/sampler.h"
+#include "server/cache/sampler.h"
 #include "util/duration.h"
 #include "util/str.h"
 

@@ -9,9 +9,9 @@
 
 #include <string.h>
 
-#include "server/api.h"
-#include "server/sampler.h"
-#include "server/scan.h"
+#include "server/cache/sampler.h"
+#include "server/routes/api.h"
+#include "server/routes/scan.h"
 
 /* Reads the queue's health, from the snapshot if the queue is too large to count in a request. */
 static int read_health(jobq__request *request, const char *name, jobq_health *health,

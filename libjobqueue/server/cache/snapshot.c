@@ -11,7 +11,7 @@
  *     queue->counters        Prometheus counters since the start   grows by 20
  *     queue->last_hour       done and failed jobs for each minute  12:00 becomes 50
  */
-#include "server/snapshot.h"
+#include "server/cache/snapshot.h"
 
 #include <jobqueue/error.h>
 #include <stdlib.h>

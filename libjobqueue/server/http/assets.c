@@ -3,7 +3,7 @@
  * Serves the dashboard's static files and the OpenAPI description. They are compiled into the
  * library by embed-assets.sh, or read from the directory given by --assets.
  */
-#include "server/assets.h"
+#include "server/http/assets.h"
 
 #include <jobqueue/sys/array.h>
 #include <string.h>

@@ -3,7 +3,7 @@
  * Loads libevent. It is never unloaded, because the host program may use it too. The self-contained
  * wheel and PHP modules (JOBQ_BUNDLED_CLIENTS) are linked with their own copy.
  */
-#include "server/libevent.h"
+#include "server/http/libevent.h"
 
 #include <jobqueue/sys/array.h>
 

@@ -6,11 +6,11 @@
 #include <jobqueue/error.h>
 #include <string.h>
 
-#include "server/api.h"
-#include "server/background.h"
+#include "server/cache/sampler.h"
+#include "server/cache/snapshot.h"
 #include "server/request.h"
-#include "server/sampler.h"
-#include "server/snapshot.h"
+#include "server/routes/api.h"
+#include "server/routes/background.h"
 #include "util/clock.h"
 #include "util/str.h"
 

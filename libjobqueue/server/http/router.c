@@ -5,16 +5,16 @@
  *
  * Functions that return int return 0, or a negative value after recording an error reply.
  */
-#include "server/router.h"
+#include "server/http/router.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "server/access.h"
-#include "server/api.h"
-#include "server/assets.h"
+#include "server/cache/sampler.h"
+#include "server/http/access.h"
+#include "server/http/assets.h"
 #include "server/request.h"
-#include "server/sampler.h"
+#include "server/routes/api.h"
 #include "util/str.h"
 
 enum { MAX_TARGET_BYTES = 8192, MAX_LOGGED_BYTES = 4096 };

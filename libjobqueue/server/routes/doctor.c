@@ -12,9 +12,9 @@
 #include <jobqueue/sys/admin.h>
 #include <string.h>
 
-#include "server/api.h"
-#include "server/background.h"
-#include "server/sampler.h"
+#include "server/cache/sampler.h"
+#include "server/routes/api.h"
+#include "server/routes/background.h"
 
 /* An embedded dashboard refuses to run the checks if counting all jobs takes this long. */
 enum { MAX_COUNTING_MS = 1000 };

@@ -7,7 +7,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "server/api.h"
+#include "server/routes/api.h"
 
 static void write_waiting(jobq__json *json, const jobq_step_entry *step)
 {

@@ -7,7 +7,7 @@
 
 #include <pthread.h>
 
-#include "server/snapshot.h"
+#include "server/cache/snapshot.h"
 
 typedef struct {
     jobq_queue *store;    /* the connection to read from */
