@@ -281,7 +281,7 @@ static bool has_method(const damage *d, int method)
     return (d->method & ~RESEAL) % METHODS == method;
 }
 
-/* Appends the seal of a later format version. Its checksum is FNV-1a, as in driver/common/codec.c. */
+/* Appends the seal of a later format version. Its checksum is FNV-1a, as in codec.c. */
 static void seal_as_later_version(jobq__buf *bytes)
 {
     uint64_t hash = UINT64_C(14695981039346656037);

@@ -109,7 +109,9 @@ BEGIN
     GROUP BY merged.group_name;
 END $$;
 
--- ---- admitting ---------------------------------------------------------------------------------- admit() skips a job that another transaction has locked, because waiting would stop all groups of
+-- ---- admitting ----------------------------------------------------------------------------------
+
+-- admit() skips a job that another transaction has locked, because waiting would stop all groups of
 -- the queue. The resulting shortfall makes the coordinator forget a job that still exists, so
 -- recount_blocked() later reports the group's jobs again.
 
