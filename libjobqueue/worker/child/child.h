@@ -64,15 +64,13 @@ struct jobq__child {
     bool waits_on_fd; /* between jobq__child_begin_fd_wait and jobq__child_end_fd_wait */
 };
 
-/* ---- the life cycle, in the order of the calls (startup.c, child.c, exit.c) ------------------ */
+/* ---- the life cycle, in the order of the calls (child.c) ------------------------------------- */
 
 /* Turns a new fork of the master into a child. `spawn_fd` is -1, or with preload=false the shared
  * memory's file: the child then executes the worker's command line. */
 void jobq__child_begin(jobq_worker *worker, uint32_t slot_index, int spawn_fd);
 /* Makes the program executed that way a child again. Returns JOBQ_ROLE_CHILD or an error code. */
 int jobq__child_join(jobq_worker *worker);
-/* Lets the child accept jobs, once the `child.started` listeners have run. */
-void jobq__child_complete_startup(jobq_worker *worker);
 /* If `wait` is false, returns JOBQ_STEP_WAIT instead of sleeping. */
 int jobq__child_next(jobq_worker *worker, bool wait, jobq_job **job_out, jobq_event **event_out);
 _Noreturn void jobq__child_finish(jobq_worker *worker);
@@ -113,23 +111,10 @@ void jobq__child_announce_job_limit(const jobq_worker *worker);
 /* Reopens descriptors 1 and 2 if a job closed them. Recycles the child if either had changed. */
 void jobq__child_restore_stdio(jobq_worker *worker);
 
-/* ---- getting a job's data into the store (store_access.c) ------------------------------------ */
+/* ---- jobs and events (job.c) ----------------------------------------------------------------- */
 
-int jobq__child_progress(jobq_job *job);
-/* Encodes the job's return value into child->result_data, and notes its size in `result`. A large
- * value waits until the dispatcher has stored the previous large one. */
-void jobq__child_encode_result(const jobq_worker *worker, const jobq_job *job,
-                               jobq__result_message *result);
-/* Passes the job's revision in place of a result. If it cannot, the job is requeued. */
-void jobq__child_encode_revision(const jobq_worker *worker, const jobq_job *job,
-                                 jobq__result_message *result);
-/* Lends the job a store connection until jobq__child_release_store. Returns 0 or an error code. */
-int jobq__child_acquire_store(jobq_job *job, jobq__job_store_access *access);
-void jobq__child_release_store(const jobq_job *job);
 /* If no job is running, closes the connections that have not been used for `min_idle_ms`. */
 void jobq__child_close_connections(jobq_worker *worker, int64_t min_idle_ms);
-
-/* ---- turning a message into a job or event (job.c) ------------------------------------------- */
 
 bool jobq__child_can_start(const struct jobq__child *child, const jobq__job_message *message);
 /* Starts a job that jobq__slot_begin has claimed. Returns JOBQ_STEP_JOB or an error code. For a
