@@ -9,17 +9,18 @@
  */
 #include "worker/dispatcher/dispatcher.h"
 
+#include <signal.h>
 #include <unistd.h>
 
+#include "util/alloc.h"
 #include "util/clock.h"
 #include "util/os/platform.h"
+#include "util/os/process.h"
 #include "worker/common/readiness.h"
 #include "worker/dispatcher/autoscale.h"
-#include "worker/dispatcher/master_monitor.h"
 #include "worker/dispatcher/results.h"
-#include "worker/dispatcher/startup.h"
-#include "worker/dispatcher/wait.h"
 #include "worker/scheduler/assign.h"
+#include "worker/scheduler/children.h"
 #include "worker/scheduler/control.h"
 #include "worker/scheduler/demand.h"
 #include "worker/scheduler/event_queue.h"
@@ -27,17 +28,267 @@
 #include "worker/scheduler/job_table.h"
 #include "worker/scheduler/outage.h"
 #include "worker/scheduler/scheduler.h"
+#include "worker/scheduler/state.h"
 #include "worker/scheduler/write_ahead.h"
+
+typedef struct {
+    pid_t pid;            /* of the master */
+    const int *log_pipes; /* carry the dispatcher's log to the master */
+    int64_t check_at_ms;  /* when check_master is due */
+    bool died;
+    int64_t exit_at_ms; /* if it has died: when the dispatcher must exit */
+} master_monitor;
+
+/* The worker's requests to stop and pause when the iteration began. */
+typedef struct {
+    uint32_t stop, paused;
+} seen_requests;
+
+/* A search for the lowest descriptor that is at least `from`. */
+typedef struct {
+    int from;
+    int lowest; /* -1 until one is found */
+} fd_search;
+
+enum {
+    MASTER_CHECK_INTERVAL_MS = 200,
+    EXIT_TIMEOUT_MS = 5000 /* time allowed for storing outcomes after the master dies */
+};
+
+enum { DEATH_POLL_MS = 1000 };
 
 enum { RUNNING_LIST_INTERVAL_MS = 1000 };
 
 typedef struct {
     jobq__scheduler *scheduler;
     jobq__autoscale autoscale;
-    jobq__master_monitor master;
+    master_monitor master;
     /* Readable on a wakeup or when the master dies. -1 if unsupported. */
     int wakeup_or_death_fd;
 } dispatcher_state;
+
+/* ---- starting -------------------------------------------------------------------------------- */
+
+static void add_candidate(fd_search *search, int fd)
+{
+    if (fd >= search->from && (search->lowest < 0 || fd < search->lowest))
+        search->lowest = fd;
+}
+
+/* Returns the lowest descriptor >= `from` that the dispatcher needs, or -1. */
+static int next_needed_fd(const jobq_worker *worker, const int log_pipes[JOBQ__PIPE_ENDS], int from)
+{
+    const jobq__shared *shared = &worker->shared;
+    fd_search search = {.from = from, .lowest = -1};
+
+    if (worker->sink.kind == JOBQ__SINK_FD)
+        add_candidate(&search, worker->sink.fd);
+    for (int i = 0; i < JOBQ__PIPE_ENDS; i++)
+        add_candidate(&search, log_pipes[i]);
+
+    add_candidate(&search, shared->dispatcher_wakeup[0]);
+    add_candidate(&search, shared->dispatcher_wakeup[1]);
+    add_candidate(&search, shared->master_wakeup[1]);
+    for (uint32_t i = 0; shared->slot_wakeups && i < shared->control_block->slot_count; i++)
+        add_candidate(&search, shared->slot_wakeups[i][1]);
+    return search.lowest;
+}
+
+/* Closes the gaps between the needed descriptors, so that the application's sockets and files are
+ * not kept open. If 5 and 9 are needed, it closes 3-4, 6-8, and everything from 10. */
+static void close_inherited_fds(const jobq_worker *worker, const int log_pipes[JOBQ__PIPE_ENDS])
+{
+    unsigned from = STDERR_FILENO + 1;
+    int next;
+
+    while ((next = next_needed_fd(worker, log_pipes, (int)from)) >= 0) {
+        jobq__os_close_range(from, (unsigned)next - 1);
+        from = (unsigned)next + 1;
+    }
+    jobq__os_close_range(from, ~0U);
+}
+
+/* Reading starts at the ring's tail, so that a restarted dispatcher sees the results that may not
+ * have been stored. */
+static int init_children(jobq__scheduler *scheduler)
+{
+    const jobq__shared *shared = &scheduler->worker->shared;
+
+    scheduler->children =
+        jobq__zalloc(shared->control_block->slot_count * sizeof(*scheduler->children));
+    if (!scheduler->children)
+        return JOBQ_ENOMEM;
+    scheduler->child_count = shared->control_block->slot_count;
+    for (size_t i = 0; i < scheduler->child_count; i++) {
+        scheduler->children[i].slot = jobq__slot_at(shared, (uint32_t)i);
+        scheduler->children[i].result_read_position =
+            atomic_load(&scheduler->children[i].slot->results.tail);
+    }
+    return 0;
+}
+
+/* Exits if memory runs out. */
+static jobq__scheduler *set_up(jobq_worker *worker, bool restarted,
+                               const int log_pipes[JOBQ__PIPE_ENDS])
+{
+    jobq__scheduler *scheduler = NULL;
+
+    close_inherited_fds(worker, log_pipes);
+    if (jobq__scheduler_new(worker, worker->shared.deliveries, worker->shared.delivery_count,
+                            &scheduler) < 0 ||
+        init_children(scheduler) < 0 || jobq__logger_new(worker, &scheduler->logger) < 0)
+        _exit(1); /* out of memory; the master forks a new dispatcher */
+
+    jobq__logger_relay(scheduler->logger, log_pipes);
+    scheduler->control->skip_pause_report = restarted; /* paused queues have been logged already */
+    /* Make due delayed jobs ready before the first fetch. */
+    scheduler->input.deadlines.maintain_at_ms = scheduler->now_ms;
+    if (restarted)
+        jobq__results_recover(scheduler);
+    return scheduler;
+}
+
+/* ---- the death of the master ----------------------------------------------------------------- */
+
+/* The children die with the master. Their jobs can only be ended once their slots are marked as
+ * dead, so the dispatcher takes over that task. */
+
+static master_monitor start_master_monitor(pid_t pid, const int *log_pipes, int64_t now_ms)
+{
+    return (master_monitor){
+        .pid = pid, .log_pipes = log_pipes, .check_at_ms = now_ms + MASTER_CHECK_INTERVAL_MS};
+}
+
+static bool is_running(pid_t pid)
+{
+    const char state = jobq__process_state(pid);
+
+    return state && state != 'Z' && state != 'X';
+}
+
+/* Does the dead master's work: marks the children that have exited as dead, and kills the
+ * subprocesses of their unfinished jobs. Only a parent can read an exit status, so SIGKILL is
+ * assumed. */
+static void mark_dead_children(jobq__scheduler *scheduler)
+{
+    for (size_t i = 0; i < scheduler->child_count; i++) {
+        jobq__slot *slot = scheduler->children[i].slot;
+        const uint32_t state = atomic_load(&slot->state);
+        const pid_t pid = atomic_load(&slot->pid);
+
+        if ((state == JOBQ__SLOT_LIVE || state == JOBQ__SLOT_STARTING) && !is_running(pid)) {
+            if (pid > 1 && (atomic_load(&slot->interrupted) || jobq__slot_running(slot)))
+                kill(-pid, SIGKILL);
+            atomic_store(&slot->wait_status, SIGKILL);
+            atomic_store(&slot->state, JOBQ__SLOT_DEAD);
+        }
+    }
+}
+
+static void stop_worker(jobq__scheduler *scheduler, const int *log_pipes)
+{
+    jobq__control_block_stop(scheduler->control_block, JOBQ__SHUTDOWN_HARD, JOBQ__STOP_SIGNAL,
+                             /* number for the stop message */ 0);
+    jobq__logger_unrelay(scheduler->logger, log_pipes);
+    jobq__logger_error(
+        scheduler->logger,
+        "the worker's master process died; storing the results of finished jobs and exiting");
+}
+
+/* Stops the worker if the master has died. From then on, the check is always due, and watches the
+ * children in the master's place. */
+static void check_master(master_monitor *master, jobq__scheduler *scheduler)
+{
+    if (master->died) {
+        mark_dead_children(scheduler);
+    } else if (getppid() == master->pid) {
+        master->check_at_ms = scheduler->now_ms + MASTER_CHECK_INTERVAL_MS;
+    } else {
+        master->died = true;
+        master->exit_at_ms = scheduler->now_ms + EXIT_TIMEOUT_MS;
+        stop_worker(scheduler, master->log_pipes);
+    }
+}
+
+/* ---- sleeping -------------------------------------------------------------------------------- */
+
+/* To save system calls, a child writes to the wakeup pipe only while dispatcher_sleeping is set.
+ * That allows a race:
+ *
+ * 1. The dispatcher reads child->slot, and notes what it has seen in the other fields of `child`.
+ * 2. The child writes a result. The flag is not set, so it sends no wakeup.
+ * 3. The dispatcher sets the flag and sleeps, with the result unread.
+ *
+ * After setting the flag, the dispatcher therefore compares each slot with its notes, and sleeps
+ * only if nothing has changed. It likewise compares the requests to stop and pause with `seen`. */
+
+/* A dead child needs attention twice: first to end the jobs that were assigned to it, and again to
+ * free its slot once all its results are stored (`unsettled` is 0). */
+static bool needs_death_handling(const jobq__child_state *child)
+{
+    return atomic_load(&child->slot->state) == JOBQ__SLOT_DEAD &&
+           (child->assigned.count > 0 || child->unsettled == 0);
+}
+
+/* Whether the child has started, begun to exit or changed its veto since step 1. */
+static bool availability_changed(const jobq__child_state *child)
+{
+    const bool is_live = jobq__child_is_live(child);
+    /* Step 1 does not note is_live itself, but sets one of these flags for a live child. */
+    const bool was_live = child->accepts_jobs || child->stuck || child->standby || child->vetoed;
+
+    return is_live != was_live ||
+           (is_live && (atomic_load(&child->slot->vetoed) != 0) != child->vetoed);
+}
+
+static bool has_pending_work(const jobq__scheduler *scheduler, seen_requests seen)
+{
+    if (atomic_load(&scheduler->control_block->stop) != seen.stop ||
+        atomic_load(&scheduler->control_block->paused) != seen.paused)
+        return true;
+    for (size_t i = 0; i < scheduler->child_count; i++) {
+        const jobq__child_state *child = &scheduler->children[i];
+
+        if (atomic_load(&child->slot->results.head) != child->result_read_position ||
+            availability_changed(child) || needs_death_handling(child))
+            return true;
+    }
+    return false;
+}
+
+/* Without a descriptor that reports the death of the master, the sleep is kept short, so that the
+ * loop can look for dead processes. */
+static void sleep_until_woken(jobq__scheduler *scheduler, const jobq__actions *actions,
+                              int wakeup_or_death_fd)
+{
+    int wakeup = scheduler->worker->shared.dispatcher_wakeup[0];
+    int fd = wakeup_or_death_fd >= 0 ? wakeup_or_death_fd : wakeup;
+    const bool must_poll_for_deaths = fd == wakeup;
+    const int64_t wait_ms =
+        must_poll_for_deaths ? jobq__min(actions->wait_ms, DEATH_POLL_MS) : actions->wait_ms;
+
+    /* The master would otherwise take a long sleep for a hang, and kill this process. */
+    jobq__scheduler_extend_watchdog(scheduler, wait_ms);
+    if (actions->wait_store)
+        jobq__scheduler_wait_store(scheduler, wait_ms, fd);
+    else
+        jobq__fd_wait(fd, wait_ms);
+    jobq__fd_drain(wakeup);
+}
+
+/* Sleeps until there is work, but for at most actions->wait_ms. `wakeup_or_death_fd` must become
+ * readable on a wakeup or when the master process dies. If it is -1, the sleep lasts at most a
+ * second. */
+static void wait_for_work(jobq__scheduler *scheduler, const jobq__actions *actions,
+                          seen_requests seen, int wakeup_or_death_fd)
+{
+    atomic_store(&scheduler->control_block->dispatcher_sleeping, 1);
+    if (!has_pending_work(scheduler, seen))
+        sleep_until_woken(scheduler, actions, wakeup_or_death_fd);
+    atomic_store(&scheduler->control_block->dispatcher_sleeping, 0);
+}
+
+/* ---- the loop -------------------------------------------------------------------------------- */
 
 /* The worker's queues may still be paused. */
 static bool is_active(const jobq__policy_input *input)
@@ -60,7 +311,7 @@ static void collect_changes(dispatcher_state *dispatcher)
     jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
 
     if (scheduler->now_ms >= dispatcher->master.check_at_ms)
-        jobq__master_monitor_check(&dispatcher->master, scheduler);
+        check_master(&dispatcher->master, scheduler);
     jobq__results_read(scheduler);
     jobq__results_handle_deaths(scheduler);
     jobq__control_end_expired_pauses(scheduler);
@@ -133,8 +384,8 @@ static int64_t max_rescued_jobs(const jobq__scheduler *scheduler)
 static bool run_iteration(dispatcher_state *dispatcher)
 {
     jobq__scheduler *scheduler = dispatcher->scheduler;
-    const jobq__master_monitor *master = &dispatcher->master;
-    jobq__seen_requests seen;
+    const master_monitor *master = &dispatcher->master;
+    seen_requests seen;
     jobq__actions actions;
 
     /* If a request to stop or pause arrives after this point, the wait below returns at once. */
@@ -159,8 +410,8 @@ static bool run_iteration(dispatcher_state *dispatcher)
     jobq__logger_tick(scheduler->logger, scheduler->now_ms);
     /* Once the master is dead, wakeup_or_death_fd is always readable, and so cannot be used. */
     if (actions.wait_ms != 0)
-        jobq__dispatcher_wait(scheduler, &actions, seen,
-                              master->died ? -1 : dispatcher->wakeup_or_death_fd);
+        wait_for_work(scheduler, &actions, seen,
+                      master->died ? -1 : dispatcher->wakeup_or_death_fd);
     return false;
 }
 
@@ -186,9 +437,9 @@ _Noreturn void jobq__dispatcher_main(jobq_worker *worker, bool restarted,
 {
     dispatcher_state dispatcher = {0};
 
-    dispatcher.scheduler = jobq__dispatcher_set_up(worker, restarted, log_pipes);
+    dispatcher.scheduler = set_up(worker, restarted, log_pipes);
     dispatcher.master =
-        jobq__master_monitor_start(worker->master_pid, log_pipes, dispatcher.scheduler->now_ms);
+        start_master_monitor(worker->master_pid, log_pipes, dispatcher.scheduler->now_ms);
     dispatcher.wakeup_or_death_fd =
         jobq__os_readable_or_exit_fd(worker->shared.dispatcher_wakeup[0], worker->master_pid);
     while (!run_iteration(&dispatcher))
