@@ -12,6 +12,10 @@
  */
 #include "worker/inline/inline.h"
 
+#include <signal.h>
+#include <string.h>
+
+#include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
 #include "worker/common/decode.h"
@@ -25,9 +29,47 @@
 #include "worker/scheduler/heartbeat.h"
 #include "worker/scheduler/job_table.h"
 #include "worker/scheduler/outage.h"
+#include "worker/scheduler/settlement.h"
 #include "worker/scheduler/write_ahead.h"
 
 enum { EXIT_MEMORY = 12 }; /* the exit code at the memory limit, as in Laravel */
+
+/* ---- waiting --------------------------------------------------------------------------------- */
+
+/* The binding's callbacks let other threads use the queue handle meanwhile. */
+static void wait_without_handle(const jobq__scheduler *scheduler, int64_t wait_ms)
+{
+    const jobq_worker_hooks *callbacks = &scheduler->worker->callbacks;
+
+    if (callbacks->idle_enter)
+        callbacks->idle_enter(callbacks->user_data);
+    jobq__fd_wait(jobq__signals_fd(), wait_ms);
+    if (callbacks->idle_leave)
+        callbacks->idle_leave(callbacks->user_data);
+}
+
+/* Waits for a job on an in-process store (`memory:`). Only another thread can push the job, and it
+ * needs this worker's queue handle to do so. The worker therefore must not block inside the store.
+ * It polls, sleeps without the handle until the pushing thread wakes it, and polls again. */
+static void wait_on_memory_store(jobq__scheduler *scheduler, int64_t wait_ms)
+{
+    jobq__scheduler_wait_store(scheduler, /* timeout_ms */ 0, /* wake_fd */ -1);
+    if (scheduler->input.fetch.may_have_jobs || scheduler->control->change_reported)
+        return;
+    wait_without_handle(scheduler, wait_ms);
+    jobq__scheduler_wait_store(scheduler, /* timeout_ms */ 0, /* wake_fd */ -1);
+}
+
+/* Sleeps for at most wait_ms: until a signal, or with `watch_store` until there is a job. */
+static void wait_for_job_or_signal(jobq__scheduler *scheduler, bool watch_store, int64_t wait_ms)
+{
+    if (!watch_store)
+        wait_without_handle(scheduler, wait_ms);
+    else if (jobq__store_driver(scheduler->store)->features & JOBQ_FEATURE_SHARED) /* not memory: */
+        jobq__scheduler_wait_store(scheduler, wait_ms, jobq__signals_fd());
+    else
+        wait_on_memory_store(scheduler, wait_ms);
+}
 
 /* ---- the next job ---------------------------------------------------------------------------- */
 
@@ -189,7 +231,7 @@ static void wait_for_work(struct jobq__inline *state, const jobq__actions *actio
     if (wait_ms == 0)
         return;
     scheduler->worker->loop.looping_emitted = false; /* emit `looping` again after the sleep */
-    jobq__inline_wait(scheduler, actions->wait_store, wait_ms);
+    wait_for_job_or_signal(scheduler, actions->wait_store, wait_ms);
 }
 
 /* A prefetched job does not count during the backoff after a failed store call, because it cannot
@@ -314,9 +356,9 @@ int jobq__inline_next(jobq_worker *worker, jobq_job **job_out, jobq_event **even
     }
 }
 
-/* If the application left the loop without reporting its job's outcome, the job fails as if by
- * exit(). */
-void jobq__inline_settle_remaining(struct jobq__inline *state)
+/* Stops fetching, and runs the loop until the remaining outcomes are stored. If the application
+ * left the loop without reporting its job's outcome, the job fails as if by exit(). */
+static void settle_remaining(struct jobq__inline *state)
 {
     if (state->current)
         jobq__inline_end_current(state, JOBQ_OUTCOME_EXITED, /* no delay given */ -1);
@@ -324,4 +366,143 @@ void jobq__inline_settle_remaining(struct jobq__inline *state)
                              JOBQ__STOP_SIGNAL, /* number */ 0);
     while (!run_iteration(state))
         drop_queued_events(state->scheduler);
+}
+
+/* ---- starting and finishing ------------------------------------------------------------------ */
+
+/* Creates the timer that interrupts a handler. Its signal targets this thread, because in another
+ * thread it would not end the handler's blocking call. */
+static void create_timer(struct jobq__inline *state, const jobq_worker *worker)
+{
+    if (!worker->callbacks.interrupt)
+        return; /* the language binding cannot interrupt its handlers */
+    jobq__signals_inline(worker->callbacks.interrupt, worker->callbacks.user_data);
+    state->timer.exists = jobq__os_timer_create(&state->timer.os_timer, SIGURG);
+}
+
+static int create_scheduler(jobq_worker *worker, bool single_job)
+{
+    struct jobq__inline *state = worker->inline_state;
+    int rc = jobq__scheduler_new(worker, state->deliveries, JOBQ__INLINE_MAX_INFLIGHT,
+                                 &state->scheduler);
+
+    if (rc != 0)
+        return rc;
+    state->scheduler->control->single_job = single_job;
+    if (single_job)
+        return 0; /* the logger stays NULL, with which the logging functions do nothing */
+
+    /* Make due delayed jobs ready before the first fetch. */
+    state->scheduler->input.deadlines.maintain_at_ms = state->scheduler->now_ms;
+    return jobq__logger_new(worker, &state->scheduler->logger);
+}
+
+static void free_inline(jobq_worker *worker)
+{
+    struct jobq__inline *state = worker->inline_state;
+
+    if (state->timer.exists)
+        jobq__os_timer_delete(&state->timer.os_timer);
+    if (state->scheduler)
+        jobq__logger_free(state->scheduler->logger);
+    jobq__scheduler_free(state->scheduler);
+    jobq__job_release_memory(&state->event_job);
+    jobq__arena_free(&state->event.arena);
+    jobq__buf_free(&state->result_data);
+    jobq__buf_free(&state->event_payload);
+    jobq__free(state);
+    worker->inline_state = NULL;
+}
+
+int jobq__inline_begin(jobq_worker *worker, bool single_job)
+{
+    /* The scheduler needs a control block, although there is only one process. */
+    int rc = jobq__shared_new(&worker->shared, /* processes */ 0, /* concurrency */ 1,
+                              /* max_body */ 0, /* max_result */ 0);
+
+    if (rc < 0)
+        return rc;
+    memcpy(worker->shared.control_block->worker_id, worker->id, sizeof(worker->id));
+    jobq__shared_mark_set(&worker->shared.control_block->restart_mark, worker->restart_mark);
+    worker->inline_state = jobq__zalloc(sizeof(*worker->inline_state));
+    if (!worker->inline_state)
+        return jobq__error_nomem();
+    worker->inline_state->thread = pthread_self();
+    rc = create_scheduler(worker, single_job);
+    if (rc < 0) {
+        free_inline(worker);
+        return rc;
+    }
+
+    if (!single_job) /* only a long-running worker reports to systemd */
+        jobq__notify_begin(&worker->inline_state->notifier,
+                           worker->inline_state->scheduler->now_ms);
+    jobq__stdio_guard_init(&worker->stdio);
+    create_timer(worker->inline_state, worker);
+    jobq__logger_starting(worker->inline_state->scheduler->logger);
+    jobq__logger_check_queues(worker->inline_state->scheduler->logger);
+    worker->role = JOBQ_ROLE_INLINE;
+    return JOBQ_ROLE_INLINE;
+}
+
+int jobq__inline_restart_error(const jobq_worker *worker)
+{
+    if (worker->abandoned_connection)
+        return jobq__error_set(JOBQ_ERESTART,
+                               "a database connection is no longer usable in this process; "
+                               "restart the process before running another job");
+    return jobq__error_set(
+        JOBQ_ERESTART,
+        "job %s timed out or was stopped in this process and may have left a transaction or lock "
+        "open; restart the process before running another job",
+        worker->job.id);
+}
+
+/* Converts the worker's exit code into the result of run_next. That call prints nothing and does
+ * not exit, so it reports an abnormal stop as an error. */
+static int run_next_result(const jobq__scheduler *scheduler, int code)
+{
+    if (scheduler->worker->interrupted)
+        return jobq__inline_restart_error(scheduler->worker);
+    if (code == 0)
+        return 0;
+    if (scheduler->input.outage.failures > 0) {
+        jobq__error_restore(&scheduler->outage->last_error);
+        return scheduler->outage->last_error.code;
+    }
+    if (scheduler->settlements->abandoned)
+        return jobq__error_set(JOBQ_EBUSY,
+                               "cannot store the outcome of job %s: another transaction has "
+                               "locked the job",
+                               scheduler->worker->job.id);
+    return code;
+}
+
+int jobq__inline_finish(jobq_worker *worker)
+{
+    struct jobq__inline *state = worker->inline_state;
+    jobq__scheduler *scheduler = state->scheduler;
+    jobq__control_block *control_block = scheduler->control_block;
+    bool flush_metrics;
+    int code;
+
+    settle_remaining(state);
+    /* run_next leaves metrics buffered in the handle, to avoid one write per job. */
+    flush_metrics = !scheduler->control->single_job ||
+                    jobq__metrics_flush_is_due(scheduler->metrics, jobq__clock_mono_ms());
+    jobq__scheduler_deregister(scheduler, flush_metrics);
+    jobq__ready_set(scheduler->worker, false);
+    atomic_store(&control_block->dispatcher_done, 1);
+
+    code = atomic_load(&control_block->exit_code);
+    jobq__control_block_stop_message(control_block, worker->stop_message,
+                                     sizeof(worker->stop_message));
+    jobq__logger_tick(scheduler->logger, jobq__clock_mono_ms());
+    jobq__logger_stopping(scheduler->logger, worker->stop_message,
+                          atomic_load(&control_block->jobs_run), code);
+    if (scheduler->control->single_job)
+        code = run_next_result(scheduler, code);
+    jobq__stdio_guard_free(&worker->stdio);
+    free_inline(worker);
+    return code;
 }

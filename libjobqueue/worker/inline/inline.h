@@ -12,12 +12,53 @@
 #include <pthread.h>
 
 #include "core/heartbeat_thread.h"
+#include "driver/driver.h"
+#include "util/clock.h"
+#include "util/os/platform.h"
 #include "worker/common/event.h"
 #include "worker/common/memory.h"
 #include "worker/common/sd_notify.h"
-#include "worker/inline/timer.h"
 #include "worker/scheduler/inflight.h"
 #include "worker/scheduler/scheduler.h"
+
+/* ---- the timer ------------------------------------------------------------------------------- */
+
+/* The timer that interrupts a handler. It is due at the job's timeout, or when a shutdown has
+ * waited long enough for the job. It then sends a signal repeatedly, until the language binding has
+ * received the interrupt.
+ *
+ * Times are on the monotonic clock, and 0 means never. */
+
+enum { JOBQ__INTERRUPT_REPEAT_MS = 500 };
+
+typedef struct {
+    bool exists; /* false if os_timer could not be created */
+    jobq__os_timer os_timer;
+    int64_t timeout_at_ms, stop_at_ms;
+    bool timeout_received, stop_received; /* the handler was already interrupted for this reason */
+} jobq__inline_timer;
+
+/* Schedules the interrupt signal for the monotonic time at_ms; 0 cancels it. */
+static inline void jobq__inline_timer_set(jobq__inline_timer *timer, int64_t at_ms)
+{
+    const int64_t delay_ms = jobq__max(at_ms - jobq__clock_mono_ms(), 0);
+
+    if (timer->exists)
+        jobq__os_timer_set(&timer->os_timer, at_ms == 0 ? -1 : delay_ms, JOBQ__INTERRUPT_REPEAT_MS);
+}
+
+/* Returns the earlier of the deadlines whose interrupt the handler has not received yet, or 0. */
+static inline int64_t jobq__inline_timer_due_ms(const jobq__inline_timer *timer)
+{
+    const int64_t timeout_at_ms = timer->timeout_received ? 0 : timer->timeout_at_ms;
+    const int64_t stop_at_ms = timer->stop_received ? 0 : timer->stop_at_ms;
+
+    if (timeout_at_ms && stop_at_ms)
+        return jobq__min(timeout_at_ms, stop_at_ms);
+    return timeout_at_ms ? timeout_at_ms : stop_at_ms;
+}
+
+/* ---- the state ------------------------------------------------------------------------------- */
 
 /* How many jobs the worker can hold. Only one runs. The rest of the room is mostly for finished
  * jobs whose outcomes cannot be written yet, because another transaction has locked them. */
@@ -53,24 +94,17 @@ struct jobq__inline {
     jobq__buf event_payload; /* the header and body of event_job */
 };
 
-/* ---- lifecycle.c ----------------------------------------------------------------------------- */
+/* ---- inline.c -------------------------------------------------------------------------------- */
 
 /* Starts the worker. Returns JOBQ_ROLE_INLINE or an error code. `single_job` is for the bindings'
  * run_next(), which runs at most one job, logs nothing and ignores restart requests. */
 int jobq__inline_begin(jobq_worker *worker, bool single_job);
+/* Waits for a job, an event or the end of the run. Returns a JOBQ_STEP_* value or an error code. */
+int jobq__inline_next(jobq_worker *worker, jobq_job **job_out, jobq_event **event_out);
 /* Stores the remaining outcomes. Returns the exit code, or for run_next possibly an error code. */
 int jobq__inline_finish(jobq_worker *worker);
 /* Sets and returns JOBQ_ERESTART, which says that this process must not run more jobs. */
 int jobq__inline_restart_error(const jobq_worker *worker);
-
-/* ---- inline.c and wait.c: the loop ----------------------------------------------------------- */
-
-/* Waits for a job, an event or the end of the run. Returns a JOBQ_STEP_* value or an error code. */
-int jobq__inline_next(jobq_worker *worker, jobq_job **job_out, jobq_event **event_out);
-/* Stops fetching, and runs the loop until the remaining outcomes are stored. */
-void jobq__inline_settle_remaining(struct jobq__inline *state);
-/* Sleeps for at most wait_ms: until a signal, or with `watch_store` until there is a job. */
-void jobq__inline_wait(jobq__scheduler *scheduler, bool watch_store, int64_t wait_ms);
 
 /* ---- stop.c ---------------------------------------------------------------------------------- */
 

@@ -3,16 +3,34 @@
  * The running job of an inline worker: its start, its end and the handler's calls on it. `job` is
  * the handler's record of it, and state->current the scheduler's.
  */
-#include "worker/inline/job.h"
-
 #include "util/clock.h"
+#include "util/error.h"
 #include "worker/common/handlers.h"
 #include "worker/common/readiness.h"
 #include "worker/common/trace.h"
+#include "worker/inline/inline.h"
 #include "worker/scheduler/accept.h"
+#include "worker/scheduler/control.h"
 #include "worker/scheduler/exchange.h"
+#include "worker/scheduler/heartbeat.h"
 #include "worker/scheduler/job_table.h"
+#include "worker/scheduler/progress.h"
 #include "worker/scheduler/resolve.h"
+
+/* Returns NULL once the worker has finished. */
+static inline struct jobq__inline *state_of(const jobq_job *job)
+{
+    return ((const jobq_worker *)job->owner)->inline_state;
+}
+
+static inline int check_current(const jobq_job *job)
+{
+    struct jobq__inline *state = state_of(job);
+
+    if (!state || !state->current)
+        return jobq__error_invalid(job->id, "job %s is already settled", job->id);
+    return 0;
+}
 
 /* Nothing renews the lease while a job with a timeout runs, so it covers that timeout, its grace
  * period and a margin of one normal lease. */
@@ -24,7 +42,7 @@ int64_t jobq__inline_lease(const jobq__scheduler *scheduler, const jobq__policy 
 }
 
 /* A job without a timeout can outlast any lease, so a thread renews its lease while it runs. */
-void jobq__inline_ensure_heartbeat(struct jobq__inline *state, const jobq__delivery *delivery)
+static void ensure_heartbeat(struct jobq__inline *state, const jobq__delivery *delivery)
 {
     const jobq__scheduler *scheduler = state->scheduler;
 
@@ -38,51 +56,7 @@ void jobq__inline_ensure_heartbeat(struct jobq__inline *state, const jobq__deliv
                            delivery->id);
 }
 
-/* A worker that has fetched a job is registered in the store and ready. This tells health checks
- * and systemd so, because the worker's loop cannot while the handler runs. */
-static void report_worker_ready(struct jobq__inline *state)
-{
-    jobq__scheduler *scheduler = state->scheduler;
-
-    atomic_store(&scheduler->control_block->registered, 1);
-    jobq__ready_set(scheduler->worker, true); /* the handler may query readiness */
-    jobq__notify_tick(&state->notifier, scheduler->control_block, state->started_us / 1000);
-}
-
-static void log_job_start(const jobq__scheduler *scheduler, const jobq__delivery *delivery)
-{
-    if (scheduler->settings->verbose && !delivery->is_hook_job && !delivery->policy.unresolved)
-        jobq__logger_processing(scheduler->logger, delivery);
-}
-
-void jobq__inline_start_job(jobq_worker *worker, jobq__inflight *inflight)
-{
-    struct jobq__inline *state = worker->inline_state;
-    jobq__scheduler *scheduler = state->scheduler;
-    const int64_t timeout_ms = inflight->delivery->policy.timeout_ms;
-
-    jobq__jobs_assign(scheduler, inflight);
-    state->current = inflight;
-    state->started_us = jobq__clock_mono_us();
-    jobq__usage_begin(&state->meter, state->started_us);
-
-    state->timer.timeout_received = state->timer.stop_received = false;
-    state->timer.timeout_at_ms = timeout_ms > 0 ? state->started_us / 1000 + timeout_ms : 0;
-    /* The caller has just renewed the lease to cover this deadline. */
-    state->deadline_at_renewal_ms = state->timer.timeout_at_ms;
-    jobq__inline_ensure_heartbeat(state, inflight->delivery);
-    jobq__inline_timer_set(&state->timer, jobq__inline_timer_due_ms(&state->timer));
-
-    report_worker_ready(state);
-    log_job_start(scheduler, inflight->delivery);
-
-    worker->job.ops = &jobq__inline_job_ops;
-    worker->job.owner = worker;
-    worker->job.started_mono_ms = state->started_us / 1000;
-    /* Another thread may have requested a stop just now, which limits the time that the job has. */
-    if (atomic_load(&scheduler->control_block->stop) != JOBQ__SHUTDOWN_NONE)
-        jobq__inline_begin_drain(state);
-}
+/* ---- ending a job ---------------------------------------------------------------------------- */
 
 /* Stops the worker if the job may have left this process in an unknown state. An inline worker
  * cannot replace its own process, so it leaves that to the service manager. */
@@ -171,7 +145,7 @@ static bool attach_revision(jobq__inflight *inflight, const jobq_job *job)
     return inflight->result_data.n > 0;
 }
 
-int jobq__inline_settle(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
+static int settle_job(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
 {
     jobq_worker *worker = job->owner;
     struct jobq__inline *state = worker->inline_state;
@@ -208,4 +182,267 @@ void jobq__inline_fatal(jobq_worker *worker, const char *text, size_t n)
     /* Store the outcome now, and fetch nothing. */
     jobq__exchange_run(state->scheduler, /* want */ 0, /* want_rescued */ 0);
     jobq__logger_tick(state->scheduler->logger, state->scheduler->now_ms);
+}
+
+/* ---- the handler's calls: leases, cancellation and progress ---------------------------------- */
+
+/* The loop cannot run during a handler, so the handler's calls use the store themselves. The
+ * application may still hold a job after it has ended (state->current is NULL) or the worker has
+ * finished (state_of() is NULL), so they check both. */
+
+static bool is_lease_lost(const jobq_job *job)
+{
+    struct jobq__inline *state = state_of(job);
+
+    return state && state->current &&
+           (state->current->lost || jobq__heartbeat_lost_lease(state->heartbeat));
+}
+
+static int extend_job(jobq_job *job)
+{
+    struct jobq__inline *state = state_of(job);
+    int rc = check_current(job);
+
+    if (rc < 0)
+        return rc;
+    if (is_lease_lost(job))
+        return jobq__job_lease_lost_error(job);
+
+    rc = jobq__heartbeat_send(state->scheduler, jobq__inline_lease(state->scheduler, &job->policy),
+                              state->current);
+    if (is_lease_lost(job)) /* the renewal has just revealed it */
+        return jobq__job_lease_lost_error(job);
+    if (rc == 0) {
+        state->deadline_at_renewal_ms = state->timer.timeout_at_ms;
+        jobq__control_poll_cancellations(state->scheduler);
+    }
+    return rc;
+}
+
+/* Polling continues after an ordinary cancellation, because it may become a hard one. */
+static void poll_cancellation(const struct jobq__inline *state)
+{
+    if (!state->current->lost && state->current->cancel != JOBQ_CANCEL_HARD)
+        jobq__control_poll_cancellations(state->scheduler);
+}
+
+static bool is_job_cancelled(const jobq_job *job)
+{
+    struct jobq__inline *state = state_of(job);
+
+    if (!state || !state->current)
+        return false;
+    poll_cancellation(state);
+    return state->current->cancel != JOBQ_CANCEL_NONE;
+}
+
+/* Of the store's errors, only a lost lease is reported to the handler. */
+static int report_progress(jobq_job *job)
+{
+    struct jobq__inline *state = state_of(job);
+    int rc = check_current(job);
+
+    if (rc < 0)
+        return rc;
+    if (is_lease_lost(job))
+        return jobq__job_lease_lost_error(job);
+    jobq__job_encode_result(job, /* with_result */ false, &state->result_data);
+    if (state->result_data.n > 0)
+        jobq__progress_record(state->scheduler, state->current, state->result_data.p,
+                              state->result_data.n);
+    rc = jobq__progress_flush(state->scheduler, state->current);
+    jobq__error_clear();
+    return rc == JOBQ_ELEASE ? jobq__job_lease_lost_error(job) : 0;
+}
+
+static int acquire_store(jobq_job *job, jobq__job_store_access *access)
+{
+    struct jobq__inline *state = state_of(job);
+    const int rc = check_current(job);
+
+    if (rc < 0)
+        return rc;
+    access->store = state->scheduler->store;
+    access->worker = state->scheduler->id;
+    access->lease_ms = state->scheduler->settings->lease_ms;
+    return 0;
+}
+
+static void release_store(jobq_job *job, jobq__job_store_access *access, bool for_done_statement)
+{
+    struct jobq__inline *state = state_of(job);
+
+    if (for_done_statement && access->result == 0)
+        state->current->has_done_statement = true;
+}
+
+/* ---- the operations for shutdowns and timeouts ----------------------------------------------- */
+
+static bool is_job_stopping(const jobq_job *job)
+{
+    struct jobq__inline *state = state_of(job);
+
+    if (!state)
+        return true;
+    jobq__inline_handle_signals(state);
+    return atomic_load(&state->scheduler->control_block->stop) != JOBQ__SHUTDOWN_NONE;
+}
+
+static bool is_stop_due(const struct jobq__inline *state, int64_t now_ms)
+{
+    return state->current->cancel == JOBQ_CANCEL_HARD ||
+           atomic_load(&state->scheduler->control_block->stop) == JOBQ__SHUTDOWN_HARD ||
+           (state->timer.stop_at_ms > 0 && now_ms >= state->timer.stop_at_ms);
+}
+
+static void record_interruption_by_shutdown(const struct jobq__inline *state)
+{
+    if (atomic_load(&state->scheduler->control_block->stop) != JOBQ__SHUTDOWN_HARD)
+        jobq__scheduler_count(state->scheduler, JOBQ__COUNT_DRAIN_EXPIRED, 1);
+    jobq__inline_stop_interrupted(state, JOBQ__STOP_NONE); /* the shutdown already has a reason */
+}
+
+/* Returns the JOBQ_INTERRUPT_* that is due, or NONE. A job receives each kind only once. */
+static int receive_interrupt(jobq_job *job)
+{
+    struct jobq__inline *state = state_of(job);
+    int64_t now_ms = jobq__clock_mono_ms();
+    int kind = JOBQ_INTERRUPT_NONE;
+
+    if (!state || !state->current)
+        return kind;
+    jobq__inline_handle_signals(state);
+    poll_cancellation(state);
+    if (!state->timer.stop_received && is_stop_due(state, now_ms)) {
+        state->timer.stop_received = true;
+        if (state->current->cancel != JOBQ_CANCEL_HARD)
+            record_interruption_by_shutdown(state);
+        kind = JOBQ_INTERRUPT_STOP;
+    } else if (!state->timer.timeout_received && state->timer.timeout_at_ms > 0 &&
+               now_ms >= state->timer.timeout_at_ms) {
+        state->timer.timeout_received = true;
+        kind = JOBQ_INTERRUPT_TIMEOUT;
+    }
+    if (kind != JOBQ_INTERRUPT_NONE)
+        jobq__inline_timer_set(&state->timer, jobq__inline_timer_due_ms(&state->timer));
+    return kind;
+}
+
+static int peek_interrupt(const jobq_job *job)
+{
+    struct jobq__inline *state = state_of(job);
+
+    if (!state || !state->current)
+        return JOBQ_INTERRUPT_NONE;
+    if (state->timer.timeout_received)
+        return JOBQ_INTERRUPT_TIMEOUT;
+    if (state->timer.stop_received)
+        return JOBQ_INTERRUPT_STOP;
+    /* Past the deadline, the job counts as timed out even if it never received the interrupt
+     * through receive_interrupt, because the timer's signal may still have aborted a system call
+     * in the handler. */
+    if (state->timer.exists && state->timer.timeout_at_ms > 0 &&
+        jobq__clock_mono_ms() >= state->timer.timeout_at_ms)
+        return JOBQ_INTERRUPT_TIMEOUT;
+    return JOBQ_INTERRUPT_NONE;
+}
+
+/* ---- restarting the timeout after a step ----------------------------------------------------- */
+
+/* Each stored step gives the job its full timeout and all of its tries again, so the timer and the
+ * lease must follow. */
+
+static void copy_step_state(jobq__delivery *delivery, const jobq_job *job)
+{
+    if (job->has_reset_counters)
+        jobq__retry_reset_counters(&delivery->counters);
+    delivery->in_step = job->running_step != NULL;
+    delivery->policy.has_attachments |= job->steps != NULL; /* steps are stored as attachments */
+}
+
+/* Renewing the lease after every short step would waste store calls, so the timeout may use up a
+ * third of the lease's margin first. With lease_ms of 30 s, a timeout that moves from second 60 to
+ * 65 needs no renewal, but one that moves on to 71 does. */
+static bool needs_longer_lease(const struct jobq__inline *state)
+{
+    return state->timer.timeout_at_ms - state->deadline_at_renewal_ms >
+           state->scheduler->settings->lease_ms / 3;
+}
+
+static void reset_timeout(jobq_job *job)
+{
+    struct jobq__inline *state = state_of(job);
+    jobq__delivery *delivery = state->current->delivery;
+    const int64_t timeout_ms = job->policy.timeout_ms;
+
+    copy_step_state(delivery, job);
+    state->timer.timeout_at_ms = timeout_ms ? job->timeout_reset_mono_ms + timeout_ms : 0;
+    ensure_heartbeat(state, delivery);
+    jobq__inline_timer_set(&state->timer, jobq__inline_timer_due_ms(&state->timer));
+    if (!state->heartbeat && needs_longer_lease(state))
+        extend_job(job);
+    jobq__error_clear();
+}
+
+static const jobq__job_ops job_ops = {
+    .settle = settle_job,
+    .extend = extend_job,
+    .reset_timeout = reset_timeout,
+    .is_lost = is_lease_lost,
+    .is_cancelled = is_job_cancelled,
+    .is_stopping = is_job_stopping,
+    .interrupted = receive_interrupt,
+    .peek_interrupt = peek_interrupt,
+    .may_retry = jobq__worker_may_retry,
+    .progress = report_progress,
+    .acquire_store = acquire_store,
+    .release_store = release_store,
+};
+
+/* ---- starting a job -------------------------------------------------------------------------- */
+
+/* A worker that has fetched a job is registered in the store and ready. This tells health checks
+ * and systemd so, because the worker's loop cannot while the handler runs. */
+static void report_worker_ready(struct jobq__inline *state)
+{
+    jobq__scheduler *scheduler = state->scheduler;
+
+    atomic_store(&scheduler->control_block->registered, 1);
+    jobq__ready_set(scheduler->worker, true); /* the handler may query readiness */
+    jobq__notify_tick(&state->notifier, scheduler->control_block, state->started_us / 1000);
+}
+
+static void log_job_start(const jobq__scheduler *scheduler, const jobq__delivery *delivery)
+{
+    if (scheduler->settings->verbose && !delivery->is_hook_job && !delivery->policy.unresolved)
+        jobq__logger_processing(scheduler->logger, delivery);
+}
+
+void jobq__inline_start_job(jobq_worker *worker, jobq__inflight *inflight)
+{
+    struct jobq__inline *state = worker->inline_state;
+    jobq__scheduler *scheduler = state->scheduler;
+    const int64_t timeout_ms = inflight->delivery->policy.timeout_ms;
+
+    jobq__jobs_assign(scheduler, inflight);
+    state->current = inflight;
+    state->started_us = jobq__clock_mono_us();
+    jobq__usage_begin(&state->meter, state->started_us);
+
+    state->timer.timeout_received = state->timer.stop_received = false;
+    state->timer.timeout_at_ms = timeout_ms > 0 ? state->started_us / 1000 + timeout_ms : 0;
+    /* The caller has just renewed the lease to cover this deadline. */
+    state->deadline_at_renewal_ms = state->timer.timeout_at_ms;
+    ensure_heartbeat(state, inflight->delivery);
+    jobq__inline_timer_set(&state->timer, jobq__inline_timer_due_ms(&state->timer));
+
+    report_worker_ready(state);
+    log_job_start(scheduler, inflight->delivery);
+
+    worker->job.ops = &job_ops;
+    worker->job.owner = worker;
+    worker->job.started_mono_ms = state->started_us / 1000;
+    /* Another thread may have requested a stop just now, which limits the time that the job has. */
+    if (atomic_load(&scheduler->control_block->stop) != JOBQ__SHUTDOWN_NONE)
+        jobq__inline_begin_drain(state);
 }
