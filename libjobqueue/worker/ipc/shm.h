@@ -17,8 +17,6 @@
 #include "util/os/fd.h"
 #include "worker/ipc/control_block.h"
 #include "worker/ipc/delivery.h"
-#include "worker/ipc/job_progress.h"
-#include "worker/ipc/job_state.h"
 #include "worker/ipc/messages.h"
 #include "worker/ipc/slot.h"
 

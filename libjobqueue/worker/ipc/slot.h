@@ -6,12 +6,67 @@
 #ifndef JOBQ_WORKER_IPC_SLOT_H
 #define JOBQ_WORKER_IPC_SLOT_H
 
+#include <jobqueue/inspect.h>
 #include <jobqueue/sys/worker.h>
 
+#include "core/job/job.h"
 #include "core/job/log.h"
 #include "util/os/usage.h"
 #include "worker/ipc/ring.h"
-#include "worker/ipc/run_entry.h"
+
+/* ---- run entries ----------------------------------------------------------------------------- */
+
+enum { JOBQ__RUNNING_STEP_SIZE = 144 };
+
+/* The step that a job is running, for the worker's status report. `name` is empty if the step's
+ * start is already in the store. `occurrence` tells steps with the same name apart. */
+typedef struct {
+    int64_t occurrence, started_at_ms;
+    char name[JOBQ__RUNNING_STEP_SIZE];
+} jobq__step_report;
+
+/* A "run entry": what a child publishes about one running job. The master uses it to enforce the
+ * timeout, and the dispatcher to decide the job's outcome if the child dies.
+ *
+ * Entries are reused without being cleared, so a boolean would carry over to the next job. Each
+ * flag is therefore a delivery number, and is set if it equals delivery_number. For example,
+ * step_delivery = 7 means "inside a step" while delivery 7 runs, and nothing for delivery 8. */
+typedef struct {
+    jobq__atomic_u64 delivery_number; /* 0 = none; written last */
+    jobq__atomic_i64 started_ms;
+    jobq__atomic_i64 deadline_ms; /* when the job times out (monotonic), or 0 for never */
+    jobq__atomic_i64 grace_ms;    /* how long it may then continue before the child is killed */
+
+    /* An interrupt asks the handler to end, after a timeout or a forced stop. The master writes
+     * interrupt_kind, then interrupt_sent_to, and then sends SIGURG. The child confirms it. */
+    jobq__atomic_u64 interrupt_received_by; /* flag: the child has confirmed it */
+    jobq__atomic_i64 interrupt_received_ms;
+    jobq__atomic_u32 interrupt_kind;    /* JOBQ_INTERRUPT_* */
+    jobq__atomic_u64 interrupt_sent_to; /* flag: this job is to be interrupted */
+    jobq__atomic_i64 interrupt_sent_ms;
+
+    /* Flags for what the result message would have said, in case the child dies without one. */
+    jobq__atomic_u64 done_statement_delivery; /* the job may be done already */
+    jobq__atomic_u64 reset_counters_delivery; /* the job gets all its tries again */
+    jobq__atomic_u64 log_delivery;            /* the lines in jobq__slot_log are this job's */
+
+    /* The step that is running. */
+    jobq__atomic_u64 step_delivery; /* flag: the job is inside a step */
+    int64_t step_timeout_ms;
+    int64_t step_backoff_ms;                    /* the retry delay if the child dies in the step */
+    char running_step[JOBQ__RUNNING_STEP_SIZE]; /* its name */
+    jobq__atomic_u64 step_report_sequence;      /* odd while the child writes step_report */
+    jobq__step_report step_report;
+
+    /* An outcome that is known before the handler returns, as after release() or fail(). The
+     * dispatcher uses it if the child dies first. */
+    jobq__atomic_u32 recorded_outcome;
+    jobq__cause recorded_cause;
+    jobq__atomic_i64 recorded_delay_ms;
+    jobq__atomic_u64 recorded_delivery; /* flag, written last: the three fields are valid */
+} jobq__run;
+
+/* ---- the slot -------------------------------------------------------------------------------- */
 
 /* Life cycle of a slot (slot.c):
  *
@@ -150,5 +205,69 @@ void jobq__slot_clear(jobq__slot *slot); /* resets the slot to FREE */
 void jobq__slot_release_body(jobq__slot *slot, char *overflow);
 /* Does the same for the result buffer. */
 void jobq__slot_release_result(jobq__slot *slot, char *overflow);
+
+/* ---- the states of deliveries ---------------------------------------------------------------- */
+
+/* Life cycle of a job that was sent to a slot:
+ *
+ *   ASSIGNED --the child starts it--> RUNNING --the child has sent the result--> ENDED
+ *   ASSIGNED --the dispatcher takes it back--> REVOKED
+ *
+ * Both processes use compare-and-swap, so a job is never both started and taken back. */
+enum { JOBQ__ASSIGNED, JOBQ__RUNNING, JOBQ__ENDED, JOBQ__REVOKED };
+
+/* Later jobs reuse the elements of the slot's array, so each element also names its job:
+ *
+ *   states[number % JOBQ__SLOT_CAPACITY] = number << JOBQ__STATE_BITS | state */
+enum { JOBQ__STATE_BITS = 2 };
+
+/* Marks are flags that the dispatcher sets on a running job whose lease was lost, or that was
+ * cancelled. The slot's array `marks` holds them in the same way, in three bits. */
+enum { JOBQ__MARK_LOST = 1, JOBQ__MARK_CANCELLED = 2, JOBQ__MARK_HARD_CANCEL = 4 };
+
+/* Builds an element of a slot's `states`. */
+static inline uint64_t jobq__packed_state(uint64_t number, unsigned state)
+{
+    return number << JOBQ__STATE_BITS | state;
+}
+
+/* Child: ASSIGNED -> RUNNING. Returns false if the job was revoked. */
+bool jobq__slot_begin(jobq__slot *slot, uint64_t number);
+/* Dispatcher: ASSIGNED -> REVOKED. Returns false if the job has started. */
+bool jobq__slot_revoke(jobq__slot *slot, uint64_t number);
+void jobq__slot_end(jobq__slot *slot, uint64_t number); /* child: RUNNING -> ENDED */
+/* Returns JOBQ__ASSIGNED, JOBQ__RUNNING, JOBQ__ENDED or JOBQ__REVOKED. */
+unsigned jobq__slot_delivery_state(const jobq__slot *slot, uint64_t number);
+/* Whether `states` has this job: it was sent to the slot, and no later job has replaced it. */
+bool jobq__slot_has_delivery(const jobq__slot *slot, uint64_t number);
+/* These set and test a JOBQ__MARK_* flag. Only the dispatcher may set one. */
+void jobq__slot_mark(jobq__slot *slot, uint64_t number, unsigned mark);
+bool jobq__slot_is_marked(const jobq__slot *slot, uint64_t number, unsigned mark);
+
+/* ---- progress and steps ---------------------------------------------------------------------- */
+
+/* A running job's latest progress. `sequence` is a seqlock. */
+enum { JOBQ__PROGRESS_SIZE = 1200 };
+typedef struct {
+    jobq__atomic_u64 sequence, delivery_number;
+    jobq__atomic_u32 n;
+    char bytes[JOBQ__PROGRESS_SIZE]; /* encoded like a result */
+} jobq__progress_report;
+
+jobq__progress_report *jobq__slot_progress(const jobq__slot *slot, uint32_t i);
+
+/* Child: overwrites the progress of run entry i. n must not exceed JOBQ__PROGRESS_SIZE. */
+void jobq__slot_write_progress(jobq__slot *slot, uint32_t i, uint64_t number, const void *p,
+                               size_t n);
+/* Copies that progress to `out`, which has room for JOBQ__PROGRESS_SIZE bytes. Returns its length,
+ * or 0 if there is none or the child is writing it. */
+size_t jobq__slot_read_progress(const jobq__slot *slot, uint32_t i, uint64_t *number_out,
+                                void *out);
+/* Child: publishes the step that the job is running, in run->step_report. */
+void jobq__slot_write_step(jobq__run *run, jobq_running_step step);
+/* Returns the step of delivery `number`, whose name points into `copy`. It has no name if there is
+ * none, or if the child is changing it. */
+jobq_running_step jobq__slot_read_step(const jobq__run *run, uint64_t number,
+                                       jobq__step_report *copy);
 
 #endif
