@@ -82,21 +82,4 @@ void jobq__json_output(jobq__logger *logger, pid_t child, const char *job_id, co
 /* Appends the notice that `dropped` lines could not be written. This is a callback for output.c. */
 void jobq__json_dropped(void *logger, jobq__buf *line, int64_t dropped);
 
-/* ---- for logger.c and job_lines.c ------------------------------------------------------------ */
-
-static inline bool jobq__logger_is_enabled(const jobq__logger *logger)
-{
-    return logger && logger->mode != JOBQ__LOG_QUIET;
-}
-
-/* Moves logger->line into the buffer of `out`. */
-static inline void jobq__logger_write_line(jobq__logger *logger, jobq__output *out)
-{
-    jobq__output_line(out, jobq__buf_text(&logger->line), logger->line.n);
-    jobq__buf_reset(&logger->line);
-}
-
-/* Logs the summaries of the current window, and starts the next one. */
-void jobq__logger_end_window(jobq__logger *logger, int64_t mono_ms);
-
 #endif

@@ -9,7 +9,7 @@
 #define JOBQ_WORKER_LOG_LOGGER_H
 
 #include "worker/common/worker_state.h"
-#include "worker/log/destinations.h"
+#include "worker/log/output.h"
 
 typedef struct jobq__logger jobq__logger;
 
