@@ -12,7 +12,6 @@
 #include "worker/common/signals.h"
 #include "worker/dispatcher/dispatcher.h"
 #include "worker/master/safe_fork.h"
-#include "worker/master/wait_status.h"
 
 enum {
     FIRST_WATCHDOG_MS = 10000, /* time for a new dispatcher to show that it is alive */

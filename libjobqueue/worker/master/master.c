@@ -6,42 +6,29 @@
  */
 #include "worker/master/master.h"
 
+#include <string.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
+#include "worker/common/handlers.h"
 #include "worker/common/signals.h"
 #include "worker/common/spawn.h"
+#include "worker/common/worker_state.h"
 #include "worker/master/preflight.h"
-#include "worker/master/shared_memory.h"
 
 enum { SUSPENDED_MS = 3000 }; /* a longer iteration means that the master was suspended */
 
-void jobq__master_wake_dispatcher(const jobq__master *master)
-{
-    jobq__wake_dispatcher(master->shared);
-}
+enum { BODY_MAX = 64 << 20, RESULT_OVERHEAD = 8192 };
 
-void jobq__master_stop(jobq__master *master, uint32_t level, uint32_t reason)
-{
-    jobq__control_block_stop(master->control_block, level, reason, /* number */ 0);
-    jobq__master_wake_dispatcher(master);
-    jobq__master_wake_by(master, master->now_ms);
-}
-
-static bool has_children(const jobq__master *master)
-{
-    for (uint32_t i = 0; i < master->control_block->slot_count; i++)
-        if (master->children[i].pid)
-            return true;
-    return false;
-}
+/* ---- the loop -------------------------------------------------------------------------------- */
 
 static bool has_shut_down(const jobq__master *master)
 {
     return !master->dispatcher.pid && atomic_load(&master->control_block->dispatcher_done) &&
-           !has_children(master) && !master->successor.is_active;
+           !jobq__master_has_children(master) && !master->successor.is_active;
 }
 
 static void restart_dispatcher_if_due(jobq__master *master)
@@ -50,12 +37,6 @@ static void restart_dispatcher_if_due(jobq__master *master)
         return;
     jobq__master_wake_by(master, master->dispatcher.restart_at_ms);
     jobq__dispatcher_restart_if_due(&master->dispatcher, master->now_ms);
-}
-
-bool jobq__master_has_jobs(const jobq__master *master)
-{
-    return (has_children(master) && atomic_load(&master->control_block->assigned_jobs)) ||
-           jobq__master_count_running(master);
 }
 
 static bool is_busy(const jobq__master *master)
@@ -163,10 +144,59 @@ static int run_loop(jobq__master *master)
     }
 }
 
+/* ---- starting and finishing ------------------------------------------------------------------ */
+
+static uint32_t max_pool_size(const jobq_worker *worker)
+{
+    const jobq__settings *settings = &worker->run_conf->s;
+
+    return (uint32_t)(settings->max_processes > 0 ? settings->max_processes : settings->processes);
+}
+
+/* The size of each slot's buffer for large bodies. Producers may use a higher max_payload than this
+ * worker, so the buffer fits the store's largest body. An unused buffer occupies only address
+ * space. If that is limited (ulimit -v), all buffers together get an eighth of the limit, but each
+ * gets at least max_payload. */
+static size_t max_body(const jobq_worker *worker)
+{
+    const size_t store_max = jobq__store_driver(worker->queue->store)->max_body;
+    const size_t wanted = store_max && store_max < BODY_MAX ? store_max : BODY_MAX;
+    const size_t minimum = (size_t)worker->queue->conf->s.max_payload;
+    const size_t slots = 2 * (size_t)max_pool_size(worker); /* children and their replacements */
+    struct rlimit limit;
+    uint64_t share;
+
+    if (getrlimit(RLIMIT_AS, &limit) != 0 || limit.rlim_cur == RLIM_INFINITY)
+        return wanted;
+    share = (uint64_t)limit.rlim_cur / 8 / slots;
+    if (share < minimum)
+        share = minimum;
+    return share < wanted ? (size_t)share : wanted;
+}
+
+/* The largest result, plus its encoding overhead and progress fields. */
+static size_t max_result(const jobq_worker *worker)
+{
+    return (size_t)worker->queue->conf->s.max_payload + RESULT_OVERHEAD;
+}
+
+static int create_shared_memory(jobq_worker *worker)
+{
+    int rc = jobq__shared_new(&worker->shared, max_pool_size(worker),
+                              jobq__worker_max_concurrency(worker), max_body(worker),
+                              max_result(worker));
+
+    if (rc < 0)
+        return rc;
+    memcpy(worker->shared.control_block->worker_id, worker->id, sizeof(worker->id));
+    atomic_store(&worker->shared.control_block->pool_size, (uint32_t)worker->run_conf->s.processes);
+    return 0;
+}
+
 static int create_slots(jobq__master *master)
 {
     jobq_worker *worker = master->worker;
-    const int rc = jobq__pool_memory_create(worker);
+    const int rc = create_shared_memory(worker);
 
     if (rc < 0)
         return rc;

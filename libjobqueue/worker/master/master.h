@@ -54,7 +54,7 @@ typedef struct {
     uint32_t direct_stop_signals[JOBQ__STOP_SIGNAL_LIMIT];
     uint32_t relayed_stop_signals[JOBQ__STOP_SIGNAL_LIMIT];
 
-    /* Delaying forks while children keep dying (backoff.c): */
+    /* Delaying forks while children keep dying (children.c): */
     struct {
         int failed_starts;    /* consecutive children that died during startup */
         int64_t delay_ms;     /* after the latest of those */
@@ -97,26 +97,24 @@ static inline jobq__slot *jobq__master_slot(const jobq__master *master, uint32_t
 {
     return jobq__slot_at(master->shared, i);
 }
-bool jobq__master_has_jobs(const jobq__master *master);
+
+/* pool.c */
 void jobq__master_wake_dispatcher(const jobq__master *master);
 /* Begins or escalates a shutdown. `level` is a JOBQ__SHUTDOWN_*, and `reason` a JOBQ__STOP_*. */
 void jobq__master_stop(jobq__master *master, uint32_t level, uint32_t reason);
+/* Begins or ends the pause with a JOBQ__PAUSED_* cause. Returns whether that is a change. */
+bool jobq__master_set_paused(jobq__master *master, uint32_t cause, bool paused);
+void jobq__master_kill_child(jobq__master *master, uint32_t i);
+bool jobq__master_has_children(const jobq__master *master);
+uint32_t jobq__master_count_running(const jobq__master *master); /* jobs, in all children */
+bool jobq__master_has_jobs(const jobq__master *master);
 
-/* fork_children.c */
+/* children.c */
 /* Forks the missing children. Returns JOBQ_ROLE_CHILD in each, and JOBQ_ROLE_MASTER here. */
 int jobq__master_fork_children(jobq__master *master);
 /* If child i is near the age recycle_time, marks it so that its replacement is forked. */
 void jobq__master_replace_if_old(jobq__master *master, uint32_t i);
-
-/* reap.c */
 void jobq__master_reap(jobq__master *master);
-
-/* backoff.c; `cause` is for the log */
-void jobq__master_handle_failed_start(jobq__master *master, const char *cause);
-/* Delays the next fork if the child has died during or just after its startup. */
-void jobq__master_handle_child_exit(jobq__master *master, const jobq__child_process *process,
-                                    const jobq__slot *slot, const char *cause);
-void jobq__master_reset_backoff_if_started(jobq__master *master, uint32_t i);
 
 /* recycle.c: ends the pool at its job or time limit, so that the next one runs the current code */
 void jobq__master_recycle_init(jobq__master *master); /* before preload=auto is resolved */
@@ -140,19 +138,12 @@ void jobq__master_sync_with_supervisor(jobq__master *master);
  * Also enforces max_memory. */
 void jobq__master_enforce_timeouts(jobq__master *master, uint32_t i, bool hard_stop);
 
-/* status_report.c */
-void jobq__master_log_status(const jobq__master *master);
-
 /* signal_actions.c */
 void jobq__master_handle_signals(jobq__master *master);
-/* Begins or ends the pause with a JOBQ__PAUSED_* cause. Returns whether that is a change. */
-bool jobq__master_set_paused(jobq__master *master, uint32_t cause, bool paused);
 
 /* shutdown.c */
-uint32_t jobq__master_count_running(const jobq__master *master); /* jobs, in all children */
 void jobq__master_enforce_drain_timeout(jobq__master *master);
 /* Asks the children to exit once all job outcomes are stored, and kills the slow ones. */
 void jobq__master_supervise_exit(jobq__master *master);
-void jobq__master_kill_child(jobq__master *master, uint32_t i);
 
 #endif

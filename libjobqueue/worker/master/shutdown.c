@@ -14,25 +14,6 @@
 
 enum { MIN_EXIT_TIMEOUT_MS = 1000, DISPATCHER_EXIT_TIMEOUT_MS = 5000 };
 
-uint32_t jobq__master_count_running(const jobq__master *master)
-{
-    uint32_t n = 0;
-
-    for (uint32_t i = 0; i < master->control_block->slot_count; i++)
-        n += master->children[i].pid ? jobq__slot_running(jobq__master_slot(master, i)) : 0;
-    return n;
-}
-
-/* Kills the child's process group, and the child itself in case it has left the group. */
-void jobq__master_kill_child(jobq__master *master, uint32_t i)
-{
-    jobq__child_process *process = &master->children[i];
-
-    process->killed = true;
-    kill(-process->pid, SIGKILL);
-    kill(process->pid, SIGKILL);
-}
-
 /* Escalates to a hard stop when the shutdown timeout has expired. */
 void jobq__master_enforce_drain_timeout(jobq__master *master)
 {
