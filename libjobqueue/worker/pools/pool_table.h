@@ -70,4 +70,28 @@ void jobq__pool_table_retain(jobq__pool *pools, const char *names, jobq__logger 
 /* Restarts the running pools, and makes the waiting ones start now. */
 void jobq__pool_table_restart(jobq__pool *pools, int64_t now_ms);
 
+/* ---- after an exit --------------------------------------------------------------------------- */
+
+typedef struct {
+    jobq__logger *logger;
+    int64_t now_ms;
+    bool is_reload_mode;   /* --reload */
+    bool is_first_process; /* the command has started at most one process so far */
+    bool has_processes;    /* other processes are still running */
+} jobq__exit_context;
+
+/* What the exit means for the whole command. */
+typedef struct {
+    bool stop_all_pools;
+    int exit_code; /* with which the command should eventually exit */
+} jobq__exit_decision;
+
+/* Call this when the pool's process has exited with `code`. Sets when the pool starts again, if at
+ * all, and logs the exit if it is a failure. */
+jobq__exit_decision jobq__pool_exited(const jobq__exit_context *context, jobq__pool *pool,
+                                      const jobq__pool_process *process, int code);
+/* The same for a known failure, such as a process that could not be started. Logs `cause`. */
+jobq__exit_decision jobq__pool_failed(const jobq__exit_context *context, jobq__pool *pool,
+                                      const char *cause, int code);
+
 #endif

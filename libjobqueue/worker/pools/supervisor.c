@@ -27,7 +27,6 @@
 #include "worker/common/sd_notify.h"
 #include "worker/common/signals.h"
 #include "worker/log/logger.h"
-#include "worker/pools/exit_policy.h"
 #include "worker/pools/pool_table.h"
 
 enum {
