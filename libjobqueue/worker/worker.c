@@ -2,15 +2,15 @@
  *
  * Creates, configures and frees a worker, and registers its handlers and listeners.
  */
+#include <string.h>
+
 #include <jobqueue/sys/binding.h>
 #include <jobqueue/sys/pools.h>
-#include <string.h>
 
 #include "util/alloc.h"
 #include "util/error.h"
 #include "util/os/fork.h"
 #include "worker/common/handlers.h"
-#include "worker/common/hook_run.h"
 #include "worker/log/sink.h"
 #include "worker/pools/channel.h"
 #include "worker/prepare.h"

@@ -23,7 +23,7 @@
 #include "util/os/process.h"
 #include "util/str.h"
 #include "worker/common/connections.h"
-#include "worker/common/hook_run.h"
+#include "worker/common/handlers.h"
 #include "worker/common/signals.h"
 #include "worker/common/spawn.h"
 #include "worker/common/trace.h"

@@ -17,7 +17,6 @@
 #include "worker/child/child.h"
 #include "worker/common/decode.h"
 #include "worker/common/handlers.h"
-#include "worker/common/hook_run.h"
 #include "worker/common/signals.h"
 
 enum { RESULT_RETAINED_MAX = 65536 }; /* a larger encoding buffer is freed after use */

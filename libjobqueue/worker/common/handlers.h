@@ -6,6 +6,8 @@
 #ifndef JOBQ_WORKER_COMMON_HANDLERS_H
 #define JOBQ_WORKER_COMMON_HANDLERS_H
 
+#include <jobqueue/sys/worker.h>
+
 #include "worker/common/worker_state.h"
 
 /* ---- finding a handler ----------------------------------------------------------------------- */
@@ -42,5 +44,15 @@ bool jobq__worker_needs_restart(const jobq_job *job);
 void jobq__worker_list_handlers(const jobq_worker *worker, jobq__buf *out);
 /* Appends "QUEUE\n" for each queue that the worker serves. */
 void jobq__worker_list_queues(const jobq_worker *worker, jobq__buf *out);
+
+/* ---- the dead job of a failure hook ---------------------------------------------------------- */
+
+/* Sets worker->dead_job and returns JOBQ_STEP_HOOK, which tells the caller to run the callback. If
+ * loading fails, postpones or fails the hook job and returns 0.
+ *
+ * The dead job may have arrived with the hook job, as `packed_n` bytes after its body. If
+ * `packed_n` is 0, it is read from the store. */
+int jobq__hook_open(jobq_worker *worker, jobq_job *job, size_t packed_n);
+void jobq__hook_close(jobq_worker *worker); /* frees the dead job */
 
 #endif

@@ -9,12 +9,14 @@
 #include "worker/common/signals.h"
 
 #include <errno.h>
-#include <jobqueue/sys/array.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <string.h>
+#include <sys/time.h>
 #include <unistd.h>
+
+#include <jobqueue/sys/array.h>
 
 #include "util/error.h"
 #include "util/os/fd.h"
@@ -53,6 +55,24 @@ static atomic_bool wakeup_pending;
 /* The language binding's callback that makes the running job check for a timeout or a stop. */
 static void (*interrupt_hook)(void *user_data);
 static void *interrupt_user_data;
+
+static const int timers[] = {ITIMER_REAL, ITIMER_VIRTUAL, ITIMER_PROF};
+enum { TIMER_COUNT = JOBQ_ARRAY_LENGTH(timers) };
+
+/* The signals whose handlers are restored between jobs. Faults and real-time signals are left out,
+ * because a runtime that a job loads, such as a JVM, installs handlers for them once and depends on
+ * them. */
+static const int restored_signals[] = {
+    SIGHUP,  SIGINT,  SIGQUIT, SIGUSR1, SIGUSR2, SIGPIPE, SIGALRM, SIGTERM, SIGCHLD,   SIGCONT,
+    SIGTSTP, SIGTTIN, SIGTTOU, SIGURG,  SIGXCPU, SIGXFSZ, SIGPROF, SIGIO,   SIGVTALRM, SIGWINCH};
+enum { SIGNAL_COUNT = JOBQ_ARRAY_LENGTH(restored_signals) };
+
+static struct {
+    bool saved;
+    bool timer_running[TIMER_COUNT]; /* such a timer is not a job's, and is left running */
+    struct sigaction actions[SIGNAL_COUNT];
+    sigset_t mask;
+} baseline;
 
 /* ---- signal handlers ------------------------------------------------------------------------- */
 
@@ -132,6 +152,11 @@ static bool is_taken_over(size_t i)
     return is_handled_in_mode(i) && !stays_ignored(i);
 }
 
+static void forget_baseline(void)
+{
+    baseline.saved = false;
+}
+
 int jobq__signals_install(bool pool)
 {
     sigset_t unblock;
@@ -141,7 +166,7 @@ int jobq__signals_install(bool pool)
     if (jobq__fd_pipe(installed.pipe) != 0)
         return jobq__error_set(JOBQ_EIO, "cannot create the signal pipe: %s", strerror(errno));
     installed.mode = pool ? MASTER : INLINE;
-    jobq__signals_forget_baseline();
+    forget_baseline();
     atomic_store(&wakeup_pending, false);
     installed.pid = getpid();
 
@@ -171,7 +196,8 @@ void jobq__signals_inline(void (*interrupt)(void *user_data), void *user_data)
     installed.has_sigurg = true;
 }
 
-void jobq__signals_reinstall(void)
+/* Installs the handlers of an inline worker or a child again, in case they were replaced. */
+static void reinstall_handlers(void)
 {
     const bool is_child = installed.mode == NO_PIPE;
     sigset_t unblock;
@@ -190,7 +216,8 @@ void jobq__signals_reinstall(void)
     pthread_sigmask(SIG_UNBLOCK, &unblock, NULL);
 }
 
-bool jobq__signals_is_own(int signal_number)
+/* Whether jobq__signals_install handles this signal in this process. */
+static bool is_own_signal(int signal_number)
 {
     for (size_t i = 0; i < WATCHED_COUNT; i++)
         if (watched[i].signal_number == signal_number)
@@ -327,4 +354,91 @@ void jobq__signals_wake(void)
     if (installed.mode == INLINE && installed.pid == getpid() &&
         !atomic_exchange(&wakeup_pending, true))
         jobq__fd_wake(installed.pipe[1]);
+}
+
+/* ---- between jobs ---------------------------------------------------------------------------- */
+
+static void save_baseline(void)
+{
+    struct itimerval timer;
+
+    /* The application's startup code may have replaced the worker's own handlers. */
+    reinstall_handlers();
+
+    for (size_t i = 0; i < TIMER_COUNT; i++)
+        baseline.timer_running[i] =
+            getitimer(timers[i], &timer) == 0 && (timer.it_value.tv_sec || timer.it_value.tv_usec);
+    for (size_t i = 0; i < SIGNAL_COUNT; i++)
+        sigaction(restored_signals[i], NULL, &baseline.actions[i]);
+    sigemptyset(&baseline.mask);
+    pthread_sigmask(SIG_SETMASK, NULL, &baseline.mask);
+    baseline.saved = true;
+}
+
+/* Discards the signals that are pending only because a job has blocked them. A SIGALRM, for
+ * example, would kill the process as soon as it is unblocked. The worker's own signals are kept, so
+ * that a worker without child processes still sees a SIGTERM. */
+static void discard_signals_blocked_by_job(void)
+{
+    sigset_t pending;
+    struct sigaction old, ignore = {.sa_handler = SIG_IGN};
+
+    sigemptyset(&ignore.sa_mask);
+    sigpending(&pending);
+    for (int signal_number = 1; signal_number < NSIG; signal_number++) {
+        const bool was_blocked_by_job = sigismember(&pending, signal_number) == 1 &&
+                                        !sigismember(&baseline.mask, signal_number);
+
+        if (was_blocked_by_job && !is_own_signal(signal_number)) {
+            sigaction(signal_number, &ignore, &old); /* ignoring a signal discards it */
+            sigaction(signal_number, &old, NULL);
+        }
+    }
+}
+
+static bool has_baseline_mask(void)
+{
+    /* The kernel fills only a part of a sigset_t. Starting from a copy makes the rest equal. */
+    sigset_t current = baseline.mask;
+
+    pthread_sigmask(SIG_SETMASK, NULL, &current);
+    return memcmp(&current, &baseline.mask, sizeof(current)) == 0;
+}
+
+void jobq__signals_reset_timers_and_mask(void)
+{
+    static const struct itimerval stopped;
+
+    if (!baseline.saved) {
+        save_baseline();
+        return;
+    }
+    for (size_t i = 0; i < TIMER_COUNT; i++)
+        if (!baseline.timer_running[i])
+            setitimer(timers[i], &stopped, NULL);
+    if (has_baseline_mask())
+        return;
+
+    discard_signals_blocked_by_job();
+    /* The signals that are still pending must reach the worker's handlers, not the job's. */
+    jobq__signals_reset_handlers(/* all */ false);
+    pthread_sigmask(SIG_SETMASK, &baseline.mask, NULL);
+}
+
+static bool has_sigchld_handler(void)
+{
+    struct sigaction current;
+
+    return sigaction(SIGCHLD, NULL, &current) == 0 && current.sa_handler != SIG_DFL &&
+           current.sa_handler != SIG_IGN;
+}
+
+void jobq__signals_reset_handlers(bool all)
+{
+    for (size_t i = 0; baseline.saved && i < SIGNAL_COUNT; i++) {
+        const bool keeps_handler = !all && restored_signals[i] == SIGCHLD && has_sigchld_handler();
+
+        if (!keeps_handler)
+            sigaction(restored_signals[i], &baseline.actions[i], NULL);
+    }
 }

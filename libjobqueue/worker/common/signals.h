@@ -28,10 +28,6 @@ void jobq__signals_restore(void);
  * handlers, including one for SIGURG, then call `interrupt`, which makes the job check for a
  * timeout or a stop. Call jobq__signals_install first. */
 void jobq__signals_inline(void (*interrupt)(void *user_data), void *user_data);
-/* Installs the handlers of an inline worker or a child again, in case they were replaced. */
-void jobq__signals_reinstall(void);
-/* Whether jobq__signals_install handles this signal in this process. */
-bool jobq__signals_is_own(int signal_number);
 /* Returns the read end of the pipe, for the main loop to wait on. */
 int jobq__signals_fd(void);
 /* Returns the next signal from the pipe, or 0 if there is none. */
@@ -53,7 +49,7 @@ void jobq__signals_handle_fatal(void (*handler)(int));
  * blocked signals. A SIGHUP that is ignored, as under nohup, stays ignored. */
 void jobq__signals_reset_for_exec(void);
 
-/* ---- between jobs (signal_baseline.c) -------------------------------------------------------- */
+/* ---- between jobs ---------------------------------------------------------------------------- */
 
 /* A job may leave an alarm, a signal handler or a blocked signal behind, which must not affect the
  * next job. The state before the first job is therefore saved as the "baseline". */
@@ -65,6 +61,5 @@ void jobq__signals_reset_timers_and_mask(void);
  * handler stays, because an event loop such as libuv installs it only once and then relies on
  * it. */
 void jobq__signals_reset_handlers(bool all);
-void jobq__signals_forget_baseline(void);
 
 #endif

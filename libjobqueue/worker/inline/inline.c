@@ -20,7 +20,6 @@
 #include "util/error.h"
 #include "worker/common/decode.h"
 #include "worker/common/handlers.h"
-#include "worker/common/hook_run.h"
 #include "worker/common/readiness.h"
 #include "worker/common/signals.h"
 #include "worker/scheduler/control.h"

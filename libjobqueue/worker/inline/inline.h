@@ -17,7 +17,7 @@
 #include "util/os/platform.h"
 #include "worker/common/event.h"
 #include "worker/common/memory.h"
-#include "worker/common/sd_notify.h"
+#include "worker/common/readiness.h"
 #include "worker/scheduler/inflight.h"
 #include "worker/scheduler/scheduler.h"
 

@@ -5,7 +5,7 @@
 #ifndef JOBQ_WORKER_MASTER_MASTER_H
 #define JOBQ_WORKER_MASTER_MASTER_H
 
-#include "worker/common/sd_notify.h"
+#include "worker/common/readiness.h"
 #include "worker/log/capture.h"
 #include "worker/master/dispatcher_process.h"
 #include "worker/pools/supervisor.h"

@@ -24,7 +24,7 @@
 #include "util/clock.h"
 #include "util/error.h"
 #include "util/os/process.h"
-#include "worker/common/sd_notify.h"
+#include "worker/common/readiness.h"
 #include "worker/common/signals.h"
 #include "worker/log/logger.h"
 #include "worker/pools/pool_table.h"
