@@ -11,7 +11,6 @@
 #include "worker/scheduler/job_table.h"
 #include "worker/scheduler/progress.h"
 #include "worker/scheduler/reconcile.h"
-#include "worker/scheduler/resolve.h"
 
 /* The child's value is untrusted, because a handler can corrupt shared memory. */
 static int64_t clamp_end_time(const jobq__scheduler *scheduler, const jobq__inflight *inflight,

@@ -15,7 +15,6 @@
 #include "worker/scheduler/heartbeat.h"
 #include "worker/scheduler/job_table.h"
 #include "worker/scheduler/progress.h"
-#include "worker/scheduler/resolve.h"
 
 /* Returns NULL once the worker has finished. */
 static inline struct jobq__inline *state_of(const jobq_job *job)

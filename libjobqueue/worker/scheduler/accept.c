@@ -20,13 +20,103 @@
 #include "core/retry/settlement.h"
 #include "orchestration/flows/start_check.h"
 #include "orchestration/steps/progress.h"
+#include "util/alloc.h"
+#include "util/rng.h"
 #include "worker/common/handlers.h"
 #include "worker/scheduler/coordination.h"
-#include "worker/scheduler/crash_suspects.h"
-#include "worker/scheduler/hook_job.h"
+#include "worker/scheduler/failure_hooks.h"
 #include "worker/scheduler/job_table.h"
-#include "worker/scheduler/resolve.h"
 #include "worker/scheduler/write_ahead.h"
+
+/* Producers choose the names, so the cache is bounded. It is emptied when it is full. */
+enum { RESOLVE_CACHE_SIZE = 1024 };
+
+struct jobq__resolved_handler {
+    char name[sizeof(((jobq__delivery *)NULL)->name)];
+    jobq__policy policy;
+};
+
+/* ---- the options of resolved handlers -------------------------------------------------------- */
+
+static const jobq__policy *find_resolved_policy(const jobq__scheduler *scheduler, const char *name)
+{
+    for (size_t i = 0; i < scheduler->resolved->count; i++)
+        if (strcmp(scheduler->resolved->entries[i].name, name) == 0)
+            return &scheduler->resolved->entries[i].policy;
+    return NULL;
+}
+
+static void cache_resolved_policy(jobq__scheduler *scheduler, const jobq__delivery *delivery,
+                                  const jobq__policy *policy)
+{
+    struct jobq__resolved_handler *entry;
+
+    if (!scheduler->resolved->entries)
+        scheduler->resolved->entries = jobq__alloc(RESOLVE_CACHE_SIZE * sizeof(*entry));
+    if (!scheduler->resolved->entries || find_resolved_policy(scheduler, delivery->name))
+        return;
+    if (scheduler->resolved->count == RESOLVE_CACHE_SIZE)
+        scheduler->resolved->count = 0;
+    entry = &scheduler->resolved->entries[scheduler->resolved->count++];
+    memcpy(entry->name, delivery->name, sizeof(entry->name));
+    entry->policy = *policy;
+}
+
+bool jobq__resolve_can_requeue(const jobq__inflight *inflight, jobq_outcome outcome)
+{
+    return inflight->delivery->policy.unresolved && outcome == JOBQ_OUTCOME_UNSTARTED &&
+           inflight->record && !inflight->lost && inflight->cancel == JOBQ_CANCEL_NONE;
+}
+
+/* ---- jobs that may have killed a worker ------------------------------------------------------ */
+
+/* Suppose that job A kills the whole worker while job B is running too. Both are rescued, and both
+ * are charged with a crash. If they kept running together, B would reach max_crashes through no
+ * fault of its own. Such "suspects" are therefore run apart. */
+
+static int64_t crashes_if_suspect(const jobq__inflight *inflight)
+{
+    const jobq_counters *counters = &inflight->delivery->counters;
+
+    return counters->stalls > 0 || inflight->delivery->was_rescued ? counters->crashes : 0;
+}
+
+/* Whether the job is a suspect, this worker already has another, and either has crashed twice. */
+static bool must_suspect_wait(const jobq__job_table *jobs, const jobq__inflight *inflight)
+{
+    const int64_t crashes = crashes_if_suspect(inflight);
+
+    if (crashes <= 0)
+        return false;
+    for (size_t i = 0; i < jobs->capacity; i++) {
+        const jobq__inflight *other = &jobs->entries[i];
+        const bool is_unfinished =
+            other->phase == JOBQ__INFLIGHT_PREFETCHED || other->phase == JOBQ__INFLIGHT_ASSIGNED;
+        int64_t other_crashes;
+
+        if (other == inflight || !is_unfinished)
+            continue;
+        other_crashes = crashes_if_suspect(other);
+        if (other_crashes > 0 && (crashes >= 2 || other_crashes >= 2))
+            return true;
+    }
+    return false;
+}
+
+/* Returns the job to the store for a short random time. The store then clears was_rescued, so this
+ * records a stall to keep the job a suspect. */
+static void postpone_suspect(jobq__scheduler *scheduler, jobq__inflight *inflight)
+{
+    enum { MAX_DELAY_MS = 2000 };
+
+    inflight->decided = true;
+    inflight->disposition =
+        (jobq__disposition){.op = JOBQ_OP_RETRY,
+                            .delay_ms = (int64_t)(jobq__rng_unit() * MAX_DELAY_MS),
+                            .counters = inflight->delivery->counters};
+    inflight->disposition.counters.stalls = 1;
+    jobq__jobs_end(scheduler, inflight, JOBQ_OUTCOME_UNSTARTED);
+}
 
 /* ---- describing the job ---------------------------------------------------------------------- */
 
@@ -172,8 +262,8 @@ static void end_unless_startable(jobq__scheduler *scheduler, jobq__inflight *inf
                        jobq_worker_missing_handler_outcome(scheduler->worker, name_of(delivery)));
     else if (delivery->is_hook_job && !scheduler->worker->runs_failure_hooks)
         jobq__jobs_end(scheduler, inflight, JOBQ_OUTCOME_DONE); /* discards it */
-    else if (delivery->counters.crashes > 0 && jobq__suspect_must_wait(scheduler->jobs, inflight))
-        jobq__suspect_postpone(scheduler, inflight);
+    else if (delivery->counters.crashes > 0 && must_suspect_wait(scheduler->jobs, inflight))
+        postpone_suspect(scheduler, inflight);
     else if (jobq__coordination_must_block(scheduler, inflight->record))
         block_job(scheduler, inflight);
 }
@@ -223,7 +313,7 @@ static void get_handler_policy(const jobq__scheduler *scheduler, const char *nam
                                const jobq_conf *conf, jobq__policy *out)
 {
     const jobq_worker *worker = scheduler->worker;
-    const jobq__policy *cached = conf ? NULL : jobq__resolve_lookup(scheduler, name);
+    const jobq__policy *cached = conf ? NULL : find_resolved_policy(scheduler, name);
 
     if (cached) {
         *out = *cached;
@@ -270,7 +360,7 @@ void jobq__accept_resolved(jobq__scheduler *scheduler, const jobq__delivery *del
 {
     jobq__inflight *next;
 
-    jobq__resolve_insert(scheduler, delivery, policy);
+    cache_resolved_policy(scheduler, delivery, policy);
     for (jobq__inflight *inflight = scheduler->jobs->prefetched.first; inflight; inflight = next) {
         next = inflight->next;
         if (inflight->record && inflight->delivery->policy.unresolved &&

@@ -1,8 +1,70 @@
 /* SPDX-License-Identifier: MIT */
 #include "worker/scheduler/cancellation.h"
 
+#include "orchestration/flows/start_check.h"
 #include "worker/scheduler/job_table.h"
-#include "worker/scheduler/members.h"
+
+/* ---- members of stopped flows ---------------------------------------------------------------- */
+
+/* Members may already be in their queues when their flow is cancelled or stopped by a failure. The
+ * worker therefore reads the flow after it has fetched a member, and again when a fetched member is
+ * cancelled. */
+
+/* Every member is journaled. Testing this flag saves decoding the headers of ordinary jobs. */
+static bool may_be_member(const jobq_record *record)
+{
+    return record->journaled;
+}
+
+static bool is_flow_stopped(const jobq_record *record)
+{
+    return record->flow_check == JOBQ__FLOW_CHECK_STOPPED;
+}
+
+/* A fetch without members causes no store call. */
+void jobq__cancellation_check_flows(jobq__scheduler *scheduler, jobq__fetch_batch *fetch)
+{
+    const jobq_record *record = fetch->batch.first;
+
+    while (record && !may_be_member(record))
+        record = record->next;
+    if (!record)
+        return;
+
+    jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
+    if (jobq__members_check_flows(scheduler->store, &fetch->batch) < 0 &&
+        jobq__scheduler_should_log(scheduler, "flow", record->queue))
+        jobq__logger_error(scheduler->logger,
+                           "cannot read the state of a flow, so its members are postponed: %s",
+                           jobq_error_message(jobq_error_last()));
+}
+
+/* Ends a job that was cancelled before it started. If its whole flow has stopped and the job was
+ * never attempted, it is recorded as skipped. */
+static void end_cancelled(jobq__scheduler *scheduler, jobq__inflight *inflight)
+{
+    const jobq_record *record = inflight->record;
+    const jobq__delivery *delivery = inflight->delivery;
+    jobq__start_rejection rejection;
+
+    /* The job may have been cancelled because its flow has stopped since the fetch. */
+    if (record && may_be_member(record) && !is_flow_stopped(record))
+        jobq__cancellation_check_flows(scheduler, inflight->fetch);
+
+    if (record && is_flow_stopped(record) &&
+        !jobq__member_may_start(record->flow_check, &delivery->policy, &delivery->counters,
+                                &rejection)) {
+        /* `rejection` says whether the job is skipped or dead. */
+        inflight->decided = true;
+        inflight->disposition = rejection.disposition;
+        jobq__jobs_end(scheduler, inflight, rejection.outcome);
+    } else {
+        /* The retry policy will see the cancel request and make the job dead. */
+        jobq__jobs_end(scheduler, inflight, JOBQ_OUTCOME_STOPPED);
+    }
+}
+
+/* ---- cancel requests ------------------------------------------------------------------------- */
 
 /* A job that has started is marked in the slot, where its handler can notice the request. For a
  * hard cancel, the master also interrupts the handler (master/timeout.c). */
@@ -15,7 +77,7 @@ static void cancel_assigned(jobq__scheduler *scheduler, jobq__inflight *inflight
     if (!slot)
         return; /* the handler runs in this process, and reads inflight->cancel */
     if (jobq__slot_revoke(slot, number)) {
-        jobq__members_end_cancelled(scheduler, inflight);
+        end_cancelled(scheduler, inflight);
         return;
     }
     jobq__slot_mark(slot, number, JOBQ__MARK_CANCELLED);
@@ -33,7 +95,7 @@ static void cancel_job(jobq__scheduler *scheduler, jobq__inflight *inflight, uin
         return;
     inflight->cancel = cancel;
     if (inflight->phase == JOBQ__INFLIGHT_PREFETCHED)
-        jobq__members_end_cancelled(scheduler, inflight);
+        end_cancelled(scheduler, inflight);
     else if (inflight->phase == JOBQ__INFLIGHT_ASSIGNED && !inflight->awaits_exit)
         cancel_assigned(scheduler, inflight);
 }

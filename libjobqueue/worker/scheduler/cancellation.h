@@ -5,10 +5,15 @@
 #ifndef JOBQ_WORKER_SCHEDULER_CANCELLATION_H
 #define JOBQ_WORKER_SCHEDULER_CANCELLATION_H
 
+#include "worker/scheduler/inflight.h"
 #include "worker/scheduler/state.h"
 
 /* Ends cancelled jobs that have not started, and notifies the handlers of running ones. `reserved`
  * is the store's list of this worker's jobs, which includes their cancel requests. */
 void jobq__cancellation_apply(jobq__scheduler *scheduler, const jobq_batch *reserved);
+
+/* Reads the flows of the fetched jobs from the store, and sets `flow_check` in each member. Call it
+ * before jobq__accept_job, which acts on that field. */
+void jobq__cancellation_check_flows(jobq__scheduler *scheduler, jobq__fetch_batch *fetch);
 
 #endif

@@ -13,9 +13,8 @@
  */
 #include "worker/scheduler/demand.h"
 
+#include "worker/scheduler/children.h"
 #include "worker/scheduler/job_table.h"
-#include "worker/scheduler/long_running.h"
-#include "worker/scheduler/standby.h"
 #include "worker/scheduler/write_ahead.h"
 
 /* A child that leaves a message unread for this long, with room for a job, counts as stuck. */
@@ -132,7 +131,7 @@ static void track_running_job(jobq__scheduler *scheduler, jobq__inflight *inflig
     if (needs_handler_lookup(inflight))
         return;
     if (ran_ms >= JOBQ__LONG_RUNNING_MS)
-        jobq__mark_long_running(scheduler, inflight);
+        jobq__jobs_mark_long_running(scheduler, inflight);
     if (scheduler->settings->verbose)
         log_start_once(scheduler, inflight);
 }
@@ -207,6 +206,41 @@ static void refresh_child(jobq__scheduler *scheduler, jobq__child_state *child)
         scan_running_jobs(scheduler, child);
 }
 
+/* ---- standby --------------------------------------------------------------------------------- */
+
+/* A recycled child's replacement starts before it exits, so for a while there are more than
+ * pool_size children. The surplus is put on standby, and receives no jobs. */
+
+/* The order in which children are chosen to stay active. An old child (RECYCLE_DUE) thus keeps
+ * working until it exits, while its replacement waits. */
+enum { BUSY, RECYCLE_DUE, OTHER };
+
+static int standby_group(const jobq__child_state *child)
+{
+    if (child->assigned.count > 0)
+        return BUSY;
+    return atomic_load(&child->slot->recycle_due) ? RECYCLE_DUE : OTHER;
+}
+
+/* Lets pool_size of the children that accept jobs continue to do so, preferring the busy ones. Puts
+ * the others on standby, where they receive none. */
+static void choose_standbys(jobq__child_state *children, size_t child_count, size_t pool_size)
+{
+    size_t remaining = pool_size;
+
+    for (int group = BUSY; group <= OTHER; group++)
+        for (size_t i = 0; i < child_count; i++) {
+            jobq__child_state *child = &children[i];
+
+            if (!child->accepts_jobs || standby_group(child) != group)
+                continue;
+            child->standby = remaining == 0;
+            child->accepts_jobs = !child->standby;
+            if (remaining > 0)
+                remaining--;
+        }
+}
+
 static void set_standbys(jobq__scheduler *scheduler)
 {
     const size_t pool_size = atomic_load(&scheduler->control_block->pool_size);
@@ -215,7 +249,7 @@ static void set_standbys(jobq__scheduler *scheduler)
     for (size_t i = 0; i < scheduler->child_count; i++)
         accepting += scheduler->children[i].accepts_jobs;
     if (accepting > pool_size)
-        jobq__standby_choose(scheduler->children, scheduler->child_count, pool_size);
+        choose_standbys(scheduler->children, scheduler->child_count, pool_size);
 }
 
 /* ---- the demand of the whole worker ---------------------------------------------------------- */

@@ -21,13 +21,12 @@
 #include "util/error.h"
 #include "worker/scheduler/accept.h"
 #include "worker/scheduler/active.h"
+#include "worker/scheduler/cancellation.h"
 #include "worker/scheduler/control.h"
 #include "worker/scheduler/coordination.h"
 #include "worker/scheduler/failure_hooks.h"
-#include "worker/scheduler/hook_job.h"
 #include "worker/scheduler/job_table.h"
 #include "worker/scheduler/maintenance.h"
-#include "worker/scheduler/members.h"
 #include "worker/scheduler/outage.h"
 #include "worker/scheduler/pause_state.h"
 #include "worker/scheduler/peers.h"
@@ -121,7 +120,7 @@ static size_t accept_all(jobq__scheduler *scheduler, jobq__fetch_batch *fetch)
 {
     size_t n = 0;
 
-    jobq__members_check_fetched(scheduler, fetch);
+    jobq__cancellation_check_flows(scheduler, fetch);
     fetch->ref_count++; /* keeps the batch alive during the loop */
     for (const jobq_record *record = fetch->batch.first; record; record = record->next, n++) {
         const jobq__inflight *inflight = jobq__accept_job(scheduler, record, fetch);

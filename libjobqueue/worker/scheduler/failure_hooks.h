@@ -57,8 +57,16 @@ const jobq_slice *jobq__hooks_watch(jobq__scheduler *scheduler, const jobq_slice
  * process may have been waiting for. */
 void jobq__hooks_recover(jobq__scheduler *scheduler);
 
+/* Turns `policy`, the options of the dead job, into the tries, backoff and timeout of its hook. */
+void jobq__hooks_set_policy(const jobq__scheduler *scheduler, jobq__policy *policy);
+/* Reads the dead jobs of the fetched hooks, so that the children need no store connection for
+ * that. */
+void jobq__hooks_load_dead_jobs(jobq__scheduler *scheduler);
+
 /* ---- 3. the hook ends ------------------------------------------------------------------------ */
 
+/* Call before an outcome is stored. Has a hook deleted that would become a dead job. */
+void jobq__hooks_adjust_disposition(jobq__inflight *inflight);
 /* Call when the store has replied to the write of a hook's outcome. If the hook has failed, this
  * logs that, and schedules a poll for any retry. */
 void jobq__hooks_complete(jobq__scheduler *scheduler, const jobq__inflight *inflight);

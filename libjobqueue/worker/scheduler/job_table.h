@@ -7,6 +7,7 @@
 #define JOBQ_WORKER_SCHEDULER_JOB_TABLE_H
 
 #include "worker/scheduler/children.h"
+#include "worker/scheduler/inflight.h"
 #include "worker/scheduler/state.h"
 
 typedef struct jobq__job_table {
@@ -91,5 +92,13 @@ static inline void jobq__jobs_unref_batch(jobq__scheduler *scheduler, jobq__fetc
     if (--fetch->ref_count == 0)
         jobq__jobs_release_batch(scheduler, fetch);
 }
+
+/* ---- long-running jobs ----------------------------------------------------------------------- */
+
+enum { JOBQ__LONG_RUNNING_MS = 1000 };
+
+/* Call, perhaps repeatedly, for a job that has run for JOBQ__LONG_RUNNING_MS. Adds it to the
+ * heartbeats and copies it out of its fetch batch, both of which would be wasted on short jobs. */
+void jobq__jobs_mark_long_running(jobq__scheduler *scheduler, jobq__inflight *inflight);
 
 #endif

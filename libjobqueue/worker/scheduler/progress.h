@@ -16,6 +16,11 @@ typedef struct jobq__progress {
     int64_t stored_ms; /* when progress was last written to the store (monotonic) */
 } jobq__progress;
 
+typedef struct jobq__running_log {
+    /* After a suspected conflict with a done statement, no logs of running jobs are stored. */
+    bool is_disabled;
+} jobq__running_log;
+
 /* ---- collecting progress --------------------------------------------------------------------- */
 
 /* Copies the new progress reports and log lines of a child process's jobs from shared memory. */

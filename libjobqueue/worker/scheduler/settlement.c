@@ -13,16 +13,17 @@
 
 #include <string.h>
 
+#include "core/record/result.h"
 #include "core/retry/settlement.h"
 #include "orchestration/steps/request_undo.h"
 #include "util/alloc.h"
 #include "util/error.h"
 #include "worker/scheduler/failure_hooks.h"
-#include "worker/scheduler/hook_job.h"
+#include "worker/scheduler/inflight.h"
 #include "worker/scheduler/job_table.h"
+#include "worker/scheduler/postponed.h"
 #include "worker/scheduler/report.h"
-#include "worker/scheduler/settlement_error.h"
-#include "worker/scheduler/undo_check.h"
+#include "worker/scheduler/state.h"
 
 int jobq__settlements_init(jobq__scheduler *scheduler, size_t capacity)
 {
@@ -40,6 +41,51 @@ void jobq__settlements_free(jobq__scheduler *scheduler)
 {
     jobq__free(scheduler->settlements->items);
     jobq__free(scheduler->settlements->jobs);
+}
+
+/* ---- pending undos --------------------------------------------------------------------------- */
+
+/* Reads the job's undos from the store, and changes its disposition accordingly. After a store
+ * error, this postpones the settlement and returns false. */
+static bool review_undos(jobq__scheduler *scheduler, jobq__inflight *inflight)
+{
+    const jobq__delivery *delivery = inflight->delivery;
+    jobq__undo_review review = {.queue = jobq__slice(delivery->queue, delivery->queue_n),
+                                .id = jobq__slice_text(delivery->id),
+                                .worker = scheduler->id,
+                                .token = delivery->token,
+                                .fence = delivery->fence,
+                                .cause = delivery->cause,
+                                .error = inflight->job_error,
+                                .class_only = delivery->policy.error_class_only,
+                                .no_wait = true};
+    int rc;
+
+    jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
+    rc = jobq__undos_review(scheduler->store, &review, &inflight->disposition);
+    if (rc < 0) {
+        if (rc != JOBQ_EBUSY && jobq__scheduler_should_log(scheduler, "undos", review.queue))
+            jobq__logger_error(scheduler->logger,
+                               "cannot check the undos of job %s, so its outcome is postponed: %s",
+                               delivery->id, jobq_error_message(jobq_error_last()));
+        jobq__postponed_add(scheduler, inflight);
+        jobq__postponed_back_off(scheduler);
+    } else if (*review.message) { /* the handler has returned, but the job must fail */
+        inflight->outcome = JOBQ_OUTCOME_NOT_RETRYABLE;
+        jobq__inflight_set_error_message(inflight, review.message);
+    }
+    return rc == 0;
+}
+
+/* Starts the undos of a job that has just become dead, if a cancel request arrived between
+ * review_undos and the settlement. */
+static void undo_if_cancelled(jobq__scheduler *scheduler, const char *id)
+{
+    jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
+    if (jobq__undo_if_cancelled(scheduler->store, jobq__slice_text(id)) < 0)
+        jobq__logger_error(scheduler->logger,
+                           "cannot check whether the dead job %s must be undone: %s", id,
+                           jobq_error_message(jobq_error_last()));
 }
 
 /* ---- building a settlement ------------------------------------------------------------------- */
@@ -100,7 +146,7 @@ bool jobq__settlement_prepare(jobq__scheduler *scheduler, jobq__inflight *inflig
 
     jobq__jobs_decide(scheduler, inflight);
     if (jobq__undos_need_review(&inflight->disposition, delivery->cause, may_have_steps) &&
-        !jobq__undo_check_before_settling(scheduler, inflight))
+        !review_undos(scheduler, inflight))
         return false;
     jobq__hooks_adjust_disposition(inflight);
     set_missing_handler_error(inflight);
@@ -114,6 +160,93 @@ bool jobq__settlement_prepare(jobq__scheduler *scheduler, jobq__inflight *inflig
     return true;
 }
 
+/* ---- a refused settlement -------------------------------------------------------------------- */
+
+/* The store's answer is in inflight->status:
+ *
+ * - JOBQ_EBUSY: another transaction has locked the job. The settlement is sent again later.
+ * - JOBQ_EINVAL: the store rejected a value, for example because it is too large. The settlement is
+ *   sent again without it.
+ * - JOBQ_ELEASE: the job is no longer reserved for this worker. This becomes a success if the
+ *   application has completed the job itself, and JOBQ_EUNKNOWN if an earlier call whose reply was
+ *   lost may have settled it. */
+
+/* The job fails for good, because its retry must not run with the old payload. The next settlement
+ * stores that failure. */
+static bool fail_if_revision_rejected(jobq__inflight *inflight)
+{
+    if (inflight->status != JOBQ_EINVAL || jobq__inflight_revision(inflight).n == 0)
+        return false;
+    inflight->outcome = JOBQ_OUTCOME_NOT_RETRYABLE;
+    inflight->decided = false;
+    jobq__inflight_set_error_message(
+        inflight, "the store rejected the payload of the retry, which may be too large");
+    return true;
+}
+
+/* If the store rejected a value, the settlement is sent once more, without the error, progress and
+ * result. Returns true if it has arranged that. */
+static bool resend_without_details(jobq__scheduler *scheduler, jobq__inflight *inflight)
+{
+    if (inflight->status != JOBQ_EINVAL || inflight->omit_details)
+        return false;
+    inflight->omit_details = true;
+    inflight->final_progress_dirty = false;
+    if (inflight->result_data.n > 0)
+        jobq__inflight_set_result(
+            inflight, jobq__result_error_encode(&scheduler->buf, JOBQ__RESULT_REJECTED_TEXT));
+    return true;
+}
+
+/* After a done statement, the store answers the worker's settlement with JOBQ_ELEASE, just as if
+ * the lease had expired. */
+static bool is_done_by_statement(const jobq__inflight *inflight)
+{
+    if (!inflight->has_done_statement || inflight->status != JOBQ_ELEASE)
+        return false;
+    /* With a lost lease the statement would have failed, and the handler with it. */
+    if (inflight->outcome == JOBQ_OUTCOME_DONE)
+        return true;
+    /* The handler may have failed before or after its commit. Assume after, unless JOBQ_ELEASE has
+     * another explanation: the lease is known to be lost, or this settlement was already sent in a
+     * call that got no reply. */
+    return !inflight->lost && !inflight->maybe_settled;
+}
+
+/* A job completed in the application's own transaction is done, whatever the handler's outcome. */
+static void mark_done(jobq__scheduler *scheduler, jobq__inflight *inflight)
+{
+    if (inflight->outcome != JOBQ_OUTCOME_DONE)
+        jobq__logger_error(scheduler->logger,
+                           "job %s (\"%s\") was already completed in the application's "
+                           "transaction; ignoring outcome %s",
+                           inflight->delivery->id, inflight->delivery->name,
+                           jobq_outcome_display_name(inflight->outcome));
+    inflight->status = 0;
+    inflight->outcome = JOBQ_OUTCOME_DONE;
+    inflight->job_error = jobq__slice(NULL, 0);
+    inflight->disposition =
+        (jobq__disposition){.op = JOBQ_OP_DONE, .counters = inflight->delivery->counters};
+}
+
+/* Handles the error in inflight->status. Returns true if the write must be sent again. Otherwise
+ * the status, which this may have changed, is final. */
+static bool handle_refusal(jobq__scheduler *scheduler, jobq__inflight *inflight)
+{
+    if (inflight->status == JOBQ_EBUSY) {
+        jobq__postponed_add_locked(scheduler, inflight);
+        return true;
+    }
+    if (fail_if_revision_rejected(inflight) || resend_without_details(scheduler, inflight))
+        return true;
+
+    if (is_done_by_statement(inflight))
+        mark_done(scheduler, inflight);
+    if (inflight->status == JOBQ_ELEASE && inflight->maybe_settled)
+        inflight->status = JOBQ_EUNKNOWN;
+    return false;
+}
+
 /* ---- handling the reply ---------------------------------------------------------------------- */
 
 static void report_and_follow_up(jobq__scheduler *scheduler, jobq__inflight *inflight)
@@ -125,12 +258,12 @@ static void report_and_follow_up(jobq__scheduler *scheduler, jobq__inflight *inf
     jobq__hooks_poll_if_inserted(scheduler, inflight);
     /* The job died without its undos. They must run after all if it was cancelled meanwhile. */
     if (inflight->disposition.leaves_undos && inflight->status == 0)
-        jobq__undo_check_after_death(scheduler, inflight->delivery->id);
+        undo_if_cancelled(scheduler, inflight->delivery->id);
 }
 
 void jobq__settlement_complete(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
-    if (inflight->status != 0 && jobq__settlement_handle_error(scheduler, inflight))
+    if (inflight->status != 0 && handle_refusal(scheduler, inflight))
         return; /* the job stays among the ended ones, so a later exchange sends it again */
 
     if (inflight->delivery->is_hook_job)
