@@ -49,6 +49,11 @@ void jobq__store_free(jobq__store *store)
     jobq__free(store);
 }
 
+bool jobq__store_file_is_missing(const jobq__store *store)
+{
+    return store->file && access(store->file, F_OK) != 0 && errno == ENOENT;
+}
+
 /* Checks the TLS files before connecting, so that a missing file is a fatal error and is not
  * retried. */
 static int check_tls_files(const jobq__store *store)

@@ -3,7 +3,6 @@
  * Creates a store handle without connecting: resolves the DSN, selects the driver and applies the
  * options.
  */
-#include <errno.h>
 #include <jobqueue/sys/array.h>
 #include <jobqueue/sys/binding.h>
 #include <limits.h>
@@ -455,9 +454,4 @@ const char *jobq__store_connection(const jobq__store *store)
 const char *jobq__store_file(const jobq__store *store)
 {
     return store->file;
-}
-
-bool jobq__store_file_is_missing(const jobq__store *store)
-{
-    return store->file && access(store->file, F_OK) != 0 && errno == ENOENT;
 }
