@@ -52,7 +52,7 @@ typedef struct {
     int64_t failed;         /* members that have died or were deleted, and were not retried */
     int64_t skipped;        /* started members that were deleted from a stopped flow */
     int64_t dead;           /* the members and callbacks that are dead jobs now */
-    int64_t notifying;      /* done members whose dependents are yet to be told (node.h) */
+    int64_t notifying;      /* done members whose dependents are yet to be told (member.h) */
     int64_t open_callbacks; /* callbacks that were triggered, and are not done or deleted */
 
     /* For each jobq_flow_callback_kind, the size of the stored callback, or 0 if there is none. */
