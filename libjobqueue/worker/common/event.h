@@ -2,7 +2,7 @@
  *
  * The events for an application's listeners, which JOBQ_EVENT_LIST names. An event has a few
  * fields, each a string or a number, such as attempt=3. They are encoded for the way from the
- * scheduler to the process that runs the listeners.
+ * engine to the process that runs the listeners.
  */
 #ifndef JOBQ_WORKER_COMMON_EVENT_H
 #define JOBQ_WORKER_COMMON_EVENT_H

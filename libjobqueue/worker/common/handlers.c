@@ -57,7 +57,7 @@ jobq_outcome jobq_worker_missing_handler_outcome(const jobq_worker *worker, jobq
                                                : JOBQ_OUTCOME_UNKNOWN_NAME;
 }
 
-/* ---- a handler's options ------------------------------------------------------------------- */
+/* ---- a handler's options --------------------------------------------------------------------- */
 
 const jobq_conf *jobq__worker_handler_conf(const jobq_worker *worker, int index)
 {
@@ -186,7 +186,7 @@ int jobq_worker_set_resolved_options(jobq_worker *worker, const jobq_job *job,
     worker->job.has_resolved_options = true;
     if (!job->policy.unresolved)
         return 0;
-    /* A child's scheduler is in another process, and reads the options from shared memory. */
+    /* A child's engine is in another process, and reads the options from shared memory. */
     if (worker->role == JOBQ_ROLE_CHILD)
         jobq__policy_init(&jobq__slot_at(&worker->shared, worker->slot)->resolved_policy,
                           worker->run_conf, conf, /* header */ NULL, /* deadline_base_ms */ 0);

@@ -9,7 +9,7 @@
 #ifndef JOBQ_WORKER_DISPATCHER_AUTOSCALE_H
 #define JOBQ_WORKER_DISPATCHER_AUTOSCALE_H
 
-#include "worker/scheduler/state.h"
+#include "worker/engine/state.h"
 
 typedef struct {
     int64_t next_check_ms; /* monotonic; the earliest time to look for waiting jobs again */
@@ -17,8 +17,8 @@ typedef struct {
 } jobq__autoscale;
 
 /* Call in each iteration of the dispatcher's loop, after assigning jobs and updating
- * scheduler->input. May make store calls. In a pool of fixed size, it only removes surplus
+ * engine->input. May make store calls. In a pool of fixed size, it only removes surplus
  * children. */
-void jobq__autoscale_tick(jobq__autoscale *state, jobq__scheduler *scheduler);
+void jobq__autoscale_tick(jobq__autoscale *state, jobq__engine *engine);
 
 #endif

@@ -16,10 +16,10 @@
 #include "util/str.h"
 #include "worker/common/trace.h"
 #include "worker/dispatcher/results.h"
-#include "worker/scheduler/assign.h"
-#include "worker/scheduler/event_queue.h"
-#include "worker/scheduler/inflight.h"
-#include "worker/scheduler/job_table.h"
+#include "worker/engine/assign.h"
+#include "worker/engine/event_queue.h"
+#include "worker/engine/inflight.h"
+#include "worker/engine/job_table.h"
 
 enum { DEATH_TEXT_SIZE = JOBQ__FATAL_SIZE + 64 };
 
@@ -164,7 +164,7 @@ static bool has_recorded_outcome(const jobq__run *run, uint64_t delivery_number)
            atomic_load(&run->recorded_outcome) < JOBQ_OUTCOMES;
 }
 
-static jobq_outcome apply_recorded_outcome(jobq__scheduler *scheduler, const jobq__slot *slot,
+static jobq_outcome apply_recorded_outcome(jobq__engine *engine, const jobq__slot *slot,
                                            const jobq__run *run, jobq__inflight *inflight)
 {
     /* The job's own log line will not mention the death, so log it here. After the worker has
@@ -173,7 +173,7 @@ static jobq_outcome apply_recorded_outcome(jobq__scheduler *scheduler, const job
         char exit_text[DEATH_TEXT_SIZE];
 
         describe_exit(slot, exit_text, sizeof(exit_text));
-        jobq__logger_error(scheduler->logger, "a child died after settling job %s: %s",
+        jobq__logger_error(engine->logger, "a child died after settling job %s: %s",
                            inflight->delivery->id, exit_text);
     }
     inflight->delay_ms = atomic_load(&run->recorded_delay_ms);
@@ -198,13 +198,13 @@ static bool died_in_step(const jobq__run *run, const jobq__inflight *inflight)
 
 /* A dead child sends no result message, so this reads the same facts from its slot. `run` may be
  * NULL. */
-static void reconstruct_report(const jobq__scheduler *scheduler, const jobq__slot *slot,
+static void reconstruct_report(const jobq__engine *engine, const jobq__slot *slot,
                                const jobq__run *run, jobq__inflight *inflight)
 {
     const int64_t started_ms = run ? atomic_load(&run->started_ms) : 0;
-    const bool has_valid_start = started_ms > 0 && started_ms <= scheduler->now_ms;
+    const bool has_valid_start = started_ms > 0 && started_ms <= engine->now_ms;
 
-    inflight->ran_us = has_valid_start ? (scheduler->now_ms - started_ms) * 1000 : 0;
+    inflight->ran_us = has_valid_start ? (engine->now_ms - started_ms) * 1000 : 0;
     if (inflight->delivery->concurrency <= 1) /* CPU time and memory are measured per process */
         inflight->usage = slot->final_usage;
     if (died_in_step(run, inflight)) {
@@ -218,7 +218,7 @@ static void reconstruct_report(const jobq__scheduler *scheduler, const jobq__slo
 }
 
 /* Ends a job that was running when its child died, using what the child left in shared memory. */
-static void end_job_after_death(jobq__scheduler *scheduler, jobq__child_state *child,
+static void end_job_after_death(jobq__engine *engine, jobq__child_state *child,
                                 jobq__inflight *inflight, bool had_concurrent_jobs)
 {
     const jobq__slot *slot = child->slot;
@@ -226,31 +226,31 @@ static void end_job_after_death(jobq__scheduler *scheduler, jobq__child_state *c
     const jobq__run *run = jobq__slot_find(slot, delivery_number);
     jobq_outcome outcome;
 
-    reconstruct_report(scheduler, slot, run, inflight);
+    reconstruct_report(engine, slot, run, inflight);
     if (has_recorded_outcome(run, delivery_number))
-        outcome = apply_recorded_outcome(scheduler, slot, run, inflight);
+        outcome = apply_recorded_outcome(engine, slot, run, inflight);
     else
         outcome = classify_death(slot, delivery_number, had_concurrent_jobs);
     if (needs_error(inflight, outcome))
         set_death_error(inflight, outcome, slot, died_in_step(run, inflight) ? run : NULL,
-                        scheduler->settings->max_memory_mb);
+                        engine->settings->max_memory_mb);
 
-    inflight->has_done_statement = jobq__jobs_has_done_statement(scheduler, inflight);
+    inflight->has_done_statement = jobq__jobs_has_done_statement(engine, inflight);
     /* The job's history will say that another job may have caused the crash. */
     inflight->had_concurrent_jobs = had_concurrent_jobs && outcome == JOBQ_OUTCOME_CRASHED;
 
-    jobq__jobs_count_run(scheduler, inflight);
-    jobq__jobs_end(scheduler, inflight, outcome);
+    jobq__jobs_count_run(engine, inflight);
+    jobq__jobs_end(engine, inflight, outcome);
     jobq__results_count_unsettled(child, inflight); /* keeps the slot until the outcome is stored */
 }
 
 /* A job with awaits_exit has already reported its outcome, which was held back until the child was
  * gone. */
-static void end_jobs_of_dead_child(jobq__scheduler *scheduler, jobq__child_state *child)
+static void end_jobs_of_dead_child(jobq__engine *engine, jobq__child_state *child)
 {
     size_t running = 0;
 
-    jobq__assign_revoke_child(scheduler, child);
+    jobq__assign_revoke_child(engine, child);
     for (const jobq__inflight *inflight = child->assigned.first; inflight;
          inflight = inflight->next)
         running += !inflight->awaits_exit;
@@ -258,9 +258,9 @@ static void end_jobs_of_dead_child(jobq__scheduler *scheduler, jobq__child_state
         jobq__inflight *inflight = child->assigned.first;
 
         if (inflight->awaits_exit)
-            jobq__jobs_end(scheduler, inflight, inflight->outcome);
+            jobq__jobs_end(engine, inflight, inflight->outcome);
         else
-            end_job_after_death(scheduler, child, inflight,
+            end_job_after_death(engine, child, inflight,
                                 /* had_concurrent_jobs */ running > 1);
     }
 }
@@ -270,13 +270,13 @@ static bool are_all_outcomes_stored(const jobq__child_state *child)
     return child->assigned.count == 0 && child->unsettled == 0;
 }
 
-static void free_child(jobq__scheduler *scheduler, jobq__child_state *child)
+static void free_child(jobq__engine *engine, jobq__child_state *child)
 {
-    const jobq__shared *shared = &scheduler->worker->shared;
-    const size_t i = (size_t)(child - scheduler->children);
+    const jobq__shared *shared = &engine->worker->shared;
+    const size_t i = (size_t)(child - engine->children);
     jobq__slot *slot = child->slot;
 
-    jobq__event_queue_take_back(scheduler, child);
+    jobq__event_queue_take_back(engine, child);
     jobq__slot_release_body(slot, jobq__slot_body_buffer(shared, i));
     jobq__slot_release_result(slot, jobq__slot_result_buffer(shared, i));
     memset(child, 0, sizeof(*child));
@@ -284,23 +284,23 @@ static void free_child(jobq__scheduler *scheduler, jobq__child_state *child)
     jobq__slot_clear(slot);
 }
 
-void jobq__results_handle_deaths(jobq__scheduler *scheduler)
+void jobq__results_handle_deaths(jobq__engine *engine)
 {
     bool freed = false;
 
-    for (size_t i = 0; i < scheduler->child_count; i++) {
-        jobq__child_state *child = &scheduler->children[i];
+    for (size_t i = 0; i < engine->child_count; i++) {
+        jobq__child_state *child = &engine->children[i];
 
         if (atomic_load(&child->slot->state) != JOBQ__SLOT_DEAD)
             continue;
-        jobq__results_read_child(scheduler, child);
+        jobq__results_read_child(engine, child);
         if (child->assigned.count > 0)
-            end_jobs_of_dead_child(scheduler, child);
+            end_jobs_of_dead_child(engine, child);
         if (are_all_outcomes_stored(child)) {
-            free_child(scheduler, child);
+            free_child(engine, child);
             freed = true;
         }
     }
     if (freed)
-        jobq__wake_master(&scheduler->worker->shared);
+        jobq__wake_master(&engine->worker->shared);
 }

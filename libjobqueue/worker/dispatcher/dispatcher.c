@@ -3,8 +3,8 @@
  * The dispatcher's loop. If a child has just finished job A, run_iteration() does this:
  *
  * 1. It reads A's result from the slot, and assigns the prefetched job B to the child.
- * 2. It summarizes the state in scheduler->input: one outcome to store, and room for more jobs.
- * 3. scheduler/policy.c turns that input into actions: acknowledge A, and fetch.
+ * 2. It summarizes the state in engine->input: one outcome to store, and room for more jobs.
+ * 3. engine/policy.c turns that input into actions: acknowledge A, and fetch.
  * 4. It executes the actions, and sleeps until it is woken or something is due.
  */
 #include "worker/dispatcher/dispatcher.h"
@@ -19,17 +19,17 @@
 #include "worker/common/readiness.h"
 #include "worker/dispatcher/autoscale.h"
 #include "worker/dispatcher/results.h"
-#include "worker/scheduler/assign.h"
-#include "worker/scheduler/children.h"
-#include "worker/scheduler/control.h"
-#include "worker/scheduler/demand.h"
-#include "worker/scheduler/event_queue.h"
-#include "worker/scheduler/heartbeat.h"
-#include "worker/scheduler/job_table.h"
-#include "worker/scheduler/outage.h"
-#include "worker/scheduler/scheduler.h"
-#include "worker/scheduler/state.h"
-#include "worker/scheduler/write_ahead.h"
+#include "worker/engine/assign.h"
+#include "worker/engine/children.h"
+#include "worker/engine/control.h"
+#include "worker/engine/demand.h"
+#include "worker/engine/engine.h"
+#include "worker/engine/event_queue.h"
+#include "worker/engine/heartbeat.h"
+#include "worker/engine/job_table.h"
+#include "worker/engine/outage.h"
+#include "worker/engine/state.h"
+#include "worker/engine/write_ahead.h"
 
 typedef struct {
     pid_t pid;            /* of the master */
@@ -60,7 +60,7 @@ enum { DEATH_POLL_MS = 1000 };
 enum { RUNNING_LIST_INTERVAL_MS = 1000 };
 
 typedef struct {
-    jobq__scheduler *scheduler;
+    jobq__engine *engine;
     jobq__autoscale autoscale;
     master_monitor master;
     /* Readable on a wakeup or when the master dies. -1 if unsupported. */
@@ -110,42 +110,41 @@ static void close_inherited_fds(const jobq_worker *worker, const int log_pipes[J
 
 /* Reading starts at the ring's tail, so that a restarted dispatcher sees the results that may not
  * have been stored. */
-static int init_children(jobq__scheduler *scheduler)
+static int init_children(jobq__engine *engine)
 {
-    const jobq__shared *shared = &scheduler->worker->shared;
+    const jobq__shared *shared = &engine->worker->shared;
 
-    scheduler->children =
-        jobq__zalloc(shared->control_block->slot_count * sizeof(*scheduler->children));
-    if (!scheduler->children)
+    engine->children = jobq__zalloc(shared->control_block->slot_count * sizeof(*engine->children));
+    if (!engine->children)
         return JOBQ_ENOMEM;
-    scheduler->child_count = shared->control_block->slot_count;
-    for (size_t i = 0; i < scheduler->child_count; i++) {
-        scheduler->children[i].slot = jobq__slot_at(shared, (uint32_t)i);
-        scheduler->children[i].result_read_position =
-            atomic_load(&scheduler->children[i].slot->results.tail);
+    engine->child_count = shared->control_block->slot_count;
+    for (size_t i = 0; i < engine->child_count; i++) {
+        engine->children[i].slot = jobq__slot_at(shared, (uint32_t)i);
+        engine->children[i].result_read_position =
+            atomic_load(&engine->children[i].slot->results.tail);
     }
     return 0;
 }
 
 /* Exits if memory runs out. */
-static jobq__scheduler *set_up(jobq_worker *worker, bool restarted,
-                               const int log_pipes[JOBQ__PIPE_ENDS])
+static jobq__engine *set_up(jobq_worker *worker, bool restarted,
+                            const int log_pipes[JOBQ__PIPE_ENDS])
 {
-    jobq__scheduler *scheduler = NULL;
+    jobq__engine *engine = NULL;
 
     close_inherited_fds(worker, log_pipes);
-    if (jobq__scheduler_new(worker, worker->shared.deliveries, worker->shared.delivery_count,
-                            &scheduler) < 0 ||
-        init_children(scheduler) < 0 || jobq__logger_new(worker, &scheduler->logger) < 0)
+    if (jobq__engine_new(worker, worker->shared.deliveries, worker->shared.delivery_count,
+                         &engine) < 0 ||
+        init_children(engine) < 0 || jobq__logger_new(worker, &engine->logger) < 0)
         _exit(1); /* out of memory; the master forks a new dispatcher */
 
-    jobq__logger_relay(scheduler->logger, log_pipes);
-    scheduler->control->skip_pause_report = restarted; /* paused queues have been logged already */
+    jobq__logger_relay(engine->logger, log_pipes);
+    engine->control->skip_pause_report = restarted; /* paused queues have been logged already */
     /* Make due delayed jobs ready before the first fetch. */
-    scheduler->input.deadlines.maintain_at_ms = scheduler->now_ms;
+    engine->input.deadlines.maintain_at_ms = engine->now_ms;
     if (restarted)
-        jobq__results_recover(scheduler);
-    return scheduler;
+        jobq__results_recover(engine);
+    return engine;
 }
 
 /* ---- the death of the master ----------------------------------------------------------------- */
@@ -169,10 +168,10 @@ static bool is_running(pid_t pid)
 /* Does the dead master's work: marks the children that have exited as dead, and kills the
  * subprocesses of their unfinished jobs. Only a parent can read an exit status, so SIGKILL is
  * assumed. */
-static void mark_dead_children(jobq__scheduler *scheduler)
+static void mark_dead_children(jobq__engine *engine)
 {
-    for (size_t i = 0; i < scheduler->child_count; i++) {
-        jobq__slot *slot = scheduler->children[i].slot;
+    for (size_t i = 0; i < engine->child_count; i++) {
+        jobq__slot *slot = engine->children[i].slot;
         const uint32_t state = atomic_load(&slot->state);
         const pid_t pid = atomic_load(&slot->pid);
 
@@ -185,28 +184,28 @@ static void mark_dead_children(jobq__scheduler *scheduler)
     }
 }
 
-static void stop_worker(jobq__scheduler *scheduler, const int *log_pipes)
+static void stop_worker(jobq__engine *engine, const int *log_pipes)
 {
-    jobq__control_block_stop(scheduler->control_block, JOBQ__SHUTDOWN_HARD, JOBQ__STOP_SIGNAL,
+    jobq__control_block_stop(engine->control_block, JOBQ__SHUTDOWN_HARD, JOBQ__STOP_SIGNAL,
                              /* number for the stop message */ 0);
-    jobq__logger_unrelay(scheduler->logger, log_pipes);
+    jobq__logger_unrelay(engine->logger, log_pipes);
     jobq__logger_error(
-        scheduler->logger,
+        engine->logger,
         "the worker's master process died; storing the results of finished jobs and exiting");
 }
 
 /* Stops the worker if the master has died. From then on, the check is always due, and watches the
  * children in the master's place. */
-static void check_master(master_monitor *master, jobq__scheduler *scheduler)
+static void check_master(master_monitor *master, jobq__engine *engine)
 {
     if (master->died) {
-        mark_dead_children(scheduler);
+        mark_dead_children(engine);
     } else if (getppid() == master->pid) {
-        master->check_at_ms = scheduler->now_ms + MASTER_CHECK_INTERVAL_MS;
+        master->check_at_ms = engine->now_ms + MASTER_CHECK_INTERVAL_MS;
     } else {
         master->died = true;
-        master->exit_at_ms = scheduler->now_ms + EXIT_TIMEOUT_MS;
-        stop_worker(scheduler, master->log_pipes);
+        master->exit_at_ms = engine->now_ms + EXIT_TIMEOUT_MS;
+        stop_worker(engine, master->log_pipes);
     }
 }
 
@@ -241,13 +240,13 @@ static bool availability_changed(const jobq__child_state *child)
            (is_live && (atomic_load(&child->slot->vetoed) != 0) != child->vetoed);
 }
 
-static bool has_pending_work(const jobq__scheduler *scheduler, seen_requests seen)
+static bool has_pending_work(const jobq__engine *engine, seen_requests seen)
 {
-    if (atomic_load(&scheduler->control_block->stop) != seen.stop ||
-        atomic_load(&scheduler->control_block->paused) != seen.paused)
+    if (atomic_load(&engine->control_block->stop) != seen.stop ||
+        atomic_load(&engine->control_block->paused) != seen.paused)
         return true;
-    for (size_t i = 0; i < scheduler->child_count; i++) {
-        const jobq__child_state *child = &scheduler->children[i];
+    for (size_t i = 0; i < engine->child_count; i++) {
+        const jobq__child_state *child = &engine->children[i];
 
         if (atomic_load(&child->slot->results.head) != child->result_read_position ||
             availability_changed(child) || needs_death_handling(child))
@@ -258,19 +257,19 @@ static bool has_pending_work(const jobq__scheduler *scheduler, seen_requests see
 
 /* Without a descriptor that reports the death of the master, the sleep is kept short, so that the
  * loop can look for dead processes. */
-static void sleep_until_woken(jobq__scheduler *scheduler, const jobq__actions *actions,
+static void sleep_until_woken(jobq__engine *engine, const jobq__actions *actions,
                               int wakeup_or_death_fd)
 {
-    int wakeup = scheduler->worker->shared.dispatcher_wakeup[0];
+    int wakeup = engine->worker->shared.dispatcher_wakeup[0];
     int fd = wakeup_or_death_fd >= 0 ? wakeup_or_death_fd : wakeup;
     const bool must_poll_for_deaths = fd == wakeup;
     const int64_t wait_ms =
         must_poll_for_deaths ? jobq__min(actions->wait_ms, DEATH_POLL_MS) : actions->wait_ms;
 
     /* The master would otherwise take a long sleep for a hang, and kill this process. */
-    jobq__scheduler_extend_watchdog(scheduler, wait_ms);
+    jobq__engine_extend_watchdog(engine, wait_ms);
     if (actions->wait_store)
-        jobq__scheduler_wait_store(scheduler, wait_ms, fd);
+        jobq__engine_wait_store(engine, wait_ms, fd);
     else
         jobq__fd_wait(fd, wait_ms);
     jobq__fd_drain(wakeup);
@@ -279,13 +278,13 @@ static void sleep_until_woken(jobq__scheduler *scheduler, const jobq__actions *a
 /* Sleeps until there is work, but for at most actions->wait_ms. `wakeup_or_death_fd` must become
  * readable on a wakeup or when the master process dies. If it is -1, the sleep lasts at most a
  * second. */
-static void wait_for_work(jobq__scheduler *scheduler, const jobq__actions *actions,
-                          seen_requests seen, int wakeup_or_death_fd)
+static void wait_for_work(jobq__engine *engine, const jobq__actions *actions, seen_requests seen,
+                          int wakeup_or_death_fd)
 {
-    atomic_store(&scheduler->control_block->dispatcher_sleeping, 1);
-    if (!has_pending_work(scheduler, seen))
-        sleep_until_woken(scheduler, actions, wakeup_or_death_fd);
-    atomic_store(&scheduler->control_block->dispatcher_sleeping, 0);
+    atomic_store(&engine->control_block->dispatcher_sleeping, 1);
+    if (!has_pending_work(engine, seen))
+        sleep_until_woken(engine, actions, wakeup_or_death_fd);
+    atomic_store(&engine->control_block->dispatcher_sleeping, 0);
 }
 
 /* ---- the loop -------------------------------------------------------------------------------- */
@@ -305,76 +304,75 @@ static bool is_assigning(const jobq__policy_input *input)
 
 static void collect_changes(dispatcher_state *dispatcher)
 {
-    jobq__scheduler *scheduler = dispatcher->scheduler;
+    jobq__engine *engine = dispatcher->engine;
 
-    scheduler->now_ms = jobq__clock_mono_ms();
-    jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
+    engine->now_ms = jobq__clock_mono_ms();
+    jobq__engine_extend_watchdog(engine, /* wait_ms */ 0);
 
-    if (scheduler->now_ms >= dispatcher->master.check_at_ms)
-        check_master(&dispatcher->master, scheduler);
-    jobq__results_read(scheduler);
-    jobq__results_handle_deaths(scheduler);
-    jobq__control_end_expired_pauses(scheduler);
-    jobq__scheduler_update_input(scheduler);
-    jobq__demand_refresh(scheduler);
+    if (engine->now_ms >= dispatcher->master.check_at_ms)
+        check_master(&dispatcher->master, engine);
+    jobq__results_read(engine);
+    jobq__results_handle_deaths(engine);
+    jobq__control_end_expired_pauses(engine);
+    jobq__engine_update_input(engine);
+    jobq__demand_refresh(engine);
 }
 
 /* Events go first, because a job may crash its child. */
-static void dispatch_to_children(jobq__scheduler *scheduler)
+static void dispatch_to_children(jobq__engine *engine)
 {
-    jobq__event_queue_deliver(scheduler);
+    jobq__event_queue_deliver(engine);
 
     /* jobq__assign_jobs can request a wakeup, or that a job's start be stored before the job runs.
      * Such requests hold for one iteration, so clear them even if it is not called below. */
-    jobq__write_ahead_clear_requests(scheduler);
-    scheduler->input.deadlines.children_at_ms = 0;
+    jobq__write_ahead_clear_requests(engine);
+    engine->input.deadlines.children_at_ms = 0;
 
-    if (is_assigning(&scheduler->input) && !jobq__outage_is_backing_off(scheduler)) {
-        jobq__assign_jobs(scheduler);
-        jobq__demand_refresh(scheduler);
+    if (is_assigning(&engine->input) && !jobq__outage_is_backing_off(engine)) {
+        jobq__assign_jobs(engine);
+        jobq__demand_refresh(engine);
     }
-    jobq__scheduler_update_input(scheduler);
+    jobq__engine_update_input(engine);
 }
 
 /* Brings the next lease renewal forward, because it stores the running list. A stale list cannot
  * wait: it names a job that has not started after all, and that a crash would blame wrongly. */
-static void schedule_running_list_update(jobq__scheduler *scheduler)
+static void schedule_running_list_update(jobq__engine *engine)
 {
-    if (scheduler->jobs->running_list_is_stale ||
-        (scheduler->jobs->running_list_changed &&
-         scheduler->now_ms - scheduler->heartbeat->sent_ms >= RUNNING_LIST_INTERVAL_MS))
-        scheduler->input.deadlines.renew_at_ms = scheduler->now_ms;
+    if (engine->jobs->running_list_is_stale ||
+        (engine->jobs->running_list_changed &&
+         engine->now_ms - engine->heartbeat->sent_ms >= RUNNING_LIST_INTERVAL_MS))
+        engine->input.deadlines.renew_at_ms = engine->now_ms;
 }
 
-static void publish_state(jobq__scheduler *scheduler)
+static void publish_state(jobq__engine *engine)
 {
-    const bool connected = jobq__scheduler_is_connected(scheduler);
-    const bool has_app_outage = jobq__outage_check_application(scheduler);
-    const bool can_run_jobs =
-        !has_app_outage && atomic_load(&scheduler->control_block->child_started);
-    const bool wants_jobs = is_active(&scheduler->input) && !scheduler->input.control.all_paused;
+    const bool connected = jobq__engine_is_connected(engine);
+    const bool has_app_outage = jobq__outage_check_application(engine);
+    const bool can_run_jobs = !has_app_outage && atomic_load(&engine->control_block->child_started);
+    const bool wants_jobs = is_active(&engine->input) && !engine->input.control.all_paused;
     const bool ready = connected && can_run_jobs && wants_jobs;
-    const bool newly_registered = connected && !atomic_load(&scheduler->control_block->registered);
+    const bool newly_registered = connected && !atomic_load(&engine->control_block->registered);
     bool ready_changed;
 
     if (newly_registered)
-        atomic_store(&scheduler->control_block->registered, 1);
-    ready_changed = jobq__ready_set(scheduler->worker, ready);
+        atomic_store(&engine->control_block->registered, 1);
+    ready_changed = jobq__ready_set(engine->worker, ready);
     if ((ready_changed && ready) || newly_registered)
-        jobq__wake_master(&scheduler->worker->shared); /* the master notifies systemd */
-    atomic_store_explicit(&scheduler->control_block->assigned_jobs,
-                          (uint32_t)scheduler->jobs->assigned_count, memory_order_relaxed);
+        jobq__wake_master(&engine->worker->shared); /* the master notifies systemd */
+    atomic_store_explicit(&engine->control_block->assigned_jobs,
+                          (uint32_t)engine->jobs->assigned_count, memory_order_relaxed);
 }
 
 /* Returns how many rescued jobs the next fetch may include. Suppose that a worker died with 20
  * jobs, one of which killed it. If this worker prefetched all 20, the other 19 could be caught in a
  * second crash. It therefore holds at most one unstarted rescued job per idle child, or one if no
  * child is idle. */
-static int64_t max_rescued_jobs(const jobq__scheduler *scheduler)
+static int64_t max_rescued_jobs(const jobq__engine *engine)
 {
-    int64_t count = jobq__max(scheduler->input.fetch.children_with_room, 1);
+    int64_t count = jobq__max(engine->input.fetch.children_with_room, 1);
 
-    for (const jobq__inflight *inflight = scheduler->jobs->prefetched.first; inflight;
+    for (const jobq__inflight *inflight = engine->jobs->prefetched.first; inflight;
          inflight = inflight->next)
         count -= inflight->record && inflight->record->was_rescued;
     return count > 0 ? count : 0;
@@ -383,53 +381,52 @@ static int64_t max_rescued_jobs(const jobq__scheduler *scheduler)
 /* Returns true when the dispatcher should exit. */
 static bool run_iteration(dispatcher_state *dispatcher)
 {
-    jobq__scheduler *scheduler = dispatcher->scheduler;
+    jobq__engine *engine = dispatcher->engine;
     const master_monitor *master = &dispatcher->master;
     seen_requests seen;
     jobq__actions actions;
 
     /* If a request to stop or pause arrives after this point, the wait below returns at once. */
-    seen.stop = atomic_load(&scheduler->control_block->stop);
-    seen.paused = atomic_load(&scheduler->control_block->paused);
+    seen.stop = atomic_load(&engine->control_block->stop);
+    seen.paused = atomic_load(&engine->control_block->paused);
 
     collect_changes(dispatcher);
-    dispatch_to_children(scheduler);
-    jobq__autoscale_tick(&dispatcher->autoscale, scheduler);
-    schedule_running_list_update(scheduler);
+    dispatch_to_children(engine);
+    jobq__autoscale_tick(&dispatcher->autoscale, engine);
+    schedule_running_list_update(engine);
 
-    jobq__policy_decide_actions(&scheduler->input, &actions);
+    jobq__policy_decide_actions(&engine->input, &actions);
     if (actions.requeue)
-        jobq__assign_revoke_all(scheduler);
-    jobq__scheduler_execute(scheduler, &actions, max_rescued_jobs(scheduler));
-    jobq__results_release(scheduler);
-    publish_state(scheduler);
+        jobq__assign_revoke_all(engine);
+    jobq__engine_execute(engine, &actions, max_rescued_jobs(engine));
+    jobq__results_release(engine);
+    publish_state(engine);
 
     /* Without a master, the dispatcher has only a few seconds to store the last outcomes. */
-    if (actions.finished || (master->died && scheduler->now_ms >= master->exit_at_ms))
+    if (actions.finished || (master->died && engine->now_ms >= master->exit_at_ms))
         return true;
-    jobq__logger_tick(scheduler->logger, scheduler->now_ms);
+    jobq__logger_tick(engine->logger, engine->now_ms);
     /* Once the master is dead, wakeup_or_death_fd is always readable, and so cannot be used. */
     if (actions.wait_ms != 0)
-        wait_for_work(scheduler, &actions, seen,
-                      master->died ? -1 : dispatcher->wakeup_or_death_fd);
+        wait_for_work(engine, &actions, seen, master->died ? -1 : dispatcher->wakeup_or_death_fd);
     return false;
 }
 
-static void finish(jobq__scheduler *scheduler)
+static void finish(jobq__engine *engine)
 {
-    jobq__control_block *control_block = scheduler->control_block;
+    jobq__control_block *control_block = engine->control_block;
 
-    jobq__event_queue_deliver(scheduler);
-    jobq__scheduler_deregister(scheduler, /* flush_metrics */ true);
-    jobq__store_disconnect(scheduler->store);
-    jobq__logger_free(scheduler->logger); /* flushes the log */
-    jobq__ready_set(scheduler->worker, false);
+    jobq__event_queue_deliver(engine);
+    jobq__engine_deregister(engine, /* flush_metrics */ true);
+    jobq__store_disconnect(engine->store);
+    jobq__logger_free(engine->logger); /* flushes the log */
+    jobq__ready_set(engine->worker, false);
     atomic_store(&control_block->dispatcher_done, 1);
-    for (size_t i = 0; i < scheduler->child_count; i++) {
-        atomic_store(&scheduler->children[i].slot->exit_requested, 1);
-        jobq__slot_wake(scheduler->children[i].slot);
+    for (size_t i = 0; i < engine->child_count; i++) {
+        atomic_store(&engine->children[i].slot->exit_requested, 1);
+        jobq__slot_wake(engine->children[i].slot);
     }
-    jobq__wake_master(&scheduler->worker->shared);
+    jobq__wake_master(&engine->worker->shared);
 }
 
 _Noreturn void jobq__dispatcher_main(jobq_worker *worker, bool restarted,
@@ -437,13 +434,13 @@ _Noreturn void jobq__dispatcher_main(jobq_worker *worker, bool restarted,
 {
     dispatcher_state dispatcher = {0};
 
-    dispatcher.scheduler = set_up(worker, restarted, log_pipes);
+    dispatcher.engine = set_up(worker, restarted, log_pipes);
     dispatcher.master =
-        start_master_monitor(worker->master_pid, log_pipes, dispatcher.scheduler->now_ms);
+        start_master_monitor(worker->master_pid, log_pipes, dispatcher.engine->now_ms);
     dispatcher.wakeup_or_death_fd =
         jobq__os_readable_or_exit_fd(worker->shared.dispatcher_wakeup[0], worker->master_pid);
     while (!run_iteration(&dispatcher))
         ;
-    finish(dispatcher.scheduler);
+    finish(dispatcher.engine);
     _exit(0);
 }

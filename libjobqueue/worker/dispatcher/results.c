@@ -5,29 +5,29 @@
  */
 #include "worker/dispatcher/results.h"
 
-#include "worker/scheduler/accept.h"
-#include "worker/scheduler/assign.h"
-#include "worker/scheduler/failure_hooks.h"
-#include "worker/scheduler/job_table.h"
-#include "worker/scheduler/progress.h"
-#include "worker/scheduler/reconcile.h"
+#include "worker/engine/accept.h"
+#include "worker/engine/assign.h"
+#include "worker/engine/failure_hooks.h"
+#include "worker/engine/job_table.h"
+#include "worker/engine/progress.h"
+#include "worker/engine/reconcile.h"
 
 /* The child's value is untrusted, because a handler can corrupt shared memory. */
-static int64_t clamp_end_time(const jobq__scheduler *scheduler, const jobq__inflight *inflight,
+static int64_t clamp_end_time(const jobq__engine *engine, const jobq__inflight *inflight,
                               int64_t ended_mono_ms)
 {
-    if (ended_mono_ms < inflight->delivery->delivered_mono_ms || ended_mono_ms > scheduler->now_ms)
-        return scheduler->now_ms;
+    if (ended_mono_ms < inflight->delivery->delivered_mono_ms || ended_mono_ms > engine->now_ms)
+        return engine->now_ms;
     return ended_mono_ms;
 }
 
-static void locate_large_result(const jobq__scheduler *scheduler, jobq__inflight *inflight,
+static void locate_large_result(const jobq__engine *engine, jobq__inflight *inflight,
                                 const jobq__result_message *message)
 {
-    const jobq__shared *shared = &scheduler->worker->shared;
+    const jobq__shared *shared = &engine->worker->shared;
     const uint32_t i = inflight->delivery->slot;
 
-    if (atomic_load(&scheduler->children[i].slot->large_result_owner) != message->delivery_number)
+    if (atomic_load(&engine->children[i].slot->large_result_owner) != message->delivery_number)
         return; /* a previous dispatcher has stored the value, and released the buffer */
     if (message->result_n > shared->result_buffer_size)
         return;
@@ -37,7 +37,7 @@ static void locate_large_result(const jobq__scheduler *scheduler, jobq__inflight
 
 /* The message is followed by a body of `body_n` bytes. A part of it whose length (*_n) is
  * impossible is ignored. */
-static void read_report(const jobq__scheduler *scheduler, jobq__inflight *inflight,
+static void read_report(const jobq__engine *engine, jobq__inflight *inflight,
                         const jobq__result_message *message, size_t body_n)
 {
     const char *body = (const char *)(message + 1);
@@ -46,7 +46,7 @@ static void read_report(const jobq__scheduler *scheduler, jobq__inflight *inflig
     inflight->delay_ms = message->delay_ms;
     inflight->ran_us = message->ran_us;
     inflight->usage = message->usage;
-    inflight->ended_mono_ms = clamp_end_time(scheduler, inflight, message->ended_mono_ms);
+    inflight->ended_mono_ms = clamp_end_time(engine, inflight, message->ended_mono_ms);
 
     inflight->has_done_statement = message->has_done_statement;
     inflight->delivery->in_step = message->in_step;
@@ -67,25 +67,25 @@ static void read_report(const jobq__scheduler *scheduler, jobq__inflight *inflig
     if (message->result_n == 0)
         return;
     if (message->result_in_overflow)
-        locate_large_result(scheduler, inflight, message);
+        locate_large_result(engine, inflight, message);
     else if ((uint64_t)message->job_error_n + message->result_n <= body_n)
         inflight->result_data = jobq__slice(body + message->job_error_n, message->result_n);
 }
 
-static void apply_result(jobq__scheduler *scheduler, jobq__child_state *child,
-                         jobq__inflight *inflight, const jobq__result_message *message, size_t n)
+static void apply_result(jobq__engine *engine, jobq__child_state *child, jobq__inflight *inflight,
+                         const jobq__result_message *message, size_t n)
 {
     const bool handler_started = message->ran_us >= 0;
 
     child->last_stuck_for_ms = 0; /* the child is responsive again (see demand.c) */
-    read_report(scheduler, inflight, message, n - sizeof(*message));
+    read_report(engine, inflight, message, n - sizeof(*message));
     if (handler_started) {
         /* This sets inflight->ran, unless the job is an internal one. */
-        jobq__jobs_count_run(scheduler, inflight);
-        jobq__prefetch_record_job(&scheduler->prefetch, scheduler->now_ms, message->ran_us / 1000);
+        jobq__jobs_count_run(engine, inflight);
+        jobq__prefetch_record_job(&engine->prefetch, engine->now_ms, message->ran_us / 1000);
     }
-    if (scheduler->settings->verbose && inflight->ran && !inflight->start_logged)
-        jobq__logger_processing(scheduler->logger, inflight->delivery);
+    if (engine->settings->verbose && inflight->ran && !inflight->start_logged)
+        jobq__logger_processing(engine->logger, inflight->delivery);
 
     inflight->outcome =
         message->outcome < JOBQ_OUTCOMES ? (jobq_outcome)message->outcome : JOBQ_OUTCOME_FAILED;
@@ -93,11 +93,11 @@ static void apply_result(jobq__scheduler *scheduler, jobq__child_state *child,
      * retry could otherwise meet the locks, transactions or subprocesses of this attempt. */
     inflight->awaits_exit = message->after_exit;
     if (!inflight->awaits_exit)
-        jobq__jobs_end(scheduler, inflight, inflight->outcome);
+        jobq__jobs_end(engine, inflight, inflight->outcome);
     jobq__results_count_unsettled(child, inflight);
 
-    if (scheduler->settings->rest_ms > 0 && inflight->ran)
-        child->rest_until_ms = inflight->ended_mono_ms + scheduler->settings->rest_ms;
+    if (engine->settings->rest_ms > 0 && inflight->ran)
+        child->rest_until_ms = inflight->ended_mono_ms + engine->settings->rest_ms;
 }
 
 /* After a dispatcher restart, a finished job whose outcome was not yet stored can collide with a
@@ -114,7 +114,7 @@ static jobq__inflight *find_inflight(const jobq__child_state *child, uint64_t de
     return NULL;
 }
 
-static void handle_message(jobq__scheduler *scheduler, jobq__child_state *child, const void *bytes,
+static void handle_message(jobq__engine *engine, jobq__child_state *child, const void *bytes,
                            size_t n)
 {
     const jobq__result_message *message = bytes;
@@ -123,39 +123,39 @@ static void handle_message(jobq__scheduler *scheduler, jobq__child_state *child,
     if (n < sizeof(*message))
         return;
     inflight = find_inflight(child, message->delivery_number);
-    jobq__progress_poll(scheduler, child); /* collects its last progress before the job ends */
+    jobq__progress_poll(engine, child); /* collects its last progress before the job ends */
     if (!inflight || inflight->awaits_exit)
         return;
 
     if (jobq__resolve_can_requeue(inflight, (jobq_outcome)message->outcome)) {
-        jobq__jobs_unassign(scheduler, inflight);
-        jobq__accept_resolved(scheduler, inflight->delivery, &child->slot->resolved_policy);
+        jobq__jobs_unassign(engine, inflight);
+        jobq__accept_resolved(engine, inflight->delivery, &child->slot->resolved_policy);
     } else {
-        apply_result(scheduler, child, inflight, message, n);
+        apply_result(engine, child, inflight, message, n);
     }
 }
 
-void jobq__results_read_child(jobq__scheduler *scheduler, jobq__child_state *child)
+void jobq__results_read_child(jobq__engine *engine, jobq__child_state *child)
 {
     const void *bytes;
     size_t n;
 
     while ((bytes = jobq__ring_peek(&child->slot->results, jobq__slot_base(child->slot),
                                     &child->result_read_position, &n)) != NULL)
-        handle_message(scheduler, child, bytes, n);
-    jobq__progress_poll(scheduler, child);
+        handle_message(engine, child, bytes, n);
+    jobq__progress_poll(engine, child);
 }
 
-void jobq__results_read(jobq__scheduler *scheduler)
+void jobq__results_read(jobq__engine *engine)
 {
-    for (size_t i = 0; i < scheduler->child_count; i++)
-        jobq__results_read_child(scheduler, &scheduler->children[i]);
+    for (size_t i = 0; i < engine->child_count; i++)
+        jobq__results_read_child(engine, &engine->children[i]);
 }
 
-void jobq__results_release(jobq__scheduler *scheduler)
+void jobq__results_release(jobq__engine *engine)
 {
-    for (size_t i = 0; i < scheduler->child_count; i++) {
-        jobq__child_state *child = &scheduler->children[i];
+    for (size_t i = 0; i < engine->child_count; i++) {
+        jobq__child_state *child = &engine->children[i];
 
         if (child->unsettled > 0)
             continue;
@@ -173,57 +173,57 @@ void jobq__results_release(jobq__scheduler *scheduler)
  * the unstored results are in shared memory, and the next dispatcher rebuilds the rest from
  * them. */
 
-static void restore_assignment(jobq__scheduler *scheduler, jobq__inflight *inflight)
+static void restore_assignment(jobq__engine *engine, jobq__inflight *inflight)
 {
     jobq__delivery *delivery = inflight->delivery;
-    jobq__child_state *child = &scheduler->children[delivery->slot % scheduler->child_count];
+    jobq__child_state *child = &engine->children[delivery->slot % engine->child_count];
 
     inflight->phase = JOBQ__INFLIGHT_ASSIGNED;
     inflight->is_in_running_list = true; /* assume that its start was reported to the store */
     if (jobq__slot_has_delivery(child->slot, delivery->number))
         child->by_number[delivery->number % JOBQ__SLOT_CAPACITY] = inflight;
     jobq__inflight_list_append(&child->assigned, inflight);
-    scheduler->jobs->assigned_count++;
+    engine->jobs->assigned_count++;
 }
 
 /* The job's body was lost with the previous dispatcher, so the caller requeues the job unless it
  * has started. */
-static void recover_job(jobq__scheduler *scheduler, jobq__inflight *inflight)
+static void recover_job(jobq__engine *engine, jobq__inflight *inflight)
 {
     uint32_t state = atomic_load(&inflight->delivery->state);
 
     if (state == JOBQ__DELIVERY_NONE)
         return;
-    jobq__inflight_list_remove(&scheduler->jobs->unused, inflight);
-    scheduler->jobs->hook_count += inflight->delivery->is_hook_job;
-    scheduler->input.hooks.unfinished += inflight->delivery->is_hook_job;
+    jobq__inflight_list_remove(&engine->jobs->unused, inflight);
+    engine->jobs->hook_count += inflight->delivery->is_hook_job;
+    engine->input.hooks.unfinished += inflight->delivery->is_hook_job;
     inflight->delay_ms = inflight->ran_us = -1; /* no delay requested, and not known to have run */
     inflight->maybe_settled = true; /* the previous dispatcher may have sent its outcome */
     if (state == JOBQ__DELIVERY_ASSIGNED) {
-        restore_assignment(scheduler, inflight);
+        restore_assignment(engine, inflight);
         return;
     }
     inflight->phase = JOBQ__INFLIGHT_PREFETCHED;
-    jobq__inflight_list_append(&scheduler->jobs->prefetched, inflight);
+    jobq__inflight_list_append(&engine->jobs->prefetched, inflight);
     /* A postponed job's outcome has survived, while its error and result are lost. */
     if (state == JOBQ__DELIVERY_POSTPONED) {
         inflight->is_in_running_list = true;
         inflight->delay_ms = inflight->delivery->postponed.delay_ms;
         inflight->ran_us = inflight->delivery->postponed.ran_us;
         inflight->has_done_statement = inflight->delivery->postponed.has_done_statement;
-        jobq__jobs_end(scheduler, inflight, inflight->delivery->postponed.outcome);
+        jobq__jobs_end(engine, inflight, inflight->delivery->postponed.outcome);
     }
 }
 
-void jobq__results_recover(jobq__scheduler *scheduler)
+void jobq__results_recover(jobq__engine *engine)
 {
-    for (size_t i = 0; i < scheduler->jobs->capacity; i++)
-        recover_job(scheduler, &scheduler->jobs->entries[i]);
-    jobq__results_read(scheduler);
-    jobq__assign_revoke_all(scheduler);
-    for (size_t i = 0; i < scheduler->child_count; i++)
-        jobq__assign_clear_stale(scheduler, &scheduler->children[i]);
-    jobq__jobs_requeue_prefetched(scheduler);
-    jobq__hooks_recover(scheduler);
-    scheduler->reconcile->needed = true;
+    for (size_t i = 0; i < engine->jobs->capacity; i++)
+        recover_job(engine, &engine->jobs->entries[i]);
+    jobq__results_read(engine);
+    jobq__assign_revoke_all(engine);
+    for (size_t i = 0; i < engine->child_count; i++)
+        jobq__assign_clear_stale(engine, &engine->children[i]);
+    jobq__jobs_requeue_prefetched(engine);
+    jobq__hooks_recover(engine);
+    engine->reconcile->needed = true;
 }

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * The loop of an inline worker, in which the scheduler takes turns with the application. The
+ * The loop of an inline worker, in which the engine takes turns with the application. The
  * binding calls jobq__inline_next repeatedly:
  *
- *     call  the scheduler                        the step         the binding then
+ *     call  the engine                        the step         the binding then
  *     1     fetches job A                        JOBQ_STEP_JOB    runs A, which throws
  *     2     stores A's retry, fetches job B      JOBQ_STEP_EVENT  calls listeners of job.retrying
  *     3     has B already                        JOBQ_STEP_JOB    runs B
@@ -22,23 +22,23 @@
 #include "worker/common/handlers.h"
 #include "worker/common/readiness.h"
 #include "worker/common/signals.h"
-#include "worker/scheduler/control.h"
-#include "worker/scheduler/event_queue.h"
-#include "worker/scheduler/exchange.h"
-#include "worker/scheduler/heartbeat.h"
-#include "worker/scheduler/job_table.h"
-#include "worker/scheduler/outage.h"
-#include "worker/scheduler/settlement.h"
-#include "worker/scheduler/write_ahead.h"
+#include "worker/engine/control.h"
+#include "worker/engine/event_queue.h"
+#include "worker/engine/exchange.h"
+#include "worker/engine/heartbeat.h"
+#include "worker/engine/job_table.h"
+#include "worker/engine/outage.h"
+#include "worker/engine/settlement.h"
+#include "worker/engine/write_ahead.h"
 
 enum { EXIT_MEMORY = 12 }; /* the exit code at the memory limit, as in Laravel */
 
 /* ---- waiting --------------------------------------------------------------------------------- */
 
 /* The binding's callbacks let other threads use the queue handle meanwhile. */
-static void wait_without_handle(const jobq__scheduler *scheduler, int64_t wait_ms)
+static void wait_without_handle(const jobq__engine *engine, int64_t wait_ms)
 {
-    const jobq_worker_hooks *callbacks = &scheduler->worker->callbacks;
+    const jobq_worker_hooks *callbacks = &engine->worker->callbacks;
 
     if (callbacks->idle_enter)
         callbacks->idle_enter(callbacks->user_data);
@@ -50,46 +50,46 @@ static void wait_without_handle(const jobq__scheduler *scheduler, int64_t wait_m
 /* Waits for a job on an in-process store (`memory:`). Only another thread can push the job, and it
  * needs this worker's queue handle to do so. The worker therefore must not block inside the store.
  * It polls, sleeps without the handle until the pushing thread wakes it, and polls again. */
-static void wait_on_memory_store(jobq__scheduler *scheduler, int64_t wait_ms)
+static void wait_on_memory_store(jobq__engine *engine, int64_t wait_ms)
 {
-    jobq__scheduler_wait_store(scheduler, /* timeout_ms */ 0, /* wake_fd */ -1);
-    if (scheduler->input.fetch.may_have_jobs || scheduler->control->change_reported)
+    jobq__engine_wait_store(engine, /* timeout_ms */ 0, /* wake_fd */ -1);
+    if (engine->input.fetch.may_have_jobs || engine->control->change_reported)
         return;
-    wait_without_handle(scheduler, wait_ms);
-    jobq__scheduler_wait_store(scheduler, /* timeout_ms */ 0, /* wake_fd */ -1);
+    wait_without_handle(engine, wait_ms);
+    jobq__engine_wait_store(engine, /* timeout_ms */ 0, /* wake_fd */ -1);
 }
 
 /* Sleeps for at most wait_ms: until a signal, or with `watch_store` until there is a job. */
-static void wait_for_job_or_signal(jobq__scheduler *scheduler, bool watch_store, int64_t wait_ms)
+static void wait_for_job_or_signal(jobq__engine *engine, bool watch_store, int64_t wait_ms)
 {
     if (!watch_store)
-        wait_without_handle(scheduler, wait_ms);
-    else if (jobq__store_driver(scheduler->store)->features & JOBQ_FEATURE_SHARED) /* not memory: */
-        jobq__scheduler_wait_store(scheduler, wait_ms, jobq__signals_fd());
+        wait_without_handle(engine, wait_ms);
+    else if (jobq__store_driver(engine->store)->features & JOBQ_FEATURE_SHARED) /* not memory: */
+        jobq__engine_wait_store(engine, wait_ms, jobq__signals_fd());
     else
-        wait_on_memory_store(scheduler, wait_ms);
+        wait_on_memory_store(engine, wait_ms);
 }
 
 /* ---- the next job ---------------------------------------------------------------------------- */
 
 /* Makes the store calls that must precede a job's start. Returns false if the job cannot start now,
  * in which case `inflight` may no longer be valid. */
-static bool prepare_job_start(jobq__scheduler *scheduler, jobq__inflight *inflight)
+static bool prepare_job_start(jobq__engine *engine, jobq__inflight *inflight)
 {
     int64_t lease_ms;
 
     /* If the store has failed since the fetch, another worker may have the job by now. A job on its
      * last try must not run twice, so it is given back and fetched again. */
-    if (jobq__write_ahead_must_refetch(scheduler, inflight)) {
-        jobq__jobs_requeue_prefetched(scheduler);
+    if (jobq__write_ahead_must_refetch(engine, inflight)) {
+        jobq__jobs_requeue_prefetched(engine);
         return false;
     }
-    if (!jobq__exchange_write_ahead(scheduler, inflight))
+    if (!jobq__exchange_write_ahead(engine, inflight))
         return false;
 
     /* Extend the lease to cover the job. This fails if the store is down or the lease was lost. */
-    lease_ms = jobq__inline_lease(scheduler, &inflight->delivery->policy);
-    return jobq__heartbeat_send(scheduler, lease_ms, inflight) == 0;
+    lease_ms = jobq__inline_lease(engine, &inflight->delivery->policy);
+    return jobq__heartbeat_send(engine, lease_ms, inflight) == 0;
 }
 
 static int load_job(jobq_worker *worker, const jobq__inflight *inflight,
@@ -100,7 +100,7 @@ static int load_job(jobq_worker *worker, const jobq__inflight *inflight,
 
     if (rc < 0)
         return rc;
-    /* The scheduler has already decided on these. */
+    /* The engine has already decided on these. */
     worker->job.policy = inflight->delivery->policy;
     worker->job.counters = inflight->delivery->counters;
     worker->job.max_result = worker->queue->conf->s.max_payload;
@@ -111,12 +111,12 @@ static int load_job(jobq_worker *worker, const jobq__inflight *inflight,
  * start now. Returns JOBQ_STEP_HOOK for a hook job. */
 static int start_prefetched(jobq_worker *worker, jobq_job **job_out)
 {
-    jobq__scheduler *scheduler = worker->inline_state->scheduler;
-    jobq__inflight *inflight = scheduler->jobs->prefetched.first;
+    jobq__engine *engine = worker->inline_state->engine;
+    jobq__inflight *inflight = engine->jobs->prefetched.first;
     const jobq_conf *handler_conf = jobq__worker_handler_conf(worker, inflight->delivery->handler);
     int rc;
 
-    if (!prepare_job_start(scheduler, inflight))
+    if (!prepare_job_start(engine, inflight))
         return 0;
     rc = load_job(worker, inflight, handler_conf);
     if (rc < 0)
@@ -137,43 +137,43 @@ static int start_prefetched(jobq_worker *worker, jobq_job **job_out)
 static int take_queued_event(jobq_worker *worker, jobq_event **event_out)
 {
     struct jobq__inline *state = worker->inline_state;
-    const jobq__buf *bytes = &state->scheduler->events->first->bytes;
+    const jobq__buf *bytes = &state->engine->events->first->bytes;
     int step = 0;
 
     if (!bytes->failed)
         step = jobq__decode_event((const void *)bytes->p, &state->event_payload, &state->event_job,
                                   &state->event);
-    jobq__event_queue_drop(state->scheduler);
+    jobq__event_queue_drop(state->engine);
     *event_out = &state->event;
     return step < 0 ? 0 : step;
 }
 
-static void drop_queued_events(jobq__scheduler *scheduler)
+static void drop_queued_events(jobq__engine *engine)
 {
-    while (scheduler->events->first)
-        jobq__event_queue_drop(scheduler);
+    while (engine->events->first)
+        jobq__event_queue_drop(engine);
 }
 
-/* ---- one iteration of the scheduler ---------------------------------------------------------- */
+/* ---- one iteration of the engine ------------------------------------------------------------- */
 
 static void stop_if_over_memory_limit(struct jobq__inline *state)
 {
-    jobq__scheduler *scheduler = state->scheduler;
-    const int64_t limit_kb = scheduler->settings->recycle_memory_mb * 1024;
+    jobq__engine *engine = state->engine;
+    const int64_t limit_kb = engine->settings->recycle_memory_mb * 1024;
     int64_t growth_kb;
 
-    if (limit_kb == 0 || scheduler->control->single_job)
+    if (limit_kb == 0 || engine->control->single_job)
         return;
     jobq__memory_start(&state->memory, limit_kb); /* the first call measures the initial size */
-    if (scheduler->jobs->ended.count == 0)
+    if (engine->jobs->ended.count == 0)
         return; /* memory is checked only after a job */
     growth_kb = jobq__memory_check(&state->memory, limit_kb);
     if (growth_kb <= limit_kb)
         return;
     /* A worker that was already stopping keeps its exit code. */
-    if (jobq__control_block_stop(scheduler->control_block, JOBQ__SHUTDOWN_DRAIN, JOBQ__STOP_MEMORY,
+    if (jobq__control_block_stop(engine->control_block, JOBQ__SHUTDOWN_DRAIN, JOBQ__STOP_MEMORY,
                                  (growth_kb + 1023) / 1024))
-        jobq__control_block_set_exit_code(scheduler->control_block, EXIT_MEMORY);
+        jobq__control_block_set_exit_code(engine->control_block, EXIT_MEMORY);
 }
 
 /* This process counts as a pool with one child, which takes one job at a time. */
@@ -189,57 +189,57 @@ static void update_demand(jobq__policy_input *input, const jobq__loop *loop)
 
 static void publish_readiness(struct jobq__inline *state)
 {
-    jobq__scheduler *scheduler = state->scheduler;
-    const jobq__policy_input *input = &scheduler->input;
-    const bool is_connected = jobq__scheduler_is_connected(scheduler);
+    jobq__engine *engine = state->engine;
+    const jobq__policy_input *input = &engine->input;
+    const bool is_connected = jobq__engine_is_connected(engine);
     const bool is_paused = input->control.paused || input->control.all_paused;
     const bool wants_jobs = input->control.stop == JOBQ__SHUTDOWN_NONE && !is_paused;
     bool listeners_are_failing;
 
     if (is_connected)
-        atomic_store(&scheduler->control_block->registered, 1);
-    listeners_are_failing = jobq__outage_check_application(scheduler);
-    jobq__ready_set(scheduler->worker, is_connected && wants_jobs && !listeners_are_failing);
+        atomic_store(&engine->control_block->registered, 1);
+    listeners_are_failing = jobq__outage_check_application(engine);
+    jobq__ready_set(engine->worker, is_connected && wants_jobs && !listeners_are_failing);
     state->notify_at_ms =
-        jobq__notify_tick(&state->notifier, scheduler->control_block, scheduler->now_ms);
+        jobq__notify_tick(&state->notifier, engine->control_block, engine->now_ms);
 }
 
 static void refresh_input(struct jobq__inline *state)
 {
-    jobq__scheduler *scheduler = state->scheduler;
+    jobq__engine *engine = state->engine;
 
     jobq__inline_handle_signals(state);
-    scheduler->now_ms = jobq__clock_mono_ms();
+    engine->now_ms = jobq__clock_mono_ms();
     stop_if_over_memory_limit(state);
-    jobq__control_end_expired_pauses(scheduler);
-    jobq__scheduler_update_input(scheduler);
-    update_demand(&scheduler->input, &scheduler->worker->loop);
+    jobq__control_end_expired_pauses(engine);
+    jobq__engine_update_input(engine);
+    update_demand(&engine->input, &engine->worker->loop);
 }
 
 static void wait_for_work(struct jobq__inline *state, const jobq__actions *actions)
 {
-    jobq__scheduler *scheduler = state->scheduler;
-    const int64_t notify_in_ms = state->notify_at_ms - scheduler->now_ms;
+    jobq__engine *engine = state->engine;
+    const int64_t notify_in_ms = state->notify_at_ms - engine->now_ms;
     int64_t wait_ms = actions->wait_ms;
 
     if (notify_in_ms >= 0 && notify_in_ms < wait_ms)
         wait_ms = notify_in_ms;
-    wait_ms = jobq__loop_wait_ms(scheduler->worker, scheduler->now_ms, wait_ms);
+    wait_ms = jobq__loop_wait_ms(engine->worker, engine->now_ms, wait_ms);
 
-    jobq__logger_tick(scheduler->logger, scheduler->now_ms);
+    jobq__logger_tick(engine->logger, engine->now_ms);
     if (wait_ms == 0)
         return;
-    scheduler->worker->loop.looping_emitted = false; /* emit `looping` again after the sleep */
-    wait_for_job_or_signal(scheduler, actions->wait_store, wait_ms);
+    engine->worker->loop.looping_emitted = false; /* emit `looping` again after the sleep */
+    wait_for_job_or_signal(engine, actions->wait_store, wait_ms);
 }
 
 /* A prefetched job does not count during the backoff after a failed store call, because it cannot
  * start then. */
-static bool has_job_or_event(const jobq__scheduler *scheduler)
+static bool has_job_or_event(const jobq__engine *engine)
 {
-    if (scheduler->jobs->prefetched.count > 0 && !jobq__outage_is_backing_off(scheduler))
+    if (engine->jobs->prefetched.count > 0 && !jobq__outage_is_backing_off(engine))
         return true;
-    return scheduler->events->first != NULL;
+    return engine->events->first != NULL;
 }
 
 /* Returns true when the worker should stop. */
@@ -249,11 +249,11 @@ static bool run_iteration(struct jobq__inline *state)
 
     refresh_input(state);
     publish_readiness(state);
-    jobq__policy_decide_actions(&state->scheduler->input, &actions);
-    jobq__scheduler_execute(state->scheduler, &actions, /* want_rescued */ 1);
+    jobq__policy_decide_actions(&state->engine->input, &actions);
+    jobq__engine_execute(state->engine, &actions, /* want_rescued */ 1);
     if (actions.finished)
         return true;
-    if (!has_job_or_event(state->scheduler))
+    if (!has_job_or_event(state->engine))
         wait_for_work(state, &actions);
     return false;
 }
@@ -262,19 +262,18 @@ static bool run_iteration(struct jobq__inline *state)
 
 static bool may_start_job(const struct jobq__inline *state)
 {
-    const jobq__scheduler *scheduler = state->scheduler;
+    const jobq__engine *engine = state->engine;
 
-    return scheduler->jobs->prefetched.count > 0 &&
-           atomic_load(&scheduler->control_block->stop) == JOBQ__SHUTDOWN_NONE &&
-           !scheduler->input.control.restart && !atomic_load(&scheduler->control_block->paused) &&
-           !jobq__outage_is_backing_off(scheduler);
+    return engine->jobs->prefetched.count > 0 &&
+           atomic_load(&engine->control_block->stop) == JOBQ__SHUTDOWN_NONE &&
+           !engine->input.control.restart && !atomic_load(&engine->control_block->paused) &&
+           !jobq__outage_is_backing_off(engine);
 }
 
-static bool is_idle(const jobq__scheduler *scheduler)
+static bool is_idle(const jobq__engine *engine)
 {
-    return scheduler->jobs->prefetched.count == 0 &&
-           jobq__policy_queues_are_empty(&scheduler->input) &&
-           scheduler->input.control.stop == JOBQ__SHUTDOWN_NONE;
+    return engine->jobs->prefetched.count == 0 && jobq__policy_queues_are_empty(&engine->input) &&
+           engine->input.control.stop == JOBQ__SHUTDOWN_NONE;
 }
 
 static int next_loop_event(jobq_worker *worker, jobq_event **event_out)
@@ -287,7 +286,7 @@ static int next_loop_event(jobq_worker *worker, jobq_event **event_out)
         step = jobq__loop_before_job(worker, &state->event, now_ms, event_out);
     if (step == 0)
         step = jobq__loop_on_timer(worker, &state->event, now_ms, event_out);
-    if (step == 0 && is_idle(state->scheduler))
+    if (step == 0 && is_idle(state->engine))
         step = jobq__loop_idle(worker, &state->event, event_out);
     return step;
 }
@@ -300,7 +299,7 @@ static int retry_startup(jobq_worker *worker, jobq_event **event_out)
     struct jobq__inline *state = worker->inline_state;
 
     while (!run_iteration(state)) {
-        drop_queued_events(state->scheduler);
+        drop_queued_events(state->engine);
         if (jobq__loop_retry_startup(worker, &state->event, event_out))
             return JOBQ_STEP_EVENT;
     }
@@ -312,7 +311,7 @@ static int retry_startup(jobq_worker *worker, jobq_event **event_out)
 static int take_event_or_job(jobq_worker *worker, jobq_job **job_out, jobq_event **event_out)
 {
     struct jobq__inline *state = worker->inline_state;
-    int step = state->scheduler->events->first ? take_queued_event(worker, event_out) : 0;
+    int step = state->engine->events->first ? take_queued_event(worker, event_out) : 0;
 
     if (step == 0)
         step = next_loop_event(worker, event_out);
@@ -320,7 +319,7 @@ static int take_event_or_job(jobq_worker *worker, jobq_job **job_out, jobq_event
         return step;
 
     if (worker->loop.vetoed)
-        jobq__jobs_requeue_prefetched(state->scheduler);
+        jobq__jobs_requeue_prefetched(state->engine);
     return may_start_job(state) ? start_prefetched(worker, job_out) : 0;
 }
 
@@ -337,7 +336,7 @@ int jobq__inline_next(jobq_worker *worker, jobq_job **job_out, jobq_event **even
     jobq__loop_end_step(worker);
 
     /* A listener has thrown. A worker waits and tries again, but run_next() reports the error. */
-    if (worker->loop.backing_off && state->scheduler->control->single_job)
+    if (worker->loop.backing_off && state->engine->control->single_job)
         return jobq__error_set(JOBQ_ECALLBACK, "cannot start a job: %s",
                                worker->shared.control_block->app_outage.cause);
     if (jobq__loop_startup_failed(&worker->loop))
@@ -361,10 +360,10 @@ static void settle_remaining(struct jobq__inline *state)
 {
     if (state->current)
         jobq__inline_end_current(state, JOBQ_OUTCOME_EXITED, /* no delay given */ -1);
-    jobq__control_block_stop(state->scheduler->control_block, JOBQ__SHUTDOWN_DRAIN,
-                             JOBQ__STOP_SIGNAL, /* number */ 0);
+    jobq__control_block_stop(state->engine->control_block, JOBQ__SHUTDOWN_DRAIN, JOBQ__STOP_SIGNAL,
+                             /* number */ 0);
     while (!run_iteration(state))
-        drop_queued_events(state->scheduler);
+        drop_queued_events(state->engine);
 }
 
 /* ---- starting and finishing ------------------------------------------------------------------ */
@@ -379,21 +378,20 @@ static void create_timer(struct jobq__inline *state, const jobq_worker *worker)
     state->timer.exists = jobq__os_timer_create(&state->timer.os_timer, SIGURG);
 }
 
-static int create_scheduler(jobq_worker *worker, bool single_job)
+static int create_engine(jobq_worker *worker, bool single_job)
 {
     struct jobq__inline *state = worker->inline_state;
-    int rc = jobq__scheduler_new(worker, state->deliveries, JOBQ__INLINE_MAX_INFLIGHT,
-                                 &state->scheduler);
+    int rc = jobq__engine_new(worker, state->deliveries, JOBQ__INLINE_MAX_INFLIGHT, &state->engine);
 
     if (rc != 0)
         return rc;
-    state->scheduler->control->single_job = single_job;
+    state->engine->control->single_job = single_job;
     if (single_job)
         return 0; /* the logger stays NULL, with which the logging functions do nothing */
 
     /* Make due delayed jobs ready before the first fetch. */
-    state->scheduler->input.deadlines.maintain_at_ms = state->scheduler->now_ms;
-    return jobq__logger_new(worker, &state->scheduler->logger);
+    state->engine->input.deadlines.maintain_at_ms = state->engine->now_ms;
+    return jobq__logger_new(worker, &state->engine->logger);
 }
 
 static void free_inline(jobq_worker *worker)
@@ -402,9 +400,9 @@ static void free_inline(jobq_worker *worker)
 
     if (state->timer.exists)
         jobq__os_timer_delete(&state->timer.os_timer);
-    if (state->scheduler)
-        jobq__logger_free(state->scheduler->logger);
-    jobq__scheduler_free(state->scheduler);
+    if (state->engine)
+        jobq__logger_free(state->engine->logger);
+    jobq__engine_free(state->engine);
     jobq__job_release_memory(&state->event_job);
     jobq__arena_free(&state->event.arena);
     jobq__buf_free(&state->result_data);
@@ -415,7 +413,7 @@ static void free_inline(jobq_worker *worker)
 
 int jobq__inline_begin(jobq_worker *worker, bool single_job)
 {
-    /* The scheduler needs a control block, although there is only one process. */
+    /* The engine needs a control block, although there is only one process. */
     int rc = jobq__shared_new(&worker->shared, /* processes */ 0, /* concurrency */ 1,
                               /* max_body */ 0, /* max_result */ 0);
 
@@ -427,19 +425,18 @@ int jobq__inline_begin(jobq_worker *worker, bool single_job)
     if (!worker->inline_state)
         return jobq__error_nomem();
     worker->inline_state->thread = pthread_self();
-    rc = create_scheduler(worker, single_job);
+    rc = create_engine(worker, single_job);
     if (rc < 0) {
         free_inline(worker);
         return rc;
     }
 
     if (!single_job) /* only a long-running worker reports to systemd */
-        jobq__notify_begin(&worker->inline_state->notifier,
-                           worker->inline_state->scheduler->now_ms);
+        jobq__notify_begin(&worker->inline_state->notifier, worker->inline_state->engine->now_ms);
     jobq__stdio_guard_init(&worker->stdio);
     create_timer(worker->inline_state, worker);
-    jobq__logger_starting(worker->inline_state->scheduler->logger);
-    jobq__logger_check_queues(worker->inline_state->scheduler->logger);
+    jobq__logger_starting(worker->inline_state->engine->logger);
+    jobq__logger_check_queues(worker->inline_state->engine->logger);
     worker->role = JOBQ_ROLE_INLINE;
     return JOBQ_ROLE_INLINE;
 }
@@ -459,48 +456,48 @@ int jobq__inline_restart_error(const jobq_worker *worker)
 
 /* Converts the worker's exit code into the result of run_next. That call prints nothing and does
  * not exit, so it reports an abnormal stop as an error. */
-static int run_next_result(const jobq__scheduler *scheduler, int code)
+static int run_next_result(const jobq__engine *engine, int code)
 {
-    if (scheduler->worker->interrupted)
-        return jobq__inline_restart_error(scheduler->worker);
+    if (engine->worker->interrupted)
+        return jobq__inline_restart_error(engine->worker);
     if (code == 0)
         return 0;
-    if (scheduler->input.outage.failures > 0) {
-        jobq__error_restore(&scheduler->outage->last_error);
-        return scheduler->outage->last_error.code;
+    if (engine->input.outage.failures > 0) {
+        jobq__error_restore(&engine->outage->last_error);
+        return engine->outage->last_error.code;
     }
-    if (scheduler->settlements->abandoned)
+    if (engine->settlements->abandoned)
         return jobq__error_set(JOBQ_EBUSY,
                                "cannot store the outcome of job %s: another transaction has "
                                "locked the job",
-                               scheduler->worker->job.id);
+                               engine->worker->job.id);
     return code;
 }
 
 int jobq__inline_finish(jobq_worker *worker)
 {
     struct jobq__inline *state = worker->inline_state;
-    jobq__scheduler *scheduler = state->scheduler;
-    jobq__control_block *control_block = scheduler->control_block;
+    jobq__engine *engine = state->engine;
+    jobq__control_block *control_block = engine->control_block;
     bool flush_metrics;
     int code;
 
     settle_remaining(state);
     /* run_next leaves metrics buffered in the handle, to avoid one write per job. */
-    flush_metrics = !scheduler->control->single_job ||
-                    jobq__metrics_flush_is_due(scheduler->metrics, jobq__clock_mono_ms());
-    jobq__scheduler_deregister(scheduler, flush_metrics);
-    jobq__ready_set(scheduler->worker, false);
+    flush_metrics = !engine->control->single_job ||
+                    jobq__metrics_flush_is_due(engine->metrics, jobq__clock_mono_ms());
+    jobq__engine_deregister(engine, flush_metrics);
+    jobq__ready_set(engine->worker, false);
     atomic_store(&control_block->dispatcher_done, 1);
 
     code = atomic_load(&control_block->exit_code);
     jobq__control_block_stop_message(control_block, worker->stop_message,
                                      sizeof(worker->stop_message));
-    jobq__logger_tick(scheduler->logger, jobq__clock_mono_ms());
-    jobq__logger_stopping(scheduler->logger, worker->stop_message,
+    jobq__logger_tick(engine->logger, jobq__clock_mono_ms());
+    jobq__logger_stopping(engine->logger, worker->stop_message,
                           atomic_load(&control_block->jobs_run), code);
-    if (scheduler->control->single_job)
-        code = run_next_result(scheduler, code);
+    if (engine->control->single_job)
+        code = run_next_result(engine, code);
     jobq__stdio_guard_free(&worker->stdio);
     free_inline(worker);
     return code;

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * An inline worker runs the scheduler and one job at a time in the calling process.
+ * An inline worker runs the engine and one job at a time in the calling process.
  *
- * The scheduler stands still while a handler runs, so the lease is first extended beyond the job's
+ * The engine stands still while a handler runs, so the lease is first extended beyond the job's
  * timeout. For a job without a timeout, a thread renews it instead. No master can kill the handler.
  * At a timeout or a forced stop, a timer sends a signal, and the binding interrupts the handler.
  */
@@ -18,8 +18,8 @@
 #include "worker/common/event.h"
 #include "worker/common/memory.h"
 #include "worker/common/readiness.h"
-#include "worker/scheduler/inflight.h"
-#include "worker/scheduler/scheduler.h"
+#include "worker/engine/engine.h"
+#include "worker/engine/inflight.h"
 
 /* ---- the timer ------------------------------------------------------------------------------- */
 
@@ -67,12 +67,12 @@ enum { JOBQ__INLINE_MAX_INFLIGHT = 32 };
 /* All times are on the monotonic clock. */
 struct jobq__inline {
     pthread_t thread; /* the thread that runs the loop */
-    jobq__scheduler *scheduler;
+    jobq__engine *engine;
     /* The delivery table, which a pool keeps in shared memory. */
     jobq__delivery deliveries[JOBQ__INLINE_MAX_INFLIGHT];
 
     /* The running job */
-    jobq__inflight *current; /* the scheduler's record of it; NULL between jobs */
+    jobq__inflight *current; /* the engine's record of it; NULL between jobs */
     int64_t started_us;
     jobq__inline_timer timer; /* interrupts it */
     /* timer.timeout_at_ms when the lease was last extended. Each step restarts the timeout. */
@@ -127,10 +127,10 @@ void jobq__inline_abandon_connection(jobq_worker *worker);
 
 /* Returns how many milliseconds the lease must last for a job with the options `policy`: beyond its
  * timeout, or the normal lease period if it has none. */
-int64_t jobq__inline_lease(const jobq__scheduler *scheduler, const jobq__policy *policy);
+int64_t jobq__inline_lease(const jobq__engine *engine, const jobq__policy *policy);
 /* Makes a prefetched job the current one. worker->job must already be filled in. */
 void jobq__inline_start_job(jobq_worker *worker, jobq__inflight *inflight);
-/* Ends the running job. The scheduler's next store call writes the outcome. `delay_ms` is the retry
+/* Ends the running job. The engine's next store call writes the outcome. `delay_ms` is the retry
  * delay that the handler has requested, or -1 if it has requested none. */
 void jobq__inline_end_current(struct jobq__inline *state, jobq_outcome outcome, int64_t delay_ms);
 /* Stores the running job as crashed with the error `text`, because the process is about to die. */

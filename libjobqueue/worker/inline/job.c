@@ -1,20 +1,20 @@
 /* SPDX-License-Identifier: MIT
  *
  * The running job of an inline worker: its start, its end and the handler's calls on it. `job` is
- * the handler's record of it, and state->current the scheduler's.
+ * the handler's record of it, and state->current the engine's.
  */
 #include "util/clock.h"
 #include "util/error.h"
 #include "worker/common/handlers.h"
 #include "worker/common/readiness.h"
 #include "worker/common/trace.h"
+#include "worker/engine/accept.h"
+#include "worker/engine/control.h"
+#include "worker/engine/exchange.h"
+#include "worker/engine/heartbeat.h"
+#include "worker/engine/job_table.h"
+#include "worker/engine/progress.h"
 #include "worker/inline/inline.h"
-#include "worker/scheduler/accept.h"
-#include "worker/scheduler/control.h"
-#include "worker/scheduler/exchange.h"
-#include "worker/scheduler/heartbeat.h"
-#include "worker/scheduler/job_table.h"
-#include "worker/scheduler/progress.h"
 
 /* Returns NULL once the worker has finished. */
 static inline struct jobq__inline *state_of(const jobq_job *job)
@@ -33,23 +33,23 @@ static inline int check_current(const jobq_job *job)
 
 /* Nothing renews the lease while a job with a timeout runs, so it covers that timeout, its grace
  * period and a margin of one normal lease. */
-int64_t jobq__inline_lease(const jobq__scheduler *scheduler, const jobq__policy *policy)
+int64_t jobq__inline_lease(const jobq__engine *engine, const jobq__policy *policy)
 {
     return policy->timeout_ms > 0
-               ? policy->timeout_ms + policy->timeout_grace_ms + scheduler->settings->lease_ms
-               : scheduler->settings->lease_ms;
+               ? policy->timeout_ms + policy->timeout_grace_ms + engine->settings->lease_ms
+               : engine->settings->lease_ms;
 }
 
 /* A job without a timeout can outlast any lease, so a thread renews its lease while it runs. */
 static void ensure_heartbeat(struct jobq__inline *state, const jobq__delivery *delivery)
 {
-    const jobq__scheduler *scheduler = state->scheduler;
+    const jobq__engine *engine = state->engine;
 
     if (state->timer.timeout_at_ms > 0 || state->heartbeat)
         return;
-    if (jobq__heartbeat_start(scheduler->worker->queue, scheduler->id, delivery->token,
-                              scheduler->settings->lease_ms, &state->heartbeat) < 0)
-        jobq__logger_error(scheduler->logger,
+    if (jobq__heartbeat_start(engine->worker->queue, engine->id, delivery->token,
+                              engine->settings->lease_ms, &state->heartbeat) < 0)
+        jobq__logger_error(engine->logger,
                            "cannot start a thread to renew the lease of job %s; it may run "
                            "twice unless its handler calls extend()",
                            delivery->id);
@@ -61,7 +61,7 @@ static void ensure_heartbeat(struct jobq__inline *state, const jobq__delivery *d
  * cannot replace its own process, so it leaves that to the service manager. */
 static void stop_if_unsafe(const struct jobq__inline *state, jobq_outcome outcome)
 {
-    jobq_worker *worker = state->scheduler->worker;
+    jobq_worker *worker = state->engine->worker;
 
     if (jobq__worker_is_forked(worker)) /* the handler has forked, and this is the copy */
         return;
@@ -75,59 +75,57 @@ static void stop_if_unsafe(const struct jobq__inline *state, jobq_outcome outcom
 }
 
 /* The binding has only looked up the handler. The job starts again with that handler's options. */
-static void requeue_resolved(jobq__scheduler *scheduler, jobq__inflight *inflight)
+static void requeue_resolved(jobq__engine *engine, jobq__inflight *inflight)
 {
     jobq__policy policy;
 
-    jobq__jobs_unassign(scheduler, inflight);
-    jobq__policy_init(&policy, scheduler->worker->run_conf, scheduler->worker->resolved_conf,
+    jobq__jobs_unassign(engine, inflight);
+    jobq__policy_init(&policy, engine->worker->run_conf, engine->worker->resolved_conf,
                       /* header */ NULL, /* deadline_base_ms */ 0);
-    jobq__accept_resolved(scheduler, inflight->delivery, &policy);
+    jobq__accept_resolved(engine, inflight->delivery, &policy);
 }
 
 static void record_run_metrics(struct jobq__inline *state, jobq__inflight *inflight)
 {
     inflight->ran_us = jobq__clock_mono_us() - state->started_us;
     inflight->usage = jobq__usage_end(&state->meter, state->started_us + inflight->ran_us);
-    jobq__jobs_count_run(state->scheduler, inflight);
+    jobq__jobs_count_run(state->engine, inflight);
 }
 
-static void schedule_rest(jobq__scheduler *scheduler, const jobq__inflight *inflight)
+static void schedule_rest(jobq__engine *engine, const jobq__inflight *inflight)
 {
-    const int64_t rest_ms = scheduler->settings->rest_ms;
+    const int64_t rest_ms = engine->settings->rest_ms;
 
-    scheduler->input.fetch.rest_until_ms =
-        rest_ms > 0 && inflight->ran ? scheduler->now_ms + rest_ms : 0;
+    engine->input.fetch.rest_until_ms = rest_ms > 0 && inflight->ran ? engine->now_ms + rest_ms : 0;
 }
 
 void jobq__inline_end_current(struct jobq__inline *state, jobq_outcome outcome, int64_t delay_ms)
 {
-    jobq__scheduler *scheduler = state->scheduler;
+    jobq__engine *engine = state->engine;
     jobq__inflight *inflight = state->current;
     char log_buffer[JOBQ__JOB_LOG_MAX];
 
     jobq__inline_timer_set(&state->timer, 0);
     /* A job that has asked to resume later has the outcome SUSPENDED even if its handler then
      * called exit(). The safety of the process depends on how the handler really ended. */
-    stop_if_unsafe(state, outcome == JOBQ_OUTCOME_SUSPENDED ? scheduler->worker->job.handler_outcome
+    stop_if_unsafe(state, outcome == JOBQ_OUTCOME_SUSPENDED ? engine->worker->job.handler_outcome
                                                             : outcome);
     jobq__heartbeat_stop(state->heartbeat);
     state->heartbeat = NULL;
     state->current = NULL;
-    scheduler->now_ms = jobq__clock_mono_ms();
+    engine->now_ms = jobq__clock_mono_ms();
     if (jobq__resolve_can_requeue(inflight, outcome)) {
-        requeue_resolved(scheduler, inflight);
+        requeue_resolved(engine, inflight);
         return;
     }
 
     inflight->delay_ms = delay_ms;
-    jobq__inflight_set_log(inflight,
-                           jobq__log_ring_read(scheduler->worker->job.own_log, log_buffer));
+    jobq__inflight_set_log(inflight, jobq__log_ring_read(engine->worker->job.own_log, log_buffer));
     if (jobq__outcome_was_started(outcome)) {
         record_run_metrics(state, inflight);
-        schedule_rest(scheduler, inflight);
+        schedule_rest(engine, inflight);
     }
-    jobq__jobs_end(scheduler, inflight, outcome);
+    jobq__jobs_end(engine, inflight, outcome);
 }
 
 static void attach_result(struct jobq__inline *state, jobq_job *job)
@@ -179,8 +177,8 @@ void jobq__inline_fatal(jobq_worker *worker, const char *text, size_t n)
     jobq__inflight_set_error(state->current, &job_error);
     jobq__inline_end_current(state, JOBQ_OUTCOME_CRASHED, /* no delay given */ -1);
     /* Store the outcome now, and fetch nothing. */
-    jobq__exchange_run(state->scheduler, /* want */ 0, /* want_rescued */ 0);
-    jobq__logger_tick(state->scheduler->logger, state->scheduler->now_ms);
+    jobq__exchange_run(state->engine, /* want */ 0, /* want_rescued */ 0);
+    jobq__logger_tick(state->engine->logger, state->engine->now_ms);
 }
 
 /* ---- the handler's calls: leases, cancellation and progress ---------------------------------- */
@@ -207,13 +205,13 @@ static int extend_job(jobq_job *job)
     if (is_lease_lost(job))
         return jobq__job_lease_lost_error(job);
 
-    rc = jobq__heartbeat_send(state->scheduler, jobq__inline_lease(state->scheduler, &job->policy),
+    rc = jobq__heartbeat_send(state->engine, jobq__inline_lease(state->engine, &job->policy),
                               state->current);
     if (is_lease_lost(job)) /* the renewal has just revealed it */
         return jobq__job_lease_lost_error(job);
     if (rc == 0) {
         state->deadline_at_renewal_ms = state->timer.timeout_at_ms;
-        jobq__control_poll_cancellations(state->scheduler);
+        jobq__control_poll_cancellations(state->engine);
     }
     return rc;
 }
@@ -222,7 +220,7 @@ static int extend_job(jobq_job *job)
 static void poll_cancellation(const struct jobq__inline *state)
 {
     if (!state->current->lost && state->current->cancel != JOBQ_CANCEL_HARD)
-        jobq__control_poll_cancellations(state->scheduler);
+        jobq__control_poll_cancellations(state->engine);
 }
 
 static bool is_job_cancelled(const jobq_job *job)
@@ -247,9 +245,9 @@ static int report_progress(jobq_job *job)
         return jobq__job_lease_lost_error(job);
     jobq__job_encode_result(job, /* with_result */ false, &state->result_data);
     if (state->result_data.n > 0)
-        jobq__progress_record(state->scheduler, state->current, state->result_data.p,
+        jobq__progress_record(state->engine, state->current, state->result_data.p,
                               state->result_data.n);
-    rc = jobq__progress_flush(state->scheduler, state->current);
+    rc = jobq__progress_flush(state->engine, state->current);
     jobq__error_clear();
     return rc == JOBQ_ELEASE ? jobq__job_lease_lost_error(job) : 0;
 }
@@ -261,9 +259,9 @@ static int acquire_store(jobq_job *job, jobq__job_store_access *access)
 
     if (rc < 0)
         return rc;
-    access->store = state->scheduler->store;
-    access->worker = state->scheduler->id;
-    access->lease_ms = state->scheduler->settings->lease_ms;
+    access->store = state->engine->store;
+    access->worker = state->engine->id;
+    access->lease_ms = state->engine->settings->lease_ms;
     return 0;
 }
 
@@ -284,20 +282,20 @@ static bool is_job_stopping(const jobq_job *job)
     if (!state)
         return true;
     jobq__inline_handle_signals(state);
-    return atomic_load(&state->scheduler->control_block->stop) != JOBQ__SHUTDOWN_NONE;
+    return atomic_load(&state->engine->control_block->stop) != JOBQ__SHUTDOWN_NONE;
 }
 
 static bool is_stop_due(const struct jobq__inline *state, int64_t now_ms)
 {
     return state->current->cancel == JOBQ_CANCEL_HARD ||
-           atomic_load(&state->scheduler->control_block->stop) == JOBQ__SHUTDOWN_HARD ||
+           atomic_load(&state->engine->control_block->stop) == JOBQ__SHUTDOWN_HARD ||
            (state->timer.stop_at_ms > 0 && now_ms >= state->timer.stop_at_ms);
 }
 
 static void record_interruption_by_shutdown(const struct jobq__inline *state)
 {
-    if (atomic_load(&state->scheduler->control_block->stop) != JOBQ__SHUTDOWN_HARD)
-        jobq__scheduler_count(state->scheduler, JOBQ__COUNT_DRAIN_EXPIRED, 1);
+    if (atomic_load(&state->engine->control_block->stop) != JOBQ__SHUTDOWN_HARD)
+        jobq__engine_count(state->engine, JOBQ__COUNT_DRAIN_EXPIRED, 1);
     jobq__inline_stop_interrupted(state, JOBQ__STOP_NONE); /* the shutdown already has a reason */
 }
 
@@ -365,7 +363,7 @@ static void copy_step_state(jobq__delivery *delivery, const jobq_job *job)
 static bool needs_longer_lease(const struct jobq__inline *state)
 {
     return state->timer.timeout_at_ms - state->deadline_at_renewal_ms >
-           state->scheduler->settings->lease_ms / 3;
+           state->engine->settings->lease_ms / 3;
 }
 
 static void reset_timeout(jobq_job *job)
@@ -404,26 +402,26 @@ static const jobq__job_ops job_ops = {
  * and systemd so, because the worker's loop cannot while the handler runs. */
 static void report_worker_ready(struct jobq__inline *state)
 {
-    jobq__scheduler *scheduler = state->scheduler;
+    jobq__engine *engine = state->engine;
 
-    atomic_store(&scheduler->control_block->registered, 1);
-    jobq__ready_set(scheduler->worker, true); /* the handler may query readiness */
-    jobq__notify_tick(&state->notifier, scheduler->control_block, state->started_us / 1000);
+    atomic_store(&engine->control_block->registered, 1);
+    jobq__ready_set(engine->worker, true); /* the handler may query readiness */
+    jobq__notify_tick(&state->notifier, engine->control_block, state->started_us / 1000);
 }
 
-static void log_job_start(const jobq__scheduler *scheduler, const jobq__delivery *delivery)
+static void log_job_start(const jobq__engine *engine, const jobq__delivery *delivery)
 {
-    if (scheduler->settings->verbose && !delivery->is_hook_job && !delivery->policy.unresolved)
-        jobq__logger_processing(scheduler->logger, delivery);
+    if (engine->settings->verbose && !delivery->is_hook_job && !delivery->policy.unresolved)
+        jobq__logger_processing(engine->logger, delivery);
 }
 
 void jobq__inline_start_job(jobq_worker *worker, jobq__inflight *inflight)
 {
     struct jobq__inline *state = worker->inline_state;
-    jobq__scheduler *scheduler = state->scheduler;
+    jobq__engine *engine = state->engine;
     const int64_t timeout_ms = inflight->delivery->policy.timeout_ms;
 
-    jobq__jobs_assign(scheduler, inflight);
+    jobq__jobs_assign(engine, inflight);
     state->current = inflight;
     state->started_us = jobq__clock_mono_us();
     jobq__usage_begin(&state->meter, state->started_us);
@@ -436,12 +434,12 @@ void jobq__inline_start_job(jobq_worker *worker, jobq__inflight *inflight)
     jobq__inline_timer_set(&state->timer, jobq__inline_timer_due_ms(&state->timer));
 
     report_worker_ready(state);
-    log_job_start(scheduler, inflight->delivery);
+    log_job_start(engine, inflight->delivery);
 
     worker->job.ops = &job_ops;
     worker->job.owner = worker;
     worker->job.started_mono_ms = state->started_us / 1000;
     /* Another thread may have requested a stop just now, which limits the time that the job has. */
-    if (atomic_load(&scheduler->control_block->stop) != JOBQ__SHUTDOWN_NONE)
+    if (atomic_load(&engine->control_block->stop) != JOBQ__SHUTDOWN_NONE)
         jobq__inline_begin_drain(state);
 }

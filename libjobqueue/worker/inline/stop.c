@@ -21,9 +21,9 @@
 
 void jobq__inline_begin_drain(struct jobq__inline *state)
 {
-    int64_t drain_ms = state->scheduler->settings->drain_ms;
+    int64_t drain_ms = state->engine->settings->drain_ms;
 
-    jobq__ready_set(state->scheduler->worker, false);
+    jobq__ready_set(state->engine->worker, false);
     if (drain_ms > 0 && state->timer.stop_at_ms == 0) {
         state->timer.stop_at_ms = jobq__clock_mono_ms() + drain_ms;
         /* Between jobs the timer stays off (0), because there is nothing to interrupt. */
@@ -34,27 +34,27 @@ void jobq__inline_begin_drain(struct jobq__inline *state)
 
 static void request_stop(struct jobq__inline *state, int signal_number)
 {
-    const jobq__scheduler *scheduler = state->scheduler;
+    const jobq__engine *engine = state->engine;
     const bool is_first = jobq__control_block_stop_by_signal(
-        scheduler->control_block, signal_number, jobq__worker_forces_stop(scheduler->worker));
+        engine->control_block, signal_number, jobq__worker_forces_stop(engine->worker));
 
     if (is_first)
-        jobq__logger_draining(scheduler->logger, /* running jobs */ state->current ? 1 : 0);
+        jobq__logger_draining(engine->logger, /* running jobs */ state->current ? 1 : 0);
 }
 
 static void log_status(const struct jobq__inline *state)
 {
-    jobq__scheduler *scheduler = state->scheduler;
+    jobq__engine *engine = state->engine;
     const jobq__delivery *delivery = state->current ? state->current->delivery : NULL;
-    const long long ran = (long long)atomic_load(&scheduler->control_block->jobs_run);
+    const long long ran = (long long)atomic_load(&engine->control_block->jobs_run);
 
     if (delivery)
-        jobq__logger_info(scheduler->logger, "running %s %s for %.1f s; %lld job%s so far",
+        jobq__logger_info(engine->logger, "running %s %s for %.1f s; %lld job%s so far",
                           delivery->name, delivery->id,
                           (double)(jobq__clock_mono_us() - state->started_us) / 1e6, ran,
                           jobq__plural(ran));
     else
-        jobq__logger_info(scheduler->logger, "idle; %lld job%s so far", ran, jobq__plural(ran));
+        jobq__logger_info(engine->logger, "idle; %lld job%s so far", ran, jobq__plural(ran));
 }
 
 void jobq__inline_handle_signals(struct jobq__inline *state)
@@ -65,13 +65,13 @@ void jobq__inline_handle_signals(struct jobq__inline *state)
         if (signal_number == SIGUSR1)
             log_status(state);
         else if (signal_number == SIGUSR2 || signal_number == SIGCONT)
-            atomic_store(&state->scheduler->control_block->paused,
+            atomic_store(&state->engine->control_block->paused,
                          signal_number == SIGUSR2 ? JOBQ__PAUSED_BY_SIGNAL : 0);
         else if (signal_number == SIGTERM || signal_number == SIGINT || signal_number == SIGQUIT ||
                  signal_number == SIGHUP)
             request_stop(state, signal_number);
     }
-    if (atomic_load(&state->scheduler->control_block->stop) != JOBQ__SHUTDOWN_NONE)
+    if (atomic_load(&state->engine->control_block->stop) != JOBQ__SHUTDOWN_NONE)
         jobq__inline_begin_drain(state);
 }
 
@@ -86,13 +86,13 @@ void jobq__inline_stop(jobq_worker *worker)
         return;
     }
     jobq__signals_wake();
-    if (state->scheduler->settings->drain_ms > 0) /* with 0, there is no time limit to start */
+    if (state->engine->settings->drain_ms > 0) /* with 0, there is no time limit to start */
         jobq__inline_timer_set(&state->timer, JOBQ__DUE_NOW);
 }
 
 void jobq__inline_stop_interrupted(const struct jobq__inline *state, uint32_t reason)
 {
-    jobq__control_block *control_block = state->scheduler->control_block;
+    jobq__control_block *control_block = state->engine->control_block;
 
     jobq__control_block_stop(control_block, JOBQ__SHUTDOWN_DRAIN, reason, /* number */ 0);
     /* The job may have left a transaction open, whose locks would block its outcome forever. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Tests watches on every store, and counts the store calls of a worker that has 1,000 queues (rule
- * C15). The tests call the worker's scheduler directly.
+ * C15). The tests call the worker's engine directly.
  */
 #include <jobqueue/jobqueue.h>
 #include <stdio.h>
@@ -12,17 +12,17 @@
 #include "driver/store/store.h"
 #include "harness/stores.h"
 #include "util/alloc.h"
+#include "worker/engine/active.h"
+#include "worker/engine/backlogs.h"
+#include "worker/engine/coordination.h"
+#include "worker/engine/engine.h"
+#include "worker/engine/exchange.h"
+#include "worker/engine/heartbeat.h"
+#include "worker/engine/job_table.h"
+#include "worker/engine/long_wait.h"
+#include "worker/engine/pause_state.h"
+#include "worker/engine/rounds.h"
 #include "worker/prepare.h"
-#include "worker/scheduler/active.h"
-#include "worker/scheduler/backlogs.h"
-#include "worker/scheduler/coordination.h"
-#include "worker/scheduler/exchange.h"
-#include "worker/scheduler/heartbeat.h"
-#include "worker/scheduler/job_table.h"
-#include "worker/scheduler/long_wait.h"
-#include "worker/scheduler/pause_state.h"
-#include "worker/scheduler/rounds.h"
-#include "worker/scheduler/scheduler.h"
 
 enum { QUEUES = 1000, DELIVERIES = 16, LEASE_MS = 600000, BATCH = 500 };
 
@@ -30,7 +30,7 @@ static char names[QUEUES][8];
 static jobq_queue *queue, *producer;
 static jobq_worker *worker;
 static jobq__delivery *deliveries;
-static jobq__scheduler *scheduler;
+static jobq__engine *engine;
 static const jobq_driver *real;
 static jobq_driver observed;
 static size_t fetched_queues, lists;
@@ -66,8 +66,8 @@ static int set_up(void **state)
                                /* max_body */ 0, /* max_result */ 0));
     strcpy(worker->shared.control_block->worker_id, jobq_worker_id(worker));
     assert_non_null(deliveries = jobq__zalloc(DELIVERIES * sizeof(*deliveries)));
-    assert_ok(jobq__scheduler_new(worker, deliveries, DELIVERIES, &scheduler));
-    assert_ok(jobq__heartbeat_send(scheduler, LEASE_MS, NULL));
+    assert_ok(jobq__engine_new(worker, deliveries, DELIVERIES, &engine));
+    assert_ok(jobq__heartbeat_send(engine, LEASE_MS, NULL));
     observed = *(real = queue->store->driver);
     observed.exchange = observe_exchange;
     observed.list = observe_list;
@@ -79,7 +79,7 @@ static int tear_down(void **state)
 {
     (void)state;
     queue->store->driver = real;
-    jobq__scheduler_free(scheduler);
+    jobq__engine_free(engine);
     jobq__free(deliveries);
     jobq_worker_free(worker);
     jobq_queue_free(queue);
@@ -110,10 +110,10 @@ static void push(const char *name, int count, const char *group, int64_t delay_m
 /* Fetches one job, if there is one, without the effects of time that would change the counts. */
 static jobq__inflight *fetch(void)
 {
-    scheduler->active->rotated_ms = scheduler->now_ms;
-    scheduler->active->reuse_until_ms = 0;
-    assert_ok(jobq__exchange_run(scheduler, /* want */ 1, /* want_rescued */ 1));
-    return scheduler->jobs->prefetched.first;
+    engine->active->rotated_ms = engine->now_ms;
+    engine->active->reuse_until_ms = 0;
+    assert_ok(jobq__exchange_run(engine, /* want */ 1, /* want_rescued */ 1));
+    return engine->jobs->prefetched.first;
 }
 
 static void run_job_of(const char *name)
@@ -122,12 +122,12 @@ static void run_job_of(const char *name)
 
     assert_non_null(job);
     assert_string_equal(job->delivery->queue, name);
-    jobq__jobs_end(scheduler, job, JOBQ_OUTCOME_DONE);
+    jobq__jobs_end(engine, job, JOBQ_OUTCOME_DONE);
 }
 
 static int wait_for(int64_t timeout_ms)
 {
-    return jobq__active_wait(scheduler,
+    return jobq__active_wait(engine,
                              (jobq_wait){.timeout_ms = timeout_ms, .poll_ms = 10, .wake_fd = -1});
 }
 
@@ -160,11 +160,11 @@ static void test_requeued_job_is_not_overtaken_because_of_a_slow_answer(void **s
     push("q9", 5, NULL, 0);
     fetch();
     fetch(); /* this answer omits q5 */
-    scheduler->active->reuse_until_ms = INT64_MAX;
-    jobq__jobs_requeue_prefetched(scheduler);
-    assert_ok(jobq__exchange_run(scheduler, /* want */ 0, /* want_rescued */ 0));
-    assert_ok(jobq__exchange_run(scheduler, /* want */ 1, /* want_rescued */ 0));
-    assert_string_equal(scheduler->jobs->prefetched.first->delivery->queue, "q5");
+    engine->active->reuse_until_ms = INT64_MAX;
+    jobq__jobs_requeue_prefetched(engine);
+    assert_ok(jobq__exchange_run(engine, /* want */ 0, /* want_rescued */ 0));
+    assert_ok(jobq__exchange_run(engine, /* want */ 1, /* want_rescued */ 0));
+    assert_string_equal(engine->jobs->prefetched.first->delivery->queue, "q5");
 }
 
 static void test_backlogs_of_other_queues_hide_no_job(void **state)
@@ -196,7 +196,7 @@ static void test_push_ends_the_wait(void **state)
 
 static void test_lease_covers_held_job_while_other_queues_come_and_go(void **state)
 {
-    jobq_renewal renewal = {.worker = scheduler->id, .lease_ms = LEASE_MS};
+    jobq_renewal renewal = {.worker = engine->id, .lease_ms = LEASE_MS};
 
     (void)state;
     push("q1", 1, NULL, 0);
@@ -204,7 +204,7 @@ static void test_lease_covers_held_job_while_other_queues_come_and_go(void **sta
     for (int i = 2; i < 40; i++) {
         push(names[i], 1, NULL, 0);
         fetch();
-        jobq__jobs_end(scheduler, scheduler->jobs->prefetched.last, JOBQ_OUTCOME_DONE);
+        jobq__jobs_end(engine, engine->jobs->prefetched.last, JOBQ_OUTCOME_DONE);
     }
     fetch();
     assert_ok(jobq__store_renew(queue->store, &renewal));
@@ -218,31 +218,31 @@ static void test_long_wait_check_takes_few_calls_per_round(void **state)
         push(names[i], 2, NULL, 0);
     fetch();
     lists = 0;
-    scheduler->long_wait->pass_started_ms -= 15000;
-    jobq__long_wait_tick(scheduler);
+    engine->long_wait->pass_started_ms -= 15000;
+    jobq__long_wait_tick(engine);
     assert_int_equal(lists, 8);
     for (int round = 0; round < 10; round++)
-        jobq__long_wait_tick(scheduler);
+        jobq__long_wait_tick(engine);
     assert_int_equal(lists, 20);
 }
 
 static void test_paused_queues_get_few_rounds_at_a_time(void **state)
 {
     (void)state;
-    memset(scheduler->pauses->paused, true, 100);
-    jobq__active_set_pauses(scheduler, scheduler->pauses->paused);
-    jobq__rounds_run_due(scheduler);
-    assert_int_not_equal(scheduler->coordination->queues[7].round_ended_mono_ms, 0);
-    assert_int_equal(scheduler->coordination->queues[8].round_ended_mono_ms, 0);
-    jobq__rounds_run_due(scheduler);
-    assert_int_not_equal(scheduler->coordination->queues[8].round_ended_mono_ms, 0);
+    memset(engine->pauses->paused, true, 100);
+    jobq__active_set_pauses(engine, engine->pauses->paused);
+    jobq__rounds_run_due(engine);
+    assert_int_not_equal(engine->coordination->queues[7].round_ended_mono_ms, 0);
+    assert_int_equal(engine->coordination->queues[8].round_ended_mono_ms, 0);
+    jobq__rounds_run_due(engine);
+    assert_int_not_equal(engine->coordination->queues[8].round_ended_mono_ms, 0);
 }
 
 static void test_backlogs_of_few_idle_queues_are_sampled(void **state)
 {
     (void)state;
-    jobq__backlogs_tick(scheduler);
-    assert_in_range(scheduler->metrics->activity.count, 2, 3);
+    jobq__backlogs_tick(engine);
+    assert_in_range(engine->metrics->activity.count, 2, 3);
 }
 
 static void test_large_backlog_is_counted_in_bounded_steps(void **state)

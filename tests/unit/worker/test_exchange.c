@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Tests how the scheduler handles store failures (rules K1, K2, C3, C5, D6): unknown outcomes,
+ * Tests how the engine handles store failures (rules K1, K2, C3, C5, D6): unknown outcomes,
  * partially applied batches, outages and lost leases. The tests run in one process with the memory
  * store, injected failures and a simulated clock.
  *
- * After a lost reply, the scheduler reconciles: it compares its own jobs with the reservations in
+ * After a lost reply, the engine reconciles: it compares its own jobs with the reservations in
  * the store. To rescue is to take back the jobs of a worker whose lease has expired.
  *
  * scripted_fail(call, n, timing, code) makes the n-th store call of that kind from now fail with
@@ -22,16 +22,16 @@
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
+#include "worker/engine/engine.h"
+#include "worker/engine/exchange.h"
+#include "worker/engine/heartbeat.h"
+#include "worker/engine/job_table.h"
+#include "worker/engine/maintenance.h"
+#include "worker/engine/outage.h"
+#include "worker/engine/reconcile.h"
+#include "worker/engine/settlement.h"
+#include "worker/engine/write_ahead.h"
 #include "worker/prepare.h"
-#include "worker/scheduler/exchange.h"
-#include "worker/scheduler/heartbeat.h"
-#include "worker/scheduler/job_table.h"
-#include "worker/scheduler/maintenance.h"
-#include "worker/scheduler/outage.h"
-#include "worker/scheduler/reconcile.h"
-#include "worker/scheduler/scheduler.h"
-#include "worker/scheduler/settlement.h"
-#include "worker/scheduler/write_ahead.h"
 
 enum { DELIVERIES = 16, LEASE_MS = 30000 };
 
@@ -39,7 +39,7 @@ typedef struct {
     jobq_queue *queue;
     jobq_worker *worker;
     jobq__delivery *deliveries;
-    jobq__scheduler *scheduler;
+    jobq__engine *engine;
 } fixture;
 
 static fixture the_fixture;
@@ -59,8 +59,8 @@ static int set_up(void **state)
                                /* max_body */ 0, /* max_result */ 0));
     strcpy(f->worker->shared.control_block->worker_id, jobq_worker_id(f->worker));
     f->deliveries = jobq__zalloc(DELIVERIES * sizeof(*f->deliveries));
-    assert_ok(jobq__scheduler_new(f->worker, f->deliveries, DELIVERIES, &f->scheduler));
-    assert_ok(jobq__heartbeat_send(f->scheduler, LEASE_MS, NULL));
+    assert_ok(jobq__engine_new(f->worker, f->deliveries, DELIVERIES, &f->engine));
+    assert_ok(jobq__heartbeat_send(f->engine, LEASE_MS, NULL));
     *state = f;
     return 0;
 }
@@ -69,7 +69,7 @@ static int tear_down(void **state)
 {
     fixture *f = *state;
 
-    jobq__scheduler_free(f->scheduler);
+    jobq__engine_free(f->engine);
     jobq__free(f->deliveries);
     jobq_worker_free(f->worker);
     jobq_queue_free(f->queue);
@@ -99,16 +99,16 @@ static int64_t get_stat(fixture *f, jobq_stat kind)
 
 static int64_t get_counter(const fixture *f, int kind)
 {
-    return atomic_load(&f->scheduler->control_block->counters[kind]);
+    return atomic_load(&f->engine->control_block->counters[kind]);
 }
 
 /* Completes the first n prefetched jobs. */
 static void finish_prefetched(fixture *f, int n)
 {
     for (; n > 0; n--) {
-        assert_non_null(f->scheduler->jobs->prefetched.first);
-        jobq__jobs_count_run(f->scheduler, f->scheduler->jobs->prefetched.first);
-        jobq__jobs_end(f->scheduler, f->scheduler->jobs->prefetched.first, JOBQ_OUTCOME_DONE);
+        assert_non_null(f->engine->jobs->prefetched.first);
+        jobq__jobs_count_run(f->engine, f->engine->jobs->prefetched.first);
+        jobq__jobs_end(f->engine, f->engine->jobs->prefetched.first, JOBQ_OUTCOME_DONE);
     }
 }
 
@@ -116,9 +116,9 @@ static void finish_prefetched(fixture *f, int n)
 static void skip_backoff(fixture *f)
 {
     jobq__clock_shift(40000, 40000);
-    f->scheduler->now_ms = jobq__clock_mono_ms();
-    f->scheduler->input.deadlines.renew_at_ms = f->scheduler->now_ms;
-    assert_ok(jobq__heartbeat_send(f->scheduler, LEASE_MS, NULL));
+    f->engine->now_ms = jobq__clock_mono_ms();
+    f->engine->input.deadlines.renew_at_ms = f->engine->now_ms;
+    assert_ok(jobq__heartbeat_send(f->engine, LEASE_MS, NULL));
 }
 
 /* Makes the store calls of one loop iteration. */
@@ -126,15 +126,15 @@ static void call_store(fixture *f, int64_t want)
 {
     jobq__actions actions = {.exchange = true, .want = want};
 
-    f->scheduler->now_ms = jobq__clock_mono_ms();
-    jobq__scheduler_execute(f->scheduler, &actions, want);
+    f->engine->now_ms = jobq__clock_mono_ms();
+    jobq__engine_execute(f->engine, &actions, want);
 }
 
 static void push_and_fetch(fixture *f, int n)
 {
     push(f, n);
-    assert_ok(jobq__exchange_run(f->scheduler, n, /* want_rescued */ 0));
-    assert_int_equal(f->scheduler->jobs->prefetched.count, n);
+    assert_ok(jobq__exchange_run(f->engine, n, /* want_rescued */ 0));
+    assert_int_equal(f->engine->jobs->prefetched.count, n);
 }
 
 /* `prefetched` (not started) and `ended` (outcome not yet stored) count jobs in the worker. `ready`
@@ -142,8 +142,8 @@ static void push_and_fetch(fixture *f, int n)
 static void assert_job_counts(fixture *f, size_t prefetched, size_t ended, int64_t ready,
                               int64_t reserved)
 {
-    assert_int_equal(f->scheduler->jobs->prefetched.count, prefetched);
-    assert_int_equal(f->scheduler->jobs->ended.count, ended);
+    assert_int_equal(f->engine->jobs->prefetched.count, prefetched);
+    assert_int_equal(f->engine->jobs->ended.count, ended);
     assert_int_equal(get_stat(f, JOBQ_STAT_READY), ready);
     assert_int_equal(get_stat(f, JOBQ_STAT_RESERVED), reserved);
 }
@@ -159,7 +159,7 @@ static void end_limited_jobs(fixture *f)
     call_store(f, /* want */ 10); /* blocks and admits */
     call_store(f, /* want */ 10);
     finish_prefetched(f, 1);
-    assert_ok(jobq__exchange_run(f->scheduler, /* want */ 10, /* want_rescued */ 0));
+    assert_ok(jobq__exchange_run(f->engine, /* want */ 10, /* want_rescued */ 0));
     finish_prefetched(f, 2);
 }
 
@@ -167,7 +167,7 @@ static void run_round_and_fetch(fixture *f)
 {
     const jobq__actions actions = {.coordinate = true, .exchange = true, .want = 10};
 
-    jobq__scheduler_execute(f->scheduler, &actions, /* want_rescued */ 0);
+    jobq__engine_execute(f->engine, &actions, /* want_rescued */ 0);
 }
 
 /* Rule U3. */
@@ -202,12 +202,12 @@ static void test_lost_reply_before_a_round_frees_slots_once(void **state)
 static void test_fetch_executed_after_reconciliation(void **state)
 {
     fixture *f = *state;
-    jobq_exchange late = {.worker = f->scheduler->id,
+    jobq_exchange late = {.worker = f->engine->id,
                           .lease_ms = 30000,
-                          .queues = f->scheduler->queues,
+                          .queues = f->engine->queues,
                           .queue_count = 1,
                           .want = 2,
-                          .out = &f->scheduler->scratch};
+                          .out = &f->engine->scratch};
 
     push(f, 2);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_BEFORE, JOBQ_EUNKNOWN);
@@ -216,7 +216,7 @@ static void test_fetch_executed_after_reconciliation(void **state)
     call_store(f, /* want */ 0);
     assert_ok(jobq__store_exchange(f->queue->store, &late));
     call_store(f, /* want */ 2);
-    assert_true(f->scheduler->input.fetch.may_have_jobs);
+    assert_true(f->engine->input.fetch.may_have_jobs);
     call_store(f, /* want */ 2);
     assert_job_counts(f, 2, 0, 0, 2);
 }
@@ -231,9 +231,9 @@ static void test_reconciles_after_lost_reply(void **state)
     push(f, 3);
     finish_prefetched(f, 2);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
-    assert_int_equal(jobq__exchange_run(f->scheduler, /* want */ 2, /* want_rescued */ 0),
+    assert_int_equal(jobq__exchange_run(f->engine, /* want */ 2, /* want_rescued */ 0),
                      JOBQ_EUNKNOWN);
-    assert_true(f->scheduler->reconcile->needed);
+    assert_true(f->engine->reconcile->needed);
     assert_job_counts(f, 0, 2, 1, 2);
     call_store(f, /* want */ 0); /* still backing off */
     assert_int_equal(scripted_count(SCRIPTED_LIST_RESERVED), 0);
@@ -241,12 +241,12 @@ static void test_reconciles_after_lost_reply(void **state)
     call_store(f, /* want */ 0);
     assert_int_equal(scripted_count(SCRIPTED_LIST_RESERVED), 1);
     assert_job_counts(f, 0, 0, 3, 0);
-    assert_false(f->scheduler->reconcile->needed);
+    assert_false(f->engine->reconcile->needed);
     assert_int_equal(get_counter(f, JOBQ__COUNT_DONE), 0);
     assert_int_equal(get_counter(f, JOBQ__COUNT_LEASE_REJECTED), 0);
     assert_int_equal(get_counter(f, JOBQ__COUNT_RESULTS_LOST), 0);
     assert_int_equal(get_counter(f, JOBQ__COUNT_REQUEUED), 2);
-    assert_int_equal(atomic_load(&f->scheduler->control_block->jobs_run), 2);
+    assert_int_equal(atomic_load(&f->engine->control_block->jobs_run), 2);
 }
 
 /* Rule C4: a job whose fetch reply was lost keeps its attempts and its position in the queue. Rule
@@ -257,12 +257,12 @@ static void test_lost_fetch_keeps_attempts_and_order(void **state)
 
     push(f, 3);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
-    assert_int_equal(jobq__exchange_run(f->scheduler, /* want */ 2, /* want_rescued */ 0),
+    assert_int_equal(jobq__exchange_run(f->engine, /* want */ 2, /* want_rescued */ 0),
                      JOBQ_EUNKNOWN);
     skip_backoff(f);
     call_store(f, /* want */ 3);
     assert_job_counts(f, 3, 0, 0, 3);
-    for (const jobq__inflight *job = f->scheduler->jobs->prefetched.first; job; job = job->next) {
+    for (const jobq__inflight *job = f->engine->jobs->prefetched.first; job; job = job->next) {
         /* A stall is a delivery whose lease expired before the job was recorded as running. */
         assert_int_equal(job->delivery->counters.failures + job->delivery->counters.crashes +
                              job->delivery->counters.stalls + job->delivery->counters.releases,
@@ -281,7 +281,7 @@ static void test_resends_unapplied_settlements(void **state)
         push_and_fetch(f, 2);
         finish_prefetched(f, 2);
         scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_BEFORE, round ? JOBQ_EIO : JOBQ_EUNKNOWN);
-        assert_true(jobq__exchange_run(f->scheduler, /* want */ 0, /* want_rescued */ 0) < 0);
+        assert_true(jobq__exchange_run(f->engine, /* want */ 0, /* want_rescued */ 0) < 0);
         assert_job_counts(f, 0, 2, 0, 2);
         skip_backoff(f);
         call_store(f, /* want */ 0);
@@ -298,7 +298,7 @@ static void test_completes_partially_applied_batch(void **state)
     push_and_fetch(f, 4);
     finish_prefetched(f, 4);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_HALFWAY, JOBQ_EUNKNOWN);
-    assert_int_equal(jobq__exchange_run(f->scheduler, /* want */ 0, /* want_rescued */ 0),
+    assert_int_equal(jobq__exchange_run(f->engine, /* want */ 0, /* want_rescued */ 0),
                      JOBQ_EUNKNOWN);
     assert_job_counts(f, 0, 4, 0, 3);
     skip_backoff(f);
@@ -306,7 +306,7 @@ static void test_completes_partially_applied_batch(void **state)
     assert_job_counts(f, 0, 0, 0, 0);
     assert_int_equal(get_counter(f, JOBQ__COUNT_DONE), 3);
     assert_int_equal(get_counter(f, JOBQ__COUNT_LEASE_REJECTED), 0);
-    assert_int_equal(atomic_load(&f->scheduler->control_block->jobs_run), 4);
+    assert_int_equal(atomic_load(&f->engine->control_block->jobs_run), 4);
 }
 
 /* The store executes an exchange only after the worker has given up on it and reconciled. The
@@ -316,16 +316,16 @@ static void test_late_settlement_is_not_a_lost_lease(void **state)
 {
     fixture *f = *state;
     jobq_settlement late;
-    jobq_exchange exchange = {.worker = f->scheduler->id, .lease_ms = LEASE_MS, .settle = &late};
+    jobq_exchange exchange = {.worker = f->engine->id, .lease_ms = LEASE_MS, .settle = &late};
 
     push_and_fetch(f, 1);
     finish_prefetched(f, 1);
-    jobq__settlement_prepare(f->scheduler, f->scheduler->jobs->ended.first, &late);
+    jobq__settlement_prepare(f->engine, f->engine->jobs->ended.first, &late);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_BEFORE, JOBQ_EUNKNOWN);
-    assert_int_equal(jobq__exchange_run(f->scheduler, /* want */ 0, /* want_rescued */ 0),
+    assert_int_equal(jobq__exchange_run(f->engine, /* want */ 0, /* want_rescued */ 0),
                      JOBQ_EUNKNOWN);
     skip_backoff(f);
-    jobq__reconcile_run(f->scheduler);
+    jobq__reconcile_run(f->engine);
     assert_job_counts(f, 0, 1, 0, 1);
     exchange.settle_count = 1;
     assert_ok(jobq__store_exchange(f->queue->store, &exchange)); /* the delayed request arrives */
@@ -342,7 +342,7 @@ static void test_requeues_jobs_of_timed_out_fetch(void **state)
 
     push(f, 2);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_ETIMEOUT);
-    assert_int_equal(jobq__exchange_run(f->scheduler, /* want */ 2, /* want_rescued */ 0),
+    assert_int_equal(jobq__exchange_run(f->engine, /* want */ 2, /* want_rescued */ 0),
                      JOBQ_ETIMEOUT);
     assert_job_counts(f, 0, 0, 0, 2);
     skip_backoff(f);
@@ -357,7 +357,7 @@ static void test_retries_failed_reconciliation(void **state)
 
     push(f, 2);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
-    assert_int_equal(jobq__exchange_run(f->scheduler, /* want */ 2, /* want_rescued */ 0),
+    assert_int_equal(jobq__exchange_run(f->engine, /* want */ 2, /* want_rescued */ 0),
                      JOBQ_EUNKNOWN);
     scripted_fail(SCRIPTED_LIST_RESERVED, 1, SCRIPTED_BEFORE, JOBQ_ECONNECT);
     skip_backoff(f);
@@ -366,11 +366,11 @@ static void test_retries_failed_reconciliation(void **state)
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
     skip_backoff(f);
     call_store(f, /* want */ 0); /* requeues the jobs, but the reply is lost */
-    assert_true(f->scheduler->reconcile->needed);
+    assert_true(f->engine->reconcile->needed);
     skip_backoff(f);
     call_store(f, /* want */ 0);
     assert_job_counts(f, 0, 0, 2, 0);
-    assert_false(f->scheduler->reconcile->needed);
+    assert_false(f->engine->reconcile->needed);
 }
 
 /* Reconciliation finds more jobs than one call can requeue. Rule K2. */
@@ -380,15 +380,15 @@ static void test_reconciles_in_batches(void **state)
 
     push(f, 5);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
-    assert_int_equal(jobq__exchange_run(f->scheduler, /* want */ 5, /* want_rescued */ 0),
+    assert_int_equal(jobq__exchange_run(f->engine, /* want */ 5, /* want_rescued */ 0),
                      JOBQ_EUNKNOWN);
-    f->scheduler->settlements->max = 2;
+    f->engine->settlements->max = 2;
     skip_backoff(f);
     for (int i = 0; i < 3; i++) {
-        assert_true(f->scheduler->reconcile->needed);
+        assert_true(f->engine->reconcile->needed);
         call_store(f, /* want */ 0);
     }
-    assert_false(f->scheduler->reconcile->needed);
+    assert_false(f->engine->reconcile->needed);
     assert_job_counts(f, 0, 0, 5, 0);
 }
 
@@ -401,7 +401,7 @@ static void test_keeps_prefetched_jobs(void **state)
     push(f, 1);
     finish_prefetched(f, 1);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
-    assert_int_equal(jobq__exchange_run(f->scheduler, /* want */ 1, /* want_rescued */ 0),
+    assert_int_equal(jobq__exchange_run(f->engine, /* want */ 1, /* want_rescued */ 0),
                      JOBQ_EUNKNOWN);
     skip_backoff(f);
     call_store(f, /* want */ 0);
@@ -419,11 +419,11 @@ static void test_confirms_settlements_before_failed_fetch(void **state)
     push(f, 1);
     finish_prefetched(f, 2);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_SETTLED, JOBQ_ECONNECT);
-    assert_int_equal(jobq__exchange_run(f->scheduler, /* want */ 1, /* want_rescued */ 0),
+    assert_int_equal(jobq__exchange_run(f->engine, /* want */ 1, /* want_rescued */ 0),
                      JOBQ_ECONNECT);
     assert_job_counts(f, 0, 0, 1, 0);
     assert_int_equal(get_counter(f, JOBQ__COUNT_DONE), 2);
-    assert_false(f->scheduler->reconcile->needed);
+    assert_false(f->engine->reconcile->needed);
 }
 
 /* Rule C3: the store rejects a batch, so its settlements are resent one by one. The store becomes
@@ -437,8 +437,7 @@ static void test_rejected_batch_then_busy_store(void **state)
     finish_prefetched(f, 4);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_REJECTED, 0);
     scripted_fail_again(SCRIPTED_EXCHANGE, 3, SCRIPTED_BEFORE, JOBQ_EBUSY);
-    assert_int_equal(jobq__exchange_run(f->scheduler, /* want */ 0, /* want_rescued */ 0),
-                     JOBQ_EBUSY);
+    assert_int_equal(jobq__exchange_run(f->engine, /* want */ 0, /* want_rescued */ 0), JOBQ_EBUSY);
     assert_job_counts(f, 0, 2, 0, 2);
     assert_int_equal(get_counter(f, JOBQ__COUNT_DONE), 2);
     skip_backoff(f);
@@ -455,19 +454,19 @@ static void test_failure_suspends_rescue(void **state)
 {
     fixture *f = *state;
 
-    jobq__maintenance_run(f->scheduler);
+    jobq__maintenance_run(f->engine);
     assert_true(scripted_rescue_allowed());
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_BEFORE, JOBQ_ECONNECT);
-    assert_int_equal(jobq__exchange_run(f->scheduler, /* want */ 1, /* want_rescued */ 0),
+    assert_int_equal(jobq__exchange_run(f->engine, /* want */ 1, /* want_rescued */ 0),
                      JOBQ_ECONNECT);
     jobq__clock_shift(LEASE_MS - 1000, LEASE_MS - 1000);
-    f->scheduler->now_ms = jobq__clock_mono_ms();
-    assert_ok(jobq__heartbeat_send(f->scheduler, LEASE_MS, NULL));
-    jobq__maintenance_run(f->scheduler);
+    f->engine->now_ms = jobq__clock_mono_ms();
+    assert_ok(jobq__heartbeat_send(f->engine, LEASE_MS, NULL));
+    jobq__maintenance_run(f->engine);
     assert_false(scripted_rescue_allowed());
     jobq__clock_shift(2000, 2000);
-    f->scheduler->now_ms = jobq__clock_mono_ms();
-    jobq__maintenance_run(f->scheduler);
+    f->engine->now_ms = jobq__clock_mono_ms();
+    jobq__maintenance_run(f->engine);
     assert_true(scripted_rescue_allowed());
 }
 
@@ -475,14 +474,14 @@ static void test_failure_suspends_rescue(void **state)
  * 5 s is retried almost at once. The backoff is also at most a third of the lease. */
 static void test_failed_call_counts_towards_the_backoff(void **state)
 {
-    jobq__scheduler *scheduler = ((fixture *)*state)->scheduler;
+    jobq__engine *engine = ((fixture *)*state)->engine;
 
     jobq__clock_shift(5000, 5000);
-    jobq__outage_record_failure(scheduler, jobq__error_set(JOBQ_ETIMEOUT, "timed out"));
-    assert_in_range(scheduler->input.outage.retry_at_ms - scheduler->now_ms, 1, 50);
-    scheduler->input.lease_ms = 900;
-    jobq__outage_record_failure(scheduler, jobq__error_set(JOBQ_ECONNECT, "refused"));
-    assert_in_range(scheduler->input.outage.retry_at_ms - scheduler->now_ms, 1, 300);
+    jobq__outage_record_failure(engine, jobq__error_set(JOBQ_ETIMEOUT, "timed out"));
+    assert_in_range(engine->input.outage.retry_at_ms - engine->now_ms, 1, 50);
+    engine->input.lease_ms = 900;
+    jobq__outage_record_failure(engine, jobq__error_set(JOBQ_ECONNECT, "refused"));
+    assert_in_range(engine->input.outage.retry_at_ms - engine->now_ms, 1, 300);
 }
 
 /* Rule C5: a failure of any call suspends rescues. */
@@ -494,29 +493,29 @@ static void test_any_failed_call_suspends_rescue(void **state)
         scripted_fail(kind, 1, SCRIPTED_BEFORE, JOBQ_EIO);
         switch (kind) {
         case SCRIPTED_EXCHANGE:
-            jobq__exchange_run(f->scheduler, /* want */ 1, /* want_rescued */ 0);
+            jobq__exchange_run(f->engine, /* want */ 1, /* want_rescued */ 0);
             break;
         case SCRIPTED_RENEW:
-            jobq__heartbeat_send(f->scheduler, LEASE_MS, NULL);
+            jobq__heartbeat_send(f->engine, LEASE_MS, NULL);
             break;
         case SCRIPTED_LIST_RESERVED:
-            jobq__reconcile_run(f->scheduler);
+            jobq__reconcile_run(f->engine);
             break;
         case SCRIPTED_WAIT:
-            jobq__scheduler_wait_store(f->scheduler, /* timeout_ms */ 0, /* wake_fd */ -1);
+            jobq__engine_wait_store(f->engine, /* timeout_ms */ 0, /* wake_fd */ -1);
             break;
         default:
-            jobq__maintenance_run(f->scheduler);
+            jobq__maintenance_run(f->engine);
         }
-        assert_int_equal(f->scheduler->input.outage.failures, 1);
-        jobq__maintenance_run(f->scheduler);
+        assert_int_equal(f->engine->input.outage.failures, 1);
+        jobq__maintenance_run(f->engine);
         assert_false(scripted_rescue_allowed());
-        assert_ok(jobq__exchange_run(f->scheduler, /* want */ 1, /* want_rescued */ 0));
-        assert_int_equal(f->scheduler->input.outage.failures, 0);
+        assert_ok(jobq__exchange_run(f->engine, /* want */ 1, /* want_rescued */ 0));
+        assert_int_equal(f->engine->input.outage.failures, 0);
         jobq__clock_shift(LEASE_MS + 1, LEASE_MS + 1);
-        f->scheduler->now_ms = jobq__clock_mono_ms();
-        assert_ok(jobq__heartbeat_send(f->scheduler, LEASE_MS, NULL));
-        jobq__maintenance_run(f->scheduler);
+        f->engine->now_ms = jobq__clock_mono_ms();
+        assert_ok(jobq__heartbeat_send(f->engine, LEASE_MS, NULL));
+        jobq__maintenance_run(f->engine);
         assert_true(scripted_rescue_allowed());
     }
 }
@@ -530,11 +529,11 @@ static void test_late_renewal_keeps_jobs(void **state)
     push_and_fetch(f, 3);
     finish_prefetched(f, 1);
     scripted_outage(JOBQ_ECONNECT);
-    assert_int_equal(jobq__exchange_run(f->scheduler, /* want */ 0, /* want_rescued */ 0),
+    assert_int_equal(jobq__exchange_run(f->engine, /* want */ 0, /* want_rescued */ 0),
                      JOBQ_ECONNECT);
     jobq__clock_shift(3 * LEASE_MS, 3 * LEASE_MS);
-    f->scheduler->now_ms = jobq__clock_mono_ms();
-    assert_int_equal(jobq__heartbeat_send(f->scheduler, LEASE_MS, NULL), JOBQ_ECONNECT);
+    f->engine->now_ms = jobq__clock_mono_ms();
+    assert_int_equal(jobq__heartbeat_send(f->engine, LEASE_MS, NULL), JOBQ_ECONNECT);
     scripted_outage(0);
     skip_backoff(f);
     call_store(f, /* want */ 0);
@@ -557,8 +556,8 @@ static void test_drops_jobs_rescued_by_a_peer(void **state)
     maintenance.crash_entry_head = jobq__slice(entry.head, sizeof(entry.head));
     maintenance.crash_entry_tail = jobq__slice(entry.tail, entry.tail_n);
     assert_ok(jobq__store_maintain(f->queue->store, &maintenance));
-    f->scheduler->now_ms = jobq__clock_mono_ms();
-    assert_int_equal(jobq__heartbeat_send(f->scheduler, LEASE_MS, NULL), JOBQ_ELEASE);
+    f->engine->now_ms = jobq__clock_mono_ms();
+    assert_int_equal(jobq__heartbeat_send(f->engine, LEASE_MS, NULL), JOBQ_ELEASE);
     assert_job_counts(f, 0, 1, 3, 0);
     call_store(f, /* want */ 0);
     assert_job_counts(f, 0, 0, 3, 0);
@@ -573,9 +572,9 @@ static void test_lost_renewal_reply_is_harmless(void **state)
 
     push_and_fetch(f, 2);
     scripted_fail(SCRIPTED_RENEW, 1, SCRIPTED_AFTER, JOBQ_ETIMEOUT);
-    assert_int_equal(jobq__heartbeat_send(f->scheduler, LEASE_MS, NULL), JOBQ_ETIMEOUT);
+    assert_int_equal(jobq__heartbeat_send(f->engine, LEASE_MS, NULL), JOBQ_ETIMEOUT);
     skip_backoff(f);
-    assert_int_equal(f->scheduler->input.outage.failures, 0);
+    assert_int_equal(f->engine->input.outage.failures, 0);
     finish_prefetched(f, 2);
     call_store(f, /* want */ 0);
     assert_job_counts(f, 0, 0, 0, 0);
@@ -588,22 +587,22 @@ static void test_count_mismatch_triggers_reconciliation(void **state)
 {
     fixture *f = *state;
     jobq_batch lost = {0};
-    jobq_exchange exchange = {.worker = f->scheduler->id,
+    jobq_exchange exchange = {.worker = f->engine->id,
                               .lease_ms = LEASE_MS,
-                              .queues = f->scheduler->queues,
+                              .queues = f->engine->queues,
                               .queue_count = 1,
                               .want = 1,
                               .want_bytes = 1,
                               .out = &lost};
 
     push(f, 1);
-    assert_ok(jobq__store_exchange(f->queue->store, &exchange)); /* bypasses the scheduler */
+    assert_ok(jobq__store_exchange(f->queue->store, &exchange)); /* bypasses the engine */
     jobq__batch_free(&lost);
     assert_job_counts(f, 0, 0, 0, 1);
-    assert_ok(jobq__heartbeat_send(f->scheduler, LEASE_MS, NULL));
+    assert_ok(jobq__heartbeat_send(f->engine, LEASE_MS, NULL));
     call_store(f, /* want */ 0);
     assert_int_equal(scripted_count(SCRIPTED_LIST_RESERVED), 0);
-    assert_ok(jobq__heartbeat_send(f->scheduler, LEASE_MS, NULL));
+    assert_ok(jobq__heartbeat_send(f->engine, LEASE_MS, NULL));
     call_store(f, /* want */ 0);
     assert_int_equal(scripted_count(SCRIPTED_LIST_RESERVED), 1);
     assert_job_counts(f, 0, 0, 1, 0);
@@ -617,8 +616,8 @@ static void test_interrupted_wait_is_no_failure(void **state)
     fixture *f = *state;
 
     scripted_fail(SCRIPTED_WAIT, 1, SCRIPTED_BEFORE, JOBQ_EINTR);
-    jobq__scheduler_wait_store(f->scheduler, /* timeout_ms */ 0, /* wake_fd */ -1);
-    assert_int_equal(f->scheduler->input.outage.failures, 0);
+    jobq__engine_wait_store(f->engine, /* timeout_ms */ 0, /* wake_fd */ -1);
+    assert_int_equal(f->engine->input.outage.failures, 0);
     assert_int_equal(get_counter(f, JOBQ__COUNT_STORE_FAILURES), 0);
 }
 
@@ -630,12 +629,12 @@ static void test_retries_indefinitely_by_default(void **state)
 
     scripted_outage(JOBQ_ECONNECT);
     for (int i = 1; i <= 40; i++) {
-        jobq__exchange_run(f->scheduler, /* want */ 1, /* want_rescued */ 0);
-        assert_in_range(f->scheduler->input.outage.retry_at_ms - f->scheduler->now_ms, 500, 2000);
-        assert_true(jobq__outage_is_backing_off(f->scheduler));
+        jobq__exchange_run(f->engine, /* want */ 1, /* want_rescued */ 0);
+        assert_in_range(f->engine->input.outage.retry_at_ms - f->engine->now_ms, 500, 2000);
+        assert_true(jobq__outage_is_backing_off(f->engine));
     }
-    jobq__scheduler_update_input(f->scheduler);
-    jobq__policy_decide_actions(&f->scheduler->input, &actions);
+    jobq__engine_update_input(f->engine);
+    jobq__policy_decide_actions(&f->engine->input, &actions);
     assert_int_equal(actions.stop_reason, JOBQ__STOP_NONE);
     assert_int_equal(get_counter(f, JOBQ__COUNT_STORE_FAILURES), 40);
 }
@@ -649,12 +648,12 @@ static void test_worker_abandons_unconfirmed_results(void **state)
     push_and_fetch(f, 3);
     finish_prefetched(f, 1);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
-    assert_int_equal(jobq__exchange_run(f->scheduler, /* want */ 0, /* want_rescued */ 0),
+    assert_int_equal(jobq__exchange_run(f->engine, /* want */ 0, /* want_rescued */ 0),
                      JOBQ_EUNKNOWN);
     finish_prefetched(f, 2);
     scripted_outage(JOBQ_ECONNECT);
-    jobq__settlement_abandon_all(f->scheduler);
-    assert_int_equal(f->scheduler->jobs->ended.count, 0);
+    jobq__settlement_abandon_all(f->engine);
+    assert_int_equal(f->engine->jobs->ended.count, 0);
     assert_int_equal(get_counter(f, JOBQ__COUNT_RESULTS_LOST), 2);
 }
 
@@ -668,7 +667,7 @@ static void lose_lease(void)
 
     jobq__clock_shift(40000, 40000);
     assert_ok(jobq__store_maintain(f->queue->store, &maintenance));
-    f->scheduler->now_ms = jobq__clock_mono_ms();
+    f->engine->now_ms = jobq__clock_mono_ms();
 }
 
 static jobq__inflight *fetch_unique_job(fixture *f)
@@ -681,9 +680,9 @@ static jobq__inflight *fetch_unique_job(fixture *f)
     assert_ok(jobq_conf_set(options, "unique_scope", "until_started", 13));
     assert_ok(jobq_queue_push(f->queue, message));
     jobq_message_free(message);
-    assert_ok(jobq__exchange_run(f->scheduler, /* want */ 1, /* want_rescued */ 0));
-    assert_non_null(f->scheduler->jobs->prefetched.first);
-    return f->scheduler->jobs->prefetched.first;
+    assert_ok(jobq__exchange_run(f->engine, /* want */ 1, /* want_rescued */ 0));
+    assert_non_null(f->engine->jobs->prefetched.first);
+    return f->engine->jobs->prefetched.first;
 }
 
 /* Rule B6: a job with unique_scope=until_started may start only after the store has freed its
@@ -695,14 +694,14 @@ static void test_retries_key_release_after_outage(void **state)
 
     for (int timing = SCRIPTED_BEFORE; timing <= SCRIPTED_AFTER; timing++) {
         scripted_fail(SCRIPTED_EXCHANGE, 1, (scripted_timing)timing, JOBQ_EUNKNOWN);
-        assert_false(jobq__exchange_write_ahead(f->scheduler, inflight));
+        assert_false(jobq__exchange_write_ahead(f->engine, inflight));
         assert_int_equal(inflight->phase, JOBQ__INFLIGHT_PREFETCHED);
         assert_false(inflight->maybe_settled); /* no outcome was sent */
         skip_backoff(f);
     }
-    assert_true(jobq__exchange_write_ahead(f->scheduler, inflight));
-    assert_int_equal(f->scheduler->write_ahead->waiting_jobs, 0);
-    assert_true(jobq__exchange_write_ahead(f->scheduler, inflight)); /* no store call */
+    assert_true(jobq__exchange_write_ahead(f->engine, inflight));
+    assert_int_equal(f->engine->write_ahead->waiting_jobs, 0);
+    assert_true(jobq__exchange_write_ahead(f->engine, inflight)); /* no store call */
     assert_int_equal(scripted_count(SCRIPTED_EXCHANGE), 4);
     finish_prefetched(f, 1);
     call_store(f, /* want */ 0);
@@ -717,7 +716,7 @@ static void test_rejected_key_release_drops_job(void **state)
     jobq__inflight *inflight = fetch_unique_job(f);
 
     lose_lease();
-    assert_false(jobq__exchange_write_ahead(f->scheduler, inflight));
+    assert_false(jobq__exchange_write_ahead(f->engine, inflight));
     assert_job_counts(f, 0, 0, 1, 0);
     assert_int_equal(get_counter(f, JOBQ__COUNT_LEASE_REJECTED), 1);
     assert_int_equal(get_counter(f, JOBQ__COUNT_REQUEUED), 0);
@@ -748,19 +747,19 @@ static void test_rejected_settlement_with_done_statement(void **state)
 
         assert_ok(jobq_queue_clear(f->queue, "default", 7, NULL, NULL));
         push_and_fetch(f, 1);
-        inflight = f->scheduler->jobs->prefetched.first;
+        inflight = f->engine->jobs->prefetched.first;
         inflight->has_done_statement = cases[i].has_statement;
         lose_lease(); /* makes the store reject the settlement */
         inflight->lost = cases[i].lost;
-        jobq__jobs_end(f->scheduler, inflight, cases[i].outcome);
+        jobq__jobs_end(f->engine, inflight, cases[i].outcome);
         call_store(f, /* want */ 0);
-        assert_int_equal(f->scheduler->jobs->ended.count, 0);
+        assert_int_equal(f->engine->jobs->ended.count, 0);
         done += cases[i].done;
         rejected += cases[i].rejected;
         assert_int_equal(get_counter(f, JOBQ__COUNT_DONE), done);
         assert_int_equal(get_counter(f, JOBQ__COUNT_LEASE_REJECTED), rejected);
-        f->scheduler->input.deadlines.renew_at_ms = f->scheduler->now_ms;
-        jobq__heartbeat_send(f->scheduler, LEASE_MS, NULL);
+        f->engine->input.deadlines.renew_at_ms = f->engine->now_ms;
+        jobq__heartbeat_send(f->engine, LEASE_MS, NULL);
     }
     assert_int_equal(get_counter(f, JOBQ__COUNT_FAILED) + get_counter(f, JOBQ__COUNT_CRASHED), 0);
 }
@@ -776,16 +775,16 @@ static void test_metrics_are_stored_once(void **state)
     push_and_fetch(f, 3);
     finish_prefetched(f, 3);
     call_store(f, /* want */ 0);
-    assert_true(jobq__metrics_next_flush(f->scheduler->metrics, f->scheduler->now_ms) > 0);
+    assert_true(jobq__metrics_next_flush(f->engine->metrics, f->engine->now_ms) > 0);
     scripted_fail(SCRIPTED_ADD_ACTIVITY, 1, SCRIPTED_BEFORE, JOBQ_ECONNECT);
-    assert_int_equal(jobq__metrics_buffer_flush(f->scheduler->metrics, f->scheduler->store),
+    assert_int_equal(jobq__metrics_buffer_flush(f->engine->metrics, f->engine->store),
                      JOBQ_ECONNECT);
     scripted_fail(SCRIPTED_ADD_ACTIVITY, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
-    assert_int_equal(jobq__metrics_buffer_flush(f->scheduler->metrics, f->scheduler->store),
+    assert_int_equal(jobq__metrics_buffer_flush(f->engine->metrics, f->engine->store),
                      JOBQ_EUNKNOWN);
-    assert_ok(jobq__metrics_buffer_flush(f->scheduler->metrics, f->scheduler->store));
+    assert_ok(jobq__metrics_buffer_flush(f->engine->metrics, f->engine->store));
     assert_int_equal(scripted_count(SCRIPTED_ADD_ACTIVITY), 2);
-    assert_int_equal(jobq__metrics_next_flush(f->scheduler->metrics, f->scheduler->now_ms), 0);
+    assert_int_equal(jobq__metrics_next_flush(f->engine->metrics, f->engine->now_ms), 0);
     assert_ok(jobq_queue_metrics(f->queue, "default", 7, 5, &list, &count));
     assert_int_equal(count, 1);
     assert_int_equal(list[0].counts[JOBQ_METRIC_PUSHED], 3);

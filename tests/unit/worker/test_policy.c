@@ -6,7 +6,7 @@
  * `want` is the number to reserve, and `demand` is the number that the child processes could
  * accept. "Hooks" are failure-hook jobs: internal jobs that run the `failed` callback of a dead
  * job. Control changes are pauses, restarts and cancellations. A veto is an event listener's
- * refusal to start jobs. worker/scheduler/policy.h describes every field.
+ * refusal to start jobs. worker/engine/policy.h describes every field.
  *
  * Maintenance makes delayed jobs ready when they are due, and recovers the jobs of dead workers.
  */
@@ -14,8 +14,8 @@
 
 #include <string.h>
 
+#include "worker/engine/policy.h"
 #include "worker/ipc/control_block.h"
-#include "worker/scheduler/policy.h"
 
 enum { NOW = 10000 };
 

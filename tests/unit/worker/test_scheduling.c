@@ -22,21 +22,21 @@
 #include "util/clock.h"
 #include "worker/common/handlers.h"
 #include "worker/dispatcher/results.h"
+#include "worker/engine/assign.h"
+#include "worker/engine/demand.h"
+#include "worker/engine/engine.h"
+#include "worker/engine/exchange.h"
+#include "worker/engine/heartbeat.h"
+#include "worker/engine/job_table.h"
+#include "worker/engine/write_ahead.h"
 #include "worker/prepare.h"
-#include "worker/scheduler/assign.h"
-#include "worker/scheduler/demand.h"
-#include "worker/scheduler/exchange.h"
-#include "worker/scheduler/heartbeat.h"
-#include "worker/scheduler/job_table.h"
-#include "worker/scheduler/scheduler.h"
-#include "worker/scheduler/write_ahead.h"
 
 enum { LEASE_MS = 30000, CHILDREN = 2, LARGE_BODY = 200 * 1024 };
 
 typedef struct {
     jobq_queue *queue;
     jobq_worker *worker;
-    jobq__scheduler *scheduler;
+    jobq__engine *engine;
 } fixture;
 
 static fixture the_fixture;
@@ -54,18 +54,18 @@ static void add_handler(fixture *f, const char *name, const char *option, const 
  * children alive and idle. */
 static void create_children(fixture *f)
 {
-    jobq__scheduler *scheduler = f->scheduler;
+    jobq__engine *engine = f->engine;
 
-    scheduler->child_count = f->worker->shared.control_block->slot_count;
-    scheduler->children = jobq__zalloc(scheduler->child_count * sizeof(*scheduler->children));
-    for (size_t i = 0; i < scheduler->child_count; i++)
-        scheduler->children[i].slot = jobq__slot_at(&f->worker->shared, (uint32_t)i);
+    engine->child_count = f->worker->shared.control_block->slot_count;
+    engine->children = jobq__zalloc(engine->child_count * sizeof(*engine->children));
+    for (size_t i = 0; i < engine->child_count; i++)
+        engine->children[i].slot = jobq__slot_at(&f->worker->shared, (uint32_t)i);
     for (size_t i = 0; i < CHILDREN; i++)
-        atomic_store(&scheduler->children[i].slot->state, JOBQ__SLOT_LIVE);
+        atomic_store(&engine->children[i].slot->state, JOBQ__SLOT_LIVE);
 }
 
 /* `concurrency` is the async_concurrency of the "async" handler. */
-static void open_scheduler(fixture *f, const char *concurrency)
+static void open_engine(fixture *f, const char *concurrency)
 {
     const char *queues[] = {"default"};
 
@@ -83,15 +83,15 @@ static void open_scheduler(fixture *f, const char *concurrency)
                                jobq__worker_max_concurrency(f->worker), (size_t)1 << 20,
                                /* max_result */ 0));
     strcpy(f->worker->shared.control_block->worker_id, jobq_worker_id(f->worker));
-    assert_ok(jobq__scheduler_new(f->worker, f->worker->shared.deliveries,
-                                  f->worker->shared.delivery_count, &f->scheduler));
+    assert_ok(jobq__engine_new(f->worker, f->worker->shared.deliveries,
+                               f->worker->shared.delivery_count, &f->engine));
     create_children(f);
-    assert_ok(jobq__heartbeat_send(f->scheduler, LEASE_MS, NULL));
+    assert_ok(jobq__heartbeat_send(f->engine, LEASE_MS, NULL));
 }
 
 static int set_up(void **state)
 {
-    open_scheduler(&the_fixture, "1");
+    open_engine(&the_fixture, "1");
     *state = &the_fixture;
     return 0;
 }
@@ -100,7 +100,7 @@ static int tear_down(void **state)
 {
     fixture *f = *state;
 
-    jobq__scheduler_free(f->scheduler);
+    jobq__engine_free(f->engine);
     jobq_worker_free(f->worker);
     jobq_queue_free(f->queue);
     jobq__clock_freeze(false);
@@ -133,24 +133,24 @@ static void push(fixture *f, const char *name, int n, size_t bytes, const char *
 
 static void fetch_jobs(fixture *f, int n)
 {
-    const size_t before = f->scheduler->jobs->prefetched.count;
+    const size_t before = f->engine->jobs->prefetched.count;
 
-    assert_ok(jobq__exchange_run(f->scheduler, n, n));
-    assert_int_equal(f->scheduler->jobs->prefetched.count, before + (size_t)n);
+    assert_ok(jobq__exchange_run(f->engine, n, n));
+    assert_int_equal(f->engine->jobs->prefetched.count, before + (size_t)n);
 }
 
 /* The assignment step of the dispatcher's loop. */
 static void assign(fixture *f)
 {
-    jobq__scheduler *scheduler = f->scheduler;
+    jobq__engine *engine = f->engine;
 
-    scheduler->now_ms = jobq__clock_mono_ms();
-    jobq__demand_refresh(scheduler);
-    jobq__write_ahead_clear_requests(scheduler);
-    jobq__assign_jobs(scheduler);
-    jobq__demand_refresh(scheduler);
-    if (scheduler->jobs->running_list_is_stale)
-        assert_ok(jobq__heartbeat_send(scheduler, LEASE_MS, NULL));
+    engine->now_ms = jobq__clock_mono_ms();
+    jobq__demand_refresh(engine);
+    jobq__write_ahead_clear_requests(engine);
+    jobq__assign_jobs(engine);
+    jobq__demand_refresh(engine);
+    if (engine->jobs->running_list_is_stale)
+        assert_ok(jobq__heartbeat_send(engine, LEASE_MS, NULL));
 }
 
 /* Records jobs that have just finished. A worker may prefetch as many jobs as it finished in the
@@ -158,7 +158,7 @@ static void assign(fixture *f)
 static void record_short_jobs(fixture *f, int count)
 {
     while (count-- > 0)
-        jobq__prefetch_record_job(&f->scheduler->prefetch, jobq__clock_mono_ms(), 0);
+        jobq__prefetch_record_job(&f->engine->prefetch, jobq__clock_mono_ms(), 0);
 }
 
 static void advance_clock(int64_t ms)
@@ -168,13 +168,13 @@ static void advance_clock(int64_t ms)
 
 static size_t assigned_count(const fixture *f, int child)
 {
-    return f->scheduler->children[child].assigned.count;
+    return f->engine->children[child].assigned.count;
 }
 
 /* Simulates the child starting its first assigned job. */
 static jobq__inflight *start_job(fixture *f, int child)
 {
-    jobq__child_state *child_state = &f->scheduler->children[child];
+    jobq__child_state *child_state = &f->engine->children[child];
     jobq__inflight *inflight = child_state->assigned.first;
 
     assert_non_null(inflight);
@@ -188,17 +188,17 @@ static jobq__inflight *start_job(fixture *f, int child)
 /* Simulates the child finishing the job. The result is not yet sent to the store. */
 static void finish_job(fixture *f, jobq__inflight *inflight)
 {
-    jobq__slot *slot = f->scheduler->children[inflight->delivery->slot].slot;
+    jobq__slot *slot = f->engine->children[inflight->delivery->slot].slot;
 
     atomic_store(&slot->run.delivery_number, 0);
     jobq__slot_end(slot, inflight->delivery->number);
-    jobq__jobs_count_run(f->scheduler, inflight);
-    jobq__jobs_end(f->scheduler, inflight, JOBQ_OUTCOME_DONE);
+    jobq__jobs_count_run(f->engine, inflight);
+    jobq__jobs_end(f->engine, inflight, JOBQ_OUTCOME_DONE);
 }
 
 static void settle(fixture *f)
 {
-    assert_ok(jobq__exchange_run(f->scheduler, /* want */ 0, /* want_rescued */ 0));
+    assert_ok(jobq__exchange_run(f->engine, /* want */ 0, /* want_rescued */ 0));
 }
 
 /* ---- crash accounting ------------------------------------------------------------------------ */
@@ -214,7 +214,7 @@ static rescue_counts simulate_host_failure(fixture *f)
     jobq_renewal renewal = {.worker = jobq__slice_text("next"), .lease_ms = LEASE_MS};
     jobq_exchange exchange = {.worker = jobq__slice_text("next"),
                               .lease_ms = LEASE_MS,
-                              .queues = f->scheduler->queues,
+                              .queues = f->engine->queues,
                               .queue_count = 1,
                               .want = 1000,
                               .want_rescued = 1000};
@@ -256,7 +256,7 @@ static void start_final_attempts(fixture *f, int count)
     push(f, "one_try", count, 0, NULL);
     fetch_jobs(f, count);
     assign(f);
-    assert_int_equal(f->scheduler->jobs->assigned_count, 0);
+    assert_int_equal(f->engine->jobs->assigned_count, 0);
     settle(f);
     assign(f);
 }
@@ -267,7 +267,7 @@ static void test_lists_one_job_per_slot(void **state)
     fixture *f = *state;
 
     start_final_attempts(f, 20);
-    assert_int_equal(f->scheduler->jobs->assigned_count, CHILDREN);
+    assert_int_equal(f->engine->jobs->assigned_count, CHILDREN);
     assert_rescue_counts(f, CHILDREN, /* others */ 18);
 }
 
@@ -285,7 +285,7 @@ static void test_one_exchange_settles_and_starts(void **state)
     assign(f);
     settle(f);
     assign(f);
-    assert_int_equal(f->scheduler->jobs->assigned_count, CHILDREN);
+    assert_int_equal(f->engine->jobs->assigned_count, CHILDREN);
     assert_int_equal(scripted_count(SCRIPTED_EXCHANGE), exchanges + 1);
     assert_int_equal(scripted_count(SCRIPTED_RENEW), renewals);
     assert_rescue_counts(f, CHILDREN, /* others */ 16);
@@ -297,11 +297,11 @@ static void test_prefetch_waits_for_the_next_write_ahead(void **state)
     fixture *f = *state;
 
     start_final_attempts(f, 20);
-    assert_int_equal(f->scheduler->input.fetch.demand, 0);
+    assert_int_equal(f->engine->input.fetch.demand, 0);
     finish_job(f, start_job(f, 0));
     record_short_jobs(f, 100);
     assign(f);
-    assert_true(f->scheduler->input.fetch.demand > (int64_t)f->scheduler->jobs->prefetched.count);
+    assert_true(f->engine->input.fetch.demand > (int64_t)f->engine->jobs->prefetched.count);
 }
 
 /* Rule C5. */
@@ -312,7 +312,7 @@ static void test_finished_job_stays_listed_until_settled(void **state)
     start_final_attempts(f, 20);
     finish_job(f, start_job(f, 0));
     assign(f);
-    assert_ok(jobq__heartbeat_send(f->scheduler, LEASE_MS, NULL));
+    assert_ok(jobq__heartbeat_send(f->engine, LEASE_MS, NULL));
     assert_rescue_counts(f, CHILDREN, /* others */ 18);
 }
 
@@ -324,7 +324,7 @@ static void test_revoked_job_leaves_running_list(void **state)
     start_final_attempts(f, 2);
     start_job(f, 0);
     /* An event listener in child 1 refuses to start jobs, so the dispatcher takes its job back. */
-    atomic_store(&f->scheduler->children[1].slot->vetoed, 1);
+    atomic_store(&f->engine->children[1].slot->vetoed, 1);
     assign(f);
     assert_rescue_counts(f, /* crashed */ 1, /* others */ 1);
 }
@@ -338,10 +338,10 @@ static void test_no_start_after_a_lost_reply(void **state)
     fetch_jobs(f, 2);
     assign(f);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
-    assert_int_equal(jobq__exchange_run(f->scheduler, /* want */ 0, /* want_rescued */ 0),
+    assert_int_equal(jobq__exchange_run(f->engine, /* want */ 0, /* want_rescued */ 0),
                      JOBQ_EUNKNOWN);
     assign(f);
-    assert_int_equal(f->scheduler->jobs->assigned_count, 0);
+    assert_int_equal(f->engine->jobs->assigned_count, 0);
     assert_rescue_counts(f, /* crashed */ 0, /* others */ 2);
 }
 
@@ -355,8 +355,8 @@ static void test_no_start_after_a_rescue(void **state)
     assign(f);
     assert_rescue_counts(f, /* crashed */ 0, /* others */ 2);
     settle(f);
-    assert_int_equal(f->scheduler->jobs->prefetched.count, 0);
-    assert_int_equal(f->scheduler->jobs->assigned_count, 0);
+    assert_int_equal(f->engine->jobs->prefetched.count, 0);
+    assert_int_equal(f->engine->jobs->assigned_count, 0);
 }
 
 /* Rule C5. */
@@ -378,7 +378,7 @@ static void test_lists_one_job_per_async_slot(void **state)
     fixture *f = *state;
 
     tear_down(state);
-    open_scheduler(f, "4");
+    open_engine(f, "4");
     f->worker->run_conf->s.record_starts_from = 1;
     record_short_jobs(f, 100);
     push(f, "async", 20, 0, NULL);
@@ -386,7 +386,7 @@ static void test_lists_one_job_per_async_slot(void **state)
     assign(f);
     settle(f);
     assign(f);
-    assert_int_equal(f->scheduler->jobs->assigned_count, 8);
+    assert_int_equal(f->engine->jobs->assigned_count, 8);
     assert_rescue_counts(f, /* crashed */ 8, /* others */ 12);
 }
 
@@ -400,10 +400,10 @@ static void test_key_is_freed_only_for_a_free_slot(void **state)
     push(f, "plain", 1, 0, "k");
     fetch_jobs(f, 3);
     assign(f);
-    assert_int_equal(f->scheduler->write_ahead->waiting_jobs, 0);
+    assert_int_equal(f->engine->write_ahead->waiting_jobs, 0);
     finish_job(f, start_job(f, 0));
     assign(f);
-    assert_int_equal(f->scheduler->write_ahead->waiting_jobs, 1);
+    assert_int_equal(f->engine->write_ahead->waiting_jobs, 1);
     assert_int_equal(assigned_count(f, 0), 0);
     settle(f);
     assign(f);
@@ -424,7 +424,7 @@ static void test_nothing_overtakes_a_final_attempt(void **state)
     push(f, "plain", 5, 0, NULL);
     fetch_jobs(f, 8);
     assign(f);
-    assert_int_equal(f->scheduler->jobs->assigned_count, 2);
+    assert_int_equal(f->engine->jobs->assigned_count, 2);
     finish_job(f, start_job(f, 0));
     assign(f);
     settle(f);
@@ -439,7 +439,7 @@ static void test_one_child_drains_for_an_exclusive_job(void **state)
     fixture *f = *state;
 
     tear_down(state);
-    open_scheduler(f, "4");
+    open_engine(f, "4");
     push(f, "async", 2, 0, NULL);
     push(f, "plain", 1, 0, NULL);
     push(f, "async", 3, 0, NULL);
@@ -459,15 +459,15 @@ static void test_allowance_follows_recent_jobs(void **state)
 {
     fixture *f = *state;
 
-    jobq__prefetch_record_job(&f->scheduler->prefetch, jobq__clock_mono_ms(), 200);
+    jobq__prefetch_record_job(&f->engine->prefetch, jobq__clock_mono_ms(), 200);
     assign(f);
-    assert_int_equal(f->scheduler->input.fetch.demand, CHILDREN);
+    assert_int_equal(f->engine->input.fetch.demand, CHILDREN);
     record_short_jobs(f, 20);
     assign(f);
-    assert_int_equal(f->scheduler->input.fetch.demand, CHILDREN + 20);
+    assert_int_equal(f->engine->input.fetch.demand, CHILDREN + 20);
     advance_clock(100);
     assign(f);
-    assert_int_equal(f->scheduler->input.fetch.demand, CHILDREN);
+    assert_int_equal(f->engine->input.fetch.demand, CHILDREN);
 }
 
 /* Once a prefetched job has waited for 120 ms, all unstarted jobs go back to the store. Rule
@@ -485,11 +485,11 @@ static void test_timeout_returns_all_unstarted_jobs(void **state)
     advance_clock(119);
     fetch_jobs(f, 10);
     assign(f);
-    assert_int_equal(f->scheduler->jobs->ended.count, 0);
+    assert_int_equal(f->engine->jobs->ended.count, 0);
     advance_clock(1);
     assign(f);
-    assert_int_equal(f->scheduler->jobs->ended.count, 28);
-    assert_int_equal(f->scheduler->input.fetch.demand, 0);
+    assert_int_equal(f->engine->jobs->ended.count, 28);
+    assert_int_equal(f->engine->input.fetch.demand, 0);
 }
 
 /* Rule C13. */
@@ -499,12 +499,11 @@ static void test_large_payloads_stop_prefetching(void **state)
 
     record_short_jobs(f, 400);
     push(f, "plain", 60, LARGE_BODY, NULL);
-    for (assign(f);
-         f->scheduler->input.fetch.demand > (int64_t)f->scheduler->jobs->prefetched.count;
+    for (assign(f); f->engine->input.fetch.demand > (int64_t)f->engine->jobs->prefetched.count;
          assign(f)) {
-        assert_ok(jobq__exchange_run(f->scheduler, f->scheduler->input.fetch.demand,
+        assert_ok(jobq__exchange_run(f->engine, f->engine->input.fetch.demand,
                                      /* want_rescued */ 0));
-        assert_in_range(f->scheduler->jobs->prefetched.count * LARGE_BODY, 1,
+        assert_in_range(f->engine->jobs->prefetched.count * LARGE_BODY, 1,
                         2 * JOBQ__PREFETCH_BYTES + LARGE_BODY);
     }
 }
@@ -539,7 +538,7 @@ static void test_waits_once_for_jobs_prefetched_by_a_peer(void **state)
                          .queues = jobq__slice_text("default\n")};
     jobq_exchange fetch = {.worker = peer.worker,
                            .lease_ms = LEASE_MS,
-                           .queues = f->scheduler->queues,
+                           .queues = f->engine->queues,
                            .queue_count = 1,
                            .want = 5,
                            .out = &batch};
@@ -548,15 +547,15 @@ static void test_waits_once_for_jobs_prefetched_by_a_peer(void **state)
     assert_ok(jobq__store_renew(f->queue->store, &peer));
     assert_ok(jobq__store_exchange(f->queue->store, &fetch));
     jobq__batch_free(&batch);
-    f->scheduler->input.limits.stop_when_empty = true;
-    assert_ok(jobq__exchange_run(f->scheduler, /* want */ 1, /* want_rescued */ 1));
-    assert_int_equal(f->scheduler->input.limits.confirm_empty_at_ms, f->scheduler->now_ms + 240);
+    f->engine->input.limits.stop_when_empty = true;
+    assert_ok(jobq__exchange_run(f->engine, /* want */ 1, /* want_rescued */ 1));
+    assert_int_equal(f->engine->input.limits.confirm_empty_at_ms, f->engine->now_ms + 240);
     advance_clock(240);
     assign(f);
-    jobq__scheduler_update_input(f->scheduler);
-    assert_true(f->scheduler->input.fetch.may_have_jobs);
-    assert_ok(jobq__exchange_run(f->scheduler, /* want */ 1, /* want_rescued */ 1));
-    assert_int_equal(f->scheduler->input.limits.confirm_empty_at_ms, 0);
+    jobq__engine_update_input(f->engine);
+    assert_true(f->engine->input.fetch.may_have_jobs);
+    assert_ok(jobq__exchange_run(f->engine, /* want */ 1, /* want_rescued */ 1));
+    assert_int_equal(f->engine->input.limits.confirm_empty_at_ms, 0);
 }
 
 /* ---- failure hooks --------------------------------------------------------------------------- */
@@ -566,17 +565,17 @@ static bool death_causes_poll(fixture *f, int child)
 {
     jobq__inflight *inflight = start_job(f, child);
 
-    jobq__jobs_end(f->scheduler, inflight, JOBQ_OUTCOME_FAILED);
+    jobq__jobs_end(f->engine, inflight, JOBQ_OUTCOME_FAILED);
     settle(f);
-    jobq__scheduler_update_input(f->scheduler);
-    return f->scheduler->input.hooks.should_fetch;
+    jobq__engine_update_input(f->engine);
+    return f->engine->input.hooks.should_fetch;
 }
 
 static void poll_hooks(fixture *f)
 {
-    f->scheduler->input.hooks.is_fetching = true;
-    assert_ok(jobq__exchange_run(f->scheduler, /* want */ 10, /* want_rescued */ 0));
-    f->scheduler->input.hooks.is_fetching = false;
+    f->engine->input.hooks.is_fetching = true;
+    assert_ok(jobq__exchange_run(f->engine, /* want */ 10, /* want_rescued */ 0));
+    f->engine->input.hooks.is_fetching = false;
 }
 
 /* Rule F6. */
@@ -589,11 +588,11 @@ static void test_deaths_in_a_busy_worker_share_a_poll(void **state)
     assert_true(death_causes_poll(f, 0));
     poll_hooks(f);
     assert_false(death_causes_poll(f, 1));
-    assert_true(f->scheduler->input.hooks.pending);
+    assert_true(f->engine->input.hooks.pending);
     advance_clock(50);
     assign(f);
-    jobq__scheduler_update_input(f->scheduler);
-    assert_true(f->scheduler->input.hooks.should_fetch);
+    jobq__engine_update_input(f->engine);
+    assert_true(f->engine->input.hooks.should_fetch);
 }
 
 /* The hook takes the free child, and withdrawing the start would need a renewal. */
@@ -609,7 +608,7 @@ static void test_fetch_of_hooks_records_no_start(void **state)
     renewals = scripted_count(SCRIPTED_RENEW);
     poll_hooks(f);
     assign(f);
-    assert_true(f->scheduler->children[0].assigned.first->delivery->is_hook_job);
+    assert_true(f->engine->children[0].assigned.first->delivery->is_hook_job);
     assert_int_equal(scripted_count(SCRIPTED_RENEW), renewals);
 }
 
@@ -617,7 +616,7 @@ static void test_fetch_of_hooks_records_no_start(void **state)
 static void test_short_hooks_raise_the_allowance(void **state)
 {
     fixture *f = *state;
-    jobq__slot *slot = f->scheduler->children[0].slot;
+    jobq__slot *slot = f->engine->children[0].slot;
     jobq__result_message *result;
 
     jobq_worker_set_failure_hooks(f->worker, /* runs_hooks */ true);
@@ -625,14 +624,13 @@ static void test_short_hooks_raise_the_allowance(void **state)
     assert_true(death_causes_poll(f, 0));
     poll_hooks(f);
     assign(f);
-    jobq__prefetch_reset(&f->scheduler->prefetch);
+    jobq__prefetch_reset(&f->engine->prefetch);
     result = jobq__ring_reserve(&slot->results, jobq__slot_base(slot), sizeof(*result));
     *result = (jobq__result_message){.delivery_number = start_job(f, 0)->delivery->number,
                                      .outcome = JOBQ_OUTCOME_DONE};
     jobq__ring_publish(&slot->results, sizeof(*result));
-    jobq__results_read(f->scheduler);
-    assert_int_equal(jobq__prefetch_count(&f->scheduler->prefetch, f->scheduler->now_ms, CHILDREN),
-                     1);
+    jobq__results_read(f->engine);
+    assert_int_equal(jobq__prefetch_count(&f->engine->prefetch, f->engine->now_ms, CHILDREN), 1);
 }
 
 /* Lets `count` jobs die, one per millisecond, and then fetches their hooks. */
@@ -643,10 +641,10 @@ static void fetch_hooks(fixture *f, size_t count, size_t payload_bytes)
         advance_clock(1);
         push(f, "one_try", 1, payload_bytes, NULL);
         fetch_jobs(f, 1);
-        jobq__jobs_end(f->scheduler, f->scheduler->jobs->prefetched.first, JOBQ_OUTCOME_FAILED);
+        jobq__jobs_end(f->engine, f->engine->jobs->prefetched.first, JOBQ_OUTCOME_FAILED);
         settle(f);
     }
-    while (f->scheduler->jobs->prefetched.count < count)
+    while (f->engine->jobs->prefetched.count < count)
         poll_hooks(f);
 }
 
@@ -655,7 +653,7 @@ static void test_hooks_start_in_the_order_of_the_deaths(void **state)
     fixture *f = *state;
 
     fetch_hooks(f, 15, /* payload_bytes */ 0);
-    for (const jobq__inflight *hook = f->scheduler->jobs->prefetched.first; hook->next;
+    for (const jobq__inflight *hook = f->engine->jobs->prefetched.first; hook->next;
          hook = hook->next)
         assert_true(hook->record->enqueued_at_ms < hook->next->record->enqueued_at_ms);
 }
@@ -667,7 +665,7 @@ static void test_large_dead_jobs_are_not_all_loaded_with_their_hooks(void **stat
     size_t bytes = 0;
 
     fetch_hooks(f, 32, LARGE_BODY);
-    for (const jobq__inflight *hook = f->scheduler->jobs->prefetched.first; hook; hook = hook->next)
+    for (const jobq__inflight *hook = f->engine->jobs->prefetched.first; hook; hook = hook->next)
         bytes += hook->dead_job.n;
     assert_in_range(bytes, LARGE_BODY, JOBQ__PREFETCH_BYTES + 2 * LARGE_BODY);
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Tests weighted queues (rules W1, W2) with the memory store. The tests call the worker's scheduler
+ * Tests weighted queues (rules W1, W2) with the memory store. The tests call the worker's engine
  * directly, and count the jobs that it fetches from the queues "a", "b" and "c".
  */
 #include "harness/harness.h"
@@ -14,16 +14,16 @@
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/rng.h"
+#include "worker/engine/control.h"
+#include "worker/engine/coordination.h"
+#include "worker/engine/demand.h"
+#include "worker/engine/engine.h"
+#include "worker/engine/exchange.h"
+#include "worker/engine/heartbeat.h"
+#include "worker/engine/job_table.h"
+#include "worker/engine/rounds.h"
+#include "worker/engine/weights.h"
 #include "worker/prepare.h"
-#include "worker/scheduler/control.h"
-#include "worker/scheduler/coordination.h"
-#include "worker/scheduler/demand.h"
-#include "worker/scheduler/exchange.h"
-#include "worker/scheduler/heartbeat.h"
-#include "worker/scheduler/job_table.h"
-#include "worker/scheduler/rounds.h"
-#include "worker/scheduler/scheduler.h"
-#include "worker/scheduler/weights.h"
 
 enum { A, B, C, QUEUES, DELIVERIES = 256 };
 
@@ -31,7 +31,7 @@ static const char *const names[QUEUES] = {"a", "b", "c"};
 static jobq_queue *queue;
 static jobq_worker *worker;
 static jobq__delivery *deliveries;
-static jobq__scheduler *scheduler;
+static jobq__engine *engine;
 /* What the last call of run_jobs() did: */
 static int ran[QUEUES], exchanges;
 
@@ -43,14 +43,14 @@ static int set_up(void **state)
     assert_ok(jobq_worker_new(queue, NULL, &worker));
     assert_ok(jobq_worker_handle(worker, "job", 3, /* version */ 1, NULL));
     assert_non_null(deliveries = jobq__zalloc(DELIVERIES * sizeof(*deliveries)));
-    scheduler = NULL;
+    engine = NULL;
     return 0;
 }
 
 static int tear_down(void **state)
 {
     (void)state;
-    jobq__scheduler_free(scheduler);
+    jobq__engine_free(engine);
     jobq__free(deliveries);
     jobq_worker_free(worker);
     jobq_queue_free(queue);
@@ -73,13 +73,13 @@ static int prepare_worker(const char *weights)
 
 static void start_worker(const char *weights)
 {
-    jobq__scheduler_free(scheduler);
+    jobq__engine_free(engine);
     assert_ok(prepare_worker(weights));
     assert_ok(jobq__shared_new(&worker->shared, /* processes */ 0, /* concurrency */ 1,
                                /* max_body */ 0, /* max_result */ 0));
     strcpy(worker->shared.control_block->worker_id, jobq_worker_id(worker));
-    assert_ok(jobq__scheduler_new(worker, deliveries, DELIVERIES, &scheduler));
-    assert_ok(jobq__heartbeat_send(scheduler, /* lease_ms */ 30000, NULL));
+    assert_ok(jobq__engine_new(worker, deliveries, DELIVERIES, &engine));
+    assert_ok(jobq__heartbeat_send(engine, /* lease_ms */ 30000, NULL));
 }
 
 static void push_to_group(int i, int count, const char *group)
@@ -108,20 +108,20 @@ static void push(int a, int b, int c)
 static void run_jobs_with_slow_queue(int total, int want, int slow)
 {
     memset(ran, 0, sizeof(ran));
-    scheduler->demand->prefetch_count = want - 1;
+    engine->demand->prefetch_count = want - 1;
     for (exchanges = 0; ran[A] + ran[B] + ran[C] < total; exchanges++) {
         jobq__inflight *inflight;
 
         assert_true(exchanges < 10 * total + 10);
-        assert_ok(jobq__exchange_run(scheduler, want, /* want_rescued */ 0));
-        jobq__rounds_run_due(scheduler);
-        while ((inflight = scheduler->jobs->prefetched.first) != NULL) {
+        assert_ok(jobq__exchange_run(engine, want, /* want_rescued */ 0));
+        jobq__rounds_run_due(engine);
+        while ((inflight = engine->jobs->prefetched.first) != NULL) {
             const int i = inflight->delivery->queue[0] - 'a';
 
             ran[i]++;
-            jobq__jobs_end(scheduler, inflight, JOBQ_OUTCOME_DONE);
+            jobq__jobs_end(engine, inflight, JOBQ_OUTCOME_DONE);
             if (i == slow)
-                jobq__jobs_requeue_prefetched(scheduler);
+                jobq__jobs_requeue_prefetched(engine);
         }
     }
 }
@@ -176,7 +176,7 @@ static void test_empty_queue_earns_no_credit(void **state)
     (void)state;
     push(1000, 0, 0);
     start_worker("1,1,1");
-    atomic_store(&scheduler->control_block->pool_size, 100);
+    atomic_store(&engine->control_block->pool_size, 100);
     run_jobs(500, /* want */ 1);
     push(0, 100, 100);
     run_jobs(30, /* want */ 1);
@@ -188,14 +188,14 @@ static void test_paused_queue_is_skipped_and_earns_no_credit(void **state)
     (void)state;
     push(200, 200, 200);
     start_worker("3,4,1");
-    atomic_store(&scheduler->control_block->pool_size, 100);
+    atomic_store(&engine->control_block->pool_size, 100);
     assert_ok(jobq_queue_pause(queue, "b", 1, /* ttl_ms */ 0));
-    assert_ok(jobq__control_read(scheduler));
+    assert_ok(jobq__control_read(engine));
     run_jobs(100, /* want */ 1);
     assert_int_equal(ran[B], 0);
     assert_ran(75, 0, 25, 1);
     assert_ok(jobq_queue_resume(queue, "b", 1));
-    assert_ok(jobq__control_read(scheduler));
+    assert_ok(jobq__control_read(engine));
     run_jobs(40, /* want */ 1);
     assert_ran(15, 20, 5, 2);
 }
@@ -247,7 +247,7 @@ static void test_workers_that_run_one_job_follow_the_weights(void **state)
     for (int n = 0; n < 400; n++) {
         start_worker("1,2,5");
         run_jobs(1, /* want */ 1);
-        assert_ok(jobq__exchange_run(scheduler, /* want */ 0, /* want_rescued */ 0));
+        assert_ok(jobq__exchange_run(engine, /* want */ 0, /* want_rescued */ 0));
         for (int i = 0; i < QUEUES; i++)
             total[i] += ran[i];
     }
@@ -287,8 +287,8 @@ static void start_behind_frozen_process(int64_t claim_ms)
     assert_ok(jobq__store_kv_read(queue->store, &claim));
     jobq__batch_free(&batch);
     start_worker("1000,1,1");
-    assert_ok(jobq__exchange_run(scheduler, /* want */ 1, /* want_rescued */ 0));
-    scheduler->weights->usage[A] = -2; /* it goes first, whichever queue was drawn */
+    assert_ok(jobq__exchange_run(engine, /* want */ 1, /* want_rescued */ 0));
+    engine->weights->usage[A] = -2; /* it goes first, whichever queue was drawn */
     push(0, 1, 0);
 }
 
@@ -306,13 +306,13 @@ static void test_waiting_for_a_short_claim_does_not_spin(void **state)
 
     (void)state;
     start_behind_frozen_process(1000);
-    assert_ok(jobq__exchange_run(scheduler, /* want */ 1, /* want_rescued */ 0));
-    assert_null(scheduler->jobs->prefetched.first);
+    assert_ok(jobq__exchange_run(engine, /* want */ 1, /* want_rescued */ 0));
+    assert_null(engine->jobs->prefetched.first);
     jobq__clock_freeze(false);
     started_ms = jobq__clock_mono_ms();
-    jobq__scheduler_wait_store(scheduler, /* timeout_ms */ 1000, /* wake_fd */ -1);
+    jobq__engine_wait_store(engine, /* timeout_ms */ 1000, /* wake_fd */ -1);
     assert_true(jobq__clock_mono_ms() - started_ms >= 5);
-    assert_true(scheduler->input.fetch.may_have_jobs);
+    assert_true(engine->input.fetch.may_have_jobs);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -336,10 +336,10 @@ static void test_timer_from_a_wrong_clock_is_corrected_at_once(void **state)
     assert_ok(jobq__store_advance_time(queue->store, 86400000));
     jobq__coordinator_catch_up(queue->store, jobq__slice_text("a"), /* timeout_ms */ 0);
     assert_ok(jobq__store_advance_time(queue->store, -86400000));
-    assert_ok(jobq__exchange_run(scheduler, /* want */ 0, /* want_rescued */ 0)); /* settles */
+    assert_ok(jobq__exchange_run(engine, /* want */ 0, /* want_rescued */ 0)); /* settles */
     assert_int_equal(jobq_queue_clear(queue, "a", 1, NULL, NULL), 1);
-    assert_ok(jobq__exchange_run(scheduler, /* want */ 1, /* want_rescued */ 0));
-    jobq__rounds_run_due(scheduler);
+    assert_ok(jobq__exchange_run(engine, /* want */ 1, /* want_rescued */ 0));
+    jobq__rounds_run_due(engine);
     assert_ok(jobq__store_advance_time(queue->store, 1000));
     run_jobs(1, /* want */ 1);
 }
@@ -360,16 +360,16 @@ static void test_cancelled_flow_leaves_a_paused_queue_within_seconds(void **stat
     assert_ok(jobq_flow_commit(flow));
     assert_ok(jobq_queue_pause(queue, "a", 1, /* ttl_ms */ 0));
     start_worker("1,1,1");
-    assert_ok(jobq__control_read(scheduler));
-    jobq__rounds_run_due(scheduler);
+    assert_ok(jobq__control_read(engine));
+    jobq__rounds_run_due(engine);
     cancel.flow = jobq__slice_text(jobq_flow_id(flow));
     assert_ok(jobq__flow_send(queue->store, &cancel));
     jobq_flow_free(flow);
     jobq_message_free(message);
     jobq__clock_shift(5000, 5000);
-    scheduler->now_ms = jobq__clock_mono_ms();
+    engine->now_ms = jobq__clock_mono_ms();
     for (int i = 0; i < 3; i++)
-        jobq__rounds_run_due(scheduler);
+        jobq__rounds_run_due(engine);
     assert_ok(jobq_queue_stats(queue, "a", 1, stats));
     assert_int_equal(stats[JOBQ_STAT_BACKLOG], 0);
 }
