@@ -2,11 +2,11 @@
 #include "worker/dispatcher/autoscale.h"
 
 #include "util/str.h"
-#include "worker/engine/active.h"
-#include "worker/engine/coordination.h"
-#include "worker/engine/demand.h"
+#include "worker/engine/children/demand.h"
 #include "worker/engine/engine.h"
 #include "worker/engine/event_queue.h"
+#include "worker/engine/fetch/active.h"
+#include "worker/engine/periodic/coordination.h"
 
 enum { CHECK_INTERVAL_MS = 1000 };
 

@@ -16,10 +16,10 @@
 #include "util/str.h"
 #include "worker/common/trace.h"
 #include "worker/dispatcher/results.h"
-#include "worker/engine/assign.h"
+#include "worker/engine/children/assign.h"
 #include "worker/engine/event_queue.h"
-#include "worker/engine/inflight.h"
-#include "worker/engine/job_table.h"
+#include "worker/engine/jobs/inflight.h"
+#include "worker/engine/jobs/job_table.h"
 
 enum { DEATH_TEXT_SIZE = JOBQ__FATAL_SIZE + 64 };
 

@@ -5,12 +5,12 @@
  */
 #include "worker/dispatcher/results.h"
 
-#include "worker/engine/accept.h"
-#include "worker/engine/assign.h"
-#include "worker/engine/failure_hooks.h"
-#include "worker/engine/job_table.h"
-#include "worker/engine/progress.h"
-#include "worker/engine/reconcile.h"
+#include "worker/engine/children/assign.h"
+#include "worker/engine/fetch/accept.h"
+#include "worker/engine/jobs/failure_hooks.h"
+#include "worker/engine/jobs/job_table.h"
+#include "worker/engine/jobs/progress.h"
+#include "worker/engine/settle/reconcile.h"
 
 /* The child's value is untrusted, because a handler can corrupt shared memory. */
 static int64_t clamp_end_time(const jobq__engine *engine, const jobq__inflight *inflight,

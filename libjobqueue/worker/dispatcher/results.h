@@ -5,7 +5,7 @@
 #ifndef JOBQ_WORKER_DISPATCHER_RESULTS_H
 #define JOBQ_WORKER_DISPATCHER_RESULTS_H
 
-#include "worker/engine/children.h"
+#include "worker/engine/children/children.h"
 #include "worker/engine/state.h"
 
 /* Reads the children's new results, and queues them to be written to the store. */

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "util/alloc.h"
-#include "worker/engine/encode.h"
-#include "worker/engine/job_table.h"
+#include "worker/engine/children/encode.h"
+#include "worker/engine/jobs/job_table.h"
 
 enum { EVENTS_MAX = 256 };
 /* A child that has been fully busy for this long (saturated_for_ms) will not read an event soon. */

@@ -9,7 +9,7 @@
 #define JOBQ_WORKER_ENGINE_EVENT_QUEUE_H
 
 #include "worker/common/event.h"
-#include "worker/engine/children.h"
+#include "worker/engine/children/children.h"
 #include "worker/engine/state.h"
 
 /* An encoded event waiting for a free child. */

@@ -10,7 +10,7 @@
 #ifndef JOBQ_WORKER_ENGINE_EXCHANGE_H
 #define JOBQ_WORKER_ENGINE_EXCHANGE_H
 
-#include "worker/engine/inflight.h"
+#include "worker/engine/jobs/inflight.h"
 #include "worker/engine/state.h"
 
 /* Makes one exchange, which fetches up to `want` jobs. With 0, it only writes. Returns 0 or an

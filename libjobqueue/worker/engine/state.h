@@ -6,8 +6,8 @@
 #define JOBQ_WORKER_ENGINE_STATE_H
 
 #include "core/metrics/metrics.h"
+#include "worker/engine/fetch/prefetch.h"
 #include "worker/engine/policy.h"
-#include "worker/engine/prefetch.h"
 #include "worker/log/logger.h"
 
 typedef struct {

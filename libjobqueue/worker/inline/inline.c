@@ -22,14 +22,14 @@
 #include "worker/common/handlers.h"
 #include "worker/common/readiness.h"
 #include "worker/common/signals.h"
-#include "worker/engine/control.h"
+#include "worker/engine/control/control.h"
 #include "worker/engine/event_queue.h"
 #include "worker/engine/exchange.h"
-#include "worker/engine/heartbeat.h"
-#include "worker/engine/job_table.h"
+#include "worker/engine/jobs/job_table.h"
+#include "worker/engine/jobs/write_ahead.h"
 #include "worker/engine/outage.h"
-#include "worker/engine/settlement.h"
-#include "worker/engine/write_ahead.h"
+#include "worker/engine/periodic/heartbeat.h"
+#include "worker/engine/settle/settlement.h"
 
 enum { EXIT_MEMORY = 12 }; /* the exit code at the memory limit, as in Laravel */
 

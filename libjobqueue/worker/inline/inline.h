@@ -19,7 +19,7 @@
 #include "worker/common/memory.h"
 #include "worker/common/readiness.h"
 #include "worker/engine/engine.h"
-#include "worker/engine/inflight.h"
+#include "worker/engine/jobs/inflight.h"
 
 /* ---- the timer ------------------------------------------------------------------------------- */
 

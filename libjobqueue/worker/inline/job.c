@@ -8,12 +8,12 @@
 #include "worker/common/handlers.h"
 #include "worker/common/readiness.h"
 #include "worker/common/trace.h"
-#include "worker/engine/accept.h"
-#include "worker/engine/control.h"
+#include "worker/engine/control/control.h"
 #include "worker/engine/exchange.h"
-#include "worker/engine/heartbeat.h"
-#include "worker/engine/job_table.h"
-#include "worker/engine/progress.h"
+#include "worker/engine/fetch/accept.h"
+#include "worker/engine/jobs/job_table.h"
+#include "worker/engine/jobs/progress.h"
+#include "worker/engine/periodic/heartbeat.h"
 #include "worker/inline/inline.h"
 
 /* Returns NULL once the worker has finished. */

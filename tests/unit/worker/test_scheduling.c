@@ -22,13 +22,13 @@
 #include "util/clock.h"
 #include "worker/common/handlers.h"
 #include "worker/dispatcher/results.h"
-#include "worker/engine/assign.h"
-#include "worker/engine/demand.h"
+#include "worker/engine/children/assign.h"
+#include "worker/engine/children/demand.h"
 #include "worker/engine/engine.h"
 #include "worker/engine/exchange.h"
-#include "worker/engine/heartbeat.h"
-#include "worker/engine/job_table.h"
-#include "worker/engine/write_ahead.h"
+#include "worker/engine/jobs/job_table.h"
+#include "worker/engine/jobs/write_ahead.h"
+#include "worker/engine/periodic/heartbeat.h"
 #include "worker/prepare.h"
 
 enum { LEASE_MS = 30000, CHILDREN = 2, LARGE_BODY = 200 * 1024 };
