@@ -8,8 +8,8 @@
 #include "util/clock.h"
 #include "util/error.h"
 #include "worker/child/child.h"
-#include "worker/common/signals.h"
 #include "worker/inline/inline.h"
+#include "worker/process/signals.h"
 #include <jobqueue/sys/binding.h>
 
 /* ---- called in a process that runs handlers -------------------------------------------------- */

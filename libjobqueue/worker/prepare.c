@@ -6,9 +6,9 @@
 #include "util/error.h"
 #include "util/os/fork.h"
 #include "util/os/platform.h"
-#include "worker/common/options.h"
-#include "worker/common/readiness.h"
+#include "worker/application/options.h"
 #include "worker/inline/inline.h"
+#include "worker/process/readiness.h"
 #include <jobqueue/sys/binding.h>
 #include <string.h>
 

@@ -6,7 +6,7 @@
 #ifndef JOBQ_WORKER_PREPARE_H
 #define JOBQ_WORKER_PREPARE_H
 
-#include "worker/common/worker_state.h"
+#include "worker/application/worker_state.h"
 
 /* Sets the options, queues and id for a new run, and frees the state of the previous one.
  * `overrides` (may be NULL) take precedence over the worker's options. A `single_job` run handles

@@ -10,9 +10,9 @@
 
 #include "util/error.h"
 #include "util/os/platform.h"
-#include "worker/common/signals.h"
 #include "worker/inline/inline.h"
 #include "worker/prepare.h"
+#include "worker/process/signals.h"
 
 /* run_next is one call in the application's own loop. By default it therefore returns an error
  * after this many consecutive store failures, instead of waiting until the store is back. */

@@ -12,12 +12,12 @@
  */
 #include "util/error.h"
 #include "worker/child/child.h"
-#include "worker/common/signals.h"
 #include "worker/inline/inline.h"
 #include "worker/master/master.h"
-#include "worker/pools/channel.h"
-#include "worker/pools/pools.h"
 #include "worker/prepare.h"
+#include "worker/process/signals.h"
+#include "worker/supervisor/channel.h"
+#include "worker/supervisor/pools.h"
 #include <jobqueue/sys/binding.h>
 #include <jobqueue/sys/pools.h>
 #include <string.h>

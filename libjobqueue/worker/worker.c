@@ -10,10 +10,10 @@
 #include "util/alloc.h"
 #include "util/error.h"
 #include "util/os/fork.h"
-#include "worker/common/handlers.h"
+#include "worker/application/handlers.h"
 #include "worker/log/sink.h"
-#include "worker/pools/channel.h"
 #include "worker/prepare.h"
+#include "worker/supervisor/channel.h"
 
 enum { ROLE_NOT_STARTED = -1 };
 

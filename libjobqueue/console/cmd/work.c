@@ -13,8 +13,8 @@
 #include "config/settings.h"
 #include "console/format/print.h"
 #include "console/options.h"
-#include "worker/pools/channel.h"
-#include "worker/pools/pools.h"
+#include "worker/supervisor/channel.h"
+#include "worker/supervisor/pools.h"
 
 /* ---- what the binding calls for --reload ----------------------------------------------------- */
 

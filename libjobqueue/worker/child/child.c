@@ -22,11 +22,11 @@
 #include "util/os/platform.h"
 #include "util/os/process.h"
 #include "util/str.h"
-#include "worker/common/connections.h"
-#include "worker/common/handlers.h"
-#include "worker/common/signals.h"
-#include "worker/common/spawn.h"
-#include "worker/common/trace.h"
+#include "worker/application/handlers.h"
+#include "worker/process/connections.h"
+#include "worker/process/signals.h"
+#include "worker/process/spawn.h"
+#include "worker/process/trace.h"
 
 enum { OOM_SCORE_INCREASE = 200, OOM_SCORE_MAX = 1000 };
 

@@ -8,8 +8,8 @@
 
 #include <pthread.h>
 
-#include "worker/common/event.h"
-#include "worker/common/memory.h"
+#include "worker/application/event.h"
+#include "worker/process/memory.h"
 
 enum { JOBQ__CHILD_CONNECTIONS = 8 };
 

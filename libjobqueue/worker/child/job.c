@@ -14,10 +14,10 @@
 #include "util/clock.h"
 #include "util/error.h"
 #include "util/str.h"
+#include "worker/application/decode.h"
+#include "worker/application/handlers.h"
 #include "worker/child/child.h"
-#include "worker/common/decode.h"
-#include "worker/common/handlers.h"
-#include "worker/common/signals.h"
+#include "worker/process/signals.h"
 
 enum { RESULT_RETAINED_MAX = 65536 }; /* a larger encoding buffer is freed after use */
 

@@ -14,12 +14,12 @@
 #include <jobqueue/sys/array.h>
 
 #include "util/str.h"
-#include "worker/common/trace.h"
 #include "worker/dispatcher/results.h"
 #include "worker/engine/children/assign.h"
 #include "worker/engine/event_queue.h"
 #include "worker/engine/jobs/inflight.h"
 #include "worker/engine/jobs/job_table.h"
+#include "worker/process/trace.h"
 
 enum { DEATH_TEXT_SIZE = JOBQ__FATAL_SIZE + 64 };
 

@@ -16,7 +16,6 @@
 #include "util/clock.h"
 #include "util/os/platform.h"
 #include "util/os/process.h"
-#include "worker/common/readiness.h"
 #include "worker/dispatcher/autoscale.h"
 #include "worker/dispatcher/results.h"
 #include "worker/engine/children/assign.h"
@@ -30,6 +29,7 @@
 #include "worker/engine/outage.h"
 #include "worker/engine/periodic/heartbeat.h"
 #include "worker/engine/state.h"
+#include "worker/process/readiness.h"
 
 typedef struct {
     pid_t pid;            /* of the master */

@@ -8,7 +8,7 @@
 #ifndef JOBQ_WORKER_ENGINE_EVENT_QUEUE_H
 #define JOBQ_WORKER_ENGINE_EVENT_QUEUE_H
 
-#include "worker/common/event.h"
+#include "worker/application/event.h"
 #include "worker/engine/children/children.h"
 #include "worker/engine/state.h"
 

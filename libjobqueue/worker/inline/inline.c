@@ -18,10 +18,8 @@
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
-#include "worker/common/decode.h"
-#include "worker/common/handlers.h"
-#include "worker/common/readiness.h"
-#include "worker/common/signals.h"
+#include "worker/application/decode.h"
+#include "worker/application/handlers.h"
 #include "worker/engine/control/control.h"
 #include "worker/engine/event_queue.h"
 #include "worker/engine/exchange.h"
@@ -30,6 +28,8 @@
 #include "worker/engine/outage.h"
 #include "worker/engine/periodic/heartbeat.h"
 #include "worker/engine/settle/settlement.h"
+#include "worker/process/readiness.h"
+#include "worker/process/signals.h"
 
 enum { EXIT_MEMORY = 12 }; /* the exit code at the memory limit, as in Laravel */
 

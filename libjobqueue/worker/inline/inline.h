@@ -15,11 +15,11 @@
 #include "driver/driver.h"
 #include "util/clock.h"
 #include "util/os/platform.h"
-#include "worker/common/event.h"
-#include "worker/common/memory.h"
-#include "worker/common/readiness.h"
+#include "worker/application/event.h"
 #include "worker/engine/engine.h"
 #include "worker/engine/jobs/inflight.h"
+#include "worker/process/memory.h"
+#include "worker/process/readiness.h"
 
 /* ---- the timer ------------------------------------------------------------------------------- */
 

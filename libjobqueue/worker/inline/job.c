@@ -5,9 +5,7 @@
  */
 #include "util/clock.h"
 #include "util/error.h"
-#include "worker/common/handlers.h"
-#include "worker/common/readiness.h"
-#include "worker/common/trace.h"
+#include "worker/application/handlers.h"
 #include "worker/engine/control/control.h"
 #include "worker/engine/exchange.h"
 #include "worker/engine/fetch/accept.h"
@@ -15,6 +13,8 @@
 #include "worker/engine/jobs/progress.h"
 #include "worker/engine/periodic/heartbeat.h"
 #include "worker/inline/inline.h"
+#include "worker/process/readiness.h"
+#include "worker/process/trace.h"
 
 /* Returns NULL once the worker has finished. */
 static inline struct jobq__inline *state_of(const jobq_job *job)

@@ -15,9 +15,9 @@
 
 #include "util/clock.h"
 #include "util/str.h"
-#include "worker/common/readiness.h"
-#include "worker/common/signals.h"
 #include "worker/inline/inline.h"
+#include "worker/process/readiness.h"
+#include "worker/process/signals.h"
 
 void jobq__inline_begin_drain(struct jobq__inline *state)
 {

@@ -8,7 +8,7 @@
 #ifndef JOBQ_WORKER_LOG_LOGGER_H
 #define JOBQ_WORKER_LOG_LOGGER_H
 
-#include "worker/common/worker_state.h"
+#include "worker/application/worker_state.h"
 #include "worker/log/output.h"
 
 typedef struct jobq__logger jobq__logger;

@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "util/error.h"
-#include "worker/common/worker_state.h"
+#include "worker/application/worker_state.h"
 
 static int check_not_running(const jobq_worker *worker)
 {

@@ -13,9 +13,9 @@
 #include "util/os/process.h"
 #include "util/str.h"
 #include "worker/child/child.h"
-#include "worker/common/connections.h"
 #include "worker/master/master.h"
 #include "worker/master/safe_fork.h"
+#include "worker/process/connections.h"
 
 enum {
     BACKOFF_FIRST_MS = 50,

@@ -8,10 +8,10 @@
 
 #include "util/error.h"
 #include "util/os/fork.h"
-#include "worker/common/readiness.h"
-#include "worker/common/signals.h"
 #include "worker/dispatcher/dispatcher.h"
 #include "worker/master/safe_fork.h"
+#include "worker/process/readiness.h"
+#include "worker/process/signals.h"
 
 enum {
     FIRST_WATCHDOG_MS = 10000, /* time for a new dispatcher to show that it is alive */

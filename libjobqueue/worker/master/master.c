@@ -13,11 +13,11 @@
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
-#include "worker/common/handlers.h"
-#include "worker/common/signals.h"
-#include "worker/common/spawn.h"
-#include "worker/common/worker_state.h"
+#include "worker/application/handlers.h"
+#include "worker/application/worker_state.h"
 #include "worker/master/preflight.h"
+#include "worker/process/signals.h"
+#include "worker/process/spawn.h"
 
 enum { SUSPENDED_MS = 3000 }; /* a longer iteration means that the master was suspended */
 

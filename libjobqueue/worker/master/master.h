@@ -5,11 +5,11 @@
 #ifndef JOBQ_WORKER_MASTER_MASTER_H
 #define JOBQ_WORKER_MASTER_MASTER_H
 
-#include "worker/common/readiness.h"
 #include "worker/log/capture.h"
 #include "worker/master/dispatcher_process.h"
-#include "worker/pools/supervisor.h"
-#include "worker/pools/watch.h"
+#include "worker/process/readiness.h"
+#include "worker/supervisor/supervisor.h"
+#include "worker/supervisor/watch.h"
 
 /* The longest sleep of the main loop while jobs are running, and while none are. */
 enum { JOBQ__TICK_MS = 50, JOBQ__IDLE_TICK_MS = 1000 };

@@ -19,8 +19,8 @@
 #include "util/os/platform.h"
 #include "util/os/process.h"
 #include "util/str.h"
-#include "worker/common/connections.h"
-#include "worker/common/worker_state.h"
+#include "worker/application/worker_state.h"
+#include "worker/process/connections.h"
 
 /* ---- finding open connections ---------------------------------------------------------------- */
 

@@ -10,10 +10,10 @@
 #include <unistd.h>
 
 #include "util/os/launch.h"
-#include "worker/common/handlers.h"
+#include "worker/application/handlers.h"
 #include "worker/master/master.h"
-#include "worker/pools/channel.h"
-#include "worker/pools/pools.h"
+#include "worker/supervisor/channel.h"
+#include "worker/supervisor/pools.h"
 
 /* False if the worker was also told to stop for good, as by SIGTERM. */
 static bool is_restarting(const jobq__master *master)

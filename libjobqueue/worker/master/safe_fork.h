@@ -9,7 +9,7 @@
 #include <string.h>
 #include <sys/wait.h>
 
-#include "worker/common/worker_state.h"
+#include "worker/application/worker_state.h"
 
 /* Returns as fork() does. The new process has all signals blocked, and must unblock them after
  * installing its own handlers. */

@@ -10,9 +10,9 @@
 #include <signal.h>
 
 #include "util/str.h"
-#include "worker/common/signals.h"
 #include "worker/master/master.h"
-#include "worker/pools/channel.h"
+#include "worker/process/signals.h"
+#include "worker/supervisor/channel.h"
 
 /* ---- logging the status ---------------------------------------------------------------------- */
 

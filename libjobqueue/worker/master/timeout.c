@@ -8,8 +8,8 @@
 #include <signal.h>
 
 #include "util/os/platform.h"
-#include "worker/common/signals.h"
 #include "worker/master/master.h"
+#include "worker/process/signals.h"
 
 enum { TRACE_LIMIT_MS = 500 };
 

@@ -10,7 +10,7 @@
 
 #include "util/clock.h"
 #include "util/os/fd.h"
-#include "worker/common/signals.h"
+#include "worker/process/signals.h"
 
 static void start_idle(pool *p, const char *options)
 {

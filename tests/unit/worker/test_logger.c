@@ -17,7 +17,7 @@
 #include <unistd.h>
 
 #include "util/clock.h"
-#include "worker/common/event.h"
+#include "worker/application/event.h"
 #include "worker/log/formatter.h"
 
 /* A logger that writes to a pipe. `delivery` is the job being logged, and `control_block` is the

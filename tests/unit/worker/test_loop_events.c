@@ -9,7 +9,7 @@
 
 #include <jobqueue/jobqueue.h>
 
-#include "worker/common/event.h"
+#include "worker/application/event.h"
 
 enum { SLEEP_MS = 1000 }; /* the option's default */
 

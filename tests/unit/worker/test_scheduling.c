@@ -20,7 +20,7 @@
 #include "harness/scripted.h"
 #include "util/alloc.h"
 #include "util/clock.h"
-#include "worker/common/handlers.h"
+#include "worker/application/handlers.h"
 #include "worker/dispatcher/results.h"
 #include "worker/engine/children/assign.h"
 #include "worker/engine/children/demand.h"

@@ -12,10 +12,10 @@
 
 #include "util/os/fd.h"
 #include "util/os/platform.h"
-#include "worker/common/handlers.h"
-#include "worker/common/memory.h"
-#include "worker/common/signals.h"
+#include "worker/application/handlers.h"
 #include "worker/prepare.h"
+#include "worker/process/memory.h"
+#include "worker/process/signals.h"
 
 typedef struct {
     jobq_queue *queue;

@@ -22,7 +22,7 @@
 #include "orchestration/steps/progress.h"
 #include "util/alloc.h"
 #include "util/rng.h"
-#include "worker/common/handlers.h"
+#include "worker/application/handlers.h"
 #include "worker/engine/jobs/failure_hooks.h"
 #include "worker/engine/jobs/job_table.h"
 #include "worker/engine/jobs/write_ahead.h"

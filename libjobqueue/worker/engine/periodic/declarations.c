@@ -18,7 +18,7 @@
 #include "api/limits/declared.h"
 #include "util/clock.h"
 #include "util/error.h"
-#include "worker/common/schedules.h"
+#include "worker/application/schedules.h"
 #include "worker/engine/outage.h"
 
 /* Never exceeds the time between lease renewals. */

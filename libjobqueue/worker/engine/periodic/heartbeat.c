@@ -6,8 +6,8 @@
 
 #include "core/control/worker_status.h"
 #include "util/os/platform.h"
-#include "worker/common/handlers.h"
-#include "worker/common/schedules.h"
+#include "worker/application/handlers.h"
+#include "worker/application/schedules.h"
 #include "worker/engine/children/children.h"
 #include "worker/engine/children/demand.h"
 #include "worker/engine/control/control.h"
