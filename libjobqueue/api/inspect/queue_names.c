@@ -6,7 +6,6 @@
 
 #include <string.h>
 
-#include <jobqueue/control.h>
 #include <jobqueue/inspect.h>
 
 #include "core/queue.h"

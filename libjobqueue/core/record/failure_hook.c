@@ -4,9 +4,10 @@
 #include <string.h>
 
 #include "core/record/id.h"
-#include "core/retry/retry.h"
+#include "core/record/reason.h"
 #include "driver/common/queue_tag.h"
 #include "driver/driver.h"
+#include "payload/header.h"
 
 enum { BODY_MAX = 4096, REASON_MAX = JOBQ_ID_SIZE }; /* in bytes */
 
