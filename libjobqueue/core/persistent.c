@@ -92,7 +92,7 @@ static bool has_expired(const jobq__store *store, int64_t now_ms)
 }
 
 /* Closes the expired connections that no handle uses. A closed store stays for as long as it has
- * the dashboard's counts or its database's id (view.c), which take a connection to find out. */
+ * the dashboard's counts or its database's id (for views), which take a connection to find out. */
 static void close_expired(jobq_connection_cache *cache, int64_t now_ms)
 {
     for (size_t i = cache->count; i-- > 0;) {

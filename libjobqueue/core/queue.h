@@ -58,7 +58,7 @@ typedef struct {
     int64_t describe_at_mono_ms;   /* when that list is next written to the record */
 } jobq__spare_worker;
 
-/* The pause cache of jobq_queue_reserve (see pauses.h). */
+/* The pause cache of jobq_queue_reserve (see control/pauses.h). */
 typedef struct {
     jobq_batch batch;
     const jobq_pause *first; /* the list of pauses, allocated in `batch`; NULL if none */

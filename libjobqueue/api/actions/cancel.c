@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * Cancels the selected jobs, many per store call. A waiting job becomes dead, and a reserved one
- * gets a cancel request. A job with pending undos bypasses the batch, and is made to run them.
+ * gets a cancel request (../README.md has the whole path). A job with pending undos bypasses the
+ * batch, and is made to run them.
  */
 #include <string.h>
 

@@ -76,9 +76,8 @@ enum {
 
 /* Sets *allowed to whether the jobs of workers with an expired lease may be rescued.
  *
- * It sleeps through the grace period (core/rescue.h). Otherwise a short-lived caller, such as
- * `queue:work --once`, would exit each time before the period ends, and the jobs would never be
- * rescued. */
+ * It sleeps through the grace period, for the sake of short-lived callers such as `queue:work
+ * --once` (core/rescue.h). */
 static int await_rescue(jobq_queue *queue, const jobq_slice *names, size_t count, int64_t lease_ms,
                         int64_t *store_now_ms, bool *allowed)
 {

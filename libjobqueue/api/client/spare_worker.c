@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The life of the spare worker:
+ * Registers, renews and abandons the spare worker. For example:
  *
  *     call                    effect                                       spare afterwards
  *     reserve, queue empty    registers the worker W1                      W1

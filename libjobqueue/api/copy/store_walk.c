@@ -43,7 +43,7 @@ int jobq__walk_state(jobq__stored_queue queue, uint8_t state, bool brief,
 
 /* A delayed job is listed as ready once it is due. Delayed jobs come first, so a job that becomes
  * due meanwhile may be visited twice, but is never missed. Reserved jobs are left out, because
- * copy_jobs.c finds them through their workers. */
+ * without a live worker they are listed as ready. */
 int jobq__walk_jobs(jobq__stored_queue queue, unsigned skipped_states, bool brief,
                     jobq__job_page_visitor *visit, void *context)
 {

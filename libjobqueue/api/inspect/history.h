@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Presents the summaries in the history (core/metrics/history.h) as ordinary done jobs, so that they can be
- * listed and filtered like the others. `name` is the name of a queue, or NULL for all.
+ * Presents the summaries in the history (core/metrics/history.h) as ordinary done jobs, so that
+ * they can be listed and filtered like the others. `name` is the name of a queue, or NULL for all.
  */
 #ifndef JOBQ_API_INSPECT_HISTORY_H
 #define JOBQ_API_INSPECT_HISTORY_H

@@ -69,7 +69,7 @@ static const jobq_state listing_order[STAGES] = {
  *
  * No order finds every job, because jobs move both ways between ready and blocked, and return for
  * retries. For example, a blocked job is missed if it becomes ready after the ready stage and stays
- * there. Actions therefore repeat their scans (passes.h). */
+ * there. Actions therefore repeat their scans (api/actions/passes.h). */
 static const jobq_state lifecycle_order[STAGES] = {
     JOBQ_DELAYED, JOBQ_READY, JOBQ_BLOCKED, JOBQ_RESERVED, JOBQ_DEAD, JOBQ_DONE, JOBQ_DONE};
 
@@ -471,7 +471,7 @@ static void consume_job(jobq_scan *scan, const jobq_info *job)
     scan->scanned++;
 }
 
-/* Whether the job died before the period that `newer_than` selects. Dead jobs come newest first, so
+/* Whether the job died before the period that the filter selects. Dead jobs come newest first, so
  * none after it can match either. A custom test replaces the filter, and must see every job. */
 static bool died_before_range(const jobq__selection *selection, const jobq_record *job)
 {

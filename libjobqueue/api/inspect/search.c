@@ -42,8 +42,8 @@ typedef struct {
     /* False if the text has a digit or "@". It is then probably an id or an address, and must not
      * select the jobs of a longer one. */
     bool matches_parts;
-    /* A short number is not searched for in stack traces or in an envelope (core/record/info.h). They
-     * are full of time limits, counters and line numbers. */
+    /* A short number is not searched for in stack traces or in an envelope (core/record/info.h).
+     * They are full of time limits, counters and line numbers. */
     bool is_short_number;
     int nesting; /* the number of encodings around the bytes that are being searched */
     /* 0 = not found yet, 1 = found, or an error code. The search_* functions leave their result

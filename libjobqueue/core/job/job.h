@@ -69,7 +69,7 @@ struct jobq_job {
      * worker need not replace this process. */
     bool cooperative;
     int64_t timeout_reset_mono_ms; /* when the timeout was last restarted; 0 = never */
-    jobq_slice revision;           /* encoded (revision.h) */
+    jobq_slice revision;           /* see core/retry/revision.h */
     jobq__job_error job_error;     /* the handler's exception; set by jobq_job_set_error */
     /* With JOBQ__CAUSE_EARLIER_ATTEMPT, `previous_error` is the error of that attempt. */
     jobq__cause cause;
@@ -93,7 +93,7 @@ struct jobq_job {
 
     /* ---- set only if the handler uses steps -------------------------------------------------- */
 
-    struct jobq__steps *steps; /* NULL until the first step (steps/store.h) */
+    struct jobq__steps *steps; /* NULL until the first step (api/steps/) */
     const char *running_step;  /* names the step whose function is running, or is NULL */
     int64_t step_backoff_ms;   /* the retry delay if running_step is interrupted */
     /* A running step that has no record in the store yet. The worker includes it in its status, so

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * Lets a running handler report its progress and set its result. Both are kept in the jobq_job, and
- * are stored as one encoded value (result.h). Progress is passed at once to the job's owner. The
- * result is stored when the job ends.
+ * are stored as one encoded value (core/record/result.h). Progress is passed at once to the job's
+ * owner. The result is stored when the job ends.
  */
 #include <jobqueue/sys/worker.h>
 #include <string.h>

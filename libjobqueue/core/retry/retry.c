@@ -64,8 +64,6 @@ int64_t jobq__backoff_add_jitter(int64_t delay_ms, double jitter, double random)
  * That timeout is paused while another live worker has the handler. Two of the job's counters
  * measure it: snoozed_since_ms is when the timeout was last started or resumed, or 0 while it is
  * paused, and snoozed_for_ms is how much of it had elapsed before. */
-
-/* Updates out->counters. */
 static void snooze_job(const jobq__policy *policy, const jobq__attempt_end *end, int64_t now_ms,
                        jobq__disposition *out)
 {

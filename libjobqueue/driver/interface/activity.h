@@ -14,8 +14,8 @@ enum { JOBQ_ACTIVITY_METRICS = 3 };
 /* A result of add_activity: it has stored the entries, but the server is out of memory. */
 enum { JOBQ_ACTIVITY_STORE_FULL = 1 };
 
-/* An entry of the activity log (core/metrics/activity_log.h). For example, one entry has a queue's backlog
- * in one minute. The kind determines what the numbers mean. No slice is absent.
+/* An entry of the activity log (core/metrics/activity_log.h). For example, one entry has a queue's
+ * backlog in one minute. The kind determines what the numbers mean. No slice is absent.
  *
  * An entry is identified by its kind, queue, time and label. Adding an entry that exists adds the
  * sums, keeps the greater peak and replaces the data. */
