@@ -67,12 +67,12 @@ compile() { # DIRECTORY SOURCE
 
 @test "a cycle of calls within a layer is rejected" {
     compile api/client 'void list(void); void push(void) { list(); }'
-    compile api/admin 'void list(void) {}'
+    compile api/inspect 'void list(void) {}'
     tools/check/includes build
 
-    compile api/admin 'void push(void); void list(void) { push(); }'
+    compile api/inspect 'void push(void); void list(void) { push(); }'
     run -1 tools/check/includes build
-    output_matches '^dependency cycle: .*api/admin/a.c uses push'
+    output_matches '^dependency cycle: .*api/inspect/a.c uses push'
     output_matches '^dependency cycle: .*api/client/a.c uses list'
 }
 
