@@ -57,17 +57,6 @@ int jobq_queue_stats(jobq_queue *queue, const char *name, size_t n, int64_t *val
 
 enum { MINUTE_MS = 60000, MINUTES_MAX = 1440 };
 
-const char *jobq_metric_name(jobq_metric field)
-{
-    static const char *const names[JOBQ_METRICS] = {
-        [JOBQ_METRIC_PUSHED] = "pushed",      [JOBQ_METRIC_DONE] = "done",
-        [JOBQ_METRIC_FAILED] = "failed",      [JOBQ_METRIC_RETRIED] = "retried",
-        [JOBQ_METRIC_CRASHED] = "crashed",    [JOBQ_METRIC_RELEASED] = "released",
-        [JOBQ_METRIC_TIMED_OUT] = "timed_out"};
-
-    return (unsigned)field < JOBQ_METRICS ? names[field] : "unknown";
-}
-
 /* A minute is stored as several entries, which their one-byte labels number. */
 static void read_counters(const jobq_activity *entry, jobq_metrics *minute)
 {

@@ -24,6 +24,17 @@ enum {
 
 /* ---- the stored form ------------------------------------------------------------------------- */
 
+const char *jobq_metric_name(jobq_metric field)
+{
+    static const char *const names[JOBQ_METRICS] = {
+        [JOBQ_METRIC_PUSHED] = "pushed",      [JOBQ_METRIC_DONE] = "done",
+        [JOBQ_METRIC_FAILED] = "failed",      [JOBQ_METRIC_RETRIED] = "retried",
+        [JOBQ_METRIC_CRASHED] = "crashed",    [JOBQ_METRIC_RELEASED] = "released",
+        [JOBQ_METRIC_TIMED_OUT] = "timed_out"};
+
+    return (unsigned)field < JOBQ_METRICS ? names[field] : "unknown";
+}
+
 /* The counters that almost every job changes come first, so that they share one entry. */
 int64_t *jobq__metrics_counter(jobq_metrics *metrics, size_t number)
 {

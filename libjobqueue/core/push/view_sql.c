@@ -26,7 +26,8 @@ enum { DATABASE_ID, DATABASE_VERSION, DATABASE_NAME }; /* the columns of sql->da
 
 /* ---- statements ------------------------------------------------------------------------------ */
 
-void jobq__view_keep_error(jobq__view_op *op, int rc)
+/* Fails the operation if `rc` is its first error. */
+static void keep_error(jobq__view_op *op, int rc)
 {
     if (op->error == 0 && rc < 0)
         op->error = rc;
@@ -67,7 +68,7 @@ static void build_statement(jobq__view_op *op, jobq_tx_params *params)
     params->out = &op->memory;
     params->database = &store->database;
     if (!op->error)
-        jobq__view_keep_error(op, store->driver->tx_statement(op->connection->builder, params));
+        keep_error(op, store->driver->tx_statement(op->connection->builder, params));
 }
 
 jobq_statement jobq__view_build_push(jobq__view_op *op, const jobq_push *item, bool is_simple)
@@ -84,16 +85,16 @@ void jobq__view_execute(jobq__view_op *op, jobq_statement statement)
 
     jobq__buf_reset(&op->rows.values);
     if (!op->error && (op->text.failed || op->params.failed))
-        jobq__view_keep_error(op, jobq__error_nomem());
+        keep_error(op, jobq__error_nomem());
     if (!op->error) /* rewrite the placeholders in the style of the application's client */
-        jobq__view_keep_error(
-            op, jobq__statement_adapt(&op->memory.arena, connection->placeholders, &statement));
+        keep_error(op,
+                   jobq__statement_adapt(&op->memory.arena, connection->placeholders, &statement));
     if (!op->error && !connection->execute(connection->user_data, &statement, &op->rows))
-        jobq__view_keep_error(
+        keep_error(
             op, jobq__error_set(JOBQ_ECALLBACK,
                                 "cannot push: a statement failed on the application's connection"));
     if (!op->error && op->rows.values.failed)
-        jobq__view_keep_error(op, jobq__error_nomem());
+        keep_error(op, jobq__error_nomem());
     jobq__buf_reset(&op->text);
     jobq__buf_reset(&op->params);
     op->bytes = 0;
@@ -147,7 +148,7 @@ jobq_slice jobq__view_bytes(jobq__view_op *op, jobq_batch *out)
     unsigned char *bytes = hex.p ? jobq_batch_alloc(out, hex.n / 2 + 1) : NULL;
 
     if (hex.p && !bytes)
-        jobq__view_keep_error(op, jobq__error_nomem());
+        keep_error(op, jobq__error_nomem());
     for (size_t i = 0; bytes && i < hex.n / 2; i++) {
         const char *digits = (const char *)hex.p + 2 * i;
 
@@ -159,7 +160,7 @@ jobq_slice jobq__view_bytes(jobq__view_op *op, jobq_batch *out)
 void jobq__view_reject_result(jobq__view_op *op)
 {
     if (!op->error)
-        jobq__view_keep_error(
+        keep_error(
             op, jobq__error_set(JOBQ_EPROTO,
                                 "cannot push: the application's connection returned an unexpected "
                                 "result; it must return all rows, each as a list of values"));
@@ -207,7 +208,7 @@ static void identify_store(jobq__view_op *op)
     jobq_queue *parent = op->connection->parent;
     const bool was_open = jobq__store_is_open(parent->store);
 
-    jobq__view_keep_error(op, jobq__store_identify(parent->store, &parent->store->database));
+    keep_error(op, jobq__store_identify(parent->store, &parent->store->database));
     disconnect_unless_was_open(parent->store, was_open);
 }
 
@@ -271,7 +272,7 @@ int64_t jobq__view_verify_database(jobq__view_op *op)
         is_same = verify_server_database(op, id, version);
     jobq__view_set_same_database(connection, is_same);
     if (!is_same && !op->error)
-        jobq__view_keep_error(
+        keep_error(
             op, jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, store->driver->name, 0,
                                        "cannot push through a connection to the database %s: the "
                                        "workers read %s",
@@ -288,7 +289,7 @@ static void create_schema(jobq__view_op *op)
         const size_t length = op->connection->sql->statement_length(rest);
 
         if (length == 0) /* a statement remains, so only an allocation can have failed */
-            jobq__view_keep_error(op, jobq__error_nomem());
+            keep_error(op, jobq__error_nomem());
         jobq__view_run_text(op, jobq__slice(rest, length));
         rest += length;
     }
@@ -316,7 +317,7 @@ static void ensure_schema(jobq__view_op *op)
         return;
     }
     /* This fails if the schema is missing or its version is incompatible. */
-    jobq__view_keep_error(op, jobq__schema_require(schema, store->driver->name, store->masked_dsn));
+    keep_error(op, jobq__schema_require(schema, store->driver->name, store->masked_dsn));
 }
 
 void jobq__view_begin_unchecked(jobq__view_op *op, jobq__view_connection *connection)

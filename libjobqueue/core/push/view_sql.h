@@ -53,9 +53,6 @@ typedef struct {
     jobq_rows rows; /* the result of the last statement */
 } jobq__view_op;
 
-/* Fails the operation if `rc` is its first error. */
-void jobq__view_keep_error(jobq__view_op *op, int rc);
-
 /* Each adds a parameter to the next statement. */
 void jobq__view_bind(jobq__view_op *op, jobq_param param);
 void jobq__view_bind_text(jobq__view_op *op, jobq_slice text);

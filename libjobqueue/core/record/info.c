@@ -102,7 +102,8 @@ jobq_info *jobq__info_from_push(const jobq_push *push, jobq_state state)
 
 /* ---- fields ---------------------------------------------------------------------------------- */
 
-const jobq__header *jobq__info_header(const jobq_info *const_info)
+/* Returns info->header, which is decoded on first use. An unreadable header is empty. */
+static const jobq__header *decode_header(const jobq_info *const_info)
 {
     jobq_info *info = (jobq_info *)const_info;
 
@@ -153,7 +154,7 @@ static jobq_slice text_field(const jobq_info *info, jobq_info_text_field which)
     case JOBQ_INFO_BLOCKED_BY:
         return jobq__slice_text(info->blocked_by);
     case JOBQ_INFO_FLOW_ID:
-        return jobq__info_header(info)->flow.id;
+        return decode_header(info)->flow.id;
     }
     return (jobq_slice){0};
 }
@@ -205,12 +206,12 @@ int64_t jobq_info_number(const jobq_info *info, jobq_info_number_field which)
 bool jobq_info_context(const jobq_info *info, size_t i, const char **key, size_t *key_n,
                        const char **value, size_t *value_n)
 {
-    return jobq__header_context(jobq__info_header(info), i, key, key_n, value, value_n);
+    return jobq__header_context(decode_header(info), i, key, key_n, value, value_n);
 }
 
 jobq_slice jobq__info_context(const jobq_info *info, const char *key)
 {
-    const jobq__header *header = jobq__info_header(info);
+    const jobq__header *header = decode_header(info);
 
     for (size_t i = 0; i < header->context_count; i++)
         if (jobq__slice_equal(header->context[i].key, jobq__slice_text(key)))
@@ -220,7 +221,7 @@ jobq_slice jobq__info_context(const jobq_info *info, const char *key)
 
 const char *jobq_info_tag(const jobq_info *info, size_t i, size_t *n_out)
 {
-    const char *tag = jobq__info_header(info)->tags.p;
+    const char *tag = decode_header(info)->tags.p;
 
     for (; tag && i > 0; i--) {
         tag = strchr(tag, ',');
@@ -334,7 +335,7 @@ const void *jobq_info_body(const jobq_info *info, size_t *n_out, int *format_out
     if (n_out)
         *n_out = info->record->body.n;
     if (format_out)
-        *format_out = jobq__info_header(info)->format;
+        *format_out = decode_header(info)->format;
     return info->record->body.p;
 }
 
@@ -377,7 +378,7 @@ static jobq_slice move_to_info(jobq_info *info, jobq__buf *bytes)
 /* Only the header says which parts of the body are sensitive, so none may be shown without it. */
 static jobq_slice body_if_header_is_valid(const jobq_info *info)
 {
-    jobq__info_header(info); /* sets `header` and `header_is_valid` */
+    decode_header(info); /* sets `header` and `header_is_valid` */
     return info->header_is_valid ? info->record->body : (jobq_slice){0};
 }
 
@@ -450,7 +451,7 @@ bool jobq__info_needs_body(const jobq_info *info, const char *selector)
     if (info->record->omitted_bytes == 0)
         return false;
     /* The header of a job with a large body usually has an abridged copy of the arguments. */
-    copy = jobq__info_header(info)->arguments;
+    copy = decode_header(info)->arguments;
     return !copy.p || (selector && jobq__arguments_need_payload(copy, selector));
 }
 
@@ -573,7 +574,7 @@ static void add_backoff_option(jobq_info *info, const jobq__header *header)
 
 static void build_options(jobq_info *info)
 {
-    const jobq__header *header = jobq__info_header(info);
+    const jobq__header *header = decode_header(info);
 
     if (info->options)
         return;

@@ -64,10 +64,8 @@ jobq_info *jobq__info_new(jobq__page *p, const jobq_record *record);
  * data, and does not contact the store. */
 jobq_info *jobq__info_from_push(const jobq_push *push, jobq_state state);
 
-/* ---- options and context --------------------------------------------------------------------- */
+/* ---- context --------------------------------------------------------------------------------- */
 
-/* Returns info->header, which is decoded on first use. An unreadable header is empty. */
-const jobq__header *jobq__info_header(const jobq_info *info);
 /* Looks up a key in the job's context. The result is absent if the key is missing. Afterwards,
  * info->header is decoded. */
 jobq_slice jobq__info_context(const jobq_info *info, const char *key);
