@@ -19,11 +19,10 @@
 #include "worker/child/child.h"
 #include "worker/process/signals.h"
 
-enum { RESULT_RETAINED_MAX = 65536 }; /* a larger encoding buffer is freed after use */
-
+enum { RESULT_RETAINED_MAX = 65536 };  /* a larger encoding buffer is freed after use */
 enum { PAYLOAD_RETAINED_MAX = 65536 }; /* a buffer up to this size is kept for the next job */
 
-static inline int check_not_forked(const jobq_job *job)
+static int check_not_forked(const jobq_job *job)
 {
     if (jobq__worker_is_forked(job->owner))
         return jobq__error_set(JOBQ_EFORKED,
@@ -31,33 +30,33 @@ static inline int check_not_forked(const jobq_job *job)
     return 0;
 }
 
-static inline bool is_failure_hook(const jobq_job *job)
+static bool is_failure_hook(const jobq_job *job)
 {
     return jobq__queue_is_internal(job->queue);
 }
 
-static inline struct jobq__child *child_of(const jobq_job *job)
+static struct jobq__child *child_of(const jobq_job *job)
 {
     return ((const jobq_worker *)job->owner)->child;
 }
 
-static inline jobq__child_attempt *attempt_of(const jobq_job *job)
+static jobq__child_attempt *attempt_of(const jobq_job *job)
 {
     return &child_of(job)->attempts[job->concurrency_slot];
 }
 
 /* Returns 0 once the job has ended. */
-static inline uint64_t delivery_of(const jobq_job *job)
+static uint64_t delivery_of(const jobq_job *job)
 {
     return attempt_of(job)->delivery_number;
 }
 
-static inline jobq__run *run_of(const jobq_job *job)
+static jobq__run *run_of(const jobq_job *job)
 {
     return jobq__slot_run(child_of(job)->slot, job->concurrency_slot);
 }
 
-static inline jobq__log_ring *log_of(const jobq_job *job)
+static jobq__log_ring *log_of(const jobq_job *job)
 {
     return jobq__slot_log(child_of(job)->slot, job->concurrency_slot);
 }

@@ -51,13 +51,11 @@ typedef struct {
 } fd_search;
 
 enum {
+    RUNNING_LIST_INTERVAL_MS = 1000,
+    DEATH_POLL_MS = 1000,
     MASTER_CHECK_INTERVAL_MS = 200,
     EXIT_TIMEOUT_MS = 5000 /* time allowed for storing outcomes after the master dies */
 };
-
-enum { DEATH_POLL_MS = 1000 };
-
-enum { RUNNING_LIST_INTERVAL_MS = 1000 };
 
 typedef struct {
     jobq__engine *engine;

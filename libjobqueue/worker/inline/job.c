@@ -17,12 +17,12 @@
 #include "worker/process/trace.h"
 
 /* Returns NULL once the worker has finished. */
-static inline struct jobq__inline *state_of(const jobq_job *job)
+static struct jobq__inline *state_of(const jobq_job *job)
 {
     return ((const jobq_worker *)job->owner)->inline_state;
 }
 
-static inline int check_current(const jobq_job *job)
+static int check_current(const jobq_job *job)
 {
     struct jobq__inline *state = state_of(job);
 

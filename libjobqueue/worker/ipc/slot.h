@@ -254,6 +254,7 @@ typedef struct {
     char bytes[JOBQ__PROGRESS_SIZE]; /* encoded like a result */
 } jobq__progress_report;
 
+/* Returns the report of run entry i. */
 jobq__progress_report *jobq__slot_progress(const jobq__slot *slot, uint32_t i);
 
 /* Child: overwrites the progress of run entry i. n must not exceed JOBQ__PROGRESS_SIZE. */

@@ -90,12 +90,12 @@ enum { FINISH_TIMEOUT_MS = 5000, FINISH_POLL_MS = 100 };
 
 /* ---- one stream ------------------------------------------------------------------------------ */
 
-static inline bool is_dispatcher(const pipe_stream *stream)
+static bool is_dispatcher(const pipe_stream *stream)
 {
     return stream->slot == NULL;
 }
 
-static inline jobq__output *output_of(const pipe_stream *stream)
+static jobq__output *output_of(const pipe_stream *stream)
 {
     if (stream->is_stderr)
         return stream->logger->to.err_writer;
@@ -104,7 +104,7 @@ static inline jobq__output *output_of(const pipe_stream *stream)
 
 /* Returns a delivery number, or 0. A child may run several jobs at once, so the oldest is taken to
  * be the writer. */
-static inline uint64_t read_oldest_job(const pipe_stream *stream)
+static uint64_t read_oldest_job(const pipe_stream *stream)
 {
     if (stream->exited || is_dispatcher(stream))
         return 0;
