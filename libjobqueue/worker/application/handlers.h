@@ -23,7 +23,7 @@ int jobq__worker_match_handler(const jobq_worker *worker, jobq_slice queue, jobq
 
 /* Returns the handler's options, or NULL if `index` is -1. */
 const jobq_conf *jobq__worker_handler_conf(const jobq_worker *worker, int index);
-/* The operation may_retry of a worker's jobs (owner.h). */
+/* The operation may_retry of a worker's jobs (jobq__job_ops). */
 bool jobq__worker_may_retry(const jobq_job *job, const jobq_exception *exception,
                             bool ignore_retry_on);
 /* Returns how many jobs of a handler one process may run at once: its option async_concurrency, or

@@ -140,7 +140,7 @@ static void grow_if_needed(jobq__autoscale *state, jobq__engine *engine)
 
 /* Whether the pool has more children than its size, so that this child can exit without a resize.
  * That happens, for example, if an extra child was started to run event listeners while all others
- * were busy (engine/long_wait.c).
+ * were busy (engine/periodic/long_wait.c).
  *
  * A child that will soon be restarted (recycle_due) gets its replacement in advance. A pool of 4
  * may thus have 4 old and 4 new children, none of them surplus. Therefore an old child is counted

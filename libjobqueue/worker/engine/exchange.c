@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Start at settle_and_fetch. Suppose that A has ended, B is running, and the worker wants two more
- * jobs:
+ * Builds an exchange and handles its reply. Start at settle_and_fetch. Suppose that A has ended, B
+ * is running, and the worker wants two more jobs:
  *
  *   request                      reply   effect on the job table
  *   settlement: A is done        ok      A is removed

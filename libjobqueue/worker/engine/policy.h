@@ -1,10 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides what the engine does next.
- *
- * For example, if the children have room for three more jobs and the queues may have some, the
- * actions are `exchange` with a `want` of 3. The decision is a pure function, so it can be tested
- * without a store or a clock.
+ * Decides what the engine does next. For example, if the children have room for three more jobs and
+ * the queues may have some, the actions are `exchange` with a `want` of 3. The decision is a pure
+ * function, so it can be tested without a store or a clock.
  */
 #ifndef JOBQ_WORKER_ENGINE_POLICY_H
 #define JOBQ_WORKER_ENGINE_POLICY_H

@@ -17,7 +17,7 @@ enum {
     JOBQ__DELIVERY_POSTPONED /* ended; writing its outcome met a database lock and is retried */
 };
 
-/* What must be written to the store before a job starts (engine/write_ahead.h). */
+/* What must be written to the store before a job starts (engine/jobs/write_ahead.h). */
 enum {
     JOBQ__WRITE_AHEAD_START = 1, /* list the job as running */
     JOBQ__WRITE_AHEAD_KEY = 2,   /* release its unique key */

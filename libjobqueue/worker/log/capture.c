@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * A "stream" is the master's end of one pipe.
+ * Forwards captured output in order. A "stream" is the master's end of one pipe.
  *
  * Suppose that job 7 prints "sent\n50%" and ends, and the dispatcher logs "job 7 done". The two
  * texts are in different pipes, but should appear in that order. poll_streams therefore:

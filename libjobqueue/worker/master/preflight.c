@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The checks pass if /proc is not mounted.
+ * The checks before the first fork. They pass if /proc is not mounted.
  */
 #include "worker/master/preflight.h"
 

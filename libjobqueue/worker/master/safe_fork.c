@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The new process must not inherit a lock that another thread holds, or buffered output that it
- * would write again.
+ * Forks the master. The new process must not inherit a lock that another thread holds, or buffered
+ * output that it would write again.
  */
 #include "worker/master/safe_fork.h"
 

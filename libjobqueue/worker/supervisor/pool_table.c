@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * This file only sets when a pool's next process is due, and supervisor.c starts it:
+ * The table of pools. This file only sets when a pool's next process is due, and supervisor.c
+ * starts it:
  *
  *     name       current    start_at_ms
  *     "mail"     a process  NOT_SCHEDULED  running

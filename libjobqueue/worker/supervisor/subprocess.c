@@ -108,9 +108,9 @@ static pid_t fork_and_execute(launch_params *launch)
 }
 
 /* Starts a new worker as a subprocess in its own process group. It gets the command, environment
- * and descriptors that this process was started with (util/os/launch.h), and default signal handling.
- * `variable` ("NAME=value") is added to its environment, and `fd` stays open. On Linux it is killed
- * if this process dies. Returns its pid, or -1 after setting the error. */
+ * and descriptors that this process was started with (util/os/launch.h), and default signal
+ * handling. `variable` ("NAME=value") is added to its environment, and `fd` stays open. On Linux it
+ * is killed if this process dies. Returns its pid, or -1 after setting the error. */
 static pid_t spawn_worker(const char *directory, char *variable, int fd)
 {
     launch_params launch = {.directory = directory,

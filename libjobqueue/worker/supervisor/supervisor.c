@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * After a restart request, the command exits at the first moment when no job runs, because only the
- * service manager also applies a changed environment or wrapper script. New processes take the jobs
- * until then:
+ * The supervisor's loop. After a restart request, the command exits at the first moment when no job
+ * runs, because only the service manager also applies a changed environment or wrapper script. New
+ * processes take the jobs until then:
  *
  * 1. A process reports that it has seen the request. restart_all tells the others, and all of them
  *    finish their jobs but take no more.

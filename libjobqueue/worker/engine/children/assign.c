@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Jobs can be queued in a child, so that it need not wait for the dispatcher between jobs. With
- * five exclusive jobs:
+ * Assigns jobs to children, and revokes them. Jobs can be queued in a child, so that it need not
+ * wait for the dispatcher between jobs. With five exclusive jobs:
  *
  *     child 1's `assigned`   A (running), B (queued)
  *     child 2's `assigned`   C (running), D (queued)

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * A child runs either one exclusive job or several async jobs, up to their concurrency. Further
- * jobs can be queued in a full child, or wait in the dispatcher. How many may wait in all is the
- * prefetch allowance, prefetch_count (prefetch.h). For example, with an allowance of 8:
+ * Computes the dispatcher's demand. A child runs either one exclusive job or several async jobs, up
+ * to their concurrency. Further jobs can be queued in a full child, or wait in the dispatcher. How
+ * many may wait in all is the prefetch allowance, prefetch_count (prefetch.h). For example, with an
+ * allowance of 8:
  *
  *     child   its jobs    concurrency   assigned   of those, queued   wants
  *     A       none         1            0          0                  1

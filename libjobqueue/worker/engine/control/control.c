@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The worker keeps three copies of the control version. After a request has raised it from 7 to 8:
+ * Reads an operator's requests. The worker keeps three copies of the control version. After a
+ * request has raised it from 7 to 8:
  *
  *                                            seen_version   applied_version   cancels_version
  *     1. a fetch returns the version         8              7                 7

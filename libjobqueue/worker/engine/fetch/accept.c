@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The entry point is jobq__accept_job, near the end. A job that must not start is ended at once:
+ * Decides whether each fetched job may start. The entry point is jobq__accept_job, near the end. A
+ * job that must not start is ended at once:
  *
  *     the job                       disposition
  *     has expired                   dead

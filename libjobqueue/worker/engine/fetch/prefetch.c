@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * demand.c turns the allowance into the size of a fetch. assign.c enforces the timeout, by
- * returning the jobs to the store for other workers.
+ * Computes the prefetch allowance and timeout. demand.c turns the allowance into the size of a
+ * fetch. assign.c enforces the timeout, by returning the jobs to the store for other workers.
  *
  * By default, a worker prefetches about 30 ms of work. With four busy children, that is about 120
  * jobs if each takes 1 ms, 12 if each takes 10 ms, and none if each takes a second.

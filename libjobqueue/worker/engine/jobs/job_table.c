@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Each phase has a linked list:
+ * Moves jobs between phases. Each phase has a linked list:
  *
  *     event                     function            new phase    list
  *     the job is fetched        jobq__jobs_add      PREFETCHED   jobs->prefetched

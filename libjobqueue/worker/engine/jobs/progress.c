@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * A report takes this path:
+ * Stores progress. A report takes this path:
  *
  * 1. The child process that runs the job writes the report to its slot.
  * 2. jobq__progress_poll copies it to inflight->progress, and sets progress_dirty.

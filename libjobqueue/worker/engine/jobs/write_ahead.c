@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Suppose that job A is running and listed, and that the prefetched job B needs START and KEY:
+ * Makes the writes that precede a start. Suppose that job A is running and listed, and that the
+ * prefetched job B needs START and KEY:
  *
  *                                    START                    KEY (or RATE)
  *     1. assign.c finds room for B   has_room_in_child        writes_wanted

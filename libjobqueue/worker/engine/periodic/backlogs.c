@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * A sample is a store query, which delays the handing out of jobs. A worker with child processes
- * therefore queries only one queue per "tick", an iteration of its loop. If the samples of the
- * queues mail and sms are both due:
+ * Schedules the samples of the backlogs. A sample is a store query, which delays the handing out of
+ * jobs. A worker with child processes therefore queries only one queue per "tick", an iteration of
+ * its loop. If the samples of the queues mail and sms are both due:
  *
  *     tick   action                        sample_at_ms afterwards
  *     1      selects both, samples mail    now

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Suppose that a job has failed in child 2 and is to be retried in 30 s. That report normally stays
- * in the child's slot until it is stored. Meanwhile, child 2 cannot reuse the memory or be
- * replaced. A lock may last long, so the report is moved:
+ * Postpones settlements. Suppose that a job has failed in child 2 and is to be retried in 30 s.
+ * That report normally stays in the child's slot until it is stored. Meanwhile, child 2 cannot
+ * reuse the memory or be replaced. A lock may last long, so the report is moved:
  *
  *   what                      where to                                  if the dispatcher crashes
  *   the error and result      `inflight`, the job's entry on the heap   they are lost

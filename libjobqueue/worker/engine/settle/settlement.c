@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * For a job that throws on its first try:
+ * Settles ended jobs. For a job that throws on its first try:
  *
  * 1. inflight->outcome says what happened: it failed.
  * 2. jobq__settlement_prepare has the retry policy set inflight->disposition, which says what to
