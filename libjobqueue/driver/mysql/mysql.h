@@ -3,8 +3,8 @@
  * Internal interface of the driver for MariaDB and MySQL. Unless stated otherwise, a function of
  * the driver returns 0 or a negative error code.
  */
-#ifndef JOBQ_DRIVER_MYSQL_H
-#define JOBQ_DRIVER_MYSQL_H
+#ifndef JOBQ_DRIVER_MYSQL_MYSQL_H
+#define JOBQ_DRIVER_MYSQL_MYSQL_H
 
 #include "driver/mysql/admin/capacity.h"
 #include "driver/mysql/client/operation.h"
@@ -34,7 +34,7 @@ const char *jobq__mysql_table_name(size_t index); /* index < MYSQL_TABLE_COUNT *
 int jobq__mysql_has_procedures(mysql_store *store);  /* 1, 0 or an error */
 int jobq__mysql_create_routines(mysql_store *store); /* as far as the user's privileges allow */
 
-/* ---- values stored with a job (attachments.c) ------------------------------------------------ */
+/* ---- attachments (attachments.c) ------------------------------------------------------------- */
 
 /* The current transaction must have locked the job. */
 int jobq__mysql_delete_attachments(mysql_store *store, int64_t seq);

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * The operation tables of `sqlite:` (a file) and `memory:` (a private database in memory, whose
- * clock tests can advance), and the creation of a store handle. The handle connects on first use
- * .
+ * clock tests can advance), and the creation of a store handle. The handle connects on first use.
  */
 #include <stdio.h>
 #include <string.h>

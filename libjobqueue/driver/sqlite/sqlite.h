@@ -5,8 +5,8 @@
  * Unless stated otherwise, a function of the driver returns 0, or sets the last error and returns
  * its code.
  */
-#ifndef JOBQ_DRIVER_SQLITE_H
-#define JOBQ_DRIVER_SQLITE_H
+#ifndef JOBQ_DRIVER_SQLITE_SQLITE_H
+#define JOBQ_DRIVER_SQLITE_SQLITE_H
 
 #include "driver/sqlite/client/file.h"
 #include "driver/sqlite/client/statement.h"

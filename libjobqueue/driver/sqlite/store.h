@@ -78,7 +78,7 @@ typedef struct sqlite_store {
     int64_t next_statistics_check_us; /* monotonic */
     int schema_cookie; /* PRAGMA schema_version at the last check; 0 = never, -1 = it failed */
 
-    /* The list of open stores (fork.c). `link` is the address of the pointer to this one. */
+    /* The list of open stores, for forks. `link` is the address of the pointer to this one. */
     struct sqlite_store *next, **link;
 } sqlite_store;
 

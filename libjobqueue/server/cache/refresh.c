@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * A refresh:
+ * Refreshes the snapshot. Each refresh:
  *
  * 1. checks that the store is up,
  * 2. counts the queues that requests have changed, and

@@ -2,8 +2,8 @@
  *
  * Reads the store into the snapshot. Only one thread may do so.
  */
-#ifndef JOBQ_SERVER_REFRESH_H
-#define JOBQ_SERVER_REFRESH_H
+#ifndef JOBQ_SERVER_CACHE_REFRESH_H
+#define JOBQ_SERVER_CACHE_REFRESH_H
 
 #include <pthread.h>
 

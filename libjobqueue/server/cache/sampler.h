@@ -4,8 +4,8 @@
  * connection. An inline sampler instead refreshes the snapshot in jobq__sampler_lock, for about a
  * second at most.
  */
-#ifndef JOBQ_SERVER_SAMPLER_H
-#define JOBQ_SERVER_SAMPLER_H
+#ifndef JOBQ_SERVER_CACHE_SAMPLER_H
+#define JOBQ_SERVER_CACHE_SAMPLER_H
 
 #include "server/cache/snapshot.h"
 #include "server/request.h"

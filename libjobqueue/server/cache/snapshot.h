@@ -6,8 +6,8 @@
  * Arrays that hold one element per minute are ring buffers, indexed by the minute modulo their
  * length.
  */
-#ifndef JOBQ_SERVER_SNAPSHOT_H
-#define JOBQ_SERVER_SNAPSHOT_H
+#ifndef JOBQ_SERVER_CACHE_SNAPSHOT_H
+#define JOBQ_SERVER_CACHE_SNAPSHOT_H
 
 #include <jobqueue/inspect.h>
 #include <jobqueue/limits.h>

@@ -2,8 +2,8 @@
  *
  * Decides who may use the server: the access token, and the Host and Origin headers.
  */
-#ifndef JOBQ_SERVER_ACCESS_H
-#define JOBQ_SERVER_ACCESS_H
+#ifndef JOBQ_SERVER_HTTP_ACCESS_H
+#define JOBQ_SERVER_HTTP_ACCESS_H
 
 #include "server/request.h"
 

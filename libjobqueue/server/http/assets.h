@@ -2,8 +2,8 @@
  *
  * The static files: the dashboard and the OpenAPI description.
  */
-#ifndef JOBQ_SERVER_ASSETS_H
-#define JOBQ_SERVER_ASSETS_H
+#ifndef JOBQ_SERVER_HTTP_ASSETS_H
+#define JOBQ_SERVER_HTTP_ASSETS_H
 
 #include <stdio.h>
 

@@ -2,8 +2,8 @@
  *
  * The event loop, which connects libevent's HTTP server to the router.
  */
-#ifndef JOBQ_SERVER_HTTP_H
-#define JOBQ_SERVER_HTTP_H
+#ifndef JOBQ_SERVER_HTTP_HTTP_H
+#define JOBQ_SERVER_HTTP_HTTP_H
 
 #include "server/server.h"
 

@@ -3,8 +3,8 @@
  * The functions of libevent that the server calls. They are loaded when the server starts, so that
  * producers and workers do not need libevent. Without its headers, the server is left out.
  */
-#ifndef JOBQ_SERVER_LIBEVENT_H
-#define JOBQ_SERVER_LIBEVENT_H
+#ifndef JOBQ_SERVER_HTTP_LIBEVENT_H
+#define JOBQ_SERVER_HTTP_LIBEVENT_H
 
 #include "server/server.h"
 

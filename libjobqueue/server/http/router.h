@@ -2,8 +2,8 @@
  *
  * Turns an HTTP request into its reply, independently of the HTTP library.
  */
-#ifndef JOBQ_SERVER_ROUTER_H
-#define JOBQ_SERVER_ROUTER_H
+#ifndef JOBQ_SERVER_HTTP_ROUTER_H
+#define JOBQ_SERVER_HTTP_ROUTER_H
 
 #include "server/server.h"
 

@@ -2,8 +2,8 @@
  *
  * What the handlers share.
  */
-#ifndef JOBQ_SERVER_API_H
-#define JOBQ_SERVER_API_H
+#ifndef JOBQ_SERVER_ROUTES_API_H
+#define JOBQ_SERVER_ROUTES_API_H
 
 #include <jobqueue/filter.h>
 

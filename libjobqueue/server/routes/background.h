@@ -4,8 +4,8 @@
  * runs a handler without parameters on its own thread and connection, and all clients share the
  * latest result. Call these functions only on the event loop's thread.
  */
-#ifndef JOBQ_SERVER_BACKGROUND_H
-#define JOBQ_SERVER_BACKGROUND_H
+#ifndef JOBQ_SERVER_ROUTES_BACKGROUND_H
+#define JOBQ_SERVER_ROUTES_BACKGROUND_H
 
 #include "server/request.h"
 

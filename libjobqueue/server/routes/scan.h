@@ -2,8 +2,8 @@
  *
  * Turns a query such as ?state=dead&name=send into a filter and a scan (jobqueue/filter.h).
  */
-#ifndef JOBQ_SERVER_SCAN_H
-#define JOBQ_SERVER_SCAN_H
+#ifndef JOBQ_SERVER_ROUTES_SCAN_H
+#define JOBQ_SERVER_ROUTES_SCAN_H
 
 #include <jobqueue/filter.h>
 

@@ -2,8 +2,8 @@
  *
  * Enforces a queue's capacity during a push.
  */
-#ifndef JOBQ_DRIVER_MYSQL_CAPACITY_H
-#define JOBQ_DRIVER_MYSQL_CAPACITY_H
+#ifndef JOBQ_DRIVER_MYSQL_ADMIN_CAPACITY_H
+#define JOBQ_DRIVER_MYSQL_ADMIN_CAPACITY_H
 
 #include "driver/mysql/store.h"
 

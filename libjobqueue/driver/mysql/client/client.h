@@ -7,8 +7,8 @@
  *
  *     rc = jobq__mysql_run(store, SQL_WORKER_DEREGISTER, ARGS(bytes_arg(worker_id)));
  */
-#ifndef JOBQ_DRIVER_MYSQL_CLIENT_H
-#define JOBQ_DRIVER_MYSQL_CLIENT_H
+#ifndef JOBQ_DRIVER_MYSQL_CLIENT_CLIENT_H
+#define JOBQ_DRIVER_MYSQL_CLIENT_CLIENT_H
 
 #include <mysql.h>
 

@@ -2,8 +2,8 @@
  *
  * Operations, their transactions and the connection.
  */
-#ifndef JOBQ_DRIVER_MYSQL_OPERATION_H
-#define JOBQ_DRIVER_MYSQL_OPERATION_H
+#ifndef JOBQ_DRIVER_MYSQL_CLIENT_OPERATION_H
+#define JOBQ_DRIVER_MYSQL_CLIENT_OPERATION_H
 
 #include "driver/mysql/store.h"
 

@@ -2,8 +2,8 @@
  *
  * A prepared statement and its result.
  */
-#ifndef JOBQ_DRIVER_MYSQL_STATEMENT_H
-#define JOBQ_DRIVER_MYSQL_STATEMENT_H
+#ifndef JOBQ_DRIVER_MYSQL_CLIENT_STATEMENT_H
+#define JOBQ_DRIVER_MYSQL_CLIENT_STATEMENT_H
 
 #include "driver/mysql/mysql.h"
 

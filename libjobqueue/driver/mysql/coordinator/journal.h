@@ -2,8 +2,8 @@
  *
  * Writes and reads the journal (doc/internals/coordination.md).
  */
-#ifndef JOBQ_DRIVER_MYSQL_JOURNAL_H
-#define JOBQ_DRIVER_MYSQL_JOURNAL_H
+#ifndef JOBQ_DRIVER_MYSQL_COORDINATOR_JOURNAL_H
+#define JOBQ_DRIVER_MYSQL_COORDINATOR_JOURNAL_H
 
 #include "driver/mysql/store.h"
 

@@ -2,8 +2,8 @@
  *
  * The parts of an exchange. In all of them, `status` is what the exchange has read first.
  */
-#ifndef JOBQ_DRIVER_MYSQL_EXCHANGE_H
-#define JOBQ_DRIVER_MYSQL_EXCHANGE_H
+#ifndef JOBQ_DRIVER_MYSQL_JOBS_EXCHANGE_H
+#define JOBQ_DRIVER_MYSQL_JOBS_EXCHANGE_H
 
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/jobs/fast_path.sql.inc"

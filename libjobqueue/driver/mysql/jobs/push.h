@@ -3,8 +3,8 @@
  * Stores new jobs, for a push and for other operations that create jobs in their own transaction. A
  * rejected job, such as a duplicate, is not an error: it only gets the reason in its `result`.
  */
-#ifndef JOBQ_DRIVER_MYSQL_PUSH_H
-#define JOBQ_DRIVER_MYSQL_PUSH_H
+#ifndef JOBQ_DRIVER_MYSQL_JOBS_PUSH_H
+#define JOBQ_DRIVER_MYSQL_JOBS_PUSH_H
 
 #include "driver/mysql/admin/capacity.h"
 

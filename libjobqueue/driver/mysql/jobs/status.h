@@ -2,8 +2,8 @@
  *
  * Read-only checks for work, which let a worker skip statements that would find nothing.
  */
-#ifndef JOBQ_DRIVER_MYSQL_STATUS_H
-#define JOBQ_DRIVER_MYSQL_STATUS_H
+#ifndef JOBQ_DRIVER_MYSQL_JOBS_STATUS_H
+#define JOBQ_DRIVER_MYSQL_JOBS_STATUS_H
 
 #include "driver/mysql/store.h"
 

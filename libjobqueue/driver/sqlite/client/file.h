@@ -2,8 +2,8 @@
  *
  * The driver's use of the file system: permissions, replaced files and disk space.
  */
-#ifndef JOBQ_DRIVER_SQLITE_FILE_H
-#define JOBQ_DRIVER_SQLITE_FILE_H
+#ifndef JOBQ_DRIVER_SQLITE_CLIENT_FILE_H
+#define JOBQ_DRIVER_SQLITE_CLIENT_FILE_H
 
 #include "driver/sqlite/store.h"
 

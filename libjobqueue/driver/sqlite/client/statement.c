@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: MIT */
+/* SPDX-License-Identifier: MIT
+ *
+ * The cache of prepared statements, and the reading of their rows.
+ */
 #include <stdio.h>
 
 #include "driver/sqlite/sql/queries/jobs/job.sql.inc"

@@ -2,8 +2,8 @@
  *
  * Runs queries as cached prepared statements.
  */
-#ifndef JOBQ_DRIVER_SQLITE_STATEMENT_H
-#define JOBQ_DRIVER_SQLITE_STATEMENT_H
+#ifndef JOBQ_DRIVER_SQLITE_CLIENT_STATEMENT_H
+#define JOBQ_DRIVER_SQLITE_CLIENT_STATEMENT_H
 
 #include "driver/sqlite/store.h"
 

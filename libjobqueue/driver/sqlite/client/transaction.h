@@ -9,8 +9,8 @@
  *     rc = jobq__sqlite_execute(store, ...);
  *     return jobq__sqlite_leave_transaction(store, rc);
  */
-#ifndef JOBQ_DRIVER_SQLITE_TRANSACTION_H
-#define JOBQ_DRIVER_SQLITE_TRANSACTION_H
+#ifndef JOBQ_DRIVER_SQLITE_CLIENT_TRANSACTION_H
+#define JOBQ_DRIVER_SQLITE_CLIENT_TRANSACTION_H
 
 #include "driver/sqlite/store.h"
 

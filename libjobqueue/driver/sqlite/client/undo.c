@@ -4,8 +4,8 @@
  * join the application's transaction, so the test helpers label each push, and undo it when they
  * see a rollback.
  *
- * While a label is set, triggers record the inverse SQL statement of each change in an undo log
- * . Undoing a label runs its statements, newest first.
+ * While a label is set, triggers record the inverse SQL statement of each change in an undo log.
+ * Undoing a label runs its statements, newest first.
  */
 #include "driver/sqlite/sql/queries/client/undo.sql.inc"
 #include "driver/sqlite/sqlite.h"

@@ -5,10 +5,10 @@
  *
  * The default VFS uses POSIX locks, so two copies ignore and release each other's locks and corrupt
  * the database (https://sqlite.org/howtocorrupt.html, section 2.2). This VFS locks the same bytes
- * with open file description locks (util/os/lock_fd.h), so every other connection sees this one as if
- * it were in another process. It handles the two files that are locked: the database and its -shm
- * file. The default VFS handles the others. The protocol is in https://sqlite.org/lockingv3.html
- * and walformat.html.
+ * with open file description locks (util/os/lock_fd.h), so every other connection sees this one as
+ * if it were in another process. It handles the two files that are locked: the database and its
+ * -shm file. The default VFS handles the others. The protocol is in
+ * https://sqlite.org/lockingv3.html and walformat.html.
  */
 #include <errno.h>
 #include <fcntl.h>

@@ -2,8 +2,8 @@
  *
  * Blocks and admits jobs, and keeps each queue's journal (doc/internals/coordination.md).
  */
-#ifndef JOBQ_DRIVER_SQLITE_JOURNAL_H
-#define JOBQ_DRIVER_SQLITE_JOURNAL_H
+#ifndef JOBQ_DRIVER_SQLITE_COORDINATOR_JOURNAL_H
+#define JOBQ_DRIVER_SQLITE_COORDINATOR_JOURNAL_H
 
 #include "driver/sqlite/store.h"
 

@@ -2,8 +2,8 @@
  *
  * Changes to jobs. They run in the caller's transaction.
  */
-#ifndef JOBQ_DRIVER_SQLITE_JOB_H
-#define JOBQ_DRIVER_SQLITE_JOB_H
+#ifndef JOBQ_DRIVER_SQLITE_JOBS_JOB_H
+#define JOBQ_DRIVER_SQLITE_JOBS_JOB_H
 
 #include "driver/sqlite/store.h"
 

@@ -3,8 +3,8 @@
  * The parts of a worker's operations. They run in the caller's transaction, unless stated
  * otherwise.
  */
-#ifndef JOBQ_DRIVER_SQLITE_WORKER_H
-#define JOBQ_DRIVER_SQLITE_WORKER_H
+#ifndef JOBQ_DRIVER_SQLITE_JOBS_WORKER_H
+#define JOBQ_DRIVER_SQLITE_JOBS_WORKER_H
 
 #include "driver/sqlite/store.h"
 

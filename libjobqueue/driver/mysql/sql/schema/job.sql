@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- The table of jobs.
+-- The table of jobs. In all tables, times are milliseconds since 1970 on the server's clock.
 
 -- One row per job, from its push to its deletion.
 CREATE TABLE IF NOT EXISTS jobqueue_job (
