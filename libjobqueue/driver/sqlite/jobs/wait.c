@@ -3,7 +3,6 @@
  * Waits until a job may be ready. SQLite cannot notify other processes, so this polls: after 1 ms,
  * and then at intervals that double up to 20 ms.
  */
-#include "driver/common/watch.h"
 #include "driver/sqlite/sql/queries/jobs/wait.sql.inc"
 #include "driver/sqlite/sqlite.h"
 #include "util/os/fd.h"
@@ -66,27 +65,11 @@ static int has_job_finished(sqlite_store *store, jobq_slice id)
     return is_unfinished < 0 ? is_unfinished : !is_unfinished;
 }
 
-static int fill_watch(sqlite_store *store, jobq_watch *watch)
-{
-    sqlite_rows rows = jobq__sqlite_query(
-        store, SQL_FIND_WORK,
-        ARGS(INTEGER(jobq__sqlite_clock_ms(store)), INTEGER(JOBQ__WATCH_AHEAD_MS)));
-
-    return jobq__sqlite_end_query(&rows, jobq__sql_read_work(&rows.base, watch));
-}
-
-int jobq__sqlite_watch(void *store, jobq_watch *watch)
-{
-    const int rc = jobq__sqlite_enter(store);
-
-    return rc ? rc : jobq__sqlite_leave(store, fill_watch(store, watch));
-}
-
 /* Returns 1 if a watched queue has work now. Lowers *due_ms to the time of their next work, which
  * is converted from the monotonic clock to the store's. */
 static int check_watch(sqlite_store *store, jobq_watch *watch, int64_t *due_ms)
 {
-    const int rc = fill_watch(store, watch);
+    const int rc = jobq__sqlite_find_work(store, watch);
 
     if (watch->timer_ms)
         jobq__keep_earliest(due_ms,

@@ -44,6 +44,8 @@ int jobq__sqlite_promote_due_jobs(sqlite_store *store, jobq_maintenance *params)
  * worker with the key `except_worker` is ignored. */
 int jobq__sqlite_next_due(sqlite_store *store, bool include_leases, int64_t except_worker,
                           int64_t now_ms, int64_t *due_out);
+/* The watch operation, within a call that has begun. */
+int jobq__sqlite_find_work(sqlite_store *store, jobq_watch *watch);
 /* Returns 1 if a queue has a ready job, or with `include_coordinator` if it needs a round. *due_out
  * is the next due time; 0 = none. */
 int jobq__sqlite_poll(sqlite_store *store, const jobq_slice *queues, size_t count,
