@@ -13,7 +13,8 @@
 #
 # A shared file consists of top-level `local` definitions. Redis evaluates these again on every
 # call, so a script receives only the definitions that it uses, each just before the first
-# statement that needs it.
+# statement that needs it. A shared `local UPPER_CASE = literal` is replaced with its value
+# instead, because Lua allows a script only 200 top-level local variables.
 #
 # A name that starts with JOBQ_ or RDS_ is a constant of the C headers (embed-constants.sh), and is
 # replaced with its value.
@@ -51,6 +52,18 @@ function replace_constants(code,    done, name) {
     return done code
 }
 
+# Replaces the names of shared literals, except in strings and field names.
+function replace_literals(code,    done, token) {
+    while (match(code, /\047[^\047]*\047|"[^"]*"|[.:]?[A-Za-z_][A-Za-z0-9_]*/)) {
+        token = substr(code, RSTART, RLENGTH)
+        if (token in literal)
+            token = "(" literal[token] ")"
+        done = done substr(code, 1, RSTART - 1) token
+        code = substr(code, RSTART + RLENGTH)
+    }
+    return done code
+}
+
 # Records the names that a `local` statement defines. Shared names must be unique.
 function define(statement, line,    names, count, i) {
     sub(/^local (function )?/, "", line)
@@ -73,11 +86,12 @@ function emit(statement, script,    names, count, i, needed, lines) {
         needed = definition[names[i]]
         if (!((file_of[statement], file_of[needed]) in includes))
             fail(file_of[statement] " uses " names[i] " but does not include " file_of[needed])
-        if (emitted[needed] != script)
+        if (emitted[needed] != script && !(names[i] in literal))
             emit(needed, script)
     }
     count = split(source[statement], lines, "\n")
     for (i = 1; i < count; i++) {
+        lines[i] = replace_literals(lines[i])
         gsub(/[\\"?]/, "\\\\&", lines[i])
         print "    \"" lines[i] "\\n\""
     }
@@ -104,6 +118,7 @@ $0 == "" { next }
 # An unindented line starts a top-level statement, unless it continues or closes a block.
 !/^( |end$|else$|elseif |until |[})])/ { file_of[++statements] = FILENAME }
 /^local / { define(statements, $0) }
+FILENAME ~ /^includes/ && /^local [A-Z_]+ = ([0-9]+|\047[^\047 ]*\047)$/ { literal[$2] = $4 }
 { sub(/^ +/, ""); source[statements] = source[statements] replace_constants($0) "\n" }
 
 END {

@@ -29,9 +29,6 @@
 --   - the current time
 --   - when a delayed job next becomes due or a finished one expires (0: never, or not requested)
 --   - the index (from 0) of each settlement that was rejected because the worker lost the job
---
--- Together with the definitions that it includes, this script is close to Lua's limit of 200
--- top-level local variables.
 
 --- @include "includes/attachments"
 --- @include "includes/base"
