@@ -3,8 +3,8 @@
 -- Stores the activity log.
 --
 -- An entry's id has its queue, time and label. Its value has four sums, a peak and optional data.
--- The entry's "kind" says what these mean (core/metrics/activity_log.h). Kind 1, for example, counts the
--- jobs of one name in ten minutes:
+-- The entry's "kind" says what these mean (core/metrics/activity_log.h). Kind 1, for example,
+-- counts the jobs of one name in ten minutes:
 --
 --   id     "1 1700000400000 mail\0SendMail"  weight, time, queue, label
 --   value  "98 2 100 30000000 4000000 "      sums: 98 done, 2 failed, 100 runs, 30 s in total;
