@@ -54,7 +54,7 @@ jobq__run *jobq__slot_run(const jobq__slot *slot, uint32_t i)
 }
 
 /* The reports begin where run entry N would be. */
-jobq__progress_report *jobq__slot_progress(const jobq__slot *slot, uint32_t i)
+static jobq__progress_report *locate_progress(const jobq__slot *slot, uint32_t i)
 {
     return (jobq__progress_report *)(void *)jobq__slot_run(slot, slot->concurrency) + i;
 }
@@ -62,7 +62,7 @@ jobq__progress_report *jobq__slot_progress(const jobq__slot *slot, uint32_t i)
 /* Likewise, the logs begin where progress report N would be. */
 jobq__log_ring *jobq__slot_log(const jobq__slot *slot, uint32_t i)
 {
-    return (jobq__log_ring *)(void *)jobq__slot_progress(slot, slot->concurrency) + i;
+    return (jobq__log_ring *)(void *)locate_progress(slot, slot->concurrency) + i;
 }
 
 static uint32_t used_runs(const jobq__slot *slot)
@@ -211,7 +211,7 @@ bool jobq__slot_is_marked(const jobq__slot *slot, uint64_t number, unsigned mark
 void jobq__slot_write_progress(jobq__slot *slot, uint32_t i, uint64_t number, const void *p,
                                size_t n)
 {
-    jobq__progress_report *progress = jobq__slot_progress(slot, i);
+    jobq__progress_report *progress = locate_progress(slot, i);
     const uint64_t sequence = atomic_load(&progress->sequence) | 1;
 
     atomic_store(&progress->sequence, sequence);
@@ -225,7 +225,7 @@ void jobq__slot_write_progress(jobq__slot *slot, uint32_t i, uint64_t number, co
 
 size_t jobq__slot_read_progress(const jobq__slot *slot, uint32_t i, uint64_t *number_out, void *out)
 {
-    const jobq__progress_report *progress = jobq__slot_progress(slot, i);
+    const jobq__progress_report *progress = locate_progress(slot, i);
     const uint64_t sequence = atomic_load(&progress->sequence);
     const size_t n = atomic_load(&progress->n);
 

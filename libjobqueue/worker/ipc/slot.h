@@ -254,9 +254,6 @@ typedef struct {
     char bytes[JOBQ__PROGRESS_SIZE]; /* encoded like a result */
 } jobq__progress_report;
 
-/* Returns the report of run entry i. */
-jobq__progress_report *jobq__slot_progress(const jobq__slot *slot, uint32_t i);
-
 /* Child: overwrites the progress of run entry i. n must not exceed JOBQ__PROGRESS_SIZE. */
 void jobq__slot_write_progress(jobq__slot *slot, uint32_t i, uint64_t number, const void *p,
                                size_t n);
