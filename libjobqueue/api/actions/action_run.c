@@ -29,17 +29,6 @@ static const struct {
 
 /* ---- reporting ------------------------------------------------------------------------------- */
 
-const char *jobq_action_outcome_name(jobq_action_outcome outcome)
-{
-    static const char *const names[] = {
-        [JOBQ_JOB_CHANGED] = "changed",      [JOBQ_JOB_REQUESTED] = "requested",
-        [JOBQ_SKIP_NOT_FOUND] = "not_found", [JOBQ_SKIP_WRONG_STATE] = "wrong_state",
-        [JOBQ_SKIP_DUPLICATE] = "duplicate", [JOBQ_SKIP_PENDING_UNDOS] = "pending_undos",
-        [JOBQ_SKIP_REFUSED] = "refused"};
-
-    return names[outcome];
-}
-
 jobq_action_job jobq__action_job_of(const jobq_record *record)
 {
     return (jobq_action_job){.id = record->id.p,

@@ -12,7 +12,6 @@
 
 #include "api/control/restarts.h"
 #include "api/copy/copy.h"
-#include "api/inspect/list.h"
 #include "api/limits/set.h"
 #include "core/control/pauses.h"
 #include "core/queue.h"

@@ -607,6 +607,17 @@ void jobq_finding_fields(const jobq_finding *finding, const jobq_field_visitor *
     jobq__emit_string(v, "advice", finding->advice);
 }
 
+const char *jobq_action_outcome_name(jobq_action_outcome outcome)
+{
+    static const char *const names[] = {
+        [JOBQ_JOB_CHANGED] = "changed",      [JOBQ_JOB_REQUESTED] = "requested",
+        [JOBQ_SKIP_NOT_FOUND] = "not_found", [JOBQ_SKIP_WRONG_STATE] = "wrong_state",
+        [JOBQ_SKIP_DUPLICATE] = "duplicate", [JOBQ_SKIP_PENDING_UNDOS] = "pending_undos",
+        [JOBQ_SKIP_REFUSED] = "refused"};
+
+    return names[outcome];
+}
+
 void jobq_action_job_fields(const jobq_action_job *job, const jobq_field_visitor *v)
 {
     jobq__emit_string(v, "id", job->id);

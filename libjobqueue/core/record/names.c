@@ -3,13 +3,14 @@
  * The names of job states, of the reasons why a job is dead, and of the outcomes of an attempt, and
  * the name under which a job is displayed.
  */
+#include <string.h>
+
 #include <jobqueue/inspect.h>
+#include <jobqueue/job.h>
 #include <jobqueue/sys/array.h>
 #include <jobqueue/sys/worker.h>
 
-#include <string.h>
-
-#include "core/retry/retry.h"
+#include "core/record/reason.h"
 #include "util/error.h"
 
 static const char *const state_names[JOBQ_STATES] = {
