@@ -47,7 +47,7 @@ JOBQ_API int jobq_queue_restart_selected(jobq_queue *queue, const char *queue_na
 /* In the next three functions, `worker` is a host's name or a worker's id, which may be shortened
  * as in jobq_filter. They do not wait for the workers. They fail with JOBQ_ENOTFOUND if it matches
  * nothing, and with JOBQ_EINVAL if a part of an id matches several workers. Rule L6 in
- * doc/reference/behaviour.md has the details. */
+ * doc/internals/rules/ has the details. */
 
 /* Keeps a live worker from taking jobs. Given a host, it pauses all present and future workers
  * there. `ttl_ms` is as in jobq_queue_pause, and `attribution` records who asked and why. Returns 0

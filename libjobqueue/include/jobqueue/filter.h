@@ -33,7 +33,7 @@ typedef struct {
     /* Up to 256 bytes that occur as whole words in anything that is stored with the job, except for
      * the payload's sensitive entries. Text without a digit or "@" also matches a part of the job's
      * name, or of an error's class or message. The case of ASCII letters is ignored. Rule F8 in
-     * doc/reference/behaviour.md has the details. */
+     * doc/internals/rules/ has the details. */
     const char *search;
     /* The age of a dead job counts from its death, and that of another job from its push. */
     int64_t older_than_ms, newer_than_ms;
@@ -209,7 +209,7 @@ typedef struct {
  *
  * A cancellation, deletion or move by filter waits up to five seconds for a prefetched job to start
  * or to return to its queue. A move needs about 250 bytes of memory per job of a queue, and returns
- * JOBQ_EUNSUPPORTED on Redis Cluster. Rules F4, F7, F11 and L3 in doc/reference/behaviour.md have
+ * JOBQ_EUNSUPPORTED on Redis Cluster. Rules F4, F7, F11 and L3 in doc/internals/rules/ have
  * the details.
  *
  * Returns 0, even if no job matches, or an error code. JOBQ_EINVAL is returned before any change.

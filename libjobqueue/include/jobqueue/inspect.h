@@ -112,7 +112,7 @@ JOBQ_API bool jobq_info_option(const jobq_info *info, size_t i, const char **nam
  * if the job has no error. */
 JOBQ_API bool jobq_info_error(const jobq_info *info, const char **class_name, const char **message,
                               const char **where, const char **trace);
-/* What an attempt used. A value is 0 if it is unknown (rule N10 in doc/reference/behaviour.md). */
+/* What an attempt used. A value is 0 if it is unknown (rule N10 in doc/internals/rules/). */
 typedef struct {
     int64_t cpu_us;  /* user and system time, including the subprocesses that it waited for */
     int64_t peak_kb; /* the greatest resident size of its process */

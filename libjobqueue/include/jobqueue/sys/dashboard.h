@@ -53,7 +53,7 @@ JOBQ_API void jobq_dashboard_reply_free(jobq_dashboard_reply *reply);
 /* Checks that a request comes from this machine, for a dashboard that needs no login in
  * development. Call it for each header of a request, and with `header` NULL for the address of the
  * connection's peer. Returns 0, or JOBQ_EINVAL if the value shows that the request is not local
- * (rule X7 in doc/reference/behaviour.md). Thread-safe. @since 0.1 */
+ * (rule X7 in doc/internals/rules/). Thread-safe. @since 0.1 */
 JOBQ_API int jobq_dashboard_check_local(const char *header, const char *value);
 
 JOBQ_END_DECLS

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * The facts about a queue that "status", "stats", the dashboard and Prometheus report (rule N12 in
- * doc/reference/behaviour.md). All strings are static.
+ * doc/internals/rules/). All strings are static.
  */
 #ifndef JOBQUEUE_SYS_HEALTH_H
 #define JOBQUEUE_SYS_HEALTH_H

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * What the commands and the dashboard show about recent activity (rule N9 in
- * doc/reference/behaviour.md). The history has a short record of each done job. When it exceeds the
+ * doc/internals/rules/). The history has a short record of each done job. When it exceeds the
  * option `history_size`, the oldest records of the largest queue are evicted.
  *
  * In these functions, `name` is the name of a queue, or NULL for all. They return 0 or an error

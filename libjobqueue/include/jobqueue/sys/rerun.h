@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Runs a finished job again as a new job, and retries a job with edited arguments. See "Reruns" and
- * "Edited arguments" in doc/reference/behaviour.md.
+ * "Edited arguments" in doc/internals/rules/.
  *
  * The functions take a job from jobq_queue_find_recent. Some jobs cannot be rerun or edited, for
  * example because their payload was not kept. The functions then return a "refusal":

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Short ids, which the commands and the dashboard accept (rule F8 in doc/reference/behaviour.md). A
+ * Short ids, which the commands and the dashboard accept (rule F8 in doc/internals/rules/). A
  * short id is the start or the end of a UUID. Other ids cannot be shortened, because "order-1" must
  * never mean "order-12".
  */
