@@ -13,7 +13,7 @@
 #include "config/conf_table.h"
 #include "config/validate.h"
 #include "core/record/job_error.h"
-#include "core/retry/retry.h"
+#include "core/record/reason.h"
 #include "driver/common/common.h"
 #include "driver/common/lane.h"
 #include "payload/arguments.h"
