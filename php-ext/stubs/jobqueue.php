@@ -161,7 +161,7 @@ final class Dashboard
 
 /**
  * The argument passed to listeners. $job is set for job events, and $data holds event-specific
- * values. The events are listed in doc/reference/behaviour.md.
+ * values. The events are listed in doc/guides/workers.md.
  *
  * @strict-properties
  * @not-serializable
@@ -2023,7 +2023,7 @@ final class Worker
     public function middleware(callable ...$middleware): static {}
 
     /**
-     * Adds an event listener. The events are listed in doc/reference/behaviour.md.
+     * Adds an event listener. The events are listed in doc/guides/workers.md.
      *
      * @phpstan-param callable(Event): mixed $listener
      * @throws \ValueError the event is unknown

@@ -2,7 +2,7 @@
  *
  * What only PostgreSQL can get wrong about doc/internals/coordination.md, which explains the terms:
  * transactions that commit late or keep rows locked, and deleted rows that an old snapshot keeps in
- * the indexes. sql/functions/journal_read.sql explains the floor, and *_gaps.sql the gaps.
+ * the indexes. sql/functions/coordinator/journal.sql explains the floor, and *_gaps.sql the gaps.
  */
 #include "contract/pgsql_fixture.h"
 #include "contract/shared/coordination.h"

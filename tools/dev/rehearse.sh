@@ -4,7 +4,7 @@
 # As in the workflow, each step gets a fresh Debian 12, a copy of the tree, and the files of the earlier steps. Only the
 # copy has the new version. build/rehearsal/VERSION/ contains:
 #
-#   dist/        the files of the steps that have passed; the step "sources" starts it anew
+#   dist/        the files of the steps that have passed; the step "sources" empties it first
 #   root-STEP/   the root file system of a step that has failed; its logs are in src/build/logs/
 # shellcheck shell=bash disable=SC1091
 

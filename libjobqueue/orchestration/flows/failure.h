@@ -19,8 +19,8 @@ jobq_slice jobq__failure_text(jobq__txn *txn, const jobq_record *job);
 jobq__flow_failure jobq__failure_capture(jobq__txn *txn, const jobq__flow_event *event);
 
 /* Prepares the job that runs the flow's `catch` callback. `push` describes that job. Returns it
- * encoded, with failed_job_id, failed_key, failed_name and failed_error added to its context
- * . Keys that it already has keep their values. */
+ * encoded, with failed_job_id, failed_key, failed_name and failed_error added to its context.
+ * Keys that it already has keep their values. */
 jobq_slice jobq__failure_attach(jobq__txn *txn, const jobq__flow_failure *failure, jobq_push push);
 
 #endif

@@ -6,7 +6,7 @@ namespace JobQueue;
 
 /**
  * The argument passed to listeners. $job is set for job events, and $data holds event-specific
- * values. The events are listed in doc/reference/behaviour.md.
+ * values. The events are listed in doc/guides/workers.md.
  *
  * @strict-properties
  * @not-serializable

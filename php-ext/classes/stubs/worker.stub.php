@@ -72,7 +72,7 @@ final class Worker
     public function middleware(callable ...$middleware): static {}
 
     /**
-     * Adds an event listener. The events are listed in doc/reference/behaviour.md.
+     * Adds an event listener. The events are listed in doc/guides/workers.md.
      *
      * @phpstan-param callable(Event): mixed $listener
      * @throws \ValueError the event is unknown

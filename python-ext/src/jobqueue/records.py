@@ -155,7 +155,7 @@ class Event:
     """The argument passed to listeners.
 
     `job` and `queue` are None for events that do not concern a job or a queue. The keys of `data`
-    depend on the event; see doc/reference/behaviour.md.
+    depend on the event; see doc/guides/workers.md.
     """
 
     name: str

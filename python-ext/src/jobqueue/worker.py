@@ -203,7 +203,7 @@ class Worker:
         return self
 
     def on(self, event: str, listener: Listener) -> Worker:
-        """Adds listener(Event), which may be async, for an event in doc/reference/behaviour.md.
+        """Adds listener(Event), which may be async, for an event in doc/guides/workers.md.
 
         An exception from a job.processing listener fails the attempt. Other exceptions are logged.
         """

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""The event queue.long_wait (rule N8 in doc/reference/behaviour.md)."""
+"""The event queue.long_wait (rule N8)."""
 from __future__ import annotations
 
 import signal

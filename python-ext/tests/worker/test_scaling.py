@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Weighted queues and autoscaling (rules W1, W3, W4 in doc/reference/behaviour.md).
+"""Weighted queues and autoscaling (rules W1, W3, W4).
 
 The `program` fixture (conftest.py) runs a worker script in a subprocess. In the script, record()
 passes values to the test.

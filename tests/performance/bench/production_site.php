@@ -144,7 +144,7 @@ final class ProductionSite extends Benchmark
     }
 
     /* Sets the limit for this kind of job and removes the others. Then runs about six jobs in each process, which
-     * load its classes. PostgreSQL plans a prepared statement anew in its first five executions. */
+     * load its classes. PostgreSQL plans a prepared statement again in its first five executions. */
     public function prepareFor(string $kind): void
     {
         $code = '';
