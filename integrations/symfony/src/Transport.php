@@ -438,16 +438,19 @@ final class Transport implements
         return [self::PREFIX . $class, $payload, 'queue' => $this->queue, 'tries' => 0] + $options;
     }
 
+    /** @internal */
     public function signal(string $id, string $name, mixed $value, ?string $key): bool
     {
         return $this->sender->signal($id, $name, $value, $key);
     }
 
+    /** @internal */
     public function waitsForCommit(): bool
     {
         return $this->sender->waitsForCommit();
     }
 
+    /** @internal */
     public function stepValues(): StepValues
     {
         return new StepValues($this->serializer);
