@@ -2,7 +2,7 @@
  *
  * Stores and previews schedules.
  */
-#include "worker/worker.h"
+#include "worker/type.h"
 
 #include "codec/codec.h"
 

@@ -5,7 +5,7 @@
  * The master holds the GIL only around forks and callbacks, so that the application's other threads
  * keep running.
  */
-#include "worker/worker.h"
+#include "worker/type.h"
 
 #include <signal.h>
 

@@ -2,7 +2,7 @@
  *
  * The library calls behind jobqueue/pools.py.
  */
-#include "worker/worker.h"
+#include "worker/type.h"
 
 #include <jobqueue/sys/pools.h>
 
