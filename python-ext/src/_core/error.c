@@ -2,7 +2,7 @@
  *
  * Raises exceptions. jobqueue/errors.py creates them from the library's errors.
  */
-#include "queue/queue.h"
+#include "queue.h"
 
 PyObject *core_error_make(core_state *state, const jobq_error *err)
 {

@@ -3,7 +3,7 @@
  * Defines the extension module jobqueue._core: its state, imports, functions and constants.
  */
 #include "codec/codec.h"
-#include "worker/type.h"
+#include "worker.h"
 
 #include <dlfcn.h>
 #include <jobqueue/sys/array.h>

@@ -2,7 +2,7 @@
  *
  * Creates a Job from the library's job, and invalidates it when that has ended.
  */
-#include "job/job.h"
+#include "job.h"
 #include "codec/codec.h"
 
 /* Converts comma-separated tags, or NULL, to a list. */

@@ -5,7 +5,7 @@
 #ifndef JOBQUEUE_PYTHON_JOB_METHODS_H
 #define JOBQUEUE_PYTHON_JOB_METHODS_H
 
-#include "job/job.h"
+#include "job.h"
 
 /* Takes the job's lock if `lock` is set, then checks that the job has not ended. On failure it
  * raises and returns false, without the lock. */

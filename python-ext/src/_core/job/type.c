@@ -3,9 +3,9 @@
  * The Job type: its attributes, its method table and the methods that only wrap a library function.
  * The package adds more methods, so the type is mutable.
  */
-#include "worker/type.h"
 #include "codec/codec.h"
 #include "job/methods.h"
+#include "worker.h"
 
 #include <jobqueue/sys/view.h>
 #include <stddef.h>

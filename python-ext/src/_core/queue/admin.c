@@ -6,7 +6,7 @@
  * (jobqueue/sys/admin.h).
  */
 #include "codec/codec.h"
-#include "queue/queue.h"
+#include "queue.h"
 
 /* The converted arguments of one call, and the memory that they point to. An operation has at most
  * one list of ids and one set of options. */

@@ -3,7 +3,7 @@
  * Stores a flow for Queue.chain(), batch() and graph().
  */
 #include "codec/codec.h"
-#include "job/job.h"
+#include "job.h"
 
 typedef struct {
     core_queue *queue;

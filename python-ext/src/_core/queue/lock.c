@@ -4,7 +4,7 @@
  *
  * After a fork, it may be held by a thread that no longer exists, so it is created again.
  */
-#include "queue/queue.h"
+#include "queue.h"
 
 bool core_lock_init(core_lock *self)
 {

@@ -3,7 +3,7 @@
  * Fills a jobq_message with the name, payload, options, context and guard of a job.
  */
 #include "codec/codec.h"
-#include "queue/queue.h"
+#include "queue.h"
 
 static bool set_name(core_state *state, jobq_message *message, PyObject *name)
 {

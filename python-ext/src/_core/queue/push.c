@@ -2,7 +2,7 @@
  *
  * Queue.push() and the chunks of push_many(). A message is filled with the GIL, and sent without.
  */
-#include "queue/queue.h"
+#include "queue.h"
 
 #include <jobqueue/sys/bulk.h>
 

@@ -2,7 +2,7 @@
  *
  * Creates and clones Queue objects, and keeps the list of all of them.
  */
-#include "queue/queue.h"
+#include "queue.h"
 #include "codec/codec.h"
 
 core_queue *core_queue_alloc(core_state *state, PyTypeObject *type)

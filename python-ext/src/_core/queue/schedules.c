@@ -2,7 +2,7 @@
  *
  * Stores and previews schedules.
  */
-#include "worker/type.h"
+#include "worker.h"
 
 #include "codec/codec.h"
 

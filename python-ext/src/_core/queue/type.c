@@ -2,7 +2,7 @@
  *
  * The Queue type: its constructor, its method table and its small methods.
  */
-#include "job/job.h"
+#include "job.h"
 #include "queue/doc.h"
 
 #include <jobqueue/sys/dashboard.h>

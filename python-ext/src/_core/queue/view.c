@@ -6,7 +6,7 @@
  * A view supports only the push methods, and uses the lock of its parent.
  */
 #include "codec/codec.h"
-#include "queue/queue.h"
+#include "queue.h"
 
 #include <jobqueue/sys/view.h>
 

@@ -4,7 +4,7 @@
  *
  * The library runs without the GIL, so each callback takes it first.
  */
-#include "worker/type.h"
+#include "worker.h"
 
 #include <jobqueue/sys/console.h>
 

@@ -5,7 +5,7 @@
  * The master holds the GIL only around forks and callbacks, so that the application's other threads
  * keep running.
  */
-#include "worker/type.h"
+#include "worker.h"
 
 #include <signal.h>
 

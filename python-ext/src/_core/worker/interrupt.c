@@ -10,7 +10,7 @@
  * A signal handler gets no context, so the worker loop keeps the running job in the module's state,
  * as state->job.
  */
-#include "worker/type.h"
+#include "worker.h"
 
 #include <unistd.h>
 

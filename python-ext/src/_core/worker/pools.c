@@ -2,7 +2,7 @@
  *
  * The library calls behind jobqueue/pools.py.
  */
-#include "worker/type.h"
+#include "worker.h"
 
 #include <jobqueue/sys/pools.h>
 

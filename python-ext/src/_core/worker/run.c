@@ -7,7 +7,7 @@
  * An inline worker shares its Queue with other threads, so its calls must lock it.
  */
 #include "codec/codec.h"
-#include "worker/type.h"
+#include "worker.h"
 
 /* Runs a library call without the GIL. Inline, it holds the Queue's lock, except while the call
  * waits for jobs. */

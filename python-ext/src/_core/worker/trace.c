@@ -7,7 +7,7 @@
  * for a spare signal, with a pipe as its output. This file raises that signal, reads the pipe, and
  * rewrites the dump as an ordinary traceback.
  */
-#include "worker/type.h"
+#include "worker.h"
 
 #include <signal.h>
 #include <string.h>

@@ -3,7 +3,7 @@
  * The native type behind jobqueue/worker.py: handler registration, control and status. Most methods
  * only wrap the library function of the same name in jobqueue/sys/worker.h.
  */
-#include "worker/type.h"
+#include "worker.h"
 
 /* ---- the object ------------------------------------------------------------------------------ */
 

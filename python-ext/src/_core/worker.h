@@ -6,7 +6,7 @@
 #ifndef JOBQUEUE_PYTHON_WORKER_H
 #define JOBQUEUE_PYTHON_WORKER_H
 
-#include "job/job.h"
+#include "job.h"
 
 typedef struct {
     PyObject ob_base;

@@ -5,7 +5,7 @@
 #ifndef JOBQUEUE_PYTHON_JOB_H
 #define JOBQUEUE_PYTHON_JOB_H
 
-#include "queue/queue.h"
+#include "queue.h"
 
 /* How the application received the Job. */
 typedef enum {
