@@ -76,6 +76,13 @@ compile() { # DIRECTORY SOURCE
     output_matches '^dependency cycle: .*api/client/a.c uses list'
 }
 
+@test "a cycle of calls between two files is rejected in any layer" {
+    compile driver/redis/jobs 'void list(void); void push(void) { list(); }'
+    compile driver/redis/admin 'void push(void); void list(void) { push(); }'
+    run -1 tools/check/includes build
+    output_matches '^dependency cycle: .*driver/redis/admin/a.c uses push'
+}
+
 @test "only a driver that the build omits may lack object files" {
     compile core 'void push(void) {}'
     write_source driver/redis ''
