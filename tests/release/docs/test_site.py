@@ -26,7 +26,7 @@ def test_index_lists_every_page(index):
 def test_source_paths_exist():
     """Checks the paths in backticks, relative to the repository, the library or the page."""
     missing = []
-    for page in pages():
+    for page in [*pages(), *ROOT.glob("libjobqueue/**/README.md")]:
         for path in re.findall(r"`(\w[\w-]*/[\w./*-]*)`", page.read_text(encoding="utf-8")):
             top = path.split("/")[0]
             # Skip build output, an application's configuration and placeholders.
