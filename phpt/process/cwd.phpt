@@ -39,11 +39,11 @@ echo getcwd(), "\n";
 ?>
 --EXPECT--
 cleans up in /
-worker
+process
 cleans up in /
-worker
+process
 cleans up in /
-worker
+process
 cleans up in /
-worker
+process
 /
