@@ -60,7 +60,7 @@ sys.exit(Worker(queue, tasks=[greet], output="quiet").run(once=True))'
     tar xzf "$SDIST" --strip-components=1 -C unpacked
     cd unpacked/python-ext
     rm -rf src
-    JOBQ_SRCDIR='' ../../venv/bin/python -m pytest -q -p no:cacheprovider tests/test_payload.py tests/test_worker.py
+    JOBQ_SRCDIR='' ../../venv/bin/python -m pytest -q -p no:cacheprovider tests/client/test_payload.py tests/worker/test_worker.py
 }
 
 @test "the wheel installs without a compiler" {

@@ -165,7 +165,7 @@ foreign_wheel() {
     install_in_venv foreign ../dist/python/libjobqueue-*-abi3-*.whl
     for library in ../libraries/*; do ! ldconfig -p | grep -qF "${library##*/} " || rm "$library"; done
     export LD_LIBRARY_PATH=$PWD/../libraries
-    python_suite foreign tests/test_payload.py tests/test_queue.py tests/test_worker.py
+    python_suite foreign tests/client/test_payload.py tests/client/test_queue.py tests/worker/test_worker.py
 }
 
 # ---- C ---------------------------------------------------------------------------------------------
