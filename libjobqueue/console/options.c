@@ -148,12 +148,6 @@ static int set_once(jobq__cli *cli, const jobq__cli_option *option, const char *
     return set_string(cli, option, value);
 }
 
-static int set_filter(jobq__cli *cli, const jobq__cli_option *option, const char *value)
-{
-    cli->parsed.has_filter = true;
-    return set_once(cli, option, value);
-}
-
 /* Parses a local time as the commands print it, "2026-11-30 10:00:01 CET", or its beginning up to
  * the day, minute or second. */
 static bool parse_local_time(jobq__cli *cli, const char *text, int64_t *ms_out)
@@ -195,7 +189,6 @@ static int set_age(jobq__cli *cli, const jobq__cli_option *option, const char *v
 
 static int set_older_than(jobq__cli *cli, const jobq__cli_option *option, const char *value)
 {
-    cli->parsed.has_filter = true;
     if (strcmp(option->name, "hours") == 0)
         return parse_duration(cli, option, value, "hours", 3600 * 1000, option_field(cli, option));
     return set_age(cli, option, value, &cli->parsed.filter.before_ms);
@@ -207,7 +200,6 @@ static int set_newer_than(jobq__cli *cli, const jobq__cli_option *option, const 
     jobq_filter *filter = &cli->parsed.filter;
     const int code = set_age(cli, option, value, &filter->since_ms);
 
-    cli->parsed.has_filter = true;
     if (code == 0 && filter->newer_than_ms == 0 && filter->since_ms == 0)
         return jobq__cli_usage(cli, "option --%s must be more than 0 seconds", option->name);
     return code;
@@ -215,7 +207,6 @@ static int set_newer_than(jobq__cli *cli, const jobq__cli_option *option, const 
 
 static int set_min_size(jobq__cli *cli, const jobq__cli_option *option, const char *value)
 {
-    cli->parsed.has_filter = true;
     if (!jobq__str_size(value, option_field(cli, option)))
         return jobq__cli_usage(cli, "option \"--%s\" must be " JOBQ__SIZE_FORMAT ", got \"%s\"",
                                option->name, value);
@@ -283,24 +274,23 @@ static const jobq__cli_option console_options[] = {
      FIELD(limit), set_count},
     {"after", "CURSOR", "continue from the cursor printed with the previous page", "jobs flows",
      FIELD(after), set_string},
-    {"queue", "QUEUE", "only jobs in this queue", FILTER_COMMANDS, FIELD(filter.queue), set_filter},
+    {"queue", "QUEUE", "only jobs in this queue", FILTER_COMMANDS, FIELD(filter.queue), set_once},
     {"name", "NAME", "only jobs with this name; its namespace or module may be omitted",
-     FILTER_COMMANDS, FIELD(filter.name), set_filter},
-    {"tag", "TAG", "only jobs with exactly this tag", FILTER_COMMANDS, FIELD(filter.tag),
-     set_filter},
+     FILTER_COMMANDS, FIELD(filter.name), set_once},
+    {"tag", "TAG", "only jobs with exactly this tag", FILTER_COMMANDS, FIELD(filter.tag), set_once},
     {"arg", "NAME=VALUE", "only jobs whose argument NAME is exactly VALUE", FILTER_COMMANDS,
-     FIELD(filter.arg), set_filter},
-    {"group", "GROUP", "only jobs of this group", FILTER_COMMANDS, FIELD(filter.group), set_filter},
+     FIELD(filter.arg), set_once},
+    {"group", "GROUP", "only jobs of this group", FILTER_COMMANDS, FIELD(filter.group), set_once},
     {"reason", "REASON", "only dead jobs with this reason, such as timed_out, or any",
-     FILTER_COMMANDS, FIELD(filter.reason), set_filter},
+     FILTER_COMMANDS, FIELD(filter.reason), set_once},
     {"worker", "WORKER", "only jobs that this worker (an id or a host) holds or has attempted",
-     FILTER_COMMANDS, FIELD(filter.worker), set_filter},
+     FILTER_COMMANDS, FIELD(filter.worker), set_once},
     {"larger-than", "SIZE", "only jobs whose payload is larger than this, such as 100kB",
      FILTER_COMMANDS, FIELD(filter.larger_than), set_min_size},
     {"search", "TEXT",
      "only jobs with these whole words in any field; text without a digit or @ may also be part of "
      "the name or an error",
-     FILTER_COMMANDS, FIELD(filter.search), set_filter},
+     FILTER_COMMANDS, FIELD(filter.search), set_once},
     {"older-than", "AGE",
      "only jobs that were pushed, or if dead died, at least this long ago (2h) or before this "
      "time (2026-11-30T10:00 is local, 2026-11-30T10:00:00Z is UTC)",
@@ -613,7 +603,16 @@ const char *jobq__option_value_help(jobq__cli *cli, const jobq__option_view *vie
     return view->range;
 }
 
+/* Whether the option sets a member of the filter, other than the state. */
+static bool is_filter_option(const jobq__cli_option *option)
+{
+    return option->offset >= FIELD(filter) &&
+           option->offset < FIELD(filter) + sizeof(jobq_filter) &&
+           option->offset != FIELD(filter.state);
+}
+
 int jobq__option_apply(jobq__cli *cli, const jobq__option_view *view, const char *value)
 {
+    cli->parsed.has_filter |= is_filter_option(view->definition);
     return view->definition->set(cli, view->definition, value);
 }
