@@ -13,9 +13,34 @@
 
 /* ---- names ----------------------------------------------------------------------------------- */
 
-#define ROW(name, where) name,
-static const char *const names[] = {JOBQ_EVENT_LIST(ROW)};
-#undef ROW
+static const char *const names[] = {
+    /* Of a Worker */
+    "worker.starting",
+    "worker.stopping",
+    "child.started",
+    "child.stopping",
+    "looping",
+    "idle",
+    "job.processing",
+    "job.processed",
+    "job.released",
+    "job.suspended",
+    "job.exception",
+    "job.retrying",
+    "job.timed_out",
+    "job.crashed",
+    "job.lease_lost",
+    "job.failed",
+    "store.error",
+    "store.recovered",
+    "queue.paused",
+    "queue.resumed",
+    "queue.long_wait",
+    "worker.scaled",
+    /* The only event of a Queue, which must be last */
+    "job.pushed",
+};
+_Static_assert(JOBQ_ARRAY_LENGTH(names) <= 32, "listened_events has a bit for each event");
 
 const char *jobq_event_list(size_t i)
 {
@@ -23,7 +48,7 @@ const char *jobq_event_list(size_t i)
 }
 
 /* Returns the i-th event of a Queue or Worker, as *of_queue (a bool) selects, or NULL after the
- * last. The last entry of `names` is the Queue's only event. */
+ * last. */
 static const char *event_name_at(void *of_queue, size_t i)
 {
     const size_t worker_events = JOBQ_ARRAY_LENGTH(names) - 1;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The events for an application's listeners, which JOBQ_EVENT_LIST names. An event has a few
+ * The events for an application's listeners, which jobq_event_list names. An event has a few
  * fields, each a string or a number, such as attempt=3. They are encoded for the way from the
  * engine to the process that runs the listeners.
  */

@@ -29,7 +29,7 @@ typedef struct jobq__event_queue {
 
 /* ---- adding events --------------------------------------------------------------------------- */
 
-/* An event is discarded if JOBQ_EVENT_LIST does not name it, it has no listener, or the queue is
+/* An event is discarded if jobq_event_list does not name it, it has no listener, or the queue is
  * full. */
 
 /* Queues an event about an ended job, with the fields of jobq__event_write_attempt. */

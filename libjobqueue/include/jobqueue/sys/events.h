@@ -33,33 +33,6 @@
 
 JOBQ_BEGIN_DECLS
 
-/* Columns: event name, process that emits the event. "run" is the process that called the worker's
- * run(). */
-#define JOBQ_EVENT_LIST(X)                  \
-    X("worker.starting", "run")             \
-    X("worker.stopping", "run")             \
-    X("child.started", "child")             \
-    X("child.stopping", "child")            \
-    X("looping", "child")                   \
-    X("idle", "child")                      \
-    X("job.processing", "child")            \
-    X("job.processed", "child")             \
-    X("job.released", "child")              \
-    X("job.suspended", "child")             \
-    X("job.exception", "child")             \
-    X("job.retrying", "next free child")    \
-    X("job.timed_out", "next free child")   \
-    X("job.crashed", "next free child")     \
-    X("job.lease_lost", "next free child")  \
-    X("job.failed", "failure hook's child") \
-    X("store.error", "next free child")     \
-    X("store.recovered", "next free child") \
-    X("queue.paused", "next free child")    \
-    X("queue.resumed", "next free child")   \
-    X("queue.long_wait", "next free child") \
-    X("worker.scaled", "next free child")   \
-    X("job.pushed", "producer")
-
 typedef struct jobq_event jobq_event;
 
 /* Returns the name of the i-th event, or NULL if `i` is out of range. @since 0.1 */
