@@ -88,7 +88,7 @@ echo exception_class(fn () => $queue->jobs(state: 'dead', reason: 'whatever')), 
 u c b a a | b a a | a a | u c | 
 dead in one: 3
 dead in two: 2
-ValueError: specify ids, a filter (queue, state, name, tag, arg, group, reason, age or search), or the option "all"
+ValueError: specify ids, a filter such as queue or name, or the option "all"
 ValueError: ids: the list is empty; omit it to select by a filter
 ValueError: ids: the list is empty; omit it to select by a filter
 ValueError: ids: the list is empty; omit it to select by a filter

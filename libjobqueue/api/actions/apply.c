@@ -50,8 +50,7 @@ static const char *find_selection_error(const jobq_action *action, const jobq_fi
         return has_filter || action->after ? "specify either ids or a filter, not both" : NULL;
     if (has_filter || (filter->state && strcmp(filter->state, "any") != 0))
         return NULL;
-    return "specify ids, a filter (queue, state, name, tag, arg, group, reason, age or search), or "
-           "the option \"all\"";
+    return "specify ids, a filter such as queue or name, or the option \"all\"";
 }
 
 static int check_options(const jobq_action *action, const jobq_filter *filter)
@@ -90,7 +89,7 @@ static const char *find_state_error(const jobq_action *action, const jobq__selec
         return NULL;
     case JOBQ_ACTION_CANCEL:
         if (action->hard && !(states & JOBQ__ONLY_RESERVED))
-            return "hard needs the state running or any";
+            return "with a filter, hard needs the state running or any";
         if (states == 0)
             return "only waiting and running jobs can be cancelled";
         return NULL;
