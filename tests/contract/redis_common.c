@@ -81,7 +81,7 @@ static void make_job_id(char *id, size_t size, int child_index, int n)
 
     snprintf(id, size, "%08llx-%04llx-7000-8000-0000%02x%06x", (unsigned long long)(now >> 16),
              (unsigned long long)(now & 0xffff), child_index, n);
-    jobq__queue_tag(TEXT("q"), id + JOBQ__TAG_OFFSET);
+    jobq__queue_tag(TEXT("q"), id + JOBQ__QUEUE_TAG_OFFSET);
 }
 
 /* Pushes one job or a batch, with options that vary by round. Returns the number stored. */

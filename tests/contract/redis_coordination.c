@@ -26,7 +26,7 @@ static jobq_push generated_item(char id[ID_SIZE])
     jobq_push item;
 
     snprintf(id, ID_SIZE, "0190e0a1-0000-7000-8000-0000%08x", serial--);
-    jobq__queue_tag(TEXT("q"), id + JOBQ__TAG_OFFSET);
+    jobq__queue_tag(TEXT("q"), id + JOBQ__QUEUE_TAG_OFFSET);
     item = job_item(id, "q");
     item.fresh_id = true;
     return item;

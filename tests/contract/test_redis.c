@@ -1160,7 +1160,7 @@ static void test_batch_of_custom_ids_rejects_each_kind_of_duplicate(void **state
     push_job("elsewhere", "another");
     item.delay_ms = 60000;
     assert_int_equal(push_item(&item), 0);
-    jobq__queue_tag(TEXT("another"), generated + JOBQ__TAG_OFFSET);
+    jobq__queue_tag(TEXT("another"), generated + JOBQ__QUEUE_TAG_OFFSET);
     item = job_item(generated, "another");
     item.fresh_id = true;
     assert_int_equal(push_item(&item), 0);
@@ -1284,7 +1284,7 @@ static void test_generated_ids_are_found(void **state)
     (void)state;
     snprintf(id, sizeof(id), "%08llx-%04llx-7000-8000-000000000001",
              (unsigned long long)(now >> 16), (unsigned long long)(now & 0xffff));
-    jobq__queue_tag(TEXT("q"), id + JOBQ__TAG_OFFSET);
+    jobq__queue_tag(TEXT("q"), id + JOBQ__QUEUE_TAG_OFFSET);
     item.id = TEXT(id);
     item.fresh_id = true;
     push_job("other", "another");
@@ -1326,7 +1326,7 @@ static void test_memory_of_a_waiting_job(void **state)
     for (int done = 0; done < JOBS; done += CHUNK) {
         for (int i = 0; i < CHUNK; i++) {
             snprintf(ids[i], sizeof(ids[i]), "0190e0a1-0000-7000-8000-%012x", done + i);
-            jobq__queue_tag(TEXT("q"), ids[i] + JOBQ__TAG_OFFSET);
+            jobq__queue_tag(TEXT("q"), ids[i] + JOBQ__QUEUE_TAG_OFFSET);
             items[i] = job_item(ids[i], "q");
             items[i].fresh_id = true;
             items[i].body = jobq__slice(body, sizeof(body));
@@ -1533,7 +1533,7 @@ static void test_commands_per_plain_job(void **state)
     redis_cli("config resetstat");
     for (int i = 0; i < JOBS; i++) {
         snprintf(id, sizeof(id), "0190e0a1-0000-7000-8000-%012x", i);
-        jobq__queue_tag(TEXT("q"), id + JOBQ__TAG_OFFSET);
+        jobq__queue_tag(TEXT("q"), id + JOBQ__QUEUE_TAG_OFFSET);
         item = job_item(id, "q");
         item.fresh_id = true;
         assert_int_equal(push_item(&item), 0);
@@ -1899,7 +1899,7 @@ static void test_maxmemory_with_blocked_jobs(void **state)
         .queue = TEXT("q"), .writes = &key, .write_count = 1, .pushes = &item, .push_count = 1};
 
     (void)state;
-    jobq__queue_tag(TEXT("q"), id + JOBQ__TAG_OFFSET);
+    jobq__queue_tag(TEXT("q"), id + JOBQ__QUEUE_TAG_OFFSET);
     item.fresh_id = true;
     item.group = TEXT("other");
     push_blocked("a");

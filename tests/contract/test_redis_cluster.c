@@ -113,7 +113,7 @@ static void test_generated_ids_in_several_queues_need_no_lookups(void **state)
         snprintf(ids[i], sizeof(ids[i]), "00000000-0000-7000-8000-%012d", i);
         items[i] = job_item(ids[i], i % 2 ? "odd" : "even");
         items[i].fresh_id = true;
-        jobq__queue_tag(items[i].queue, ids[i] + JOBQ__TAG_OFFSET);
+        jobq__queue_tag(items[i].queue, ids[i] + JOBQ__QUEUE_TAG_OFFSET);
     }
     for (size_t node = 0; node < CLUSTER_MASTERS; node++)
         cluster_command(&redis, node, "config resetstat");

@@ -134,7 +134,7 @@ static bool excuse_named(jobq_slice queue, jobq_slice bytes)
         const char *id = run.items[i].flow_id;
 
         if (!contains(bytes, items[i].name, strlen(items[i].name)) &&
-            !(id[0] && contains(bytes, id + strlen("flow~"), JOBQ__TAG_OFFSET)))
+            !(id[0] && contains(bytes, id + strlen("flow~"), JOBQ__QUEUE_TAG_OFFSET)))
             continue;
         found = run.items[i].is_damaged = true;
         if (items[i].kind == GROUP && items[i].queue == CAPPED_QUEUE)

@@ -205,7 +205,8 @@ static int push_copy(jobq_queue *queue, const jobq_info *job, job_draft *draft,
     int rc = encode_header(draft, &item.header);
 
     jobq__id_new_job(id);
-    jobq__queue_tag(item.queue, id + JOBQ__TAG_OFFSET); /* part of an id identifies its queue */
+    jobq__queue_tag(item.queue,
+                    id + JOBQ__QUEUE_TAG_OFFSET); /* part of an id identifies its queue */
     item.id = jobq__slice_text(id);
     /* A deferred push came first, so let it take the unique key. */
     if (rc == 0 && item.unique.p)

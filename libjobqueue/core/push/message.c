@@ -424,7 +424,7 @@ int jobq__message_prepare(jobq_message *m, const char *default_queue, int64_t ma
     if (item->fresh_id) {
         jobq__id_new_job(m->id);
         /* Four digits become a hash of the queue's name, which helps a store to find the job. */
-        jobq__queue_tag(item->queue, m->id + JOBQ__TAG_OFFSET);
+        jobq__queue_tag(item->queue, m->id + JOBQ__QUEUE_TAG_OFFSET);
     } else { /* the option parser has validated the length */
         memcpy(m->id, m->options->s.id, strlen(m->options->s.id) + 1);
     }

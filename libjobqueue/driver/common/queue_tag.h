@@ -13,10 +13,10 @@
 #include "driver/driver.h"
 
 /* The id is a UUID, and the tag is the start of its last group of digits. */
-enum { JOBQ__TAGGED_ID_LENGTH = 36, JOBQ__TAG_OFFSET = 24, JOBQ__TAG_LENGTH = 4 };
+enum { JOBQ__TAGGED_ID_LENGTH = 36, JOBQ__QUEUE_TAG_OFFSET = 24, JOBQ__QUEUE_TAG_LENGTH = 4 };
 
 /* Writes the tag of `queue` without a terminating NUL. */
-static inline void jobq__queue_tag(jobq_slice queue, char out[JOBQ__TAG_LENGTH])
+static inline void jobq__queue_tag(jobq_slice queue, char out[JOBQ__QUEUE_TAG_LENGTH])
 {
     enum { MULTIPLIER = 257, LARGEST_16_BIT_PRIME = 65521 };
     const unsigned char *name = queue.p;
@@ -24,7 +24,7 @@ static inline void jobq__queue_tag(jobq_slice queue, char out[JOBQ__TAG_LENGTH])
 
     for (size_t i = 0; i < queue.n; i++)
         hash = (hash * MULTIPLIER + name[i]) % LARGEST_16_BIT_PRIME;
-    for (int i = JOBQ__TAG_LENGTH - 1; i >= 0; i--) {
+    for (int i = JOBQ__QUEUE_TAG_LENGTH - 1; i >= 0; i--) {
         out[i] = "0123456789abcdef"[hash % 16];
         hash /= 16;
     }
@@ -32,11 +32,11 @@ static inline void jobq__queue_tag(jobq_slice queue, char out[JOBQ__TAG_LENGTH])
 
 static inline bool jobq__id_has_queue_tag(jobq_slice id, jobq_slice queue)
 {
-    char tag[JOBQ__TAG_LENGTH];
+    char tag[JOBQ__QUEUE_TAG_LENGTH];
 
     jobq__queue_tag(queue, tag);
     return id.n == JOBQ__TAGGED_ID_LENGTH &&
-           memcmp((const char *)id.p + JOBQ__TAG_OFFSET, tag, sizeof(tag)) == 0;
+           memcmp((const char *)id.p + JOBQ__QUEUE_TAG_OFFSET, tag, sizeof(tag)) == 0;
 }
 
 #endif

@@ -247,7 +247,8 @@ jobq_push jobq__schedule_job(jobq__txn *txn, const jobq__schedule *schedule, int
     char id[JOBQ__UUID_SIZE];
 
     jobq__id_new_job(id);
-    jobq__queue_tag(job.queue, id + JOBQ__TAG_OFFSET); /* an id contains a hash of its queue */
+    jobq__queue_tag(job.queue,
+                    id + JOBQ__QUEUE_TAG_OFFSET); /* an id contains a hash of its queue */
     job.id = jobq__txn_copy(txn, jobq__slice_text(id));
     job.header = build_header(txn, schedule, tick_ms);
     return job;

@@ -402,7 +402,7 @@ static void test_due_job_goes_before_a_later_job_with_a_generated_id(void **stat
     due.delay_ms = 5000;
     assert_int_equal(push_item(&due), 0);
     pass_time(6000, 0);
-    jobq__queue_tag(later.queue, id + JOBQ__TAG_OFFSET);
+    jobq__queue_tag(later.queue, id + JOBQ__QUEUE_TAG_OFFSET);
     later.fresh_id = true;
     assert_int_equal(push_item(&later), 0);
     maintain_without_rescue();

@@ -22,7 +22,7 @@
 #include "driver/common/queue_tag.h"
 #include "util/str.h"
 
-enum { NUMBER_OFFSET = JOBQ__TAG_OFFSET + JOBQ__TAG_LENGTH };
+enum { NUMBER_OFFSET = JOBQ__QUEUE_TAG_OFFSET + JOBQ__QUEUE_TAG_LENGTH };
 enum { TIME_LENGTH = 13 }; /* "01912d68-783e" is the Unix time in milliseconds */
 
 /* The mask keeps an invalid digit, which gives -1, within four bits. */
@@ -44,7 +44,7 @@ void jobq__flow_id_new(jobq_slice home, char out[JOBQ_FLOW_ID_SIZE])
 {
     memcpy(out, JOBQ__FLOW_ID_PREFIX, sizeof(JOBQ__FLOW_ID_PREFIX));
     jobq__id_new_job(out + JOBQ__FLOW_PREFIX_LENGTH);
-    jobq__queue_tag(home, out + JOBQ__FLOW_PREFIX_LENGTH + JOBQ__TAG_OFFSET);
+    jobq__queue_tag(home, out + JOBQ__FLOW_PREFIX_LENGTH + JOBQ__QUEUE_TAG_OFFSET);
 }
 
 int64_t jobq__flow_id_time_ms(jobq_slice flow)
@@ -67,8 +67,8 @@ bool jobq__flow_may_be_in(jobq_slice flow, jobq_slice queue)
 void jobq__member_id(jobq_slice flow, int64_t index, jobq_slice queue,
                      char out[JOBQ__MEMBER_ID_SIZE])
 {
-    memcpy(out, jobq__flow_uuid(flow), JOBQ__TAG_OFFSET);
-    jobq__queue_tag(queue, out + JOBQ__TAG_OFFSET);
+    memcpy(out, jobq__flow_uuid(flow), JOBQ__QUEUE_TAG_OFFSET);
+    jobq__queue_tag(queue, out + JOBQ__QUEUE_TAG_OFFSET);
     snprintf(out + NUMBER_OFFSET, JOBQ__MEMBER_ID_SIZE - NUMBER_OFFSET, "%08" PRIx32,
              number_of(jobq__flow_uuid(flow)) + 1 + (uint32_t)index);
 }
@@ -76,7 +76,7 @@ void jobq__member_id(jobq_slice flow, int64_t index, jobq_slice queue,
 int64_t jobq__member_index(jobq_slice flow, jobq_slice job_id)
 {
     if (!jobq_id_is_flow(flow.p, flow.n) || job_id.n != JOBQ__TAGGED_ID_LENGTH ||
-        memcmp(job_id.p, jobq__flow_uuid(flow), JOBQ__TAG_OFFSET) != 0)
+        memcmp(job_id.p, jobq__flow_uuid(flow), JOBQ__QUEUE_TAG_OFFSET) != 0)
         return -1;
     return (uint32_t)(number_of(job_id.p) - number_of(jobq__flow_uuid(flow)) - 1);
 }
