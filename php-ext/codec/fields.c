@@ -138,7 +138,7 @@ static const jobq_field *read_value(zval *out, const jobq_field *field)
         ZVAL_LONG(out, (zend_long)field->integer);
         break;
     case JOBQ_FIELD_TIME:
-        php_jobq_time_from_ms(out, field->integer);
+        php_jobq_time_make_ms(out, field->integer);
         break;
     case JOBQ_FIELD_REAL:
         ZVAL_DOUBLE(out, field->real);
@@ -177,7 +177,7 @@ void php_jobq_job_info_make(zval *out, const jobq_info *info, bool with_payload)
     php_jobq_document_read(out, document);
 }
 
-void php_jobq_counters(zval *out, php_jobq_counter get, const void *source)
+void php_jobq_counters_make(zval *out, php_jobq_counter get, const void *source)
 {
     array_init(out);
     for (size_t i = 0;; i++) {

@@ -17,7 +17,7 @@ static bool read_interval(zval *value, double *seconds_out)
         return false;
     }
     const int64_t now = time(NULL);
-    php_jobq_time_from_ms(&start, now * 1000);
+    php_jobq_time_make_ms(&start, now * 1000);
     zend_call_method_with_1_params(Z_OBJ(start), NULL, NULL, "add", &end, value);
     const bool ok = !EG(exception) && php_jobq_time_read(&end, &seconds, &microseconds);
     if (ok) {

@@ -38,7 +38,7 @@ static size_t format_time(char *out, size_t size, int64_t seconds, uint32_t micr
     return (size_t)snprintf(out, size, "@" ZEND_LONG_FMT ".%06u", (zend_long)seconds, microseconds);
 }
 
-void php_jobq_time_new(zval *out, int64_t seconds, uint32_t microseconds)
+void php_jobq_time_make(zval *out, int64_t seconds, uint32_t microseconds)
 {
     char date[64];
     size_t n = format_time(date, sizeof(date), seconds, microseconds);
@@ -80,7 +80,7 @@ static bool try_set_zone(zval *date, const char *name, int32_t offset)
 static void read_time(const jobq_timestamp *time, zval *out)
 {
     char name[80] = "";
-    php_jobq_time_new(out, time->seconds, time->nanoseconds / 1000);
+    php_jobq_time_make(out, time->seconds, time->nanoseconds / 1000);
     if (time->zone_n) {
         memcpy(name, time->zone, MIN(time->zone_n, sizeof(name) - 1));
         const size_t prefix = strlen("abbr=");
@@ -97,10 +97,10 @@ static void read_time(const jobq_timestamp *time, zval *out)
     }
 }
 
-void php_jobq_time_from_ms(zval *out, int64_t ms)
+void php_jobq_time_make_ms(zval *out, int64_t ms)
 {
     int64_t seconds = ms / 1000 - (ms % 1000 < 0); /* rounds down, also before 1970 */
-    php_jobq_time_new(out, seconds, (uint32_t)(ms - seconds * 1000) * 1000);
+    php_jobq_time_make(out, seconds, (uint32_t)(ms - seconds * 1000) * 1000);
 }
 
 /* ---- containers ------------------------------------------------------------------------------ */

@@ -42,14 +42,14 @@ bool php_jobq_is_decimal(const char *p, size_t n);
 bool php_jobq_time_read(zval *object, int64_t *seconds_out, uint32_t *microseconds_out);
 /* Returns the UTC offset of an initialized date, in seconds. */
 int32_t php_jobq_time_offset(zval *object);
-/* Creates a DateTimeImmutable in UTC. */
-void php_jobq_time_new(zval *out, int64_t seconds, uint32_t microseconds);
+/* These create a DateTimeImmutable in UTC. */
+void php_jobq_time_make(zval *out, int64_t seconds, uint32_t microseconds);
+void php_jobq_time_make_ms(zval *out, int64_t ms);
 
 /* These decode n bytes in a JOBQ_FORMAT_*, or a job's payload, to a PHP value. They return 0 or a
  * negative library error code, and never throw. */
 int php_jobq_decode(int format, const void *p, size_t n, bool maps_as_objects, zval *out);
 int php_jobq_decode_payload(const jobq_job *job, bool maps_as_objects, zval *out);
-void php_jobq_time_from_ms(zval *out, int64_t ms);
 
 /* Returns the only property of a BigInt, Bytes or Secret: a string, unless it is uninitialized. */
 #define php_jobq_wrapped_string(object) OBJ_PROP_NUM(object, 0)
@@ -64,6 +64,6 @@ void php_jobq_document_read(zval *out, jobq_document *document);
 /* Returns the i-th counter and sets *name. Leaves *name unchanged if i is out of range. */
 typedef int64_t (*php_jobq_counter)(const void *source, size_t i, const char **name);
 /* Creates an array of all counters of `source`, by name. */
-void php_jobq_counters(zval *out, php_jobq_counter get, const void *source);
+void php_jobq_counters_make(zval *out, php_jobq_counter get, const void *source);
 
 #endif

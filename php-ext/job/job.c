@@ -134,7 +134,7 @@ void php_jobq_job_make(zval *out, jobq_job *job, int kind, zval *payload)
     ZVAL_COPY_VALUE(&properties[P_PAYLOAD], payload);
     make_context(&properties[P_CONTEXT], job);
     make_tags(&properties[P_TAGS], jobq_job_tags(job));
-    php_jobq_time_from_ms(&properties[P_ENQUEUED_AT], jobq_job_get(job, JOBQ_JOB_ENQUEUED_AT_MS));
+    php_jobq_time_make_ms(&properties[P_ENQUEUED_AT], jobq_job_get(job, JOBQ_JOB_ENQUEUED_AT_MS));
     ZVAL_NULL(&properties[P_FLOW_ID]);
     if (jobq_job_flow_id(job)) {
         ZVAL_STRING(&properties[P_FLOW_ID], jobq_job_flow_id(job));

@@ -98,7 +98,7 @@ static bool copy_date(zval *date, zval *out)
     if (!php_jobq_time_read(date, &seconds, &microseconds)) {
         return false;
     }
-    php_jobq_time_new(out, seconds, microseconds);
+    php_jobq_time_make(out, seconds, microseconds);
     return true;
 }
 

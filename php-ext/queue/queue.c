@@ -272,7 +272,7 @@ ZEND_METHOD(JobQueue_Queue, counters)
     if (!queue) {
         RETURN_THROWS();
     }
-    php_jobq_counters(return_value, read_counter, queue->queue);
+    php_jobq_counters_make(return_value, read_counter, queue->queue);
 }
 
 ZEND_METHOD(JobQueue_Queue, on)

@@ -76,6 +76,6 @@ ZEND_METHOD(JobQueue_Queue, previewSchedule)
     jobq_conf_free(conf);
     array_init(return_value);
     for (int i = 0; i < listed; i++) {
-        php_jobq_time_from_ms(php_jobq_add_null(return_value, NULL, (zend_ulong)i), runs[i]);
+        php_jobq_time_make_ms(php_jobq_add_null(return_value, NULL, (zend_ulong)i), runs[i]);
     }
 }

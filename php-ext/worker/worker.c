@@ -405,7 +405,7 @@ ZEND_METHOD(JobQueue_Worker, counters)
     if (!worker) {
         RETURN_THROWS();
     }
-    php_jobq_counters(return_value, read_counter, worker->worker);
+    php_jobq_counters_make(return_value, read_counter, worker->worker);
 }
 
 void php_jobq_register_worker(void)
