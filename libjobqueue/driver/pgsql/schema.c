@@ -51,7 +51,7 @@ static const char routines[] =
 #include "driver/pgsql/sql/functions/admin/change_queue.sql.inc"
 #include "driver/pgsql/sql/functions/admin/control.sql.inc"
 #include "driver/pgsql/sql/functions/admin/capacity.sql.inc"
-#include "driver/pgsql/sql/functions/admin/watch.sql.inc"
+#include "driver/pgsql/sql/functions/jobs/watch.sql.inc"
 #include "driver/pgsql/sql/views.sql.inc"
 #include "driver/pgsql/sql/privileges.sql.inc"
     ;

@@ -7,7 +7,7 @@
 #include <jobqueue/sys/array.h>
 
 #include "driver/mysql/jobs/exchange.h"
-#include "driver/mysql/sql/queries/admin/watch.sql.inc"
+#include "driver/mysql/sql/queries/jobs/watch.sql.inc"
 #include "util/rng.h"
 
 enum { BODIES_PER_QUERY = 16 };

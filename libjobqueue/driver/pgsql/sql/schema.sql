@@ -208,7 +208,7 @@ CREATE TABLE @.worker (
 -- Connections that want a NOTIFY when a queue gets a job, or when a certain job ends.
 CREATE UNLOGGED TABLE @.listener (
     -- Identifies the connection. A worker with many queues keeps its rows under a negative key, and
-    -- switches them all on and off with one more row (admin/watch.sql has an example).
+    -- switches them all on and off with one more row (jobs/watch.sql has an example).
     key bigint NOT NULL,
     expires_at bigint NOT NULL,
     -- The worker's last fetch returned jobs, or it has missed a wakeup. Others are woken first.

@@ -3,7 +3,7 @@
  * Finds which of a worker's many queues have work, with one query.
  */
 #include "driver/common/watch.h"
-#include "driver/sqlite/sql/queries/admin/watch.sql.inc"
+#include "driver/sqlite/sql/queries/jobs/watch.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
 int jobq__sqlite_find_work(sqlite_store *store, jobq_watch *watch)

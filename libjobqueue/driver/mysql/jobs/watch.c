@@ -21,7 +21,7 @@
 #include "driver/common/watch.h"
 
 #include "driver/mysql/mysql.h"
-#include "driver/mysql/sql/queries/admin/watch.sql.inc"
+#include "driver/mysql/sql/queries/jobs/watch.sql.inc"
 
 enum {
     PAGED_SOURCES = SQL_SOURCE_UNPAGED, /* the three sources are numbered below this value */
