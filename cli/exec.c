@@ -90,8 +90,6 @@ static char **split_args(const char *command_line, const char **error_out)
 /* Builds the environment for the program of work --exec: the worker's own, plus JOBQUEUE_ID and
  * the other variables that describe the job. */
 
-extern char **environ;
-
 typedef struct {
     const char *name;
     jobq_job_number field;
