@@ -1283,7 +1283,7 @@ final class Queue implements QueueInterface
      * @phpstan-param non-empty-list<string>|string|null $ids
      * @param bool $all needed when neither ids nor a filter are given
      * @param bool $dryRun only count the jobs
-     * @param bool $hard also interrupt running jobs, in the same way as a timeout
+     * @param bool $hard also interrupt running jobs like a timeout, unless they run inline
      * @throws ActionIncomplete as in retry(), for example for the id of a job that has ended
      */
     public function cancel(array|string|null $ids = null, ?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateTimeInterface|\DateInterval|int|float|null $olderThan = null, \DateTimeInterface|\DateInterval|int|float|null $newerThan = null, ?string $worker = null, ?int $largerThan = null, bool $all = false, bool $dryRun = false, bool $hard = false): int {}
@@ -1702,7 +1702,7 @@ interface QueueInterface
      * @phpstan-param non-empty-list<string>|string|null $ids
      * @param bool $all needed when neither ids nor a filter are given
      * @param bool $dryRun only count the jobs
-     * @param bool $hard also interrupt running jobs, in the same way as a timeout
+     * @param bool $hard also interrupt running jobs like a timeout, unless they run inline
      * @throws ActionIncomplete as in retry(), for example for the id of a job that has ended
      */
     public function cancel(array|string|null $ids = null, ?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateTimeInterface|\DateInterval|int|float|null $olderThan = null, \DateTimeInterface|\DateInterval|int|float|null $newerThan = null, ?string $worker = null, ?int $largerThan = null, bool $all = false, bool $dryRun = false, bool $hard = false): int;

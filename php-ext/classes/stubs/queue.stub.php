@@ -315,7 +315,7 @@ final class Queue implements QueueInterface
      * @phpstan-param non-empty-list<string>|string|null $ids
      * @param bool $all needed when neither ids nor a filter are given
      * @param bool $dryRun only count the jobs
-     * @param bool $hard also interrupt running jobs, in the same way as a timeout
+     * @param bool $hard also interrupt running jobs like a timeout, unless they run inline
      * @throws ActionIncomplete as in retry(), for example for the id of a job that has ended
      * @implementation-alias jobqueue_administer
      */

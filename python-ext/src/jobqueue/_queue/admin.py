@@ -213,7 +213,8 @@ class AdminMethods(_core.Queue):
         """Cancels jobs and returns their number. Select them with ids, all=True or a filter.
 
         A waiting job becomes dead with the reason "cancelled". For a running job,
-        Job.is_cancelled() starts to return True; hard=True also interrupts it, like a timeout.
+        Job.is_cancelled() starts to return True; hard=True also interrupts it like a timeout,
+        unless it runs inline or in a thread. If its handler returns, the job is done.
 
         The arguments and exceptions are as in retry(). The id of a flow cancels all of its members,
         and counts as one. A filter selects running jobs only with the state "running" or "any".
