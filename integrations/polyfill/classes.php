@@ -1,8 +1,8 @@
 <?php
 
 // SPDX-License-Identifier: MIT
-// The classes of the extension that also work without it. php-ext/classes/stubs/ documents them. tools/generate/polyfill.php
-// adds all other types, and writes the result to each Composer package.
+// The classes of the extension that also work without it. php-ext/classes/stubs/ documents them.
+// tools/generate/polyfill.php adds all other types, and writes the result to each Composer package.
 
 namespace JobQueue;
 

@@ -2,8 +2,8 @@
 
 /* SPDX-License-Identifier: MIT
  *
- * Part of tools/generate/arginfo. Expands `mixed ...$options` in the class stubs into one parameter per option, so that IDEs
- * can complete the names and PHPStan and Psalm can reject unknown ones. Names, types and descriptions come from
+ * Part of tools/generate/arginfo. Expands `mixed ...$options` in the class stubs into one parameter per option, so that
+ * IDEs can complete the names and PHPStan and Psalm can reject unknown ones. Names, types and descriptions come from
  * doc/reference/configuration.md, which tools/generate/docs generates from the library's option table.
  */
 

@@ -512,7 +512,12 @@ function arguments(string $build, array $arguments): array
     ) {
         usage_error("--against={$options['--against']}: no build found; run ./dev build in that tree");
     }
-    $built = array_keys(array_filter(STORES, fn($store) => is_executable("$build/tests/performance/bench/baselines/baseline_$store[1]")));
+    $built = array_keys(
+        array_filter(
+            STORES,
+            fn($store) => is_executable("$build/tests/performance/bench/baselines/baseline_$store[1]"),
+        ),
+    );
     foreach (array_diff($names, $built) as $name) {
         usage_error("$name is not built: its client library was missing when the tree was configured");
     }

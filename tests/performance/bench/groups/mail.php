@@ -62,7 +62,9 @@ final class Mail extends Benchmark
     private function produce(string $call): void
     {
         @unlink($this->ledger);
-        $this->evaluate('require ' . var_export(dirname(__DIR__) . '/applications/laravel_mail.php', true) . "; $call;");
+        $this->evaluate(
+            'require ' . var_export(dirname(__DIR__) . '/applications/laravel_mail.php', true) . "; $call;",
+        );
     }
 
     /* Runs jobs until every process has loaded the code that they need. */
