@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: MIT */
+/* SPDX-License-Identifier: MIT
+ *
+ * Reads the results of the queries for statistics, workers, controls and activity.
+ */
 #include "driver/common/watch.h"
 #include "driver/sql/sql.h"
 #include "util/error.h"

@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: MIT */
+/* SPDX-License-Identifier: MIT
+ *
+ * Helps the SQL drivers build the statements that an application runs in its own transaction.
+ */
 #include "driver/sql/sql.h"
 
 #include <string.h>
