@@ -3,13 +3,11 @@
  * Tests the ring buffers between the dispatcher and its children. Every message must arrive exactly
  * once, intact and in order.
  *
- * The dispatcher is the worker process that talks to the store, and the children run the handlers.
  * A writer reserves space and then publishes the message. A reader peeks at it and then releases
  * the space.
  */
 #include "harness/harness.h"
 
-#include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -20,6 +18,10 @@
 #include "worker/ipc/ring.h"
 
 enum { RING_SIZE = 16384, MESSAGES = 1000000, READ_AHEAD = 7 };
+
+/* The processes wait for each other thousands of times. They sleep, because on a busy machine
+ * sched_yield() would let every other process run for a time slice. */
+enum { PAUSE_US = 20 };
 
 typedef struct {
     jobq__ring ring;
@@ -79,7 +81,7 @@ static void produce(shared_ring *shared)
         void *p;
 
         while (!(p = jobq__ring_reserve(&shared->ring, (char *)shared, n)))
-            sched_yield();
+            usleep(PAUSE_US);
         fill(p, n, i);
         jobq__ring_publish(&shared->ring, n);
     }
@@ -103,7 +105,7 @@ static uint64_t consume(shared_ring *shared)
         if (!p || next_random(&release_seed) % READ_AHEAD == 0)
             jobq__ring_release(&shared->ring, cursor);
         if (!p)
-            sched_yield();
+            usleep(PAUSE_US);
     }
     jobq__ring_release(&shared->ring, cursor);
     return jobq__ring_is_empty(&shared->ring) ? 0 : MESSAGES + 1;
