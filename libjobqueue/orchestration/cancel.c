@@ -102,7 +102,7 @@ static int undo_or_cancel(jobq__store *store, const jobq_record *record, jobq_ca
         return rc;
     if (params->result == JOBQ_ENOTFOUND) /* the job was there a moment ago, so it may be locked */
         return JOBQ_EBUSY;
-    if (params->result == JOBQ_EEXISTS) /* the store's code for a job that is running */
+    if (params->result == JOBQ_STILL_RESERVED)
         return JOBQ__CANCEL_PENDING;
     return JOBQ__CANCELLED;
 }

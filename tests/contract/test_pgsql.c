@@ -933,7 +933,7 @@ static void test_cancel_race_and_failure_hook(void **state)
     if (pid == 0) {
         jobq__store *child_store = contract_open(dsn);
 
-        _exit(jobq__store_cancel(child_store, &c) < 0 || c.result != JOBQ_EEXISTS);
+        _exit(jobq__store_cancel(child_store, &c) < 0 || c.result != JOBQ_STILL_RESERVED);
     }
     wait_until(query_int("SELECT count(*) " FROM_DRIVER_SESSIONS " AND wait_event_type = 'Lock'") ==
                1);

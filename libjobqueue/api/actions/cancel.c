@@ -47,7 +47,7 @@ static void report_result(cancellation *cancel, size_t i)
 {
     jobq__action_run *run = cancel->run;
     const int result = cancel->params[i].result;
-    const bool is_reserved = result == JOBQ_EEXISTS;
+    const bool is_reserved = result == JOBQ_STILL_RESERVED;
 
     if (result == JOBQ_ENOTFOUND || (is_reserved && !selects_reserved(run)))
         jobq__pass_postpone(&cancel->passes, cancel->jobs[i]);
@@ -95,7 +95,7 @@ static int append_job(cancellation *cancel, const jobq_record *job)
     if (rc < 0)
         return rc;
     if (run->action->dry_run) {
-        cancel->params[i].result = job->state == JOBQ_RESERVED ? JOBQ_EEXISTS : 0;
+        cancel->params[i].result = job->state == JOBQ_RESERVED ? JOBQ_STILL_RESERVED : 0;
         return 0;
     }
     /* The children go first, so that one in this batch counts as cancelled with its parent. */

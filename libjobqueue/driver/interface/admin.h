@@ -6,12 +6,18 @@
 #ifndef JOBQ_DRIVER_INTERFACE_ADMIN_H
 #define JOBQ_DRIVER_INTERFACE_ADMIN_H
 
+#include <jobqueue/error.h>
+
 #include "driver/interface/journal.h"
 #include "driver/interface/push.h"
 #include "driver/interface/record.h"
 
 /* A soft request asks a running handler to stop. A hard one interrupts it. */
 enum { JOBQ_CANCEL_NONE, JOBQ_CANCEL_SOFT, JOBQ_CANCEL_HARD };
+
+/* The result of cancelling a job that only its worker can stop. It is not a failure. The stored
+ * functions return this value, so it cannot change. */
+enum { JOBQ_STILL_RESERVED = JOBQ_EEXISTS };
 
 /* Cancels a job. A waiting job becomes dead with the given reason. For a reserved job, the request
  * is recorded until the job is done or dead. A soft request never replaces a hard one. */
@@ -36,8 +42,8 @@ typedef struct {
     jobq_slice history; /* an entry to append to its history; absent = none */
     const struct jobq_push *failure_hook; /* may be NULL */
 
-    /* Output: 0 if the job is now dead or deleted, JOBQ_EEXISTS if it is reserved, JOBQ_ENOTFOUND
-     * if it is neither waiting nor reserved. */
+    /* Output: 0 if the job is now dead or deleted, JOBQ_STILL_RESERVED, or JOBQ_ENOTFOUND if it is
+     * neither waiting nor reserved. */
     int result;
 } jobq_cancel_params;
 

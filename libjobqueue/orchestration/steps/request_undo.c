@@ -69,7 +69,7 @@ static int stop_or_wake_job(jobq__store *store, const jobq_record *job, bool har
     const jobq_record *latest;
     int rc = jobq__store_cancel(store, &stop);
 
-    if (rc < 0 || stop.result == JOBQ_EEXISTS) /* EEXISTS: it is running, and was asked to stop */
+    if (rc < 0 || stop.result == JOBQ_STILL_RESERVED)
         return rc;
 
     /* The job is not running, but its state may have changed since the caller read it. */

@@ -783,7 +783,7 @@ static void test_attachments_cancel_request_overrides_the_wait(void **state)
     const jobq_record *job = start("a");
 
     (void)state;
-    assert_int_equal(cancel_job("a", 0), JOBQ_EEXISTS);
+    assert_int_equal(cancel_job("a", 0), JOBQ_STILL_RESERVED);
     suspend(job, "signal");
     assert_int_equal(reserve_one("w", "q", "a")->cancel, JOBQ_CANCEL_SOFT);
 }

@@ -189,7 +189,7 @@ void test_cancel_many_jobs(void **state)
                                  {.id = TEXT("unknown")},
                                  {.id = TEXT("ready"), .failure_hook = &hooks[1]},
                                  {.id = TEXT("successor")}};
-    const int results[] = {JOBQ_EEXISTS, 0, JOBQ_ENOTFOUND, 0, 0};
+    const int results[] = {JOBQ_STILL_RESERVED, 0, JOBQ_ENOTFOUND, 0, 0};
 
     (void)state;
     owner.unique = successor.unique = TEXT("key");
@@ -251,8 +251,8 @@ void test_cancel_running_job(void **state)
     begin_worker("w", 30000);
     job = reserve_one("w", "q", "a");
     assert_int_equal(job->cancel, JOBQ_CANCEL_NONE);
-    assert_int_equal(cancel_job("a", /* hard */ true), JOBQ_EEXISTS);
-    assert_int_equal(cancel_job("a", /* hard */ false), JOBQ_EEXISTS);
+    assert_int_equal(cancel_job("a", /* hard */ true), JOBQ_STILL_RESERVED);
+    assert_int_equal(cancel_job("a", /* hard */ false), JOBQ_STILL_RESERVED);
     assert_ok(jobq__store_list_reserved(store, TEXT("w"), &reserved));
     assert_int_equal(reserved.first->cancel, JOBQ_CANCEL_HARD);
     jobq__batch_free(&reserved);
@@ -272,7 +272,7 @@ void test_cancel_request_survives_redelivery(void **state)
     push_job("a", "q");
     begin_worker("w", 10000);
     reserve_one("w", "q", "a");
-    assert_int_equal(cancel_job("a", /* hard */ false), JOBQ_EEXISTS);
+    assert_int_equal(cancel_job("a", /* hard */ false), JOBQ_STILL_RESERVED);
     s = settlement(got.first, JOBQ_OP_RETRY);
     s.delay_ms = 60000;
     assert_int_equal(settle_with("w", &s), 0);
@@ -312,7 +312,7 @@ void test_cancel_only_reserved_leaves_waiting_jobs(void **state)
     }
     assert_int_equal(count_jobs("q").delayed, 1);
     assert_int_equal(reserve_one("w", "q", "a")->cancel, JOBQ_CANCEL_NONE);
-    assert_int_equal(cancel_reserved("a", /* withdraws */ false), JOBQ_EEXISTS);
+    assert_int_equal(cancel_reserved("a", /* withdraws */ false), JOBQ_STILL_RESERVED);
     assert_int_equal(find_job("a")->cancel, JOBQ_CANCEL_SOFT);
 }
 
@@ -339,12 +339,12 @@ static void request_and_withdraw(bool in_next_delivery)
 {
     jobq_batch reserved = {0};
 
-    assert_int_equal(cancel_job("a", /* hard */ true), JOBQ_EEXISTS);
+    assert_int_equal(cancel_job("a", /* hard */ true), JOBQ_STILL_RESERVED);
     if (in_next_delivery) {
         assert_int_equal(settle_op("w", got.first, JOBQ_OP_RETRY), 0);
         assert_int_equal(reserve_one("w", "q", "a")->cancel, JOBQ_CANCEL_HARD);
     }
-    assert_int_equal(cancel_reserved("a", /* withdraws */ true), JOBQ_EEXISTS);
+    assert_int_equal(cancel_reserved("a", /* withdraws */ true), JOBQ_STILL_RESERVED);
     assert_int_equal(find_job("a")->cancel, JOBQ_CANCEL_NONE);
     assert_ok(jobq__store_list_reserved(store, TEXT("w"), &reserved));
     assert_int_equal(reserved.first->cancel, JOBQ_CANCEL_NONE);
@@ -362,7 +362,7 @@ void test_cancel_request_can_be_withdrawn(void **state)
         request_and_withdraw(in_next_delivery);
         assert_int_equal(settle_op("w", got.first, JOBQ_OP_REQUEUE), 0);
         assert_int_equal(reserve_one("w", "q", "a")->cancel, JOBQ_CANCEL_NONE);
-        assert_int_equal(cancel_job("a", /* hard */ false), JOBQ_EEXISTS);
+        assert_int_equal(cancel_job("a", /* hard */ false), JOBQ_STILL_RESERVED);
         assert_int_equal(find_job("a")->cancel, JOBQ_CANCEL_SOFT);
 
         request_and_withdraw(in_next_delivery);

@@ -491,7 +491,7 @@ static void test_coordination_block(void **state)
     urgent.priority = 9;
     push_item(&urgent);
     push_grouped("b", "g");
-    assert_int_equal(cancel_job("a", 0), JOBQ_EEXISTS);
+    assert_int_equal(cancel_job("a", 0), JOBQ_STILL_RESERVED);
     block.group = TEXT("g");
     block.counters.failures = 7; /* BLOCK ignores the counters */
     assert_int_equal(settle_with("w", &block), 0);
@@ -664,7 +664,7 @@ static void test_coordination_cancel_can_delete_a_waiting_job(void **state)
     }
     start_job(grouped_item("a", "g", true), ADMITTED);
     assert_ok(jobq__store_cancel(store, &cancel));
-    assert_int_equal(cancel.result, JOBQ_EEXISTS);
+    assert_int_equal(cancel.result, JOBQ_STILL_RESERVED);
 }
 
 static void test_coordination_clear_is_bounded(void **state)

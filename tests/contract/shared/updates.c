@@ -445,7 +445,7 @@ static void test_change_queue_takes_a_reserved_job_only_after_its_return(void **
     for (int rescues = 0; rescues < 2; rescues++) {
         store_in_state(job_item("a", "q"), JOB_RESERVED);
         assert_int_equal(change_queue("a", "q", "r"), JOBQ_ENOTFOUND);
-        assert_int_equal(cancel_job("a", 0), JOBQ_EEXISTS);
+        assert_int_equal(cancel_job("a", 0), JOBQ_STILL_RESERVED);
         if (rescues) {
             pass_time(HOUR_MS, HOUR_MS);
             maintain_all();

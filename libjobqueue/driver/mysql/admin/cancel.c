@@ -64,9 +64,7 @@ static int add_waiting_job(mysql_store *store, const jobq_cancel_params *params,
     return 0;
 }
 
-/* Locks the jobs and sorts them into waiting and reserved ones. Sets each job's result to 0 if it
- * is waiting, JOBQ_EEXISTS if it is reserved, and JOBQ_ENOTFOUND if it is neither or if the options
- * exclude it. */
+/* Locks the jobs, sorts them into waiting and reserved ones, and sets their results. */
 static int lock_unfinished_jobs(mysql_store *store, const cancel_call *call, locked_jobs *locked)
 {
     const jobq_cancel_params *options = &call->jobs[0]; /* the same for all jobs */
@@ -91,7 +89,7 @@ static int lock_unfinished_jobs(mysql_store *store, const cancel_call *call, loc
         if ((!is_reserved && options->only_reserved) ||
             (options->skip_with_attachments && rows->integer(rows, JOB_HAS_ATTACHMENTS)))
             continue;
-        call->jobs[i].result = is_reserved ? JOBQ_EEXISTS : 0;
+        call->jobs[i].result = is_reserved ? JOBQ_STILL_RESERVED : 0;
         if (is_reserved)
             locked->reserved_seqs[locked->reserved_count++] = rows->integer(rows, JOB_SEQ);
         else

@@ -116,10 +116,9 @@ int jobq__redis_cancel(void *handle, jobq_cancel_params *jobs, size_t count)
     if (rc != 0)
         return rc;
 
-    /* The result JOBQ_EEXISTS means that the job is reserved. It now has a cancel request, unless
-     * the call was only for waiting jobs or was withdrawing earlier requests. */
+    /* Workers need to hear only of new requests. */
     for (size_t i = 0; i < count; i++)
-        if (jobs[i].result == JOBQ_EEXISTS && !jobs[0].only_waiting && !jobs[0].withdraws)
+        if (jobs[i].result == JOBQ_STILL_RESERVED && !jobs[0].only_waiting && !jobs[0].withdraws)
             return jobq__redis_notify_workers(store);
     return 0;
 }

@@ -53,7 +53,7 @@ static int cancel_job(sqlite_store *store, jobq_cancel_params *params)
         return 0;
 
     if (job[IS_RESERVED]) {
-        params->result = JOBQ_EEXISTS;
+        params->result = JOBQ_STILL_RESERVED;
         return params->only_waiting ? 0 : update_cancel_request(store, params, job[SEQ]);
     }
     params->result = 0;

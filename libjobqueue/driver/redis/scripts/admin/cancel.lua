@@ -19,9 +19,9 @@
 --                - that item, for the failure hook
 --
 -- Returns one result per job:
---   JOBQ_OK         it is now dead or deleted
---   JOBQ_EEXISTS    it is reserved; this is no failure, and any request was stored
---   JOBQ_ENOTFOUND  it is missing, finished or skipped
+--   JOBQ_OK              it is now dead or deleted
+--   JOBQ_STILL_RESERVED  any request was stored
+--   JOBQ_ENOTFOUND       it is missing, finished or skipped
 
 --- @include "includes/attachments"
 --- @include "includes/base"
@@ -137,7 +137,7 @@ local function cancel_entry(target)
     local consumer, delivery_count = read_pending(stream, entry_id)
     if worker_of(consumer) then -- the job is reserved
         update_request(location, encoded_meta)
-        return JOBQ_EEXISTS
+        return JOBQ_STILL_RESERVED
     elseif only_reserved then
         return JOBQ_ENOTFOUND
     end

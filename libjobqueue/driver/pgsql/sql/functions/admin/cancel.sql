@@ -4,10 +4,10 @@
 --
 --   job  state     effect                                                      result
 --   A    delayed   its entry is deleted, and it becomes dead                   0
---   B    reserved  job.cancel gets a request, as only its worker can stop it   EEXISTS
+--   B    reserved  job.cancel gets a request, as only its worker can stop it   STILL_RESERVED
 --   C    done      none                                                        ENOTFOUND
 
--- Returns one result per id. EEXISTS is not a failure. Unknown and skipped jobs give ENOTFOUND.
+-- Returns one result per id. Unknown and skipped jobs give ENOTFOUND.
 -- jobq_cancel_params describes the options.
 CREATE OR REPLACE FUNCTION @.cancel(
     ids text[],
@@ -91,7 +91,7 @@ BEGIN
     RETURN QUERY
     SELECT CASE
         WHEN given.seq IS NULL THEN {ENOTFOUND}
-        WHEN given.seq = ANY (jobs.reserved) THEN {EEXISTS}
+        WHEN given.seq = ANY (jobs.reserved) THEN {STILL_RESERVED}
         ELSE 0
     END
     FROM unnest(seqs) AS given(seq);
