@@ -56,6 +56,10 @@ class Api:
         """Returns the items of all pages. The last part of the path names their list."""
         return [item for page in self.pages(path, **query) for item in page[path.split("/")[-1]]]
 
+    def apply(self, action: str, **query: Any) -> int:
+        """Runs a bulk action to its end, and returns the number of jobs that it has changed."""
+        return sum(page["affected"] for page in self.pages(f"bulk/{action}", "POST", **query))
+
     def job_ids(self, **query: Any) -> list[str]:
         return [job["id"] for job in self.items("jobs", **query)]
 

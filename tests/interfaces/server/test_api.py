@@ -349,7 +349,7 @@ def test_hidden_payloads_are_neither_sent_nor_searched(serve: Serve, queue: Queu
         assert reply.json["payload_hidden"] and "secret" not in reply.text
     assert "secret" not in str(api.pages("jobs"))
     assert api.job_ids(search="secret") == []
-    assert api.post("bulk/delete", state="any", search="secret")["affected"] == 0
+    assert api.apply("delete", state="any", search="secret") == 0
 
 
 def test_hidden_payloads_include_the_values_in_limits_and_pauses(

@@ -170,9 +170,11 @@ def test_request_is_a_conflict(server: Server, queue: Queue, path: str, name: st
 
 def test_bulk_request_reports_the_job(server: Server, queue: Queue) -> None:
     add_jobs(queue, "dead")
-    reply = Api(server).post("bulk/delete", all="true")
-    assert (reply["affected"], reply["skipped"]) == (2, 1) and "saga" in reply["skip_reason"]
-    assert Api(server).post("bulk/delete", all="true", without_undo="true")["affected"] == 1
+    pages = Api(server).pages("bulk/delete", "POST", all="true")
+    assert sum(page["affected"] for page in pages) == 2
+    [reply] = [page for page in pages if page["skipped"]]
+    assert reply["skipped"] == 1 and "saga" in reply["skip_reason"]
+    assert Api(server).apply("delete", all="true", without_undo="true") == 1
 
 
 @on_all_stores

@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: MIT
 """The API accepts what a person types on the command line (rule F7)."""
+from openapi import Api
 
 
 def listed(server, **query):
-    return [job["name"] for job in server.get("/api/jobs", **query)["jobs"]]
+    return [job["name"] for job in Api(server).items("jobs", **query)]
 
 
 def test_durations_accept_units(server, queue):
@@ -44,7 +45,7 @@ def test_a_short_name_selects_one_type(server, queue):
     assert listed(server, name="pay", exact_name="true") == []
     reply = server.request("POST", "/api/bulk/cancel", name="send")
     assert reply.status == 400 and "mail.send, sms.send" in reply.text
-    assert server.post("/api/bulk/cancel", name="pay")["affected"] == 1
+    assert Api(server).apply("cancel", name="pay") == 1
 
 
 def test_pauses_and_limits_take_a_short_name(server, queue):

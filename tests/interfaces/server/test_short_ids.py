@@ -40,7 +40,7 @@ def test_a_search_for_an_id_lists_the_jobs_that_an_action_changes(queue, server,
     queue.push("mail", id=FIRST)
     queue.push("audit", {"job": FIRST})
     listed = api.job_ids(search=text)
-    assert api.post("bulk/cancel", search=text)["affected"] == count
+    assert api.apply("cancel", search=text) == count
     assert sorted(api.job_ids(reason="cancelled")) == sorted(listed)
 
 

@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: MIT
 """Deleting or cancelling a task affects its own result, and no other task (rules F4, F7)."""
+import json
 import os
 import sys
+from urllib.parse import urlencode
 
 import pytest
 from celery import chord, group
@@ -62,9 +64,14 @@ def delete_by_command(app):
 
 
 def delete_in_dashboard(app):
-    path = "/api/bulk/delete?state=any&arg=to%3Dada"
-    status, _, body = Dashboard(app.queue).handle("POST", path, "/", "", "", b"")
-    assert status == 200, body
+    query = {"state": "any", "arg": "to=ada"}
+    while True:
+        path = f"/api/bulk/delete?{urlencode(query)}"
+        status, _, body = Dashboard(app.queue).handle("POST", path, "/", "", "", b"")
+        assert status == 200, body
+        if (reply := json.loads(body))["complete"]:
+            return
+        query["after"] = reply["next"]  # the request's time ran out (rule X4)
 
 
 @pytest.mark.parametrize(
