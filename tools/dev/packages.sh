@@ -19,6 +19,7 @@ declare -A PACKAGES=(
     [suite-docs]='python3-mypy systemd'
     [suite-examples]='python3-yaml supervisor systemd'
     [suite-fpm]='php-fpm'
+    [suite-frameworks]='python3-alembic'
     [suite-interop]='supervisor'
     [suite-laravel]='git'
     [suite-server]='prometheus'
