@@ -210,7 +210,8 @@ def test_no_bulk_retry_runs_a_cancelled_job(make_app, worker):
         [row] = listed(app)
         app.artisan("queue:retry", f"--queue={row['queue']}")
         app.artisan("queue:retry", "all")
-        app.artisan("queue:retry-batch", batch)
+        output = app.start("queue:retry-batch", batch).output(status=1 if VERSION >= 13 else 0)
+        assert "does not contain any failed jobs" in output
         assert (succeed(app), len(dead_jobs(app))) == (["a 1"], 2)
 
 
