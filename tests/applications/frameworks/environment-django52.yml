@@ -10,6 +10,7 @@ dependencies:
   - redis-py
   - cryptography
   - psycopg
+  - pymysql
   - opentelemetry-sdk
   - sentry-sdk
   - pytest

@@ -7,9 +7,6 @@ import pytest
 from test_django import *  # noqa: F403
 from test_django import on_sqlite
 
-# This environment has no MySQL client.
-del test_mariadb_needs_no_dsn, test_tests_share_no_jobs_in_mariadb  # noqa: F821
-
 WITHOUT_TASKS = "--settings=settings_without_tasks"
 
 
