@@ -214,10 +214,11 @@ def test_the_pools_of_the_environment_run_and_report_a_long_wait(pool):
     )
     pool.php(
         """Queue::pushOn('a', job('retried', fn () => throw new DomainException));
-        Queue::pushOn('b', job('blocks', fn () => wait_for_gate()));
-        Queue::pushOn('b', job('waits'));"""
+        Queue::pushOn('b', job('blocks', fn () => wait_for_gate()));"""
     )
     supervisor = pool.start("jobqueue:start")
+    pool.wait_for("blocks 1")  # a child that has just begun is free (rule M1)
+    pool.php("Queue::pushOn('b', job('waits'));")
     pool.wait_for("retried 2")
     pool.wait_for("jobqueue b waits")
     names = "echo collect(Queue::connection()->native()->workers())->pluck('name')->sort()->implode(' ');"

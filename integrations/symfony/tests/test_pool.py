@@ -262,8 +262,10 @@ def test_a_transport_of_another_kind_keeps_a_message_that_cannot_be_sent_on(pool
 def test_a_long_wait_is_an_event_even_if_every_child_is_busy(pool):
     listen = """$this->events->addListener(JobQueue\\Symfony\\LongWaitEvent::class,
         fn ($event) => $this->note([$event->transportName, $event->seconds >= 1]))"""
-    pool.send(*["$this->await()"] * 3)
+    pool.send("$this->await()")
     pool.work("async", "--long-wait=1", on_boot=listen)
+    wait_until(lambda: pool.events("Received"))  # a child that has just begun is free (rule M1)
+    pool.send(*["$this->await()"] * 2)
     wait_until(pool.notes)
     assert pool.notes()[0] == ["async", True]
 

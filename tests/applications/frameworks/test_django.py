@@ -809,8 +809,7 @@ def test_a_long_wait_sends_a_signal(project):
     project.options["WORKER"] = {"long_wait": 1, "prefetch": 0}
     project.run(
         """
-        waiting = wait_for_note.enqueue("long wait in default/default")
-        note.enqueue("behind")
+        waiting = cause_long_wait.enqueue()
         work()
         assert refreshed(waiting).status == SUCCESSFUL
         """

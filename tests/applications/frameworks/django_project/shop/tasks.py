@@ -120,6 +120,12 @@ def wait_for_note(text):
 
 
 @task
+def cause_long_wait():
+    note.enqueue("behind")  # only now, because a child that has just begun is free (rule M1)
+    wait_for_note.call("long wait in default/default")
+
+
+@task
 async def ahang():
     await asyncio.sleep(600)
 
