@@ -57,7 +57,7 @@ static jobq_slice trim(jobq_slice rest)
 
         if (jobq__has_outer_space(character.p, character.n))
             continue;
-        if (!start)
+        if (n == 0)
             start = at;
         n = (size_t)((const char *)rest.p - start);
     }

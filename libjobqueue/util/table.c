@@ -60,7 +60,7 @@ void *jobq__table_find_or_add(jobq__table *table, jobq__arena *arena, jobq_slice
     if (table->count * 2 >= table->capacity && !grow(table, arena))
         return NULL;
     slot = find_slot(table, key);
-    if (*slot)
+    if (*slot != NULL)
         return *slot;
 
     entry = jobq__arena_alloc(arena, entry_size);

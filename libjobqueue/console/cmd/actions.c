@@ -135,7 +135,7 @@ static void print_first_jobs(const action_command *command)
         command->action.affected + command->action.skipped - (int64_t)command->first_count;
     jobq__table table;
 
-    jobq__table_begin(&table, cli, "ID", "NAME", "QUEUE", "STATE", "WOULD BE", NULL);
+    jobq__table_begin(&table, cli, "ID", "NAME", "QUEUE", "STATE", "WOULD BE", (char *)NULL);
     for (size_t i = 0; i < command->first_count; i++) {
         const jobq_action_job *job = &command->first_jobs[i];
         const bool is_running = job->state && strcmp(job->state, "reserved") == 0;
