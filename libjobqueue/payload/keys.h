@@ -7,7 +7,7 @@
  * and c. The next key is compared only with c, and the end of the inner map pops c.
  *
  * A small map is searched linearly. A large one gets a hash table, on a second stack. It is not a
- * jobq__table, which copies its keys and does not resist keys that were chosen to collide.
+ * jobq__hash_table, which copies its keys and does not resist keys that were chosen to collide.
  */
 #ifndef JOBQ_PAYLOAD_KEYS_H
 #define JOBQ_PAYLOAD_KEYS_H

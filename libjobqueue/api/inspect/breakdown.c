@@ -15,8 +15,8 @@
 #include "payload/arguments.h"
 #include "util/alloc.h"
 #include "util/error.h"
+#include "util/hash_table.h"
 #include "util/str.h"
-#include "util/table.h"
 
 enum { MAX_MESSAGE_BYTES = 120 };
 
@@ -33,7 +33,7 @@ typedef struct {
 typedef struct {
     jobq_breakdown result; /* first, so that a pointer to it is one to the table */
     jobq__arena arena;
-    jobq__table entries[FIELDS];
+    jobq__hash_table entries[FIELDS];
     size_t entry_count;
     int64_t job_bytes; /* of the job that is being counted */
     bool is_out_of_memory;
@@ -49,7 +49,8 @@ static count_entry *count_value(count_table *table, field which, jobq_slice valu
 
     if (value.n == 0)
         return NULL;
-    entry = jobq__table_find_or_add(&table->entries[which], &table->arena, value, sizeof(*entry));
+    entry =
+        jobq__hash_table_find_or_add(&table->entries[which], &table->arena, value, sizeof(*entry));
     if (!entry) {
         table->is_out_of_memory = true;
         return NULL;

@@ -12,7 +12,7 @@
 #include "driver/sql/sql.h"
 #include "util/clock.h"
 #include "util/error.h"
-#include "util/table.h"
+#include "util/hash_table.h"
 
 enum { CACHED_QUEUES = 32 };
 
@@ -31,7 +31,7 @@ typedef struct sqlite_store {
     sqlite3 *db;  /* NULL: not connected */
     dev_t device; /* with `inode`, detects that the file was replaced */
     ino_t inode;
-    jobq__table statements; /* the prepared ones (statement.c) */
+    jobq__hash_table statements; /* the prepared ones (statement.c) */
     jobq__arena statement_arena;
     bool current_full_sync;      /* PRAGMA synchronous is FULL; each write transaction chooses */
     int64_t polled_data_version; /* PRAGMA data_version when a wait last checked the queues */

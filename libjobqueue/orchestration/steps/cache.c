@@ -26,19 +26,19 @@ static char type_of_key(jobq_slice key)
 
 bool jobq__step_cache_has(const jobq__step_cache *cache, jobq_slice key)
 {
-    return jobq__table_find(&cache->attachments, key) != NULL;
+    return jobq__hash_table_find(&cache->attachments, key) != NULL;
 }
 
 jobq_slice jobq__step_cache_get(const jobq__step_cache *cache, jobq_slice key)
 {
-    const cache_entry *item = jobq__table_find(&cache->attachments, key);
+    const cache_entry *item = jobq__hash_table_find(&cache->attachments, key);
 
     return item ? item->value : jobq__slice(NULL, 0);
 }
 
 jobq_kv *jobq__step_cache_list(const jobq__step_cache *cache, size_t *count_out)
 {
-    const jobq__table *table = &cache->attachments;
+    const jobq__hash_table *table = &cache->attachments;
     jobq_kv *items = jobq__arena_alloc(cache->arena, table->count * sizeof(*items));
     size_t count = 0;
 
@@ -60,7 +60,7 @@ size_t jobq__step_cache_counted_size(const jobq__step_cache *cache, jobq_slice k
 
     if (!key.p || type_of_key(key) == JOBQ__KEY_SIGNAL)
         return 0;
-    item = jobq__table_find(&cache->attachments, key);
+    item = jobq__hash_table_find(&cache->attachments, key);
     return item ? item->stored_size : 0;
 }
 
@@ -77,8 +77,8 @@ static void set_stored_size(jobq__step_cache *cache, cache_entry *item, size_t s
 
 const jobq_slice *jobq__step_cache_put(jobq__step_cache *cache, jobq_kv attachment)
 {
-    cache_entry *item =
-        jobq__table_find_or_add(&cache->attachments, cache->arena, attachment.key, sizeof(*item));
+    cache_entry *item = jobq__hash_table_find_or_add(&cache->attachments, cache->arena,
+                                                     attachment.key, sizeof(*item));
     jobq_slice value = attachment.value;
 
     if (!item)
@@ -98,7 +98,7 @@ const jobq_slice *jobq__step_cache_put(jobq__step_cache *cache, jobq_kv attachme
 bool jobq__step_cache_put_size(jobq__step_cache *cache, jobq_slice key, size_t size)
 {
     cache_entry *item =
-        jobq__table_find_or_add(&cache->attachments, cache->arena, key, sizeof(*item));
+        jobq__hash_table_find_or_add(&cache->attachments, cache->arena, key, sizeof(*item));
 
     if (item)
         set_stored_size(cache, item, size);
@@ -109,8 +109,8 @@ bool jobq__step_cache_put_size(jobq__step_cache *cache, jobq_slice key, size_t s
 
 jobq__name_counters *jobq__step_cache_counters(jobq__step_cache *cache, const char *name)
 {
-    name_entry *item =
-        jobq__table_find_or_add(&cache->names, cache->arena, jobq__slice_text(name), sizeof(*item));
+    name_entry *item = jobq__hash_table_find_or_add(&cache->names, cache->arena,
+                                                    jobq__slice_text(name), sizeof(*item));
 
     if (!item)
         return NULL;
@@ -120,7 +120,7 @@ jobq__name_counters *jobq__step_cache_counters(jobq__step_cache *cache, const ch
 
 int64_t jobq__step_cache_occurrences(const jobq__step_cache *cache, const char *name)
 {
-    const name_entry *item = jobq__table_find(&cache->names, jobq__slice_text(name));
+    const name_entry *item = jobq__hash_table_find(&cache->names, jobq__slice_text(name));
 
     return item ? item->counters.occurrences : 0;
 }

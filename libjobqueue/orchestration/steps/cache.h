@@ -6,13 +6,13 @@
 #define JOBQ_ORCHESTRATION_STEPS_CACHE_H
 
 #include "orchestration/steps/record.h"
-#include "util/table.h"
+#include "util/hash_table.h"
 
 /* Initialize it with only `arena`, which owns all of its memory. */
 typedef struct {
     jobq__arena *arena;
-    jobq__table attachments;
-    jobq__table names; /* the jobq__name_counters of each name */
+    jobq__hash_table attachments;
+    jobq__hash_table names; /* the jobq__name_counters of each name */
     /* Totals for the job's size limits. Signals do not count, because they have their own limit. */
     size_t stored_steps, stored_bytes;
 } jobq__step_cache;

@@ -17,10 +17,10 @@
 #include "util/buf.h"
 #include "util/clock.h"
 #include "util/error.h"
+#include "util/hash_table.h"
 #include "util/os/fd.h"
 #include "util/os/fork.h"
 #include "util/rng.h"
-#include "util/table.h"
 
 static void buffer_grows_and_reports_failure(void **state)
 {
@@ -216,21 +216,21 @@ static void table_keeps_its_entries_through_growth_and_failures(void **state)
     enum { COUNT = 5000 };
     jobq_slice *entries[COUNT];
     jobq__arena arena = {0};
-    jobq__table table = {0};
+    jobq__hash_table table = {0};
     int i;
     const jobq_slice key = {&i, sizeof(i)};
 
     (void)state;
     for (i = 0; i < COUNT; i++) {
-        assert_null(jobq__table_find(&table, key));
+        assert_null(jobq__hash_table_find(&table, key));
         jobq__alloc_fail_at(1, true);
-        jobq__table_find_or_add(&table, &arena, key, sizeof(jobq_slice));
+        jobq__hash_table_find_or_add(&table, &arena, key, sizeof(jobq_slice));
         jobq__alloc_fail_at(0, false);
-        entries[i] = jobq__table_find_or_add(&table, &arena, key, sizeof(jobq_slice));
+        entries[i] = jobq__hash_table_find_or_add(&table, &arena, key, sizeof(jobq_slice));
     }
     assert_int_equal(table.count, COUNT);
     for (i = 0; i < COUNT; i++) {
-        assert_ptr_equal(jobq__table_find(&table, key), entries[i]);
+        assert_ptr_equal(jobq__hash_table_find(&table, key), entries[i]);
         assert_memory_equal(entries[i]->p, &i, sizeof(i));
     }
     jobq__arena_free(&arena);

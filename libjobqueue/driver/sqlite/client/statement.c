@@ -16,8 +16,8 @@ typedef struct {
 static sqlite3_stmt *prepare(sqlite_store *store, const char *sql)
 {
     const jobq_slice key = {&sql, sizeof(sql)};
-    cached_statement *cached =
-        jobq__table_find_or_add(&store->statements, &store->statement_arena, key, sizeof(*cached));
+    cached_statement *cached = jobq__hash_table_find_or_add(
+        &store->statements, &store->statement_arena, key, sizeof(*cached));
 
     if (!cached) {
         jobq__error_nomem();
@@ -37,7 +37,7 @@ void jobq__sqlite_finalize_statements(sqlite_store *store)
         if (cached)
             sqlite3_finalize(cached->stmt);
     }
-    store->statements = (jobq__table){0};
+    store->statements = (jobq__hash_table){0};
     jobq__arena_free(&store->statement_arena);
 }
 

@@ -74,7 +74,7 @@ void jobq__txn_rollback(jobq__txn *txn)
     txn->flags = txn->stored_flags;
     txn->wake_at_ms = txn->stored_wake_at_ms;
     txn->commit = (jobq_kv_commit){.queue = txn->queue, .claim = txn->commit.claim};
-    txn->items = (jobq__table){0};
+    txn->items = (jobq__hash_table){0};
     txn->unread = txn->changed = NULL;
     txn->unread_range_count = txn->bytes = 0;
     jobq__buf_reset(&txn->pushes);
@@ -180,7 +180,7 @@ static item *find_or_add_item(jobq__txn *txn, jobq_slice key)
 
     if (txn->error)
         return NULL;
-    found = jobq__table_find_or_add(&txn->items, jobq__txn_arena(txn), key, sizeof(*found));
+    found = jobq__hash_table_find_or_add(&txn->items, jobq__txn_arena(txn), key, sizeof(*found));
     if (!found) {
         fail_out_of_memory(txn);
     } else if (txn->items.count > old_count) {

@@ -20,7 +20,7 @@
 #define JOBQ_ORCHESTRATION_COORDINATOR_TXN_TXN_H
 
 #include "driver/common/codec.h"
-#include "util/table.h"
+#include "util/hash_table.h"
 
 /* The first byte of every key, which says what its value is. */
 typedef enum {
@@ -86,7 +86,7 @@ typedef struct {
     uint8_t stored_flags;           /* `flags` as read, for a rollback */
     int64_t stored_wake_at_ms;      /* `wake_at_ms` as read */
     jobq_batch batch;               /* owns the transaction's memory */
-    jobq__table items;              /* the cached keys */
+    jobq__hash_table items;         /* the cached keys */
     struct jobq__txn_item *unread;  /* the list of keys for the next read */
     struct jobq__txn_item *changed; /* the list of keys for the commit */
     jobq_kv_range *unread_ranges[JOBQ_KV_MAX_RANGES];

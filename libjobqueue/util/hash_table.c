@@ -2,7 +2,7 @@
  *
  * A hash table with linear probing, which is at most about half full.
  */
-#include "util/table.h"
+#include "util/hash_table.h"
 
 #include <string.h>
 
@@ -23,7 +23,7 @@ static bool has_key(const void *entry, jobq_slice key)
 }
 
 /* Returns the slot of the key's entry, or the free slot where it belongs. */
-static void **find_slot(const jobq__table *table, jobq_slice key)
+static void **find_slot(const jobq__hash_table *table, jobq_slice key)
 {
     size_t i = jobq__hash32(key.p, key.n) % table->capacity;
 
@@ -32,9 +32,10 @@ static void **find_slot(const jobq__table *table, jobq_slice key)
     return &table->slots[i];
 }
 
-static bool grow(jobq__table *table, jobq__arena *arena)
+static bool grow(jobq__hash_table *table, jobq__arena *arena)
 {
-    jobq__table grown = {.capacity = table->capacity * 2 + FIRST_CAPACITY, .count = table->count};
+    jobq__hash_table grown = {.capacity = table->capacity * 2 + FIRST_CAPACITY,
+                              .count = table->count};
 
     grown.slots = jobq__arena_alloc(arena, grown.capacity * sizeof(void *));
     if (!grown.slots)
@@ -46,13 +47,13 @@ static bool grow(jobq__table *table, jobq__arena *arena)
     return true;
 }
 
-void *jobq__table_find(const jobq__table *table, jobq_slice key)
+void *jobq__hash_table_find(const jobq__hash_table *table, jobq_slice key)
 {
     return table->capacity > 0 ? *find_slot(table, key) : NULL;
 }
 
-void *jobq__table_find_or_add(jobq__table *table, jobq__arena *arena, jobq_slice key,
-                              size_t entry_size)
+void *jobq__hash_table_find_or_add(jobq__hash_table *table, jobq__arena *arena, jobq_slice key,
+                                   size_t entry_size)
 {
     jobq_slice *entry;
     void **slot;
