@@ -148,6 +148,7 @@ static int delete_similar(deletion *d, deletion_item *first)
     jobq_slice ids[JOBQ__ACTION_BATCH];
     int64_t fences[JOBQ__ACTION_BATCH];
     int results[JOBQ__ACTION_BATCH], rc;
+    size_t count = 0;
     const bool can_gain_undos = first->states != JOBQ__ONLY_DONE && !d->run->action->without_undo;
     jobq_update_params update = {.action = JOBQ_UPDATE_DELETE,
                                  .states = first->states,
@@ -159,12 +160,13 @@ static int delete_similar(deletion *d, deletion_item *first)
     for (deletion_item *item = first; item < d->items + d->count; item++) {
         if (item->has_result || item->states != first->states || item->is_plain != first->is_plain)
             continue;
-        ids[update.count] = jobq__slice_text(item->job.id);
-        fences[update.count] = item->fence;
-        sent[update.count++] = item;
+        ids[count] = jobq__slice_text(item->job.id);
+        fences[count] = item->fence;
+        sent[count++] = item;
     }
+    update.count = count;
     rc = jobq__store_update_jobs(d->run->queue->store, &update);
-    for (size_t i = 0; i < update.count && rc == 0; i++) {
+    for (size_t i = 0; i < count && rc == 0; i++) {
         sent[i]->has_result = true;
         sent[i]->result = results[i];
     }

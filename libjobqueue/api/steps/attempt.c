@@ -104,7 +104,7 @@ static int begin_undos(jobq_job *job, jobq_outcome outcome, const jobq_exception
 
 int jobq_attempt_begin_undos(jobq_job *job, const jobq_exception *error)
 {
-    return job && job->has_outcome ? 0 : begin_undos(job, JOBQ_OUTCOME_FAILED_BY_HANDLER, error);
+    return !job || job->has_outcome ? 0 : begin_undos(job, JOBQ_OUTCOME_FAILED_BY_HANDLER, error);
 }
 
 /* A store error is ignored, because the mark makes the worker check for undos again. */

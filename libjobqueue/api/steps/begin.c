@@ -268,6 +268,7 @@ int jobq_job_commit(jobq_job *job, jobq_step *step_out)
         return rc < 0 ? rc : 0;
     }
 
+    /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): the state RUNNING implies `begun`. */
     record = begun->record;
     record.state = JOBQ_STEP_DONE;
     record.ended_at_ms = record.started_at_ms;
