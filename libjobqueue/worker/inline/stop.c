@@ -22,9 +22,10 @@
 void jobq__inline_begin_drain(struct jobq__inline *state)
 {
     int64_t drain_ms = state->engine->settings->drain_ms;
+    const bool stop_requested = atomic_load(&state->engine->control_block->stop_requested);
 
     jobq__ready_set(state->engine->worker, false);
-    if (drain_ms > 0 && state->timer.stop_at_ms == 0) {
+    if (stop_requested && drain_ms > 0 && state->timer.stop_at_ms == 0) {
         state->timer.stop_at_ms = jobq__clock_mono_ms() + drain_ms;
         /* Between jobs the timer stays off (0), because there is nothing to interrupt. */
         jobq__inline_timer_set(&state->timer,

@@ -81,7 +81,8 @@ typedef struct {
 
     jobq__atomic_u32 stop; /* JOBQ__SHUTDOWN_*; it only increases */
     /* 1 if a signal, an operator or stop() asked for the stop, and 0 at a limit such as max_jobs.
-     * With 1, the worker does not wait forever for the store, and no new worker takes over. */
+     * With 1, the option `drain` applies, the worker does not wait forever for the store, and no
+     * new worker takes over. */
     jobq__atomic_u32 stop_requested;
     jobq__atomic_u32 stop_signals[JOBQ__STOP_SIGNAL_LIMIT]; /* how often each has arrived */
     jobq__atomic_u32 forced_by_signal; /* 1 = a second signal has caused a hard stop */

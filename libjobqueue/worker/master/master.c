@@ -78,15 +78,10 @@ static void begin_iteration(jobq__master *master)
     master->wake_ms = now_ms + JOBQ__IDLE_TICK_MS;
 }
 
-/* A rolling restart is not announced, because systemd would start its stop timeout. */
 static void notify_systemd(jobq__master *master)
 {
-    const jobq__service_state state = {
-        .registered = atomic_load(&master->control_block->registered),
-        .stopping = atomic_load(&master->control_block->stop) != JOBQ__SHUTDOWN_NONE &&
-                    !jobq__master_is_rolling(master)};
-
-    jobq__master_wake_by(master, jobq__notify_report(&master->notifier, state, master->now_ms));
+    jobq__master_wake_by(
+        master, jobq__notify_tick(&master->notifier, master->control_block, master->now_ms));
 }
 
 /* The hook returns the delay until its next call, or a negative number for never. */

@@ -125,9 +125,7 @@ void jobq__master_recycle_tick(jobq__master *master);
 bool jobq__master_recycle_before_fork(jobq__master *master);
 
 /* restart.c */
-/* Whether this pool is restarting, and new code can take the jobs in the meantime. */
-bool jobq__master_is_rolling(const jobq__master *master);
-/* Starts and monitors that new code, if no supervisor has started this master. */
+/* Starts and monitors the new code, if no supervisor has started this master. */
 void jobq__master_supervise_successor(jobq__master *master);
 /* Stops this pool in favour of the one that the supervisor starts next. */
 void jobq__master_stop_for_restart(jobq__master *master);

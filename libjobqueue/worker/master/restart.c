@@ -37,12 +37,6 @@ static bool may_overlap(const jobq__master *master)
            !jobq__pools_is_reload_mode() && !jobq__launch_is_forked();
 }
 
-bool jobq__master_is_rolling(const jobq__master *master)
-{
-    return is_restarting(master) && may_overlap(master) &&
-           !jobq__release_is_unreachable(&master->release, /* logger */ NULL);
-}
-
 /* Begins the handover, unless it has begun already or the worker is stopping for good. */
 void jobq__master_stop_for_restart(jobq__master *master)
 {

@@ -3,8 +3,8 @@
  * Enforces the time limits of a shutdown. It has these stages:
  *
  * - Drain: no new jobs start, and the running ones finish.
- * - Hard stop, only after a second signal or the shutdown timeout (the option `drain`): the running
- *   jobs are interrupted.
+ * - Hard stop, only after a second signal or the shutdown timeout (the option `drain`), which runs
+ *   from a stop request: the running jobs are interrupted.
  * - The dispatcher sets `dispatcher_done` once it has stored all outcomes. The master then asks the
  *   children to exit, and kills the slow ones.
  */
@@ -20,8 +20,8 @@ void jobq__master_enforce_drain_timeout(jobq__master *master)
     const int64_t drain_ms = master->worker->run_conf->s.drain_ms;
     const uint32_t stop = atomic_load(&master->control_block->stop);
 
-    /* In a rolling restart, these jobs delay no others and may take as long as they need. */
-    if (stop == JOBQ__SHUTDOWN_NONE || jobq__master_is_rolling(master))
+    /* A restart or a limit, such as max_time, lets jobs take as long as they need. */
+    if (!atomic_load(&master->control_block->stop_requested))
         return;
     if (!master->stopping_since_ms)
         master->stopping_since_ms = master->now_ms;

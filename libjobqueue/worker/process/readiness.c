@@ -141,7 +141,7 @@ int64_t jobq__notify_report(jobq__notifier *notifier, jobq__service_state state,
         notifier->sent_ready = true;
         send_state(notifier, "READY=1");
     }
-    if (!notifier->sent_stopping && state.stopping) {
+    if (!notifier->sent_stopping && state.stop_requested) {
         notifier->sent_stopping = true;
         send_state(notifier, "STOPPING=1");
     }
@@ -158,8 +158,8 @@ int64_t jobq__notify_tick(jobq__notifier *notifier, const jobq__control_block *c
                           int64_t now_ms)
 {
     const jobq__service_state state = {.registered = atomic_load(&control_block->registered),
-                                       .stopping = atomic_load(&control_block->stop) !=
-                                                   JOBQ__SHUTDOWN_NONE};
+                                       .stop_requested =
+                                           atomic_load(&control_block->stop_requested)};
 
     return jobq__notify_report(notifier, state, now_ms);
 }

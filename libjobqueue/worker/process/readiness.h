@@ -28,8 +28,11 @@ typedef struct {
 } jobq__notifier;
 
 typedef struct {
-    /* READY=1 is sent once the worker has registered in the store, and STOPPING=1 when it stops. */
-    bool registered, stopping;
+    /* READY=1 is sent once the worker has registered in the store. */
+    bool registered;
+    /* STOPPING=1 starts systemd's stop timeout, at whose end the running jobs are killed. It is
+     * therefore not sent for a restart or at a limit. */
+    bool stop_requested;
     /* A hung worker sends no keep-alives, so that systemd's watchdog ends it. */
     bool hung;
 } jobq__service_state;

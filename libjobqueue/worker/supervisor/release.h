@@ -24,8 +24,8 @@ void jobq__release_init(jobq__release *release);
 void jobq__release_free(jobq__release *release);
 /* Whether one of those links now leads to another directory. */
 bool jobq__release_is_switched(const jobq__release *release);
-/* Whether executing the command again would miss the new release. If so, `logger`, which may be
- * NULL, gets a warning that says what to change. */
+/* Whether executing the command again would miss the new release. If so, `logger` gets a warning
+ * that says what to change. */
 bool jobq__release_is_unreachable(const jobq__release *release, jobq__logger *logger);
 
 #endif

@@ -54,8 +54,8 @@ struct jobq__supervisor {
     bool master_is_busy;    /* this process is a master that still has jobs of its own */
 
     /* Ending the command */
-    bool stopping;              /* no more processes start */
-    bool skip_next_stop_signal; /* see stop_all() */
+    bool stopping;       /* no more processes start */
+    bool stop_requested; /* by a signal */
     int exit_code;
 
     /* --reload */
@@ -75,15 +75,10 @@ static void signal_all(jobq__supervisor *supervisor, int signal_number)
         jobq__subprocess_signal(&process->subprocess, signal_number);
 }
 
-/* Passes a stop signal on to all pools. A worker finishes its jobs after one stop signal, and
- * interrupts them after two. If apply_decision has already sent SIGTERM because a pool has failed,
- * the user's first signal would count as the second, so it is skipped. */
 static void stop_all(jobq__supervisor *supervisor, int signal_number)
 {
-    if (!supervisor->skip_next_stop_signal)
-        signal_all(supervisor, signal_number);
-    supervisor->skip_next_stop_signal = false;
-    supervisor->stopping = true;
+    signal_all(supervisor, signal_number);
+    supervisor->stopping = supervisor->stop_requested = true;
 }
 
 static void restart_all(jobq__supervisor *supervisor)
@@ -97,7 +92,7 @@ void jobq__supervisor_handle_signal(jobq__supervisor *supervisor, int signal_num
 {
     if (jobq__is_stop_signal(signal_number)) {
         stop_all(supervisor, signal_number);
-    } else if (signal_number == SIGHUP && !supervisor->stopping) {
+    } else if (signal_number == SIGHUP && !supervisor->stop_requested) {
         stop_all(supervisor, SIGTERM);
     } else if (signal_number == SIGUSR2 || signal_number == SIGCONT) {
         supervisor->paused = signal_number == SIGUSR2;
@@ -192,8 +187,8 @@ static void apply_decision(jobq__supervisor *supervisor, jobq__exit_decision dec
         return;
     }
     supervisor->exit_code = decision.exit_code;
-    supervisor->stopping = supervisor->skip_next_stop_signal = true;
-    signal_all(supervisor, SIGTERM);
+    supervisor->stopping = true;
+    signal_all(supervisor, SIGHUP); /* SIGTERM would limit the time of the other pools' jobs */
 }
 
 /* Handles the exit of any process. The failure of one that was already replaced is only logged,
@@ -360,7 +355,7 @@ static bool is_hung(const jobq__supervisor *supervisor, const jobq__pool_process
  * for systemd's watchdog. */
 static void notify_systemd(jobq__supervisor *supervisor)
 {
-    jobq__service_state state = {.registered = true, .stopping = supervisor->stopping};
+    jobq__service_state state = {.registered = true, .stop_requested = supervisor->stop_requested};
 
     for (const jobq__pool *pool = supervisor->pools; pool < supervisor->pools + JOBQ__POOLS_MAX;
          pool++) {

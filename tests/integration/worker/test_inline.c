@@ -236,6 +236,24 @@ static void test_drain_timeout_applies_to_stop_from_handler(void **state)
     assert_int_equal(queue_stat(f, JOBQ_STAT_READY), 1);
 }
 
+/* Rule H1. */
+static void test_drain_timeout_does_not_apply_to_restart(void **state)
+{
+    fixture *f = *state;
+    jobq_job *job;
+
+    push(f, "a", "");
+    set_option(f, "drain", "0.5");
+    make_worker(f, "a");
+    start(f);
+    job = next_job(f);
+    jobq_worker_restart(f->worker);
+    jobq__clock_shift(600, 600);
+    assert_int_equal(jobq_job_interrupted(job), JOBQ_INTERRUPT_NONE);
+    assert_ok(jobq_job_done(job));
+    assert_worker_stops(f, 0);
+}
+
 static volatile sig_atomic_t interrupts;
 
 static void count_interrupt(void *user_data)
@@ -685,6 +703,7 @@ int main(void)
         TEST(test_last_job_age_is_reported),
         TEST(test_drain_timeout_interrupts_job),
         TEST(test_drain_timeout_applies_to_stop_from_handler),
+        TEST(test_drain_timeout_does_not_apply_to_restart),
         TEST(test_stop_from_handler_starts_drain_timer),
         TEST(test_final_failure_buries_job),
         TEST(test_release_uses_no_try),
