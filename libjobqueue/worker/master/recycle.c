@@ -12,6 +12,8 @@
  *     a source file has changed, and no job can start  the pool exits once it has no jobs
  *     a job or time limit is reached                   the pool is "recycled"
  *
+ * A pool in which no job can start follows the link with any recycle_scope.
+ *
  * Recycling also ends the pool, so that it can be started again. It uses two flags in
  * the control block:
  *
@@ -98,12 +100,15 @@ bool jobq__master_recycle_before_fork(jobq__master *master)
 }
 
 /* A deployment can break the loaded code, for example by deleting files that it needs. The
- * application then cannot start jobs (app_outage), and is unlikely to recover. During an outage,
- * this therefore checks for changed code once a second. */
+ * application then cannot start jobs (app_outage), and is unlikely to recover. A release with a
+ * wrong address never reaches the store, and so misses the restart request of its rollback. In both
+ * cases, this checks for changed code once a second. */
 static void recycle_if_failing_code_changed(jobq__master *master)
 {
-    if (!atomic_load(&master->control_block->app_outage.since_ms) ||
-        master->now_ms < master->recycle.poll_at_ms)
+    const bool is_failing = atomic_load(&master->control_block->app_outage.since_ms) ||
+                            !atomic_load(&master->control_block->registered);
+
+    if (!is_failing || master->now_ms < master->recycle.poll_at_ms)
         return;
     master->recycle.poll_at_ms = master->now_ms + JOBQ__IDLE_TICK_MS;
     if (restart_if_new_release(master) || !has_changed_source(master))
@@ -158,9 +163,11 @@ void jobq__master_recycle_tick(jobq__master *master)
 {
     const jobq__control_block *control_block = master->control_block;
 
-    if (!is_enabled(master) || atomic_load(&control_block->stop) != JOBQ__SHUTDOWN_NONE)
+    if (atomic_load(&control_block->stop) != JOBQ__SHUTDOWN_NONE)
         return;
     recycle_if_failing_code_changed(master);
+    if (!is_enabled(master))
+        return;
     recycle_if_too_old(master);
     if (atomic_load(&control_block->paused) & JOBQ__PAUSED_FOR_RECYCLE)
         resume_if_job_runs_long(master);
