@@ -340,7 +340,8 @@ def test_end_of_drain_returns_the_job_without_unwinding(pool):
     worker = pool.start_worker("--drain=0.2")
     pool.wait_for("a 1")
     worker.terminate()
-    assert worker.status() == 13  # a running job was interrupted
+    output = worker.output(13)  # a running job was interrupted
+    assert "Requeued: Fixtures\\TestJob" in output and "will run again" in output
     pool.open_gate()
     pool.work()
     assert pool.notes() == ["a 1", "a 1", "end"]

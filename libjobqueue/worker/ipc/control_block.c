@@ -71,10 +71,9 @@ static const char *const stop_formats[] = {JOBQ__STOP_LIST(STOP_FORMAT)};
 
 /* Fills in the format of the stop reason: "ran %lld job%s" becomes "ran 12 jobs". Both placeholders
  * are optional. They are replaced by hand, so that snprintf gets only literal formats. */
-void jobq__control_block_stop_message(const jobq__control_block *control_block, char *out,
-                                      size_t size)
+void jobq__control_block_describe_stop(const jobq__control_block *control_block, uint32_t reason,
+                                       char *out, size_t size)
 {
-    const uint32_t reason = atomic_load(&control_block->stop_reason);
     const char *format = stop_formats[reason < JOBQ__STOPS ? reason : JOBQ__STOP_NONE];
     const int64_t number = atomic_load(&control_block->stop_number);
     const char *detail = reason == JOBQ__STOP_EMPTY ? control_block->stop_detail : "";
@@ -96,4 +95,11 @@ void jobq__control_block_stop_message(const jobq__control_block *control_block, 
                  (int)(plural_at - unit), unit, jobq__plural(number), plural_at + strlen("%s"));
     else
         snprintf(out, size, "%.*s%lld%s", prefix_length, format, (long long)number, unit);
+}
+
+void jobq__control_block_stop_message(const jobq__control_block *control_block, char *out,
+                                      size_t size)
+{
+    jobq__control_block_describe_stop(control_block, atomic_load(&control_block->stop_reason), out,
+                                      size);
 }

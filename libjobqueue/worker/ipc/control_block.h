@@ -168,7 +168,10 @@ void jobq__control_block_begin_recycle(jobq__control_block *control_block);
 void jobq__control_block_set_interrupted(jobq__control_block *control_block);
 /* Does nothing if an exit code has been set already. */
 void jobq__control_block_set_exit_code(jobq__control_block *control_block, int32_t code);
-/* Formats the stop reason, for example "ran 12 jobs". */
+/* Formats a JOBQ__STOP_* reason, for example "ran 12 jobs". */
+void jobq__control_block_describe_stop(const jobq__control_block *control_block, uint32_t reason,
+                                       char *out, size_t size);
+/* The same for the reason that has been set. */
 void jobq__control_block_stop_message(const jobq__control_block *control_block, char *out,
                                       size_t size);
 

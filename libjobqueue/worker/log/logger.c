@@ -30,6 +30,13 @@ static bool is_enabled(const jobq__logger *logger)
     return logger && logger->mode != JOBQ__LOG_QUIET;
 }
 
+/* A quiet worker writes to stderr what must not go unnoticed. A framework's adapter leaves the log to
+ * the framework, which knows neither why a pool waits nor which jobs it has interrupted. */
+static jobq__output *output_or_stderr(jobq__logger *logger)
+{
+    return is_enabled(logger) ? &logger->to.out : logger->to.err_writer;
+}
+
 /* Moves logger->line into the buffer of `out`. */
 static void write_line(jobq__logger *logger, jobq__output *out)
 {
@@ -112,6 +119,12 @@ static bool add_to_summary(jobq__logger *logger, const label *kind)
     return false;
 }
 
+static bool was_interrupted_by_stop(const jobq__logger *logger, const jobq__log_attempt *attempt)
+{
+    return logger && attempt->outcome == JOBQ_OUTCOME_STOPPED && attempt->duration_ms >= 0 &&
+           atomic_load(&logger->worker->shared.control_block->stop) != JOBQ__SHUTDOWN_NONE;
+}
+
 void jobq__logger_ended(jobq__logger *logger, const jobq__delivery *delivery, jobq_outcome outcome,
                         const jobq__disposition *disposition, int64_t duration_ms,
                         const jobq__job_error *job_error, jobq_slice step_detail, int status)
@@ -127,13 +140,15 @@ void jobq__logger_ended(jobq__logger *logger, const jobq__delivery *delivery, jo
                                  .step_detail = step_detail,
                                  .status = status};
 
-    if (!is_enabled(logger) || add_to_summary(logger, kind))
+    if (!is_enabled(logger) && !was_interrupted_by_stop(logger, &attempt))
+        return;
+    if (add_to_summary(logger, kind))
         return;
     /* In a burst of failures, stack traces must not crowd out the lines of later jobs. */
     attempt.with_trace = job_error && kind->is_problem && outcome != JOBQ_OUTCOME_STOPPED &&
                          !jobq__output_is_congested(&logger->to.out);
     logger->formatter->ended(logger, &attempt);
-    write_line(logger, &logger->to.out);
+    write_line(logger, output_or_stderr(logger));
 }
 
 /* Logs a line such as "Processed: 950 more jobs in 1.0 s". It says "more" if some jobs of that
@@ -397,19 +412,36 @@ void jobq__logger_note(jobq__logger *logger, const char *fmt, ...)
     va_end(ap);
 }
 
-void jobq__logger_info(jobq__logger *logger, const char *fmt, ...)
+static void log_info(jobq__logger *logger, const char *fmt, va_list ap)
 {
     jobq__buf text = {0};
+
+    format_message(&text, fmt, ap);
+    logger->formatter->info(logger, jobq__buf_text(&text));
+    write_line_now(logger, output_or_stderr(logger));
+    jobq__buf_free(&text);
+}
+
+void jobq__logger_info(jobq__logger *logger, const char *fmt, ...)
+{
     va_list ap;
 
     if (!is_enabled(logger))
         return;
     va_start(ap, fmt);
-    format_message(&text, fmt, ap);
+    log_info(logger, fmt, ap);
     va_end(ap);
-    logger->formatter->info(logger, jobq__buf_text(&text));
-    write_line_now(logger, &logger->to.out);
-    jobq__buf_free(&text);
+}
+
+void jobq__logger_important(jobq__logger *logger, const char *fmt, ...)
+{
+    va_list ap;
+
+    if (!logger)
+        return;
+    va_start(ap, fmt);
+    log_info(logger, fmt, ap);
+    va_end(ap);
 }
 
 void jobq__logger_draining(jobq__logger *logger, uint32_t running)

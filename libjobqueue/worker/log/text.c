@@ -175,7 +175,7 @@ static void add_outcome(jobq__buf *line, const jobq__log_attempt *attempt)
         add_dead_reason(line, disposition);
         jobq__text_error(line, attempt->job_error);
     } else if (disposition->op == JOBQ_OP_REQUEUE) {
-        jobq__buf_adds(line, " was stopped; the attempt does not count");
+        jobq__buf_adds(line, " was stopped and will run again; the attempt does not count");
     } else if (attempt->outcome == JOBQ_OUTCOME_SUSPENDED) {
         add_suspension(line, attempt->delivery->cause.step_event, disposition->delay_ms);
         jobq__text_error(line, attempt->job_error);

@@ -121,6 +121,7 @@ static int run_loop(jobq__master *master)
         jobq__master_handle_signals(master);
         enforce_limits(master);
         jobq__master_recycle_tick(master);
+        jobq__master_log_awaited_jobs(master);
         jobq__dispatcher_kill_if_hung(&master->dispatcher, master->now_ms);
         jobq__master_supervise_exit(master);
         if (master->supervised) {

@@ -54,6 +54,12 @@ typedef struct {
     uint32_t direct_stop_signals[JOBQ__STOP_SIGNAL_LIMIT];
     uint32_t relayed_stop_signals[JOBQ__STOP_SIGNAL_LIMIT];
 
+    /* Logging the jobs that delay an exit (status.c): */
+    struct {
+        uint32_t reason;   /* JOBQ__STOP_* */
+        int64_t log_at_ms; /* INT64_MAX = they have been logged */
+    } waiting;
+
     /* Delaying forks while children keep dying (children.c): */
     struct {
         int failed_starts;    /* consecutive children that died during startup */
@@ -138,6 +144,11 @@ void jobq__master_enforce_timeouts(jobq__master *master, uint32_t i, bool hard_s
 
 /* signal_actions.c */
 void jobq__master_handle_signals(jobq__master *master);
+
+/* status.c */
+void jobq__master_log_status(const jobq__master *master);
+/* Names the running jobs once, if they delay a restart or the exit at a limit. */
+void jobq__master_log_awaited_jobs(jobq__master *master);
 
 /* shutdown.c */
 void jobq__master_enforce_drain_timeout(jobq__master *master);

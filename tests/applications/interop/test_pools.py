@@ -9,7 +9,6 @@ import os
 import pty
 import re
 import signal
-import socket
 import subprocess
 import sys
 import tempfile
@@ -18,7 +17,7 @@ from pathlib import Path
 
 import jobqueue
 import pytest
-from test_rolling_restart import PHP, Site
+from test_rolling_restart import PHP, Site, systemd  # noqa: F401
 
 PHP_APP = """<?php
 $record = fn ($text) => file_put_contents(getenv('SITE') . '/ledger', "@N@ $text\\n", FILE_APPEND);
@@ -43,6 +42,13 @@ def long(job, _):
         time.sleep(0.05)
     record("end")
 
+def run_pool(name, queues, options):
+    if name != "broken":
+        return worker.run(queues, **options)
+    while not os.path.getsize(f"{site}/ledger"):  # until another pool runs a job
+        time.sleep(0.05)
+    return 2
+
 worker = jobqueue.Worker(jobqueue.Queue())
 worker.handle("short", lambda job, _: record("short"))
 worker.handle("long", long)
@@ -50,7 +56,7 @@ worker.handle("print", lambda job, letter: print((letter * 20000 + "\\n") * 4, e
 with open("pools.json") as file:
     pools = json.load(file)
 if sys.argv[1] == "call":
-    sys.exit(jobqueue.run_pools(pools, lambda name, queues, o: worker.run(queues, **o)))
+    sys.exit(jobqueue.run_pools(pools, run_pool))
 if "single" not in pools:
     worker.pools(pools)
 if __name__ == "__main__":
@@ -269,12 +275,25 @@ def test_restart_changes_between_pools_and_a_single_worker(site):
 
 
 @slow
-def test_drain_limits_a_restart_that_is_not_rolling(site):
-    site.start("work", "--drain=0.1")
+def test_restart_that_is_not_rolling_interrupts_no_job(site, systemd):  # noqa: F811
+    site.start("work", "--drain=0.1", env={**systemd.environment, "PWD": ""})
     site.run("a", "long")
     site.deploy()
     site.queue.restart_workers()
-    assert site.process.wait(60) == 13 and site.queue.stats("a").ready == 1
+    site.wait_for_log("For a rolling restart")
+    site.open_gate()
+    assert site.process.wait(60) == 0 and site.ledger()[-1] == "1 end"
+    assert systemd.messages() == ["READY=1"]
+
+
+@slow
+def test_pool_that_cannot_start_interrupts_no_job_of_another(site):  # rule W6
+    site.deploy(named("a", "broken", drain=0.1))
+    site.queue.push("long", queue="a")
+    site.launch("call")
+    site.wait_for_log("Waiting for long")
+    site.open_gate()
+    assert site.process.wait(60) == 2 and site.ledger() == ["2 long", "2 end"]
 
 
 # rule W8
@@ -343,14 +362,11 @@ def test_killed_supervisor_leaves_no_processes(site):
 
 
 @slow
-def test_only_the_supervisor_notifies_systemd(site):
-    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
-        systemd.bind(f"\0pools-{os.getpid()}")
-        systemd.settimeout(60)
-        site.launch(env={"NOTIFY_SOCKET": f"@pools-{os.getpid()}"})
-        assert systemd.recv(100) == b"READY=1" and site.names() == ["a", "b"]
-        site.finish()
-        assert systemd.recv(100) == b"STOPPING=1"
+def test_only_the_supervisor_notifies_systemd(site, systemd):  # noqa: F811
+    site.launch(env=systemd.environment)
+    assert systemd.receive(60) == "READY=1" and site.names() == ["a", "b"]
+    site.finish()
+    assert systemd.receive(60) == "STOPPING=1"
 
 
 @slow

@@ -180,6 +180,32 @@ def site(tmp_path):
         site.process.wait()
 
 
+class Systemd:
+    """Receives a worker's notifications. After STOPPING=1, systemd would start its stop timeout."""
+
+    def __init__(self, listener):
+        self.listener = listener
+        listener.bind(f"\0jobqueue-test-{os.getpid()}")
+        self.environment = {"NOTIFY_SOCKET": f"@jobqueue-test-{os.getpid()}"}
+
+    def receive(self, seconds=0):
+        self.listener.settimeout(seconds)
+        try:
+            return self.listener.recv(100).decode()
+        except (TimeoutError, BlockingIOError):
+            return None
+
+    def messages(self):
+        """Returns the messages that have arrived since the last call."""
+        return list(iter(self.receive, None))
+
+
+@pytest.fixture
+def systemd():
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as listener:
+        yield Systemd(listener)
+
+
 @pytest.mark.parametrize(
     "language, preload", [("c", True), ("php", True), ("php", False), ("python", False)]
 )
@@ -230,10 +256,49 @@ def test_idle_worker_exits(site, language):
 @pytest.mark.parametrize("option", ["--processes=1", "--once", "--stop-when-empty"])
 def test_serial_or_finite_worker_gets_no_successor(site, option):
     site.queue.push("long")
-    site.launch(option, "--drain=3")
+    site.launch(option, "--drain=0.1")
     site.wait_until(site.ledger)
     site.queue.restart_workers()
-    assert site.process.wait(60) == 13 and RESTARTED not in site.log()
+    site.wait_for_log("Waiting for long")
+    time.sleep(2)  # a successor would have started by now
+    site.open_gate()
+    assert site.process.wait(60) == 0 and RESTARTED not in site.log()
+    assert site.ledger() == ["1 long", "1 end"]
+
+
+# rules G4, H1
+def test_time_limit_waits_for_the_running_job_and_names_it(site, systemd):
+    job = site.queue.push("long", timeout=0)
+    site.launch("--max-time=5", "--drain=0.1", "--output=quiet", env=systemd.environment)
+    site.wait_for_log(f"Waiting for long {job} before exiting (max_time reached")
+    assert "no timeout" in site.log() and systemd.messages() == ["READY=1"]
+    site.open_gate()
+    assert site.process.wait(60) == 0 and site.ledger() == ["1 long", "1 end"]
+
+
+# rules G4, H1
+@pytest.mark.parametrize("way", ["signal", "command"])
+def test_stop_request_during_a_restart_starts_the_drain_period(site, systemd, way):
+    site.start("--processes=1", "--drain=0.1", "--output=quiet", env=systemd.environment)
+    (job,) = site.queue.jobs(state="reserved")
+    site.queue.restart_workers()
+    site.wait_for_log(f"Waiting for long {job.id} before exiting (restart requested)")
+    assert systemd.messages() == ["READY=1"]
+    if way == "signal":
+        site.process.terminate()
+    else:
+        stop = [os.environ["JOBQUEUE_BIN"], "stop", socket.gethostname(), f"--dsn={site.dsn}"]
+        subprocess.run(stop, check=True)
+    assert site.process.wait(60) == 13 and systemd.messages() == ["STOPPING=1"]
+    assert f"Requeued: long {job.id} was stopped and will run again" in site.log()
+
+
+def test_worker_that_never_reached_its_store_follows_the_link(site):  # rule L2
+    site.dsn = "redis://127.0.0.1:1"
+    site.launch()
+    site.wait_for_log("refused")
+    site.deploy()
+    assert site.process.wait(60) == 0
 
 
 def test_sigterm_only_stops(site):
@@ -463,24 +528,13 @@ def test_pause_by_signal_outlasts_a_restart(site):
     site.wait_until(lambda: site.ledger() == ["1 long", "2 short"])
 
 
-def test_systemd_sees_one_service(site):
-    def received(seconds):
-        listener.settimeout(seconds)
-        try:
-            return listener.recv(100).decode()
-        except (TimeoutError, BlockingIOError):
-            return None
-
-    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as listener:
-        listener.bind(f"\0jobqueue-test-{os.getpid()}")
-        address = f"@jobqueue-test-{os.getpid()}"
-        site.start(env={"NOTIFY_SOCKET": address, "WATCHDOG_USEC": "2000000"})
-        site.roll()
-        messages = list(iter(lambda: received(0), None))
-        assert [message for message in messages if message != "WATCHDOG=1"] == ["READY=1"]
-        assert received(30) == "WATCHDOG=1"
-        site.finish()
-        assert "STOPPING=1" in iter(lambda: received(0), None)
+def test_systemd_sees_one_service(site, systemd):
+    site.start(env={**systemd.environment, "WATCHDOG_USEC": "2000000"})
+    site.roll()
+    assert [message for message in systemd.messages() if message != "WATCHDOG=1"] == ["READY=1"]
+    assert systemd.receive(30) == "WATCHDOG=1"
+    site.finish()
+    assert "STOPPING=1" in systemd.messages()
 
 
 def test_worker_as_pid_1(site):

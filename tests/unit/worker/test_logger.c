@@ -134,7 +134,7 @@ static const line_case lines[] = {
      5,
      NULL,
      0,
-     "Requeued: invoice.send id-1 was stopped; the attempt does not count\n"},
+     "Requeued: invoice.send id-1 was stopped and will run again; the attempt does not count\n"},
     {JOBQ_OUTCOME_DONE,
      {.op = JOBQ_OP_DONE},
      5,
