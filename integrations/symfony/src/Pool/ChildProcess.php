@@ -149,12 +149,15 @@ final class ChildProcess
     public function runTurn(\Closure $turn): void
     {
         $turn();
-        if ($this->messenger->stopped) {
-            if ($this->wasStopWorkersRun()) {
-                $this->native->restart();
-            } else {
-                $this->native->stop();
-            }
+        if (!$this->messenger->stopped) {
+            return;
+        }
+        // A listener, such as that of --failure-limit, would stop only its own process under messenger:consume. stop()
+        // would apply --drain to the messages of the other children. A polling pool has none, and ends only itself.
+        if ($this->transports !== [] || $this->wasStopWorkersRun()) {
+            $this->native->restart();
+        } else {
+            $this->native->stop();
         }
     }
 
