@@ -92,7 +92,7 @@ def test_sigterm_flushes_the_batch(pool):
 def test_the_end_of_the_drain_period_returns_the_batch(pool):
     worker = hold_batch(pool, "--drain=0.1")
     worker.terminate()
-    worker.wait()
+    assert worker.output(13).count("will run again") == 3
     pool.work_until_empty("async")
     assert (len(pool.events("Handled")), pool.events("Failed")) == (3, [])
 

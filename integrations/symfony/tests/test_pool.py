@@ -177,13 +177,36 @@ def test_sigterm_to_every_process_lets_the_running_message_finish(pool, preload)
 
 
 def test_a_message_interrupted_by_a_shutdown_is_requeued_without_failing(pool):
-    pool.send("$this->note('started'); if ($this->first()) $this->await()")
+    [id] = pool.send("$this->note('started'); if ($this->first()) $this->await()")
     worker = pool.work("async", "--drain=0.2")
     wait_until(lambda: (pool.directory / "first").exists())
     worker.send_signal(signal.SIGTERM)
-    worker.output(13)
+    assert f"{id} was stopped and will run again" in worker.output(13)
     pool.work("async", stop_after=1).output()
     assert pool.events("Handled") == [["async", 0]]
+
+
+@pytest.mark.parametrize(
+    "block", ["$this->await()", f"$this->db->fetchOne('{ENDLESS_QUERY}')"], ids=["php", "query"]
+)
+def test_a_shutdown_names_the_interrupted_message_of_another_kind_of_transport(pool, block):
+    pool.env["TEST_FAILURE_DSN"] = "doctrine://default"
+    pool.send(f"$this->note('started'); {block}", to="failed")
+    worker = pool.work("failed", "--drain=0.1")
+    wait_until(pool.notes)
+    worker.terminate()
+    assert 'Run from "failed" was interrupted' in worker.output(13)
+
+
+def test_the_failure_limit_interrupts_no_other_message(pool):  # rule H1
+    pool.send("$this->note('started'); $this->await()")
+    worker = pool.work("async", "--processes=2", "--failure-limit=1", "--drain=0.1")
+    wait_until(pool.notes)
+    pool.send("throw new Exception\\UnrecoverableMessageHandlingException()")
+    wait_until(lambda: "Waiting for" in worker.log.read_text())
+    pool.proceed()
+    worker.output()
+    assert pool.notes() == ["started"] and pool.events("Handled") == [["async", 0]]
 
 
 @pytest.mark.parametrize("crash", [CRASH, OUT_OF_MEMORY], ids=["signal", "memory"])

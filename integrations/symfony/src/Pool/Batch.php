@@ -78,6 +78,11 @@ final class Batch
      */
     public function interrupt(bool $timedOut): void
     {
+        if (!$timedOut) {
+            foreach (array_filter($this->pending, static fn($stamp) => !$stamp->settled) as $stamp) {
+                $this->logger->error('Message {id} of an interrupted batch will run again.', ['id' => $stamp->id]);
+            }
+        }
         $last = end($this->pending);
         $inOrdinaryHandler = $last && $last->handler && !$last->handler->getBatchHandler();
         $running = $inOrdinaryHandler ? [$last] : $this->pending;

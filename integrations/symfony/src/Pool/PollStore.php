@@ -5,8 +5,10 @@ declare(strict_types=1);
 
 namespace JobQueue\Symfony\Pool;
 
+use JobQueue\Job;
 use JobQueue\Queue;
 use Symfony\Component\Filesystem\Filesystem;
+use Symfony\Component\Messenger\Envelope;
 
 /**
  * The store of a polling pool.
@@ -19,14 +21,14 @@ use Symfony\Component\Filesystem\Filesystem;
  */
 final class PollStore
 {
-    /** The queue and the name of the job. */
+    /** The queue and the id of the job. */
     public const NAME = 'poll';
 
     public readonly Queue $queue;
     private readonly string $directory;
     private readonly int $ownerPid;
 
-    public function __construct()
+    public function __construct(public readonly string $transport)
     {
         $this->ownerPid = posix_getpid();
         $name = '/jobqueue-' . bin2hex(random_bytes(8));
@@ -37,7 +39,18 @@ final class PollStore
             'queue' => self::NAME,
             'maxCrashes' => 0, // unlimited, because polling must continue after any number of crashes
         ]);
-        $this->queue->push(self::NAME);
+        $this->queue->push("transport \"$transport\"", id: self::NAME);
+    }
+
+    /** Keeps the class of the current message where the master can read it after the child has been killed. */
+    public static function recordMessage(Job $job, Envelope $envelope): void
+    {
+        $job->progress(0, $envelope->getMessage()::class);
+    }
+
+    public function lastMessageClass(): ?string
+    {
+        return $this->queue->find(self::NAME)?->progress['note'] ?? null;
     }
 
     /** Does nothing in a forked child, because its parent process still needs the queue. */

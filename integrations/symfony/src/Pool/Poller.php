@@ -41,7 +41,7 @@ final class Poller
     {
         try {
             $this->child->runTurn(function () use ($job): void {
-                $received = $this->messenger->poll();
+                $received = $this->messenger->poll(fn($envelope) => PollStore::recordMessage($job, $envelope));
                 if ($received || !$this->settings->stopWhenEmpty) {
                     $job->release($received ? 0 : $this->settings->sleep);
                 }

@@ -30,6 +30,9 @@ final class Pool
     /** Seconds before a polling pool continues after a poll has failed. */
     private const POLL_BACKOFF = 1;
 
+    /** The exit status after a stop has interrupted a job. */
+    private const EXIT_INTERRUPTED = 13;
+
     private readonly NativeWorker $native;
 
     private readonly ChildProcess $child;
@@ -59,7 +62,7 @@ final class Pool
     ) {
         $this->transportNames = array_combine(array_column($transports, 'queue'), array_keys($transports));
         if ($this->isPolling()) {
-            $this->pollStore = new PollStore();
+            $this->pollStore = new PollStore($settings->transports[0]);
             $store = $this->pollStore->queue;
             $backoff = self::POLL_BACKOFF;
         } else {
@@ -117,8 +120,20 @@ final class Pool
         if ($status !== 0 && !$this->isPolling()) {
             $this->logErrorIfStoreIsBroken();
         }
+        if ($status === self::EXIT_INTERRUPTED && $this->pollStore) {
+            $this->logInterruptedPoll($this->pollStore);
+        }
 
         return $status;
+    }
+
+    /** NativeWorker logs only that the poll was requeued, which does not bring its message back. */
+    private function logInterruptedPoll(PollStore $store): void
+    {
+        $this->logger->error(
+            '{class} from "{name}" was interrupted. It runs again only if that transport redelivers it.',
+            ['class' => $store->lastMessageClass() ?? 'A message', 'name' => $store->transport],
+        );
     }
 
     /**

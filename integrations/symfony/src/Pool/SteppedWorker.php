@@ -74,14 +74,16 @@ final class SteppedWorker
     /**
      * Handles the ready messages of a transport that is not jobqueue's, and returns whether there were any.
      *
+     * @param \Closure(Envelope): void $beforeMessage
      * @throws \Throwable if the transport fails, or as handle() does
      */
-    public function poll(): bool
+    public function poll(\Closure $beforeMessage): bool
     {
         $received = false;
-        $source = function (ReceiverInterface $transport) use (&$received): \Generator {
+        $source = function (ReceiverInterface $transport) use (&$received, $beforeMessage): \Generator {
             foreach ($transport->get() as $envelope) {
                 $received = true;
+                $beforeMessage($envelope);
                 $this->forgetListenerFailure();
                 yield $envelope;
             }
