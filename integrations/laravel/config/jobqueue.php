@@ -21,9 +21,9 @@ return [
     // The queue of jobs that name none. A replaced connection keeps its own.
     'queue' => 'default',
 
-    // If the store is a database connection, a dispatch commits or rolls back with its transaction.
-    // With any other store, set this to true to dispatch after the commit.
-    'after_commit' => false,
+    // Whether a dispatch inside a database transaction waits for the commit. null means true on Redis, and false
+    // elsewhere. If the store is a database connection, a dispatch commits or rolls back with its transaction anyway.
+    'after_commit' => null,
 
     // The pools of processes that "php artisan jobqueue:start" runs.
     'pools' => [

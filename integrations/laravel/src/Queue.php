@@ -48,7 +48,7 @@ use JobQueue\Shared\ConfiguredLimits;
  * 3. pushMessage() pushes the job.
  *
  * If the store belongs to the application's database, a rollback leaves no job behind (see SharedDatabase). On any
- * other store the job is pushed at once, unless Laravel's after_commit applies.
+ * other store the job is pushed at once, unless Laravel's after_commit applies, as it does by default on Redis.
  */
 final class Queue extends Base implements QueueContract, ClearableQueue
 {
@@ -108,7 +108,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     ) {
         $this->retryAfter = (float) ($settings['retry_after'] ?? 90);
         $this->tracing = (bool) ($settings['tracing'] ?? false);
-        $this->dispatchAfterCommit = (bool) ($settings['after_commit'] ?? false);
+        $this->dispatchAfterCommit = Store::dispatchesAfterCommit($settings);
         self::listenToDeletions($native);
     }
 
@@ -207,6 +207,22 @@ final class Queue extends Base implements QueueContract, ClearableQueue
                 $this->message($payload, $queue, $this->secondsUntil($delay), $named),
             ),
         );
+    }
+
+    /** Laravel returns null for a job that waits for a commit, but its id is known already. */
+    protected function enqueueUsing($job, $payload, $queue, $delay, $callback, ...$arguments)
+    {
+        $id = parent::enqueueUsing($job, $payload, $queue, $delay, $callback, ...$arguments);
+
+        return $this->shouldDispatchAfterCommit($job) ? json_decode($payload, true)['uuid'] ?? null : $id;
+    }
+
+    /** False outside a transaction, where Laravel would push at once but discard the result. */
+    protected function shouldDispatchAfterCommit($job, ...$arguments)
+    {
+        return parent::shouldDispatchAfterCommit($job, ...$arguments) &&
+            $this->container->bound('db.transactions') &&
+            $this->container['db.transactions']->callbackApplicableTransactions()->isNotEmpty();
     }
 
     /** Packages retry failed jobs with this method. As with a dispatch, a duplicate is dropped. */
@@ -391,38 +407,53 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             : $this->container->make(SharedDatabase::class)->connection($native, $this->database);
     }
 
-    /** Pushes the jobs in chunks. A job that is delayed or waits for a commit is pushed separately. */
+    /** Pushes the jobs in chunks, now or after the commit. A delayed job is pushed separately. */
     public function bulk($jobs, $data = '', $queue = null, ...$arguments)
     {
-        $immediate = [];
+        $immediate = $afterCommit = [];
         foreach ((array) $jobs as $job) {
             $delay = $this->delayOf($job);
             if ($delay !== null) {
                 $this->later($delay, $job, $data, $queue);
-            } elseif ($this->shouldDispatchAfterCommit($job)) {
-                $this->push($job, $data, $queue);
+                continue;
+            }
+            $entry = [$job, $this->createPayload($job, $this->getQueue($queue), $data), $this->lastNamedArguments];
+            if ($this->shouldDispatchAfterCommit($job)) {
+                $afterCommit[] = $entry;
             } else {
-                $payload = $this->createPayload($job, $this->getQueue($queue), $data);
-                $immediate[] = [$job, $payload, $this->lastNamedArguments];
-                $this->raiseJobQueueingEvent($queue, $job, $payload, null);
+                $immediate[] = $entry;
             }
         }
-        if (!$this->deferIfNeeded(fn() => $this->pushBulk($immediate, $queue))) {
-            $this->pushBulk($immediate, $queue);
+        if ($immediate) {
+            $this->enqueueBulk($immediate, $queue);
+        }
+        if ($afterCommit) {
+            $this->container['db.transactions']->addCallback(fn() => $this->enqueueBulk($afterCommit, $queue));
         }
     }
 
-    /** @param list<array{mixed, string, array}> $immediate the jobs, their payloads and their named arguments */
-    private function pushBulk(array $immediate, mixed $queue): void
+    /** @param list<array{mixed, string, array}> $entries the jobs, their payloads and their named arguments */
+    private function enqueueBulk(array $entries, mixed $queue): void
+    {
+        foreach ($entries as [$job, $payload]) {
+            $this->raiseJobQueueingEvent($queue, $job, $payload, null);
+        }
+        if (!$this->deferIfNeeded(fn() => $this->pushBulk($entries, $queue))) {
+            $this->pushBulk($entries, $queue);
+        }
+    }
+
+    /** @param list<array{mixed, string, array}> $entries */
+    private function pushBulk(array $entries, mixed $queue): void
     {
         [$ids, $hasReconnected] = $this->send(
             fn($producer, bool $hasReconnected) => [
-                $producer->pushMany($this->bulkItems($immediate, $queue)),
+                $producer->pushMany($this->bulkItems($entries, $queue)),
                 $hasReconnected,
             ],
         );
         foreach ($ids as $i => $id) {
-            [$job, $payload, $named] = $immediate[$i];
+            [$job, $payload, $named] = $entries[$i];
             if ($id instanceof DuplicateJob) {
                 // After a lost connection, the duplicate is the job that the first push has stored. Otherwise the id is
                 // taken by another job, and pushMessage() assigns a new one.
@@ -439,11 +470,11 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     /**
      * Yields each job in the form that pushMany() takes: [name, payload, ...options].
      *
-     * @param list<array{mixed, string, array}> $immediate
+     * @param list<array{mixed, string, array}> $entries
      */
-    private function bulkItems(array $immediate, mixed $queue): \Generator
+    private function bulkItems(array $entries, mixed $queue): \Generator
     {
-        foreach ($immediate as [, $payload, $named]) {
+        foreach ($entries as [, $payload, $named]) {
             $message = $this->message($payload, $queue, delay: 0, named: $named);
             $positional = [$message['job'], $message['payload']];
             unset($message['job'], $message['payload']);
@@ -618,7 +649,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             fn(Native $producer) => $producer->signal($id, $name, $value, key: $key),
             traced: false,
         );
-        if ($this->shouldDispatchAfterCommit(null) && $this->container->bound('db.transactions')) {
+        if ($this->shouldDispatchAfterCommit(null)) {
             $this->container['db.transactions']->addCallback($send);
         } elseif (!$this->deferIfNeeded($send)) {
             return $send();

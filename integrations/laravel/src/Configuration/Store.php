@@ -26,6 +26,9 @@ final class Store
     private const ALLOWED_STORES =
         'database, database:NAME, redis, redis:NAME or sqlite ' . '(a connection string belongs in "dsn")';
 
+    /** A `store` on Redis, or a DSN with one of Redis's schemes (doc/reference/dsn.md). */
+    private const REDIS_LOCATION = '/^(redis|valkey|tcp:|tls:|unix:)/i';
+
     /** Appended to the name of an SQLite database to name its store. The skeleton's .gitignore covers the result. */
     private const FILE_SUFFIX = '-jobqueue';
 
@@ -54,6 +57,18 @@ final class Store
         return null;
     }
 
+    /**
+     * The setting `after_commit`, which on Redis defaults to true: a worker would start the job within milliseconds,
+     * before its data is committed. A test's DSN "memory:" does not change the result.
+     */
+    public static function dispatchesAfterCommit(#[\SensitiveParameter] array $config): bool
+    {
+        $location = empty($config['dsn']) || $config['dsn'] === 'memory:' ? $config['store'] ?? '' : $config['dsn'];
+
+        return (bool) ($config['after_commit'] ?? preg_match(self::REDIS_LOCATION, $location));
+    }
+
+    /** @throws \InvalidArgumentException if the settings name no store that can be used */
     public function dsn(#[\SensitiveParameter] array $config): string
     {
         if (!empty($config['dsn'])) {
