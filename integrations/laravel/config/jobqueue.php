@@ -8,12 +8,14 @@ $usesSqlite = env('DB_CONNECTION') === 'sqlite';
 return [
     // The connections of config/queue.php that use jobqueue. List the QUEUE_CONNECTION of production.
     // Run their earlier jobs with: php artisan queue:work NAME-old
+    // Before you remove a connection from this list, set "store" to where its jobs are.
     'replaces' => [],
 
-    // Where jobs are kept. "database" and "redis" use the default connection in config/database.php, and
+    // Where jobs are kept. null is the replaced queue's database or Redis connection, or else the default database.
+    // "database" and "redis" use the default connection in config/database.php, and
     // "database:NAME" and "redis:NAME" another one. "sqlite" is the file database/jobqueue.sqlite.
     // The jobs of an SQLite connection are in a file next to its database, such as database.sqlite-jobqueue.
-    'store' => env('JOBQUEUE_STORE', 'database'),
+    'store' => env('JOBQUEUE_STORE'),
 
     // A connection string, such as redis://host:6379/2. If set, it is used instead of "store".
     'dsn' => env('JOBQUEUE_DSN'),

@@ -64,6 +64,8 @@ def test_no_job_is_lost_by_switching_and_going_back(app, monkeypatch, connection
         Bus::batch([$member])->allowFailures()->then(fn () => record('then'))->dispatch();"""
     )
 
+    show_store = re.search("`php artisan (config:show .*?)`", PAGE.read_text())[1]
+    monkeypatch.setenv("JOBQUEUE_STORE", app.artisan(*show_store.split()).split()[-1])
     config = app.skeleton / "config/jobqueue.php"
     config.write_text(re.sub(r"'replaces' => .*", "'replaces' => [],", config.read_text()))
     app.artisan("config:clear")

@@ -25,6 +25,9 @@ final class Settings
     /** The suffix under which a connection in `replaces` remains available. */
     public const OLD = '-old';
 
+    /** Laravel's queue drivers whose server can be a store. */
+    public const DRIVERS_WITH_STORE = ['database', 'redis'];
+
     /** Like the tables below, this maps each key to a type that checkKeys() knows. */
     private const CONNECTION_KEYS = [
         'driver' => 'a string',
@@ -112,6 +115,9 @@ final class Settings
             return;
         }
         $fromFile = ['driver' => 'jobqueue'] + array_diff_key($file, self::APPLICATION_KEYS);
+        if (blank($fromFile['store'] ?? null)) {
+            $fromFile['store'] = $this->storeOfMainConnection();
+        }
         $existing = $this->app['config']['queue.connections'];
         $ownConnection = $fromFile + self::foreignSettings($existing[self::CONNECTION] ?? []);
 
@@ -122,6 +128,20 @@ final class Settings
             $connections[$name] = self::settingsToKeep($connections[$name]) + $fromFile;
         }
         $this->app['config']['queue.connections'] = $connections;
+    }
+
+    /** Where the replaced connection kept its jobs in this environment, as a value of `store`. */
+    private function storeOfMainConnection(): string
+    {
+        $connections = $this->app['config']['queue.connections'];
+        $name = $this->mainConnection();
+        $original = $connections[$name . self::OLD] ?? ($connections[$name] ?? []);
+        $driver = $original['driver'] ?? null;
+        if (!in_array($driver, self::DRIVERS_WITH_STORE, true)) {
+            return 'database';
+        }
+
+        return empty($original['connection']) ? $driver : "$driver:{$original['connection']}";
     }
 
     private static function settingsToKeep(#[\SensitiveParameter] array $connection): array

@@ -23,7 +23,7 @@ use Symfony\Component\Console\Attribute\AsCommand;
 final class InstallCommand extends Command
 {
     protected $signature = 'jobqueue:install
-        {--store= : database, database:NAME, redis, redis:NAME or sqlite (by default, that of the current queue)}';
+        {--store= : database, database:NAME, redis, redis:NAME or sqlite (by default, that of the replaced queue)}';
 
     protected $description = 'Create config/jobqueue.php and switch the default queue connection to jobqueue';
 
@@ -42,13 +42,13 @@ final class InstallCommand extends Command
             return self::INVALID;
         }
 
-        $inherited = $this->settingsForDefaultConnection();
-        $config = $isNew ? $inherited + (require __DIR__ . '/../../config/jobqueue.php') : require $path;
+        $chosen = array_filter(['store' => $this->option('store'), 'replaces' => $this->connectionsToReplace()]);
+        $config = $isNew ? $chosen + (require __DIR__ . '/../../config/jobqueue.php') : require $path;
         try {
             $this->laravel['config']['jobqueue'] = $config;
             $settings->registerConnection();
             $settings->check();
-            $sqliteFile = Store::fileOf($store->dsn($config));
+            $sqliteFile = Store::fileOf($store->dsn(config('queue.connections.' . Settings::CONNECTION)));
             if ($sqliteFile !== null) {
                 $this->addToGitignore($sqliteFile);
             }
@@ -59,7 +59,7 @@ final class InstallCommand extends Command
             return self::INVALID;
         }
         if ($isNew) {
-            $this->writeConfigFile($path, $inherited);
+            $this->writeConfigFile($path, $chosen);
         }
 
         $this->explainSwitch($settings->replaced());
@@ -75,32 +75,29 @@ final class InstallCommand extends Command
     /**
      * Only `database` and `redis` are replaced. Tests rely on `sync` and its like, and other drivers name no store.
      *
-     * @return array{store: string, replaces: list<string>}
+     * @return list<string>
      */
-    private function settingsForDefaultConnection(): array
+    private function connectionsToReplace(): array
     {
         $name = config('queue.default');
-        $connection = config('queue.connections')[$name] ?? [];
-        $driver = $connection['driver'] ?? null;
-        $isReplaceable = in_array($driver, ['database', 'redis'], true);
-        $store = $isReplaceable ? rtrim("$driver:" . ($connection['connection'] ?? ''), ':') : 'database';
+        $driver = config('queue.connections')[$name]['driver'] ?? null;
 
-        return ['store' => $this->option('store') ?? $store, 'replaces' => $isReplaceable ? [$name] : []];
+        return in_array($driver, Settings::DRIVERS_WITH_STORE, true) ? [$name] : [];
     }
 
-    /** @param array{store: string, replaces: list<string>} $values */
+    /** @param array{store?: string, replaces?: list<string>} $values */
     private function writeConfigFile(string $path, array $values): void
     {
-        $store = var_export($values['store'], true);
-        $replaces = $values['replaces'] ? var_export($values['replaces'][0], true) : '';
+        $defaultStore = isset($values['store']) ? ', ' . var_export($values['store'], true) : '';
+        $replaces = isset($values['replaces']) ? var_export($values['replaces'][0], true) : '';
         file_put_contents(
             $path,
             strtr(file_get_contents(__DIR__ . '/../../config/jobqueue.php'), [
-                "'JOBQUEUE_STORE', 'database'" => "'JOBQUEUE_STORE', $store",
+                "env('JOBQUEUE_STORE')" => "env('JOBQUEUE_STORE'$defaultStore)",
                 "'replaces' => []" => "'replaces' => [$replaces]",
             ]),
         );
-        $this->components->info("Created config/jobqueue.php with the store [{$values['store']}]. Commit that file.");
+        $this->components->info('Created config/jobqueue.php. Commit that file.');
     }
 
     /** @param list<string> $replaced */
@@ -120,8 +117,7 @@ final class InstallCommand extends Command
             );
         }
         $this->components->warn(
-            'Check that "replaces" in config/jobqueue.php lists the QUEUE_CONNECTION of production, ' .
-                'and that "store" suits production too.',
+            'Check that "replaces" in config/jobqueue.php lists the QUEUE_CONNECTION of production.',
         );
         if (config('horizon')) {
             $this->components->warn('Copy the supervisors of config/horizon.php to "pools" in that file.');
