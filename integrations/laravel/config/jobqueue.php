@@ -20,6 +20,12 @@ return [
     // A connection string, such as redis://host:6379/2. If set, it is used instead of "store".
     'dsn' => env('JOBQUEUE_DSN'),
 
+    // Options of the store's connection.
+    'options' => [
+        // PostgreSQL's schema for the jobs, by default "jobqueue". Each application in a database needs its own.
+        'schema' => env('JOBQUEUE_SCHEMA') ?: null,
+    ],
+
     // The queue of jobs that name none. A replaced connection keeps its own.
     'queue' => 'default',
 

@@ -67,7 +67,7 @@ final class Connector implements ConnectorInterface
      */
     private function nativeOptions(#[\SensitiveParameter] string $dsn, #[\SensitiveParameter] array $config): array
     {
-        $options = $config['options'] ?? [];
+        $options = Arr::whereNotNull($config['options'] ?? []);
         $queue = $config['queue'] ?? null;
         $defaults = ['max_crashes' => 0, 'max_payload' => self::MAX_PAYLOAD_BYTES];
         $defaults += Arr::whereNotNull(Arr::only($config, ['history_size', 'keep_dead', 'keep_done', 'job_log']));

@@ -10,6 +10,7 @@ use Illuminate\Database\Connection;
 use Illuminate\Database\ConnectionResolverInterface;
 use Illuminate\Support\Arr;
 use Illuminate\Support\ConfigurationUrlParser;
+use Illuminate\Support\Str;
 use JobQueue\Internal\QueueInternals;
 use JobQueue\Shared\MysqlSettings;
 
@@ -82,7 +83,10 @@ final class Store
 
         $database = $this->databaseOf($config);
         if ($database !== null) {
-            return self::storeDsnFor($this->dsnOfConnection($database));
+            $dsn = self::storeDsnFor($this->dsnOfConnection($database));
+            $this->refuseSharedDatabase($database, hasOwnSchema: !empty($config['options']['schema']));
+
+            return $dsn;
         }
         $store = $config['store'] ?? null;
         if ($store === 'sqlite') {
@@ -93,6 +97,36 @@ final class Store
         }
 
         throw Settings::invalid('store', $store, self::ALLOWED_STORES);
+    }
+
+    /**
+     * A table prefix or a schema keeps applications apart in one database, such as staging and production. The store
+     * follows neither, so they would run each other's jobs.
+     */
+    private function refuseSharedDatabase(string $name, bool $hasOwnSchema): void
+    {
+        $settings = self::writeSettings($this->bootConfig['connections'][$name]);
+        $isPostgres = $settings['driver'] === 'pgsql';
+        if ($settings['driver'] === 'sqlite' || ($isPostgres && $hasOwnSchema)) {
+            return;
+        }
+        [$searchPath, $prefix] = self::schemaAndPrefix($settings);
+        // The application's tables are in the first schema of a path such as "public, extensions".
+        $schema = $isPostgres ? Str::match('/[^\s,"\']+/', implode(',', (array) $searchPath)) : '';
+        if (!$prefix && in_array($schema, ['', 'public'], true)) {
+            return;
+        }
+
+        $cause = $prefix ? "the table prefix \"$prefix\"" : "the schema \"$schema\"";
+        $remedy = $isPostgres
+            ? 'JOBQUEUE_SCHEMA ("options.schema" in config/jobqueue.php) to a schema'
+            : 'JOBQUEUE_DSN ("dsn" in config/jobqueue.php) to a database, such as mysql://user:password@host/name,';
+
+        throw new \InvalidArgumentException(
+            "Invalid configuration: the database connection [$name] has $cause, which does not apply to jobqueue's " .
+                "tables. Applications in that database would run each other's jobs. " .
+                "Set $remedy that holds no other application's jobs.",
+        );
     }
 
     /**
@@ -174,10 +208,7 @@ final class Store
     /** Converts the settings of a database connection to a DSN, or to null if its driver cannot hold a store. */
     public function databaseDsn(#[\SensitiveParameter] array $config): ?string
     {
-        $config = self::expandUrl($config);
-        // With separate read and write servers, the first write server is used.
-        $write = $config['write'] ?? [];
-        $config = array_merge($config, $write[0] ?? $write);
+        $config = self::writeSettings($config);
         $server = [
             'user' => $config['username'] ?? null,
             'password' => (string) ($config['password'] ?? ''), // env() turns "false" into false.
@@ -201,6 +232,15 @@ final class Store
             ),
             default => null,
         };
+    }
+
+    /** With separate read and write servers, the first write server is used. */
+    private static function writeSettings(#[\SensitiveParameter] array $config): array
+    {
+        $config = self::expandUrl($config);
+        $write = $config['write'] ?? [];
+
+        return array_merge($config, $write[0] ?? $write);
     }
 
     /** Replaces a connection's `url` by the separate settings that it contains. */

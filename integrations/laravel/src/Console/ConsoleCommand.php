@@ -101,10 +101,21 @@ final class ConsoleCommand extends Command
         // `copy` takes two DSNs. Here, a short name as in the setting `store`, such as redis:cache, is expanded to one.
         if ($line->command() === 'copy') {
             foreach (preg_grep('~^(sqlite|(database|redis)(:[^/]+)?)$~', $line->words) as $i => $store) {
-                $line->words[$i] = $this->laravel->make(Store::class)->dsn(['store' => $store]);
+                $line->words[$i] = $this->dsnOf($store, config("queue.connections.$connection.options.schema"));
             }
         }
 
         return $line->run($driver->native(), $this->output->getOutput());
+    }
+
+    /** The command receives only the DSN, which must therefore name PostgreSQL's schema. */
+    private function dsnOf(string $store, ?string $schema): string
+    {
+        $dsn = $this->laravel->make(Store::class)->dsn(['store' => $store, 'options' => ['schema' => $schema]]);
+        if ($schema === null || !str_starts_with($dsn, 'postgresql:')) {
+            return $dsn;
+        }
+
+        return $dsn . (str_contains($dsn, '?') ? '&' : '?') . http_build_query(['schema' => $schema]);
     }
 }

@@ -24,13 +24,13 @@ final class WipeCommand extends Base
     protected function dropAllTables($database, ...$arguments)
     {
         $db = $this->laravel['db']->connection($database);
+        $this->laravel->make(SchemaCommands::class)->emptyStores($db); // First, because it may refuse the store.
         $isWal = $db instanceof SQLiteConnection && $db->scalar('PRAGMA journal_mode') === 'wal';
         if ($isWal) {
             self::dropSqliteTables($db);
         } else {
             parent::dropAllTables($database, ...$arguments);
         }
-        $this->laravel->make(SchemaCommands::class)->emptyStores($db);
     }
 
     private static function dropSqliteTables(SQLiteConnection $db): void
