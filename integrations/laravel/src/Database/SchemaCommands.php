@@ -19,7 +19,7 @@ use JobQueue\Laravel\Queue;
  * Makes Artisan's database commands cover jobqueue's tables if they belong to the application's database. Unlike
  * Laravel's table `jobs`, they are not created by a migration of the application.
  *
- * - migrate also creates or upgrades the tables.
+ * - migrate also creates or upgrades the tables, and checks the default queue connection wherever its store is.
  * - migrate:reset and migrate:refresh delete the jobs outside production. WipeCommand does so for db:wipe.
  * - schema:dump writes a file that a MySQL user without special privileges can load.
  *
@@ -36,7 +36,7 @@ final class SchemaCommands
     {
         $events = $this->app['events'];
         $events->listen([Events\MigrationsStarted::class, Events\MigrationsEnded::class], $this->emptyAfterReset(...));
-        $events->listen([Events\MigrationsEnded::class, Events\NoPendingMigrations::class], $this->migrate(...));
+        $events->listen([Events\MigrationsStarted::class, Events\NoPendingMigrations::class], $this->migrate(...));
         $events->listen(Events\SchemaDumped::class, $this->makeDumpPortable(...));
     }
 
@@ -109,14 +109,21 @@ final class SchemaCommands
 
     /**
      * Creates or upgrades jobqueue's tables. The first dispatch would do that too, but it may be inside a transaction,
-     * and MySQL cannot use tables that are newer than the transaction.
+     * and MySQL cannot use tables that are newer than the transaction. If a dispatch would fail, this throws before the
+     * application's migrations have changed anything.
      */
-    private function migrate(object $event): void
+    private function migrate(Events\MigrationsStarted|Events\NoPendingMigrations $event): void
     {
-        if (empty($event->options['pretend'])) {
-            foreach ($this->store->queueConnectionsOf($this->app['db']->connection()) as $name => $config) {
-                Queue::of($this->app, (string) $name)?->native()->migrate();
-            }
+        if ($event->method !== 'up' || !empty($event->options['pretend'])) {
+            return;
+        }
+        $names = array_keys($this->store->queueConnectionsOf($this->app['db']->connection()));
+        // A test migrates before it can call Queue::fake(), and may have no queue server.
+        if (!$this->app->runningUnitTests() && !Fallback::isActive($this->app)) {
+            $names[] = $this->app['config']['queue.default'];
+        }
+        foreach (array_unique($names) as $name) {
+            Queue::of($this->app, (string) $name)?->native()->migrate();
         }
     }
 
