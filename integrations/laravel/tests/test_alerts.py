@@ -10,18 +10,23 @@ from application import wait_until
 PAGE = Path(__file__).resolve().parents[3] / "doc/operations/alerts.md"
 [RECIPE] = re.findall(r"^```php.*?\n(.*?)^```", PAGE.read_text(), re.S | re.M)
 RECORD_DELIVERIES = r"""
-Http::fake(function ($request) {
+Illuminate\Support\Facades\Http::fake(function ($request) {
     record('slack ' . json_encode($request['text']));
-    return Http::response('ok');
+    return Illuminate\Support\Facades\Http::response('ok');
 });
 Event::listen(fn (Illuminate\Mail\Events\MessageSent $sent) => record('mail ' . json_encode($sent->message->getTextBody())));
+"""
+# An application's own list of aliases may predate these facades.
+REMOVE_ALIASES = r"""
+$loader = Illuminate\Foundation\AliasLoader::getInstance();
+$loader->setAliases(Arr::except($loader->getAliases(), ['Http', 'Mail']));
 """
 
 
 @pytest.fixture
 def app(pool):
     pool.use_database("sqlite")  # a server's store has the queues of other tests
-    pool.on_boot(RECORD_DELIVERIES + RECIPE.replace("30s", "0.01"))
+    pool.on_boot(RECORD_DELIVERIES + REMOVE_ALIASES + RECIPE.replace("30s", "0.01"))
     pool.artisan("jobqueue", "migrate")
     return pool
 
@@ -53,6 +58,12 @@ def test_reports_a_failed_job(app):
 def test_reports_a_store_that_is_down(app):
     app.configure({"queue.connections.tested.dsn": "redis://127.0.0.1:1"})
     assert "refused" in alert(app)
+
+
+def test_an_alert_that_cannot_be_mailed_is_posted_and_fails_the_command(app):
+    app.configure({"mail.default": "missing"})
+    assert "[missing]" in app.start("queue:alert").output(1)
+    assert [note.split()[0] for note in app.notes()] == ["slack"]
 
 
 def test_maintenance_mode_is_shown_and_excuses_nothing(app):
