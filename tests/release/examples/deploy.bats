@@ -123,9 +123,10 @@ command_lines() {
 supervisorctl() { command supervisorctl -c "$APP/supervisord.conf" "$@"; }
 worker_is() { supervisorctl status | grep -qE "^jobqueue .*($1)"; }
 graceful_stops() { grep -c "$GRACEFUL_STOP" log; }
+worker_has_started() { grep -qs "^Worker .*:$(supervisorctl pid jobqueue):" log; }
 
 # worker_replaced PID: succeeds if the worker is running with another process id.
-worker_replaced() { worker_is RUNNING && [[ $(supervisorctl pid jobqueue) != @(|0|$1) ]]; }
+worker_replaced() { [[ $(supervisorctl pid jobqueue) != @(|0|$1) ]] && worker_has_started; }
 
 start_supervisord() {
     cat >supervisord.conf <<END
@@ -143,7 +144,7 @@ $(deploy_file supervisord.conf | sed "s/^user=.*/user=$(id -un)/")
 END
     supervisord -c "$APP/supervisord.conf" >supervisord.out 2>&1 3>&- &
     background=$!
-    retry_until worker_is RUNNING
+    retry_until worker_has_started
 }
 
 @test "supervisord: after a restart, the new release takes jobs while an old job finishes (rule L4)" {
@@ -186,7 +187,7 @@ END
     tail -n 1 log | grep -q '^Ran '
 }
 
-@test "supervisord: a killed worker is restarted, but a misconfigured one is not" {
+@test "supervisord: a killed worker is restarted, and so is a misconfigured one" {
     start_supervisord
     pid=$(supervisorctl pid jobqueue)
     kill -KILL "$pid"
@@ -194,9 +195,8 @@ END
 
     sed -i 's/--timeout-grace=/--timeout-grac=/' supervisord.conf
     supervisorctl update
-    retry_until worker_is 'FATAL|EXITED'
+    retry_until awk '/exit status 2/ { n++ } END { exit n <= 5 }' supervisord.log
     grep -q 'did you mean --timeout-grace' log
-    grep -q 'exit status 2' supervisord.log
 }
 
 # ---- cron ----

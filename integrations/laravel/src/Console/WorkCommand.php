@@ -148,7 +148,7 @@ final class WorkCommand extends Base
         }
     }
 
-    /** Prints the error and returns status 2, which tells a process supervisor that a restart will not help. */
+    /** Prints the error and returns status 2, which stands for a configuration error. */
     private function reportInvalidSetup(string $message): int
     {
         $this->components->error($message);
