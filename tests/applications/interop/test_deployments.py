@@ -20,10 +20,7 @@ pytestmark = pytest.mark.slow
 
 SOURCES = Path(__file__).with_name("deployments")
 PHP = [os.environ["TEST_PHP_EXECUTABLE"], f"-dextension={os.environ['JOBQUEUE_EXTENSION']}"]
-SUPERVISORD_CONF = """
-[supervisord]
-nodaemon=true
-silent=true
+PROGRAM = """
 [program:worker]
 command={command}
 directory={directory}
@@ -43,6 +40,8 @@ def installed(framework):
 
 
 class Site:
+    program = "worker"
+
     def __init__(self, root):
         self.root, self.current, self.release = root, root / "current", 0
         self.env = {**os.environ, "SITE": str(root), "TMPDIR": str(root), "APP_ENV": "prod"}
@@ -51,25 +50,41 @@ class Site:
         for name in "ledger", "log", "supervisord.log":
             (root / name).touch()
 
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *exception):
+        self.open_gate()
+        if self.supervisord:
+            self.supervisord.terminate()
+            self.supervisord.wait()
+        print(self.log())
+
     def start(self, command, wrapper="{}", **pool_options):
         """Deploys the first release, and waits until the worker has run a job."""
         self.script = command.split()[0]
         self.framework = "laravel" if self.script == "artisan" else "symfony"
-        is_stock = "jobqueue" not in command
-        self.env.update(
-            POOL_OPTIONS=json.dumps(pool_options),
-            DB_DATABASE=f"{self.root}/app.db",
-            QUEUE_CONNECTION="database" if is_stock else "jobqueue",
-            ASYNC_DSN="doctrine://default" if is_stock else f"jobqueue:sqlite:{self.root}/queue.db",
-        )
+        self.configure("jobqueue" if "jobqueue" in command else "stock", pool_options)
         self.switch_link()
         if self.framework == "laravel":
             shutil.copy(self.current / "database/database.sqlite", self.root / "app.db")
         else:
             self.console("messenger:setup-transports")
         command = wrapper.format(" ".join([*PHP, command]))
+        self.start_supervisord(PROGRAM.format(command=command, directory=self.current))
+
+    def configure(self, driver, pool_options):
+        is_stock = driver == "stock"
+        self.env.update(
+            POOL_OPTIONS=json.dumps(pool_options),
+            DB_DATABASE=f"{self.root}/app.db",
+            QUEUE_CONNECTION="database" if is_stock else "jobqueue",
+            ASYNC_DSN="doctrine://default" if is_stock else f"jobqueue:sqlite:{self.root}/queue.db",
+        )
+
+    def start_supervisord(self, program):
         conf = self.root / "supervisord.conf"
-        conf.write_text(SUPERVISORD_CONF.format(command=command, directory=self.current))
+        conf.write_text(f"[supervisord]\nnodaemon=true\nsilent=true\n{program}")
         self.supervisord = subprocess.Popen(
             ["supervisord", "-c", conf], cwd=self.root, env=self.env
         )
@@ -79,7 +94,7 @@ class Site:
         self.release += 1
         sources = SOURCES / self.framework
         files = {path.relative_to(sources): path for path in sources.rglob("*") if path.is_file()}
-        for name, source in {**files, "job.php": SOURCES / "job.php"}.items():
+        for name, source in {**files, **{job.name: job for job in SOURCES.glob("job.*")}}.items():
             (directory / name).parent.mkdir(parents=True, exist_ok=True)
             (self.root / "new").write_text(
                 source.read_text().replace("@RELEASE@", str(self.release))
@@ -90,11 +105,19 @@ class Site:
         self.write_release(self.current)
 
     def switch_link(self):
-        directory, project = self.root / f"releases/{self.release + 1}", installed(self.framework)
+        self.link(self.create_release())
+
+    def create_release(self):
+        directory = self.root / f"releases/{self.release + 1}"
         if self.framework == "laravel":
-            shutil.copytree(project, directory, ignore=shutil.ignore_patterns("vendor", "opcache"))
+            shared = shutil.ignore_patterns("vendor", "opcache")
+            shutil.copytree(installed("laravel"), directory, ignore=shared)
         self.write_release(directory)
-        (directory / "vendor").symlink_to(project / "vendor")
+        if self.framework in ("laravel", "symfony"):
+            (directory / "vendor").symlink_to(installed(self.framework) / "vendor")
+        return directory
+
+    def link(self, directory):
         (self.root / "next").symlink_to(directory)
         (self.root / "next").rename(self.current)
 
@@ -105,10 +128,13 @@ class Site:
         time.sleep(1)  # Laravel's flag is a time in seconds
         self.console("queue:restart" if self.framework == "laravel" else "messenger:stop-workers")
 
+    def push(self, name):
+        self.console("app:push", name)
+
     def run(self, name="short"):
         """Pushes a job, and returns the release that starts it."""
         count = len(self.ledger())
-        self.console("app:push", name)
+        self.push(name)
         self.wait_until(lambda: len(self.ledger()) > count)
         return int(self.ledger()[count].split()[0])
 
@@ -120,7 +146,7 @@ class Site:
 
     def exit_codes(self):
         text = (self.root / "supervisord.log").read_text()
-        return re.findall(r"exited: worker \((?:exit status|terminated by) (\w+)", text)
+        return re.findall(rf"exited: {self.program} \((?:exit status|terminated by) (\w+)", text)
 
     def wait_for_exit(self):
         self.wait_until(lambda: len(self.exit_codes()) >= self.release - 1)
@@ -137,12 +163,8 @@ class Site:
 
 @pytest.fixture
 def site(tmp_path):
-    yield (site := Site(tmp_path.resolve()))
-    site.open_gate()
-    if site.supervisord:
-        site.supervisord.terminate()
-        site.supervisord.wait()
-    print(site.log())
+    with Site(tmp_path.resolve()) as site:
+        yield site
 
 
 @pytest.mark.parametrize(
@@ -239,6 +261,7 @@ def test_long_job_delays_neither_other_jobs_nor_new_code(site, command):
     site.run("long")
     site.update_in_place()
     assert [site.run() for _ in range(4)][-1] == 2
+    site.wait_until(lambda: "before exiting (the pool is being recycled)" in site.log())  # rule G4
     assert site.exit_codes() == []
     site.open_gate()
     site.wait_for_exit()

@@ -3,7 +3,7 @@
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
-// Both applications load this file while they boot. A deployment replaces the marker with the release's number.
+// The PHP applications load this file while they boot. A deployment replaces the marker with the release's number.
 
 function run_job(string $name): void
 {
