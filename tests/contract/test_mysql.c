@@ -290,7 +290,8 @@ static void test_demoted_primary(void **state)
 /* If the server offers no TLS, the client must not send a single byte. */
 static void test_tls_fails_closed(void **state)
 {
-    static const char *const options[] = {"tls=on", "tls=on&verify=false", "verify=true"};
+    static const char *const options[] = {"tls=on", "tls=on&verify=false", "verify=true",
+                                          "tls=preferred&verify=true"};
     server *plain = server_start_with("mariadb", /* shiftable_clock */ false,
                                       is_mariadb() ? "--skip-ssl" : "--tls-version=");
     proxy *recorder = proxy_start(server_port(plain), NULL);

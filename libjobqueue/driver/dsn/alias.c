@@ -43,8 +43,8 @@ static const scheme_alias schemes[] = {
 };
 
 /* What the options say about TLS. On and off are separate bits, so that combining the flags of all
- * options reveals contradictions. */
-enum { TLS_OFF = 1, TLS_ON = 2, TLS_VERIFY = 4, TLS_NO_VERIFY = 8 };
+ * options reveals contradictions. TLS_PREFERRED counts only if no other flag is set. */
+enum { TLS_OFF = 1, TLS_ON = 2, TLS_VERIFY = 4, TLS_NO_VERIFY = 8, TLS_PREFERRED = 16 };
 
 /* Maps another library's query parameter (`names` and `values`) to our option, or to TLS flags. A
  * row that has neither discards the parameter. */
@@ -100,10 +100,10 @@ static const option_alias aliases[] = {
     /* TLS on MySQL and Redis. apply_tls acts on the combined flags. */
     {MYSQL | REDIS, TLS_ON, "tls ssl useSSL requireSSL", TRUE_VALUES, NULL, NULL},
     {MYSQL | REDIS, TLS_OFF, "tls ssl useSSL", FALSE_VALUES, NULL, NULL},
-    {MYSQL, TLS_ON | TLS_NO_VERIFY, "tls", "skip-verify preferred", NULL, NULL},
+    {MYSQL, TLS_ON | TLS_NO_VERIFY, "tls", "skip-verify", NULL, NULL},
+    {MYSQL, TLS_PREFERRED, "tls " SSL_MODE_NAMES, "preferred prefer", NULL, NULL},
     {MYSQL, TLS_OFF, SSL_MODE_NAMES, "disabled disable", NULL, NULL},
-    {MYSQL, TLS_ON | TLS_NO_VERIFY, SSL_MODE_NAMES, "preferred prefer required require", NULL,
-     NULL},
+    {MYSQL, TLS_ON | TLS_NO_VERIFY, SSL_MODE_NAMES, "required require", NULL, NULL},
     {MYSQL, TLS_ON | TLS_VERIFY, SSL_MODE_NAMES, "verify_ca verify-ca verify_identity verify-full",
      NULL, NULL},
     {MYSQL, TLS_ON | TLS_VERIFY, "sslaccept", "strict", NULL, NULL},
@@ -230,6 +230,10 @@ static int apply_tls(translation *state)
     const bool uses_tls = (state->tls & TLS_ON) || strncmp(scheme->scheme, "rediss", 6) == 0;
     int rc = 0;
 
+    if (state->tls == TLS_PREFERRED) {
+        state->config->verify = false;
+        return add_option(state, "tls", "preferred");
+    }
     if (uses_tls && (state->tls & TLS_OFF))
         return conflict_error(state, "tls");
     if (scheme->store == MYSQL)

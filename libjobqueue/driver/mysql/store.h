@@ -25,7 +25,8 @@ struct mysql_store {
     const jobq_driver_config *config;
     const char *socket; /* Unix socket path; NULL for TCP */
     const char *database;
-    bool tls;
+    bool requires_tls;
+    bool prefers_tls; /* use TLS if the server offers it */
 
     /* The connection, and what is known about its server (connect.c). */
     MYSQL *db;                   /* NULL: not connected */

@@ -73,6 +73,9 @@ static void test_splits_dsn_into_parts(void **state)
         {"mysql+pymysql://h/d?ssl_ca=/ca&user=u&password=p", "mysql", "u", "p", "h", "d", 0,
          "ca=/ca;tls=on;"},
         {"mysql2://h/d?ssl-mode=REQUIRED", "mysql", "", "", "h", "d", 0, "tls=on;"},
+        {"mysql://h/d?ssl-mode=PREFERRED", "mysql", "", "", "h", "d", 0, "tls=preferred;"},
+        {"mysql://h/d?tls=preferred&ssl-mode=REQUIRED", "mysql", "", "", "h", "d", 0, "tls=on;"},
+        {"mysql://h/d?tls=preferred&ssl-mode=DISABLED", "mysql", "", "", "h", "d", 0, "tls=off;"},
         {"valkey://p@h?ssl_cert_reqs=CERT_REQUIRED", "rediss", "", "p", "h", "", 0, "verify=true;"},
         {"redis+socket:///s?virtual_host=2", "redis+unix", "", "", "", "/s", 0, "db=2;"},
         {"sqlite+pysqlite:///q.db", "sqlite", "", "", "", "q.db", 0, ""},
@@ -256,6 +259,9 @@ static void test_explicit_verification_overrides_alias(void **state)
         bool verify;
     } rows[] = {
         {"mysql://h/d?ssl=true", true},
+        {"mysql://h/d?tls=preferred", false},
+        {"mysql://h/d?tls=preferred&ssl=true", true},
+        {"mysql://h/d?tls=preferred&ca=/ca", true},
         {"mysql://h/d?ssl-mode=REQUIRED", false},
         {"mysql://h/d?ssl-mode=REQUIRED&ssl-ca=/ca", true},
         {"mysql://h/d?verify=true&ssl-mode=REQUIRED", true},

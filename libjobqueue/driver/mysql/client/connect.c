@@ -46,12 +46,13 @@ static bool implies_tls(const jobq_driver_config *config)
 int jobq__mysql_parse_options(mysql_store *store)
 {
     const jobq_driver_config *config = store->config;
-    const char *tls = jobq__dsn_option(config, "tls"); /* normalized to on or off */
+    const char *tls = jobq__dsn_option(config, "tls"); /* normalized to on, off or preferred */
     int rc = 0;
 
     store->socket = jobq__dsn_option(config, "socket");
-    store->tls = tls ? strcmp(tls, "off") != 0 : implies_tls(config);
-    if (!store->tls && implies_tls(config))
+    store->requires_tls = implies_tls(config) || (tls && strcmp(tls, "on") == 0);
+    store->prefers_tls = tls && strcmp(tls, "preferred") == 0;
+    if (tls && strcmp(tls, "off") == 0 && implies_tls(config))
         rc = config_error("tls=off cannot be combined with ca, cert, key or verify=true");
 
     store->database = config->path.n ? config->path.p : "";
@@ -91,7 +92,7 @@ static int apply_options(const mysql_store *store, MYSQL *db)
         failed |= mysql_options(db, MYSQL_OPT_PROTOCOL, &protocol);
     if (default_socket)
         failed |= mysql_options(db, MARIADB_OPT_UNIXSOCKET, default_socket);
-    if (store->tls) {
+    if (store->requires_tls || store->prefers_tls) {
         const char *ca = config->ca ? config->ca : jobq__bundled_ca_file();
 
         failed |= mysql_ssl_set(db, config->key, config->cert, NULL, NULL, NULL);

@@ -94,8 +94,8 @@ static bool greeting_lacks_tls(mysql_store *store, MYSQL *db)
 }
 
 /* Unless it verifies certificates, libmariadb falls back to clear text when the server offers no
- * TLS, and may then send the password unencrypted. The driver therefore checks the greeting before
- * the library replies to it, and checks the established connection again. */
+ * TLS, and may then send the password unencrypted. If TLS is required, the driver therefore checks
+ * the greeting before the library replies to it, and checks the established connection again. */
 int jobq__mysql_wire_connect(mysql_store *store, MYSQL *db, const char *host, unsigned int port)
 {
     const jobq_driver_config *config = store->config;
@@ -107,7 +107,7 @@ int jobq__mysql_wire_connect(mysql_store *store, MYSQL *db, const char *host, un
 
     while (status) {
         /* server_version is NULL until the library has read the greeting. */
-        if (store->tls && !db->server_version && greeting_lacks_tls(store, db)) {
+        if (store->requires_tls && !db->server_version && greeting_lacks_tls(store, db)) {
             lacks_tls = true;
             shutdown(mysql_get_socket(db), SHUT_RDWR); /* makes the handshake fail */
         }
@@ -116,7 +116,7 @@ int jobq__mysql_wire_connect(mysql_store *store, MYSQL *db, const char *host, un
     /* libmariadb would let programs that the application starts inherit the socket. */
     if (connected)
         fcntl(mysql_get_socket(db), F_SETFD, FD_CLOEXEC);
-    if (connected && store->tls)
+    if (connected && store->requires_tls)
         lacks_tls = !mysql_get_ssl_cipher(db);
     if (lacks_tls)
         return jobq__error_set_driver(
