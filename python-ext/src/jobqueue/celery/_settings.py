@@ -17,6 +17,7 @@ from celery.utils.nodenames import node_format
 from celery.utils.time import rate
 
 from .. import _core
+from .._database.client_settings import mysql_tls_options
 from .._queue.declared_limits import DeclaredLimits
 from .._util.loaded import instances
 from .._util.passwords import Dsn
@@ -72,7 +73,7 @@ def _dsn(conf: Any) -> str:
 
     transport = conf.broker_transport_options
     if not is_redis(urls):  # SQLAlchemy passes connect_args to the database's client
-        return Dsn.build(urls[0], **_tls_options(transport.get("connect_args")))
+        return _sql_dsn(urls[0], transport.get("connect_args") or {})
     options = _tls_options(conf.broker_use_ssl) | {"tls": True} if conf.broker_use_ssl else {}
     if prefix := transport.get("global_keyprefix"):
         options["prefix"] = f"{prefix}jobqueue"
@@ -86,6 +87,13 @@ def broker_urls(setting: Any) -> list[str]:
 
 def is_redis(broker_url: Any) -> bool:
     return any(url.startswith(("redis", "sentinel")) for url in broker_urls(broker_url))
+
+
+def _sql_dsn(url: str, arguments: dict[str, Any]) -> str:
+    scheme = url.partition(":")[0]
+    if "mysql" in scheme or "mariadb" in scheme:
+        return Dsn.build(url, **mysql_tls_options(arguments))
+    return Dsn.build(url, **_tls_options(arguments))
 
 
 def _sentinel_dsn(urls: list[str], transport: Any, options: dict[str, Any]) -> str:

@@ -13,6 +13,7 @@ from typing import Any, NamedTuple
 
 from django.core.exceptions import ImproperlyConfigured
 
+from .._database.client_settings import mysql_tls_options
 from .._util.passwords import Dsn
 from ..queue import Queue
 
@@ -154,15 +155,11 @@ def _mysql_dsn(settings: dict[str, Any], options: dict[str, Any]) -> str:
 
 def _mysql_options(options: dict[str, Any]) -> dict[str, Any]:
     """An unknown option is an error, because it could select another server or require TLS."""
-    parameters: dict[str, Any] = {}
+    parameters = mysql_tls_options(options)
     for key, value in options.items():
-        if value in (None, {}) or key in _MYSQL_SESSION_OPTIONS:
+        if value in (None, {}) or key in _MYSQL_SESSION_OPTIONS or key.startswith("ssl"):
             continue
-        if key == "ssl" and isinstance(value, dict):
-            parameters |= {"tls": True} | {f"ssl_{name}": each for name, each in value.items()}
-        elif key == "ssl_disabled":
-            parameters |= {"ssl_mode": "DISABLED"} if value else {}
-        elif key.startswith("ssl") or key in ("connect_timeout", "unix_socket"):
+        if key in ("connect_timeout", "unix_socket"):
             parameters[key] = value
         else:
             raise ImproperlyConfigured(

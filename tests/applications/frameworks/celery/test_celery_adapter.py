@@ -150,6 +150,16 @@ def test_the_tls_settings_of_an_sql_broker_apply_to_the_store():
     assert app.queue.dsn.endswith("/shop?sslmode=verify-full")
 
 
+@pytest.mark.parametrize(
+    "arguments, query",
+    [({}, "tls=preferred"), ({"ssl": {"ca": "ca.pem"}}, "tls=skip-verify&ssl_ca=ca.pem")],
+)
+def test_the_store_of_a_mysql_broker_encrypts_like_its_client(arguments, query):  # rule P2
+    options = {"connect_args": arguments}
+    app = Celery(broker="sqla+mysql://host/shop", broker_transport_options=options)
+    assert app.queue.dsn.endswith(f"/shop?{query}")
+
+
 class LibraryCelery(celery.Celery):
     def send_task(self, name, *args, **options):
         return super().send_task(f"tenant.{name}", *args, **options)
