@@ -55,7 +55,7 @@ int jobq__redis_handshake_finish(rds_store *store, rds_conn *conn, const rds_han
 
 /* Returns the monotonic `deadline_ms` for a connection attempt that starts now. */
 int64_t jobq__redis_connect_deadline(const rds_store *store);
-/* Pipelines AUTH, unless both the user and the password are absent. */
+/* Pipelines AUTH, unless both the user and the password are empty. */
 void jobq__redis_add_login(rds_conn *conn, jobq_slice user, jobq_slice password);
 
 /* ---- server information ---------------------------------------------------------------------- */

@@ -141,7 +141,7 @@ int64_t jobq__redis_connect_deadline(const rds_store *store)
 /* A user without a password still authenticates, to avoid running as "default". */
 void jobq__redis_add_login(rds_conn *conn, jobq_slice user, jobq_slice password)
 {
-    if (!password.p && !user.n)
+    if (!password.n && !user.n)
         return;
     jobq__redis_begin_command(conn, "AUTH", user.n ? 2 : 1);
     if (user.n)
