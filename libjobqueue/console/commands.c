@@ -361,6 +361,7 @@ static const jobq__command commands[] = {
         .example = "migrate",
         .arguments = "",
         .summary = "create or update the store's schema",
+        .details = "Fails if a push would, for example because a privilege is missing.",
         .run = jobq__cmd_migrate,
     },
     {

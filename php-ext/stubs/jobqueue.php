@@ -1528,7 +1528,7 @@ final class Queue implements QueueInterface
     public function on(string $event, callable $listener): static {}
 
     /**
-     * Creates or updates the schema. Does nothing if it is up to date.
+     * Creates or updates the schema if necessary, and throws if a push would fail.
      */
     public function migrate(): void {}
 }

@@ -16,9 +16,12 @@
 
 static int set_up(void **state)
 {
+    int64_t now_ms;
+
     (void)state;
     store = contract_open(fresh_dsn());
-    assert_ok(jobq__store_schema(store));
+    /* An explicit migration would use up a sequence number, and some tests count them from 1. */
+    assert_ok(jobq__store_now(store, &now_ms)); /* creates the schema */
     return 0;
 }
 

@@ -11,6 +11,7 @@
 #include <stdio.h>
 
 #include "driver/mysql/mysql.h"
+#include "driver/mysql/sql/queries/common.sql.inc"
 #include "driver/mysql/sql/queries/schema.sql.inc"
 
 /* No table depends on another, or needs an initial row or a particular AUTO_INCREMENT value, so the
@@ -128,14 +129,18 @@ static int execute_if_permitted(mysql_store *store, const char *sql)
 static int create_routines(mysql_store *store)
 {
     const int has_procedures = jobq__mysql_has_procedures(store);
+    int64_t functions = 0;
     int rc;
 
     if (has_procedures < 0)
         return has_procedures;
+    /* Creating a function that exists would wait for every open transaction that has called it. */
+    rc = jobq__mysql_query_ints(store, SQL_FUNCTIONS_COUNT, &functions, 1);
     /* Clients check once per connection whether the procedures and the function exist
      * (tx_statement.c). The function is created first, so that a client that finds all procedures
      * during a migration does not miss the function. */
-    rc = execute_if_permitted(store, push_function_sql);
+    if (rc == 0 && functions == 0)
+        rc = execute_if_permitted(store, push_function_sql);
     if (has_procedures)
         return rc;
     for (size_t i = 0; i < PROCEDURE_COUNT && rc == 0; i++)
@@ -247,7 +252,48 @@ static int migrate(mysql_store *store, void *unused)
     return change_schema(store, migrate_all);
 }
 
+/* ---- checking that a push would work --------------------------------------------------------- */
+
+/* The error has its own code, which a caller that needs no routines can ignore. */
+static int check_routines(mysql_store *store)
+{
+    const int has_procedures = jobq__mysql_has_procedures(store);
+
+    if (has_procedures < 0)
+        return has_procedures;
+    if (has_procedures) {
+        const int rc = jobq__mysql_query(store, SQL_TRIAL_CALL);
+
+        if (rc == 0 || !jobq__mysql_last_error_is(MYSQL_ROUTINE_DENIED))
+            return rc;
+    }
+    return jobq__error_set_driver(
+        JOBQ_EUNSUPPORTED, JOBQ__FATAL, "mysql", 0,
+        "mysql: the tables are ready, but a push through the application's connection would fail, "
+        "because this user cannot create or call stored routines: " PROCEDURES_ADVICE);
+}
+
+static int check_push(mysql_store *store, void *unused)
+{
+    int64_t is_read_only = 0;
+    int rc = jobq__mysql_query_ints(store, SQL_IS_READ_ONLY, &is_read_only, 1);
+
+    (void)unused;
+    if (is_read_only) /* an administrator's INSERT would succeed */
+        return jobq__mysql_fail_read_only(store);
+    rc = rc ? rc : jobq__mysql_query(store, SQL_TRIAL_INSERT);
+    rc = rc ? rc : check_routines(store);
+    jobq__mysql_roll_back(store);
+    return rc;
+}
+
 int jobq__mysql_schema(void *handle)
 {
-    return jobq__mysql_run_operation(handle, MYSQL_ANY_SCHEMA, migrate, NULL);
+    mysql_store *store = handle;
+    const bool is_automatic = store->config->migrate;
+    const int rc = jobq__mysql_run_operation(store, MYSQL_ANY_SCHEMA, migrate, NULL);
+
+    if (rc < 0 || is_automatic)
+        return rc;
+    return jobq__mysql_run_operation(store, MYSQL_TRANSACTION, check_push, NULL);
 }

@@ -148,6 +148,8 @@ int jobq__pgsql_diagnose_version(pgsql_store *store, jobq_diagnose_params *repor
 int jobq__pgsql_check_schema(pgsql_store *store, bool may_migrate);
 /* Creates or upgrades the schema, and restores missing functions and the view. */
 int jobq__pgsql_migrate(pgsql_store *store);
+/* Fails if a push would. Stores nothing. */
+int jobq__pgsql_check_push(pgsql_store *store);
 
 /* ---- waits, wakeups and watches -------------------------------------------------------------- */
 

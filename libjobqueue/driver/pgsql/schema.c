@@ -176,6 +176,15 @@ int jobq__pgsql_migrate(pgsql_store *store)
     return rc;
 }
 
+int jobq__pgsql_check_push(pgsql_store *store)
+{
+    const int rc = jobq__pgsql_command(store, SQL_CHECK_PUSH);
+
+    if (rc < 0)
+        store->broken = true; /* disconnecting rolls back */
+    return rc;
+}
+
 int jobq__pgsql_check_schema(pgsql_store *store, bool may_migrate)
 {
     schema_state state = {0};

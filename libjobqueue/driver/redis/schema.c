@@ -54,9 +54,21 @@ static int verify_schema(rds_store *store, bool migrate)
     return rc;
 }
 
+static int check_push(rds_store *store)
+{
+    rds_reply *reply;
+
+    jobq__redis_begin_script(store, RDS_SCRIPT_CHECK_PUSH, NULL, 0, /* argc */ 0);
+    return jobq__redis_call(store, &reply, RDS_IDEMPOTENT);
+}
+
 int jobq__redis_schema(void *handle)
 {
-    return verify_schema(handle, /* migrate */ true);
+    rds_store *store = handle;
+    const bool is_automatic = store->config->migrate; /* `jobqueue migrate` turns the option off */
+    const int rc = verify_schema(store, /* migrate */ true);
+
+    return rc < 0 || is_automatic ? rc : check_push(store);
 }
 
 int jobq__redis_begin_operation(rds_store *store)

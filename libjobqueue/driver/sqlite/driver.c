@@ -81,7 +81,7 @@ static int create_store(const jobq_driver_config *config, bool in_memory, void *
         return jobq__error_nomem();
 
     store->in_memory = in_memory;
-    store->migrate = config->migrate;
+    store->config = config;
     store->full_sync = !config->synchronous || strcmp(config->synchronous, "normal") != 0;
     store->timeout_ms = config->read_timeout_ms > 0 ? config->read_timeout_ms : DEFAULT_TIMEOUT_MS;
     jobq__clock_boot_id(store->boot_id);
@@ -111,8 +111,9 @@ static void close_store(void *store)
 
 static int open_memory_store(const jobq_driver_config *config, void **store_out)
 {
-    const jobq_driver_config defaults = {
-        .path = jobq__slice_text(":memory:"), .synchronous = "normal", .migrate = true};
+    static const char path[] = ":memory:";
+    static const jobq_driver_config defaults = {
+        .path = {path, sizeof(path) - 1}, .synchronous = "normal", .migrate = true};
 
     if (config->path.n || config->host.n)
         return jobq__error_config("memory: the DSN must not have a host or a path");

@@ -37,10 +37,10 @@ typedef struct sqlite_store {
     int64_t polled_data_version; /* PRAGMA data_version when a wait last checked the queues */
 
     /* Set once, when the handle is created (driver.c). */
+    const jobq_driver_config *config;
     char *path, *directory;
     char *wal_path, *shm_path;
     char *reserve_path;
-    bool migrate;       /* create or upgrade the schema automatically */
     bool full_sync;     /* fsync the commits that must not be lost */
     int64_t timeout_ms; /* how long one call may wait for locks */
     char boot_id[37];   /* the UUID of the current boot; leases from earlier boots have expired */

@@ -126,7 +126,8 @@ int jobq__store_ensure_ready(jobq__store *store)
 
 /* Migrates on request, as for `jobqueue migrate`. The option config.migrate means "migrate
  * automatically", and while it is set, a driver leaves a schema of the current version alone. It is
- * turned off for this call, so that the driver also recreates missing schema objects. */
+ * turned off for this call, so that the driver also recreates missing schema objects, and fails if
+ * a push would. */
 int jobq__store_schema(jobq__store *store)
 {
     const bool auto_migrate = store->config.migrate;

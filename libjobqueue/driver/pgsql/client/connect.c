@@ -366,7 +366,7 @@ int jobq__pgsql_call_integers(pgsql_store *store, const char *sql, pgsql_params 
  * - True: the automatic migration at a store's first use. It does nothing if the version is
  *   current.
  * - False: an explicit `jobqueue migrate`, during which jobq__store_schema clears the option. It
- *   always runs, so that it also restores missing functions. */
+ *   always runs, so that it also restores missing functions, and it fails if a push would. */
 int jobq__pgsql_schema(void *handle)
 {
     pgsql_store *store = handle;
@@ -375,9 +375,11 @@ int jobq__pgsql_schema(void *handle)
 
     if (rc < 0)
         return rc;
-    if (!store->config->migrate)
+    if (!store->config->migrate) {
         rc = jobq__pgsql_migrate(store);
-    else if (was_connected) /* connecting includes this check */
+        rc = rc ? rc : jobq__pgsql_check_push(store);
+    } else if (was_connected) { /* connecting includes this check */
         rc = jobq__pgsql_check_schema(store, /* may_migrate */ true);
+    }
     return jobq__pgsql_leave(store, rc);
 }

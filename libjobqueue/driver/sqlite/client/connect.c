@@ -200,7 +200,7 @@ static void disconnect(sqlite_store *store)
 
 static int open_connection(sqlite_store *store, bool force_migration)
 {
-    const bool may_migrate = store->migrate || force_migration;
+    const bool may_migrate = store->config->migrate || force_migration;
     const int rc = store->in_memory ? create_in_memory(store) : connect_to_file(store, may_migrate);
 
     if (rc < 0)
@@ -379,11 +379,18 @@ int jobq__sqlite_leave_transaction(sqlite_store *store, int rc)
 
 /* ---- operations that need only the connection ------------------------------------------------ */
 
-int jobq__sqlite_schema(void *store)
+int jobq__sqlite_schema(void *handle)
 {
-    const int rc = enter(store, /* force_migration */ true);
+    sqlite_store *store = handle;
+    const bool is_automatic = store->config->migrate; /* `jobqueue migrate` turns the option off */
+    int rc = enter(store, /* force_migration */ true);
 
-    return rc < 0 ? rc : jobq__sqlite_leave(store, jobq__sqlite_migrate(store));
+    if (rc < 0)
+        return rc;
+    rc = jobq__sqlite_migrate(store);
+    if (rc == 0 && !is_automatic && !store->in_memory)
+        rc = jobq__sqlite_check_writable(store);
+    return jobq__sqlite_leave(store, rc);
 }
 
 int jobq__sqlite_now(void *store, int64_t *now_ms_out)

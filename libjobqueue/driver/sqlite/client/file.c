@@ -158,6 +158,15 @@ static int reject_read_only_user(const sqlite_store *store)
                                    "the file is read-only for this user");
 }
 
+int jobq__sqlite_check_writable(const sqlite_store *store)
+{
+    if (has_access(store->path, W_OK) && has_access(store->wal_path, W_OK) &&
+        has_access(store->shm_path, W_OK))
+        return 0;
+    return jobq__sqlite_file_error(JOBQ_EIO, 0, EACCES, store,
+                                   "the file or its -wal or -shm file is read-only for this user");
+}
+
 /* Whether the -wal and -shm files are left over from a deleted, emptied or replaced database. */
 static bool has_orphaned_wal(const sqlite_store *store)
 {

@@ -27,6 +27,8 @@ const sqlite_file_system *jobq__sqlite_file_system(const sqlite_store *store);
 mode_t jobq__sqlite_mode_for_directory_writers(const sqlite_store *store, gid_t *group_out);
 /* Validates the file before it is opened, and creates it if `create` is set. */
 int jobq__sqlite_prepare_file(sqlite_store *store, bool create);
+/* Fails unless this user may write to the open database. Unlike a write, it needs no lock. */
+int jobq__sqlite_check_writable(const sqlite_store *store);
 
 /* Someone may delete or replace the file while it is open. The first function records which file is
  * at the path, and the second returns whether it is still there. */

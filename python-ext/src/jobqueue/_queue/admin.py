@@ -43,7 +43,7 @@ class AdminMethods(_core.Queue):
     # ---- the store and its workers -----------------------------------------------------------
 
     def migrate(self) -> None:
-        """Creates or updates the schema. Does nothing if it is up to date."""
+        """Creates or updates the schema if necessary, and raises if a push would fail."""
         self._administer("migrate")
 
     def _ping(self) -> None:

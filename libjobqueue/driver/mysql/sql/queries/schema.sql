@@ -36,6 +36,10 @@ WHERE routine_schema = DATABASE()
     AND routine_name IN ('jobqueue_begin', 'jobqueue_end', 'jobqueue_store_job', 'jobqueue_push',
         'jobqueue_push_simple', 'jobqueue_done');
 
+-- name: functions_count
+SELECT COUNT(*) FROM information_schema.routines
+WHERE routine_schema = DATABASE() AND routine_type = 'FUNCTION' AND routine_name = 'jobqueue_push';
+
 -- name: workers_rebuild
 -- Refills jobqueue_worker after the table was dropped and created again. The worker of each
 -- reserved job gets a record with an expired lease, so that maintenance makes the job ready again.
@@ -51,3 +55,17 @@ WHERE state_or_worker >= {FIRST_WORKER};
 -- name: expiries_rebuild
 INSERT IGNORE INTO jobqueue_expiry (keep_until, seq)
 SELECT keep_until, seq FROM jobqueue_job WHERE keep_until IS NOT NULL;
+
+-- ---- trial pushes, which the caller rolls back --------------------------------------------------
+
+-- name: trial_insert
+INSERT INTO jobqueue_job
+SET id = UUID(), queue = 'jobqueue-check', name = 'check', header = '', body = '',
+    enqueued_at = 0, deadline_base = 0, available_at = 0;
+
+-- name: trial_call
+CALL jobqueue_store_job(
+    UUID(), 'jobqueue-check', 'check', 1, -- id, queue, name, version
+    19, 0, 0, NULL,                       -- rank, delay_ms, at, group
+    FALSE, FALSE, 0,                      -- journaled, tracked, dedup_ms
+    '', '', FALSE, @jobqueue_result);     -- header, body, deferred, result

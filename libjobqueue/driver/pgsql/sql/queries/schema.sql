@@ -69,3 +69,12 @@ FROM grantees;
 -- While a migration waits for a table lock, all other clients wait behind it. It gives up before
 -- they reach the default read_timeout.
 SET LOCAL lock_timeout = '3s';
+
+-- name: check_push
+-- Pushes a job and rolls it back. Nobody else uses its id or queue, so it waits for no row lock.
+BEGIN;
+SELECT @.push_message(
+    message_id => pg_catalog.concat('jobqueue-check-', pg_catalog.pg_backend_pid()),
+    queue => 'jobqueue-check', name => 'check', version => 1, priority => 0, due => 0,
+    header => '', body => '', job_group => NULL, is_journaled => 0, is_tracked => 0, dedup_ms => 0);
+ROLLBACK;
