@@ -375,6 +375,28 @@ def test_a_dsn_of_the_database_joins_its_transactions(project):
     project.run("assert backend.in_transaction")
 
 
+@on_postgresql
+@pytest.mark.parametrize("options", ["-c search_path=staging,public", "--search-path=staging"])
+def test_a_project_with_its_own_schema_must_name_its_store(project, options):  # rule B13
+    project.database["OPTIONS"]["options"] = options
+    assert "?schema=staging" in project.manage("migrate", code=1)
+
+
+@on_postgresql
+def test_a_search_path_that_starts_with_public_needs_no_dsn(project):
+    project.database["OPTIONS"]["options"] = '-c search_path="$user",public,extensions'
+    project.run("note.enqueue('stored')")
+
+
+@on_postgresql
+def test_a_store_in_the_schema_of_the_project_joins_its_transactions(project):
+    server = urlparse(os.environ["JOBQUEUE_TEST_POSTGRES"])
+    dsn = server._replace(path=project.database["NAME"], query="schema=staging").geturl()
+    project.database["OPTIONS"]["options"] = "-c search_path=staging,public"
+    project.options = {"DSN": dsn}
+    project.run("assert backend.in_transaction; note.enqueue('stored')")
+
+
 @on_sqlite
 def test_a_flow_can_start_immediately(project):
     project.options = {"DSN": "sqlite:queue.db", "ENQUEUE": "immediately"}
@@ -649,6 +671,30 @@ def test_tests_share_no_jobs_in_mariadb(project):
 def test_tests_share_no_jobs_in_a_sqlite_file(project):
     project.database["TEST"] = {"NAME": "test.db"}
     assert "Ran 5 tests" in project.manage("test", "shop", "--noinput", "--exclude-tag=memory")
+
+
+@on_sqlite
+def test_migrate_fails_if_another_store_is_unreachable(project):  # rule B12
+    project.options = {"DSN": "redis://127.0.0.1:1"}
+    assert "StoreError" in project.manage("migrate", code=1)
+
+
+def test_creating_a_test_database_leaves_another_store_alone(project):
+    project.options = {"DSN": "redis://127.0.0.1:1"}
+    script = "from django.test import utils\n"
+    script += "utils.teardown_databases(utils.setup_databases(0, interactive=False), 0)"
+    project.manage("shell", "--no-imports", "-c", script)
+
+
+@pytest.mark.parametrize("project", ["mariadb"], indirect=True)
+def test_migrate_needs_routines_only_if_enqueue_does(project):  # rule B12
+    user = project.database["NAME"][-20:]
+    grant = f"GRANT SELECT, INSERT, UPDATE, DELETE, CREATE, ALTER, INDEX, DROP ON * TO {user}"
+    project.run(f"for sql in 'CREATE USER {user}', '{grant}': connection.cursor().execute(sql)")
+    project.database["USER"] = user
+    assert "stored routines" in project.manage("migrate", code=1)
+    project.options = {"ENQUEUE": "on_commit"}
+    project.run("note.enqueue('stored')")
 
 
 def test_flush_keeps_the_jobs(project):

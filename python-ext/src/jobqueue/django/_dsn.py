@@ -9,6 +9,7 @@ and the store stays where the workers read it.
 from __future__ import annotations
 
 import os
+import re
 from typing import Any, NamedTuple
 
 from django.core.exceptions import ImproperlyConfigured
@@ -66,8 +67,26 @@ def store_dsn_of(connection: Any) -> str:
         is_tenant = current != startup and not _is_test_database(connection, startup.name)
         if is_tenant:
             return _store_dsns[alias]  # from before the switch
+    elif connection.vendor == "postgresql":
+        _require_public_schema(connection)
     _store_dsns[alias] = dsn_of(connection)  # derived each time, because the password may change
     return _store_dsns[alias]
+
+
+def _require_public_schema(connection: Any) -> None:
+    """Projects that have their own schemas in one database would all derive the same store."""
+    options = connection.settings_dict["OPTIONS"].get("options") or os.environ.get("PGOPTIONS", "")
+    # In libpq's options, a backslash escapes a space, and the last value of a setting counts.
+    paths = re.findall(r"search[_-]path=(\S+)", options.replace("\\ ", ""), re.IGNORECASE)
+    if not paths:
+        return
+    schema = paths[-1].replace('"', "").removeprefix("$user,").partition(",")[0]
+    if schema != "public":
+        raise ImproperlyConfigured(
+            f'the database "{connection.alias}" uses the schema "{schema}", but a derived store '
+            'would be shared with the projects in its other schemas; set "DSN" in the OPTIONS of '
+            f'the task backend, such as "postgresql://USER:PASSWORD@HOST/NAME?schema={schema}"'
+        )
 
 
 def _location(settings: dict[str, Any]) -> _Location:
@@ -83,6 +102,11 @@ def tenant_of(connection: Any) -> str:
     if is_unchanged or _is_test_database(connection, startup.name):
         return ""
     return f"{settings['HOST']}/{settings['NAME']}"
+
+
+def is_under_test(connection: Any) -> bool:
+    """Whether a test runner has switched the connection to its test database."""
+    return _is_test_database(connection, _startup_locations.get(connection.alias, _Location()).name)
 
 
 def _is_test_database(connection: Any, real_name: Any) -> bool:

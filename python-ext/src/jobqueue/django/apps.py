@@ -18,7 +18,8 @@ from django.db.models.signals import post_migrate
 from django.utils.connection import ConnectionDoesNotExist
 
 from .. import tasks as jobqueue_tasks
-from ._dsn import store_dsn_of
+from ..errors import QueueError
+from ._dsn import is_under_test, store_dsn_of
 from ._lookup import default_queue, own_backends
 
 
@@ -72,7 +73,7 @@ def _use_immediate_transactions(backend: Any) -> None:
 
 
 def _migrate_stores(using: str, verbosity: int = 0, **kwargs: Any) -> None:
-    """Creates or upgrades jobqueue's tables, if jobs are written through Django's connection."""
+    """Creates or upgrades the stores, and raises if enqueue() would."""
     for backend in own_backends().values():
         if backend.database != using:
             continue
@@ -81,6 +82,18 @@ def _migrate_stores(using: str, verbosity: int = 0, **kwargs: Any) -> None:
             name = Path(unquote(urlsplit(backend.queue.dsn).path)).name
             hint = f"jobqueue keeps files next to its store; add {name}* to .gitignore\n"
             kwargs.get("stdout", sys.stdout).write(hint)
-        if backend.in_transaction:
-            with backend.queue as queue:  # an open connection would block DROP DATABASE
-                queue.migrate()
+        # Creating a test database must not need or change a store elsewhere.
+        if backend.in_transaction or not is_under_test(connections[using]):
+            _migrate_store(backend)
+
+
+def _migrate_store(backend: Any) -> None:
+    if backend.queue.driver == "memory":
+        return
+    try:
+        with backend.queue as queue:  # an open connection would block DROP DATABASE
+            queue.migrate()
+    except QueueError as error:
+        # Only a push through Django's connection needs MySQL's stored routines (rule B12).
+        if error.error_code != "unsupported" or backend.in_transaction:
+            raise
