@@ -400,7 +400,7 @@ final class Transport implements
 
     public function setup(mixed ...$arguments): void
     {
-        self::translateErrors($this->store->migrate(...));
+        self::translateErrors($this->sender->setUp(...));
     }
 
     /** @internal Returns the envelope of a job that is not reserved, even if the job cannot be decoded. */

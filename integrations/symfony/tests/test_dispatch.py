@@ -101,6 +101,39 @@ def test_the_stream_of_a_messenger_dsn_names_the_queue(pool):
     assert pool.notes() == [1]
 
 
+@pytest.mark.parametrize("database", ["postgres"])
+def test_an_application_with_its_own_schema_must_name_that_of_the_store(pool, database):  # rule B13
+    use_doctrine(pool, database)
+    pool.run("$this->db->executeStatement('CREATE SCHEMA staging')")
+    pool.env["PGOPTIONS"] = "-c search_path=staging"
+    assert "schema=staging" in pool.console("messenger:setup-transports", "async").output(1)
+    for name in "TEST_DSN", "TEST_FAILURE_DSN":
+        pool.env[name] = pool.env[name].replace("?", "?schema=staging&")
+    assert pool.run(TRANSACTIONS) == COMMITTED
+
+
+def test_the_setup_fails_if_the_store_is_unreachable(pool):  # rule B12
+    pool.env["TEST_DSN"] = "jobqueue:redis://127.0.0.1:1?auto_setup=0&queue="
+    assert "refused" in pool.console("messenger:setup-transports", "async").output(1)
+
+
+@pytest.mark.parametrize("database", ["mariadb"])
+def test_the_setup_needs_routines_only_if_a_dispatch_does(pool, database):  # rule B12
+    sqlite, user = pool.env["TEST_DATABASE_URL"], f"u{uuid.uuid4().hex[:12]}"
+    use_doctrine(pool, database)
+    grant = f"GRANT SELECT, INSERT, UPDATE, DELETE, CREATE, ALTER, INDEX, DROP ON * TO {user}"
+    pool.run(f"array_map($this->db->executeStatement(...), ['CREATE USER {user}', '{grant}'])")
+    pool.store = pool.env["TEST_DATABASE_URL"].replace("//jobqueue@", f"//{user}@")
+    pool.env["TEST_DATABASE_URL"] = pool.store
+    assert "stored routines" in pool.console("messenger:setup-transports", "async").output(1)
+
+    pool.env["TEST_DATABASE_URL"] = sqlite
+    pool.configure(redeliver_timeout=30)
+    pool.console("messenger:setup-transports", "async").output()
+    pool.send("")
+    assert pool.count("async") == 1
+
+
 def test_an_unknown_connection_is_explained(pool):
     pool.env["TEST_DSN"] = "jobqueue:doctrine://nope?queue="
     assert 'no connection "nope". Use: default, messages' in pool.work("async").output(1)

@@ -26,6 +26,8 @@ use Symfony\Component\Messenger\Exception\TransportException;
  */
 final class Sender
 {
+    private const DEFAULT_SCHEMA = 'jobqueue';
+
     /** MySQL has no view jobqueue_jobs. The states are ready (0 and 1), blocked (6) and delayed (2). */
     private const MYSQL_COUNT = <<<'SQL'
     SELECT COUNT(*) FROM jobqueue_job
@@ -46,18 +48,50 @@ final class Sender
 
     /**
      * @param string|null $connectionName the Doctrine connection that the DSN names
-     * @param string $schema the PostgreSQL schema of the store's tables
+     * @param string|null $schema the option that selects the PostgreSQL schema of the store's tables
      * @param bool $emulatesDatabase whether a store in memory stands for Doctrine's database, as it does in tests
      */
     public function __construct(
         private readonly Queue $store,
         private readonly StoreConnections $connections,
         private readonly ?string $connectionName,
-        private readonly string $schema,
+        private readonly ?string $schema,
         private readonly bool $afterCommit,
         private readonly bool $tracing,
         private readonly bool $emulatesDatabase,
     ) {}
+
+    /** Creates or upgrades the store, and throws if push() would. */
+    public function setUp(): void
+    {
+        if ($this->connectionName !== null && $this->schema === null) {
+            $this->requirePublicSchema();
+        }
+        try {
+            $this->store->migrate();
+        } catch (QueueException $e) {
+            // Only a push through Doctrine's connection needs MySQL's stored routines (rule B12).
+            if ($e->errorCode !== 'unsupported' || $this->view()) {
+                throw $e;
+            }
+        }
+    }
+
+    /** Applications that have their own schemas in one database would all derive the same store. */
+    private function requirePublicSchema(): void
+    {
+        $db = $this->connections->find($this->store, $this->connectionName);
+        if (!$db || !($db->getDatabasePlatform() instanceof PostgreSQLPlatform)) {
+            return;
+        }
+        $schema = StoreConnections::query($db, 'SELECT current_schema()', [])[0][0];
+        if (is_string($schema) && !in_array($schema, ['public', self::DEFAULT_SCHEMA], true)) {
+            throw new TransportException(
+                "The Doctrine connection \"$this->connectionName\" uses the schema \"$schema\", but its store would " .
+                    "be shared with the applications in other schemas. Add schema=$schema to each transport's DSN.",
+            );
+        }
+    }
 
     /**
      * Pushes a job now or after the commit, and returns its id.
@@ -124,7 +158,8 @@ final class Sender
             return null;
         }
         $platform = $db->getDatabasePlatform();
-        $schema = $platform instanceof PostgreSQLPlatform ? "\"$this->schema\"." : '';
+        $schema =
+            $platform instanceof PostgreSQLPlatform ? sprintf('"%s".', $this->schema ?? self::DEFAULT_SCHEMA) : '';
         $sql =
             $platform instanceof AbstractMySQLPlatform
                 ? self::MYSQL_COUNT

@@ -90,7 +90,8 @@ final class TransportDsn
             throw new InvalidArgumentException(
                 sprintf(
                     'The option "table_name" (%s) is not supported. ' .
-                        'Remove it, and give transports that need to be separate different values of "queue".',
+                        'Remove it, and give transports that need to be separate different values of "queue". ' .
+                        'Applications in one database need that too, or on PostgreSQL their own "schema".',
                     json_encode($table),
                 ),
             );

@@ -165,7 +165,7 @@ final class TransportFactory implements TransportFactoryInterface
             $store,
             $this->connections,
             $dsn->connectionName,
-            is_string($schema) ? $schema : 'jobqueue',
+            is_string($schema) ? $schema : null,
             $afterCommit ?? false,
             $tracing,
             emulatesDatabase: $inMemory && $afterCommit === null,
