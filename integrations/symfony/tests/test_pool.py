@@ -65,7 +65,8 @@ def test_the_limits_end_the_command(pool, transport):  # rule G9
     pool.work(transport, "high", "--time-limit=0.2").output()
 
 
-def test_a_rolling_restart_starts_new_code_while_a_long_message_finishes(pool):
+@pytest.mark.parametrize("command", ["jobqueue restart", "messenger:stop-workers"])
+def test_a_rolling_restart_starts_new_code_while_a_long_message_finishes(pool, command):
     release = pool.directory / "release"
     release.write_text("old")
     note = "$this->note(RELEASE)"
@@ -74,13 +75,22 @@ def test_a_rolling_restart_starts_new_code_while_a_long_message_finishes(pool):
     worker = pool.work("async", "--processes=2", on_boot=boot)
     wait_until(pool.notes)
     release.write_text("new")
-    pool.console("messenger:stop-workers").output()
+    pool.console(*command.split()).output()
     wait_until(lambda: len(pool.events("Started")) >= 4)
     pool.send(note)
     wait_until(lambda: len(pool.notes()) == 2)
     pool.proceed()
     worker.output()
     assert pool.notes() == ["old", "new", "old"]
+
+
+def test_the_restart_command_also_ends_a_transport_of_another_kind(pool):
+    pool.send("$this->note(1)")
+    pool.send("$this->note(2)", to="doctrine")
+    worker = pool.work("async", "doctrine")
+    wait_until(lambda: len(pool.notes()) == 2)
+    pool.console("jobqueue", "restart").output()
+    worker.output()
 
 
 # rule K12
