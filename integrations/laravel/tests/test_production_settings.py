@@ -120,6 +120,12 @@ def test_the_store_follows_the_redis_connection_of_the_queue(on_redis, monkeypat
         assert on_redis.php("echo Queue::size();") == size
 
 
+def test_a_redis_user_without_a_password_does_not_log_in(on_redis, monkeypatch):
+    monkeypatch.setenv("REDIS_USERNAME", "shop")
+    monkeypatch.setenv("REDIS_PASSWORD", "")
+    assert on_redis.php("dispatch(job('a')); echo Queue::size();") == "1"
+
+
 def test_the_store_follows_the_database_of_the_queue(app, monkeypatch):  # noqa: F811
     app.artisan("jobqueue:install")
     own = {"driver": "sqlite", "database": f"{app.storage}/stock.db"}

@@ -86,9 +86,10 @@ final class RedisDsn
     ): string {
         $host = $config['host'] ?? '127.0.0.1';
         $database = $config['database'] ?? 0;
+        $password = (string) ($config['password'] ?? ''); // env() turns "false" into false.
         $settings = [
-            'user' => (string) ($config['username'] ?? ''), // env() turns "false" into false.
-            'password' => (string) ($config['password'] ?? ''),
+            'user' => $password === '' ? '' : (string) ($config['username'] ?? ''), // Laravel then does not log in.
+            'password' => $password,
             'prefix' => ($config['prefix'] ?? '') . 'jobqueue',
         ];
         if (($config['scheme'] ?? null) === 'unix' || preg_match('~^(unix://)?/~', $host)) {
