@@ -188,3 +188,19 @@ def test_migrate_fails_only_if_a_dispatch_would(app, monkeypatch):  # noqa: F811
     app.artisan("migrate:rollback")
     monkeypatch.setenv("QUEUE_CONNECTION", "sync")
     app.artisan("migrate")
+
+
+@pytest.mark.parametrize("on_server", ["mariadb"], indirect=True)
+def test_routines_are_required_only_in_the_applications_database(on_server, monkeypatch):
+    app, user = on_server, on_server.queue[:20]  # noqa: F811
+    privileges = "SELECT, INSERT, UPDATE, DELETE, CREATE, ALTER, INDEX, DROP, REFERENCES"
+    app.php(f"DB::unprepared('CREATE USER {user}; GRANT {privileges} ON {app.queue}.* TO {user}');")
+    url = re.sub(r"//.*@", f"//{user}@", app.database_url)
+    app.configure({"database.connections.server.url": url})
+    assert "stored routines" in app.start("jobqueue:install").output(2)
+
+    app.configure({"database.default": "sqlite"})
+    monkeypatch.setenv("JOBQUEUE_DSN", url)
+    app.artisan("jobqueue:install")
+    app.artisan("migrate")
+    assert app.php("DB::transaction(fn () => Queue::push(job('a'))); echo Queue::size();") == "1"

@@ -8,6 +8,7 @@ namespace JobQueue\Laravel\Console;
 use Illuminate\Console\Command;
 use JobQueue\Laravel\Configuration\Settings;
 use JobQueue\Laravel\Configuration\Store;
+use JobQueue\Laravel\Database\SchemaCommands;
 use JobQueue\Laravel\Failure\FailedJobTable;
 use JobQueue\Laravel\Fallback\Fallback;
 use JobQueue\Laravel\Queue;
@@ -27,7 +28,7 @@ final class InstallCommand extends Command
 
     protected $description = 'Create config/jobqueue.php and switch the default queue connection to jobqueue';
 
-    public function handle(Store $store, Settings $settings): int
+    public function handle(Store $store, Settings $settings, SchemaCommands $schema): int
     {
         if (!extension_loaded('jobqueue')) {
             $this->components->error(Fallback::missingExtension('This command'));
@@ -52,7 +53,7 @@ final class InstallCommand extends Command
             if ($sqliteFile !== null) {
                 $this->addToGitignore($sqliteFile);
             }
-            $this->laravel['queue']->connection(Settings::CONNECTION)->native()->migrate();
+            $schema->migrateStore(Settings::CONNECTION);
         } catch (\InvalidArgumentException | \ValueError | \JobQueue\QueueException $e) {
             $this->components->error($e->getMessage());
 

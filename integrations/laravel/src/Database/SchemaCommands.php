@@ -14,6 +14,7 @@ use Illuminate\Database\SQLiteConnection;
 use JobQueue\Laravel\Configuration\Store;
 use JobQueue\Laravel\Fallback\Fallback;
 use JobQueue\Laravel\Queue;
+use JobQueue\QueueException;
 
 /**
  * Makes Artisan's database commands cover jobqueue's tables if they belong to the application's database. Unlike
@@ -123,7 +124,21 @@ final class SchemaCommands
             $names[] = $this->app['config']['queue.default'];
         }
         foreach (array_unique($names) as $name) {
-            Queue::of($this->app, (string) $name)?->native()->migrate();
+            $this->migrateStore((string) $name);
+        }
+    }
+
+    /** Creates or upgrades the store of a queue connection, if it has one, and throws if a dispatch would. */
+    public function migrateStore(string $name): void
+    {
+        try {
+            Queue::of($this->app, $name)?->native()->migrate();
+        } catch (QueueException $e) {
+            // Only a dispatch through the application's connection needs MySQL's stored routines (rule B12).
+            $db = $this->app['db']->connection($this->store->databaseOf(config("queue.connections.$name")));
+            if ($e->errorCode !== 'unsupported' || isset($this->store->queueConnectionsOf($db)[$name])) {
+                throw $e;
+            }
         }
     }
 
