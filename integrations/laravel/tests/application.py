@@ -12,7 +12,8 @@ import sqlite3
 import subprocess
 import time
 import uuid
-from contextlib import closing
+from contextlib import ExitStack, closing
+from urllib.parse import urlsplit
 
 import pytest
 
@@ -56,6 +57,16 @@ def wait_until(condition, description):
         time.sleep(0.05)
 
 
+def run_on_server(url, sql):
+    server = urlsplit(url)
+    if server.scheme == "postgresql":
+        client = ["psql", "-qX", url, "-c"]
+    else:
+        address = f"-h{server.hostname}", f"-P{server.port}", f"-u{server.username}"
+        client = ["mariadb", "--no-defaults", *address, "-e"]
+    subprocess.run([*client, sql], check=True, timeout=DEADLINE_SECONDS)
+
+
 class Command(subprocess.Popen):
     def __init__(self, arguments, log, **options):
         self.log = log
@@ -75,6 +86,7 @@ class Application:
         self.skeleton, self.storage, self.worker = skeleton, storage, worker
         self.queue = f"q{uuid.uuid4().hex}"
         self.commands = []
+        self.cleanups = ExitStack()
         self.extension = os.environ["JOBQUEUE_EXTENSION"]
         self.opcache = [
             "opcache.enable_cli=1",
@@ -113,32 +125,37 @@ class Application:
             command.wait()
             print(f"{self.worker} {command.log.name}:", command.log.read_text()[-1500:].strip())
         print(f"{self.worker} notes:", self.notes())
+        self.cleanups.close()
 
     def configure(self, settings):
         self.config.update(settings)
         (self.storage / "config.json").write_text(json.dumps(self.config))
 
+    def create_database(self, server):
+        """Creates an empty database on a test server until the test ends, and returns its URL."""
+        url = os.environ.get(f"JOBQUEUE_TEST_{server.upper()}") or pytest.skip(f"needs {server}")
+        name = f"laravel_{uuid.uuid4().hex}"
+        run_on_server(url, f"CREATE DATABASE {name}")
+        force = "WITH (FORCE)" if server == "postgres" else ""
+        self.cleanups.callback(run_on_server, url, f"DROP DATABASE {name} {force}")
+        return f"{url.rpartition('/')[0]}/{name}"
+
     def use_database(self, database):
-        """Makes a database both the application's and the store. On a server, the tables get a unique prefix."""
+        """Makes a database of this kind both the application's and the store."""
         dsn = f"sqlite:{self.storage}/app.db"
         if database != "sqlite":
-            dsn = os.environ.get(f"JOBQUEUE_TEST_{database.upper()}") or pytest.skip(
-                f"needs {database}"
-            )
+            dsn = self.create_database(database)
             self.configure(
                 {
                     "database.default": "server",
-                    "database.connections.server": {
-                        "url": dsn,
-                        "prefix": f"t{self.queue[-8:]}_",
-                        "prefix_indexes": True,
-                    },
+                    "database.connections.server": {"url": dsn},
                     "queue.failed.database": "server",
                     "queue.batching.database": "server",
                 }
             )
-            self.artisan("migrate")
         self.configure({"queue.connections.tested.dsn": dsn})
+        if database != "sqlite":
+            self.artisan("migrate")
 
     def redeliver_soon(self):
         self.configure({"queue.connections.tested.retry_after": 3})

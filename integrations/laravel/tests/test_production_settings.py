@@ -29,19 +29,15 @@ def on_redis(app, monkeypatch):  # noqa: F811
 @pytest.fixture
 def on_server(request, app):  # noqa: F811
     """The application's default connection, `server`, leads to an empty database."""
-    url = os.environ[f"JOBQUEUE_TEST_{request.param.upper()}"]
-    app.database_url = re.sub(r"\w+$", app.queue, url)
+    app.database_url = app.create_database(request.param)
     app.configure(
         {
             "database.default": "server",
-            "database.connections.admin": {"url": url},
             "database.connections.server": {"url": app.database_url},
             "queue.connections.database.connection": "server",
         }
     )
-    app.php(f"DB::connection('admin')->statement('CREATE DATABASE {app.queue}');")
-    yield app
-    app.php(f"DB::connection('admin')->statement('DROP DATABASE {app.queue}');")
+    return app
 
 
 # ---- after_commit --------------------------------------------------------------------------------
@@ -194,7 +190,7 @@ def test_migrate_fails_only_if_a_dispatch_would(app, monkeypatch):  # noqa: F811
 def test_routines_are_required_only_in_the_applications_database(on_server, monkeypatch):
     app, user = on_server, on_server.queue[:20]  # noqa: F811
     privileges = "SELECT, INSERT, UPDATE, DELETE, CREATE, ALTER, INDEX, DROP, REFERENCES"
-    app.php(f"DB::unprepared('CREATE USER {user}; GRANT {privileges} ON {app.queue}.* TO {user}');")
+    app.php(f"DB::unprepared('CREATE USER {user}; GRANT {privileges} ON * TO {user}');")
     url = re.sub(r"//.*@", f"//{user}@", app.database_url)
     app.configure({"database.connections.server.url": url})
     assert "stored routines" in app.start("jobqueue:install").output(2)

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: MIT
 """Laravel's schema commands, when the store belongs to the application's database."""
-import os
 import re
 
 import pytest
@@ -16,14 +15,11 @@ def app(request, pool):
     if request.param == "shared file":
         pool.use_database("sqlite")
     if request.param in ("sqlite", "shared file"):
-        yield pool
-        return
-    url = os.environ.get(f"JOBQUEUE_TEST_{request.param.upper()}") or pytest.skip("needs a server")
-    own = re.sub(r"\w+$", pool.queue, url)
+        return pool
+    own = pool.create_database(request.param)
     pool.configure(
         {
             "database.default": "server",
-            "database.connections.admin": {"url": url},
             "database.connections.server": {
                 "url": own.replace("mysql:", "mariadb:"),
                 "password": "",
@@ -31,11 +27,8 @@ def app(request, pool):
             },
         }
     )
-    pool.php(f"DB::connection('admin')->statement('CREATE DATABASE {pool.queue}');")
     pool.artisan("migrate")
-    yield pool
-    force = "WITH (FORCE)" if request.param == "postgres" else ""
-    pool.php(f"DB::connection('admin')->statement('DROP DATABASE {pool.queue} {force}');")
+    return pool
 
 
 @pytest.mark.parametrize("command", ["migrate:fresh", "migrate:refresh"])
