@@ -347,6 +347,17 @@ def test_end_of_drain_returns_the_job_without_unwinding(pool):
     assert pool.notes() == ["a 1", "a 1", "end"]
 
 
+def test_max_memory_kills_and_names_a_job_that_delays_a_restart(pool):  # rules G4, H1
+    grow = "wait_for_gate(); $data = str_repeat(uniqid(), 25 << 20); sleep(600);"
+    pool.php(f"dispatch(job('a', function () {{ ini_set('memory_limit', -1); {grow} }}));")
+    worker = pool.start_worker("--max-memory=200", "--timeout=0")
+    pool.wait_for("a 1")
+    pool.artisan("queue:restart")
+    wait_until(lambda: "Waiting for" in worker.log.read_text(), "the restart")
+    pool.open_gate()
+    assert "Crashed: Fixtures\\TestJob" in worker.output()
+
+
 def test_a_hard_cancellation_is_no_failure_in_laravel(pool):
     job_id = pool.php("echo Queue::push(job('a', fn () => wait_for_gate(), tries: 3));")
     worker = pool.start_worker("--stop-when-empty")

@@ -30,8 +30,8 @@ static bool is_enabled(const jobq__logger *logger)
     return logger && logger->mode != JOBQ__LOG_QUIET;
 }
 
-/* A quiet worker writes to stderr what must not go unnoticed. A framework's adapter leaves the log to
- * the framework, which knows neither why a pool waits nor which jobs it has interrupted. */
+/* A quiet worker writes to stderr what must not go unnoticed. A framework's adapter leaves the log
+ * to the framework, which knows neither why a pool waits nor which jobs it has interrupted. */
 static jobq__output *output_or_stderr(jobq__logger *logger)
 {
     return is_enabled(logger) ? &logger->to.out : logger->to.err_writer;
@@ -119,10 +119,18 @@ static bool add_to_summary(jobq__logger *logger, const label *kind)
     return false;
 }
 
-static bool was_interrupted_by_stop(const jobq__logger *logger, const jobq__log_attempt *attempt)
+/* A crash counts too, because an exiting pool may have no child left to emit job.crashed. */
+static bool was_interrupted_during_exit(const jobq__logger *logger,
+                                        const jobq__log_attempt *attempt)
 {
-    return logger && attempt->outcome == JOBQ_OUTCOME_STOPPED && attempt->duration_ms >= 0 &&
-           atomic_load(&logger->worker->shared.control_block->stop) != JOBQ__SHUTDOWN_NONE;
+    const bool was_stopped = attempt->outcome == JOBQ_OUTCOME_STOPPED && attempt->duration_ms >= 0;
+    const jobq__control_block *control_block;
+
+    if (!logger || (!was_stopped && attempt->outcome != JOBQ_OUTCOME_CRASHED))
+        return false;
+    control_block = logger->worker->shared.control_block;
+    return atomic_load(&control_block->stop) != JOBQ__SHUTDOWN_NONE ||
+           atomic_load(&control_block->should_recycle);
 }
 
 void jobq__logger_ended(jobq__logger *logger, const jobq__delivery *delivery, jobq_outcome outcome,
@@ -140,7 +148,7 @@ void jobq__logger_ended(jobq__logger *logger, const jobq__delivery *delivery, jo
                                  .step_detail = step_detail,
                                  .status = status};
 
-    if (!is_enabled(logger) && !was_interrupted_by_stop(logger, &attempt))
+    if (!is_enabled(logger) && !was_interrupted_during_exit(logger, &attempt))
         return;
     if (add_to_summary(logger, kind))
         return;

@@ -31,8 +31,8 @@ bool jobq__logger_is_json(const jobq__logger *logger);
 void jobq__logger_processing(jobq__logger *logger, const jobq__delivery *delivery);
 /* Logs a finished attempt. `status` is 0 if the store recorded it or else an error code.
  * duration_ms is -1 if the handler never ran, and `job_error` may be NULL. `step_detail` is from
- * jobq_job_step_detail, or empty. With output=quiet, only a job that a stop has interrupted is
- * logged, to stderr. */
+ * jobq_job_step_detail, or empty. With output=quiet, only a job that is stopped or crashes while
+ * the worker exits is logged, to stderr. */
 void jobq__logger_ended(jobq__logger *logger, const jobq__delivery *delivery, jobq_outcome outcome,
                         const jobq__disposition *disposition, int64_t duration_ms,
                         const jobq__job_error *job_error, jobq_slice step_detail, int status);
