@@ -174,6 +174,13 @@ def test_staging_neither_sees_nor_deletes_the_jobs_of_production(on_server, monk
     assert app.php("echo Queue::size();") == "1"
 
 
+@pytest.mark.parametrize("location", ["redis", "database"], ids=["on Redis", "on SQLite"])
+def test_the_schema_does_not_concern_other_stores(on_redis, monkeypatch, location):
+    monkeypatch.setenv("JOBQUEUE_SCHEMA", "staging_jobs")
+    monkeypatch.setenv("JOBQUEUE_STORE", location)
+    assert on_redis.php("dispatch(job('a')); echo Queue::size();") == "1"
+
+
 # ---- migrate -------------------------------------------------------------------------------------
 
 

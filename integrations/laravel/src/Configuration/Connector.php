@@ -68,6 +68,10 @@ final class Connector implements ConnectorInterface
     private function nativeOptions(#[\SensitiveParameter] string $dsn, #[\SensitiveParameter] array $config): array
     {
         $options = Arr::whereNotNull($config['options'] ?? []);
+        // JOBQUEUE_SCHEMA stays set when a test or JOBQUEUE_STORE selects a store that has no schemas.
+        if (str_starts_with($dsn, 'sqlite:') || preg_match(Store::REDIS_LOCATION, $dsn)) {
+            unset($options['schema']);
+        }
         $queue = $config['queue'] ?? null;
         $defaults = ['max_crashes' => 0, 'max_payload' => self::MAX_PAYLOAD_BYTES];
         $defaults += Arr::whereNotNull(Arr::only($config, ['history_size', 'keep_dead', 'keep_done', 'job_log']));

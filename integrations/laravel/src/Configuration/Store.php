@@ -28,7 +28,7 @@ final class Store
         'database, database:NAME, redis, redis:NAME or sqlite ' . '(a connection string belongs in "dsn")';
 
     /** A `store` on Redis, or a DSN with one of Redis's schemes (doc/reference/dsn.md). */
-    private const REDIS_LOCATION = '/^(redis|valkey|tcp:|tls:|unix:)/i';
+    public const REDIS_LOCATION = '/^(redis|valkey|tcp:|tls:|unix:)/i';
 
     /** Appended to the name of an SQLite database to name its store. The skeleton's .gitignore covers the result. */
     private const FILE_SUFFIX = '-jobqueue';
