@@ -202,10 +202,12 @@ def test_a_message_interrupted_by_a_shutdown_is_requeued_without_failing(pool):
 def test_a_shutdown_names_the_interrupted_message_of_another_kind_of_transport(pool, block):
     pool.env["TEST_FAILURE_DSN"] = "doctrine://default"
     pool.send(f"$this->note('started'); {block}", to="failed")
-    worker = pool.work("failed", "--drain=0.1")
+    worker = pool.work("failed", "--drain=0.1", "--time-limit=3")
     wait_until(pool.notes)
+    wait_until(lambda: 'Run from "failed" before exiting' in worker.log.read_text())
     worker.terminate()
-    assert 'Run from "failed" was interrupted' in worker.output(13)
+    output = worker.output(13)
+    assert 'Run from "failed" was interrupted' in output and "Requeued" not in output
 
 
 def test_the_failure_limit_interrupts_no_other_message(pool):  # rule H1

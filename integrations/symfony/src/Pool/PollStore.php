@@ -21,14 +21,14 @@ use Symfony\Component\Messenger\Envelope;
  */
 final class PollStore
 {
-    /** The queue and the id of the job. */
+    /** The queue, the name and the id of the job. */
     public const NAME = 'poll';
 
     public readonly Queue $queue;
     private readonly string $directory;
     private readonly int $ownerPid;
 
-    public function __construct(public readonly string $transport)
+    public function __construct(private readonly string $transport)
     {
         $this->ownerPid = posix_getpid();
         $name = '/jobqueue-' . bin2hex(random_bytes(8));
@@ -39,7 +39,7 @@ final class PollStore
             'queue' => self::NAME,
             'maxCrashes' => 0, // unlimited, because polling must continue after any number of crashes
         ]);
-        $this->queue->push("transport \"$transport\"", id: self::NAME);
+        $this->queue->push(self::NAME, id: self::NAME);
     }
 
     /** Keeps the class of the current message where the master can read it after the child has been killed. */
@@ -48,9 +48,24 @@ final class PollStore
         $job->progress(0, $envelope->getMessage()::class);
     }
 
-    public function lastMessageClass(): ?string
+    /** Returns a text such as: App\SendInvoice from "async". */
+    public function describeLastMessage(): string
     {
-        return $this->queue->find(self::NAME)?->progress['note'] ?? null;
+        $class = $this->queue->find(self::NAME)?->progress['note'] ?? 'a message';
+
+        return "$class from \"$this->transport\"";
+    }
+
+    /**
+     * Receives the pool's log. Its lines describe the poll, and "Requeued" would be false for the message. Only the
+     * line about a delayed exit is printed, with the message in place of the job's name and id.
+     */
+    public function filterLog(string $line): void
+    {
+        $subject = sprintf('Waiting for %s %s', self::NAME, self::NAME);
+        if (str_contains($line, $subject)) {
+            fwrite(STDERR, str_replace($subject, "Waiting for {$this->describeLastMessage()}", $line) . "\n");
+        }
     }
 
     /** Does nothing in a forked child, because its parent process still needs the queue. */

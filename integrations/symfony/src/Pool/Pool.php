@@ -65,15 +65,17 @@ final class Pool
             $this->pollStore = new PollStore($settings->transports[0]);
             $store = $this->pollStore->queue;
             $backoff = self::POLL_BACKOFF;
+            $output = $this->pollStore->filterLog(...);
         } else {
             $store = array_values($transports)[0]->store;
             $backoff = self::REDELIVERY_BACKOFF;
+            $output = 'quiet';
         }
         // Tries are unlimited (0), because Messenger's retry strategy decides when to give up.
         $this->native = new NativeWorker(
             $store,
             // @phpstan-ignore argument.type (the extension validates the options)
-            ...$options + ['tries' => 0, 'backoff' => $backoff, 'output' => 'quiet', 'forwardSignals' => true],
+            ...$options + ['tries' => 0, 'backoff' => $backoff, 'output' => $output, 'forwardSignals' => true],
         );
         $this->child = new ChildProcess(
             $transports,
@@ -121,19 +123,12 @@ final class Pool
             $this->logErrorIfStoreIsBroken();
         }
         if ($status === self::EXIT_INTERRUPTED && $this->pollStore) {
-            $this->logInterruptedPoll($this->pollStore);
+            $this->logger->error('{message} was interrupted. It runs again only if that transport redelivers it.', [
+                'message' => $this->pollStore->describeLastMessage(),
+            ]);
         }
 
         return $status;
-    }
-
-    /** NativeWorker logs only that the poll was requeued, which does not bring its message back. */
-    private function logInterruptedPoll(PollStore $store): void
-    {
-        $this->logger->error(
-            '{class} from "{name}" was interrupted. It runs again only if that transport redelivers it.',
-            ['class' => $store->lastMessageClass() ?? 'A message', 'name' => $store->transport],
-        );
     }
 
     /**
