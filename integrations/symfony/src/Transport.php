@@ -403,6 +403,12 @@ final class Transport implements
         self::translateErrors($this->sender->setUp(...));
     }
 
+    /** @internal Throws if applications in other schemas of the database would use this store too (rule B13). */
+    public function refuseSharedStore(): void
+    {
+        $this->sender->refuseSharedStore();
+    }
+
     /** @internal Returns the envelope of a job that is not reserved, even if the job cannot be decoded. */
     public function inspect(JobInfo $info): Envelope
     {

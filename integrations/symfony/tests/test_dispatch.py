@@ -106,7 +106,8 @@ def test_an_application_with_its_own_schema_must_name_that_of_the_store(pool, da
     use_doctrine(pool, database)
     pool.run("$this->db->executeStatement('CREATE SCHEMA staging')")
     pool.env["PGOPTIONS"] = "-c search_path=staging"
-    assert "schema=staging" in pool.console("messenger:setup-transports", "async").output(1)
+    assert 'schema "staging"' in pool.console("messenger:setup-transports", "async").output(1)
+    assert 'schema "staging"' in pool.work("async", "--stop-when-empty").output(1)
     for name in "TEST_DSN", "TEST_FAILURE_DSN":
         pool.env[name] = pool.env[name].replace("?", "?schema=staging&")
     assert pool.run(TRANSACTIONS) == COMMITTED

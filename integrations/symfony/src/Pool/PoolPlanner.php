@@ -116,6 +116,7 @@ final class PoolPlanner
                 ]);
                 continue;
             }
+            $transport->refuseSharedStore();
             // A pool connects to one store, and tells from a job's queue which transport it belongs to.
             foreach ($jobqueueTransports as $otherName => $other) {
                 if ($other->storeKey !== $transport->storeKey || $other->queue === $transport->queue) {

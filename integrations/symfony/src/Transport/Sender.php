@@ -5,6 +5,7 @@ declare(strict_types=1);
 
 namespace JobQueue\Symfony\Transport;
 
+use Doctrine\DBAL\Exception as DatabaseException;
 use Doctrine\DBAL\Platforms\AbstractMySQLPlatform;
 use Doctrine\DBAL\Platforms\PostgreSQLPlatform;
 use JobQueue\Internal\QueueInternals;
@@ -12,6 +13,7 @@ use JobQueue\OpenTelemetry\TracedQueue;
 use JobQueue\Queue;
 use JobQueue\QueueException;
 use JobQueue\Symfony\Doctrine\StoreConnections;
+use Symfony\Component\Messenger\Exception\InvalidArgumentException;
 use Symfony\Component\Messenger\Exception\TransportException;
 
 /**
@@ -64,9 +66,7 @@ final class Sender
     /** Creates or upgrades the store, and throws if push() would. */
     public function setUp(): void
     {
-        if ($this->connectionName !== null && $this->schema === null) {
-            $this->requirePublicSchema();
-        }
+        $this->refuseSharedStore();
         try {
             $this->store->migrate();
         } catch (QueueException $e) {
@@ -78,17 +78,23 @@ final class Sender
     }
 
     /** Applications that have their own schemas in one database would all derive the same store. */
-    private function requirePublicSchema(): void
+    public function refuseSharedStore(): void
     {
-        $db = $this->connections->find($this->store, $this->connectionName);
-        if (!$db || !($db->getDatabasePlatform() instanceof PostgreSQLPlatform)) {
+        if ($this->connectionName === null || $this->schema !== null) {
             return;
         }
-        $schema = StoreConnections::query($db, 'SELECT current_schema()', [])[0][0];
+        $db = $this->connections->find($this->store, $this->connectionName);
+        try {
+            $isPostgres = $db?->getDatabasePlatform() instanceof PostgreSQLPlatform;
+            $schema = $isPostgres ? $db->fetchOne('SELECT current_schema()') : null;
+        } catch (DatabaseException) {
+            return; // The store reports an outage itself, and a worker waits for its end.
+        }
         if (is_string($schema) && !in_array($schema, ['public', self::DEFAULT_SCHEMA], true)) {
-            throw new TransportException(
+            throw new InvalidArgumentException(
                 "The Doctrine connection \"$this->connectionName\" uses the schema \"$schema\", but its store would " .
-                    "be shared with the applications in other schemas. Add schema=$schema to each transport's DSN.",
+                    'be shared with the applications in other schemas. Add "schema" to the options of each jobqueue ' .
+                    'transport, with a value that no other application or environment uses.',
             );
         }
     }
