@@ -219,12 +219,14 @@ def test_old_worker_keeps_the_new_fields_of_records_that_it_updates(
 
 def test_old_version_neither_downgrades_nor_repairs_a_newer_schema(dsn: str, new: Path) -> None:
     jobqueue(new, dsn, "migrate")
+    jobqueue(OLD, dsn, "migrate")
     scheme = urlsplit(dsn).scheme
     routine = {"postgresql": "FUNCTION jobqueue_deregister", "mysql": "PROCEDURE jobqueue_done"}
     if scheme in routine:  # as if the new version no longer had it
         execute(dsn, f"DROP {routine[scheme]}")
 
-    jobqueue(OLD, dsn, "migrate")
+    # On MySQL, a push through the application's connection requires every procedure (rule B12).
+    jobqueue(OLD, dsn, "migrate", succeeds=scheme != "mysql")
 
     report = jobqueue(OLD, dsn, "doctor", succeeds=None)
     assert f"schema version {NEXT} is newer than this library's {CURRENT}, and compatible" in report
