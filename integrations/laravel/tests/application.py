@@ -148,7 +148,7 @@ class Application:
             self.configure(
                 {
                     "database.default": "server",
-                    "database.connections.server": {"url": dsn},
+                    "database.connections.server": {"url": dsn, "prefix": ""},
                     "queue.failed.database": "server",
                     "queue.batching.database": "server",
                 }

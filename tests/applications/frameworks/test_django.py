@@ -688,7 +688,7 @@ def test_creating_a_test_database_leaves_another_store_alone(project):
 
 @pytest.mark.parametrize("project", ["mariadb"], indirect=True)
 def test_migrate_needs_routines_only_if_enqueue_does(project):  # rule B12
-    user = project.database["NAME"][-20:]
+    user = "u" + project.database["NAME"][-20:]
     grant = f"GRANT SELECT, INSERT, UPDATE, DELETE, CREATE, ALTER, INDEX, DROP ON * TO {user}"
     project.run(f"for sql in 'CREATE USER {user}', '{grant}': connection.cursor().execute(sql)")
     project.database["USER"] = user
