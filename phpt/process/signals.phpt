@@ -59,7 +59,9 @@ foreach (['polling' => 1, 'blocking' => 2, 'thrower' => 2] as $name => $signals)
     $queue->find($name) && $queue->reserve()?->delete();
 }
 ?>
---EXPECT--
+--EXPECTF--
 0 begin seen gone
+[%s] Requeued: blocking blocking was stopped and will run again; the attempt does not count
 13 begin finally blocking ready - stopped failures=0 crashes=0 releases=0
+[%s] Requeued: thrower thrower was stopped and will run again; the attempt does not count
 13 begin stopped thrower ready - stopped failures=0 crashes=0 releases=0
