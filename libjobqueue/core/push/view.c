@@ -373,7 +373,7 @@ int jobq__view_swap_key(jobq_queue *handle, jobq_slice queue, jobq_kv change, jo
 
 int jobq__view_add_message(jobq_queue *handle, jobq_slice id, jobq_slice message, bool *is_dead_out)
 {
-    enum { QUEUE_COLUMN, IS_DEAD_COLUMN };
+    enum { IS_DEAD_COLUMN = 1 };
     jobq_slice queue;
     jobq__view_op op;
 
@@ -382,7 +382,7 @@ int jobq__view_add_message(jobq_queue *handle, jobq_slice id, jobq_slice message
     jobq__view_bind_text(&op, id);
     jobq__view_bind_text(&op, id);
     jobq__view_run(&op, op.connection->sql->job_queue_get);
-    queue = jobq__view_value(&op, QUEUE_COLUMN);
+    queue = jobq__view_bytes(&op, &op.memory);
     if (!queue.p || !jobq__is_queue_name(queue)) {
         const int rc = jobq__view_end(&op);
 

@@ -41,7 +41,10 @@ void jobq__view_bind(jobq__view_op *op, jobq_param param)
 
 void jobq__view_bind_text(jobq__view_op *op, jobq_slice text)
 {
-    jobq__view_bind(op, (jobq_param){.type = JOBQ_PARAM_TEXT, .bytes = text});
+    if (op->connection->sql->sends_text_as_bytes)
+        jobq__view_bind_bytes(op, text);
+    else
+        jobq__view_bind(op, (jobq_param){.type = JOBQ_PARAM_TEXT, .bytes = text});
 }
 
 void jobq__view_bind_bytes(jobq__view_op *op, jobq_slice bytes)

@@ -28,7 +28,8 @@ typedef struct {
  * and in that order, and must not lock a row that another producer or a worker needs. */
 typedef struct {
     int default_port;
-    bool sends_hex; /* binary parameters are text of the form \x00ff */
+    bool sends_hex;           /* binary parameters are text of the form \x00ff */
+    bool sends_text_as_bytes; /* names and ids are binary parameters too */
     /* How many pushes after a new connection use the simple statement (`is_simple`). */
     int64_t max_simple_pushes;
 
@@ -57,7 +58,7 @@ typedef struct {
      * `mark`, and wakes a worker after the commit. */
     const char *message_add;
     /* (id, the same id) finds a job that is not done, or a journal message with that id. Returns
-     * two columns: the queue, and 1 for a dead job or else 0. */
+     * two columns: the queue in hexadecimal, and 1 for a dead job or else 0. */
     const char *job_queue_get;
 
     /* --- SQLite --- */

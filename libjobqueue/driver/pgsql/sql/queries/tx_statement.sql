@@ -170,12 +170,13 @@ SELECT result FROM @.add_message(:queue::text, :id::text, :data::text::bytea);
 -- Finds the queue of a job that is not done. A unique job that was pushed in a transaction is only
 -- a message in `journal` until a worker creates it. Both parameters are the job's id.
 -- params: id, message_id
-SELECT queue, CASE WHEN state = {DEAD} THEN 1 ELSE 0 END AS is_dead
+SELECT encode(convert_to(queue, 'UTF8'), 'hex') AS queue,
+    CASE WHEN state = {DEAD} THEN 1 ELSE 0 END AS is_dead
 FROM @.job
 WHERE id = :id::text
     AND state <> {DONE}
 UNION ALL
-SELECT queue, 0 AS is_dead
+SELECT encode(convert_to(queue, 'UTF8'), 'hex') AS queue, 0 AS is_dead
 FROM @.journal
 WHERE kind = {JOURNAL_MESSAGE}
     AND id = :message_id::text

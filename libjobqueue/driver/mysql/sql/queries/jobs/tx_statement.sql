@@ -4,6 +4,11 @@
 -- connection, so they have plain ? parameters. `~` stands for the quoted name of the store's
 -- database.
 
+-- fragment: bytes
+-- A parameter with bytes or a name. It arrives as text of the form \x0a1b, because the server
+-- converts strings between the session's character sets, and replaces what does not fit.
+UNHEX(SUBSTRING(?, 3))
+
 -- fragment: database_id
 -- A checksum that tells whether the application's connection leads to the store's database.
 CRC32(CONCAT_WS(':', HEX(DATABASE()), HEX(@@hostname), @@port, @@server_id, HEX(@@datadir)))
@@ -36,10 +41,10 @@ IFNULL(? = {database_id}, TRUE)
 
 -- fragment: job_parameters
 -- The parameters of jobqueue_store_job.
-?, ?, ?, ?, -- id, queue, name, version
-?, ?, ?, ?, -- rank, delay_ms, at, group
-?, ?, ?,    -- journaled, tracked, dedup_ms
-?, ?, ?     -- header, body, deferred
+{bytes}, {bytes}, {bytes}, ?, -- id, queue, name, version
+?, ?, ?, {bytes},             -- rank, delay_ms, at, group
+?, ?, ?,                      -- journaled, tracked, dedup_ms
+{bytes}, {bytes}, ?           -- header, body, deferred
 
 -- name: tx_push_with_function
 -- Pushes a job, and splits the function's reply, such as "stored order-7", into two columns.
@@ -58,18 +63,18 @@ CALL ~.jobqueue_push({job_parameters}, {is_expected_database});
 
 -- name: tx_push_simple
 CALL ~.jobqueue_push_simple(
-    ?, ?, ?, ?, -- id, queue, name, version
-    ?, ?, ?,    -- rank, delay_ms, at
-    ?, ?, ?, ?, -- tracked, dedup_ms, header, body
+    {bytes}, {bytes}, {bytes}, ?, -- id, queue, name, version
+    ?, ?, ?,                      -- rank, delay_ms, at
+    ?, ?, {bytes}, {bytes},       -- tracked, dedup_ms, header, body
     {is_expected_database});
 
 -- name: tx_done
-CALL ~.jobqueue_done(?, ?, ?, ?, ?, ?);
+CALL ~.jobqueue_done(?, ?, ?, {bytes}, {bytes}, ?);
 
 -- ---- flows and signals --------------------------------------------------------------------------
 
 -- name: tx_capacity_get
-SELECT capacity FROM ~.jobqueue_capacity WHERE queue = ?;
+SELECT capacity FROM ~.jobqueue_capacity WHERE queue = {bytes};
 
 -- name: tx_size_get
 -- Counts the jobs that occupy a queue's capacity: those that are not done, minus cancelled ones.
@@ -83,53 +88,49 @@ FROM (
     SELECT COUNT(*) AS total,
         MIN(queue) AS queue_name -- for the subquery above, because the name is bound only once
     FROM ~.jobqueue_job FORCE INDEX (jobqueue_job_state)
-    WHERE queue = ?
+    WHERE queue = {bytes}
         AND (state_or_worker >= {FIRST_WORKER}
             OR state_or_worker IN ({STATE_READY}, {STATE_RESCUED}, {STATE_DELAYED}, {STATE_DEAD},
                 {STATE_SUCCESSOR}, {STATE_BLOCKED}))
 ) not_done;
 
--- fragment: binary_parameter
--- Binary values arrive as text of the form \x0a1b.
-UNHEX(SUBSTRING(?, 3))
-
 -- name: tx_key_get
-SELECT HEX(value) FROM ~.jobqueue_kv WHERE queue = ? AND name = {binary_parameter};
+SELECT HEX(value) FROM ~.jobqueue_kv WHERE queue = {bytes} AND name = {bytes};
 
 -- name: tx_keys_add
 -- The caller appends one tx_keys_add_row for each key.
 INSERT INTO ~.jobqueue_kv (queue, name, value) VALUES;
 
 -- name: tx_keys_add_row
-(?, {binary_parameter}, {binary_parameter});
+({bytes}, {bytes}, {bytes});
 
 -- name: tx_key_swap
 -- Compare and swap: writes the value if the key is new, or if its value equals the last parameter.
 INSERT INTO ~.jobqueue_kv (queue, name, value)
-VALUES (?, {binary_parameter}, {binary_parameter})
-ON DUPLICATE KEY UPDATE value = IF(value = {binary_parameter}, VALUES(value), value);
+VALUES ({bytes}, {bytes}, {bytes})
+ON DUPLICATE KEY UPDATE value = IF(value = {bytes}, VALUES(value), value);
 
 -- name: tx_key_get_latest
 -- Shows whether tx_key_swap has written its value. A locking read sees the current row instead of
 -- the transaction's snapshot. The key exists by then, so InnoDB locks only that row, and no gap.
-SELECT HEX(value) FROM ~.jobqueue_kv WHERE queue = ? AND name = {binary_parameter}
+SELECT HEX(value) FROM ~.jobqueue_kv WHERE queue = {bytes} AND name = {bytes}
 LOCK IN SHARE MODE;
 
 -- name: tx_message_add
 -- For a message, `mark` is the time at which it was written.
 INSERT INTO ~.jobqueue_journal (queue, kind, mark, job_id, data)
-VALUES (?, {JOURNAL_MESSAGE}, {now}, ?, {binary_parameter});
+VALUES ({bytes}, {JOURNAL_MESSAGE}, {now}, {bytes}, {bytes});
 
 -- name: tx_job_queue_get
 -- Finds the queue of a job that is not done. If tx_message_add has requested the job's push and no
 -- worker has carried it out yet, the job is found in the journal instead.
-SELECT CONVERT(queue USING utf8mb4) AS queue, state_or_worker = {STATE_DEAD} AS is_dead
+SELECT HEX(queue) AS queue, state_or_worker = {STATE_DEAD} AS is_dead
 FROM ~.jobqueue_job
-WHERE id = ?
+WHERE id = {bytes}
     AND state_or_worker <> {STATE_DONE}
 UNION ALL
-SELECT CONVERT(queue USING utf8mb4) AS queue, 0 AS is_dead
+SELECT HEX(queue) AS queue, 0 AS is_dead
 FROM ~.jobqueue_journal FORCE INDEX (jobqueue_journal_job)
 WHERE kind = {JOURNAL_MESSAGE}
-    AND job_id = ?
+    AND job_id = {bytes}
 LIMIT 1;

@@ -129,7 +129,7 @@ WHERE value = CAST(:expected AS BLOB);
 -- Finds the queue to which a signal for a job must go: that of the job, unless it is done, or that
 -- of an unprocessed message about the job.
 -- params: job_id, same_job_id
-SELECT (SELECT name FROM jobqueue_queue WHERE id = found.queue) AS name, is_dead
+SELECT (SELECT hex(name) FROM jobqueue_queue WHERE id = found.queue) AS name, is_dead
 FROM (
     SELECT queue, state = {DEAD} AS is_dead
     FROM jobqueue_job
