@@ -180,3 +180,15 @@ def test_notifies_the_listeners(
     db.connection.commit()
     wait_for(lambda: db.execute("SELECT 1") and payloads, "the notification")
     assert re.fullmatch(pattern, *payloads)
+
+
+@on_mariadb
+def test_serializable_transactions_do_not_block_each_other(
+    db: Database, dsn: str, queue: Queue
+) -> None:
+    with closing(open_database(dsn)) as other:
+        for each, id in (db, "m"), (other, "n"):
+            each.execute("SET SESSION TRANSACTION ISOLATION LEVEL SERIALIZABLE")
+            each.execute("SET innodb_lock_wait_timeout = 1")
+            queue.using(each.connection).push("a", id=id)
+        pytest.raises(DuplicateJob, queue.using(other.connection).push, "a", id="n")

@@ -227,3 +227,8 @@ WHERE seq IN (:seqs);
 INSERT IGNORE INTO jobqueue_expiry (keep_until, seq)
 SELECT keep_until, seq FROM jobqueue_job FORCE INDEX (PRIMARY)
 WHERE seq IN (:seqs) AND keep_until IS NOT NULL;
+
+-- fragment: reads_without_locks
+-- Whether a plain SELECT of this session locks nothing. MariaDB executes only the first versioned
+-- comment, and MySQL only the second.
+/*M!100600 @@tx_isolation */ /*!80000 @@transaction_isolation */ <> 'SERIALIZABLE'

@@ -22,12 +22,13 @@ CREATE PROCEDURE jobqueue_push_simple(
 SQL SECURITY INVOKER MODIFIES SQL DATA
 BEGIN
     DECLARE v_must_decline BOOLEAN;
-    -- The id was taken after the caller's snapshot.
+    -- The id is taken, although the read below has not found it.
     DECLARE duplicate_key CONDITION FOR 1062;
     DECLARE EXIT HANDLER FOR duplicate_key BEGIN END;
 
-    -- As a part of the IF or the INSERT, these reads would take locks.
-    SELECT EXISTS (SELECT 1 FROM jobqueue_job WHERE id = p_id)
+    -- As a part of the IF or the INSERT, these reads would take locks. Under SERIALIZABLE they do
+    -- anyway, and the lock on the gap around a new id would block other pushes.
+    SELECT EXISTS (SELECT 1 FROM jobqueue_job WHERE id = p_id AND {reads_without_locks})
         OR EXISTS (SELECT 1 FROM jobqueue_capacity WHERE queue = p_queue AND capacity > 0)
     INTO v_must_decline;
 

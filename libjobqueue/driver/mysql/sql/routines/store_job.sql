@@ -139,9 +139,8 @@ store: BEGIN
     -- 3. Keep the group in order. If one of its jobs was blocked at 10:05 and the clock was then
     -- set back to 10:00, this job also gets the time 10:05, so that it does not overtake that job.
     IF v_state = {STATE_BLOCKED}
-        -- Skipped under SERIALIZABLE, where the read would block other pushes. MariaDB executes
-        -- only the first versioned comment, and MySQL only the second.
-        AND /*M!100600 @@tx_isolation */ /*!80000 @@transaction_isolation */ <> 'SERIALIZABLE'
+        -- Skipped under SERIALIZABLE, where the read would block other pushes.
+        AND {reads_without_locks}
     THEN
         SELECT IFNULL(MAX(available_at), v_available_at) INTO v_available_at
         FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
