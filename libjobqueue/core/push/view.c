@@ -11,9 +11,8 @@
  * To the rest of the library, a "view" is an ordinary queue handle. Only its driver differs: it
  * runs the real driver's statements (connection->sql) through the callback.
  *
- * A row that the view writes stays locked until the application commits, which may take long. Rows
- * that other producers need too are therefore written on the parent's connection. On SQLite
- * (has_single_writer) the parent would wait for the application, so the view writes everything.
+ * A row that the view writes stays locked until the application commits, which may take long. The
+ * view therefore writes no row that other producers need too.
  */
 #include "core/push/view.h"
 
@@ -24,7 +23,6 @@
 #include "config/validate.h"
 #include "core/job/statement.h"
 #include "core/push/view_sql.h"
-#include "driver/common/codec.h"
 #include "driver/common/common.h"
 #include "driver/store/store.h"
 #include "util/alloc.h"
@@ -291,7 +289,26 @@ static jobq_slice read_key(jobq__view_op *op, const char *sql, jobq_slice queue,
     return jobq__view_bytes(op, out);
 }
 
-/* Reads single keys. Unlike a real driver, a view does not support ranges. */
+static void read_first_key(jobq__view_op *op, jobq_slice queue, jobq_kv_range *range,
+                           jobq_batch *out)
+{
+    jobq_slice key;
+
+    jobq__view_bind_text(op, queue);
+    jobq__view_bind_bytes(op, range->from);
+    jobq__view_bind_bytes(op, range->to);
+    jobq__view_run(op, op->connection->sql->first_key_get);
+    key = jobq__view_bytes(op, out);
+    range->items = key.p ? jobq_batch_alloc(out, sizeof(*range->items)) : NULL;
+    range->more = range->items != NULL;
+    range->count = range->items ? 1 : 0;
+    if (range->items)
+        range->items[0] = (jobq_kv){.key = key};
+    else if (key.p)
+        op->error = jobq__error_nomem();
+}
+
+/* Unlike a real driver, a view reads only the first key of a range, and not its value. */
 static int view_kv_read(void *handle, jobq_kv_read *read)
 {
     jobq__view_op op;
@@ -300,6 +317,8 @@ static int view_kv_read(void *handle, jobq_kv_read *read)
     for (size_t i = 0; i < read->key_count; i++)
         read->keys[i].value =
             read_key(&op, op.connection->sql->key_get, read->queue, read->keys[i].key, read->out);
+    for (size_t i = 0; i < read->range_count; i++)
+        read_first_key(&op, read->queue, &read->ranges[i], read->out);
     read->now_ms = jobq__clock_wall_ms();
     return jobq__view_end(&op);
 }
@@ -334,11 +353,6 @@ static int view_kv_commit(void *handle, jobq_kv_commit *commit)
 {
     jobq__view_connection *connection = handle;
     jobq__view_op op;
-
-    /* JOBQ__INDEX_QUEUE holds the list of the queues that have flows. If the application's
-     * transaction locked an entry, other producers of flows for that queue would have to wait. */
-    if (!connection->sql->has_single_writer && jobq__slice_equal(commit->queue, JOBQ__INDEX_QUEUE))
-        return jobq__view_commit_through_parent(connection, commit);
 
     jobq__view_begin_with_recheck(&op, connection);
     ensure_queue(&op, commit->queue);

@@ -181,38 +181,20 @@ void jobq__view_reject_result(jobq__view_op *op)
  *     jobq__view_end                                   rolls back to the savepoint after an error,
  *                                                      and releases it */
 
-/* Closes the parent's connection if it was opened only for the preceding call, so that a view
- * leaves no idle connection. The last error is preserved. */
-static void disconnect_unless_was_open(jobq__store *store, bool was_open)
+/* Reads the id and schema version of the store's database through the parent's own connection. If
+ * that was opened only for this, it is closed again, so that a view leaves no idle connection. */
+static void identify_store(jobq__view_op *op)
 {
+    jobq__store *store = op->connection->parent->store;
+    const bool was_open = jobq__store_is_open(store);
     struct jobq_error saved;
 
+    keep_error(op, jobq__store_identify(store, &store->database));
     if (was_open)
         return;
     jobq__error_save(&saved);
     jobq__store_disconnect(store);
     jobq__error_restore(&saved);
-}
-
-int jobq__view_commit_through_parent(const jobq__view_connection *connection,
-                                     jobq_kv_commit *commit)
-{
-    jobq__store *store = connection->parent->store;
-    const bool was_open = jobq__store_is_open(store);
-    const int rc = jobq__store_kv_commit(store, commit);
-
-    disconnect_unless_was_open(store, was_open);
-    return rc;
-}
-
-/* Reads the id and schema version of the store's database through the parent's own connection. */
-static void identify_store(jobq__view_op *op)
-{
-    jobq_queue *parent = op->connection->parent;
-    const bool was_open = jobq__store_is_open(parent->store);
-
-    keep_error(op, jobq__store_identify(parent->store, &parent->store->database));
-    disconnect_unless_was_open(parent->store, was_open);
 }
 
 /* Returns whether `id`, which the application's connection has reported with its schema `version`,

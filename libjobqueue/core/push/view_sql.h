@@ -100,9 +100,4 @@ void jobq__view_set_same_database(jobq__view_connection *connection, bool is_sam
  * failed is rolled back. */
 int jobq__view_end(jobq__view_op *op);
 
-/* Writes key-value data on the connection of the view's parent. The rows then do not stay locked
- * until the application commits. */
-int jobq__view_commit_through_parent(const jobq__view_connection *connection,
-                                     jobq_kv_commit *commit);
-
 #endif

@@ -51,6 +51,8 @@ typedef struct {
     const char *key_get; /* (queue, key) returns the value in hexadecimal, or no row */
     /* Like key_get, but ignores the transaction's snapshot. It shows the outcome of a key_swap. */
     const char *key_get_latest;
+    /* (queue, from, to) returns the first key of that jobq_kv_range in hexadecimal, or no row. */
+    const char *first_key_get;
     const char *keys_add;     /* an INSERT, to which a list of keys_add_row is appended */
     const char *keys_add_row; /* (queue, key, value) */
     const char *key_swap;     /* (queue, key, value, expected) a compare-and-swap */

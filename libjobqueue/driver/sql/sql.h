@@ -56,6 +56,7 @@ static inline jobq_param jobq__sql_blob(jobq_slice value)
     .capacity_get = SQL_TX_CAPACITY_GET, \
     .size_get = SQL_TX_SIZE_GET, \
     .key_get = SQL_TX_KEY_GET, \
+    .first_key_get = SQL_TX_FIRST_KEY_GET, \
     .keys_add = SQL_TX_KEYS_ADD, \
     .keys_add_row = SQL_TX_KEYS_ADD_ROW, \
     .key_swap = SQL_TX_KEY_SWAP, \

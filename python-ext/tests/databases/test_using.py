@@ -330,6 +330,18 @@ def test_capacity_counts_the_jobs_of_the_transaction(dsn: str, queue: Queue) -> 
 
 
 @pytest.mark.parametrize("store", SERVERS)
+def test_concurrent_first_flows_of_a_queue_are_listed_once(dsn: str, queue: Queue) -> None:
+    queue.migrate()
+    with closing(open_database(dsn)) as first, closing(open_database(dsn)) as second:
+        ids = [queue.using(database.connection).batch(["a"]) for database in (first, second)]
+        ids.append(queue.batch(["a"]))
+        ids.append(queue.using(first.connection).batch([("a", 1, {"queue": "def"})]))
+        first.connection.commit()
+        second.connection.commit()
+    assert sorted(flow.id for flow in queue.flows()) == sorted(ids)
+
+
+@pytest.mark.parametrize("store", SERVERS)
 def test_open_transaction_delays_only_the_same_flow_id(dsn: str, queue: Queue) -> None:
     queue.migrate()
     first, second = open_database(dsn), open_database(dsn)

@@ -146,6 +146,16 @@ FROM @.kv
 WHERE queue = :queue::text
     AND key = :key::text::bytea;
 
+-- name: tx_first_key_get
+-- params: queue, from, to
+SELECT encode(key, 'hex')
+FROM @.kv
+WHERE queue = :queue::text
+    AND key >= :from::text::bytea
+    AND key < :to::text::bytea
+ORDER BY key
+LIMIT 1;
+
 -- name: tx_keys_add
 -- This insert need not shrink the gaps of `kv`, because they never cover a new flow's keys.
 INSERT INTO @.kv (queue, key, value) VALUES;

@@ -97,6 +97,12 @@ FROM (
 -- name: tx_key_get
 SELECT HEX(value) FROM ~.jobqueue_kv WHERE queue = {bytes} AND name = {bytes};
 
+-- name: tx_first_key_get
+SELECT HEX(name) FROM ~.jobqueue_kv
+WHERE queue = {bytes} AND name >= {bytes} AND name < {bytes}
+ORDER BY name
+LIMIT 1;
+
 -- name: tx_keys_add
 -- The caller appends one tx_keys_add_row for each key.
 INSERT INTO ~.jobqueue_kv (queue, name, value) VALUES;

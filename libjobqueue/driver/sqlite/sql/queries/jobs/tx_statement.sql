@@ -106,6 +106,13 @@ SELECT size FROM jobqueue_size WHERE queue = {queue_id};
 -- params: queue, key
 SELECT hex(value) FROM jobqueue_kv WHERE queue = {queue_id} AND key = CAST(:key AS BLOB);
 
+-- name: tx_first_key_get
+-- params: queue, from, to
+SELECT hex(key) FROM jobqueue_kv
+WHERE queue = {queue_id} AND key >= CAST(:from AS BLOB) AND key < CAST(:to AS BLOB)
+ORDER BY key
+LIMIT 1;
+
 -- name: tx_keys_add
 -- The start of a multi-row INSERT. The caller appends one tx_keys_add_row for each key.
 INSERT INTO jobqueue_kv (queue, key, value) VALUES;
