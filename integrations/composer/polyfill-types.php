@@ -632,6 +632,7 @@ final class QueueInternals
     public static function isPaused(\JobQueue\Queue $queue, string $name): bool { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }
     public static function buildDsn(string $scheme, #[\SensitiveParameter] array $settings): string { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }
     public static function usesDatabase(\JobQueue\Queue $queue, #[\SensitiveParameter] string $dsn): bool { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }
+    public static function setSourceConnection(\JobQueue\Queue $queue, object $connection): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
     public static function refuseBatchRetries(\JobQueue\Queue $queue, string $id, ?string $reason = null): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
     public static function setDeletionListener(\JobQueue\Queue $queue, ?\Closure $listener): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
     public static function beginLimits(\JobQueue\Queue $store, string $note): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }

@@ -21,8 +21,9 @@ typedef struct php_jobq_queue {
     bool is_executing;               /* the connection is running a statement of this view */
 
     /* Only in the parent of views, to recognize when using() gets the same connection again. */
-    zval last_connection;        /* a WeakReference */
-    uint64_t last_connection_id; /* incremented whenever the connection is a different one */
+    zval last_connection;          /* a WeakReference */
+    uint64_t last_connection_id;   /* incremented whenever the connection is a different one */
+    uint64_t source_connection_id; /* that of QueueInternals::setSourceConnection(), or 0 */
     zend_object std;
 } php_jobq_queue;
 

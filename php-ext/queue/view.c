@@ -160,13 +160,29 @@ ZEND_METHOD(JobQueue_Queue, using)
         return;
     }
 
+    const uint64_t id = assign_connection_id(parent, connection);
     view->message = jobq_message_new();
-    if (!view->message ||
-        jobq_view_new(parent->queue, JOBQ_PLACEHOLDER_QUESTION, execute, view,
-                      assign_connection_id(parent, connection), &view->queue) < 0) {
+    if (!view->message || jobq_view_new(parent->queue, JOBQ_PLACEHOLDER_QUESTION, execute, view, id,
+                                        &view->queue) < 0) {
         php_jobq_throw_last();
-    } else if (php_jobq_is_pdo(connection)) {
+        RETURN_THROWS();
+    }
+    jobq_view_set_derived(view->queue, id != 0 && id == parent->source_connection_id);
+    if (php_jobq_is_pdo(connection)) {
         php_jobq_pdo_check_driver(connection, parent->queue);
+    }
+}
+
+ZEND_METHOD(JobQueue_Internal_QueueInternals, setSourceConnection)
+{
+    zval *object, *connection;
+    ZEND_PARSE_PARAMETERS_START(2, 2)
+        Z_PARAM_OBJECT_OF_CLASS(object, php_jobq_ce_queue)
+        Z_PARAM_OBJECT(connection)
+    ZEND_PARSE_PARAMETERS_END();
+    php_jobq_queue *queue = php_jobq_queue_get(object);
+    if (queue) {
+        queue->source_connection_id = assign_connection_id(queue, connection);
     }
 }
 

@@ -374,16 +374,25 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         }
         $inTransaction = SharedDatabase::isInTransaction($connection);
         try {
-            // The result of using() is not kept, because it would keep the connection open after DB::disconnect().
-            return $push($producer->using($connection->getPdo()), false);
+            return $push($this->viewOf($producer, $connection->getPdo()), false);
         } catch (\PDOException $e) {
             if ($inTransaction || !$this->causedByLostConnection($e)) {
                 throw $e;
             }
             $connection->reconnect();
 
-            return $push($producer->using($connection->getPdo()), true);
+            return $push($this->viewOf($producer, $connection->getPdo()), true);
         }
+    }
+
+    /** The result must not be kept, because it would keep the connection open after DB::disconnect(). */
+    private function viewOf(Native|TracedQueue $producer, \PDO $pdo): Native|TracedQueue
+    {
+        if ($this->database !== null) {
+            QueueInternals::setSourceConnection($this->native, $pdo);
+        }
+
+        return $producer->using($pdo);
     }
 
     /**

@@ -10,12 +10,16 @@ import os
 import shutil
 import sqlite3
 import subprocess
+import sys
 import time
 import uuid
 from contextlib import ExitStack, closing
-from urllib.parse import urlsplit
+from pathlib import Path
 
 import pytest
+
+sys.path.append(str(Path(__file__).resolve().parents[3] / "tests/support/databases"))
+from sql_servers import run_on_server  # noqa: E402
 
 VERSION = int(os.environ.get("LARAVEL_VERSION", 12))
 STORE = os.environ.get("LARAVEL_STORE", "sqlite")
@@ -55,16 +59,6 @@ def wait_until(condition, description):
     while not condition():
         assert time.monotonic() < deadline, f"timed out waiting for {description}"
         time.sleep(0.05)
-
-
-def run_on_server(url, sql):
-    server = urlsplit(url)
-    if server.scheme == "postgresql":
-        client = ["psql", "-qX", url, "-c"]
-    else:
-        address = f"-h{server.hostname}", f"-P{server.port}", f"-u{server.username}"
-        client = ["mariadb", "--no-defaults", *address, "-e"]
-    subprocess.run([*client, sql], check=True, timeout=DEADLINE_SECONDS)
 
 
 class Command(subprocess.Popen):
@@ -141,7 +135,7 @@ class Application:
         return f"{url.rpartition('/')[0]}/{name}"
 
     def use_database(self, database):
-        """Makes a database of this kind both the application's and the store."""
+        """Makes a database of this kind both the application's and the store. Returns its DSN."""
         dsn = f"sqlite:{self.storage}/app.db"
         if database != "sqlite":
             dsn = self.create_database(database)
@@ -156,6 +150,7 @@ class Application:
         self.configure({"queue.connections.tested.dsn": dsn})
         if database != "sqlite":
             self.artisan("migrate")
+        return dsn
 
     def redeliver_soon(self):
         self.configure({"queue.connections.tested.retry_after": 3})

@@ -2,6 +2,7 @@
 """A dispatch is part of the application's transaction when the store is the application's database."""
 import pytest
 from application import DRIVER, POOL, STOCK
+from sql_servers import user_with_one_connection
 
 SCENARIO = r"""
 Event::listen(fn (Illuminate\Queue\Events\JobQueued $event) => $event->id && record('queued', 'event'));
@@ -49,11 +50,12 @@ DB::rollBack();
 
 
 def share(app, database, setting):
-    app.use_database(database)
+    dsn = app.use_database(database)
     if app.worker == STOCK:
         app.configure({"queue.connections.tested.connection": None})
     elif setting == "store":
         app.configure({"queue.connections.tested.dsn": None})
+    return dsn
 
 
 @pytest.mark.parametrize(
@@ -174,3 +176,38 @@ def test_code_continues_after_a_connection_was_lost_in_a_transaction(make_app, w
         )
         app.work("--tries=2")
         assert (app.notes(), app.failed_jobs()) == (["catches 1", "next 1"], [])
+
+
+@pytest.mark.parametrize("worker", [STOCK, POOL])
+@pytest.mark.parametrize("database", ["postgres", "mariadb"])
+def test_a_transaction_needs_no_second_connection(make_app, worker, database):  # rule B14
+    with make_app(worker) as app:
+        url = share(app, database, "store")
+        app.on_boot(
+            r"""#[JobQueue\Laravel\Attributes\Unique] class Once extends Fixtures\TestJob {}
+            class Grouped extends Fixtures\TestJob { function messageGroup() { return 'a'; } }"""
+        )
+        with user_with_one_connection(url) as limited:
+            app.configure({"database.connections.server": {"url": limited, "prefix": ""}})
+            app.php(
+                """DB::transaction(function () {
+                    dispatch(job('plain'));
+                    dispatch(job('delayed'))->delay(60);
+                    dispatch(job('unique', class: 'Once'));
+                    dispatch(job('grouped', class: 'Grouped'));
+                    Bus::batch([job('batched'), job('batched')])->dispatch();
+                    Bus::chain([job('first'), job('second')])->dispatch();
+                });"""
+            )
+        app.configure({"database.connections.server": {"url": url, "prefix": ""}})
+        assert app.php("echo Queue::size();") == "7"
+
+
+def test_a_first_dispatch_after_use_is_refused(pool):  # rule B14
+    other = share(pool, "mariadb", "store").rpartition("/")[2]
+    share(pool, "mariadb", "store")
+    pool.php(
+        f"""DB::unprepared('USE {other}');
+        record(rescue(fn () => Queue::push(job('lost')), fn ($e) => $e->getMessage(), report: false));"""
+    )
+    assert f"cannot push through a connection to the database {other}" in pool.notes()[0]

@@ -1,10 +1,15 @@
 # SPDX-License-Identifier: MIT
 """The store comes from an existing connection, and a dispatch follows Doctrine's transaction."""
 import os
+import sys
 import uuid
+from pathlib import Path
 
 import pytest
 from symfony_app import POOL, STOCK, TRANSPORT, wait_until
+
+sys.path.append(str(Path(__file__).resolve().parents[3] / "tests/support/databases"))
+from sql_servers import user_with_one_connection  # noqa: E402
 
 DAMA = "DAMA\\DoctrineTestBundle\\Doctrine\\DBAL\\StaticDriver"
 DATABASES = ["sqlite", "postgres", "mariadb"]
@@ -43,6 +48,27 @@ def test_a_dispatch_joins_the_transaction(make_app, worker, database):
     with make_app(worker) as app:
         use_doctrine(app, database)
         assert sorted(app.run(TRANSACTIONS)) == sorted(COMMITTED)
+
+
+@pytest.mark.parametrize("worker", [STOCK, TRANSPORT])
+@pytest.mark.parametrize("database", ["postgres", "mariadb"])
+def test_a_transaction_needs_no_second_connection(make_app, worker, database):  # rule B14
+    with make_app(worker) as app:
+        use_doctrine(app, database)
+        app.run("$this->transports->get('async')->setup()")
+        url = app.env["TEST_DATABASE_URL"]
+        with user_with_one_connection(url) as limited:
+            app.env["TEST_DATABASE_URL"] = limited
+            app.run(
+                r"""$this->db->beginTransaction();
+                $this->bus->dispatch(new Run('plain'));
+                $this->bus->dispatch(new Run('delayed'), [new Stamp\DelayStamp(3_600_000)]);
+                $this->bus->dispatch(new Run('unique'), [new JobQueue\Symfony\JobOptions(unique: 'a')]);
+                $this->bus->dispatch(new Run('grouped'), [new JobQueue\Symfony\JobOptions(group: 'a')]);
+                $this->db->commit()"""
+            )
+        app.env["TEST_DATABASE_URL"] = url
+        assert app.count("async") == 3  # without the delayed one
 
 
 def test_a_commit_returns_what_it_does_without_the_bundle(pool):

@@ -502,3 +502,8 @@ void jobq_view_set_in_transaction(jobq_queue *handle, bool in_transaction)
 {
     handle->in_transaction = in_transaction;
 }
+
+void jobq_view_set_derived(jobq_queue *handle, bool is_derived)
+{
+    connection_of(handle)->is_derived = is_derived;
+}

@@ -169,6 +169,52 @@ void jobq__view_reject_result(jobq__view_op *op)
                                 "result; it must return all rows, each as a list of values"));
 }
 
+/* ---- the configured database ----------------------------------------------------------------- */
+
+typedef struct {
+    const char *host, *database;
+    long port;
+} location;
+
+/* These options of libpq override the parts of the URL. */
+static int read_option(void *user_data, const char *name, const char *value, size_t n)
+{
+    location *where = user_data;
+
+    (void)n;
+    if (strcmp(name, "host") == 0)
+        where->host = value;
+    else if (strcmp(name, "dbname") == 0)
+        where->database = value;
+    else if (strcmp(name, "port") == 0)
+        where->port = strtol(value, NULL, 10);
+    return 0;
+}
+
+/* Fills in what read_option has not. Every local address, including a socket, is "localhost". */
+static void complete_location(location *where, const jobq_driver_config *config, int default_port)
+{
+    const char *host = where->host ? where->host : config->host.p;
+    const char *database = where->database ? where->database : config->path.p;
+    const bool is_local = !host || !host[0] || host[0] == '/' ||
+                          jobq__str_list_contains("127.0.0.1 ::1 [::1]", host, strlen(host));
+
+    where->host = is_local ? "localhost" : host;
+    where->database = database + (database[0] == '/'); /* a DSN without a host keeps the slash */
+    if (!where->port)
+        where->port = config->port ? config->port : default_port;
+}
+
+static location location_of(const jobq__store *store)
+{
+    location where = {0};
+
+    for (size_t i = 0; i < store->config.extra_count; i++)
+        read_option(&where, store->config.extra[i].name, store->config.extra[i].value, 0);
+    complete_location(&where, &store->config, store->driver->tx_dialect->default_port);
+    return where;
+}
+
 /* ---- beginning and ending an operation ------------------------------------------------------- */
 
 /* If the application's connection, $pdo, led to another database, no worker would find the job, so
@@ -197,15 +243,36 @@ static void identify_store(jobq__view_op *op)
     jobq__error_restore(&saved);
 }
 
+/* Takes the `id` that the application's connection has reported for that of the store's database,
+ * if the connection has the configured database selected. Returns whether it did. */
+static bool identify_by_name(jobq__view_op *op, const char *id)
+{
+    jobq__store *store = op->connection->parent->store;
+
+    jobq__view_bind_text(op, jobq__slice_text(location_of(store).database));
+    jobq__view_run(op, op->connection->sql->database_check);
+    if (jobq__view_value_count(op) == 0)
+        return false;
+    jobq__format(store->database.id, sizeof(store->database.id), "%s", id);
+    store->database.version = JOBQ__SCHEMA_VERSION;
+    store->database.has_push_function = jobq__view_integer(op, 0) > 0;
+    return true;
+}
+
 /* Returns whether `id`, which the application's connection has reported with its schema `version`,
- * identifies the store's database. May reconnect the parent to make sure. Host names and database
- * names cannot be compared instead, because of aliases and connection poolers. */
+ * identifies the store's database. May reconnect the parent to make sure. Unless the store was
+ * derived from this connection, names prove nothing: another server can have the same database. */
 static bool verify_server_database(jobq__view_op *op, const char *id, int64_t version)
 {
     jobq__store *store = op->connection->parent->store;
 
     if (strcmp(id, store->database.id) == 0 && version == store->database.version)
         return true;
+    /* Behind a full pool, a second connection would wait for the application's transaction. */
+    if (op->connection->is_derived && version == JOBQ__SCHEMA_VERSION && identify_by_name(op, id))
+        return true;
+    if (op->error)
+        return false;
     /* The parent's values may be outdated, because the server has restarted or the schema was
      * dropped or upgraded. The driver checks the schema only when it connects. */
     jobq__store_disconnect(store);
@@ -310,7 +377,11 @@ void jobq__view_begin_unchecked(jobq__view_op *op, jobq__view_connection *connec
     *op = (jobq__view_op){.connection = connection, .rows.memory = &op->memory};
     if (connection->id && *connection_cache_slot(connection) == connection->id)
         connection->is_same_database = true; /* an earlier view has checked this connection */
-    if (connection->sql->identify && !connection->parent->store->database.id[0])
+    if (!connection->sql->identify || connection->parent->store->database.id[0])
+        return;
+    if (connection->is_derived)
+        jobq__view_verify_database(op);
+    else
         identify_store(op);
 }
 
@@ -362,54 +433,18 @@ int jobq__view_end(jobq__view_op *op)
 /* The framework adapters ask whether the store is in the application's database, because only then
  * can a push be part of the application's transaction. */
 
-typedef struct {
-    const char *host, *database;
-    long port;
-} location;
-
-/* These options of libpq override the parts of the URL. */
-static int read_option(void *user_data, const char *name, const char *value, size_t n)
-{
-    location *where = user_data;
-
-    (void)n;
-    if (strcmp(name, "host") == 0)
-        where->host = value;
-    else if (strcmp(name, "dbname") == 0)
-        where->database = value;
-    else if (strcmp(name, "port") == 0)
-        where->port = strtol(value, NULL, 10);
-    return 0;
-}
-
-/* Fills in what read_option has not. Every local address, including a socket, is "localhost". */
-static void complete_location(location *where, const jobq_driver_config *config, int default_port)
-{
-    const char *host = where->host ? where->host : config->host.p;
-    const char *database = where->database ? where->database : config->path.p;
-    const bool is_local = !host || !host[0] || host[0] == '/' ||
-                          jobq__str_list_contains("127.0.0.1 ::1 [::1]", host, strlen(host));
-
-    where->host = is_local ? "localhost" : host;
-    where->database = database + (database[0] == '/'); /* a DSN without a host keeps the slash */
-    if (!where->port)
-        where->port = config->port ? config->port : default_port;
-}
-
 static bool is_same_database(const jobq__store *store, const jobq_driver_config *config,
                              location other)
 {
     const jobq_driver *driver = jobq__driver_find(config->scheme, strlen(config->scheme));
-    location own = {0};
+    location own;
 
     /* Only SQL drivers have a tx_dialect, and each has its own. */
     if (!driver || !driver->tx_dialect || driver->tx_dialect != store->driver->tx_dialect)
         return false;
     if (store->file)
         return is_same_file(store->file, config->path.p);
-    for (size_t i = 0; i < store->config.extra_count; i++)
-        read_option(&own, store->config.extra[i].name, store->config.extra[i].value, 0);
-    complete_location(&own, &store->config, driver->tx_dialect->default_port);
+    own = location_of(store);
     complete_location(&other, config, driver->tx_dialect->default_port);
     return strcasecmp(own.host, other.host) == 0 && own.port == other.port &&
            strcmp(own.database, other.database) == 0;

@@ -29,6 +29,7 @@ typedef struct {
     void *user_data;
     uint64_t id;           /* the same for all views on this connection; 0 = unknown */
     bool is_same_database; /* it is known to lead to the parent's database */
+    bool is_derived;       /* see jobq_view_set_derived */
 } jobq__view_connection;
 
 /* A statement's result, which `execute` fills with text values, row by row. */
@@ -89,7 +90,7 @@ void jobq__view_begin(jobq__view_op *op, jobq__view_connection *connection);
  * have switched databases since, as with MySQL's USE. Storing a flow or a signal needs this. A push
  * does not, because its statement includes the check. */
 void jobq__view_begin_with_recheck(jobq__view_op *op, jobq__view_connection *connection);
-/* Only initialises `op`, for a statement that checks the database itself. */
+/* Initialises `op` and identifies the store's database, for a statement that checks it itself. */
 void jobq__view_begin_unchecked(jobq__view_op *op, jobq__view_connection *connection);
 /* Checks the database during an operation. Returns the schema version that the connection to a
  * server has reported. If that is 0 and the check has passed, the schema has just been created. */

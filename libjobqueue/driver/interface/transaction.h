@@ -37,6 +37,9 @@ typedef struct {
     /* Returns three columns: jobq_database's id and version, and the database's name for error
      * messages (or its path, if it is a file). Must succeed even if the database has no store. */
     const char *database_get;
+    /* Servers only: (name) returns a row if the connection has the database of that name selected.
+     * Its one column is jobq_database's has_push_function. */
+    const char *database_check;
     /* Servers only: identifies the database of the store's own connection, for comparison. */
     int (*identify)(void *store, jobq_database *database);
     /* Returns 1 if the store's tables exist. NULL for MySQL, where a statement that misses them

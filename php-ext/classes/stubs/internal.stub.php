@@ -32,6 +32,12 @@ final class QueueInternals
     public static function usesDatabase(\JobQueue\Queue $queue, #[\SensitiveParameter] string $dsn): bool {}
 
     /**
+     * Declares that the store was derived from the current settings of $connection, the argument of the next using().
+     * That view then needs no second connection. See jobq_view_set_derived() in jobqueue/sys/view.h.
+     */
+    public static function setSourceConnection(\JobQueue\Queue $queue, object $connection): void {}
+
+    /**
      * For a framework's cancelled batch: makes every retry skip the jobs with the tag "batch:$id" and report $reason
      * (up to 255 bytes). Null allows retries again.
      *

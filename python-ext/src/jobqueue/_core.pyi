@@ -125,6 +125,7 @@ class Queue:
         placeholders: int,
         connection_id: int,
         in_transaction: bool,
+        is_derived: bool,
         /,
     ) -> Queue: ...
     def _join_with(self, current_view: Callable[[], Queue | None], /) -> None: ...

@@ -19,6 +19,7 @@ import pytest
 from clients import open_database
 from conftest import HANG_SECONDS
 from jobqueue import DuplicateJob, Queue, QueueFull, StoreError, _core, task
+from jobqueue._queue.view import View
 from jobqueue.testing import JobTester
 from stores import STORES, fresh_store, private_server
 
@@ -268,6 +269,25 @@ def test_another_name_of_the_database_is_accepted(dsn: str, directory: Path) -> 
         queue.using(database.connection).push("a")
         database.connection.commit()
         assert drain(queue) == ["a"]
+
+
+@pytest.mark.parametrize("store", SERVERS)
+def test_a_derived_store_refuses_another_database(dsn: str, other_dsn: str, queue: Queue) -> None:
+    """Rule B14. The other database has a store too, as a copy for a tenant would."""
+    with Queue(other_dsn) as other, closing(open_database(other_dsn)) as database:
+        other.migrate()
+        with pytest.raises(StoreError, match="the workers read"):
+            View(queue, database.connection, is_derived=True).push("lost")
+
+
+@pytest.mark.parametrize("store", [store for store in SERVERS if store == "postgres"])
+def test_a_derived_store_accepts_the_alias_of_a_pooler(dsn: str, queue: Queue) -> None:
+    """Rule B14. Without a real pooler, a second connection to that name would fail."""
+    queue.migrate()
+    with Queue(dsn.replace("?", "_pool?")) as pooled, closing(open_database(dsn)) as database:
+        View(pooled, database.connection, is_derived=True).push("a")
+        database.connection.commit()
+    assert drain(queue) == ["a"]
 
 
 @pytest.mark.parametrize("store", SERVERS)

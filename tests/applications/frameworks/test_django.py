@@ -17,6 +17,9 @@ import psycopg
 import pytest
 from databases import empty_database
 
+sys.path.append(str(Path(__file__).resolve().parents[2] / "support/databases"))
+from sql_servers import user_with_one_connection  # noqa: E402
+
 HERE = Path(__file__).resolve().parent
 PRELUDE = """
 import datetime, json, subprocess, sys
@@ -75,12 +78,12 @@ class Project:
         assert run.returncode == code, run.stdout
         return run.stdout
 
-    def run(self, script):
+    def run(self, script, migrates=True):
         """Migrates the database, then runs the script and its assertions inside the project."""
         migrate = "from django.core.management import call_command\n"
         migrate += "call_command('migrate', run_syncdb=True, verbosity=0)\n"
         path = self.directory / "script.py"
-        path.write_text(migrate + PRELUDE + textwrap.dedent(script))
+        path.write_text((migrate if migrates else "") + PRELUDE + textwrap.dedent(script))
         command = f"exec(compile(open('{path}').read(), '{path}', 'exec'), {{}})"
         return self.manage("shell", "--no-imports", "-c", command)
 
@@ -322,6 +325,32 @@ def test_the_store_does_not_follow_the_connection_to_a_tenant(project):
         select(home)
         work()
         assert notes() == ["search path", "plain", "committed"], notes()
+        """
+    )
+
+
+@pytest.mark.parametrize(
+    "project, server", [("postgresql", "POSTGRES"), ("mariadb", "MARIADB")], indirect=["project"]
+)
+def test_a_transaction_needs_no_second_connection(project, server):  # rule B14
+    project.manage("migrate", "--run-syncdb")
+    with user_with_one_connection(os.environ[f"JOBQUEUE_TEST_{server}"]) as url:
+        limited = Project(project.directory, project.database | {"USER": urlparse(url).username})
+        limited.run(
+            """
+            with transaction.atomic():
+                note.enqueue("plain")
+                note.using(run_after=timezone.now() + datetime.timedelta(hours=1)).enqueue("later")
+                bill.enqueue(7)  # unique and grouped
+                backend.queue.batch(["a", "b"], id="import")
+            """,
+            migrates=False,
+        )
+    project.run(
+        """
+        stats = backend.queue.stats("default")
+        assert (stats.ready + stats.blocked, stats.delayed) == (4, 1)
+        assert len(backend.queue.flows()) == 1
         """
     )
 

@@ -5,6 +5,7 @@ declare(strict_types=1);
 
 namespace JobQueue\Symfony\Transport;
 
+use Doctrine\DBAL\Connection;
 use Doctrine\DBAL\Exception as DatabaseException;
 use Doctrine\DBAL\Platforms\AbstractMySQLPlatform;
 use Doctrine\DBAL\Platforms\PostgreSQLPlatform;
@@ -185,10 +186,17 @@ final class Sender
             return null;
         }
 
-        return $this->views[spl_object_id($db)] ??= $this->store->using(
-            static fn(string $sql, array $parameters) => StoreConnections::query($db, $sql, $parameters),
-            static fn() => StoreConnections::inTransaction($db),
-        );
+        return $this->views[spl_object_id($db)] ??= $this->createView($db);
+    }
+
+    private function createView(Connection $db): Queue
+    {
+        $query = static fn(string $sql, array $parameters) => StoreConnections::query($db, $sql, $parameters);
+        if ($this->connectionName !== null) {
+            QueueInternals::setSourceConnection($this->store, $query);
+        }
+
+        return $this->store->using($query, static fn() => StoreConnections::inTransaction($db));
     }
 
     /**

@@ -151,7 +151,7 @@ static int build_done(const mysql_store *store, jobq_tx_params *params)
     return build_statement(store, params, SQL_TX_DONE, values, JOBQ_ARRAY_LENGTH(values));
 }
 
-/* If params->database is set, identify() has checked the routines, so no connection is needed. */
+/* If params->database is set, the view has checked the routines, so no connection is needed. */
 int jobq__mysql_tx_statement(void *handle, jobq_tx_params *params)
 {
     mysql_store *store = handle;
@@ -196,6 +196,7 @@ const jobq_tx_dialect jobq__mysql_tx_dialect = {
     .sends_hex = true,
     .sends_text_as_bytes = true,
     .max_simple_pushes = INT64_MAX,
+    .database_check = SQL_TX_DATABASE_CHECK,
     .identify = identify,
     .key_get_latest = SQL_TX_KEY_GET_LATEST,
 };

@@ -162,6 +162,7 @@ const jobq_tx_dialect jobq__pgsql_tx_dialect = {
     /* Planning the simple statement this often costs as much as compiling the stored functions,
      * whose plans the server keeps. */
     .max_simple_pushes = 10,
+    .database_check = SQL_TX_DATABASE_CHECK,
     .identify = identify,
     .has_schema = SQL_TX_HAS_SCHEMA,
     .key_get_latest = SQL_TX_KEY_GET,

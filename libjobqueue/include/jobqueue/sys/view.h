@@ -56,6 +56,12 @@ JOBQ_API void jobq_view_free(jobq_queue *view);
  * JOBQ_EINVAL. @since 0.1 */
 JOBQ_API void jobq_view_set_in_transaction(jobq_queue *view, bool in_transaction);
 
+/* Tells the view whether the store's DSN was derived from the current settings of its connection,
+ * which it does not assume at first. If so, the database's name suffices to check the connection.
+ * The parent then connects only if that name or the schema's version is not the expected one, and
+ * for a push with `unique` outside a transaction. @since 0.1 */
+JOBQ_API void jobq_view_set_derived(jobq_queue *view, bool is_derived);
+
 /* Adds jobs to the flow of a running job, like jobq_job_add_members, but in the application's
  * transaction, which must end before the job does. @since 0.1 */
 JOBQ_API int jobq_view_add_members(jobq_queue *view, jobq_job *job, jobq_message *const *m,

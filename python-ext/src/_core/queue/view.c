@@ -74,15 +74,16 @@ static bool execute(void *view, const jobq_statement *statement, jobq_rows *rows
     return ok;
 }
 
-/* Queue._view(execute, placeholders, connection_id, in_transaction) creates a view, which only one
- * thread may use. `placeholders` is the parameter style of the database client. `connection_id`
- * lets the library check only once that a connection leads to the store's database. */
+/* Queue._view(execute, placeholders, connection_id, in_transaction, is_derived) creates a view,
+ * which only one thread may use. `placeholders` is the parameter style of the database client.
+ * jobqueue/sys/view.h describes the other arguments. */
 PyObject *core_queue_view(core_queue *self, PyObject *args)
 {
     PyObject *callable;
     unsigned long long id;
-    int placeholders, in_transaction;
-    if (!PyArg_ParseTuple(args, "OiKp", &callable, &placeholders, &id, &in_transaction) ||
+    int placeholders, in_transaction, is_derived;
+    if (!PyArg_ParseTuple(args, "OiKpp", &callable, &placeholders, &id, &in_transaction,
+                          &is_derived) ||
         !core_queue_check_initialized(self)) {
         return NULL;
     }
@@ -100,6 +101,7 @@ PyObject *core_queue_view(core_queue *self, PyObject *args)
         return NULL;
     }
     jobq_view_set_in_transaction(view->queue, in_transaction);
+    jobq_view_set_derived(view->queue, is_derived);
     return (PyObject *)view;
 }
 

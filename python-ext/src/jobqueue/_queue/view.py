@@ -54,8 +54,10 @@ def _id_of(connection: Any) -> int:
 class View:
     """Has the push methods of a Queue. All other attributes are those of the Queue itself."""
 
-    def __init__(self, queue: Queue, connection: Any) -> None:
+    def __init__(self, queue: Queue, connection: Any, *, is_derived: bool = False) -> None:
+        """`is_derived`: the queue's DSN comes from the connection's current settings (rule B14)."""
         self._queue = queue
+        self._is_derived = is_derived
         self._client = client_of(connection)
         self._connection_id = _id_of(identity_of(connection))
         self.native()  # rejects a store that is not an SQL database
@@ -78,6 +80,7 @@ class View:
             placeholders_of(self._client.paramstyle),
             self._connection_id,
             self._client.in_transaction(),
+            self._is_derived,
         )
 
     def _execute(self, sql: str, parameters: Parameters) -> list[bytes | None]:

@@ -61,16 +61,21 @@ def store_dsn_of(connection: Any) -> str:
 
     That is the database which the alias named at the first call, or its test database.
     """
-    alias, current = connection.alias, _location(connection.settings_dict)
-    startup = _startup_locations.setdefault(alias, current)
+    alias = connection.alias
+    _startup_locations.setdefault(alias, _location(connection.settings_dict))
     if alias in _store_dsns:
-        is_tenant = current != startup and not _is_test_database(connection, startup.name)
-        if is_tenant:
+        if is_switched_to_tenant(connection):
             return _store_dsns[alias]  # from before the switch
     elif connection.vendor == "postgresql":
         _require_public_schema(connection)
     _store_dsns[alias] = dsn_of(connection)  # derived each time, because the password may change
     return _store_dsns[alias]
+
+
+def is_switched_to_tenant(connection: Any) -> bool:
+    """Whether the settings no longer name the database that store_dsn_of() has returned."""
+    has_changed = _location(connection.settings_dict) != _startup_locations[connection.alias]
+    return has_changed and not is_under_test(connection)
 
 
 def _require_public_schema(connection: Any) -> None:

@@ -28,6 +28,7 @@ from .._queue.flows import Flow
 from .._queue.view import View
 from .._util.callbacks import is_loop_running
 from ..queue import Message, PushResult, Queue
+from ._dsn import is_switched_to_tenant
 
 
 def must_wait_for_commit(database: str) -> bool:
@@ -77,8 +78,11 @@ class DjangoThreadQueue(Queue):
 class TransactionAwareQueue(DjangoThreadQueue):
     """A Queue whose pushes, flows and signals follow the transaction on the alias `database`."""
 
-    def __init__(self, dsn: str, database: str, *, joins_transaction: bool) -> None:
+    def __init__(
+        self, dsn: str, database: str, *, joins_transaction: bool, is_derived: bool = False
+    ) -> None:
         super().__init__(dsn)
+        self._is_derived = is_derived  # the DSN comes from DATABASES
         self._database = database
         self._joins_transaction = joins_transaction
         # A running job can add jobs to its batch with Job.add_members(), which bypasses the methods
@@ -95,7 +99,8 @@ class TransactionAwareQueue(DjangoThreadQueue):
         connection = connections[self._database]
         if not _in_transaction(connection) and is_loop_running():
             return None  # Django forbids the use of its connection in async code
-        return View(self, connection).native()
+        is_derived = self._is_derived and not is_switched_to_tenant(connection)
+        return View(self, connection, is_derived=is_derived).native()
 
     def _underlying_queue(self) -> Any:
         """Returns a queue whose methods write at once, bypassing the overrides below.

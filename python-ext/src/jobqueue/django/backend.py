@@ -100,16 +100,21 @@ class Backend(BaseTaskBackend):
         key = _QueueKey(dsn, self.database, mode, is_derived=not self.options.get("DSN"))
         queue = _queues.get(key)
         if queue is None:
-            queue = _queues.setdefault(key, self._create_queue(dsn, mode))
+            queue = _queues.setdefault(key, self._create_queue(key))
         return queue
 
-    def _create_queue(self, dsn: str, mode: str) -> Queue:
-        plain = Queue(dsn)  # does not connect
-        if mode == "immediately":
+    def _create_queue(self, key: _QueueKey) -> Queue:
+        plain = Queue(key.dsn)  # does not connect
+        if key.mode == "immediately":
             return plain
         if plain.driver == "memory":
-            return MemoryQueue(dsn, self.database)
-        return TransactionAwareQueue(dsn, self.database, joins_transaction=mode == "in_transaction")
+            return MemoryQueue(key.dsn, key.database)
+        return TransactionAwareQueue(
+            key.dsn,
+            key.database,
+            joins_transaction=key.mode == "in_transaction",
+            is_derived=key.is_derived,
+        )
 
     def _default_mode(self) -> str:
         """Returns the default of ENQUEUE, which depends on whether the store is in DATABASE.

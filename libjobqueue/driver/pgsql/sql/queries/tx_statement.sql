@@ -56,6 +56,14 @@ SELECT
     concat(current_database(), ' on ', coalesce(host(inet_server_addr()), 'localhost'), ':',
         current_setting('port')) AS name;
 
+-- name: tx_database_check
+-- A name that no database of the server has is a pooler's alias, and is accepted too.
+-- params: name
+SELECT 0 AS has_push_function
+WHERE NOT EXISTS (
+    SELECT FROM pg_catalog.pg_database WHERE datname = :name::text AND datname <> current_database()
+);
+
 -- ---- simple pushes ------------------------------------------------------------------------------
 
 -- The "simple" pushes on the application's connection (core/push/view.c). They return no row

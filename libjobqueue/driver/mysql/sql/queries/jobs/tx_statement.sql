@@ -25,7 +25,7 @@ WHERE table_schema = DATABASE() AND table_name = 'jobqueue_control'
     AND EXISTS (SELECT 1 FROM information_schema.routines
                 WHERE routine_schema = DATABASE() AND routine_name = 'jobqueue_push_simple');
 
--- name: push_function_is_usable
+-- fragment: count_usable_push_function
 -- Returns 1 if the function jobqueue_push exists and binary logging is off or row-based. With any
 -- other log format, every read inside a function takes shared locks, which would block other pushes
 -- until the application commits.
@@ -33,7 +33,15 @@ SELECT COUNT(*) FROM information_schema.routines
 WHERE routine_schema = DATABASE()
     AND routine_type = 'FUNCTION'
     AND routine_name = 'jobqueue_push'
-    AND (NOT @@log_bin OR @@global.binlog_format = 'ROW');
+    AND (NOT @@log_bin OR @@global.binlog_format = 'ROW')
+
+-- name: push_function_is_usable
+{count_usable_push_function};
+
+-- name: tx_database_check
+SELECT ({count_usable_push_function}) AS has_push_function
+FROM DUAL
+WHERE CAST(DATABASE() AS BINARY) = {bytes};
 
 -- fragment: is_expected_database
 -- The parameter is the database_id of the store's database, or NULL to skip the check.
