@@ -18,8 +18,6 @@ enum {
     PG_MAX_WAKEUPS = 32     /* pgsql_wakeup timers that can run at once */
 };
 
-enum { PG_MAX_CHECK_INTERVAL_US = 30000000 }; /* a wait queries the store at least this often */
-
 /* Where one listener is enough, each reacts this much later than the one before it. */
 enum { PG_DELAY_PER_POSITION_US = 25000 };
 

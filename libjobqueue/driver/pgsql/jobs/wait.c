@@ -66,16 +66,14 @@ enum {
     PG_SLEEP_CONTROL  /* a change of the control version was announced */
 };
 
-enum { EMPTY_VALID_US = 20000000 }; /* how long the result of an exchange is trusted */
-
 enum {
     REGISTRATION_TTL_MS = 60000,
-    RENEW_MARGIN_US = 35000000 /* longer than the 30 s that can pass between two checks */
+    RENEW_MARGIN_US = 30000000 /* a registration is renewed when this much of it remains */
 };
 
 enum {
-    JOB_CHECK_INTERVAL_US = 1000000, /* a job can finish without a notification */
-    CONTROL_POLL_MS = 900            /* maximum interval when polling for pauses and restarts */
+    CHECK_INTERVAL_US = 1000000, /* a job can be pushed, or can end, without a notification */
+    CONTROL_POLL_MS = 900        /* maximum interval when polling for pauses and restarts */
 };
 
 /* Every listener knows when the next delayed job or round is due, but one is enough for it. The
@@ -108,8 +106,8 @@ static int64_t to_monotonic_us(int64_t due_ms, int64_t now_ms)
 /* ---- queues that are known to be empty ------------------------------------------------------- */
 
 /* A wait normally starts with a check. But if the preceding exchange left the queues empty while
- * the connection was registered, they stay empty until a notification arrives or a delayed job is
- * due. That saves a query each time a worker becomes idle. */
+ * the connection was registered, that exchange serves as the check. This saves a query each time a
+ * worker becomes idle. */
 
 /* Records that the exchange left its queues empty, so that the next wait can skip a query. */
 static void remember_empty_queues(pgsql_store *store, const jobq_exchange *exchange,
@@ -135,11 +133,11 @@ static bool were_queues_fetched(const pgsql_store *store, const jobq_wait *param
            jobq__sql_hash_queues(params->queues, params->queue_count, /* include_internal */ false);
 }
 
-/* Whether these queues are still empty, provided that no notification has arrived. */
+/* Whether these queues were empty too recently to need a check, unless a notification arrived. */
 static bool are_known_empty(const pgsql_store *store, const jobq_wait *params, int64_t now_us)
 {
     const bool is_still_empty = store->empty_queues.found_us != 0 &&
-                                now_us - store->empty_queues.found_us <= EMPTY_VALID_US &&
+                                now_us - store->empty_queues.found_us <= CHECK_INTERVAL_US &&
                                 now_us < store->empty_queues.until_us;
 
     return is_still_empty && were_queues_fetched(store, params);
@@ -514,11 +512,11 @@ static int64_t schedule_check(const pgsql_store *store, const pgsql_wait *wait, 
         if (at_us > now_us)
             return at_us;
     }
-    return now_us + (awaits_job(wait) ? JOB_CHECK_INTERVAL_US : PG_MAX_CHECK_INTERVAL_US);
+    return now_us + CHECK_INTERVAL_US;
 }
 
 /* The first check can be skipped if an exchange has just found the queues empty and any later push
- * would have sent a notification. */
+ * would have seen the registration. */
 static bool can_skip_first_check(const pgsql_store *store, const pgsql_wait *wait)
 {
     const int64_t now_us = jobq__clock_mono_us();

@@ -8,6 +8,7 @@
 #include "util/clock.h"
 
 enum { WATCH_TTL_MS = 600000 }; /* a registration is renewed after half of this lifetime */
+enum { LOOK_AHEAD_MS = 30000 }; /* for work that is not due yet */
 
 bool jobq__pgsql_must_register_watch(const pgsql_store *store, const jobq_watch *watch)
 {
@@ -39,7 +40,7 @@ static int find_work(pgsql_store *store, jobq_watch *watch)
     PGresult *res;
     int rc;
 
-    jobq__pgsql_add_int(&args, PG_MAX_CHECK_INTERVAL_US / 1000); /* how far to look ahead, in ms */
+    jobq__pgsql_add_int(&args, LOOK_AHEAD_MS);
     rc = jobq__pgsql_run(store, SQL_FIND_WORK, &args, PG_SAFE_TO_RETRY, &res);
     if (rc < 0)
         return rc;
