@@ -41,8 +41,8 @@
 #   are defined in queries/jobs/other.sql, but not those that it includes in turn.
 # - The arguments of a fragment may contain constants and parameters, but no other fragment.
 # - Inside single quotes, only constants are replaced.
-# - An unknown name is an error. The exceptions are {SCHEMA} and {CHANNEL}, which the PostgreSQL
-#   driver replaces at run time.
+# - An unknown name is an error. The exceptions are {SCHEMA}, {CHANNEL} and {LISTEN}, which the
+#   PostgreSQL driver replaces at run time.
 set -eu
 export LC_ALL=C
 
@@ -99,7 +99,7 @@ function replace_all(s, old, new,    done, at) {
 function expand_call(call,    callee, formal, actual, count, sql, i) {
     callee = call_name(call)
     if (!(callee in definition)) {
-        if (marker == "$" && call ~ /^(SCHEMA|CHANNEL)$/)
+        if (marker == "$" && call ~ /^(SCHEMA|CHANNEL|LISTEN)$/)
             return "{" call "}"
         fail("unknown constant or fragment {" callee "}")
     }

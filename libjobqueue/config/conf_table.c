@@ -92,8 +92,8 @@ const jobq__option jobq__options[] = {
      .description = "PostgreSQL: schema that contains the tables and functions"},
     {"listen", JOBQ__TYPE_BOOL, C, ADVANCED, FIELD(listen), FORMAT("true or false"),
      .default_value = "true",
-     .description =
-         "PostgreSQL: wake workers with LISTEN; set to false to poll behind a transaction pooler"},
+     .description = "PostgreSQL: wake workers with LISTEN and NOTIFY; if false, workers only poll, "
+                    "and pushes send no notification"},
     {"ca", JOBQ__TYPE_TEXT, C, COMMON, FIELD(ca), FORMAT("a path of at most 4096 bytes"),
      .check = jobq__check_path,
      .description = "TLS: CA file or directory, instead of the system trust store"},

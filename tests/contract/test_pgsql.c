@@ -239,6 +239,31 @@ static void test_commit_wakes_an_idle_worker(void **state)
     waitpid(pid, NULL, 0);
 }
 
+/* rule C7: a listening worker finds a job whose push sent no notification. */
+static void test_idle_worker_finds_an_unannounced_job(void **state)
+{
+    jobq_slice q = TEXT("q");
+    jobq_wait w = {
+        .queues = &q, .queue_count = 1, .timeout_ms = 9000, .poll_ms = NEVER_MS, .wake_fd = -1};
+    PGconn *notifier;
+    pid_t pid;
+
+    (void)state;
+    assert_int_equal(count_jobs("q").ready, 0);
+    notifier = connect_client();
+    run_sql(notifier, "BEGIN; SELECT jobqueue_push('q', 'uncommitted', '1')");
+    pid = fork();
+    if (pid == 0) {
+        usleep(400000); /* the worker goes idle meanwhile */
+        run_sql(connect_client(), "SELECT jobqueue_push('q', 'n', '1')");
+        _exit(0);
+    }
+    assert_int_equal(jobq__store_wait(store, &w), JOBQ_WAIT_JOBS);
+    assert_int_equal(reserve_jobs("w", "q", 2), 1);
+    waitpid(pid, NULL, 0);
+    PQfinish(notifier);
+}
+
 /* Parameter names must avoid the keywords added in PostgreSQL 16 to 18, or CREATE FUNCTION
  * fails. */
 static void test_parameters_avoid_new_keywords(void **state)
@@ -1166,6 +1191,7 @@ int main(void)
         cmocka_unit_test(test_invalid_arguments_are_rejected),
         cmocka_unit_test(test_push_works_without_standard_strings),
         cmocka_unit_test(test_commit_wakes_an_idle_worker),
+        cmocka_unit_test(test_idle_worker_finds_an_unannounced_job),
         cmocka_unit_test(test_search_path_cannot_shadow_push),
         cmocka_unit_test(test_parameters_avoid_new_keywords),
         cmocka_unit_test(test_migrate_false),

@@ -26,7 +26,9 @@ enum { BINARY_FORMAT = 1 }; /* libpq's code for binary parameters and results */
 
 /* Replaces the markers in the driver's SQL files. `@.name` becomes the qualified name of one of the
  * store's objects: "schema".jobqueue_name. {SCHEMA} becomes the quoted name of the schema, and
- * {CHANNEL} the store's notification channel. Constants are replaced earlier, by embed-sql.sh. */
+ * {CHANNEL} the store's notification channel. {LISTEN} becomes the option `listen`, which differs
+ * between clients, so stored functions must not contain it. Constants are replaced earlier, by
+ * embed-sql.sh. */
 
 static bool starts_with(const char *sql, const char *name)
 {
@@ -41,6 +43,7 @@ static size_t expand_one(const pgsql_store *store, const char *sql, jobq__buf *o
     } strings[] = {
         {"{SCHEMA}", store->schema},
         {"{CHANNEL}", store->channel},
+        {"{LISTEN}", store->config->listen ? "true" : "false"},
     };
 
     if (starts_with(sql, "@.")) {

@@ -3,7 +3,7 @@
 -- Constants and fragments for the driver's other SQL files, which use this notation:
 --
 -- - `@.job` is the table or function jobqueue_job in the store's schema. The driver replaces it at
---   run time, like {SCHEMA} and {CHANNEL}.
+--   run time, like {SCHEMA}, {CHANNEL} and {LISTEN}.
 -- - Any other name in braces is a constant or fragment from this file, or a constant of a C header
 --   without its prefix JOBQ_ or PG_. libjobqueue/embed-sql.sh replaces it at build time.
 -- - In this directory, "name: x" starts a query that C knows as SQL_X, and :x is a parameter.
@@ -99,3 +99,10 @@ set_byte(' ', 0, {LANE_SEPARATOR})
 -- The group with which the job j was pushed, without the suffix of its lane. If the separator were
 -- "/", both "acme/reports" and "acme" would give "acme".
 substr(j.group_name, 1, position({lane_separator} IN j.group_name || {lane_separator}) - 1)
+
+-- fragment: try_notify_lock
+-- A transaction that has sent NOTIFY holds a server-wide lock until its commit is durable. A push
+-- therefore notifies only if it gets this lock, and otherwise leaves its job to be found by the
+-- worker that the owner wakes, or by polling. Queues share 1,024 locks, so that a push to very many
+-- cannot fill the server's lock table.
+pg_try_advisory_xact_lock(hashtext('{CHANNEL}'), hashtext(queue) & 1023)

@@ -26,7 +26,7 @@ SELECT * FROM @.peek(:queue, :lanes, :limits, :below_priority, :with_bodies);
 :ids, :queues, :names, :versions, :ranks, :delays, :times, :unique_keys, :headers, :bodies,
 :max_waits, :groups, :push_flags, :dedups_ms,
 :expected_key, :expected_value,
-:no_wait
+:no_wait, {LISTEN}
 
 -- name: kv_commit
 -- params: queue, claim, wake_at, flags, keys, values, entry_kinds, entry_txids, entry_seqs

@@ -11,14 +11,14 @@ SELECT @.push_plain(:id, :queue, :name, :version, :rank, :due, :header, :body);
 -- params: group, journaled, tracked, dedup_ms
 SELECT result, owner_id FROM @.push_single(
     :id, :queue, :name, :version, :rank, :due, :unique_key, :header, :body, :max_wait, :group,
-    :journaled, :tracked, :dedup_ms);
+    :journaled, :tracked, :dedup_ms, may_notify => {LISTEN});
 
 -- name: push_batch
 -- params: ids, queues, names, versions, ranks, delays, times, keys, headers, bodies, max_waits
 -- params: groups, flags, dedups_ms
 SELECT result, owner_id, item FROM @.push_items(
     :ids, :queues, :names, :versions, :ranks, :delays, :times, :keys, :headers, :bodies,
-    :max_waits, :groups, :flags, :dedups_ms);
+    :max_waits, :groups, :flags, :dedups_ms, may_notify => {LISTEN});
 
 -- name: exchange
 -- params: worker_id, lease_ms, done_seqs, done_nonces, done_results

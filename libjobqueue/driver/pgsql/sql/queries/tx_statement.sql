@@ -21,14 +21,14 @@ concat((date_part('epoch'::text, pg_postmaster_start_time()) * '1000000')::bigin
 SELECT id, result FROM @.push_message(
     :id::text, :queue::text, :name::text, :version::bigint, :priority::bigint, :due::bigint,
     :header::text::bytea, :body::text::bytea, :group::text::bytea, :journaled::bigint,
-    :tracked::bigint, :dedup_ms::bigint)
+    :tracked::bigint, :dedup_ms::bigint, {LISTEN})
 WHERE coalesce(:store_database_id::text = {connected_database_id}, true);
 
 -- name: tx_push_deferred
 -- Replaces tx_push for a job with a unique key, which would stay locked until the application
 -- commits. This only adds a message to `journal`, from which a worker later creates the job.
 -- params: queue, id, data, store_database_id
-SELECT id, result FROM @.add_message(:queue::text, :id::text, :data::text::bytea)
+SELECT id, result FROM @.add_message(:queue::text, :id::text, :data::text::bytea, {LISTEN})
 WHERE coalesce(:store_database_id::text = {connected_database_id}, true);
 
 -- name: tx_done
@@ -96,8 +96,8 @@ SELECT :id, :name, :version, :rank, :tracked::text::boolean, :dedup_ms, :header:
     AND (SELECT value > '0' FROM @.capacity WHERE queue = new.queue) IS NOT TRUE
 
 -- fragment: can_notify
--- As in the stored function notify().
-pg_notification_queue_usage() < '0.5'
+-- As in the stored functions notify() and notify_queue().
+{LISTEN} AND pg_notification_queue_usage() < '0.5' AND {try_notify_lock}
 
 -- name: tx_push_ready
 -- Its wakeup chooses no listener (wakeup.c), which would cost a quarter more.
@@ -182,7 +182,7 @@ WHERE existing.value = :expected::text::bytea;
 
 -- name: tx_message_add
 -- params: queue, id, data
-SELECT result FROM @.add_message(:queue::text, :id::text, :data::text::bytea);
+SELECT result FROM @.add_message(:queue::text, :id::text, :data::text::bytea, {LISTEN});
 
 -- name: tx_job_queue_get
 -- Finds the queue of a job that is not done. A unique job that was pushed in a transaction is only

@@ -289,6 +289,8 @@ CREATE OR REPLACE FUNCTION @.kv_commit(
     expected_key bytea DEFAULT NULL, expected_value bytea DEFAULT NULL,
     -- Raise lock_not_available if a row that step 1 or 2 needs stays locked.
     no_wait boolean DEFAULT false,
+    -- The client's option `listen`.
+    may_notify boolean DEFAULT true,
     -- The arguments of move_jobs().
     move_seqs bigint[] DEFAULT NULL, move_old_lanes bytea[] DEFAULT NULL,
     move_old_times bigint[] DEFAULT NULL, move_old_flags bigint[] DEFAULT NULL,
@@ -346,7 +348,8 @@ BEGIN
         SELECT pushed.result, pushed.owner_id, pushed.item, NULL::bigint[] AS summary
         FROM @.push_items(
             ids, queues, names, versions, ranks, delays, times, unique_keys, headers, bodies,
-            max_waits, group_names, push_flags, dedups_ms, check_keys_first => true
+            max_waits, group_names, push_flags, dedups_ms,
+            check_keys_first => true, may_notify => may_notify
         ) AS pushed;
     END IF;
     SET LOCAL lock_timeout TO DEFAULT;
@@ -393,8 +396,9 @@ BEGIN
     THEN
         workers_to_wake := workers_to_wake + 1;
     END IF;
-    IF workers_to_wake > 0 THEN
-        PERFORM @.notify_queue(queue_name, now_ms, now_ms, workers_to_wake);
+    IF workers_to_wake > 0 AND may_notify THEN
+        PERFORM @.notify_queue(queue_name, now_ms, now_ms, workers_to_wake,
+            is_push => own_claim = 0 AND ids <> '{}');
     END IF;
     summary := ARRAY[0, now_ms, status.flags, status.due_at, status.claimed_until];
     RETURN NEXT;

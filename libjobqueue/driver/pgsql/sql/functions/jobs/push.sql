@@ -9,6 +9,8 @@
 -- - PUSH_REPLACED: the job owner_id was overwritten. If the owner is running, the push becomes a
 --   new job that waits for the key, and owner_id is the pushed id.
 -- - EEXISTS or EFULL: the id exists, or the queue is at its capacity.
+--
+-- may_notify is the client's option `listen`. If it is false, a push wakes no worker.
 
 -- ---- one job ------------------------------------------------------------------------------------
 
@@ -52,7 +54,7 @@ BEGIN
     RETURNING EXISTS (SELECT FROM @.listener AS listener WHERE listener.queue = queue_name)
     INTO has_listeners;
     IF has_listeners THEN
-        PERFORM @.notify_queue(queue_name, now_ms, now_ms);
+        PERFORM @.notify_queue(queue_name, now_ms, now_ms, is_push => true);
     END IF;
     RETURN {PUSH_STORED};
 END $$;
@@ -64,7 +66,8 @@ CREATE OR REPLACE FUNCTION @.push_single(
     key bytea, job_header bytea, job_body bytea, max_wait bigint,
     job_group bytea DEFAULT NULL, is_journaled boolean DEFAULT false,
     is_tracked boolean DEFAULT false, job_dedup_ms bigint DEFAULT NULL,
-    from_application boolean DEFAULT false, OUT result int, OUT owner_id text
+    from_application boolean DEFAULT false, may_notify boolean DEFAULT true,
+    OUT result int, OUT owner_id text
 ) LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
     now_ms bigint := @.now_ms();
@@ -88,7 +91,9 @@ BEGIN
         IF remaining IS NOT NULL AND (result = {PUSH_STORED} OR owner_id = job_id) THEN
             INSERT INTO @.size_delta (queue, delta) VALUES (queue_name, 1);
         END IF;
-        PERFORM @.notify_queue(queue_name, due_at, now_ms, always => from_application);
+        PERFORM @.notify_queue(queue_name, due_at, now_ms,
+            always => from_application, is_push => true)
+        WHERE may_notify;
     END IF;
 END $$;
 
@@ -310,7 +315,8 @@ CREATE OR REPLACE FUNCTION @.push_items(
     -- How long each id stays taken after its job has ended. Empty if unused.
     dedups_ms bigint[],
     -- Look unique keys up before inserting, which might have to wait for a lock.
-    check_keys_first boolean DEFAULT false
+    check_keys_first boolean DEFAULT false,
+    may_notify boolean DEFAULT true
 ) RETURNS TABLE (item int, result int, owner_id text) LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
     now_ms bigint := @.now_ms();
@@ -419,8 +425,9 @@ BEGIN
     -- Wake one idle worker per job. If there are delayed jobs, a count of NULL wakes all idle
     -- workers, because each has to update its timer.
     PERFORM @.notify_queue(queue, earliest_due_at, now_ms,
-        job_count => CASE WHEN has_delays THEN NULL ELSE cardinality(ids) END)
+        job_count => CASE WHEN has_delays THEN NULL ELSE cardinality(ids) END, is_push => true)
     FROM unnest(queues) queue
+    WHERE may_notify
     GROUP BY queue;
 END $$;
 

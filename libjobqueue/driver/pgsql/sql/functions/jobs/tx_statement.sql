@@ -22,7 +22,7 @@
 CREATE OR REPLACE FUNCTION @.push_message(
     message_id text, queue text, name text, version bigint, priority bigint, due bigint,
     header bytea, body bytea, job_group bytea, is_journaled bigint, is_tracked bigint,
-    dedup_ms bigint, OUT id text, OUT result text
+    dedup_ms bigint, may_notify boolean DEFAULT true, OUT id text, OUT result text
 ) LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
     pushed record := @.push_single(
@@ -43,7 +43,8 @@ DECLARE
         -- through add_message() instead.
         key => NULL,
         max_wait => NULL,
-        from_application => true);
+        from_application => true,
+        may_notify => may_notify);
 BEGIN
     id := message_id;
     result := CASE pushed.result
@@ -56,7 +57,7 @@ END $$;
 -- Appends a message to the journal. With a job_id, it is a deferred push or signal. Returns job_id
 -- and 'stored'.
 CREATE OR REPLACE FUNCTION @.add_message(
-    queue_name text, job_id text, message bytea, OUT id text, OUT result text
+    queue_name text, job_id text, message bytea, may_notify boolean, OUT id text, OUT result text
 ) LANGUAGE plpgsql {ENTRY_POINT} AS $$
 BEGIN
     INSERT INTO @.journal (queue, kind, id, mark, data)
@@ -66,7 +67,9 @@ BEGIN
         job_id,
         @.now_ms(), -- `mark` tells the worker when the message was written.
         message);
-    PERFORM @.notify_queue(queue_name, due_at => 0, now_ms => @.now_ms(), always => true);
+    PERFORM @.notify_queue(queue_name, due_at => 0, now_ms => @.now_ms(),
+        always => true, is_push => true)
+    WHERE may_notify;
     id := job_id;
     result := 'stored';
 END $$;
