@@ -26,6 +26,7 @@ require __DIR__ . '/groups/celery.php';
 require __DIR__ . '/groups/peers.php';
 require __DIR__ . '/production_site.php';
 require __DIR__ . '/groups/production.php';
+require __DIR__ . '/groups/commits.php';
 require __DIR__ . '/groups/features.php';
 require __DIR__ . '/groups/limits.php';
 require __DIR__ . '/groups/capacity.php';
@@ -44,6 +45,7 @@ const GROUPS = [
     'peers' => Peers::class,
     'celery' => Celery::class,
     'production' => Production::class,
+    'commits' => Commits::class,
     'throughput' => Throughput::class,
     'scheduling' => Scheduling::class,
     'laravel' => Laravel::class,
@@ -139,6 +141,22 @@ const TARGETS = [
         '<= ratio',
         2,
     ],
+    'listening_commits' => [
+        '10 ms commits with a push, against listen=false',
+        '/s',
+        'polling_commits',
+        '>= ratio',
+        0.8,
+    ],
+    'listening_started' => ['share of their jobs started by the last commit', '', 'polling_started', null, null],
+    'listening_idle_statements' => [
+        'idle worker, against listen=false: statements',
+        '/s',
+        'polling_idle_statements',
+        null,
+        null,
+    ],
+    'listening_idle_cpu' => ['idle worker, against listen=false: server CPU', 'ms/s', 'polling_idle_cpu', null, null],
     'push' => ['single push', '/s', 'baseline_push', '>= ratio', 0.7],
     'fresh' => ['single push, new connection each time', '/s', 'baseline_fresh', null, null],
     'push_many' => ['bulk push', '/s', 'baseline_push_many', '>= ratio', 0.6],
@@ -490,6 +508,9 @@ function usage_error(string $message): never
 function arguments(string $build, array $arguments): array
 {
     $flags = array_values(array_filter($arguments, fn($argument) => str_starts_with($argument, '-')));
+    if (in_array('production', $arguments, true)) {
+        $arguments[] = 'commits'; /* a part of it that can also run alone */
+    }
     $groups = array_intersect_key(GROUPS, array_flip($arguments));
     $names = array_values(array_diff($arguments, $flags, array_keys(GROUPS)));
     $options = [];

@@ -326,6 +326,14 @@ final class PostgresStore extends Server
         $this->query('SELECT pg_reload_conf()');
     }
 
+    /* Delays each flush of the log, as a slow disk would. Concurrent commits still share a flush. */
+    public function setCommitDelay(int $microseconds): void
+    {
+        $this->query("ALTER SYSTEM SET commit_delay = $microseconds");
+        $this->query('ALTER SYSTEM SET commit_siblings = 0');
+        $this->query('SELECT pg_reload_conf()');
+    }
+
     /* Returns the next transaction id, which grows by one with each write transaction. The query
      * itself takes no id, so it does not affect the count. */
     public function transactions(string $dsn): ?float
