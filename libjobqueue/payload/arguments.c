@@ -125,6 +125,57 @@ bool jobq__payload_has_envelope(const jobq__header *header, jobq_slice body)
     return has_envelope;
 }
 
+/* ---- recognizing credentials ----------------------------------------------------------------- */
+
+/* Only for comparing with a lower-case ASCII letter. tolower would depend on the locale. */
+static inline int fold_case(char c)
+{
+    return c | ('a' - 'A');
+}
+
+static inline bool starts_with(const char *p, const char *end, const char *word)
+{
+    if ((size_t)(end - p) < strlen(word))
+        return false;
+    for (; *word; p++, word++)
+        if (fold_case(*p) != *word)
+            return false;
+    return true;
+}
+
+/* This runs for each letter of a name in every job, and a switch is much faster than a table. */
+static inline bool starts_with_credential_word(const char *p, const char *end, bool is_first)
+{
+    switch (fold_case(*p)) {
+    case 'a':
+        return starts_with(p, end, "authorization");
+    case 'c':
+        return starts_with(p, end, "cookie") || starts_with(p, end, "credential");
+    case 'k': /* as in Rails, "api_key" is a credential, but "key" and "keyword" are not */
+        return !is_first && starts_with(p, end, "key");
+    case 'p':
+        return starts_with(p, end, "passw") || starts_with(p, end, "passphrase") ||
+               starts_with(p, end, "pwd");
+    case 's':
+        return starts_with(p, end, "secret");
+    case 't':
+        return starts_with(p, end, "token");
+    default:
+        return false;
+    }
+}
+
+bool jobq__argument_is_credential(jobq_slice name)
+{
+    enum { SHORTEST_WORD = 3 };
+    const char *p = name.p;
+
+    for (size_t at = 0; at + SHORTEST_WORD <= name.n; at++)
+        if (starts_with_credential_word(p + at, p + name.n, /* is_first */ at == 0))
+            return true;
+    return false;
+}
+
 /* ---- copying them into a map ----------------------------------------------------------------- */
 
 /* A long string is cut at the first character boundary from JOBQ__ARGUMENT_MAX_BYTES on. With its
@@ -166,9 +217,11 @@ static void add_time(jobq__buf *out, const jobq_timestamp *time)
     jobq__buf_free(&text);
 }
 
-static void add_scalar(jobq__buf *out, const jobq__value *v)
+static void add_scalar(jobq__buf *out, const jobq__value *v, bool masks_strings)
 {
-    if (v->token.kind == JOBQ_STR)
+    if (v->token.kind == JOBQ_STR && masks_strings)
+        jobq__pack_string(out, HIDDEN, strlen(HIDDEN));
+    else if (v->token.kind == JOBQ_STR)
         add_string(out, v->token.as.text.p, v->token.as.text.n);
     else if (v->token.kind == JOBQ_TIME)
         add_time(out, &v->token.as.time);
@@ -176,7 +229,7 @@ static void add_scalar(jobq__buf *out, const jobq__value *v)
         jobq__buf_add(out, v->encoded.p, v->encoded.n);
 }
 
-static void add_list(jobq__buf *out, const jobq__value *list, size_t max_count)
+static void add_list(jobq__buf *out, const jobq__value *list, size_t max_count, bool masks_strings)
 {
     const bool is_cut = list->token.as.count > max_count;
     msgpack_packer packer = jobq__packer(out);
@@ -185,7 +238,7 @@ static void add_list(jobq__buf *out, const jobq__value *list, size_t max_count)
 
     msgpack_pack_array(&packer, is_cut ? max_count + 1 : list->token.as.count);
     for (size_t i = 0; i < max_count && jobq__value_take_unwrapped(&elements, &element); i++)
-        add_scalar(out, &element);
+        add_scalar(out, &element, masks_strings);
     if (is_cut)
         jobq__pack_string(out, ELLIPSIS, strlen(ELLIPSIS));
 }
@@ -193,22 +246,27 @@ static void add_list(jobq__buf *out, const jobq__value *list, size_t max_count)
 typedef struct {
     jobq__map_builder map;
     size_t max_count;
+    bool masks_credentials;
     bool omits_top_level;
 } argument_copy;
 
 static bool add_argument(void *context, const jobq__argument *argument)
 {
     argument_copy *copy = context;
+    const jobq_token *token = &argument->value->token;
+    const bool masks_strings = copy->masks_credentials &&
+                               (token->kind == JOBQ_STR || token->kind == JOBQ_LIST) &&
+                               jobq__argument_is_credential(argument->name);
 
     if (copy->map.count == copy->max_count) {
         copy->omits_top_level = !argument->is_nested;
         return false;
     }
     jobq__map_add_key(&copy->map, argument->name.p, argument->name.n);
-    if (argument->value->token.kind == JOBQ_LIST)
-        add_list(&copy->map.pairs, argument->value, copy->max_count);
+    if (token->kind == JOBQ_LIST)
+        add_list(&copy->map.pairs, argument->value, copy->max_count, masks_strings);
     else
-        add_scalar(&copy->map.pairs, argument->value);
+        add_scalar(&copy->map.pairs, argument->value, masks_strings);
     return true;
 }
 
@@ -221,7 +279,7 @@ static inline bool is_copied_unchanged(const jobq_token *token)
 
 /* Returns the size of the map at the start of `encoded` if copying its arguments would change
  * nothing, and otherwise 0. That is the common case, and testing is much faster than copying. */
-static size_t measure_finished_map(jobq_slice encoded, size_t max_count)
+static size_t measure_finished_map(jobq_slice encoded, size_t max_count, bool masks_credentials)
 {
     jobq_slice rest = encoded;
     jobq_token map, key, value;
@@ -234,6 +292,9 @@ static size_t measure_finished_map(jobq_slice encoded, size_t max_count)
             return 0;
         if (!jobq__msgpack_take(&rest, &value) || !is_copied_unchanged(&value))
             return 0;
+        if (masks_credentials && value.kind == JOBQ_STR &&
+            jobq__argument_is_credential((jobq_slice){key.as.text.p, key.as.text.n}))
+            return 0;
     }
     return encoded.n - rest.n;
 }
@@ -242,8 +303,9 @@ bool jobq__arguments_encode(const jobq__header *header, jobq_slice body, size_t 
                             jobq__buf *out)
 {
     const bool is_plain = header->format == JOBQ_FORMAT_MSGPACK && !header->sensitive.p;
-    const size_t finished_size = is_plain ? measure_finished_map(body, max_count) : 0;
-    argument_copy copy = {.max_count = max_count};
+    const size_t finished_size =
+        is_plain ? measure_finished_map(body, max_count, /* masks_credentials */ true) : 0;
+    argument_copy copy = {.max_count = max_count, .masks_credentials = true};
 
     if (finished_size > 0) {
         jobq__buf_add(out, body.p, finished_size);
@@ -265,7 +327,8 @@ bool jobq__arguments_normalize(jobq_slice body, jobq__buf *out)
     size_t start;
 
     if (!jobq__msgpack_take(&rest, &root) || root.kind != JOBQ_MAP ||
-        !jobq__take_arguments_key(&rest) || measure_finished_map(rest, SIZE_MAX) > 0)
+        !jobq__take_arguments_key(&rest) ||
+        measure_finished_map(rest, SIZE_MAX, /* masks_credentials */ false) > 0)
         return false;
     start = body.n - rest.n;
     if (!jobq__value_take(&rest, &given))
@@ -402,21 +465,26 @@ int jobq__arguments_match(const jobq__header *header, jobq_slice body, jobq_slic
     if (equals_sign) {
         wanted.name = (jobq_slice){name, (size_t)(equals_sign - name)};
         wanted.value = (jobq_slice){equals_sign + 1, selector.n - wanted.name.n - 1};
-        rc = jobq__arguments_visit(header, body, compare_argument, &wanted);
+        /* The mask is no value. It would select the summaries of unrelated jobs. */
+        if (!is_word(wanted.value, HIDDEN) || !jobq__argument_is_credential(wanted.name))
+            rc = jobq__arguments_visit(header, body, compare_argument, &wanted);
     }
     *matches_out = wanted.matches;
     return rc;
 }
 
-/* The map cannot rule out a match if the argument is a list that was cut, or if the argument is
+/* The map cannot rule out a match if the argument is masked, is a list that was cut, or is
  * missing and the map is full. A cut list has JOBQ__ARGUMENTS_MAX elements and then an ellipsis. */
 bool jobq__arguments_need_payload(jobq_slice map, const char *selector)
 {
+    const jobq_slice name = {selector, strcspn(selector, "=")};
     jobq__entry_iterator entries = {0};
 
+    if (jobq__argument_is_credential(name))
+        return true;
     jobq__entries_begin(&entries, map);
     while (jobq__entries_next(&entries))
-        if (jobq__text_is(entries.name, selector, strcspn(selector, "=")))
+        if (jobq__text_is(entries.name, name.p, name.n))
             return entries.value.token.kind == JOBQ_LIST &&
                    entries.value.token.as.count > JOBQ__ARGUMENTS_MAX;
     return entries.count >= JOBQ__ARGUMENTS_MAX;

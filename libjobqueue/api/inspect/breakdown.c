@@ -72,7 +72,7 @@ static count_entry *count_text(count_table *table, field which, const char *valu
 }
 
 /* Counts a string or integer argument as "NAME=VALUE". Users turn these values into filters, so it
- * leaves out those that a filter does not accept: empty and overlong ones. */
+ * leaves out those that a filter does not accept: empty, overlong and masked ones. */
 static bool count_argument(void *table, const jobq__argument *argument)
 {
     const jobq_token *token = &argument->value->token;
@@ -81,7 +81,7 @@ static bool count_argument(void *table, const jobq__argument *argument)
     char digits[JOBQ__INTEGER_TEXT_SIZE];
     char pair[JOBQ__ARGUMENT_MAX_BYTES + sizeof("=") + JOBQ__ARGUMENT_MAX_BYTES];
 
-    if (token->kind == JOBQ_STR)
+    if (token->kind == JOBQ_STR && !jobq__argument_is_credential(name))
         value = jobq__slice(token->as.text.p, token->as.text.n);
     else if (token->kind == JOBQ_INT || token->kind == JOBQ_UINT)
         value = jobq__token_format_integer(token, digits);

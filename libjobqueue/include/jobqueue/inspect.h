@@ -96,7 +96,7 @@ JOBQ_API const void *jobq_info_body(const jobq_info *info, size_t *n_out, int *f
 JOBQ_API const void *jobq_info_visible_body(const jobq_info *info, size_t *n_out, int *format_out);
 /* Returns the job's first 32 arguments (see doc/reference/payload.md) as a valid MessagePack map
  * from names to scalars or lists of scalars. A summary has them too. The map is empty if they
- * cannot be read. */
+ * cannot be read. Strings under a name such as "password" are "(hidden)" (rule P5). */
 JOBQ_API const void *jobq_info_arguments(const jobq_info *info, size_t *n_out);
 /* Reads the i-th key and value of the job's context. Returns false if `i` is out of range. */
 JOBQ_API bool jobq_info_context(const jobq_info *info, size_t i, const char **key, size_t *key_n,

@@ -725,6 +725,17 @@ def hidden_passwords(shop, kind):
     shop.order((kind, 421, PASSWORD))
 
 
+@cases("", rows(ALL + OWN_WORKERS) + rows(["laravel"], stores=STORES[1:]))
+def test_a_done_job_leaves_no_credential(shop, environment):  # rule P5
+    shop.order(("note", ADA, json.dumps({"apiKey": PASSWORD})))
+    assert PASSWORD.encode() in shop.dump() and PASSWORD not in shop.text("jobs")
+    assert shop.select(f"--arg=value.apiKey={PASSWORD}") == {("note", ADA)}
+    shop.work()
+    assert [job["arguments"] for job in shop.jobs("--state=done")] == [{"value.apiKey": "(hidden)"}]
+    if environment != "django":  # its TaskResult has the arguments, so the job is retained
+        assert PASSWORD.encode() not in shop.dump()
+
+
 def hidden_rows(*kinds):
     return [row for kind in kinds for row in rows(APPLICATIONS_WITH.get(kind, ALL), kind)]
 

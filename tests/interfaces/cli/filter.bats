@@ -152,3 +152,15 @@ load helpers
     assert_stdout_contains first
     refute_stdout_contains second
 }
+
+@test "a credential is masked in a list, is not suggested, and survives an edit (rule P5)" {
+    push a '{"user": 1, "apiKey": "swordfish"}' --id=a --delay=60
+    run_jobqueue 0 jobs --arg=apiKey=swordfish
+    assert_stdout_contains 'user=1 apiKey=(hidden)'
+    run_jobqueue 0 jobs --breakdown --json
+    assert_stdout_contains user=1
+    refute_stdout_contains apiKey
+    run_jobqueue 0 retry a --set=user=2
+    run_jobqueue 0 show a --raw
+    assert_stdout_contains swordfish
+}

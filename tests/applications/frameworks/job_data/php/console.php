@@ -15,6 +15,7 @@ $worker = new Worker(new Queue());
 $classes = [
     SendInvoice::class,
     SendReceipt::class,
+    SaveNote::class,
     ChargeCard::class,
     SyncAccount::class,
     Deliver::class,

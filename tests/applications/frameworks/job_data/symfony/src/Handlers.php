@@ -50,6 +50,9 @@ final class Handlers
     public function sendReceipt(SendReceipt $message): void {}
 
     #[AsMessageHandler]
+    public function saveNote(SaveNote $message): void {}
+
+    #[AsMessageHandler]
     public function chargeCard(ChargeCard $message): void
     {
         $this->auditLogger->warning('line of the audit log');
