@@ -11,7 +11,9 @@
 #include "console/format/print.h"
 #include "console/format/status.h"
 #include "console/format/table.h"
+#include "core/queue.h"
 #include "core/record/id.h"
+#include "driver/common/common.h"
 #include "util/os/fd.h"
 #include "util/str.h"
 
@@ -38,7 +40,8 @@ typedef struct {
     jobq_schedules *schedules; /* NULL if they are not checked */
     checked_queue *queues;
     size_t queue_count;
-    bool is_silent; /* only count the problems */
+    const char *memory_problem; /* or NULL */
+    bool is_silent;             /* only count the problems */
     int problems;
 } status_run;
 
@@ -125,6 +128,48 @@ static int read_queues(status_run *run)
     return 0;
 }
 
+/* Counts in all queues, whichever are checked, because they share the memory. */
+static int describe_full_server(status_run *run, const jobq_finding_record *finding)
+{
+    jobq__cli *cli = run->cli;
+    jobq__arg_list names = {0};
+    const int code = jobq__cli_list_queues(cli, &names);
+    long long dead = 0, cancelled = 0;
+
+    if (code)
+        return code;
+    for (size_t i = 0; i < names.count; i++) {
+        int64_t stats[JOBQ_STATS];
+
+        if (jobq_queue_stats(cli->queue, names.items[i], strlen(names.items[i]), stats) < 0)
+            return jobq__cli_fail(cli);
+        dead += stats[JOBQ_STAT_DEAD];
+        cancelled += stats[JOBQ_STAT_CANCELLED];
+    }
+    run->memory_problem =
+        jobq__cli_format(cli, "%s; the store has %lld dead job%s and %lld cancelled; %s",
+                         finding->text, dead, jobq__plural(dead), cancelled, finding->advice);
+    return 0;
+}
+
+static int read_memory(status_run *run)
+{
+    jobq__store *store = run->cli->queue->store;
+    jobq_batch findings = {0};
+    jobq_diagnose_params params = {.out = &findings, .memory_only = true};
+    int code = 0;
+
+    if (run->cli->parsed.is_monitor ||
+        !(jobq__store_driver(store)->features & JOBQ_FEATURE_EVICTION))
+        return 0;
+    if (jobq__store_diagnose(store, &params) < 0)
+        code = jobq__cli_fail(run->cli);
+    else if (params.findings)
+        code = describe_full_server(run, params.findings);
+    jobq__batch_free(&findings);
+    return code;
+}
+
 static void free_facts(status_run *run)
 {
     jobq_schedules_free(run->schedules);
@@ -134,9 +179,14 @@ static void free_facts(status_run *run)
 
 static int read_facts(status_run *run)
 {
+    int code;
+
     if (jobq_queue_workers(run->cli->queue, &run->workers) < 0)
         return jobq__cli_fail(run->cli);
-    return run->cli->parsed.worker ? 0 : read_queues(run);
+    if (run->cli->parsed.worker)
+        return 0;
+    code = read_queues(run);
+    return code ? code : read_memory(run);
 }
 
 /* ---- checking -------------------------------------------------------------------------------- */
@@ -278,6 +328,8 @@ static void find_problems(status_run *run)
         check_all_workers(run);
     for (size_t i = 0; i < run->queue_count; i++)
         check_queue(run, &run->queues[i]);
+    if (run->memory_problem)
+        report(run, "memory", NULL, run->memory_problem);
 }
 
 /* ---- the command ----------------------------------------------------------------------------- */

@@ -185,6 +185,9 @@ typedef struct {
     /* Check only whether the store may delete jobs when its memory is full, as Redis can. This
      * requires a driver with JOBQ_FEATURE_EVICTION. */
     bool eviction_only;
+    /* Report only the servers that evict nothing and whose memory is nearly full. This requires the
+     * same feature. */
+    bool memory_only;
 
     /* Output; append with jobq__add_finding (driver/common/common.h): */
     jobq_finding_record *findings, *last;

@@ -106,3 +106,40 @@ has_recorded_backlog() {
     push a --delay=3
     wait_for_exit 0
 }
+
+# Sets maxmemory so that PERCENT of it is used.
+fill_redis_to() {
+    local used
+    redis-cli -u "$JOBQUEUE_DSN" setrange ballast 20000000 x
+    used=$(redis-cli -u "$JOBQUEUE_DSN" info memory | sed -n 's/^used_memory:\([0-9]*\).*/\1/p')
+    redis-cli -u "$JOBQUEUE_DSN" config set maxmemory $((used * 100 / $1))
+}
+
+# bats test_tags=redis
+@test "redis: status fails at 80% of maxmemory, and counts all dead jobs (rule N12)" {
+    start_server redis
+    push a
+    run_worker false --tries=1
+    fill_redis_to 77
+    run_jobqueue 0 status --min-workers=0 --max-dead=1
+    fill_redis_to 83
+    redis-cli -u "$JOBQUEUE_DSN" acl setuser default -config
+    run_jobqueue 3 status --min-workers=0 --max-dead=1
+    assert_stderr_contains maxmemory
+    run_jobqueue 3 status other --min-workers=0 --json
+    assert_stdout_contains 'the store has 1 dead job'
+    run_jobqueue 0 queue:monitor default:10
+}
+
+# bats test_tags=redis
+@test "redis: status passes if maxmemory is 0, evicts keys or is unreadable (rule N12)" {
+    start_server redis
+    run_jobqueue 0 migrate
+    run_jobqueue 0 status --min-workers=0
+    fill_redis_to 90
+    redis-cli -u "$JOBQUEUE_DSN" config set maxmemory-policy volatile-lru
+    run_jobqueue 0 status --min-workers=0
+    redis-cli -u "$JOBQUEUE_DSN" config set maxmemory-policy noeviction
+    redis-cli -u "$JOBQUEUE_DSN" acl setuser default -info
+    run_jobqueue 0 status --min-workers=0
+}

@@ -14,7 +14,7 @@
 #include "util/error.h"
 
 enum { OK = JOBQ_DIAGNOSE_OK, NOTE = JOBQ_DIAGNOSE_NOTE, PROBLEM = JOBQ_DIAGNOSE_PROBLEM };
-enum { MAX_MASTERS = 64, MEMORY_WARNING_PERCENT = 90 };
+enum { MAX_MASTERS = 64, MEMORY_WARNING_PERCENT = 80 };
 enum { INFO_REPLY, APPENDFSYNC_REPLY, MIN_REPLICAS_REPLY, CLUSTER_REPLY, REPLY_COUNT };
 
 typedef struct {
@@ -67,10 +67,22 @@ static int check_eviction(server_state *server)
                   "maxmemory-policy is %s: the server may evict jobs when memory is full", policy);
 }
 
+static int64_t info_number(const server_state *server, const char *name)
+{
+    return strtoll(info_field(server, name), NULL, 10);
+}
+
+static bool is_nearly_full(const server_state *server)
+{
+    const int64_t max = info_number(server, "maxmemory");
+
+    return max > 0 && info_number(server, "used_memory") >= max / 100 * MEMORY_WARNING_PERCENT;
+}
+
 static int check_memory(server_state *server)
 {
-    const int64_t max = strtoll(info_field(server, "maxmemory"), NULL, 10);
-    const int64_t used = strtoll(info_field(server, "used_memory"), NULL, 10);
+    const int64_t max = info_number(server, "maxmemory");
+    const int64_t used = info_number(server, "used_memory");
     const char *advice = "raise maxmemory, or reduce the data on the server";
 
     if (max == 0)
@@ -81,7 +93,7 @@ static int check_memory(server_state *server)
                       "maxmemory is reached (%" PRId64
                       " MB): pushes fail, and done jobs are missing from the history",
                       max >> 20);
-    if (used >= max / 100 * MEMORY_WARNING_PERCENT)
+    if (is_nearly_full(server))
         return REPORT(server, NOTE, "memory", advice,
                       "%" PRId64 " of %" PRId64 " MB (maxmemory) are used: pushes will soon fail",
                       used >> 20, max >> 20);
@@ -190,6 +202,21 @@ static int query_and_check(server_state *server, rds_conn *conn)
     return rc;
 }
 
+static int query_memory(server_state *server, rds_conn *conn)
+{
+    rds_reply *reply = NULL;
+    int rc;
+
+    jobq__redis_begin_command(conn, "INFO memory", 0);
+    rc = jobq__redis_transact(conn, 1, &reply, jobq__redis_connect_deadline(server->store));
+    if (rc < 0 || !reply || reply->type != RDS_STRING)
+        return rc;
+    server->info = reply->p;
+    if (!info_equals(server, "maxmemory_policy", "noeviction") || !is_nearly_full(server))
+        return 0;
+    return check_memory(server);
+}
+
 /* Checks one server over a temporary connection. `address` is a Cluster master, whose failure
  * becomes a finding, or NULL for the store's only server, whose failure is an error. */
 static int connect_and_check(server_state *server, const rds_address *address)
@@ -206,10 +233,14 @@ static int connect_and_check(server_state *server, const rds_address *address)
     } else {
         rc = jobq__redis_connect(server->store, &conn, /* check_server */ false, no_key, deadline);
     }
-    rc = rc ? rc : query_and_check(server, &conn);
+    if (rc == 0)
+        rc = server->params->memory_only ? query_memory(server, &conn)
+                                         : query_and_check(server, &conn);
     jobq__redis_free_conn(&conn);
     if (rc == 0 || rc == JOBQ_ENOMEM || !address)
         return rc;
+    if (server->params->memory_only)
+        return 0;
     return REPORT(server, PROBLEM, "cluster", "check that the server is running and reachable",
                   "%s", jobq_error_message(jobq_error_last()));
 }
@@ -323,6 +354,8 @@ int jobq__redis_diagnose(void *handle, jobq_diagnose_params *params)
 
     if (params->eviction_only)
         return rc ? rc : query_eviction(store, params);
+    if (params->memory_only)
+        return rc ? rc : check_masters(store, params);
     rc = rc ? rc : check_schema(store, params);
     rc = rc ? rc : check_masters(store, params);
     if (rc == 0 && store->sentinel)
