@@ -29,8 +29,8 @@ KEEP_BEAT = "set jobqueue_beat=False and keep running `celery beat`"
 
 _MAX_PRIORITY = 9
 # Celery does not limit the size of a message, so allow 64 MiB. It does not keep failed tasks in its
-# broker, so delete them after 14 days.
-_STORE_DEFAULTS = {"max_payload": 64 << 20, "keep_dead": 14 * 86400}
+# broker, so delete them after a week.
+_STORE_DEFAULTS = {"max_payload": 64 << 20, "keep_dead": 7 * 86400}
 # Settings such as broker_user override parts of broker_url, so the URL alone would be wrong.
 _BROKER_SETTINGS = "user", "password", "port", "vhost", "transport"
 

@@ -113,6 +113,14 @@ def test_a_later_member_of_a_canvas_is_hidden_in_the_first(options):
     assert arguments(first) == {"customer": 1} and is_hidden(first)
 
 
+def test_a_failed_task_keeps_its_arguments_for_a_week(tester):  # rule F4
+    declared.delay(42)
+    with pytest.raises(ValueError):
+        tester.run_pending()
+    [job] = app.queue.jobs(state="dead")
+    assert (job.kept_until - job.died_at).total_seconds() == 7 * 86400
+
+
 def test_a_retry_stays_hidden_and_tagged(tester):
     give_up.apply_async([CARD], argsrepr="?", **TAGGED)
     with pytest.raises(celery.exceptions.MaxRetriesExceededError):
