@@ -63,8 +63,9 @@ return [
     // How long a completed job is kept in full. With 0, the dashboard still lists the summaries of recent jobs.
     'keep_done' => 0,
 
-    // How long the dashboard keeps a failed job, such as 7 * 86400. 0 keeps it until you retry or delete it.
-    'keep_dead' => 0,
+    // How long the dashboard keeps a failed job. With null, a job that failed_jobs can replace is kept for a week, and
+    // any other until you retry or delete it. Seconds apply to all failed and cancelled jobs, and 0 keeps them all.
+    'keep_dead' => null,
 
     // Whether the last lines that a job logs are stored with each attempt.
     'job_log' => true,

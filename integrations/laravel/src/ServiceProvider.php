@@ -39,6 +39,7 @@ use JobQueue\Laravel\Database\SchemaCommands;
 use JobQueue\Laravel\Database\SharedDatabase;
 use JobQueue\Laravel\Database\TransactionGuard;
 use JobQueue\Laravel\Failure\Batches;
+use JobQueue\Laravel\Failure\DeadJobExpiry;
 use JobQueue\Laravel\Failure\FailedJobTable;
 use JobQueue\Laravel\Fallback\Fallback;
 use JobQueue\Laravel\Monitoring\DashboardController;
@@ -133,6 +134,7 @@ final class ServiceProvider extends Base
     {
         $this->app->singleton(TransactionGuard::class);
         $this->app->make(TransactionGuard::class)->listen();
+        $this->app['events']->listen(Looping::class, (new DeadJobExpiry($this->app))(...));
 
         // A job with steps can also run on another driver, such as sync.
         $this->app['events']->listen(function (JobExceptionOccurred $event): void {

@@ -56,6 +56,22 @@ final class Connector implements ConnectorInterface
         );
     }
 
+    /** Opens another connection to the store, which closes with the object and has no deletion listener. */
+    public function openTemporary(#[\SensitiveParameter] array $config): \JobQueue\Queue
+    {
+        $dsn = $this->store->dsn($config);
+
+        return new \JobQueue\Queue($dsn, $this->nativeOptions($dsn, $config, isTemporary: true));
+    }
+
+    public static function setsKeepDead(#[\SensitiveParameter] array $config): bool
+    {
+        return isset($config['keep_dead']) ||
+            isset($config['options']['keep_dead']) ||
+            isset($config['options']['keepDead']) ||
+            preg_match('/[?&]keep_dead=/', $config['dsn'] ?? '');
+    }
+
     private function usesDatabaseServer(#[\SensitiveParameter] string $dsn, #[\SensitiveParameter] array $config): bool
     {
         return $this->store->databaseOf($config) !== null && Str::startsWith($dsn, ['postgresql:', 'mysql:']);
@@ -65,8 +81,11 @@ final class Connector implements ConnectorInterface
      * The defaults imitate Laravel's own drivers, which limit neither crashes nor payload size, keep no database
      * connection between requests, and wait 60 seconds for SQLite's write lock, as PDO does.
      */
-    private function nativeOptions(#[\SensitiveParameter] string $dsn, #[\SensitiveParameter] array $config): array
-    {
+    private function nativeOptions(
+        #[\SensitiveParameter] string $dsn,
+        #[\SensitiveParameter] array $config,
+        bool $isTemporary = false,
+    ): array {
         $options = Arr::whereNotNull($config['options'] ?? []);
         // JOBQUEUE_SCHEMA stays set when a test or JOBQUEUE_STORE selects a store that has no schemas.
         if (str_starts_with($dsn, 'sqlite:') || preg_match(Store::REDIS_LOCATION, $dsn)) {
@@ -78,7 +97,7 @@ final class Connector implements ConnectorInterface
         if (str_starts_with($dsn, 'sqlite:')) {
             $defaults['read_timeout'] = 60;
         }
-        if ($this->usesDatabaseServer($dsn, $config)) {
+        if ($isTemporary || $this->usesDatabaseServer($dsn, $config)) {
             $defaults['persistent'] = false;
         }
         if (is_string($queue) && $queue !== '') {

@@ -74,8 +74,8 @@ final class DeadJobActions
     }
 
     /**
-     * Requeues a job that the store still has, or deletes it if the caller has changed its queue or data. Returns false
-     * after such a deletion, so that the caller pushes the changed payload, and true if nothing is left to do.
+     * Requeues a job that the store still has, or deletes it if it has expired or the caller has changed its queue or
+     * data. Returns false if the job is gone, so that the caller pushes the payload, and true if nothing is left to do.
      */
     private function retryOrDeleteStored(JobInfo $info, array $fields, string $queue): bool
     {
@@ -86,15 +86,16 @@ final class DeadJobActions
         if ($info->state === State::Reserved) {
             throw new \ValueError("cannot retry job \"$id\": a worker has not finished it yet");
         }
-        if (self::needsReplacement($info, $fields, $queue)) {
+        $hasExpired = $info->keptUntil && $info->keptUntil <= new \DateTimeImmutable();
+        if ($hasExpired || self::needsReplacement($info, $fields, $queue)) {
             $wasDeleted = $this->delete($id);
 
             // If the job was no longer dead, someone else has dealt with it, and the caller must not push it again.
             return !$wasDeleted;
         }
-        $this->retry($info);
 
-        return true;
+        // The job may have expired since it was read.
+        return $this->retry($info) || $this->driver->native()->find($id);
     }
 
     /** Whether a retry has another queue or other data than the stored job, and a new job can take its place. */
@@ -109,11 +110,11 @@ final class DeadJobActions
     }
 
     /**
-     * Requeues a job if it is dead. As in Laravel, that includes a job of a cancelled batch (see Batches).
+     * Requeues a dead job, as in Laravel even one of a cancelled batch (see Batches). Returns false if there is none.
      *
      * @throws ActionIncomplete the store refuses, for example because a queued job has the same unique key
      */
-    private function retry(JobInfo $info): void
+    private function retry(JobInfo $info): bool
     {
         $native = $this->driver->native();
         $batchId = JobOptions::batchIdOf((string) Payload::envelopeOf($info));
@@ -122,7 +123,7 @@ final class DeadJobActions
             QueueInternals::refuseBatchRetries($native, $batchId, null);
         }
         try {
-            self::ifDead(fn() => $native->retry($info->id, state: State::Dead));
+            return self::ifDead(fn() => $native->retry($info->id, state: State::Dead));
         } finally {
             if ($isRefused) {
                 QueueInternals::refuseBatchRetries($native, $batchId, Batches::refusal($batchId));

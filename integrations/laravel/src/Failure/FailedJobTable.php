@@ -56,6 +56,16 @@ final class FailedJobTable extends DatabaseUuidFailedJobProvider
         return $this->resolver->connection($this->database)->getSchemaBuilder()->hasTable($this->table);
     }
 
+    /** Whether the row with this UUID exists, and records the failure of that dead job. */
+    public function hasRowOf(string $uuid, string $deadId): bool
+    {
+        $row = $this->getTable()
+            ->where('uuid', $uuid)
+            ->first(['payload']);
+
+        return $row && self::deadIdOf($row) === $deadId;
+    }
+
     /** Selects the row that a job has now, and not one that a later failure inserts with the same UUID. */
     public function currentRow(string $uuid): Builder
     {

@@ -1,0 +1,116 @@
+<?php
+
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Laravel\Failure;
+
+use Illuminate\Contracts\Foundation\Application;
+use Illuminate\Queue\Events\Looping;
+use JobQueue\ActionIncomplete;
+use JobQueue\JobInfo;
+use JobQueue\Laravel\Configuration\Connector;
+use JobQueue\Laravel\Configuration\Store;
+use JobQueue\Laravel\Payload\Payload;
+use JobQueue\NotFound;
+use JobQueue\Queue as Native;
+use JobQueue\State;
+
+/**
+ * Deletes a dead job after a week if its row in failed_jobs can replace it, unless `keep_dead` is set (rule F4).
+ *
+ * The store's own retention cannot do this. It is fixed when a job becomes dead, and Laravel writes the row only after
+ * that, or fails to.
+ *
+ * @internal
+ */
+final class DeadJobExpiry
+{
+    private const KEEP_SECONDS = 7 * 86400;
+    private const INTERVAL_SECONDS = 60;
+
+    /** A pass is limited, because its worker starts no job meanwhile. The next pass continues where it has ended. */
+    private const PAGES_PER_PASS = 40;
+    private const PAGE_SIZE = 25;
+
+    private int $nextPassAt = 0;
+
+    public function __construct(private readonly Application $app) {}
+
+    public function __invoke(Looping $event): void
+    {
+        if (time() < $this->nextPassAt) {
+            return;
+        }
+        $this->nextPassAt = time() + self::INTERVAL_SECONDS;
+
+        $config = $this->app['config']["queue.connections.$event->connectionName"];
+        if ($this->appliesTo($config ?? [])) {
+            rescue(fn() => $this->runPassIfDue($config, "jobqueue:expiry:$event->connectionName"));
+        }
+    }
+
+    /** Runs a pass if none of the connection's workers has done so in this interval. */
+    private function runPassIfDue(#[\SensitiveParameter] array $config, string $key): void
+    {
+        // A child of jobqueue:work would otherwise keep a connection that it does not need for its jobs.
+        $openStore = fn() => $this->app->make(Connector::class)->openTemporary($config);
+        // With SQLite, looking takes no server's connection, but writing to the cache may lock the application's file.
+        $isSqlite = str_starts_with($this->app->make(Store::class)->dsn($config), 'sqlite:');
+        if ($isSqlite && !self::oldJobs($openStore(), cursor: null)) {
+            return;
+        }
+        // The worker itself reports an outage of the cache.
+        if (rescue(fn() => $this->app['cache']->add($key, true, self::INTERVAL_SECONDS), report: false)) {
+            $this->runPass($openStore(), "$key:cursor");
+        }
+    }
+
+    private function appliesTo(#[\SensitiveParameter] array $config): bool
+    {
+        return ($config['driver'] ?? null) === 'jobqueue' &&
+            extension_loaded('jobqueue') &&
+            !$this->app->runningUnitTests() &&
+            !Connector::setsKeepDead($config) &&
+            $this->app['queue.failer'] instanceof FailedJobTable;
+    }
+
+    private function runPass(Native $store, string $cursorKey): void
+    {
+        $cursor = $this->app['cache']->pull($cursorKey);
+        for ($page = 0; $page < self::PAGES_PER_PASS; $page++) {
+            $jobs = self::oldJobs($store, $cursor);
+            if (!$jobs || !$this->app['queue.failer']->hasTable()) {
+                return;
+            }
+            try {
+                $ids = array_column(array_filter($jobs, fn($job) => $this->isReplaceable($store, $job)), 'id');
+                if ($ids) {
+                    $store->delete($ids, state: State::Dead);
+                }
+            } catch (NotFound | ActionIncomplete) {
+                // Someone has just retried or deleted one of the jobs. A later pass finds any that are left.
+            }
+            $cursor = last($jobs)->cursor;
+        }
+        $this->app['cache']->put($cursorKey, $cursor, self::KEEP_SECONDS);
+    }
+
+    /** @return list<JobInfo> without cancelled jobs */
+    private static function oldJobs(Native $store, ?string $cursor): array
+    {
+        return $store->jobs(state: State::Dead, limit: self::PAGE_SIZE, after: $cursor, olderThan: self::KEEP_SECONDS);
+    }
+
+    /** A row has neither the link to a parent job (flowId), nor the stored steps and signals. */
+    private function isReplaceable(Native $store, JobInfo $job): bool
+    {
+        $uuid = json_decode(Payload::envelopeOf($job) ?? '', true)['uuid'] ?? null;
+
+        return $job->keptUntil === null &&
+            $job->flowId === null &&
+            is_string($uuid) &&
+            $this->app['queue.failer']->hasRowOf($uuid, $job->id) &&
+            !$store->steps($job->id);
+    }
+}
