@@ -139,18 +139,22 @@ class Application:
         dsn = f"sqlite:{self.storage}/app.db"
         if database != "sqlite":
             dsn = self.create_database(database)
-            self.configure(
-                {
-                    "database.default": "server",
-                    "database.connections.server": {"url": dsn, "prefix": ""},
-                    "queue.failed.database": "server",
-                    "queue.batching.database": "server",
-                }
-            )
+            self.use_server(dsn)
         self.configure({"queue.connections.tested.dsn": dsn})
         if database != "sqlite":
             self.artisan("migrate")
         return dsn
+
+    def use_server(self, url):
+        """Keeps the application's own tables in the database with this URL."""
+        self.configure(
+            {
+                "database.default": "server",
+                "database.connections.server": {"url": url, "prefix": ""},
+                "queue.failed.database": "server",
+                "queue.batching.database": "server",
+            }
+        )
 
     def redeliver_soon(self):
         self.configure({"queue.connections.tested.retry_after": 3})

@@ -38,7 +38,7 @@ class Project:
         self.app = Celery(**self.settings)
         self.queue = self.app.queue
 
-    def start(self, *command):
+    def start(self, *command, stdout=subprocess.PIPE):
         path = f"{FIXTURES}:{os.environ['PYTHONPATH']}"
         return subprocess.Popen(
             [sys.executable, "-m", *command],
@@ -50,7 +50,7 @@ class Project:
                 "PYTHONPATH": path,
                 "PWD": str(self.directory),
             },
-            stdout=subprocess.PIPE,
+            stdout=stdout,
             stderr=subprocess.STDOUT,
             text=True,
         )
