@@ -180,3 +180,14 @@ def test_a_job_expires_in_the_applications_database_server(app):
     run_on_server(url, "UPDATE jobqueue.jobqueue_job SET died_at = died_at - 8 * 86400000")
     run(app, "Cache::forget('jobqueue:expiry:tested');")
     assert (dead_jobs(app), app.php("echo DB::table('failed_jobs')->count();")) == (0, "1")
+
+
+def test_pruning_makes_no_store_call_for_each_expired_job(app):
+    run(app, f"Queue::bulk(array_fill(0, 100, job('a', {FLAKY})));")
+    empty_store = app.create_database("postgres")
+    app.configure(
+        {f"{CONNECTION}.dsn": empty_store, "database.connections.store": {"url": empty_store}}
+    )
+    assert "100 entries deleted" in app.artisan("queue:prune-failed", "--hours=-1")
+    calls = "SELECT xact_commit FROM pg_stat_database WHERE datname = current_database()"
+    assert int(app.php(f"echo DB::connection('store')->scalar('{calls}');")) < 100

@@ -143,6 +143,23 @@ final class DeadJobActions
         return self::ifDead(fn() => $this->driver->withoutDeletionListener($delete));
     }
 
+    /**
+     * Returns those of the ids that belong to dead or cancelled jobs, with their keys.
+     *
+     * @param array<string> $ids
+     */
+    public function filterDead(array $ids): array
+    {
+        $dead = [];
+        $cursor = null;
+        while ($jobs = $this->driver->native()->jobs(state: State::Dead, reason: 'any', after: $cursor)) {
+            $dead += array_flip(array_column($jobs, 'id'));
+            $cursor = last($jobs)->cursor;
+        }
+
+        return array_filter($ids, static fn(string $id) => isset($dead[$id]));
+    }
+
     /** Runs an action on one dead job, and returns false if there is no such job. */
     private static function ifDead(\Closure $action): bool
     {

@@ -127,8 +127,18 @@ final class FailedJobTable extends DatabaseUuidFailedJobProvider
                 $deadIds[$row->connection][$row->uuid] = $deadId;
             }
         }
+        // Most old rows have outlived their jobs, and asking the store about each of them would take long.
+        foreach ($deadIds as $connection => $ids) {
+            $deadIds[$connection] = rescue(fn() => $this->actionsOf((string) $connection)?->filterDead($ids)) ?? [];
+        }
 
         return $deadIds;
+    }
+
+    private function actionsOf(string $connection): ?DeadJobActions
+    {
+        // The row's connection may have been removed from `replaces` since the failure.
+        return (Queue::of($this->app, $connection) ?? Queue::of($this->app, Settings::CONNECTION))?->deadJobActions();
     }
 
     private function restoreRows(array $rows): void
@@ -167,11 +177,9 @@ final class FailedJobTable extends DatabaseUuidFailedJobProvider
     {
         $refusals = [];
         $forgetEach = function () use ($connection, $ids, $dryRun, &$refusals): void {
-            // The row's connection may have been removed from `replaces` since the failure.
-            $driver = Queue::of($this->app, $connection) ?? Queue::of($this->app, Settings::CONNECTION);
             foreach ($ids as $key => $id) {
                 try {
-                    $driver?->deadJobActions()->delete($id, $dryRun);
+                    $this->actionsOf($connection)?->delete($id, $dryRun);
                 } catch (ActionIncomplete $e) {
                     $refusals[$key] = $e;
                 }
