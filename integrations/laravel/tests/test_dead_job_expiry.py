@@ -134,13 +134,13 @@ def test_a_job_without_a_row_stays(app, boot):
 def test_the_next_pass_continues_behind_the_jobs_that_stay(app):
     run(app, DISPATCH)
     app.php(
-        f"""{STORE}->pushMany(array_fill(0, 1000, ['native', null, 'queue' => 'other']));
+        f"""{STORE}->pushMany(array_fill(0, 100, ['native', null, 'queue' => 'other']));
         while ($job = {STORE}->reserve('other')) $job->fail('no');"""
     )
     work_later(app)
-    assert dead_jobs(app) == 1001
+    assert dead_jobs(app) == 101
     work_later(app, 0)
-    assert dead_jobs(app) == 1000
+    assert dead_jobs(app) == 100
 
 
 @pytest.mark.parametrize("setting", ["keep_dead", "options.keepDead"])

@@ -27,11 +27,14 @@ use JobQueue\State;
 final class DeadJobExpiry
 {
     private const KEEP_SECONDS = 7 * 86400;
-    private const INTERVAL_SECONDS = 60;
 
-    /** A pass is limited, because its worker starts no job meanwhile. The next pass continues where it has ended. */
-    private const PAGES_PER_PASS = 40;
+    /** A pass is short, because its worker starts no job meanwhile. The next pass continues where it has ended. */
+    private const PAGES_PER_PASS = 4;
     private const PAGE_SIZE = 25;
+    private const PASS_INTERVAL_SECONDS = 10;
+
+    /** The pause after a pass that has reached the last job, or has failed. */
+    private const SCAN_INTERVAL_SECONDS = 3600;
 
     private int $nextPassAt = 0;
 
@@ -42,7 +45,7 @@ final class DeadJobExpiry
         if (time() < $this->nextPassAt) {
             return;
         }
-        $this->nextPassAt = time() + self::INTERVAL_SECONDS;
+        $this->nextPassAt = time() + self::PASS_INTERVAL_SECONDS;
 
         $config = $this->app['config']["queue.connections.$event->connectionName"];
         if ($this->appliesTo($config ?? [])) {
@@ -50,7 +53,7 @@ final class DeadJobExpiry
         }
     }
 
-    /** Runs a pass if none of the connection's workers has done so in this interval. */
+    /** The cache has $key until the next pass is due, so that only one of the connection's workers runs it. */
     private function runPassIfDue(#[\SensitiveParameter] array $config, string $key): void
     {
         // A child of jobqueue:work would otherwise keep a connection that it does not need for its jobs.
@@ -61,8 +64,8 @@ final class DeadJobExpiry
             return;
         }
         // The worker itself reports an outage of the cache.
-        if (rescue(fn() => $this->app['cache']->add($key, true, self::INTERVAL_SECONDS), report: false)) {
-            $this->runPass($openStore(), "$key:cursor");
+        if (rescue(fn() => $this->app['cache']->add($key, true, self::SCAN_INTERVAL_SECONDS), report: false)) {
+            $this->runPass($openStore(), $key);
         }
     }
 
@@ -75,9 +78,9 @@ final class DeadJobExpiry
             $this->app['queue.failer'] instanceof FailedJobTable;
     }
 
-    private function runPass(Native $store, string $cursorKey): void
+    private function runPass(Native $store, string $key): void
     {
-        $cursor = $this->app['cache']->pull($cursorKey);
+        $cursor = $this->app['cache']->pull("$key:cursor");
         for ($page = 0; $page < self::PAGES_PER_PASS; $page++) {
             $jobs = self::oldJobs($store, $cursor);
             if (!$jobs || !$this->app['queue.failer']->hasTable()) {
@@ -93,7 +96,8 @@ final class DeadJobExpiry
             }
             $cursor = last($jobs)->cursor;
         }
-        $this->app['cache']->put($cursorKey, $cursor, self::KEEP_SECONDS);
+        $this->app['cache']->put("$key:cursor", $cursor, self::KEEP_SECONDS);
+        $this->app['cache']->put($key, true, self::PASS_INTERVAL_SECONDS);
     }
 
     /** @return list<JobInfo> without cancelled jobs */
