@@ -353,7 +353,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
 
     /**
      * Pushes through the application's connection if that is the store's database. Like Laravel's queries, a push
-     * outside a transaction is repeated once if the connection was lost.
+     * outside Laravel's transactions is repeated once if the connection was lost.
      *
      * @param \Closure(Native|TracedQueue, bool): mixed $push receives the object to push with, and whether this is the
      *     repetition
@@ -372,11 +372,10 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         if (!$connection) {
             return $push($producer, false);
         }
-        $inTransaction = SharedDatabase::isInTransaction($connection);
         try {
             return $push($this->viewOf($producer, $connection->getPdo()), false);
         } catch (\PDOException $e) {
-            if ($inTransaction || !$this->causedByLostConnection($e)) {
+            if ($connection->transactionLevel() > 0 || !$this->causedByLostConnection($e)) {
                 throw $e;
             }
             $connection->reconnect();

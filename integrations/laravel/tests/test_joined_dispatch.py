@@ -211,3 +211,19 @@ def test_a_first_dispatch_after_use_is_refused(pool):  # rule B14
         record(rescue(fn () => Queue::push(job('lost')), fn ($e) => $e->getMessage(), report: false));"""
     )
     assert f"cannot push through a connection to the database {other}" in pool.notes()[0]
+
+
+@pytest.mark.parametrize("worker", [STOCK, POOL])
+def test_a_dispatch_reconnects_after_a_transaction_has_lost_its_connection(make_app, worker):
+    """MySQL's PDO object still reports that transaction as open."""
+    with make_app(worker) as app:
+        share(app, "mariadb", "store")
+        app.php(
+            r"""rescue(fn () => DB::transaction(function () {
+                Fixtures\StepsJob::killSession();
+                DB::select('SELECT 1');
+            }), report: false);
+            dispatch(job('next'));"""
+        )
+        app.work()
+        assert app.notes() == ["next 1"]
