@@ -191,7 +191,7 @@ final class Sender
 
     private function createView(Connection $db): Queue
     {
-        $query = static fn(string $sql, array $parameters) => StoreConnections::query($db, $sql, $parameters);
+        $query = static fn(string $sql, array $values) => StoreConnections::query($db, $sql, array_values($values));
         if ($this->connectionName !== null) {
             QueueInternals::setSourceConnection($this->store, $query);
         }
