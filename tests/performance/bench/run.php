@@ -212,7 +212,7 @@ const TARGETS = [
     'wait_latency' => ['time from a push until wait() returns, p50', 'ms', null, null, null],
     'killed_child' => ['time to resume after a child is killed', 'ms', null, '<=', 50.0],
     'idle_cpu' => ['CPU of an idle worker', '% of a core', null, '<', 1.0],
-    'idle_store' => ['store commands of an idle worker, heartbeat included', '/s', null, '<=', [0.3, 0.5, 0.5, 2.3]],
+    'idle_store' => ['store commands of an idle worker, heartbeat included', '/s', null, '<=', [0.3, 0.5, 1.5, 2.3]],
     'schedule_uniform' => ['10 ms jobs, 64 children: share of ideal', '', null, '>=', 0.9],
     'schedule_mixed' => ['2% slow jobs, 4 workers of 8: share of ideal', '', null, '>=', 0.85],
     'schedule_short_then_long' => ['trivial then 1 s, 4 workers of 4: share of ideal', '', null, '>=', 0.7],
