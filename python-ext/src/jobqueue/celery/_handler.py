@@ -77,7 +77,7 @@ class TaskHandler:
             self.app.queue.cancel(job.id)
             job.release()
         elif request.expires and request.revoked():  # Celery revokes a task that has expired
-            job.fail(f"the task expired at {request.expires}", undo=False)
+            job.log(f"The task did not run. It expired at {request.expires}.")
         else:
             self._execute(job, request)
 
@@ -153,6 +153,8 @@ class TaskHandler:
         if run.retry_at is not None:
             # retry() in the same queue: the job is released, and runs again at retry_at.
             run.retry_if_requested(raised)
+        elif not is_retry and self.task.throws and isinstance(cause, self.task.throws):
+            job.log(f"The task raised {type(cause).__name__}, which it lists in throws.")
         elif not is_retry:
             job.fail(cause, undo=False)
         elif is_retry_after_error:

@@ -419,12 +419,9 @@ def test_revoking_a_running_task_stops_its_retry(project, countdown):
 
 
 @pytest.mark.parametrize("task", ["note", "hourly", "note_after_retry"])
-@pytest.mark.parametrize("cause", ["revoked", "expired"])
-def test_a_revoked_or_expired_task_runs_when_its_job_is_retried(project, task, cause):
-    expires = 0.001 if cause == "expired" else None
-    result = project.app.send_task(task, ["ran"], task_id="chosen", expires=expires)
-    if cause == "revoked":
-        result.revoke()
+@pytest.mark.parametrize("expires", [None, 0.001])
+def test_retrying_a_job_ends_its_revocation_and_its_expiry(project, task, expires):
+    project.app.send_task(task, ["ran"], task_id="chosen", expires=expires).revoke()
     project.run_until(lambda: project.queue.jobs(state="dead", reason="any"), *WORK)
     project.settings["task_annotations"] = {"hourly": {"rate_limit": "100/s"}}
     project.queue.remove_limit("celery", "task:hourly")

@@ -58,10 +58,9 @@ def test_a_rerun_has_all_retries_and_keeps_its_edit(app):
 
 
 @pytest.mark.parametrize("expires", [-1, None])
-def test_an_expired_or_revoked_task_can_be_rerun(app, expires):
+def test_a_revoked_task_can_be_rerun_even_after_its_expiry(app, expires):
     old = app.invoice.apply_async([1], expires=expires, task_id="known")
-    if not expires:
-        old.revoke()
+    old.revoke()
     work(app)
     new = cli("rerun", old.id)
     work(app)
