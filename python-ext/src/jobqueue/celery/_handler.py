@@ -10,8 +10,8 @@ CeleryWorker registers a TaskHandler for each task. For each job, it does this:
    the result, and publishes a retry or the next tasks of a canvas.
 4. It completes, retries or fails the job, according to what the tracer returned.
 
-If the tracer does not finish, for example after a crash, the failure hook reports the task's
-end.
+If the tracer does not finish, for example after a crash, or cannot store the result, the failure
+hook reports the task's end.
 """
 from __future__ import annotations
 
@@ -26,15 +26,22 @@ from celery import signals, states
 from celery.app import trace
 from celery.app.task import Context
 from celery.backends.base import DisabledBackend
-from celery.exceptions import SoftTimeLimitExceeded, TimeLimitExceeded, WorkerLostError
+from celery.exceptions import (
+    BackendStoreError,
+    SoftTimeLimitExceeded,
+    TimeLimitExceeded,
+    WorkerLostError,
+)
 from celery.result import denied_join_result
+from celery.worker.state import task_ready
 from kombu.serialization import prepare_accept_content
 from kombu.utils.imports import symbol_by_name
 
 from .._core import Job
-from .._util.reporting import log, record_error
+from .._util.reporting import class_name, log, record_error
 from ..errors import NotRetryable
 from ..records import JobInfo
+from ._backend import ResultNotStored, retry_writes, wait_for_backend
 from ._call import HIDDEN, Call
 from ._interruption import Interrupted, interrupt, soft_limit
 from ._masking import BackendMasking, mask_values
@@ -59,6 +66,7 @@ class TaskHandler:
 
     def run(self, job: Job, payload: Any) -> None:
         """The job's handler. Returning completes the job, unless it was released or failed."""
+        self._prepare_backend()
         request = self._build_request(job)
         if HIDDEN in request.request_dict:  # the caller hid the arguments with argsrepr
             mask_values(job, [request.args, request.kwargs])
@@ -98,6 +106,12 @@ class TaskHandler:
             except asyncio.CancelledError as error:
                 # The tracer lets this through, so it ends a process of Celery's pool.
                 raise SystemExit(repr(error)) from error
+
+        # The tracer calls an error "internal" if it was raised outside the task's body.
+        has_internal_error = failure and failure.state == states.FAILURE and result.internal
+        if has_internal_error and run.has_last_write_failed and run.retry_at is None:
+            _fail_without_result(job, request, failure.retval)
+            return
 
         # Despite its name, Celery's pool also calls on_success() for a task that has raised.
         has_failed = 1 if failure else 0
@@ -162,6 +176,11 @@ class TaskHandler:
             # count its error.
             record_error(job, cause)
 
+    def _prepare_backend(self) -> None:
+        """Each thread has its own backend. A test that runs single tasks should not wait for it."""
+        if self.worker._node:
+            retry_writes(self.task.backend)
+
     def _build_request(self, job: Job | JobInfo) -> Any:
         try:
             message = Message(job, self.task, accept=self.accept)
@@ -205,14 +224,28 @@ class TaskHandler:
     def failed(self, info: JobInfo, error: BaseException | None) -> None:
         if _is_already_reported(info):
             return
+        self._prepare_backend()
         _report_failure(self.task, self._build_request(info), info, error)
 
 
 # ---- reporting a task that could not finish ----------------------------------------------------
 
 
+def _fail_without_result(job: Job, request: Any, cause: BaseException) -> None:
+    message = f"cannot store the result: {class_name(type(cause))}: {cause}"
+    log.error("Task %s[%s]: %s", request.name, request.id, message)
+    task_ready(request)  # in place of on_failure(), which the failure hook calls
+    job.fail(ResultNotStored(message), undo=False)
+
+
+def _lacks_result(info: JobInfo) -> bool:
+    return _last_attempt(info).get("class") == class_name(ResultNotStored)
+
+
 def _is_already_reported(info: JobInfo) -> bool:
-    """Whether the job failed inside its handler, which leaves nothing to tell Celery."""
+    """Whether the tracer has stored the task's failure, which leaves nothing to tell Celery."""
+    if _lacks_result(info):
+        return False
     if info.reason == "cancelled":
         # A task that is revoked while it runs may still fail by itself.
         return _last_attempt(info).get("outcome") == "failed"
@@ -220,7 +253,7 @@ def _is_already_reported(info: JobInfo) -> bool:
 
 
 def _report_failure(task: Any, request: Any, info: JobInfo, error: BaseException | None) -> None:
-    """Tells Celery about a task that was revoked, reached its hard time limit or lost its process.
+    """Tells Celery about a task that was revoked, timed out, or lost its process or its result.
 
     Such a task cannot store its own result or send its signals. In plain Celery, the worker's
     main process does that.
@@ -233,7 +266,9 @@ def _report_failure(task: Any, request: Any, info: JobInfo, error: BaseException
         _report_revoked(task, request, terminated=has_run and was_ended)
         return
 
-    if info.reason == "timed_out":
+    if _lacks_result(info):
+        cause = BackendStoreError(attempt.get("message"), state=states.FAILURE, task_id=request.id)
+    elif info.reason == "timed_out":
         requested_limit, _ = request.time_limits
         # Without a limit of the call or the task, the worker's --timeout has ended the attempt.
         elapsed = round((attempt["ended"] - attempt["started"]).total_seconds(), 1)
@@ -257,7 +292,8 @@ def _report_failure(task: Any, request: Any, info: JobInfo, error: BaseException
 def _has_succeeded(task: Any, request: Any) -> bool:
     """A worker can be lost after a task's end, but before the store has learned of it."""
     has_backend = not isinstance(task.backend, DisabledBackend)
-    return has_backend and bool(task.AsyncResult(request.id).successful())
+    is_successful = task.AsyncResult(request.id).successful
+    return has_backend and bool(wait_for_backend(task.backend, is_successful))
 
 
 def _report_revoked(task: Any, request: Any, terminated: bool) -> None:

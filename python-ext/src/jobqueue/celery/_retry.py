@@ -31,6 +31,7 @@ class TaskRun:
         self.job, self.headers = job, headers
         # The Unix time at which the retry is due, 0 for at once, or None if there is no retry.
         self.retry_at: float | None = None
+        self.has_last_write_failed = False  # to the result backend
         # The exception in whose `except` block the task called retry().
         self._handled_error: BaseException | None = None
 

@@ -1,0 +1,115 @@
+# SPDX-License-Identifier: MIT
+"""What a task's end leaves in the store and in the result backend (rule D11)."""
+import sys
+from contextlib import contextmanager, suppress
+from pathlib import Path
+
+import pytest
+import redis
+from celery import chord
+from jobqueue.celery import Celery
+
+sys.path.append(str(Path(__file__).resolve().parent))
+from test_celery_adapter import Project, without_default_store  # noqa: E402, F401
+from test_celery_deployment import redis_process, running, wait_until  # noqa: E402
+
+WORKER = "celery", "-Aoutcomes", "worker", "--concurrency=2", "--logfile=log"
+
+
+@pytest.fixture
+def project(tmp_path, monkeypatch):
+    monkeypatch.setenv("LIBRARY", "jobqueue.celery")
+    return Project(tmp_path)
+
+
+def local_redis_url(project):
+    return f"redis+socket://{project.directory}/s"
+
+
+@contextmanager
+def local_redis(project):
+    """Runs a server at local_redis_url(), which keeps its data for the next one."""
+    path = project.directory / "s"
+
+    def answers():
+        with suppress(redis.ConnectionError):
+            return client.ping()
+
+    with redis_process(project, f"port 0\nunixsocket {path}\nappendonly yes\nappendfsync always"):
+        client = redis.from_url(f"unix://{path}")
+        wait_until(answers)
+        yield client
+
+
+def read_log(project):
+    return (project.directory / "log").read_text()
+
+
+@pytest.mark.parametrize(
+    "task, expires, state, signal, dead",
+    [
+        ("fail", 0.001, "REVOKED", "revoked", 0),
+        ("fail_as_expected", None, "FAILURE", "KeyError", 0),
+        ("fail", None, "FAILURE", "ValueError", 1),
+    ],
+)
+def test_only_an_unexpected_end_leaves_a_dead_job(project, task, expires, state, signal, dead):
+    project.settings["jobqueue_worker"] = {"stop_when_empty": True}
+    result = project.app.send_task(task, expires=expires)
+    project.run(*WORKER)
+    assert (result.state, project.ledger()) == (state, [signal])
+    assert len(project.queue.jobs(state="dead", reason="any")) == dead
+
+
+def end_chord_member(project, **options):
+    """Lets a chord's only member end while Redis is down. Returns its id and the callback's."""
+    with local_redis(project), Celery(**project.settings) as app:
+        member = app.signature("wait_for_gate", task_id="member", **options)
+        chord([member], app.signature("total", task_id="callback"), app=app).delay()
+        app.backend.result_consumer.stop()
+        wait_until(project.ledger)
+    (project.directory / "gate").touch()
+    return "member", "callback"
+
+
+def wait_for_state(project, id):
+    backend = Celery(**project.settings).backend
+    wait_until(lambda: backend.get_state(id) != "PENDING")
+    return backend.get_state(id)
+
+
+@pytest.mark.parametrize("pool, ignore_result", [("prefork", False), ("prefork", True), ("threads", False)])
+def test_a_result_waits_for_a_restart_of_the_backend(project, pool, ignore_result):
+    project.settings["backend"] = local_redis_url(project)
+    with running(project, *WORKER, f"--pool={pool}"):
+        _, callback = end_chord_member(project, ignore_result=ignore_result)
+        wait_until(lambda: "ConnectionError" in read_log(project))
+        with local_redis(project):
+            assert wait_for_state(project, callback) == "SUCCESS"
+    assert project.ledger() == ["started"]
+    assert not project.queue.jobs(state="dead")
+
+
+@pytest.mark.parametrize("acks_late", [False, True])
+def test_a_result_that_waits_too_long_is_reported_as_a_failure(project, acks_late):
+    url = local_redis_url(project)
+    project.settings |= {"broker": url, "backend": url, "result_backend_max_retries": 1}
+    project.settings |= {"task_acks_late": acks_late, "task_reject_on_worker_lost": True}
+    with running(project, *WORKER) as worker:
+        ids = end_chord_member(project)
+        wait_until(lambda: "cannot store the result" in read_log(project))
+        with local_redis(project):
+            assert [wait_for_state(project, id) for id in ids] == ["FAILURE", "FAILURE"]
+            worker.terminate()
+            worker.wait(90)
+    assert project.ledger() == ["started", "BackendStoreError"]
+
+
+def test_the_report_of_a_time_limit_waits_for_the_backend(project):
+    project.settings["backend"] = local_redis_url(project)
+    result = project.app.send_task("wait_for_gate", time_limit=0.2)
+    with running(project, *WORKER):
+        wait_until(project.ledger)
+        wait_until(lambda: "waiting for the result backend" in read_log(project))
+        with local_redis(project):
+            assert wait_for_state(project, result.id) == "FAILURE"
