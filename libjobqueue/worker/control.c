@@ -210,6 +210,22 @@ const char *jobq_worker_name(const jobq_worker *worker)
     return worker->run_conf ? worker->run_conf->s.name : NULL;
 }
 
+int64_t jobq_worker_jobs_running(const jobq_worker *worker)
+{
+    int64_t count = 0;
+
+    if (worker->role == JOBQ_ROLE_CHILD || worker->role == JOBQ_ROLE_INLINE ||
+        !worker->shared.control_block)
+        return -1;
+    for (uint32_t i = 0; i < worker->shared.control_block->slot_count; i++) {
+        const jobq__slot *slot = jobq__slot_at(&worker->shared, i);
+
+        if (atomic_load(&slot->state) == JOBQ__SLOT_LIVE)
+            count += jobq__slot_running(slot);
+    }
+    return count;
+}
+
 int64_t jobq_worker_jobs_run(const jobq_worker *worker)
 {
     return worker->shared.control_block ? atomic_load(&worker->shared.control_block->jobs_run) : 0;

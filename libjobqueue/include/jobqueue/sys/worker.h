@@ -287,6 +287,11 @@ JOBQ_API void jobq_worker_fatal(jobq_worker *worker, const char *text, size_t n)
 JOBQ_API const char *jobq_worker_stop_reason(const jobq_worker *worker);
 JOBQ_API int64_t jobq_worker_jobs_run(const jobq_worker *worker);
 
+/* Returns how many jobs and failure hooks the children are running. Call it from the hook
+ * master_timer, where jobq_worker_jobs_run counts the jobs that have ended. Returns -1 in a process
+ * that is not a pool's master. @since 0.1 */
+JOBQ_API int64_t jobq_worker_jobs_running(const jobq_worker *worker);
+
 /* Returns how often this Unix signal has asked the current or last run to stop. The master calls
  * the hook master_timer whenever a count has risen. @since 0.1 */
 JOBQ_API int jobq_worker_count_stop_signals(const jobq_worker *worker, int signal_number);

@@ -318,6 +318,16 @@ static PyObject *worker_count_stop_signals(core_worker *self, PyObject *args)
     return PyLong_FromLong(jobq_worker_count_stop_signals(self->worker, number));
 }
 
+/* Returns (running, ended) in a pool's master, and otherwise None. */
+static PyObject *worker_count_pool_jobs(core_worker *self, PyObject *Py_UNUSED(args))
+{
+    const long long running = jobq_worker_jobs_running(self->worker);
+    if (running < 0) {
+        Py_RETURN_NONE;
+    }
+    return Py_BuildValue("LL", running, (long long)jobq_worker_jobs_run(self->worker));
+}
+
 static PyObject *worker_is_replaced(core_worker *self, PyObject *Py_UNUSED(args))
 {
     return PyBool_FromLong(jobq_worker_is_replaced(self->worker));
@@ -406,6 +416,7 @@ static PyMethodDef methods[] = {
     {"counters", METHOD(worker_counters), METH_NOARGS, NULL},
     {"stop_summary", METHOD(worker_stop_summary), METH_NOARGS, NULL},
     {"count_stop_signals", METHOD(worker_count_stop_signals), METH_VARARGS, NULL},
+    {"count_pool_jobs", METHOD(worker_count_pool_jobs), METH_NOARGS, NULL},
     {"is_replaced", METHOD(worker_is_replaced), METH_NOARGS, NULL},
     {"name", METHOD(worker_name), METH_NOARGS, NULL},
     {"needs_restart", METHOD(worker_needs_restart), METH_NOARGS, NULL},
