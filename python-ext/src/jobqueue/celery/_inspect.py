@@ -13,6 +13,7 @@ Celery's lists correspond to the states of jobs as follows:
 """
 from __future__ import annotations
 
+import json
 import os
 import time
 from collections import Counter
@@ -29,10 +30,12 @@ from kombu.utils.functional import maybe_list
 
 from ..records import JobInfo
 from ._message import Message, read_envelope
-from ._revocation import job_ids
+from ._revocation import MARKERS, job_ids
 from ._settings import node_name
 
-COMMANDS = "ping active reserved scheduled query_task registered active_queues stats".split()
+COMMANDS = (
+    "ping active reserved scheduled revoked query_task registered active_queues conf stats".split()
+)
 _PAGE_SIZE = 200
 _TIMER_PRIORITY = 6  # Celery reports the priority of its timer's entry, not that of the task
 
@@ -95,6 +98,9 @@ class Inspection:
             for job in filter(_is_celery_task, self._jobs(queue, "delayed"))
         ]
 
+    def revoked(self, node: str, **_: Any) -> Any:
+        return self._revoked_ids
+
     def query_task(self, node: str, ids: Any = (), **_: Any) -> Any:
         lists = {"reserved": self.reserved(node), "active": self.active(node)}
         return {
@@ -126,6 +132,12 @@ class Inspection:
         declared = self.app.amqp.queues
         queues = [declared.get(name) or declared.new_missing(name) for name in self._queues(node)]
         return [queue.as_dict(recurse=True) for queue in queues]
+
+    def conf(self, node: str, with_defaults: bool = False, **_: Any) -> Any:
+        """Returns the calling process's settings. Celery would not mask the password of a DSN."""
+        table = self.app.conf.table(with_defaults=with_defaults)
+        shown = {key: value for key, value in table.items() if not key.lower().endswith("dsn")}
+        return json.loads(json.dumps(shown, skipkeys=True, default=repr))
 
     def stats(self, node: str, **_: Any) -> Any:
         """Fields that jobqueue does not measure, such as clock and rusage, have placeholders."""
@@ -179,6 +191,11 @@ class Inspection:
     @cached_property
     def _held_jobs(self) -> list[JobInfo]:
         return list(self._jobs(None, "reserved"))
+
+    @cached_property
+    def _revoked_ids(self) -> list[str]:
+        markers = (marker.id.rpartition(":") for marker in self._jobs(MARKERS, "done"))
+        return [task_id for task_id, _, kind in markers if kind == "revoked"]
 
     def _is_caller(self, job: JobInfo) -> bool:
         """Whether this is the job of the task that is calling inspect()."""
