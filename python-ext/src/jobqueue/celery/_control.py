@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: MIT
 # mypy: disable-error-code="import", allow-subclassing-any
-"""Celery's remote control (app.control), without messages to the workers.
+"""Celery's remote control (app.control).
 
 The calling process reads or writes the store, and composes the replies that Celery's workers
-would have sent.
+would have sent. Only the commands about events go to the workers, through a Redis broker.
 """
 from __future__ import annotations
 
@@ -16,12 +16,17 @@ from celery import VERSION
 from celery.app import control
 from kombu.exceptions import OperationalError
 from kombu.matcher import match
+from kombu.pidbox import Mailbox
 from kombu.utils.functional import maybe_list
 
 from ..errors import NotFound, StoreError
 from . import _inspect, _revocation
+from ._broker_connection import broker_connection
+from ._settings import EVENTS, has_redis_broker
 
-_COMMANDS = "revoke", "terminate", "shutdown", *_inspect.COMMANDS
+STORE_COMMANDS = "revoke", "terminate", "shutdown", *_inspect.COMMANDS
+# Every monitor asks for a "heartbeat" when it starts. Workers just send their next regular one.
+_EVENT_COMMANDS = "enable_events", "disable_events", "heartbeat"
 
 
 def _signal_number(signal: Any) -> int:
@@ -53,10 +58,12 @@ class Control(control.Control):
         """
         if fixture_app := self.app._fixture_app:
             return fixture_app.control.broadcast(command, arguments, destination, *args, **options)
-        if command not in _COMMANDS:
+        if command in _EVENT_COMMANDS:
+            return self._send_to_workers(command, destination, options)
+        if command not in STORE_COMMANDS:
             raise NotImplementedError(
                 f'jobqueue does not support Celery\'s remote control command "{command}", only '
-                f"{', '.join(_COMMANDS)}; see `jobqueue help` for others"
+                f"{', '.join(STORE_COMMANDS + _EVENT_COMMANDS)}; see `jobqueue help` for others"
             )
         arguments = {**options, **(arguments or {})}
         try:
@@ -71,7 +78,7 @@ class Control(control.Control):
                 answer = partial(_shut_down, inspection)
             else:
                 answer = _revocation_reply
-            nodes = _select_nodes(sorted(inspection.nodes), destination, **options)
+            nodes = select_nodes(sorted(inspection.nodes), destination, **options)
             replies = [{node: answer(node, **arguments)} for node in nodes]
         except StoreError as error:
             raise OperationalError(str(error)) from error
@@ -79,6 +86,16 @@ class Control(control.Control):
             for reply in replies:
                 callback(reply)
         return replies if options.get("reply") else None
+
+    def _send_to_workers(self, command: str, destination: Any, options: dict[str, Any]) -> Any:
+        if not has_redis_broker(self.app.conf):
+            raise NotImplementedError(EVENTS)
+        with broker_connection(self.app) as connection:
+            mailbox = create_mailbox(self.app, connection)
+            if not options.get("reply"):
+                return mailbox.cast(destination, command)
+            timeout, callback = options.get("timeout", 1), options.get("callback")
+            return mailbox.call(destination, command, timeout=timeout, callback=callback)
 
     def _revoke_and_cancel(
         self, task_id: Any, terminate: bool, signal: Any = None, **_: Any
@@ -92,6 +109,12 @@ class Control(control.Control):
             self.app.queue._cancel_unless_ended(_revocation.job_ids(id), hard=bool(terminate))
 
 
+def create_mailbox(app: Any, connection: Any) -> Any:
+    """As in Celery, accept_content applies, so that an application can require signed commands."""
+    formats = {"accept": app.conf.accept_content, "serializer": app.conf.task_serializer}
+    return Mailbox(app.conf.control_exchange, "fanout", connection, **formats)
+
+
 def _shut_down(inspection: _inspect.Inspection, node: str, **_: Any) -> dict[str, str]:
     for worker in inspection.nodes[node]:
         with suppress(NotFound):  # it has just exited
@@ -103,7 +126,7 @@ def _revocation_reply(node: str, task_id: Any, **_: Any) -> dict[str, str]:
     return {"ok": f"tasks {task_id} flagged as revoked"}
 
 
-def _select_nodes(nodes: list[str], destination: Any, **options: Any) -> list[str]:
+def select_nodes(nodes: list[str], destination: Any, **options: Any) -> list[str]:
     if destination:
         nodes = [node for node in nodes if node in maybe_list(destination)]
     elif options.get("pattern") and options.get("matcher"):

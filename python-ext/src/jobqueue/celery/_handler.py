@@ -43,6 +43,7 @@ from ..errors import NotRetryable
 from ..records import JobInfo
 from ._backend import ResultNotStored, retry_writes, wait_for_backend
 from ._call import HIDDEN, Call
+from ._events import TaskEventer, send_received
 from ._interruption import Interrupted, interrupt, soft_limit
 from ._masking import BackendMasking, mask_values
 from ._message import Message, read_envelope, was_retried_manually
@@ -84,7 +85,9 @@ class TaskHandler:
             # cancel() only marks a running job. The release ends it as cancelled.
             self.app.queue.cancel(job.id)
             job.release()
-        elif request.expires and request.revoked():  # Celery revokes a task that has expired
+        elif request.expires and request.maybe_expire():
+            _announce_if_delayed(request)
+            request.revoked()  # stores and announces the revocation
             job.log(f"The task did not run. It expired at {request.expires}.")
         else:
             self._execute(job, request)
@@ -94,6 +97,7 @@ class TaskHandler:
         # Celery calls this when the task raises Reject.
         request.on_reject = lambda logger, errors, requeue: job.release() if requeue else None
         signals.task_received.send(sender=self.worker, request=request)
+        send_received(request)
         request.on_accepted(os.getpid(), time.monotonic())
 
         run = TaskRun(job, request.request_dict)
@@ -112,6 +116,9 @@ class TaskHandler:
         if has_internal_error and run.has_last_write_failed and run.retry_at is None:
             _fail_without_result(job, request, failure.retval)
             return
+
+        if failure and failure.state == states.RETRY:
+            result.exception = failure.retval  # Celery's pool removes a wrapper by pickling it
 
         # Despite its name, Celery's pool also calls on_success() for a task that has raised.
         has_failed = 1 if failure else 0
@@ -187,8 +194,10 @@ class TaskHandler:
             _args, _kwargs, canvas = message.payload
         except Exception as error:
             raise NotRetryable(f"cannot read the payload as a Celery message: {error!r}") from error
+        dispatcher = self.worker.event_dispatcher
+        eventer = TaskEventer(dispatcher, job) if dispatcher.sends_task_events() else None
         request = self.request_class(
-            message, app=self.app, task=self.task, hostname=self.worker.hostname
+            message, app=self.app, task=self.task, hostname=self.worker.hostname, eventer=eventer
         )
         request.request_dict.update(canvas or {}, is_eager=False)
         return request
@@ -263,6 +272,8 @@ def _report_failure(task: Any, request: Any, info: JobInfo, error: BaseException
         # Cancelling a waiting job also records a "stopped" attempt, but one without a duration.
         has_run = attempt.get("started") != attempt.get("ended")
         was_ended = attempt.get("outcome") in ("stopped", "crashed")  # the latter by signal="KILL"
+        if not has_run:
+            _announce_if_delayed(request)
         _report_revoked(task, request, terminated=has_run and was_ended)
         return
 
@@ -283,10 +294,15 @@ def _report_failure(task: Any, request: Any, info: JobInfo, error: BaseException
             # on_failure() expects another attempt of such a task, and would store no result.
             task.backend.mark_as_failure(request.id, cause, **_backend_options(request))
 
+    requeues: list[bool] = []
+    request.on_reject = lambda logger, errors, requeue: requeues.append(requeue)
     try:
         raise cause  # ExceptionInfo describes the exception that is being handled
     except Exception:
-        request.on_failure(ExceptionInfo())
+        exception_info = ExceptionInfo()
+        request.on_failure(exception_info)
+    if any(requeues):  # Celery has announced another attempt, but this was the last
+        request.send_event("task-failed", exception=repr(cause), traceback=exception_info.traceback)
 
 
 def _has_succeeded(task: Any, request: Any) -> bool:
@@ -296,11 +312,18 @@ def _has_succeeded(task: Any, request: Any) -> bool:
     return has_backend and bool(wait_for_backend(task.backend, is_successful))
 
 
+def _announce_if_delayed(request: Any) -> None:
+    """For a task that will not run. Celery's worker would have received it before it was due."""
+    if request.eta:
+        send_received(request)
+
+
 def _report_revoked(task: Any, request: Any, terminated: bool) -> None:
     options = _backend_options(request)
     reason = "terminated" if terminated else "revoked"
     signum = termination_signal(request.app.queue, request.id) if terminated else None
     task.backend.mark_as_revoked(request.id, reason, **options)
+    request.send_event("task-revoked", terminated=terminated, signum=signum, expired=False)
     signals.task_revoked.send(
         task, request=options["request"], terminated=terminated, signum=signum, expired=False
     )

@@ -16,18 +16,18 @@ from typing import TYPE_CHECKING, Any
 from celery import signals
 from celery.result import denied_join_result
 from celery.worker.components import Timer as TimerStep
+from celery.worker.heartbeat import Heart
 from kombu.asynchronous import Hub
 from kombu.utils.imports import symbol_by_name
 
 from .._util.reporting import log_exception
 from ..errors import QueueError
-from ._old_broker import POLL_SECONDS, PingResponder
-from ._settings import is_redis
+from ._responder import POLL_SECONDS, Responder
+from ._settings import has_redis_broker
 
 if TYPE_CHECKING:
     from ._worker import CeleryWorker
 
-_HEARTBEAT_SECONDS = 2  # Celery's default
 _MAX_SLEEP_SECONDS = 1  # between two calls of run_timers()
 
 
@@ -76,7 +76,8 @@ class Node:
         self._has_sent_ready = False
         self._stopped = threading.Event()
         self._thread: threading.Thread | None = None
-        self._pings: PingResponder | None = None
+        self._responder: Responder | None = None
+        self._heart: Heart | None = None
         order = TopologicalSorter(_step_requirements(worker.app)).static_order()
         # Steps connect their methods to signals, which keep only weak references.
         self._steps = [step_class(worker, **worker.options) for step_class in order]
@@ -101,31 +102,28 @@ class Node:
         self._start_heartbeat_and_send_ready()
 
     def answer_pings(self) -> None:
-        """Starts to answer `celery inspect ping` on a Redis broker, unless it already does.
+        """Starts to answer remote control commands on a Redis broker, unless it already does.
 
         Call it only after the worker has decided whether to fork its children from this process
         (preloading). An open connection to the broker would make it decide against that.
         """
-        app = self.worker.app
-        if (
-            not self._pings
-            and app.conf.worker_enable_remote_control
-            and is_redis(app.conf.broker_read_url)
-        ):
-            self._pings = PingResponder(app, self.worker.hostname)
-            self.worker.timer.call_repeatedly(POLL_SECONDS, self._pings.poll)
+        conf = self.worker.app.conf
+        if not self._responder and conf.worker_enable_remote_control and has_redis_broker(conf):
+            self._responder = Responder(self.worker)
+            self.worker.timer.call_repeatedly(POLL_SECONDS, self._responder.poll)
 
     def _start_heartbeat_and_send_ready(self) -> None:
         self._has_sent_ready = True
         worker = self.worker
         if not worker.options.get("without_heartbeat"):
-            seconds = worker.options.get("heartbeat_interval") or _HEARTBEAT_SECONDS
-            signals.heartbeat_sent.send(worker)
-            worker.timer.call_repeatedly(seconds, signals.heartbeat_sent.send, (worker,))
+            seconds = worker.options.get("heartbeat_interval")
+            self._heart = Heart(worker.timer, worker.event_dispatcher, seconds)
+            self._heart.start()
         # Celery also forbids waiting for results here. Otherwise a receiver's delay() would
         # subscribe to its result, and that connection would prevent preloading.
         with denied_join_result():
             signals.worker_ready.send(worker)
+        worker.app._event_producer.connection().close()  # this one would prevent it too
 
     def run_timers(self) -> float:
         """Runs due timers and sends due lifecycle signals. Returns the seconds to the next call."""
@@ -160,8 +158,10 @@ class Node:
         self._stopped.set()
         if self._thread:
             self._thread.join()
-        if self._pings:
-            self._pings.close()
+        if self._responder:
+            self._responder.connection.close()
+        if self._heart:
+            self._heart.stop()
         self.worker.shutdown.advance(announce=True)
         self.worker.app.loader.shutdown_worker()
         steps = self._started_steps

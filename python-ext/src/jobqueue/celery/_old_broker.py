@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
 # mypy: disable-error-code="import"
-"""Celery's broker after a switch: finds and moves the tasks left in it, and answers its pings.
+"""Celery's broker after a switch: finds and moves the tasks left in it.
 
 kombu's Redis transport keeps a queue in one list per priority level, and the messages that workers
 hold in a hash. Its own way to take a message loses it if the process is killed at that moment. Here
@@ -11,15 +11,14 @@ from __future__ import annotations
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import contextmanager
 from itertools import islice
 from typing import Any
 
-import celery
-from kombu.pidbox import Mailbox
 from kombu.utils import json
 
 from .._util.reporting import log
+from ._broker_connection import broker_connection, short_timeouts
 from ._call import HIDDEN, REPRS, Call
 from ._message import with_queue
 from ._push import push
@@ -31,10 +30,6 @@ _UNACKED_SAMPLE = 200  # a worker's main process must not read an unbounded hash
 
 # Stores a message in a queue. Returns False if it is not a task.
 SaveMessage = Callable[[str, Any], bool]
-
-POLL_SECONDS = 0.2  # a ping waits one second by default
-_MAX_RETRY_SECONDS = 30
-_MAX_MESSAGES = 100  # in one call; every node receives the pings to all nodes
 
 
 def _read_call_and_mark_hidden(app: Any, body: Any, headers: dict[str, Any]) -> Call:
@@ -210,22 +205,10 @@ class RedisBroker(Broker):
 @contextmanager
 def open_broker(app: Any, url: str | None = None, **transport_options: Any) -> Iterator[Broker]:
     """Connects as plain Celery would, by default to broker_url. It tries only once."""
-    with celery.Celery.connection_for_read(
-        app, url, transport_options=transport_options
-    ) as connection:
+    with broker_connection(app, url, **transport_options) as connection:
         connection.ensure_connection(max_retries=0)
         is_redis = connection.transport.driver_type == "redis"
         yield RedisBroker(connection) if is_redis else Broker(connection)
-
-
-def _short_timeouts(app: Any) -> dict[str, Any]:
-    """Returns options for kombu's Redis transport that keep a worker's main process responsive."""
-    from redis.backoff import NoBackoff
-    from redis.retry import Retry
-
-    timeouts = {"socket_timeout": 1, "socket_connect_timeout": 1}
-    sentinel = app.conf.broker_transport_options.get("sentinel_kwargs") or {}
-    return {**timeouts, "sentinel_kwargs": {**sentinel, **timeouts, "retry": Retry(NoBackoff(), 0)}}
 
 
 class BacklogCheck:
@@ -264,62 +247,8 @@ class BacklogCheck:
         It connects each time, because a worker that has an open connection when it starts would
         load the application again in each child instead of forking.
         """
-        with open_broker(self.app, None, **_short_timeouts(self.app)) as broker:
+        with open_broker(self.app, None, **short_timeouts(self.app)) as broker:
             assert isinstance(broker, RedisBroker)
             counts = Counter({queue: broker.count(queue) for queue in self.queues})
             held = islice(broker.unacked(), _UNACKED_SAMPLE)
             return counts + Counter(queue for queue, _, _ in held if queue in self.queues)
-
-
-# ---- answering pings ---------------------------------------------------------------------------
-#
-# Many probes run `celery inspect ping` with only the broker's URL, because loading the application
-# is slow. Such a probe runs no code of jobqueue, so it sends its ping through Celery's broker.
-
-
-class PingResponder:
-    """Call poll() every POLL_SECONDS in the main process, so that a stuck one does not answer."""
-
-    def __init__(self, app: Any, hostname: str) -> None:
-        self.app, self.hostname = app, hostname
-        self._connection: Any = None
-        self._resources = ExitStack()
-        self._retry_time, self._retry_seconds = 0.0, 1
-
-    def poll(self) -> None:
-        if time.monotonic() < self._retry_time:
-            return
-        try:
-            self._connection = self._connection or self._connect()
-            with suppress(TimeoutError):
-                for _ in range(_MAX_MESSAGES):
-                    self._connection.drain_events(timeout=0.001)
-            self._retry_seconds = 1
-        except Exception:  # BacklogCheck logs that the broker is unavailable
-            self.close()
-            self._retry_time = time.monotonic() + self._retry_seconds
-            self._retry_seconds = min(2 * self._retry_seconds, _MAX_RETRY_SECONDS)
-
-    def close(self) -> None:
-        self._connection = None
-        with suppress(Exception):
-            self._resources.close()
-
-    def _connect(self) -> Any:
-        """Subscribes to Celery's remote control messages, and returns the connection."""
-        broker = open_broker(self.app, None, **_short_timeouts(self.app))
-        connection = self._resources.enter_context(broker).connection
-        mailbox = Mailbox(self.app.conf.control_exchange, "fanout", connection, serializer="json")
-        node = mailbox.Node(
-            self.hostname,
-            channel=connection.default_channel,
-            handlers={"ping": lambda state, **_: {"ok": "pong"}},
-        )
-
-        def receive(body: Any, message: Any) -> None:
-            # Ignore other commands, such as the "hello" of Celery workers that are still running.
-            if body.get("method") == "ping":
-                node.handle_message(body, message)
-
-        node.Consumer(callbacks=[receive], on_decode_error=lambda *_: None).consume()
-        return connection

@@ -24,7 +24,7 @@ from .._util.passwords import Dsn
 from ..queue import Queue
 
 RPC = 'the result backend "rpc" is not supported; use another one, such as Redis or a database'
-EVENTS = "Celery's events are not sent, so Flower shows nothing; use jobqueue's dashboard"
+EVENTS = "Celery's events are not sent, so Flower shows nothing; they need Redis as broker_url"
 KEEP_BEAT = "set jobqueue_beat=False and keep running `celery beat`"
 
 _MAX_PRIORITY = 9
@@ -87,6 +87,10 @@ def broker_urls(setting: Any) -> list[str]:
 
 def is_redis(broker_url: Any) -> bool:
     return any(url.startswith(("redis", "sentinel")) for url in broker_urls(broker_url))
+
+
+def has_redis_broker(conf: Any) -> bool:
+    return is_redis(conf.broker_read_url)
 
 
 def _sql_dsn(url: str, arguments: dict[str, Any]) -> str:

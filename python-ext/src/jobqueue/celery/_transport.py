@@ -3,12 +3,11 @@
 """The kombu transport, through which Celery uses the store as its broker.
 
 Each task message is one job. Publishing goes from app.send_task() through Channel.basic_publish()
-to push() in _push.py.
+to push() in _push.py. Monitoring events are passed to and from Celery's broker (_events.py).
 """
 from __future__ import annotations
 
 import time
-import warnings
 from collections.abc import Callable
 from contextvars import ContextVar
 from queue import Empty
@@ -22,10 +21,10 @@ from .._core import Job
 from ..errors import OutcomeUnknown, StoreError
 from ._call import Call, current_call
 from ._deletion import purge
+from ._events import EventConsumer
 from ._message import Message
 from ._push import push
 from ._retry import consumed_jobs
-from ._settings import EVENTS as NO_EVENTS_WARNING
 from ._settings import RPC as NO_RPC_ERROR
 
 # Carries two keyword arguments of push(), id_was_known and rate_limited, from send_task(). As
@@ -51,13 +50,18 @@ class Channel(virtual.Channel):
         self.client = _RedisClient(self)
         # The queue, no_ack and callback of each consumer, by its tag.
         self.subscriptions: dict[str, tuple[str, bool, Callable[[Any], Any]]] = {}
+        self.event_consumers: dict[str, EventConsumer] = {}  # also by tag
 
     def basic_publish(
         self, message: Any, exchange: str, routing_key: str, *args: Any, **options: Any
     ) -> None:
         if "task" not in message["headers"]:
-            self._drop_event_or_raise(exchange, routing_key)
-            return
+            if exchange == self.app.conf.event_exchange:
+                return self._publish_event(message, routing_key)
+            raise ImproperlyConfigured(
+                f'cannot publish to "{routing_key}": jobqueue stores only Celery tasks with '
+                "task_protocol 2; use a kombu.Connection of your own for other messages"
+            )
 
         flags = push_flags.get({})
         call = current_call.get() or Call(None, (), {})
@@ -75,16 +79,14 @@ class Channel(virtual.Channel):
             push_args = self.app, queue, message["body"], envelope, call
             _retry_during_outage(self.app, push, *push_args, **flags)
 
-    def _drop_event_or_raise(self, exchange: str, routing_key: str) -> None:
-        """Handles a message that is not a task. Monitoring events are dropped, with one warning."""
-        if exchange != self.app.conf.event_exchange:
-            raise ImproperlyConfigured(
-                f'cannot publish to "{routing_key}": jobqueue stores only Celery tasks with '
-                "task_protocol 2; use a kombu.Connection of your own for other messages"
-            )
-        if not self.app._has_warned_of_events:
-            self.app._has_warned_of_events = True
-            warnings.warn(NO_EVENTS_WARNING, stacklevel=1)
+    def _publish_event(self, message: Any, routing_key: str) -> None:
+        self.app._event_producer.publish(
+            message["body"],
+            routing_key=routing_key,
+            content_type=message["content-type"],
+            content_encoding=message["content-encoding"],
+            headers=message["headers"],
+        )
 
     def _bound_queues(self, exchange: str, routing_key: str) -> Any:
         """Returns the names of the queues that the exchange routes to, or raises an error.
@@ -142,14 +144,25 @@ class Channel(virtual.Channel):
     def basic_consume(
         self, queue: str, no_ack: bool, callback: Any, consumer_tag: str, *args: Any, **options: Any
     ) -> None:
+        for exchange, key, _ in self.state.queue_bindings(queue):
+            if exchange == self.app.conf.event_exchange:
+                self.event_consumers[consumer_tag] = EventConsumer(self.app, queue, key, callback)
+                return
         self.subscriptions[consumer_tag] = queue, no_ack, callback
+
+    def message_to_python(self, message: Any, *args: Any, **options: Any) -> Any:
+        return message  # consumers get no raw messages
 
     def basic_cancel(self, consumer_tag: str, *args: Any, **options: Any) -> None:
         self.subscriptions.pop(consumer_tag, None)
+        if consumer := self.event_consumers.pop(consumer_tag, None):
+            consumer.close()
 
     def drain_events(self, *args: Any, **options: Any) -> None:
         """Delivers at most one message of each queue. Raises Empty if there was none."""
         has_delivered = False
+        for consumer in list(self.event_consumers.values()):
+            has_delivered |= consumer.receive(Transport.polling_interval)
         for queue, no_ack, callback in list(self.subscriptions.values()):
             if self.qos.can_consume() and (message := self.basic_get(queue, no_ack)):
                 has_delivered = True

@@ -14,7 +14,7 @@ from typing import Any
 from celery import signals
 from celery.app.defaults import DEFAULTS
 
-from ._settings import EVENTS, asks_for_events
+from ._settings import EVENTS, asks_for_events, has_redis_broker
 
 _RECONNECTS = "the worker reconnects to the store without a limit"
 _TIMEOUTS = "set connect_timeout and read_timeout in jobqueue_dsn"
@@ -67,7 +67,7 @@ def _ignored_by_worker(
         if os.environ.get(name):
             yield f"${name}", instead
 
-    if asks_for_events(conf):
+    if asks_for_events(conf) and not has_redis_broker(conf):
         yield "--task-events, worker_send_task_events and task_send_sent_event", EVENTS
     if options.get("statedb") or conf.worker_state_db:
         yield "--statedb and worker_state_db", "the store keeps new revocations"

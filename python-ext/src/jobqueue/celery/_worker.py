@@ -32,6 +32,7 @@ from ..tasks import find_tasks
 from ..worker import Worker
 from . import _settings
 from ._beat import Scheduler, job_name
+from ._events import WorkerDispatcher
 from ._handler import TaskHandler
 from ._node import Node, find_step_errors
 from ._old_broker import CHECK_SECONDS, BacklogCheck
@@ -72,6 +73,7 @@ class CeleryWorker(Worker):
         self.hostname = host_format(default_nodename(self.options.get("hostname")))
         self.timer = Timer()
         self.steps: list[Any] = []  # the bootsteps
+        self.event_dispatcher: Any = None  # set before the bootsteps start and a task runs
 
         self._is_celery_command = options is not None  # `celery worker`, not `jobqueue work`
         # That command sets this hook to apply its start-up options in the main process.
@@ -167,9 +169,8 @@ class CeleryWorker(Worker):
         signals.celeryd_after_setup.send(self.hostname, instance=self, conf=app.conf)
         if options.get("task_events"):
             app.conf.worker_send_task_events = True
-        # jobqueue does not send Celery's monitoring events. If the application asks for them,
-        # _start_node() logs a warning. This flag avoids a second one when an event is dropped.
-        app._has_warned_of_events = _settings.asks_for_events(app.conf)
+        # _start_node() warns if these events have no broker. A dropped one need not repeat that.
+        app._event_producer.has_warned = _settings.asks_for_events(app.conf)
 
     def _served_queues(self) -> list[str]:
         return [queue.name for queue in self.app.amqp.queues.consume_from.values()]
@@ -190,11 +191,12 @@ class CeleryWorker(Worker):
     def _update_hostname(self) -> None:
         """Applies the command line's --name, which is known only once the worker has started."""
         self.hostname = _settings.node_name(self._core.name(), socket.gethostname())
+        self.event_dispatcher = self.event_dispatcher or WorkerDispatcher(self)
 
     def _start_node(self, node: Node) -> None:
         for warning in find_warnings(self.app, self.options, self._runs_beat):
             log.warning("%s", warning)
-        if _settings.is_redis(self.app.conf.broker_read_url):
+        if _settings.has_redis_broker(self.app.conf):
             check = BacklogCheck(self.app, self._served_queues())
             check.run()
             self.timer.call_repeatedly(CHECK_SECONDS, check.run)

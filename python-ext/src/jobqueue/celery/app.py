@@ -16,6 +16,7 @@ from ..worker import Worker as BaseWorker
 from ._call import Call, current_call, hide_if_requested
 from ._control import Control
 from ._deletion import delete_results_with_jobs
+from ._events import EventProducer
 from ._settings import open_store, starts_per_second
 from ._transport import Transport, push_flags
 
@@ -35,7 +36,6 @@ class CeleryMixin(_Base):
 
     control_cls = Control
     task_cls: Any
-    _has_warned_of_events = False  # that Celery's monitoring events are not supported
     # The plain application of a running celery_worker fixture (pytest_plugin.py). Its worker cannot
     # read the store, so tasks and control commands go through that application's broker.
     _fixture_app: Any = None
@@ -64,6 +64,10 @@ class CeleryMixin(_Base):
         queue = open_store(self)
         delete_results_with_jobs(self, queue)
         return queue
+
+    @cached_property
+    def _event_producer(self) -> EventProducer:
+        return EventProducer(self)
 
     def create_worker(self) -> BaseWorker:
         """Imports the task modules, and returns the worker that `jobqueue work` runs.

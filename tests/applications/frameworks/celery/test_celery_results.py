@@ -78,7 +78,9 @@ def wait_for_state(project, id):
     return backend.get_state(id)
 
 
-@pytest.mark.parametrize("pool, ignore_result", [("prefork", False), ("prefork", True), ("threads", False)])
+@pytest.mark.parametrize(
+    "pool, ignore_result", [("prefork", False), ("prefork", True), ("threads", False)]
+)
 def test_a_result_waits_for_a_restart_of_the_backend(project, pool, ignore_result):
     project.settings["backend"] = local_redis_url(project)
     with running(project, *WORKER, f"--pool={pool}"):
