@@ -360,6 +360,9 @@ const jobq__option jobq__options[] = {
      FORMAT("child, pool or command"), .default_value = "child", .keywords = recycle_keywords,
      .description = "what exits when a child reaches one of the recycling limits; pool and "
                     "command also load changed code in new children"},
+    {"inherit_connections", JOBQ__TYPE_BOOL, W, INTERNAL, FIELD(inherit_connections),
+     FORMAT("true or false"), .default_value = "false",
+     .description = "leave the application's connections open in forked children"},
     {"forward_signals", JOBQ__TYPE_BOOL, W, INTERNAL, FIELD(forward_signals),
      FORMAT("true or false"), .default_value = "false",
      .description = "pass signals other than SIGHUP on to the children, and never force a stop"},

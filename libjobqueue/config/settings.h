@@ -92,7 +92,7 @@ typedef struct {
     jobq__weight_list weights;
     bool stop_when_empty, once, verbose, force, forward_signals;
     int8_t preload; /* 1, 0 or JOBQ__PRELOAD_AUTO, which a worker resolves before it forks */
-    bool check_connections;
+    bool check_connections, inherit_connections;
     char *shared_sockets;
     int recycle_scope; /* JOBQ__RECYCLE_* */
     int errors;        /* JOBQ__ERRORS_* */

@@ -254,7 +254,8 @@ static void become_child(jobq__master *master, uint32_t slot_index, jobq__pipes 
     if (preload) {
         if (master->spawn_fd >= 0)
             close(master->spawn_fd);
-        jobq__connections_detach(master->worker);
+        if (!master->worker->run_conf->s.inherit_connections)
+            jobq__connections_detach(master->worker);
     } else {
         jobq__connections_close_on_exec(master->worker);
     }

@@ -232,7 +232,7 @@ void jobq__preflight_warn(const jobq_worker *worker, jobq__logger *logger)
             "depend on them or use the same locks, set %s to false",
             threads - 1, jobq__plural(threads - 1), option);
     jobq__connections_list(worker, &addresses);
-    if (addresses.n)
+    if (addresses.n && !worker->run_conf->s.inherit_connections)
         jobq__logger_warning(
             logger,
             "connections opened before the fork are closed in each child: %s. If a client does not "

@@ -184,6 +184,7 @@ def _prefork_options(app: Any, command_line: dict[str, Any], concurrency: int) -
     tasks = command_line.get("max_tasks_per_child") or app.conf.worker_max_tasks_per_child
     options = {
         "processes": concurrency,
+        "inherit_connections": True,
         "recycle_jobs": int(tasks or 0),
         "timeout": command_line.get("time_limit") or app.conf.task_time_limit or 0,
     }

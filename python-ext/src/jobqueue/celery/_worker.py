@@ -45,7 +45,7 @@ _MIN_GROWTH_KB = 32 * 1024
 
 
 def _close_idle_sqlalchemy_connections() -> None:
-    """A forked child would find them closed, and fail the first task that got one from its pool."""
+    """Forked children would share them, and receive each other's replies."""
     pool_class = loaded("sqlalchemy.pool", "QueuePool")
     for pool in instances(pool_class):
         if type(pool) is pool_class:  # the async subclass needs its event loop

@@ -336,12 +336,16 @@ def test_reject_on_worker_lost_ends_after_three_crashes(project):
     assert isinstance(result.result, WorkerLostError)
 
 
-def test_the_application_is_loaded_once_although_it_opens_connections(project):
+def test_children_inherit_connections_from_an_application_that_is_loaded_once(project):
+    """Rule K5."""
     with socket.create_server(("127.0.0.1", 0)) as service:
         project.settings |= {"include": ["connects"], "service": service.getsockname()}
-        project.app.send_task("note", ["ran"])
-        assert "closed in each child" in project.work()
-    assert project.ledger() == ["loaded", "ran"]
+        project.app.send_task("send", ["ran"])
+        output = project.work()
+        with service.accept()[0] as connection:
+            assert connection.recv(100) == b"ran"
+    assert "closed in each child" not in output
+    assert project.ledger() == ["loaded"]
 
 
 @pytest.mark.parametrize("acks_late, state", [(False, "dead"), (True, "ready")])

@@ -9,3 +9,8 @@ client = socket.create_connection(app.conf.service)
 database = sqlite3.connect("shop.db")
 database.execute("CREATE TABLE IF NOT EXISTS orders (id)")
 record("loaded")
+
+
+@app.task(name="send")
+def send(text):
+    client.sendall(text.encode())
