@@ -121,6 +121,25 @@ void jobq_worker_set_interpreter(const char *path)
         snprintf(interpreter, sizeof(interpreter), "%s", path);
 }
 
+void jobq_worker_set_argument(size_t index, const char *value)
+{
+    const char *end = arguments.text + arguments.size;
+    const size_t new_size = strlen(value) + 1;
+    char *old = arguments.text;
+    size_t old_size;
+
+    for (size_t i = 0; i < index && old < end; i++)
+        old += strlen(old) + 1;
+    if (old >= end || new_size >= sizeof(arguments.text) - arguments.size)
+        return;
+    if (program[0] && strcmp(program, old) == 0)
+        snprintf(program, sizeof(program), "%s", value);
+    old_size = strnlen(old, (size_t)(end - old) - 1) + 1; /* a process title may lack its NUL */
+    memmove(old + new_size, old + old_size, (size_t)(end - old) - old_size);
+    memcpy(old, value, new_size);
+    arguments.size = arguments.size - old_size + new_size;
+}
+
 /* ---- reading --------------------------------------------------------------------------------- */
 
 /* Returns a new NULL-terminated array of pointers into the list, with room for one more string.

@@ -54,6 +54,11 @@ JOBQ_API bool jobq_worker_is_supervised(void);
  * Does nothing on Linux, which knows the original command. Not thread-safe. @since 0.1 */
 JOBQ_API void jobq_worker_set_interpreter(const char *path);
 
+/* Replaces argv[index] in the command line that children, pools and rolling restarts execute, for
+ * an argument that cannot be applied twice. `value` is copied. Does nothing if there is no such
+ * argument. Not thread-safe. @since 0.1 */
+JOBQ_API void jobq_worker_set_argument(size_t index, const char *value);
+
 /* ---- handlers -------------------------------------------------------------------------------- */
 
 /* Names the queue to which the jobs of the last registered handler are pushed. A worker that is

@@ -242,6 +242,18 @@ static PyObject *worker_set_alarm(core_worker *self, PyObject *args)
     Py_RETURN_NONE;
 }
 
+/* set_argument(index, value as bytes) */
+static PyObject *worker_set_argument(core_worker *Py_UNUSED(self), PyObject *args)
+{
+    unsigned index;
+    const char *value;
+    if (!PyArg_ParseTuple(args, "Iy:set_argument", &index, &value)) {
+        return NULL;
+    }
+    jobq_worker_set_argument(index, value);
+    Py_RETURN_NONE;
+}
+
 static PyObject *worker_take_over_forced_stop(core_worker *self, PyObject *Py_UNUSED(args))
 {
     jobq_worker_take_over_forced_stop(self->worker);
@@ -404,6 +416,7 @@ static PyMethodDef methods[] = {
     {"back_off", METHOD(worker_back_off), METH_O, NULL},
     {"remove_timeout", METHOD(worker_remove_timeout), METH_NOARGS, NULL},
     {"extend_grace", METHOD(worker_extend_grace), METH_NOARGS, NULL},
+    {"set_argument", METHOD(worker_set_argument), METH_VARARGS, NULL},
     {"set_alarm", METHOD(worker_set_alarm), METH_VARARGS, NULL},
     {"take_over_forced_stop", METHOD(worker_take_over_forced_stop), METH_NOARGS, NULL},
     {"force_stop", METHOD(worker_force_stop), METH_NOARGS, NULL},

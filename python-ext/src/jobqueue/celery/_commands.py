@@ -23,6 +23,7 @@ from .._util.reporting import log
 from .._worker.streams import flush_output
 from ..errors import QueueError, StoreError
 from ._beat import job_name
+from ._command_line import repeatable_command
 from ._settings import as_names
 from ._worker import CeleryWorker
 
@@ -37,10 +38,14 @@ class WorkerCommand:
     def start(self) -> None:
         """Returns when the worker has stopped. Exits with 2 if it is misconfigured."""
         has_terminal = os.isatty(1)
+        command = repeatable_command()
         try:
             worker = self._worker = CeleryWorker(self.app, self.options)
         except ImproperlyConfigured as error:
             return self._exit_with(error)
+        for index, word in enumerate(command):
+            if word != sys.orig_argv[index]:
+                worker._core.set_argument(index, os.fsencode(word))
         with ExitStack() as cleanup:
             worker.before_start = lambda: self._apply_startup_options(cleanup)
             try:
@@ -52,7 +57,7 @@ class WorkerCommand:
         has_hangup = worker._core.count_stop_signals(signal.SIGHUP)
         if has_hangup and not worker.shutdown.requests() and not has_terminal:
             flush_output()
-            os.execv(sys.executable, [sys.executable, *sys.orig_argv[1:]])
+            os.execv(sys.executable, [sys.executable, *command[1:]])
         if self.exitcode:  # Celery 5.2 ignores the attribute
             sys.exit(self.exitcode)
 

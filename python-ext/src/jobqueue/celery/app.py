@@ -14,6 +14,7 @@ from kombu import Connection
 from ..queue import Queue
 from ..worker import Worker as BaseWorker
 from ._call import Call, current_call, hide_if_requested
+from ._command_line import without_applied_uid
 from ._control import Control
 from ._deletion import delete_results_with_jobs
 from ._events import EventProducer
@@ -125,6 +126,10 @@ class CeleryMixin(_Base):
         finally:
             push_flags.reset(flags_token)
             current_call.reset(call_token)
+
+    def start(self, argv: Any = None, *args: Any, **options: Any) -> Any:
+        """Runs a command of Celery, as worker_main() does. A restart may repeat its --uid."""
+        return super().start(argv and without_applied_uid(argv), *args, **options)
 
     def Worker(self, **options: Any) -> Any:
         """Returns what `celery worker` and worker_main() run, with start(), stop() and exitcode."""
