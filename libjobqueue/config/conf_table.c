@@ -363,6 +363,10 @@ const jobq__option jobq__options[] = {
     {"inherit_connections", JOBQ__TYPE_BOOL, W, INTERNAL, FIELD(inherit_connections),
      FORMAT("true or false"), .default_value = "false",
      .description = "leave the application's connections open in forked children"},
+    {"master_thread", JOBQ__TYPE_BOOL, W, INTERNAL, FIELD(master_thread), FORMAT("true or false"),
+     .default_value = "false",
+     .description = "if one permanent child is enough, make the calling process that child, and "
+                    "run the master in a thread"},
     {"forward_signals", JOBQ__TYPE_BOOL, W, INTERNAL, FIELD(forward_signals),
      FORMAT("true or false"), .default_value = "false",
      .description = "pass signals other than SIGHUP on to the children, and never force a stop"},

@@ -90,7 +90,7 @@ typedef struct {
     int64_t prefetch; /* -1 = auto */
     int64_t max_processes, scale_down_after_ms, long_wait_ms;
     jobq__weight_list weights;
-    bool stop_when_empty, once, verbose, force, forward_signals;
+    bool stop_when_empty, once, verbose, force, forward_signals, master_thread;
     int8_t preload; /* 1, 0 or JOBQ__PRELOAD_AUTO, which a worker resolves before it forks */
     bool check_connections, inherit_connections;
     char *shared_sockets;

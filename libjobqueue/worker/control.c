@@ -199,6 +199,11 @@ int jobq_worker_count_stop_signals(const jobq_worker *worker, int signal_number)
     return (int)atomic_load(&control_block->stop_signals[signal_number]);
 }
 
+bool jobq_worker_has_master_thread(const jobq_worker *worker)
+{
+    return worker->master_thread && !jobq__worker_is_forked(worker);
+}
+
 bool jobq_worker_is_replaced(const jobq_worker *worker)
 {
     return worker->shared.control_block &&

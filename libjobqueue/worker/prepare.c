@@ -130,6 +130,14 @@ static int choose_mode(jobq_worker *worker, bool single_job)
     return 0;
 }
 
+/* The calling process can stand in only for a single child that is never replaced. */
+static bool needs_child_processes(const jobq__settings *settings)
+{
+    return settings->processes > 1 || settings->max_processes > 1 || !settings->preload ||
+           settings->recycle_jobs || settings->recycle_time_ms || settings->recycle_memory_mb ||
+           settings->max_memory_mb;
+}
+
 /* Generates a new id if the application has forked, so that two workers never share one. */
 static void renew_identity(jobq_worker *worker)
 {
@@ -185,6 +193,8 @@ int jobq__worker_prepare(jobq_worker *worker, const char *const *queues, size_t 
     if (rc < 0)
         return rc;
 
+    if (needs_child_processes(&worker->run_conf->s))
+        worker->run_conf->s.master_thread = false;
     worker->sink_overridden = overrides && jobq__conf_is_set(overrides, output);
     reset_run_state(worker);
     /* The master of a spawned child has prepared the readiness file. */

@@ -9,6 +9,8 @@
  *     processes=0  the calling process                  INLINE  runs the loop
  *     processes=2  each of two forked children          CHILD   runs the loop
  *                  the calling process, after the stop  MASTER  only has the exit code
+ *
+ * With the option master_thread, it returns only in the calling process, as a CHILD.
  */
 #include "util/error.h"
 #include "worker/child/child.h"
@@ -120,13 +122,13 @@ int jobq_worker_finish(jobq_worker *worker)
     int code;
 
     jobq__error_clear();
-    if (worker->role == JOBQ_ROLE_CHILD)
+    if (worker->role == JOBQ_ROLE_CHILD && !worker->master_thread)
         jobq__child_finish(worker); /* does not return */
-    if (worker->role != JOBQ_ROLE_INLINE || !worker->inline_state)
+    if (!worker->master_thread && !worker->inline_state)
         return jobq__error_set(JOBQ_EINVAL, "the worker has not been started");
     if (jobq__worker_is_forked(worker))
         _exit(0); /* forked by a handler; the worker belongs to the parent */
-    code = jobq__inline_finish(worker);
+    code = worker->master_thread ? jobq__master_join_thread(worker) : jobq__inline_finish(worker);
     jobq__channel_leave(worker);
     jobq__signals_restore();
     return code;

@@ -69,6 +69,9 @@ struct jobq_worker {
     uint32_t slot;                     /* child: the index of its slot */
     int64_t fork_generation;           /* see jobq__worker_is_forked */
 
+    /* Set while this process is both the master and its only child. */
+    struct jobq__master_thread *master_thread;
+
     /* The worker as a whole. */
     jobq__shared shared;
     pid_t master_pid; /* pool mode only */

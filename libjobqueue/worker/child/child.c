@@ -117,7 +117,15 @@ static void initialize(jobq_worker *worker, uint32_t slot_index)
     for (size_t i = 0; i < JOBQ__CHILD_CONNECTIONS; i++)
         pthread_mutex_init(&child->connections[i].lock, NULL);
     atomic_store(&child->slot->runs_used, 1);
-    jobq__signals_child(worker->callbacks.interrupt, worker->callbacks.user_data);
+    if (worker->master_thread)
+        jobq__signals_inline(worker->callbacks.interrupt, worker->callbacks.user_data);
+    else
+        jobq__signals_child(worker->callbacks.interrupt, worker->callbacks.user_data);
+}
+
+void jobq__child_begin_in_master(jobq_worker *worker)
+{
+    initialize(worker, /* slot_index */ 0);
 }
 
 int jobq__child_join(jobq_worker *worker)
@@ -158,7 +166,8 @@ static void complete_startup(jobq_worker *worker)
     uint32_t starting = JOBQ__SLOT_STARTING;
 
     jobq__child_measure_initial_memory(worker);
-    jobq__trace_install(worker);
+    if (!worker->master_thread) /* the handlers would outlive the worker */
+        jobq__trace_install(worker);
     jobq__stdio_guard_init(&worker->stdio);
     atomic_store(&child->slot->started, 1); /* an exit is no longer a failed startup */
     atomic_store(&worker->shared.control_block->child_started, 1); /* the pool may be ready */
@@ -438,6 +447,34 @@ bool jobq_worker_begin_exit(jobq_worker *worker)
     if (roll_back)
         jobq__connections_detach(worker);
     return roll_back;
+}
+
+void jobq__child_end_in_master(jobq_worker *worker)
+{
+    struct jobq__child *child = worker->child;
+
+    worker->role = JOBQ_ROLE_MASTER;
+    if (child->running)
+        return; /* a thread may still use a job that was never settled */
+    for (size_t i = 0; i < JOBQ__CHILD_CONNECTIONS; i++) {
+        jobq_queue_free(child->connections[i].queue);
+        pthread_mutex_destroy(&child->connections[i].lock);
+    }
+    for (uint32_t i = 0; i < worker->shared.concurrency; i++) {
+        jobq__child_attempt *attempt = &child->attempts[i];
+
+        if (attempt->job && attempt->job != &worker->job) {
+            jobq__job_release_memory(attempt->job);
+            jobq__free(attempt->job);
+        }
+        jobq__buf_free(&attempt->payload);
+    }
+    jobq__job_release_memory(&child->event_job);
+    jobq__buf_free(&child->job_error);
+    jobq__buf_free(&child->result_data);
+    jobq__free(child->attempts);
+    jobq__free(child);
+    worker->child = NULL;
 }
 
 /* A process that a handler has forked exits at once, because it must not touch the slot. */

@@ -75,6 +75,10 @@ int jobq__child_join(jobq_worker *worker);
 int jobq__child_next(jobq_worker *worker, bool wait, jobq_job **job_out, jobq_event **event_out);
 _Noreturn void jobq__child_finish(jobq_worker *worker);
 
+/* With a master thread, these make the master's own process the child in slot 0, and undo that. */
+void jobq__child_begin_in_master(jobq_worker *worker);
+void jobq__child_end_in_master(jobq_worker *worker);
+
 /* ---- sleeping and waking (wakeup.c) ---------------------------------------------------------- */
 
 /* Other processes wake the child by incrementing slot->wakeup. `seen` is its value from before the

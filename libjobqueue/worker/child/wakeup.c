@@ -11,7 +11,7 @@ enum { IDLE_SLEEP_MS = 1000, BUFFER_FULL_SLEEP_MS = 20 };
 
 void jobq__child_exit_if_master_died(const jobq_worker *worker)
 {
-    if (getppid() != worker->master_pid)
+    if (!worker->master_thread && getppid() != worker->master_pid)
         _exit(1);
 }
 

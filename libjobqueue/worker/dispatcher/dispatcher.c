@@ -174,7 +174,10 @@ static void mark_dead_children(jobq__engine *engine)
         const pid_t pid = atomic_load(&slot->pid);
 
         if ((state == JOBQ__SLOT_LIVE || state == JOBQ__SLOT_STARTING) && !is_running(pid)) {
-            if (pid > 1 && (atomic_load(&slot->interrupted) || jobq__slot_running(slot)))
+            /* With a master thread, the group is that of the whole command. */
+            const bool has_own_group = pid > 1 && pid != engine->worker->master_pid;
+
+            if (has_own_group && (atomic_load(&slot->interrupted) || jobq__slot_running(slot)))
                 kill(-pid, SIGKILL);
             atomic_store(&slot->wait_status, SIGKILL);
             atomic_store(&slot->state, JOBQ__SLOT_DEAD);

@@ -44,6 +44,7 @@ enum {
     X(CONNECTION, "a database connection is no longer usable")                 \
     X(CLEANUP, "a deferred cleanup failed")                                    \
     X(EXITED, "a handler called exit")                                         \
+    X(RETIRED, "this process can run no more jobs")                            \
     X(LISTENER, "a listener keeps failing")                                    \
     X(CANNOT_START, "no job could start for %lld s")                           \
     X(NO_CHILD, "children keep failing at startup")

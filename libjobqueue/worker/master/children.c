@@ -232,10 +232,35 @@ static void reap_orphans(const jobq__master *master)
         waitpid(pid, NULL, WNOHANG);
 }
 
+/* With a master thread, the child is this process. It cannot be replaced, so the worker stops. */
+static void watch_own_process(jobq__master *master)
+{
+    jobq__slot *slot = jobq__master_slot(master, 0);
+    const bool has_finished = atomic_load(&master->worker->master_thread->has_child_finished);
+
+    if (!master->children[0].pid)
+        return;
+    reset_backoff_if_started(master, 0);
+    if ((has_finished || atomic_load(&slot->retiring)) &&
+        atomic_load(&master->control_block->stop) == JOBQ__SHUTDOWN_NONE) {
+        jobq__control_block_set_interrupted(master->control_block);
+        jobq__master_stop(master, JOBQ__SHUTDOWN_DRAIN, JOBQ__STOP_RETIRED);
+    }
+    if (has_finished) {
+        master->children[0] = (jobq__child_process){0};
+        atomic_store(&slot->state, JOBQ__SLOT_DEAD);
+        jobq__master_wake_dispatcher(master);
+    }
+}
+
 void jobq__master_reap(jobq__master *master)
 {
     if (!jobq__dispatcher_reap(&master->dispatcher, master->now_ms))
         give_up(master);
+    if (master->worker->master_thread) {
+        watch_own_process(master);
+        return; /* reaping orphans would take the exit statuses of the jobs' subprocesses */
+    }
     for (uint32_t i = 0; i < master->control_block->slot_count; i++) {
         if (!master->children[i].pid)
             continue;
@@ -339,7 +364,7 @@ static bool is_slot_free(const jobq__master *master, uint32_t i)
 
 int jobq__master_fork_children(jobq__master *master)
 {
-    int64_t missing = count_missing_children(master);
+    int64_t missing = master->worker->master_thread ? 0 : count_missing_children(master);
 
     for (uint32_t i = 0; i < master->control_block->slot_count && missing > 0; i++) {
         if (atomic_load(&master->control_block->stop) != JOBQ__SHUTDOWN_NONE)

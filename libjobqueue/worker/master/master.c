@@ -8,6 +8,7 @@
 
 #include <string.h>
 #include <sys/resource.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "util/alloc.h"
@@ -15,6 +16,7 @@
 #include "util/error.h"
 #include "worker/application/handlers.h"
 #include "worker/application/worker_state.h"
+#include "worker/child/child.h"
 #include "worker/master/preflight.h"
 #include "worker/process/signals.h"
 #include "worker/process/spawn.h"
@@ -277,6 +279,92 @@ static void finish_shutdown(jobq__master *master, int *code_out)
     jobq__logger_tick(master->logger, jobq__clock_mono_ms());
 }
 
+static void free_master(jobq__master *master)
+{
+    jobq__free(master->successor.supervisor);
+    jobq__release_free(&master->release);
+    jobq__master_recycle_free(master);
+    jobq__capture_free(master->capture);
+    jobq__logger_free(master->logger);
+    jobq__free(master->children);
+    if (master->spawn_fd >= 0)
+        close(master->spawn_fd);
+}
+
+/* ---- running in a thread (rule G10) ---------------------------------------------------------- */
+
+enum { THREAD_STACK_SIZE = 8 << 20 };
+
+static void *run_thread(void *master)
+{
+    run_loop(master);
+    return NULL;
+}
+
+/* The thread runs the application's timers, so it gets the stack size and the signal mask of a main
+ * thread. Returns 0 or an errno value. */
+static int create_thread(struct jobq__master_thread *thread)
+{
+    pthread_attr_t attributes;
+    int error = pthread_attr_init(&attributes);
+
+    if (error)
+        return error;
+    pthread_attr_setstacksize(&attributes, THREAD_STACK_SIZE);
+    error = pthread_create(&thread->id, &attributes, run_thread, &thread->master);
+    pthread_attr_destroy(&attributes);
+    return error;
+}
+
+/* Makes the calling thread the child. On success, a new thread owns the contents of `master`. */
+static int start_thread(const jobq__master *master)
+{
+    jobq_worker *worker = master->worker;
+    jobq__slot *slot = jobq__master_slot(master, 0);
+    struct jobq__master_thread *thread = jobq__zalloc(sizeof(*thread));
+    int error;
+
+    if (!thread)
+        return jobq__error_nomem();
+    /* The fork hooks belong to the calling thread, and a dispatcher runs no application code. */
+    thread->dispatcher_worker = *worker;
+    thread->dispatcher_worker.callbacks.before_fork = NULL;
+    thread->dispatcher_worker.callbacks.after_fork_parent = NULL;
+    thread->master = *master;
+    thread->master.dispatcher.worker = &thread->dispatcher_worker;
+    thread->master.children[0].pid = getpid();
+    atomic_store(&slot->pid, getpid());
+    atomic_store(&slot->state, JOBQ__SLOT_STARTING);
+
+    worker->master_thread = thread;
+    error = create_thread(thread);
+    if (error) {
+        worker->master_thread = NULL;
+        jobq__free(thread);
+        return jobq__error_set(JOBQ_EIO, "cannot start the master's thread: %s", strerror(error));
+    }
+    jobq__child_begin_in_master(worker);
+    return 0;
+}
+
+int jobq__master_join_thread(jobq_worker *worker)
+{
+    struct jobq__master_thread *thread = worker->master_thread;
+    int code;
+
+    atomic_store(&thread->has_child_finished, true);
+    jobq__wake_master(&worker->shared);
+    pthread_join(thread->id, NULL);
+    jobq__child_end_in_master(worker);
+    finish_shutdown(&thread->master, &code);
+    free_master(&thread->master);
+    worker->master_thread = NULL;
+    jobq__free(thread);
+    return code;
+}
+
+/* ---- the entry point ------------------------------------------------------------------------- */
+
 /* A child does not free the master's allocations: free() would write to copy-on-write pages and so
  * increase the child's memory use. It keeps the pointers, so that leak checkers do not report that
  * memory. */
@@ -285,9 +373,15 @@ int jobq__master_run(jobq_worker *worker, int *code_out)
     static volatile jobq__master inherited __attribute__((unused));
     jobq__master master = {
         .worker = worker, .spawn_fd = -1, .supervised = jobq_worker_is_supervised()};
-    const int rc = start_pool(&master);
+    int rc = start_pool(&master);
 
-    if (rc >= 0) {
+    if (rc >= 0 && worker->run_conf->s.master_thread) {
+        rc = start_thread(&master);
+        if (rc >= 0)
+            return JOBQ_ROLE_CHILD;
+        jobq__dispatcher_kill(&master.dispatcher);
+        waitpid(master.dispatcher.pid, NULL, 0);
+    } else if (rc >= 0) {
         jobq__preflight_warn(worker, master.logger);
         if (run_loop(&master) == JOBQ_ROLE_CHILD) {
             inherited = master;
@@ -295,13 +389,6 @@ int jobq__master_run(jobq_worker *worker, int *code_out)
         }
         finish_shutdown(&master, code_out);
     }
-    jobq__free(master.successor.supervisor);
-    jobq__release_free(&master.release);
-    jobq__master_recycle_free(&master);
-    jobq__capture_free(master.capture);
-    jobq__logger_free(master.logger);
-    jobq__free(master.children);
-    if (master.spawn_fd >= 0)
-        close(master.spawn_fd);
+    free_master(&master);
     return rc < 0 ? rc : JOBQ_ROLE_MASTER;
 }

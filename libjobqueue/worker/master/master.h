@@ -5,6 +5,9 @@
 #ifndef JOBQ_WORKER_MASTER_MASTER_H
 #define JOBQ_WORKER_MASTER_MASTER_H
 
+#include <pthread.h>
+
+#include "worker/application/worker_state.h"
 #include "worker/log/capture.h"
 #include "worker/master/dispatcher_process.h"
 #include "worker/process/readiness.h"
@@ -90,8 +93,19 @@ typedef struct {
     } recycle;
 } jobq__master;
 
-/* Runs the pool. Returns JOBQ_ROLE_CHILD in a new child, and JOBQ_ROLE_MASTER after shutdown. */
+/* A master that runs in a thread, while the thread that started it acts as the child in slot 0. */
+struct jobq__master_thread {
+    pthread_t id;
+    jobq__master master;
+    jobq_worker dispatcher_worker; /* a shallow copy without the child's state, for later forks */
+    atomic_bool has_child_finished;
+};
+
+/* Runs the pool. Returns JOBQ_ROLE_CHILD in a new child, and JOBQ_ROLE_MASTER after shutdown. With
+ * the option master_thread, it returns JOBQ_ROLE_CHILD at once. */
 int jobq__master_run(jobq_worker *worker, int *code_out);
+/* Ends this process's part as a child, waits for the master thread, and returns the exit code. */
+int jobq__master_join_thread(jobq_worker *worker);
 
 /* Makes the loop's next iteration start no later than at_ms. */
 static inline void jobq__master_wake_by(jobq__master *master, int64_t at_ms)

@@ -3,6 +3,7 @@
  * The operations on the pool's processes that the master's other modules share.
  */
 #include <signal.h>
+#include <unistd.h>
 
 #include "worker/master/master.h"
 
@@ -39,6 +40,11 @@ void jobq__master_kill_child(jobq__master *master, uint32_t i)
 {
     jobq__child_process *process = &master->children[i];
 
+    if (master->worker->master_thread) { /* the dispatcher remains, and settles the jobs */
+        jobq__logger_error(master->logger, "exiting, because an interrupted job has not stopped");
+        jobq__logger_tick(master->logger, master->now_ms);
+        _exit(JOBQ_EXIT_INTERRUPTED);
+    }
     process->killed = true;
     kill(-process->pid, SIGKILL);
     kill(process->pid, SIGKILL);

@@ -196,6 +196,10 @@ int jobq__preflight_check(jobq_worker *worker, jobq__logger *logger, char *reaso
     /* The language binding writes the name of a connected database client, if any, to `client`. */
     if (worker->callbacks.prepare_pool)
         worker->callbacks.prepare_pool(worker->callbacks.user_data, client, sizeof(client));
+    if (settings->master_thread) {
+        settings->preload = true;
+        return 0; /* no child is forked, so there is nothing to check */
+    }
     if (should_avoid_fork(worker)) {
         settings->preload = false;
         jobq__buf_adds(&reason, "forking it is safe only on Linux");

@@ -68,7 +68,8 @@ static void limit_child_exit_time(jobq__master *master, uint32_t i)
     const int64_t began_exit_ms = atomic_load(&jobq__master_slot(master, i)->exiting_since_ms);
     const int64_t since_ms = earlier_event_ms(began_exit_ms, master->exit_requested_ms);
 
-    if (!since_ms || !master->children[i].pid || master->children[i].killed)
+    if (!since_ms || !master->children[i].pid || master->children[i].killed ||
+        master->worker->master_thread)
         return;
     jobq__master_wake_by(master, since_ms + exit_timeout_ms(master));
     if (master->now_ms < since_ms + exit_timeout_ms(master))

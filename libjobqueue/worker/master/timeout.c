@@ -100,7 +100,7 @@ static void kill_with_trace(jobq__master *master, uint32_t child)
 {
     jobq__child_process *process = &master->children[child];
 
-    if (!master->worker->callbacks.trace) {
+    if (!master->worker->callbacks.trace || master->worker->master_thread) {
         jobq__master_kill_child(master, child);
         return;
     }

@@ -196,7 +196,7 @@ void jobq__signals_inline(void (*interrupt)(void *user_data), void *user_data)
     installed.has_sigurg = true;
 }
 
-/* Installs the handlers of an inline worker or a child again, in case they were replaced. */
+/* Installs the handlers of a process that runs jobs again, in case they were replaced. */
 static void reinstall_handlers(void)
 {
     const bool is_child = installed.mode == NO_PIPE;
@@ -208,7 +208,7 @@ static void reinstall_handlers(void)
         sigaddset(&unblock, SIGURG);
     }
     for (size_t i = 0; i < WATCHED_COUNT; i++) {
-        if (installed.mode == INLINE && is_taken_over(i)) {
+        if ((watched[i].modes & INLINE) && is_taken_over(i)) {
             set_handler(watched[i].signal_number, queue_signal, SA_RESTART, NULL);
             sigaddset(&unblock, watched[i].signal_number);
         }

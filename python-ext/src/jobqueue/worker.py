@@ -8,6 +8,7 @@ The calls that lead to the job loop:
 """
 from __future__ import annotations
 
+import asyncio
 import gc
 import os
 import signal
@@ -38,7 +39,7 @@ from ._worker.events import WorkerEvents, log_killed_attempt
 from ._worker.failure_hook import FailureHookAttempt
 from ._worker.process_state import ProcessState
 from ._worker.reload import watch_loaded_modules
-from ._worker.runner import Runner
+from ._worker.runner import Runner, current_loop
 from .options import HandlerOptions, WorkerOptions
 from .pools import Pools, check_pools, run_pools
 from .queue import Listener, Message, Queue
@@ -354,9 +355,11 @@ class Worker:
                 # inline worker, and in the master only when the worker has stopped.
                 single_job = False
                 role, code = self._core.start(queues, overrides, single_job)
-                if role == _core.ROLE_CHILD:
+                if self._core.has_master_thread():
+                    code = self._run_beside_master()
+                elif role == _core.ROLE_CHILD:
                     self._run_child()
-                if role == _core.ROLE_INLINE:
+                elif role == _core.ROLE_INLINE:
                     code, _, sys_exit_status = self._run_inline(single_job)
             finally:  # not reached in a child
                 self._core.set_output(None)
@@ -408,20 +411,9 @@ class Worker:
     def _run_child(self) -> NoReturn:
         """Runs a child until it exits. It must never return into the stack of the master."""
         self._is_child = True
-        Transactions.active = self._transactions
         try:
             self._prepare_child_process()
-            inherited_handlers = signals.handlers()
-            error = self._events.fire_child_started(self._runner)
-            signals.guard(self._core, inherited_handlers, process.MASTER_SIGNALS)
-            if isinstance(error, SystemExit):
-                self._core.retire("a listener of child.started called sys.exit()")
-            self._job_log.start()
-            if self._has_concurrent_handlers():
-                ConcurrentLoop(self).run()
-            else:
-                self._loop()
-            self._shut_down_child()
+            self._work_as_child()
         except BaseException as error:
             log_exception("the worker loop", error)
         streams.flush_output()
@@ -437,10 +429,36 @@ class Worker:
             gc.freeze()  # the collector would copy the memory pages shared with the master
             self._runner.forget_loop()
             process.reset_after_fork(self._core.finish)
+        signals.enable_traces(self._core)
+
+    def _run_beside_master(self) -> int:
+        """Does a child's work in the main process (rule G10). Returns the worker's exit code."""
+        application_loop = current_loop()  # its shutdown code may need that again
+        try:
+            self._work_as_child()
+        finally:
+            asyncio.set_event_loop(application_loop)
+            Transactions.active = None
+            self._job_log.stop()
+            code = self._core.finish()
+        return code
+
+    def _work_as_child(self) -> None:
+        Transactions.active = self._transactions
         os.register_at_fork(after_in_child=process.restore_signals)
         streams.enable_line_buffering()
         self._process_state.save_directory()
-        signals.enable_traces(self._core)
+        inherited_handlers = signals.handlers()
+        error = self._events.fire_child_started(self._runner)
+        signals.guard(self._core, inherited_handlers, process.MASTER_SIGNALS)
+        if isinstance(error, SystemExit):
+            self._core.retire("a listener of child.started called sys.exit()")
+        self._job_log.start()
+        if self._has_concurrent_handlers():
+            ConcurrentLoop(self).run()
+        else:
+            self._loop()
+        self._shut_down_child()
 
     def _shut_down_child(self) -> None:
         # An exit handler must not commit the transaction of a job that was interrupted. In that
@@ -482,9 +500,12 @@ class Worker:
             del step  # do not keep the payload alive after the job
             attempt.run()
             watch_loaded_modules()  # the job may have imported more files to watch for changes
-            if attempt.exit_status is not None and not self._is_child:
+            if attempt.exit_status is not None and self._is_inline():
                 return jobs, attempt.exit_status
             del attempt
+
+    def _is_inline(self) -> bool:
+        return not self._is_child and not self._core.has_master_thread()
 
     def _make_attempt(self, kind: int, job: Job, handler_index: int, detail: Any) -> Attempt:
         if kind == _core.STEP_HOOK:

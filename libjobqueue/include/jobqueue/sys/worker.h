@@ -308,6 +308,11 @@ JOBQ_API void jobq_worker_take_over_forced_stop(jobq_worker *worker);
 /* Like jobq_worker_stop, but also interrupts the running jobs. @since 0.1 */
 JOBQ_API void jobq_worker_force_stop(jobq_worker *worker);
 
+/* Whether the process that started the worker is its only child, while the master runs in a thread
+ * (rule G10). That thread then calls master_timer and the output callback, and jobq_worker_finish
+ * returns the worker's exit code. @since 0.1 */
+JOBQ_API bool jobq_worker_has_master_thread(const jobq_worker *worker);
+
 /* Whether a rolling restart has started a new worker that has taken over from this one.
  * @since 0.1 */
 JOBQ_API bool jobq_worker_is_replaced(const jobq_worker *worker);

@@ -25,7 +25,7 @@ static int64_t run_master_timer(void *user_data)
     if (!self->timer) {
         return -1;
     }
-    PyEval_RestoreThread(self->saved_thread);
+    PyGILState_STATE gil = PyGILState_Ensure();
     PyObject *result = PyObject_CallNoArgs(self->timer);
     double seconds = result ? PyFloat_AsDouble(result) : 0;
     if (PyErr_Occurred()) {
@@ -33,8 +33,10 @@ static int64_t run_master_timer(void *user_data)
         seconds = 1; /* the exception has been printed; try again in a second */
     }
     Py_XDECREF(result);
-    core_queues_disconnect(self->state); /* a child must not inherit open connections */
-    self->saved_thread = PyEval_SaveThread();
+    if (!jobq_worker_has_master_thread(self->worker)) {
+        core_queues_disconnect(self->state); /* a child must not inherit open connections */
+    }
+    PyGILState_Release(gil);
     return (int64_t)(seconds * 1000) + 1; /* rounds up, so that the call is never early */
 }
 

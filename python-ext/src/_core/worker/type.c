@@ -340,6 +340,11 @@ static PyObject *worker_count_pool_jobs(core_worker *self, PyObject *Py_UNUSED(a
     return Py_BuildValue("LL", running, (long long)jobq_worker_jobs_run(self->worker));
 }
 
+static PyObject *worker_has_master_thread(core_worker *self, PyObject *Py_UNUSED(args))
+{
+    return PyBool_FromLong(jobq_worker_has_master_thread(self->worker));
+}
+
 static PyObject *worker_is_replaced(core_worker *self, PyObject *Py_UNUSED(args))
 {
     return PyBool_FromLong(jobq_worker_is_replaced(self->worker));
@@ -430,6 +435,7 @@ static PyMethodDef methods[] = {
     {"stop_summary", METHOD(worker_stop_summary), METH_NOARGS, NULL},
     {"count_stop_signals", METHOD(worker_count_stop_signals), METH_VARARGS, NULL},
     {"count_pool_jobs", METHOD(worker_count_pool_jobs), METH_NOARGS, NULL},
+    {"has_master_thread", METHOD(worker_has_master_thread), METH_NOARGS, NULL},
     {"is_replaced", METHOD(worker_is_replaced), METH_NOARGS, NULL},
     {"name", METHOD(worker_name), METH_NOARGS, NULL},
     {"needs_restart", METHOD(worker_needs_restart), METH_NOARGS, NULL},

@@ -293,7 +293,8 @@ class Attempt:
         if isinstance(error, SystemExit):
             self.exit_status = process.exit_status(error)
             message = f"the handler called sys.exit({self.exit_status})"
-            self._retire(message)
+            if not self.core.has_master_thread():  # Celery's threads pool survives this
+                self._retire(message)
             detail = f": {error.code}" if isinstance(error.code, str) and error.code else ""
             self._decide(error, describe(error, message + detail))
             return

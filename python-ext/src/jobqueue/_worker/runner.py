@@ -27,14 +27,19 @@ from .process import exit_fork
 Callback = Callable[..., Any]
 
 
+def current_loop() -> asyncio.AbstractEventLoop | None:
+    with warnings.catch_warnings(), suppress(RuntimeError):  # there may be no current loop
+        warnings.simplefilter("ignore")
+        return asyncio.get_event_loop()
+    return None
+
+
 def _close_quietly(loop: asyncio.AbstractEventLoop, pid: int) -> None:
     """Closes the loop when its Worker is garbage collected or the program exits."""
     if pid != os.getpid() or loop.is_closed() or loop.is_running():
         return
-    with warnings.catch_warnings(), suppress(RuntimeError):  # there may be no current loop
-        warnings.simplefilter("ignore")
-        if asyncio.get_event_loop() is loop:
-            asyncio.set_event_loop(None)
+    if current_loop() is loop:
+        asyncio.set_event_loop(None)
     loop.close()
 
 

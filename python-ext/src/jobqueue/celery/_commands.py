@@ -14,7 +14,7 @@ from contextlib import ExitStack, suppress
 from importlib.metadata import entry_points
 from typing import Any
 
-from celery import beat, platforms, signals
+from celery import beat, platforms
 from celery.apps.beat import Beat
 from celery.exceptions import ImproperlyConfigured
 from kombu.utils.imports import symbol_by_name
@@ -92,11 +92,9 @@ class WorkerCommand:
                 ),
             )
             service.start()
-            running_beat = cleanup.enter_context(ExitStack())
+            running_beat = cleanup.enter_context(self._worker.embedded_beat)
             running_beat.callback(service.join)
             running_beat.callback(service.stop)
-            # A rolling restart sends this signal before the new worker starts its own beat.
-            signals.worker_shutdown.connect(lambda **_: running_beat.close(), weak=False)
 
 
 def _scheduler_class(app: Any, name: Any) -> Any:

@@ -4,7 +4,7 @@
 
 Liveness and readiness probes depend on these. The worker's main process runs the timers in its own
 loop, so they stop if it is stuck, and no thread exists when it forks. A worker without child
-processes uses a thread, because tasks block its loop.
+processes runs them in a thread, because tasks block its loop.
 """
 from __future__ import annotations
 
@@ -129,8 +129,11 @@ class Node:
         """Runs due timers and sends due lifecycle signals. Returns the seconds to the next call."""
         # In a rolling restart, a new worker starts while this one finishes its tasks. Send
         # worker_shutdown now, because later its receivers would remove the new one's probe files.
+        # Tasks in this process may still need what the receivers close, so they finish first.
         if self.worker._core.is_replaced():
-            self.stop()
+            self.worker.embedded_beat.close()
+            if not self.worker._core.has_master_thread():
+                self.stop()
         self.worker.shutdown.advance(announce=not self._stopped.is_set())
         if self._stopped.is_set():
             return _MAX_SLEEP_SECONDS

@@ -207,7 +207,7 @@ def worker_options(worker: Any, queue_count: int) -> dict[str, Any]:
     # These suit the solo pool: no child processes and no time limit.
     options: dict[str, Any] = {"preload": "auto", "processes": 0, "timeout": 0}
     if worker.pool_cls == "threads":
-        options["processes"] = 1
+        options |= {"processes": 1, "master_thread": True}
     elif worker.pool_cls != "solo":
         options |= _prefork_options(app, command_line, worker.concurrency)
     if app.conf.get("worker_disable_prefetch"):

@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: MIT
 # mypy: disable-error-code="import"
-"""Celery's threads pool: one child whose async handlers each wait for a thread."""
+"""Celery's threads pool: async handlers that each wait for a thread (rule G10)."""
 from __future__ import annotations
 
 import asyncio
+import threading
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
@@ -25,6 +26,10 @@ class ThreadPool:
             raise ValueError(f"cannot run {size} threads; set a concurrency up to {_MAX_THREADS}")
         self._worker, self._size = worker, size
         self._executor = ThreadPoolExecutor(size)
+        self._busy_threads: set[int] = set()
+
+    def is_busy(self) -> bool:
+        return bool(self._busy_threads)
 
     def handle(self, name: str, handler: Handler, **options: Any) -> None:
         """Like Worker.handle(), but the handler and its failure hook run in the threads."""
@@ -38,9 +43,11 @@ class ThreadPool:
         # would create new cache clients for each task.
         def call(job: Job | None, *args: Any) -> None:
             current_job.set(job)
+            self._busy_threads.add(threading.get_ident())
             try:
                 function(*args)
             finally:
+                self._busy_threads.remove(threading.get_ident())
                 current_job.set(None)
 
         async def wait(*args: Any) -> None:

@@ -2,8 +2,9 @@
 # mypy: disable-error-code="import"
 """The worker of a Celery application: its start-up, and the signals of Celery's own worker.
 
-The main process starts the Node, whether it is a master or runs the tasks itself (--pool=solo or
---processes=0). A spawned child repeats _run_worker(). _run_one() runs a task without a Node.
+The main process starts the Node, whether it is a master or runs the tasks itself (--pool=solo,
+--pool=threads or --processes=0). A spawned child repeats _run_worker(). _run_one() runs a task
+without a Node.
 """
 from __future__ import annotations
 
@@ -14,7 +15,7 @@ import signal
 import socket
 import sys
 from collections.abc import Callable
-from contextlib import nullcontext
+from contextlib import ExitStack, nullcontext
 from functools import partial
 from typing import Any
 
@@ -26,6 +27,7 @@ from kombu.asynchronous.timer import Timer
 
 from .._util.loaded import instances, loaded
 from .._util.reporting import log
+from .._worker.process import exit_child
 from .._worker.signals import unguarded
 from ..records import Event, JobInfo
 from ..tasks import find_tasks
@@ -78,6 +80,7 @@ class CeleryWorker(Worker):
         self._is_celery_command = options is not None  # `celery worker`, not `jobqueue work`
         # That command sets this hook to apply its start-up options in the main process.
         self.before_start: Callable[[], None] = lambda: None
+        self.embedded_beat = ExitStack()  # closing it stops the process of --beat
         self.shutdown = Shutdown(self)
         self._read_settings()
 
@@ -136,6 +139,10 @@ class CeleryWorker(Worker):
             self._node = None
         if self._start_error:
             raise self._start_error
+        if self.threads and self.threads.is_busy():
+            # A hard stop has given up these tasks. A normal exit would wait for their threads.
+            self.embedded_beat.close()
+            exit_child(partial(os._exit, code), interrupted=True)
         return code
 
     def _set_up(self, queues: list[str]) -> None:
@@ -222,7 +229,7 @@ class CeleryWorker(Worker):
     def _should_redirect_stdouts(self) -> bool:
         runs_single_task = not self._node
         # --processes=0 is meant for debuggers, which need the real standard output.
-        may_use_debugger = not self._is_child and self.pool_cls != "solo"
+        may_use_debugger = self._is_inline() and self.pool_cls != "solo"
         if runs_single_task or may_use_debugger or self._has_custom_logging:
             return False
         return bool(self.app.conf.worker_redirect_stdouts)
@@ -237,6 +244,8 @@ class CeleryWorker(Worker):
             app.on_after_fork.send(app)
         if self._should_redirect_stdouts():
             app.log.redirect_stdouts(app.conf.worker_redirect_stdouts_level)
+        if self._core.has_master_thread():
+            return  # Celery's threads pool has no signals for processes
         app.loader.init_worker_process()
         signals.worker_process_init.send(None)
         for number in TERMINATE, signal.SIGUSR1:  # Celery's pool replaces these handlers now
@@ -248,7 +257,8 @@ class CeleryWorker(Worker):
             self._node.start_timer_thread()
 
     def _on_child_stopping(self, event: Event) -> None:
-        signals.worker_process_shutdown.send(None, pid=os.getpid(), exitcode=0)
+        if not self._core.has_master_thread():
+            signals.worker_process_shutdown.send(None, pid=os.getpid(), exitcode=0)
 
 
 # ---- registering tasks and schedules -----------------------------------------------------------

@@ -66,6 +66,7 @@ def wait_for_liveness_files(project):
     [
         WORKER,
         (*WORKER, "--pool=solo"),
+        (*WORKER, "--pool=threads"),
         (*WORK, "--preload=false"),
         ("jobqueue", "work", "--app=extended:worker"),
     ],
@@ -86,7 +87,7 @@ def test_the_probes_pass_while_the_worker_is_busy_and_paused(project, command):
     assert project.app.control.inspect().ping() is None
 
 
-@pytest.mark.parametrize("pool", ["prefork", "solo"])
+@pytest.mark.parametrize("pool", ["prefork", "solo", "threads"])
 @pytest.mark.parametrize("number", [signal.SIGSTOP, signal.SIGKILL])
 def test_the_probes_fail_if_the_main_process_is_stuck_or_dead(project, pool, number):
     project.settings |= {"include": ["probes"], "jobqueue_worker": {"lease": 2}}
@@ -128,7 +129,7 @@ def test_a_worker_is_ready_only_when_it_has_reached_its_store(project):
             worker.wait(90)
 
 
-@pytest.mark.parametrize("pool", ["prefork", "solo"])
+@pytest.mark.parametrize("pool", ["prefork", "solo", "threads"])
 def test_a_bootstep_that_cannot_start_ends_the_worker(project, pool):
     project.settings |= {"include": ["probes"], "probe_fails": True}
     project.app.send_task("note", ["ran"])
@@ -227,7 +228,7 @@ def test_celery_control_terminates_with_any_signal(project, name):
         wait_until(lambda: project.queue.jobs(state="dead", reason="cancelled"))
 
 
-@pytest.mark.parametrize("pool", ["prefork", "solo"])
+@pytest.mark.parametrize("pool", ["prefork", "solo", "threads"])
 def test_shutdown_ends_the_selected_workers_after_their_tasks(project, pool):
     """Rule L6."""
     with (
@@ -308,7 +309,7 @@ def test_a_running_worker_reports_the_tasks_of_an_unswitched_producer(project, u
         wait_until(project.ledger)
 
 
-@pytest.mark.parametrize("pool", ["prefork", "solo"])
+@pytest.mark.parametrize("pool", ["prefork", "solo", "threads"])
 def test_a_probe_that_has_only_the_brokers_url_gets_an_answer(project, unswitched, redis_url, pool):
     def ping(node=f"celery@{HOST}"):
         return unswitched.control.ping([node])
