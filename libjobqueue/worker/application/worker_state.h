@@ -51,7 +51,8 @@ struct jobq_worker {
     bool queues_given; /* otherwise it serves the default queue */
 
     jobq__sink sink;
-    bool sink_overridden; /* run() was given an `output` option */
+    bool sink_overridden;    /* run() was given an `output` option */
+    bool uses_framework_log; /* see jobq_worker_use_framework_log */
 
     /* What the binding provides. */
     jobq_worker_hooks callbacks; /* tell the binding about forks, signals and waits */

@@ -10,8 +10,16 @@
 #include "worker/log/output.h"
 
 /* Values of the option `output`. JOBS logs a line per job, and SUMMARY counts per second. AUTO
- * switches from the first to the second at high rates. */
-enum { JOBQ__LOG_AUTO, JOBQ__LOG_JOBS, JOBQ__LOG_SUMMARY, JOBQ__LOG_JSON, JOBQ__LOG_QUIET };
+ * switches from the first to the second at high rates. FRAMEWORK is not a value of the option, but
+ * set by jobq_worker_use_framework_log. */
+enum {
+    JOBQ__LOG_AUTO,
+    JOBQ__LOG_JOBS,
+    JOBQ__LOG_SUMMARY,
+    JOBQ__LOG_JSON,
+    JOBQ__LOG_QUIET,
+    JOBQ__LOG_FRAMEWORK
+};
 
 /* ---- formatters ------------------------------------------------------------------------------ */
 

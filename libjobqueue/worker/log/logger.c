@@ -30,6 +30,18 @@ static bool is_enabled(const jobq__logger *logger)
     return logger && logger->mode != JOBQ__LOG_QUIET;
 }
 
+static bool is_framework_log(const jobq__logger *logger)
+{
+    return logger && logger->mode == JOBQ__LOG_FRAMEWORK;
+}
+
+/* Begins a line that a framework must show at its default level. */
+static void mark_important(jobq__logger *logger)
+{
+    if (is_framework_log(logger))
+        jobq__buf_adds(&logger->line, "note: ");
+}
+
 /* A quiet worker writes to stderr what must not go unnoticed. A framework's adapter leaves the log
  * to the framework, which knows neither why a pool waits nor which jobs it has interrupted. */
 static jobq__output *output_or_stderr(jobq__logger *logger)
@@ -133,6 +145,13 @@ static bool was_interrupted_during_exit(const jobq__logger *logger,
            atomic_load(&control_block->should_recycle);
 }
 
+static bool should_log_attempt(const jobq__logger *logger, const jobq__log_attempt *attempt)
+{
+    const bool is_wanted = is_framework_log(logger) ? attempt->status != 0 : is_enabled(logger);
+
+    return is_wanted || was_interrupted_during_exit(logger, attempt);
+}
+
 void jobq__logger_ended(jobq__logger *logger, const jobq__delivery *delivery, jobq_outcome outcome,
                         const jobq__disposition *disposition, int64_t duration_ms,
                         const jobq__job_error *job_error, jobq_slice step_detail, int status)
@@ -148,13 +167,14 @@ void jobq__logger_ended(jobq__logger *logger, const jobq__delivery *delivery, jo
                                  .step_detail = step_detail,
                                  .status = status};
 
-    if (!is_enabled(logger) && !was_interrupted_during_exit(logger, &attempt))
+    if (!should_log_attempt(logger, &attempt))
         return;
     if (add_to_summary(logger, kind))
         return;
     /* In a burst of failures, stack traces must not crowd out the lines of later jobs. */
     attempt.with_trace = job_error && kind->is_problem && outcome != JOBQ_OUTCOME_STOPPED &&
-                         !jobq__output_is_congested(&logger->to.out);
+                         !is_framework_log(logger) && !jobq__output_is_congested(&logger->to.out);
+    mark_important(logger);
     logger->formatter->ended(logger, &attempt);
     write_line(logger, output_or_stderr(logger));
 }
@@ -219,7 +239,7 @@ static int find_mode(const char *output)
 
 static void use_sink(jobq__logger *logger, const jobq__sink *sink)
 {
-    logger->mode = JOBQ__LOG_JOBS;
+    logger->mode = logger->worker->uses_framework_log ? JOBQ__LOG_FRAMEWORK : JOBQ__LOG_JOBS;
     if (sink->kind == JOBQ__SINK_CALLBACK)
         jobq__output_init_callback(&logger->to.out, sink->line, sink->user_data);
     else
@@ -313,6 +333,10 @@ void jobq__logger_unrelay(jobq__logger *logger, const int log_pipes[JOBQ__PIPE_E
 static void write_line_now(jobq__logger *logger, jobq__output *out)
 {
     write_line(logger, out);
+    /* A framework's log may open a connection or start a thread for its first line, which children
+     * should not inherit. The master's loop therefore delivers it, after it has forked them. */
+    if (is_framework_log(logger) && out->callback && logger->worker->run_conf->s.processes > 0)
+        return;
     jobq__output_flush(out, jobq__clock_mono_ms());
 }
 
@@ -358,6 +382,7 @@ void jobq__logger_starting(jobq__logger *logger)
 {
     if (!is_enabled(logger))
         return;
+    mark_important(logger);
     logger->formatter->starting(logger);
     write_line_now(logger, &logger->to.out);
     note_unserved_queue(logger);
@@ -379,6 +404,10 @@ static void log_to_stderr(jobq__logger *logger, const char *prefix,
     jobq__buf_adds(&logger->line, prefix);
     format_message(&logger->line, fmt, ap);
     jobq__text_error(&logger->line, job_error);
+    if (is_framework_log(logger)) {
+        write_line_now(logger, &logger->to.out);
+        return;
+    }
     jobq__text_trace(&logger->line, job_error);
     write_line_now(logger, logger->to.err_writer);
 }
@@ -447,6 +476,7 @@ void jobq__logger_important(jobq__logger *logger, const char *fmt, ...)
 
     if (!logger)
         return;
+    mark_important(logger);
     va_start(ap, fmt);
     log_info(logger, fmt, ap);
     va_end(ap);
@@ -456,9 +486,11 @@ void jobq__logger_draining(jobq__logger *logger, uint32_t running)
 {
     const bool may_force = logger && jobq__worker_forces_stop(logger->worker);
 
-    if (running > 0)
-        jobq__logger_info(logger, "Waiting for %u running job%s%s", running, jobq__plural(running),
-                          may_force ? "; a second Ctrl-C or SIGTERM stops immediately" : "");
+    if (running == 0)
+        return;
+    mark_important(logger);
+    jobq__logger_info(logger, "Waiting for %u running job%s%s", running, jobq__plural(running),
+                      may_force ? "; a second Ctrl-C or SIGTERM stops immediately" : "");
 }
 
 void jobq__logger_paused(jobq__logger *logger, bool paused, jobq_slice queue)

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * The worker's log: a line for each job and for events such as a pause, as text or JSON. It goes to
- * stdout, a file or a callback, while errors, warnings and notes go to stderr.
+ * stdout, a file or a callback, while errors, warnings and notes go to stderr. See
+ * jobq_worker_use_framework_log for a callback that receives both.
  *
  * Writing a message never blocks. The functions that log accept a NULL logger.
  */

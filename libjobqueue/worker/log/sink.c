@@ -83,3 +83,8 @@ int jobq_worker_set_output_line(jobq_worker *worker, jobq_line_function line, vo
                                 .destroy = destroy};
     return 0;
 }
+
+void jobq_worker_use_framework_log(jobq_worker *worker)
+{
+    worker->uses_framework_log = true;
+}

@@ -18,6 +18,8 @@ void jobq__text_timestamp(jobq__logger *logger)
 {
     int64_t second = jobq__clock_wall_ms() / 1000;
 
+    if (logger->mode == JOBQ__LOG_FRAMEWORK)
+        return;
     if (second != logger->timestamp_second) {
         time_t t = (time_t)second;
         struct tm tm;

@@ -305,6 +305,13 @@ JOBQ_API int jobq_worker_count_stop_signals(const jobq_worker *worker, int signa
  * call jobq_worker_force_stop. Call it before the start. @since 0.1 */
 JOBQ_API void jobq_worker_take_over_forced_stop(jobq_worker *worker);
 
+/* Declares that the function of jobq_worker_set_output_line writes to the log of a framework, which
+ * reports the jobs itself. Of the jobs, it then receives only those that an exit interrupts or
+ * whose outcome was not stored. It also receives the worker's messages for stderr. Each message is
+ * one line without a time, and those that matter begin with "error: ", "warning: " or "note: ".
+ * Call it before the start. @since 0.1 */
+JOBQ_API void jobq_worker_use_framework_log(jobq_worker *worker);
+
 /* Like jobq_worker_stop, but also interrupts the running jobs. @since 0.1 */
 JOBQ_API void jobq_worker_force_stop(jobq_worker *worker);
 

@@ -260,6 +260,12 @@ static PyObject *worker_take_over_forced_stop(core_worker *self, PyObject *Py_UN
     Py_RETURN_NONE;
 }
 
+static PyObject *worker_use_framework_log(core_worker *self, PyObject *Py_UNUSED(args))
+{
+    jobq_worker_use_framework_log(self->worker);
+    Py_RETURN_NONE;
+}
+
 static PyObject *worker_force_stop(core_worker *self, PyObject *Py_UNUSED(args))
 {
     if (!self->starting && !self->finishing) { /* otherwise no job is running */
@@ -385,6 +391,7 @@ static PyMethodDef methods[] = {
     {"_administer", METHOD(worker_administer), METH_VARARGS, NULL},
     {"schedule", METHOD(core_worker_schedule), METH_VARARGS, NULL},
     {"store_schedules", METHOD(core_worker_store_schedules), METH_NOARGS, NULL},
+    {"use_framework_log", METHOD(worker_use_framework_log), METH_NOARGS, NULL},
     {"set_output", METHOD(core_worker_set_output), METH_O, NULL},
     {"set_master_timer", METHOD(core_worker_set_master_timer), METH_O, NULL},
     {"set_trace_source", METHOD(core_worker_set_trace_source), METH_VARARGS, NULL},
