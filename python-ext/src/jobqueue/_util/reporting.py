@@ -180,13 +180,24 @@ def _replace_control_characters(record: logging.LogRecord) -> bool:
     return True
 
 
-log = logging.getLogger("jobqueue")
-log.addFilter(_replace_control_characters)
-_attempt_log = logging.getLogger("jobqueue.attempts")
-_attempt_log.addFilter(_replace_control_characters)
+def _get_logger(name: str) -> logging.Logger:
+    logger = logging.getLogger(name)
+    logger.addFilter(_replace_control_characters)
+    return logger
+
+
+log = logging.LoggerAdapter(_get_logger("jobqueue"))  # so that log_under() reaches its importers
+_attempt_log = _get_logger("jobqueue.attempts")
 # The worker's output already shows failed attempts. Without any handler, logging would repeat them
 # on standard error.
 _attempt_log.addHandler(logging.NullHandler())
+
+
+def log_under(parent: str) -> None:
+    """Replaces the loggers "jobqueue" and "jobqueue.attempts" with descendants of `parent`."""
+    global _attempt_log
+    log.logger = _get_logger(f"{parent}.jobqueue")
+    _attempt_log = _get_logger(f"{parent}.jobqueue.attempts")
 
 
 def log_exception(source: str, error: BaseException) -> None:

@@ -20,8 +20,15 @@ current_job: ContextVar[Job | None] = ContextVar("job", default=None)
 # visible in the threads that the job starts.
 exclusive_job: Job | None = None
 
-# These report the job's outcome, which is stored anyway.
-_IGNORED_LOGGERS = {"jobqueue.attempts", "django.tasks", "django_tasks", "celery.app.trace"}
+# These report the job's start and outcome, which are stored anyway.
+_IGNORED_LOGGERS = {
+    "jobqueue.attempts",
+    "django.tasks",
+    "django_tasks",
+    "celery.app.trace",
+    "celery.worker.strategy",
+    "celery.worker.jobqueue.attempts",
+}
 # The records that are already in a job's log. One record can propagate to several JobLogHandlers.
 _copied: weakref.WeakSet[logging.LogRecord] = weakref.WeakSet()
 

@@ -69,7 +69,7 @@ class WorkerCommand:
         if logfile := self.options.get("logfile"):  # a detached worker has no standard error
             self.app.log.setup(logging.ERROR, logfile, hostname=self.options.get("hostname"))
             log.critical("%s", error)
-        print(f"error: {error}", file=sys.stderr)
+        print(f"error: {error}", file=sys.__stderr__)
         sys.exit(1 if isinstance(error, StoreError) else 2)
 
     def _apply_startup_options(self, cleanup: ExitStack) -> None:

@@ -168,8 +168,6 @@ class TaskHandler:
         is_retry_after_error = is_retry and isinstance(cause, BaseException)
         if isinstance(cause, SoftTimeLimitExceeded):
             job._mark_timed_out()
-        if is_retry_after_error:
-            log.warning("Task %s[%s]: %s", request.name, request.id, str(raised))
 
         if run.retry_at is not None:
             # retry() in the same queue: the job is released, and runs again at retry_at.

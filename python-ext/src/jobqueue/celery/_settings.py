@@ -13,7 +13,6 @@ from urllib.parse import parse_qsl, unquote, urlsplit
 
 import celery
 from celery.exceptions import ImproperlyConfigured
-from celery.utils.nodenames import node_format
 from celery.utils.time import rate
 
 from .. import _core
@@ -214,8 +213,6 @@ def worker_options(worker: Any, queue_count: int) -> dict[str, Any]:
         options["prefetch"] = 0
     if command_line.get("hostname"):
         options["name"] = worker.hostname
-    if command_line.get("logfile"):
-        options["output"] = os.path.abspath(node_format(command_line["logfile"], worker.hostname))
 
     # By default, Celery takes from its queues in turn.
     if queue_count > 1 and not _has_strict_queue_order(app):

@@ -32,7 +32,7 @@ from .._worker.signals import unguarded
 from ..records import Event, JobInfo
 from ..tasks import find_tasks
 from ..worker import Worker
-from . import _settings
+from . import _log, _settings
 from ._beat import Scheduler, job_name
 from ._events import WorkerDispatcher
 from ._handler import TaskHandler
@@ -173,6 +173,8 @@ class CeleryWorker(Worker):
                 hostname=self.hostname,
             )
         )
+        if self._is_celery_command:
+            _log.use_celerys_log(self)
         signals.celeryd_after_setup.send(self.hostname, instance=self, conf=app.conf)
         if options.get("task_events"):
             app.conf.worker_send_task_events = True
@@ -210,7 +212,7 @@ class CeleryWorker(Worker):
         try:
             node.start()
         except BaseException as error:  # _run_worker() raises it once the worker has stopped
-            self._start_error = error
+            self._start_error = _log.log_start_error(error) if self._is_celery_command else error
             self.stop()
 
     def _on_master_timer(self) -> float:
@@ -218,6 +220,7 @@ class CeleryWorker(Worker):
         assert self._node
         if not self._node.has_started:
             self._update_hostname()
+            _log.redirect_masters_stdouts(self)
             self._start_node(self._node)
             _close_idle_sqlalchemy_connections()
         else:

@@ -50,7 +50,8 @@ def test_every_setting_is_classified_once():
 def test_the_worker_names_the_settings_that_it_ignores(project, monkeypatch):
     project.settings |= {"jobqueue_beat": True, "jobqueue_worker": {"stop_when_empty": True}}
     command = ["celery", "-Aapplication", "worker", "--concurrency=1"]
-    assert "WARNING" not in project.run(*command)
+    [start] = project.run(*command).splitlines()
+    assert "watching celery" in start
 
     for name, value in CLASSES["warned"].items():
         if name.startswith("$"):

@@ -28,6 +28,12 @@ def say(text):
     logging.warning("logged %s", text)
 
 
+@signals.worker_ready.connect
+def greet(**_):
+    if greeting := app.conf.get("greeting"):
+        print(greeting, flush=True)
+
+
 @signals.task_postrun.connect
 def crash_once_after_success(args, **_):
     if list(args) == ["crash"] and not Path("crashed").exists():
