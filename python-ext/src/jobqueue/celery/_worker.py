@@ -302,6 +302,8 @@ def _task_options(worker: CeleryWorker, task: Any) -> dict[str, Any]:
         "timeout": float(task.time_limit) if task.time_limit else None,
         "fail_on_timeout": task.acks_on_failure_or_timeout or not task.acks_late,
         "fail_on_crash": fail_on_crash,
+        # Celery delivers it again at once. retry() sets its own delay.
+        "backoff": worker.app.conf.get("jobqueue_worker", {}).get("backoff", 0),
         # Celery's Request raises this again, after the task's failure has been stored.
         "dont_retry": [MemoryError],
     }

@@ -13,7 +13,7 @@ HERE = Path(__file__).resolve().parent
 sys.path += [str(HERE), str(HERE.parents[3] / "python-ext/tests")]
 from stores import STORES, fresh_store  # noqa: E402
 from test_celery_adapter import WORK, Project, without_default_store  # noqa: E402, F401
-from test_celery_deployment import running, wait_until  # noqa: E402
+from test_celery_deployment import WORKER, running, wait_until  # noqa: E402
 
 FAILED, REPEATED = ["started", "WorkerLostError"], ["started", "started"]
 
@@ -79,6 +79,13 @@ def test_only_a_rejected_task_survives_its_child(project, task, how, ledger):
     send(project, task, how)
     project.work()
     assert project.ledger() == ledger
+
+
+def test_a_task_is_delivered_again_at_once_even_after_retries(project):
+    project.settings["jobqueue_worker"] = {"stop_when_empty": True}  # ignores delayed jobs
+    send(project, "late_retry_twice", "kill")
+    project.run(*WORKER)
+    assert project.ledger() == REPEATED
 
 
 @pytest.mark.parametrize("store", STORES)

@@ -138,7 +138,6 @@ def test_a_redelivered_task_that_has_succeeded_is_skipped(either):
         "task_reject_on_worker_lost": True,
         "worker_deduplicate_successful_tasks": True,
         "worker_lost_wait": 0.1,
-        "jobqueue_worker": {"backoff": 0},
     }
     with working(either, "--loglevel=INFO", "--logfile=log"):
         call(either, "say", "crash")

@@ -129,8 +129,8 @@ class Celery(Site):
         return self.project.start("celery_tasks", *names, stdout=self.log)
 
     def start_worker(self, lease):
-        # By default, a task survives two crashes, and waits up to five minutes after each.
-        options = {"lease": lease, "tries": 100, "max_crashes": 0, "backoff": 0}
+        # By default, a task survives two crashes.
+        options = {"lease": lease, "tries": 100, "max_crashes": 0}
         self.project.settings["jobqueue_worker"] = options
         return self.project.start("celery", "-Aapplication", "worker", stdout=self.log)
 

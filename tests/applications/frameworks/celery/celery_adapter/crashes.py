@@ -38,6 +38,13 @@ def retry_first(self, how):
     end_first_run(how)
 
 
+@app.task(name="late_retry_twice", bind=True, acks_late=True, reject_on_worker_lost=True)
+def late_retry_twice(self, how):
+    if self.request.retries < 2:
+        raise self.retry(countdown=0)
+    end_first_run(how)
+
+
 @app.task(name="errback")
 def errback(request, error, traceback):
     record(type(error).__name__)
