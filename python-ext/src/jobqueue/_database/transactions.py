@@ -16,7 +16,7 @@ from typing import Any, NamedTuple
 
 from .. import _core
 from .._util.callbacks import is_loop_running
-from .._util.loaded import django_connections
+from .._util.loaded import django_connections, loaded
 from .._util.reporting import class_name, log_exception
 from ..errors import UncommittedTransaction
 from .transaction_clients import (
@@ -204,9 +204,12 @@ class Transactions:
         if "django.db" not in sys.modules:
             return
         try:
-            for connection in django_connections():
-                if not connection.force_debug_cursor:  # set by assertNumQueries()
-                    connection.queries_log.clear()
+            connections = django_connections()
+            # A test, which may be counting queries, runs without DEBUG or inside atomic().
+            logs_queries = connections and loaded("django.conf", "settings").DEBUG
+            if logs_queries and not any(each.in_atomic_block for each in connections):
+                loaded("django.db", "reset_queries")()
+            for connection in connections:
                 if id(connection) not in self._begun_by_caller and not connection.in_atomic_block:
                     connection.close_if_unusable_or_obsolete()
         except Exception as error:

@@ -66,7 +66,7 @@ def _close_django_connections() -> None:
     for connection in django_connections():
         if not connection.in_atomic_block:
             connection.close()
-            if getattr(connection, "pool", None):
+            if hasattr(connection, "close_pool"):
                 connection.close_pool()
 
 
