@@ -14,7 +14,7 @@ from functools import partial
 from itertools import count
 from typing import Any
 
-from .._util.loaded import django_connections
+from .._util.loaded import django_connections, loaded
 from .._util.reporting import log
 from ._retry import current_run
 
@@ -63,12 +63,12 @@ def wait_for_backend(backend: Any, function: Callable[[], Any]) -> Any:
                 raise
             if not retries:
                 log.warning("waiting for the result backend: %s: %s", type(error).__name__, error)
-        _close_lost_django_connections()
+            _close_lost_django_connections(error)
         time.sleep(1)
 
 
-def _close_lost_django_connections() -> None:
-    """Django, which django-celery-results uses, reconnects only after close()."""
-    for connection in django_connections():
-        if connection.connection and not connection.in_atomic_block and not connection.is_usable():
-            connection.close()
+def _close_lost_django_connections(error: Exception) -> None:
+    """Django, which django-celery-results uses, reconnects only after it has closed them."""
+    is_from_django = isinstance(error, loaded("django.db", "Error") or ())
+    if is_from_django and not any(each.in_atomic_block for each in django_connections()):
+        loaded("django.db", "close_old_connections")()

@@ -33,7 +33,7 @@ from celery.exceptions import (
     WorkerLostError,
 )
 from celery.result import denied_join_result
-from celery.worker.state import task_ready
+from celery.worker.request import Request
 from kombu.serialization import prepare_accept_content
 from kombu.utils.imports import symbol_by_name
 
@@ -114,6 +114,8 @@ class TaskHandler:
         # The tracer calls an error "internal" if it was raised outside the task's body.
         has_internal_error = failure and failure.state == states.FAILURE and result.internal
         if has_internal_error and run.has_last_write_failed and run.retry_at is None:
+            # This only ends the request. The failure hook calls an override, and sends the event.
+            Request.on_failure(request, result, send_failed_event=False, return_ok=True)
             _fail_without_result(job, request, failure.retval)
             return
 
@@ -241,7 +243,6 @@ class TaskHandler:
 def _fail_without_result(job: Job, request: Any, cause: BaseException) -> None:
     message = f"cannot store the result: {class_name(type(cause))}: {cause}"
     log.error("Task %s[%s]: %s", request.name, request.id, message)
-    task_ready(request)  # in place of on_failure(), which the failure hook calls
     job.fail(ResultNotStored(message), undo=False)
 
 
