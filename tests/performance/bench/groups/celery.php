@@ -14,10 +14,10 @@ final class Celery extends ApplicationBenchmark
     protected function measure(): void
     {
         $celery = ['C_FORCE_ROOT=1', 'PYTHONWARNINGS=ignore', ...$this->python('applications/celery_app.py')];
-        foreach (['early', 'late'] as $acks) {
+        foreach (['early', 'late', 'events'] as $mode) {
             for ($i = 0; $i < ($this->quick ? 1 : 3); $i++) {
-                $this->record("against_celery_$acks", $this->scriptRate([...$celery, 'jobqueue', $acks]));
-                $this->record("peer_celery_$acks", $this->scriptRate([...$celery, 'celery', $acks], self::PROCESSES));
+                $this->record("against_celery_$mode", $this->scriptRate([...$celery, 'jobqueue', $mode]));
+                $this->record("peer_celery_$mode", $this->scriptRate([...$celery, 'celery', $mode], self::PROCESSES));
             }
         }
     }
