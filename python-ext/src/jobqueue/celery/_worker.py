@@ -8,7 +8,7 @@ without a Node.
 """
 from __future__ import annotations
 
-import multiprocessing
+import multiprocessing.util
 import os
 import resource
 import signal
@@ -52,6 +52,12 @@ def _close_idle_sqlalchemy_connections() -> None:
     for pool in instances(pool_class):
         if type(pool) is pool_class:  # the async subclass needs its event loop
             pool.dispose()
+
+
+def _run_after_fork_hooks(app: Any) -> None:
+    """Lets Celery, kombu and multiprocessing drop their connections, as in Celery's children."""
+    _ = app.pool  # registers the application's own hook, which sends on_after_fork
+    multiprocessing.util._run_after_forkers()  # type: ignore[attr-defined]
 
 
 class CeleryWorker(Worker):
@@ -244,7 +250,10 @@ class CeleryWorker(Worker):
         self._inherited_handlers = {n: signal.getsignal(n) for n in signal.valid_signals()}
         if self._is_child:
             multiprocessing.current_process().name = f"ForkPoolWorker-{os.getpid()}"  # for the log
-            app.on_after_fork.send(app)
+            if self._core.is_spawned():
+                app.on_after_fork.send(app)
+            else:
+                _run_after_fork_hooks(app)
         if self._should_redirect_stdouts():
             app.log.redirect_stdouts(app.conf.worker_redirect_stdouts_level)
         if self._core.has_master_thread():

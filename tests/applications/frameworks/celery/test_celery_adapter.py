@@ -336,7 +336,7 @@ def test_reject_on_worker_lost_ends_after_three_crashes(project):
     assert isinstance(result.result, WorkerLostError)
 
 
-def test_children_inherit_connections_from_an_application_that_is_loaded_once(project):
+def test_children_inherit_connections_and_run_the_after_fork_hooks(project):
     """Rule K5."""
     with socket.create_server(("127.0.0.1", 0)) as service:
         project.settings |= {"include": ["connects"], "service": service.getsockname()}
@@ -345,7 +345,7 @@ def test_children_inherit_connections_from_an_application_that_is_loaded_once(pr
         with service.accept()[0] as connection:
             assert connection.recv(100) == b"ran"
     assert "closed in each child" not in output
-    assert project.ledger() == ["loaded"]
+    assert project.ledger() == ["loaded", "hook", "signal"]
 
 
 @pytest.mark.parametrize("acks_late, state", [(False, "dead"), (True, "ready")])
