@@ -17,6 +17,7 @@ import sys
 from collections.abc import Callable
 from contextlib import ExitStack, nullcontext
 from functools import partial
+from types import SimpleNamespace
 from typing import Any
 
 from celery import signals
@@ -64,8 +65,9 @@ class CeleryWorker(Worker):
     """A Worker with all of the application's tasks. By default, it serves the task_queues.
 
     It is the sender of Celery's worker signals and the parent of the bootsteps. They can use `app`,
-    `hostname`, `concurrency`, `options` and `timer`. `options` are those of `celery worker`, if
-    that command runs the worker.
+    `hostname`, `concurrency`, `options`, `timer`, `event_dispatcher` and `task_consumer.queues`.
+    `options` are those of `celery worker`, if that command runs the worker. It is its own
+    `controller`, because it also stands for Celery's consumer, which sends worker_ready.
     """
 
     _traces_with_sentry = False  # Sentry's Celery integration already traces tasks
@@ -101,6 +103,14 @@ class CeleryWorker(Worker):
 
         self.on("child.started", self._on_child_started)
         self.on("child.stopping", self._on_child_stopping)
+
+    @property
+    def controller(self) -> CeleryWorker:
+        return self
+
+    @property
+    def task_consumer(self) -> Any:
+        return SimpleNamespace(queues=list(self.app.amqp.queues.consume_from.values()))
 
     def _read_settings(self) -> None:
         app, options = self.app, self.options
@@ -188,7 +198,7 @@ class CeleryWorker(Worker):
         app._event_producer.has_warned = _settings.asks_for_events(app.conf)
 
     def _served_queues(self) -> list[str]:
-        return [queue.name for queue in self.app.amqp.queues.consume_from.values()]
+        return [queue.name for queue in self.task_consumer.queues]
 
     def _register_tasks(self) -> None:
         if self._has_registered_tasks:

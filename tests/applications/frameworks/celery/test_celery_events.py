@@ -126,6 +126,12 @@ def test_a_monitor_that_loads_the_application_gets_the_events_of_producers_and_t
         assert not monitor.select(type="task-received")
 
 
+def test_a_probe_can_read_the_senders_of_signals_without_events(either):
+    with running(either, *WORKER, "-Qmail", "-nmail@host"):
+        for name in "heartbeat mail@host 2.0", "ready mail@host mail 2":
+            wait_until((either.directory / name).exists)
+
+
 @only_jobqueue
 @pytest.mark.parametrize("pool", ["prefork", "solo", "threads"])
 def test_the_heartbeat_counts_the_tasks_until_the_worker_is_offline(either, pool):

@@ -72,3 +72,14 @@ def on_failure(exception, **_):
 @signals.task_revoked.connect
 def on_revoked(**_):
     record("revoked")
+
+
+@signals.heartbeat_sent.connect
+def on_heartbeat(sender, **_):
+    Path(f"heartbeat {sender.eventer.hostname} {sender.interval}").touch()
+
+
+@signals.worker_ready.connect
+def on_ready(sender, **_):
+    [queue] = sender.task_consumer.queues
+    Path(f"ready {sender.hostname} {queue.name} {sender.controller.concurrency}").touch()
