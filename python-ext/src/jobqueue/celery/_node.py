@@ -101,7 +101,7 @@ class Node:
                 return
         self._start_heartbeat_and_send_ready()
 
-    def answer_pings(self) -> None:
+    def answer_commands(self) -> None:
         """Starts to answer remote control commands on a Redis broker, unless it already does.
 
         Call it only after the worker has decided whether to fork its children from this process

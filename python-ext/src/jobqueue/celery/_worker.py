@@ -242,7 +242,7 @@ class CeleryWorker(Worker):
         else:
             # Answering `celery inspect ping` connects to the broker. That waits for the second
             # call, or the check for open connections before the first fork would report it.
-            self._node.answer_pings()
+            self._node.answer_commands()
         return self._node.run_timers()
 
     def _should_redirect_stdouts(self) -> bool:
@@ -275,7 +275,7 @@ class CeleryWorker(Worker):
         if self._node and not self._is_child:
             # There is no master whose loop could drive the Node, so a thread does that.
             self._start_node(self._node)
-            self._node.answer_pings()
+            self._node.answer_commands()
             self._node.start_timer_thread()
 
     def _on_child_stopping(self, event: Event) -> None:
