@@ -80,7 +80,7 @@ def test_each_end_of_a_task_has_its_events(either):
         ("fail", {"expires": -1}, "revoked", "'expired': True"),
         ("fail", {"expires": 2, "countdown": 2.5}, "received revoked", "'expired': True"),
         ("crash", {}, "received started failed", "WorkerLostError"),
-        ("wait_for_gate", {"time_limit": 0.2}, "received started failed", "TimeLimitExceeded"),
+        ("wait_for_gate", {"time_limit": 3}, "received started failed", "TimeLimitExceeded"),
     ]
     either.settings["worker_lost_wait"] = 0.1
     with monitored(either, "-E") as monitor:

@@ -111,7 +111,7 @@ def test_the_report_of_a_time_limit_waits_for_the_backend(project):
     project.settings["backend"] = local_redis_url(project)
     result = project.app.send_task("wait_for_gate", time_limit=0.2)
     with running(project, *WORKER):
-        wait_until(project.ledger)
+        wait_until((project.directory / "log").exists)
         wait_until(lambda: "waiting for the result backend" in read_log(project))
         with local_redis(project):
             assert wait_for_state(project, result.id) == "FAILURE"

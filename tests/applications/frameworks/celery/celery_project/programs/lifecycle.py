@@ -7,7 +7,7 @@ from celery import signals, uuid
 from celery.utils.log import get_task_logger
 
 from common_tasks import add, block, fail, record
-from harness import create_app, note, notes, program, wait_for_tasks_at_gate, worker
+from harness import create_app, note, notes, program, wait_for_tasks_at_gate, wait_until, worker
 
 app = create_app(
     worker_prefetch_multiplier=1,
@@ -101,6 +101,7 @@ def lines_with(text, log):
 def log_formats():
     text = uuid()
     log.delay(text).get()
+    wait_until(lambda: f"printed {text}" in worker.log())  # the master relays a child's output
     return lines_with(text, worker.log())
 
 
