@@ -11,7 +11,9 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from .._util.reporting import logging_errors
+from kombu.exceptions import OperationalError
+
+from .._util.reporting import log, logging_errors
 from ._broker_connection import BestEffortConnection
 from ._control import STORE_COMMANDS, create_mailbox, select_nodes
 
@@ -29,6 +31,7 @@ class Responder:
     def __init__(self, worker: CeleryWorker) -> None:
         self.worker = worker
         self.connection = BestEffortConnection(worker.app, "receive commands", self._subscribe)
+        self._store_error = ""  # of the last command
 
     def poll(self) -> None:
         self.connection.run(_receive_commands)
@@ -59,10 +62,20 @@ class Responder:
             worker.event_dispatcher.set_task_events(is_enabled)
             return {"ok": "task events enabled" if is_enabled else "task events disabled"}
         if command in STORE_COMMANDS and command not in _UNBOUNDED_LISTS:
-            replies = worker.app.control.broadcast(
-                command, arguments, [worker.hostname], reply=True
-            )
-            return replies[0][worker.hostname] if replies else None
+            return self._ask_store(command, arguments)
+        return None
+
+    def _ask_store(self, command: str, arguments: Any) -> Any:
+        """Waits for the store only once in an outage, because this process enforces timeouts."""
+        worker, node = self.worker, self.worker.hostname
+        if not self._store_error or worker.ready():
+            try:
+                replies = worker.app.control.broadcast(command, arguments, [node], reply=True)
+                self._store_error = ""
+                return replies[0][node] if replies else None
+            except OperationalError as error:
+                self._store_error = str(error)
+        log.warning('ignoring the remote control command "%s": %s', command, self._store_error)
         return None
 
 

@@ -17,7 +17,7 @@ from jobqueue.celery import Celery
 sys.path.append(str(Path(__file__).resolve().parent))
 from test_celery_adapter import project, without_default_store  # noqa: E402, F401
 from test_celery_deployment import HOST, redis_url, running, wait_until  # noqa: E402, F401
-from test_celery_results import local_redis, local_redis_url  # noqa: E402
+from test_celery_results import local_redis, local_redis_url, read_log  # noqa: E402
 from test_celery_settings import either  # noqa: E402, F401
 
 WORKER = "celery", "-Aoutcomes", "worker", "-c2", "--without-mingle", "--without-gossip"
@@ -213,6 +213,19 @@ def test_an_outage_of_the_broker_fails_no_task(project, monkeypatch, outage):
         with local_redis(project), Monitor(plain_app(project)) as monitor:
             wait_until(lambda: run_tasks() or monitor.select(type="task-succeeded"))
             monitor.wait_for("worker-heartbeat")
+
+
+@only_jobqueue
+def test_commands_are_ignored_with_a_warning_until_the_store_is_back(either):
+    either.settings["jobqueue_dsn"] = local_redis_url(either)
+    with monitored(either, "--logfile=log") as monitor:
+        inspect = monitor.app.control.inspect([NODE])
+        assert inspect.stats() is None
+        wait_until(lambda: 'ignoring the remote control command "stats"' in read_log(either))
+        with local_redis(either):
+            wait_until(inspect.stats)
+            monitor.worker.terminate()
+            monitor.worker.wait(90)
 
 
 def test_a_monitor_is_told_that_events_need_redis(project):
