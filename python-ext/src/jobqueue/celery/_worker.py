@@ -8,6 +8,7 @@ without a Node.
 """
 from __future__ import annotations
 
+import atexit
 import multiprocessing.util
 import os
 import resource
@@ -61,6 +62,18 @@ def _run_after_fork_hooks(app: Any) -> None:
     multiprocessing.util._run_after_forkers()  # type: ignore[attr-defined]
 
 
+def _find_process_queues() -> list[Any]:
+    modules = "multiprocessing.queues", "billiard.queues"
+    return instances(tuple(filter(None, (loaded(module, "Queue") for module in modules))))
+
+
+def _flush_process_queues(queues: list[Any]) -> None:
+    """A child that exits during a write would lose log records, and keep the queue's lock."""
+    for queue in queues:
+        queue.close()
+        queue.join_thread()
+
+
 class CeleryWorker(Worker):
     """A Worker with all of the application's tasks. By default, it serves the task_queues.
 
@@ -96,6 +109,7 @@ class CeleryWorker(Worker):
         self._node: Node | None = None  # exists during run()
         self.threads: ThreadPool | None = None  # run_next() stays in the calling thread
         self._start_error: BaseException | None = None  # from a bootstep, for example
+        self._process_queues: list[Any] = []  # of multiprocessing; a child could not find them
         self._has_registered_tasks = False
         self._has_custom_logging = False
         # The handlers of Unix signals from before worker_process_init, by signal number.
@@ -239,6 +253,7 @@ class CeleryWorker(Worker):
             _log.redirect_masters_stdouts(self)
             self._start_node(self._node)
             _close_idle_sqlalchemy_connections()
+            self._process_queues = _find_process_queues()
         else:
             # Answering `celery inspect ping` connects to the broker. That waits for the second
             # call, or the check for open connections before the first fork would report it.
@@ -264,6 +279,7 @@ class CeleryWorker(Worker):
                 app.on_after_fork.send(app)
             else:
                 _run_after_fork_hooks(app)
+                atexit.register(_flush_process_queues, self._process_queues)
         if self._should_redirect_stdouts():
             app.log.redirect_stdouts(app.conf.worker_redirect_stdouts_level)
         if self._core.has_master_thread():

@@ -116,3 +116,11 @@ def test_an_explicit_output_keeps_jobqueues_log(project):
 def test_jobqueues_command_keeps_its_log(project):
     project.app.send_task("note", ["ran"])
     assert "Processed: note" in project.work()
+
+
+def test_a_replaced_child_delivers_the_records_in_a_multiprocessing_queue(project):
+    """Rule K5."""
+    for _ in range(5):
+        project.app.send_task("write_records", [500])
+    drain(project, *WORKER, "--include=queued_log", "--max-tasks-per-child=1")
+    assert len(project.ledger()) == 1 + 5 * 500
