@@ -53,6 +53,8 @@ class Shutdown:
             if is_cold and not self.worker.threads:  # Celery cannot interrupt a thread
                 seconds = self.worker.app.conf.get("worker_soft_shutdown_timeout") or 0
                 self._interrupt_at = time.monotonic() + (0 if self._interrupt_at else seconds)
+            elif request == (SIGINT, 2):  # but at the third Ctrl-C, it exits without its threads
+                self._interrupt_at = time.monotonic()
             if announce:
                 signals.worker_shutting_down.send(
                     self.worker.hostname,

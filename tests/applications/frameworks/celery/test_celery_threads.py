@@ -118,3 +118,10 @@ def test_options_for_children_move_the_threads_to_children(project, options):
     with running(project, *THREADS) as worker:
         result = occupy(project)
     assert result.get(90) != worker.pid
+
+
+def test_repeated_ctrl_c_gives_up_a_stuck_task(project):
+    with running(project, *THREADS) as worker:
+        occupy(project)
+        wait_until(lambda: worker.send_signal(signal.SIGINT) or worker.poll() is not None)
+    wait_until(lambda: project.queue.jobs(state="dead"))
