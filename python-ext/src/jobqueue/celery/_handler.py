@@ -21,7 +21,7 @@ import time
 from contextlib import nullcontext
 from typing import TYPE_CHECKING, Any
 
-from billiard.einfo import ExceptionInfo
+from billiard import einfo
 from celery import signals, states
 from celery.app import trace
 from celery.app.task import Context
@@ -119,8 +119,9 @@ class TaskHandler:
             _fail_without_result(job, request, failure.retval)
             return
 
-        if failure and failure.state == states.RETRY:
-            result.exception = failure.retval  # Celery's pool removes a wrapper by pickling it
+        # billiard 4 wraps the exception, and Celery's pool unwraps it by pickling the result.
+        if failure and isinstance(result.exception, getattr(einfo, "ExceptionWithTraceback", ())):
+            result.exception = result.exception.exc
 
         # Despite its name, Celery's pool also calls on_success() for a task that has raised.
         has_failed = 1 if failure else 0
@@ -298,7 +299,7 @@ def _report_failure(task: Any, request: Any, info: JobInfo, error: BaseException
     try:
         raise cause  # ExceptionInfo describes the exception that is being handled
     except Exception:
-        exception_info = ExceptionInfo()
+        exception_info = einfo.ExceptionInfo()
         request.on_failure(exception_info)
     if any(requeues):  # Celery has announced another attempt, but this was the last
         request.send_event("task-failed", exception=repr(cause), traceback=exception_info.traceback)
