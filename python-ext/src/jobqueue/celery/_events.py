@@ -114,7 +114,8 @@ class WorkerDispatcher(EventDispatcher):
 
     def publish(self, type: str, fields: Any, producer: Any, *args: Any, **options: Any) -> None:
         if type.startswith("worker-"):
-            if not self._is_requested:
+            # In a rolling restart, the new worker has taken over the node's name.
+            if not self._is_requested or self.worker._core.is_replaced():
                 return
             if counts := self.worker._core.count_pool_jobs():  # Celery counts only this process's
                 running, ended = counts

@@ -34,7 +34,10 @@ class Responder:
         self._store_error = ""  # of the last command
 
     def poll(self) -> None:
-        self.connection.run(_receive_commands)
+        if self.worker._core.is_replaced():  # the new worker answers under the same name
+            self.connection.close()
+        else:
+            self.connection.run(_receive_commands)
 
     def _subscribe(self, connection: Any) -> Any:
         mailbox = create_mailbox(self.worker.app, connection)

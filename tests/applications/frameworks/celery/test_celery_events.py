@@ -146,6 +146,18 @@ def test_the_heartbeat_counts_the_tasks_until_the_worker_is_offline(either, pool
 
 
 @only_jobqueue
+@pytest.mark.parametrize("pool", ["prefork", "threads"])
+def test_a_rolling_restart_looks_like_one_node_that_stays_online(either, pool):
+    with monitored(either, "-E", f"--pool={pool}") as monitor:
+        monitor.wait_for("task-started", uuid=either.app.send_task("wait_for_gate").id)
+        either.app.queue.restart_workers()
+        wait_until(lambda: len(monitor.select(type="worker-online")) == 2)
+        monitor.wait_for("task-failed", uuid=either.app.send_task("fail").id)
+        assert not monitor.select(type="worker-offline")
+        assert len(wait_until(lambda: monitor.app.control.ping(timeout=3))) == 1
+
+
+@only_jobqueue
 def test_the_clock_of_events_advances_across_children(either):
     with monitored(either, "-E", "--max-tasks-per-child=1") as monitor:
         ids = (either.app.send_task("fail").id for _ in range(3))
