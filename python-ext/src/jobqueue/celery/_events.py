@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import mmap
 import os
+import threading
 import time
 import warnings
 from collections.abc import Callable
@@ -23,7 +24,6 @@ from celery.events import EventDispatcher, get_exchange
 from celery.exceptions import ImproperlyConfigured
 
 from .._core import Job
-from .._util.reporting import logging_errors
 from ..records import JobInfo
 from ._broker_connection import BestEffortConnection, broker_connection
 from ._settings import EVENTS, asks_for_events, has_redis_broker
@@ -96,9 +96,10 @@ class WorkerDispatcher(EventDispatcher):
     """
 
     def __init__(self, worker: CeleryWorker, *args: Any, **options: Any) -> None:
-        options |= {"app": worker.app, "hostname": worker.hostname, "buffer_while_offline": False}
+        options |= {"app": worker.app, "hostname": worker.hostname, "buffer_group": ["task"]}
         super().__init__(worker.app.connection_for_write(), *args, **options)
-        self.worker = worker
+        self.worker, self.producer = worker, worker.app._event_producer
+        self._buffer_lock = threading.Lock()
         conf = self.app.conf
         self._is_requested = has_redis_broker(conf) and asks_for_events(conf)
         # Forked children share this byte, so that a monitor can enable their events later.
@@ -112,7 +113,7 @@ class WorkerDispatcher(EventDispatcher):
     def sends_task_events(self) -> bool:
         return bool(self._sends_task_events[0])
 
-    def publish(self, type: str, fields: Any, producer: Any, *args: Any, **options: Any) -> None:
+    def send(self, type: str, *args: Any, **fields: Any) -> None:
         if type.startswith("worker-"):
             # In a rolling restart, the new worker has taken over the node's name.
             if not self._is_requested or self.worker._core.is_replaced():
@@ -122,8 +123,11 @@ class WorkerDispatcher(EventDispatcher):
                 fields |= {"active": running, "processed": running + ended}
         # Monitors sort and evict tasks by this logical clock, so it must advance across children.
         self.clock.adjust(time.time_ns() // 1000)
-        with logging_errors(f"sending the event {type}"):
-            super().publish(type, fields, self.app._event_producer, *args, **options)
+        with self._buffer_lock:
+            super().send(type, *args, **fields)
+            # task-received shares a message with the event that follows it at once.
+            if type.startswith("task-") and type != "task-received":
+                self.flush()
 
 
 class TaskEventer:
