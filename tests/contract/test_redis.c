@@ -1637,7 +1637,7 @@ static void test_audit_finds_inconsistencies(void **state)
          * audit_orphans(). In the scripts:
          *   c         is redis.call
          *   q         is the prefix of the queue's key names
-         *   sub(126)  removes the 125-byte prefix from a record in "jobs"
+         *   sub(134)  removes the 133-byte prefix from a record in "jobs"
          *   sub(3)    removes the priority ("0:") from a value in "ids", leaving the entry id */
         const char *script, *orphans;
     } rows[] = {
@@ -1647,7 +1647,7 @@ static void test_audit_finds_inconsistencies(void **state)
          "a/1 "},
         {"c('ZADD', q .. 'dead', 1, 'later')", "later/18 "},
         {"c('ZADD', q .. 'delayed', 1, 'b')", "b/3 "},
-        {"c('XADD', q .. 'p0', '*', 'j', c('HGET', q .. 'jobs', 'dead'):sub(126))", "dead/17 "},
+        {"c('XADD', q .. 'p0', '*', 'j', c('HGET', q .. 'jobs', 'dead'):sub(134))", "dead/17 "},
         /* index entries without jobs, and jobs without index entries */
         {"c('ZREM', q .. 'delayed', 'later')", "later/0 "},
         {"c('HDEL', q .. 'jobs', 'dead')", "dead/16 "},

@@ -22,7 +22,7 @@ typedef struct {
 
     /* For the metrics: */
     jobq_slice group;  /* the job's `group` option, or absent */
-    int64_t waited_ms; /* how long the job had been ready when it was delivered */
+    int64_t waited_ms; /* how long the job had been due when it was delivered */
 
     /* What the store has said about the job: */
     bool lease_lost;

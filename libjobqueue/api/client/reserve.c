@@ -335,6 +335,7 @@ static int fill_reservation(jobq__reservation *res, jobq_record *record, int64_t
     res->waited_ms = jobq__metrics_wait_ms(record, now_ms);
 
     rc = jobq__job_fill(&res->job, record, NULL, NULL, now_ms);
+    res->job.counters.due_since_ms = jobq__due_time_ms(record); /* in case it is postponed */
     res->group = jobq__lane_group(record->group); /* without the coordinator's internal suffix */
     if (res->group.p)
         res->group = jobq__arena_slice(&res->job.arena, res->group.p, res->group.n);

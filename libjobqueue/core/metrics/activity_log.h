@@ -83,7 +83,7 @@ typedef struct {
     jobq_slice worker, error_class; /* `error_class` may be absent */
     jobq_counters counters;
     int64_t enqueued_at_ms, ended_at_ms; /* on the store's clock */
-    int64_t wait_ms;                     /* how long the job had been ready at the start */
+    int64_t wait_ms;                     /* how long the job had been due at the start */
     int64_t run_us;                      /* -1 if the handler never started */
     bool has_error;                      /* an error was recorded, whatever the outcome */
     jobq_usage usage;

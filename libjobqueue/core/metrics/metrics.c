@@ -288,14 +288,19 @@ void jobq__metrics_count_outcome(jobq__metrics_buffer *buffer, const jobq__ended
         add_durations(cell, attempt->run_us, attempt->wait_ms * 1000);
 }
 
+int64_t jobq__due_time_ms(const jobq_record *record)
+{
+    const int64_t kept_ms = record->counters.due_since_ms;
+
+    /* A job that was pushed with a due time in the past has waited only since the push. */
+    return jobq__max(kept_ms ? kept_ms : record->available_at_ms, record->enqueued_at_ms);
+}
+
 int64_t jobq__metrics_wait_ms(const jobq_record *record, int64_t now_ms)
 {
-    /* A job that was pushed with a due time in the past has waited only since the push. */
-    const int64_t ready_at_ms = record->available_at_ms > record->enqueued_at_ms
-                                    ? record->available_at_ms
-                                    : record->enqueued_at_ms;
+    const int64_t due_ms = jobq__due_time_ms(record);
 
-    return ready_at_ms > 0 && ready_at_ms < now_ms ? now_ms - ready_at_ms : 0;
+    return due_ms > 0 && due_ms < now_ms ? now_ms - due_ms : 0;
 }
 
 /* ---- sampling backlogs ----------------------------------------------------------------------- */

@@ -54,7 +54,9 @@ void jobq__metrics_count_push(jobq__metrics_buffer *buffer, jobq_slice queue,
 void jobq__metrics_count_outcome(jobq__metrics_buffer *buffer, const jobq__ended_attempt *attempt,
                                  jobq_outcome outcome, const jobq__disposition *disposition);
 
-/* Returns how long a job had been ready when it was delivered at `now_ms`. */
+/* Returns when a job's current wait began (rule N3). */
+int64_t jobq__due_time_ms(const jobq_record *record);
+/* Returns how long a job has been due at `now_ms`. */
 int64_t jobq__metrics_wait_ms(const jobq_record *record, int64_t now_ms);
 
 /* ---- writing to the store -------------------------------------------------------------------- */

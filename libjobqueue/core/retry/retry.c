@@ -105,6 +105,7 @@ bool jobq__outcome_was_started(jobq_outcome outcome)
 void jobq__retry_reset_counters(jobq_counters *counters)
 {
     counters->failures = counters->crashes = counters->releases = counters->stalls = 0;
+    counters->due_since_ms = 0;
 }
 
 bool jobq__outcome_interrupts_step(jobq_outcome outcome)
@@ -278,6 +279,8 @@ static void decide_release(decision *d)
     reset_stalls_and_snoozes(d);
     if (d->end->outcome == JOBQ_OUTCOME_RELEASED) /* throttling is not counted */
         d->out->counters.releases++;
+    else if (d->out->counters.due_since_ms == 0) /* this run has stored a step */
+        d->out->counters.due_since_ms = d->now_ms;
     if (d->policy->max_releases > 0 && d->out->counters.releases > d->policy->max_releases)
         mark_dead(d, JOBQ__REASON_RELEASED_TOO_OFTEN);
     else

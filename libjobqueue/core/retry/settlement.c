@@ -113,6 +113,17 @@ static jobq_slice encode_last_error(const jobq__ended_delivery *ended, const job
     return copy_to_arena(arena, scratch);
 }
 
+/* A job that is throttled, or snoozed for want of a handler, keeps its due time (rule N3). */
+static bool continues_waiting(const jobq__ended_delivery *ended,
+                              const jobq__disposition *disposition)
+{
+    const bool is_snoozed = ended->outcome == JOBQ_OUTCOME_UNKNOWN_NAME ||
+                            ended->outcome == JOBQ_OUTCOME_UNSUPPORTED_VERSION;
+
+    return disposition->op == JOBQ_OP_RETRY &&
+           (is_snoozed || ended->outcome == JOBQ_OUTCOME_THROTTLED);
+}
+
 void jobq__settlement_build(const jobq__ended_delivery *ended, const jobq__disposition *disposition,
                             jobq__arena *arena, jobq__buf *scratch, jobq_settlement *out)
 {
@@ -134,6 +145,8 @@ void jobq__settlement_build(const jobq__ended_delivery *ended, const jobq__dispo
                              .group = disposition->lane,
                              .counters = disposition->counters,
                              .stored_result = select_result(ended, disposition)};
+    if (!continues_waiting(ended, disposition))
+        out->counters.due_since_ms = 0;
     if (ended->revision.n > 0 && out->op == JOBQ_OP_RETRY)
         jobq__revision_apply(ended->revision, out);
 

@@ -47,6 +47,7 @@ enum {
 };
 
 /* Makes the first `count` blocked jobs of a lane ready, without reporting them in the journal.
+ * Their available_at_ms is copied to due_since_ms if that is 0, and then becomes the current time.
  *
  * There may be fewer, because deleting a blocked job is usually not reported. If `count` is 5
  * and 3 jobs are left, the driver admits those and writes a JOBQ_JOURNAL_SHORTFALL entry for 2. It
@@ -66,11 +67,12 @@ typedef struct {
     uint8_t admission;  /* JOBQ_ADMISSION_* */
     bool was_attempted; /* it has failures, crashes, releases or suspensions */
     int64_t enqueued_at_ms;
+    int64_t due_since_ms; /* as in jobq_counters */
     /* These fields order the blocked jobs of a lane, and are comparable between lanes: */
     bool goes_first; /* ahead of all others, such as an ORDERED job that is due for its retry */
     uint8_t priority;
-    int64_t available_at_ms; /* when it became due */
-    int64_t sequence;        /* the order of the pushes */
+    int64_t available_at_ms;
+    int64_t sequence; /* the order of the pushes */
 } jobq_peeked_job;
 
 /* Selects the first `limit` blocked jobs of one lane, in the order in which they would be admitted.

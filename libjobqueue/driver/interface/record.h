@@ -24,6 +24,9 @@ typedef struct {
     /* A stopwatch for the option unknown_handler_timeout. snoozed_since_ms is when it was last
      * started, or 0 while it is stopped. snoozed_for_ms is the time that it had measured before. */
     int64_t snoozed_since_ms, snoozed_for_ms;
+    /* When the job became due, or 0 if available_at_ms says so. That time is also the job's
+     * position in the queue, so an admission or throttle() advances it while the wait goes on. */
+    int64_t due_since_ms;
 } jobq_counters;
 
 /* A key and its value. Keys are compared as unsigned bytes. An absent value means that the key does

@@ -23,7 +23,7 @@ enum {
     RDS_JOB_FORMAT = 1,       /* the version of the encoding */
     RDS_JOB_PREFIX_SIZE = 15, /* bytes in the fixed part of an encoded job */
     RDS_DEDUP_SIZE = 8,       /* bytes in the extra field of a job with the flag RDS_DEDUP */
-    RDS_META_SIZE = 114       /* bytes of metadata */
+    RDS_META_SIZE = 122       /* bytes of metadata */
 };
 
 /* The first byte of the metadata has three fields. Redis's Lua has no bitwise operators, so the

@@ -69,6 +69,7 @@ void jobq__sql_read_counters(const jobq__sql_rows *rows, int first_column, jobq_
                                                         &job->counters.snoozes,
                                                         &job->counters.snoozed_since_ms,
                                                         &job->counters.snoozed_for_ms,
+                                                        &job->counters.due_since_ms,
                                                         &job->fence,
                                                         &job->enqueued_at_ms,
                                                         &job->deadline_base_ms,
@@ -171,18 +172,10 @@ void jobq__sql_job_values(const jobq_record *job, jobq_param out[JOBQ__SQL_JOB_V
     const jobq_slice strings[] = {job->id, job->name, job->unique, job->group};
     const jobq_slice blobs[] = {job->header, job->body, job->awaited, job->error,
                                 job->stored_result};
-    const int64_t counters[] = {c->deliveries,
-                                c->failures,
-                                c->crashes,
-                                c->releases,
-                                c->stalls,
-                                c->snoozes,
-                                c->snoozed_since_ms,
-                                c->snoozed_for_ms,
-                                job->fence,
-                                job->enqueued_at_ms,
-                                job->deadline_base_ms,
-                                c->suspensions};
+    const int64_t counters[] = {
+        c->deliveries,       c->failures,           c->crashes,        c->releases,     c->stalls,
+        c->snoozes,          c->snoozed_since_ms,   c->snoozed_for_ms, c->due_since_ms, job->fence,
+        job->enqueued_at_ms, job->deadline_base_ms, c->suspensions};
     const int64_t others[] = {
         job->state,          rank,         job->version,     job->available_at_ms, job->died_at_ms,
         job->keep_until_ms,  job->reason,  job->was_rescued, job->cancel,          job->admission,

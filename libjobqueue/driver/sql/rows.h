@@ -47,8 +47,8 @@ void jobq__sql_truncate_batch(jobq_batch *batch, jobq__sql_batch_end end);
 /* Reads a job's counters from the current row, starting at `first_column`. Columns:
  *
  *     deliveries, failures, crashes, releases, stalls, snoozes, snoozed_since, snoozed_for,
- *     fence, enqueued_at, deadline_base, suspensions */
-enum { JOBQ__SQL_COUNTER_COLUMNS = 12 };
+ *     due_since, fence, enqueued_at, deadline_base, suspensions */
+enum { JOBQ__SQL_COUNTER_COLUMNS = 13 };
 void jobq__sql_read_counters(const jobq__sql_rows *rows, int first_column, jobq_record *job);
 
 /* Reads the result of `find`. Columns:
@@ -84,7 +84,7 @@ int jobq__sql_read_reserved_jobs(jobq__sql_rows *rows, jobq_batch *out);
 /* Columns:
  *
  *     the index in peek->ranges; rows with the same index must be adjacent
- *     id, name, header, lane, admission, was_attempted, enqueued_at
+ *     id, name, header, lane, admission, was_attempted, enqueued_at, due_since
  *     goes_first, rank, available_at, seq  the job's position in its lane
  *     body */
 int jobq__sql_read_peeked_jobs(jobq__sql_rows *rows, jobq_peek *peek);
@@ -99,7 +99,7 @@ int jobq__sql_read_attachments(jobq__sql_rows *rows, jobq_attachments *params);
  *     the columns of jobq__sql_read_counters
  *     state, rank, version, available_at, died_at, keep_until, reason, rescued, cancel
  *     admission, journaled, tracked, dedup_ms, unique_role, goes_first, has_attachments */
-enum { JOBQ__SQL_JOB_VALUES = 37 };
+enum { JOBQ__SQL_JOB_VALUES = 38 };
 void jobq__sql_job_values(const jobq_record *job, jobq_param out[JOBQ__SQL_JOB_VALUES]);
 
 /* ---- the journal ----------------------------------------------------------------------------- */

@@ -73,7 +73,7 @@ static inline bool jobq__sql_same_counters(const jobq_counters *a, const jobq_co
     return a->failures == b->failures && a->crashes == b->crashes && a->releases == b->releases &&
            a->stalls == b->stalls && a->snoozes == b->snoozes &&
            a->snoozed_since_ms == b->snoozed_since_ms && a->snoozed_for_ms == b->snoozed_for_ms &&
-           a->suspensions == b->suspensions;
+           a->due_since_ms == b->due_since_ms && a->suspensions == b->suspensions;
 }
 
 static inline bool jobq__sql_has_details(const jobq_settlement *settlement)

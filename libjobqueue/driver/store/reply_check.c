@@ -165,15 +165,11 @@ static void sanitize_job_numbers(jobq_record *job)
     int64_t *const counts[] = {&counters->deliveries, &counters->failures, &counters->crashes,
                                &counters->releases,   &counters->stalls,   &counters->snoozes,
                                &counters->suspensions};
-    int64_t *const times[] = {&job->enqueued_at_ms,
-                              &job->deadline_base_ms,
-                              &job->available_at_ms,
-                              &job->died_at_ms,
-                              &job->reserved_until_ms,
-                              &job->keep_until_ms,
-                              &counters->snoozed_since_ms,
-                              &counters->snoozed_for_ms,
-                              &job->dedup_ms};
+    int64_t *const times[] = {&job->enqueued_at_ms,        &job->deadline_base_ms,
+                              &job->available_at_ms,       &job->died_at_ms,
+                              &job->reserved_until_ms,     &job->keep_until_ms,
+                              &counters->snoozed_since_ms, &counters->snoozed_for_ms,
+                              &counters->due_since_ms,     &job->dedup_ms};
 
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(counts); i++)
         sanitize_count(counts[i]);
@@ -205,6 +201,7 @@ int jobq__reply_sanitize_jobs(jobq_batch *batch, jobq_record *job, uint8_t fallb
 static bool sanitize_peeked_job(jobq_batch *batch, jobq_peeked_job *job)
 {
     jobq__reply_sanitize_time(&job->enqueued_at_ms);
+    jobq__reply_sanitize_time(&job->due_since_ms);
     jobq__reply_sanitize_time(&job->available_at_ms);
     if (job->priority > JOBQ__TOP_PRIORITY)
         job->priority = 0;

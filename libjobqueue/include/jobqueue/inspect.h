@@ -224,8 +224,8 @@ typedef struct {
     /* Histogram of handler run times. Bucket i counts runs longer than 2^(i-1) ms and up to 2^i ms.
      * The last bucket has no upper bound. */
     int64_t runs[JOBQ_RUN_BUCKETS];
-    /* Histogram of wait times, with the same buckets: from when a job became ready until its
-     * attempt started. Time spent delayed or blocked is not included. As in `runs`, an attempt is
+    /* Histogram of wait times, with the same buckets: from when a job was due until its attempt
+     * started, including the time that it was blocked or throttled. As in `runs`, an attempt is
      * counted in the minute in which it ended. */
     int64_t waits[JOBQ_RUN_BUCKETS];
     int64_t run_sum_us, wait_sum_us; /* the sums of the times in `runs` and `waits` */

@@ -38,7 +38,7 @@ typedef struct {
     int64_t enqueued_at_ms;
     int64_t deadline_base_ms; /* deadlines count from here: the push, manual retry or replacement */
     int64_t delivered_at_ms, delivered_mono_ms; /* by the store's clock and the monotonic clock */
-    int64_t waited_ms; /* how long the job had been ready when it was delivered */
+    int64_t waited_ms; /* how long the job had been due when it was delivered */
     int32_t version;
     int32_t handler; /* index of the registered handler, or -1 */
     uint8_t priority;

@@ -646,6 +646,7 @@ static void test_retry_with_delay(void **state)
     s.counters.failures = 1;
     s.counters.snoozed_since_ms = 12345;
     s.counters.snoozed_for_ms = 678;
+    s.counters.due_since_ms = 901;
     assert_int_equal(settle_with("w", &s), 0);
     assert_int_equal(find_job("a")->state, JOB_DELAYED);
     assert_int_equal(reserve_jobs("w", "q", 1), 0);
@@ -655,6 +656,7 @@ static void test_retry_with_delay(void **state)
     assert_int_equal(got.first->counters.failures, 1);
     assert_int_equal(got.first->counters.snoozed_since_ms, 12345);
     assert_int_equal(got.first->counters.snoozed_for_ms, 678);
+    assert_int_equal(got.first->counters.due_since_ms, 901);
     assert_int_equal(got.first->counters.deliveries, 2);
 }
 
@@ -851,7 +853,8 @@ static void test_counters_exceed_31_bits(void **state)
                                  .stalls = big + 3,
                                  .snoozes = big + 5,
                                  .snoozed_since_ms = big + 6,
-                                 .snoozed_for_ms = big + 7};
+                                 .snoozed_for_ms = big + 7,
+                                 .due_since_ms = big + 8};
     pass_time(5, 0);
     assert_int_equal(settle_with("w", &s), 0);
     assert_int_equal(reserve_jobs("w", "q", 2), 2);

@@ -98,7 +98,7 @@ static void test_restore_keeps_every_field_in_every_state(void **state)
 
         if (s == JOB_RESERVED)
             continue;
-        job.counters = (jobq_counters){11, 2, 3, 4, 5, 6, 7, 8, 9};
+        job.counters = (jobq_counters){11, 2, 3, 4, 5, 6, 7, 8, 9, 10};
         job.fence = 12;
         job.dedup_ms = 13;
         job.version = 14;

@@ -107,6 +107,7 @@ static int execute_shared(mysql_store *store, const shared_statement *shared)
         int_arg(counters->snoozes),
         int_arg(counters->snoozed_since_ms),
         int_arg(counters->snoozed_for_ms),
+        int_arg(counters->due_since_ms),
         int_arg(counters->suspensions),
         int_arg(settlement->awaits), /* keeps_awaiting */
         {.type = ARG_END},

@@ -25,7 +25,7 @@ enum {
     PG_INT8_ARRAY = 1016,
 };
 
-enum { PG_MAX_PARAMS = 41 }; /* the largest query, restore_jobs, has this many */
+enum { PG_MAX_PARAMS = 42 }; /* the largest query, restore_jobs, has this many */
 
 /* Zero-initialise this, and add the parameters in the order of the query's `-- params:` line in
  * ../sql/queries/. */

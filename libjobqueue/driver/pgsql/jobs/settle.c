@@ -162,6 +162,7 @@ static void append_numbers(pgsql_params *args, const jobq_settlement *settlement
         [PG_FIELD_SUSPENSIONS] = counters->suspensions,
         [PG_FIELD_AWAITS] = settlement->awaits,
         [PG_FIELD_SNOOZED_FOR] = counters->snoozed_for_ms,
+        [PG_FIELD_DUE_SINCE] = counters->due_since_ms,
         [PG_FIELD_RANK] = jobq__sql_rank(settlement->priority),
         [PG_FIELD_ENDS_SERIES] = is_last,
     };

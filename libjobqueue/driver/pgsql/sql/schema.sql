@@ -58,6 +58,8 @@ CREATE TABLE @.job (
     snoozed_since bigint,
     snoozed_for bigint,
     suspensions bigint,
+    -- When the job became due, if an admission or postponement has since advanced available_at.
+    due_since bigint,
     -- Counts like `deliveries`, but is never reset.
     fence bigint,
     -- Set if and only if the job is dead.

@@ -31,6 +31,7 @@ static int read_job(rds_iter *iter, jobq_batch *out, jobq_peeked_job *job)
                              .was_attempted = counters->failures || counters->crashes ||
                                               counters->releases || counters->suspensions,
                              .enqueued_at_ms = record.enqueued_at_ms,
+                             .due_since_ms = counters->due_since_ms,
                              .goes_first = goes_first,
                              .priority = record.priority,
                              .available_at_ms = record.available_at_ms,

@@ -86,12 +86,14 @@ void jobq__redis_write_metadata(jobq__buf *out, const jobq_record *job)
 {
     const jobq_counters *counters = &job->counters;
     const bool has_detail = job->error.p || job->stored_result.p || job->history_count;
-    const int64_t fields[] = {
-        counters->deliveries,     job->fence,           job->enqueued_at_ms,
-        job->deadline_base_ms,    job->available_at_ms, /* sequence */ 0,
-        counters->failures,       counters->crashes,    counters->releases,
-        counters->stalls,         counters->snoozes,    counters->snoozed_since_ms,
-        counters->snoozed_for_ms, counters->suspensions};
+    const int64_t fields[] = {counters->deliveries,     job->fence,
+                              job->enqueued_at_ms,      job->deadline_base_ms,
+                              job->available_at_ms,     /* sequence */ 0,
+                              counters->failures,       counters->crashes,
+                              counters->releases,       counters->stalls,
+                              counters->snoozes,        counters->snoozed_since_ms,
+                              counters->snoozed_for_ms, counters->suspensions,
+                              counters->due_since_ms};
 
     jobq__buf_addc(out,
                    (char)(RDS_META_HAS_DETAIL * has_detail + RDS_META_CANCEL_UNIT * job->cancel +
@@ -212,7 +214,8 @@ static void read_metadata(const rds_stored_job *stored, jobq_record *record)
                                &record->counters.failures,       &record->counters.crashes,
                                &record->counters.releases,       &record->counters.stalls,
                                &record->counters.snoozes,        &record->counters.snoozed_since_ms,
-                               &record->counters.snoozed_for_ms, &record->counters.suspensions};
+                               &record->counters.snoozed_for_ms, &record->counters.suspensions,
+                               &record->counters.due_since_ms};
     const uint8_t *meta = stored->meta.p;
     rds_entry_id entry = {0, 0};
 

@@ -168,7 +168,8 @@ static void write_changes(jobq__buf *out, const jobq_settlement *settlement, int
                               counters->snoozes,
                               counters->snoozed_since_ms,
                               counters->snoozed_for_ms,
-                              counters->suspensions};
+                              counters->suspensions,
+                              counters->due_since_ms};
     const bool has_result = settlement->op == JOBQ_OP_DONE || settlement->op == JOBQ_OP_DEAD;
     const jobq_slice absent = {0};
 

@@ -20,7 +20,7 @@ enum { ALL_ADMISSION_FLAGS = UINT8_MAX };
     INTEGER((counters).failures), INTEGER((counters).crashes), INTEGER((counters).releases), \
         INTEGER((counters).stalls), INTEGER((counters).snoozes),                             \
         INTEGER((counters).snoozed_since_ms), INTEGER((counters).snoozed_for_ms),            \
-        INTEGER((counters).suspensions)
+        INTEGER((counters).due_since_ms), INTEGER((counters).suspensions)
 
 static int journal_job_end(sqlite_store *store, int64_t seq, jobq_job_event event,
                            jobq_slice result)

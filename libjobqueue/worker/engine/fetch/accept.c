@@ -147,6 +147,7 @@ static void fill_delivery(jobq__engine *engine, jobq__delivery *delivery, const 
     delivery->name_n = copy_string(delivery->name, sizeof(delivery->name), record->name);
     delivery->token = record->token;
     delivery->counters = record->counters;
+    delivery->counters.due_since_ms = jobq__due_time_ms(record); /* in case it is postponed */
     if (record->counters.crashes > 0)
         discount_old_crashes(engine, record, &delivery->counters);
     delivery->was_rescued = record->was_rescued;

@@ -157,8 +157,8 @@ SUBSTRING_INDEX(group_name, CHAR({LANE_SEPARATOR}), 1)
 
 -- fragment: counter_columns
 -- The columns that jobq__sql_read_counters() reads.
-deliveries, failures, crashes, releases, stalls, snoozes, snoozed_since, snoozed_for, fence,
-enqueued_at, deadline_base, suspensions
+deliveries, failures, crashes, releases, stalls, snoozes, snoozed_since, snoozed_for, due_since,
+fence, enqueued_at, deadline_base, suspensions
 
 -- fragment: plus_one(counter)
 -- Stops at the largest BIGINT, because an overflow in one corrupt row would fail the statement for

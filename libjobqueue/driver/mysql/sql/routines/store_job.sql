@@ -206,6 +206,7 @@ store: BEGIN
             snoozes = 0,
             snoozed_since = 0,
             snoozed_for = 0,
+            due_since = 0,
             rescued = 0,
             cancel = 0,
             result = NULL,

@@ -56,6 +56,8 @@ CREATE TABLE IF NOT EXISTS jobqueue_job (
     snoozed_for     BIGINT NOT NULL DEFAULT 0,
 
     available_at    BIGINT NOT NULL,
+    -- When the job became due, if an admission or postponement has since advanced available_at.
+    due_since       BIGINT NOT NULL DEFAULT 0,
     enqueued_at     BIGINT NOT NULL,
     -- The time that relative deadlines are measured from.
     deadline_base   BIGINT NOT NULL,

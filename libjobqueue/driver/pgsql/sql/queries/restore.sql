@@ -12,22 +12,22 @@
 --   2          'charge'   an attachment of the second job
 -- params: id, name, unique_key, group_name, header, body, awaited, error, result
 -- params: deliveries, failures, crashes, releases, stalls, snoozes, snoozed_since, snoozed_for
--- params: fence, enqueued_at, deadline_base, suspensions, state, rank, version, available_at
--- params: died_at, keep_until, reason, rescued, cancel, admission, journaled, tracked, dedup_ms
--- params: unique_role, goes_first, has_attachments, part_job, part_key, part_value, queue
+-- params: due_since, fence, enqueued_at, deadline_base, suspensions, state, rank, version
+-- params: available_at, died_at, keep_until, reason, rescued, cancel, admission, journaled, tracked
+-- params: dedup_ms, unique_role, goes_first, has_attachments, part_job, part_key, part_value, queue
 WITH source AS (
     -- One row per job. Each column has the name of its parameter.
     SELECT pg_catalog.convert_from(id, 'UTF8') AS job_id, *
     FROM unnest(:id, :name, :unique_key, :group_name, :header, :body, :awaited, :error, :result,
         :deliveries, :failures, :crashes, :releases, :stalls, :snoozes, :snoozed_since,
-        :snoozed_for, :fence, :enqueued_at, :deadline_base, :suspensions, :state, :rank, :version,
-        :available_at, :died_at, :keep_until, :reason, :rescued, :cancel, :admission, :journaled,
-        :tracked, :dedup_ms, :unique_role, :goes_first, :has_attachments)
+        :snoozed_for, :due_since, :fence, :enqueued_at, :deadline_base, :suspensions, :state, :rank,
+        :version, :available_at, :died_at, :keep_until, :reason, :rescued, :cancel, :admission,
+        :journaled, :tracked, :dedup_ms, :unique_role, :goes_first, :has_attachments)
     WITH ORDINALITY given(id, name, unique_key, group_name, header, body, awaited, error, result,
-        deliveries, failures, crashes, releases, stalls, snoozes, snoozed_since, snoozed_for, fence,
-        enqueued_at, deadline_base, suspensions, state, rank, version, available_at, died_at,
-        keep_until, reason, rescued, cancel, admission, journaled, tracked, dedup_ms, unique_role,
-        goes_first, has_attachments, job_number)
+        deliveries, failures, crashes, releases, stalls, snoozes, snoozed_since, snoozed_for,
+        due_since, fence, enqueued_at, deadline_base, suspensions, state, rank, version,
+        available_at, died_at, keep_until, reason, rescued, cancel, admission, journaled, tracked,
+        dedup_ms, unique_role, goes_first, has_attachments, job_number)
 ), parts AS (
     SELECT *
     FROM unnest(:part_job, :part_key, :part_value)
@@ -39,7 +39,7 @@ WITH source AS (
     GROUP BY job_number
 ), inserted AS (
     INSERT INTO @.job (queue, id, name, unique_key, group_name, header, body, awaited, deliveries,
-        failures, crashes, releases, stalls, snoozes, snoozed_since, snoozed_for, fence,
+        failures, crashes, releases, stalls, snoozes, snoozed_since, snoozed_for, due_since, fence,
         enqueued_at, deadline_base, suspensions, rank, version, available_at, reason, admission,
         cancel, dedup_ms, keep_until, rescued, journaled, tracked, has_attachments, has_detail,
         state, died_at, predecessor)
@@ -49,8 +49,8 @@ WITH source AS (
         pg_catalog.convert_from(name, 'UTF8') AS name,
         -- These are copied unchanged.
         unique_key, group_name, header, body, awaited, deliveries, failures, crashes, releases,
-        stalls, snoozes, snoozed_since, snoozed_for, fence, enqueued_at, deadline_base, suspensions,
-        rank, version, available_at, reason, admission,
+        stalls, snoozes, snoozed_since, snoozed_for, due_since, fence, enqueued_at, deadline_base,
+        suspensions, rank, version, available_at, reason, admission,
         nullif(cancel, 0) AS cancel,
         nullif(dedup_ms, 0) AS dedup_ms,
         nullif(keep_until, 0) AS keep_until,

@@ -11,7 +11,7 @@
 
 local function admit_job(queue, now, id, record, admission, admitted)
     local stream_no = RDS_PRIORITIES + record.priority
-    local meta = with_admission(with_available_time(record.meta, now), admission)
+    local meta = with_admission(with_available_time(with_due_time(record.meta), now), admission)
     ensure_stream(queue, stream_no)
     local location = append_entry(queue, stream_no, record.job, 'm', meta)
 

@@ -23,10 +23,10 @@
 --   26-33   deadline_base    the time from which relative deadlines count
 --   34-41   available_at     when it became or becomes due
 --   42-49   sequence         orders the jobs of a group that have the same available_at
---   50-113  counters         eight numbers that the worker computes, kept here as one string:
+--   50-121  counters         nine numbers that the worker computes, kept here as one string:
 --                            failures, crashes, releases, stalls, snoozes, snoozed_since_ms,
---                            snoozed_for_ms, suspensions
---   114     has_attachments  1 if the job had saved step results or signals when its previous
+--                            snoozed_for_ms, suspensions, due_since_ms
+--   122     has_attachments  1 if the job had saved step results or signals when its previous
 --                            delivery ended. A worker needs this, because it may read a stream
 --                            entry without a script.
 --
@@ -121,6 +121,14 @@ end
 
 local function with_available_time(encoded, time)
     return encoded:sub(1, 33) .. struct.pack('<i8', time) .. encoded:sub(42)
+end
+
+-- Copies the available time to due_since_ms, in bytes 114 to 121, unless that is set.
+local function with_due_time(encoded)
+    if struct.unpack('<i8', encoded, 114) ~= 0 then
+        return encoded
+    end
+    return encoded:sub(1, 113) .. encoded:sub(34, 41) .. encoded:sub(122)
 end
 
 -- Gives a job a fresh set of attempts. The fence is kept, because it must never decrease.

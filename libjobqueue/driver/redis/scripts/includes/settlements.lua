@@ -83,10 +83,10 @@ end
 
 -- The data of a settlement, as write_changes() writes it:
 --   i8         the operand, a number that depends on the outcome, such as a retry's delay
---   c64        the job's counters of failures, crashes and so on (includes/metadata.lua)
+--   c72        the job's counters of failures, crashes and so on (includes/metadata.lua)
 --   4 x BI4c0  error, history entry, result and group, each as: 1 if present, length, bytes
 -- Any remaining bytes are a revision.
-local CHANGES_FORMAT = '<i8c64BI4c0BI4c0BI4c0BI4c0'
+local CHANGES_FORMAT = '<i8c72BI4c0BI4c0BI4c0BI4c0'
 
 local new_details = {} -- field, value, field, value, ...
 

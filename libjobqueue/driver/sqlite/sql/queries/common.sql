@@ -101,6 +101,7 @@ stalls = 0,
 snoozes = 0,
 snoozed_since = 0,
 snoozed_for = 0,
+due_since = 0,
 suspensions = 0,
 awaited = NULL
 

@@ -52,6 +52,8 @@ CREATE TABLE jobqueue_job(
     -- Why the job is dead; the view jobqueue_jobs shows the names.
     reason INTEGER NOT NULL DEFAULT 0,
     available_at INTEGER NOT NULL CHECK(typeof(available_at) = 'integer'),
+    -- When the job became due, if an admission or postponement has since advanced available_at.
+    due_since INTEGER NOT NULL DEFAULT 0,
     enqueued_at INTEGER NOT NULL,
     -- Relative deadlines count from the last push, manual retry or replacement.
     deadline_base INTEGER NOT NULL,

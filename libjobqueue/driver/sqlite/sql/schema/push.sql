@@ -193,6 +193,7 @@ BEGIN
         snoozes = 0,
         snoozed_since = 0,
         snoozed_for = 0,
+        due_since = 0,
         suspensions = 0,
         cancel = 0,
         has_attachments = 0,

@@ -14,15 +14,15 @@
 -- A value can refer to the columns before it.
 -- params: id, name, unique_key, group_name, header, body, awaited, error, result
 -- params: deliveries, failures, crashes, releases, stalls, snoozes, snoozed_since, snoozed_for
--- params: fence, enqueued_at, deadline_base, suspensions, state, rank, version, available_at
--- params: died_at, keep_until, reason, rescued, cancel, admission, journaled, tracked, dedup_ms
--- params: unique_role, goes_first, has_attachments, queue, history
+-- params: due_since, fence, enqueued_at, deadline_base, suspensions, state, rank, version
+-- params: available_at, died_at, keep_until, reason, rescued, cancel, admission, journaled, tracked
+-- params: dedup_ms, unique_role, goes_first, has_attachments, queue, history
 INSERT INTO jobqueue_job (
     -- Copied from the parameters of the same names:
     queue, id, name, unique_key, group_name,
     header, body, awaited, error, result, history,
     deliveries, failures, crashes, releases, stalls,
-    snoozes, snoozed_since, snoozed_for,
+    snoozes, snoozed_since, snoozed_for, due_since,
     fence, enqueued_at, deadline_base, suspensions,
     `rank`, version, available_at, died_at, reason,
     rescued, cancel, admission, journaled, tracked, dedup_ms, has_attachments,
@@ -32,7 +32,7 @@ INSERT INTO jobqueue_job (
     :queue, :id, :name, :unique_key, :group_name,
     :header, :body, :awaited, :error, :result, :history,
     :deliveries, :failures, :crashes, :releases, :stalls,
-    :snoozes, :snoozed_since, :snoozed_for,
+    :snoozes, :snoozed_since, :snoozed_for, :due_since,
     :fence, :enqueued_at, :deadline_base, :suspensions,
     :rank, :version, :available_at, :died_at, :reason,
     :rescued, :cancel, :admission, :journaled, :tracked, :dedup_ms, :has_attachments,

@@ -37,6 +37,7 @@ SET state_or_worker = {STATE_READY},
     block_key = X'',
     admission = :admission,
     `rank` = {admitted_rank},
+    due_since = IF(due_since = 0, available_at, due_since), -- before available_at is assigned
     available_at = {now}
 WHERE seq IN (:seqs);
 

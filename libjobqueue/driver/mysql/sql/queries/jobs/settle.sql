@@ -146,13 +146,14 @@ stalls = :stalls,
 snoozes = :snoozes,
 snoozed_since = :snoozed_since,
 snoozed_for = :snoozed_for,
+due_since = :due_since,
 suspensions = :suspensions
 
 -- name: jobs_retry
 -- MySQL assigns from top to bottom, so each line sees the new values of the lines above it.
 -- params: seqs, new_group, results, errors, histories, retention, drop_body, reason, delays
--- params: failures, crashes, releases, stalls, snoozes, snoozed_since, snoozed_for, suspensions
--- params: keeps_awaiting
+-- params: failures, crashes, releases, stalls, snoozes, snoozed_since, snoozed_for, due_since
+-- params: suspensions, keeps_awaiting
 UPDATE jobqueue_job FORCE INDEX (PRIMARY)
 SET {set_counters},
     {set_delivery_ended},
@@ -168,7 +169,8 @@ WHERE seq IN (:seqs);
 
 -- name: jobs_mark_dead
 -- params: seqs, new_group, results, errors, histories, retention, drop_body, reason, delays
--- params: failures, crashes, releases, stalls, snoozes, snoozed_since, snoozed_for, suspensions
+-- params: failures, crashes, releases, stalls, snoozes, snoozed_since, snoozed_for, due_since
+-- params: suspensions
 UPDATE jobqueue_job FORCE INDEX (PRIMARY)
 SET {set_counters},
     {set_delivery_ended},

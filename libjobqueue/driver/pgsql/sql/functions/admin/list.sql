@@ -326,8 +326,8 @@ CREATE OR REPLACE FUNCTION @.job_info(
 ) RETURNS TABLE (
     queue text, state int, rank smallint, available_at bigint, id text, name text, version int,
     unique_key bytea, deliveries bigint, failures bigint, crashes bigint, releases bigint,
-    stalls bigint, snoozes bigint, snoozed_since bigint, snoozed_for bigint, fence bigint,
-    enqueued_at bigint, deadline_base bigint, suspensions bigint,
+    stalls bigint, snoozes bigint, snoozed_since bigint, snoozed_for bigint, due_since bigint,
+    fence bigint, enqueued_at bigint, deadline_base bigint, suspensions bigint,
     died_at bigint, reason smallint, rescued boolean,
     reserved_by text, reserved_until bigint, cancel smallint, header bytea, body bytea,
     error bytea, history bytea[], result bytea, keep_until bigint, group_name bytea,
@@ -358,6 +358,7 @@ BEGIN
         j.snoozes,
         j.snoozed_since,
         j.snoozed_for,
+        j.due_since,
         CASE WHEN reservation.worker IS NULL THEN j.fence ELSE @.increment(j.fence) END AS fence,
         j.enqueued_at,
         coalesce(j.deadline_base, j.enqueued_at) AS deadline_base,

@@ -161,6 +161,7 @@ BEGIN
         suspensions = NULL,
         snoozed_since = NULL,
         snoozed_for = NULL,
+        due_since = NULL,
         awaited = NULL
     WHERE seq = job_seq
     RETURNING queue, rank, length(body) AS size, group_name, has_attachments INTO job;

@@ -219,6 +219,7 @@ BEGIN
             SET
                 admission = batch.flags,
                 rank = job.rank & ~1,
+                due_since = coalesce(nullif(job.due_since, 0), job.available_at),
                 available_at = now_ms
             WHERE job.seq = ANY (batch.seqs)
             RETURNING

@@ -181,8 +181,8 @@ CREATE OR REPLACE FUNCTION @.peek(
     queue_name text, lanes bytea[], limits bigint[], below_priority bigint, with_bodies boolean
 ) RETURNS TABLE (
     range_index bigint, id text, name text, header bytea, lane bytea, admission smallint,
-    was_attempted boolean, enqueued_at bigint, goes_first boolean, rank int, available_at bigint,
-    seq bigint, body bytea
+    was_attempted boolean, enqueued_at bigint, due_since bigint, goes_first boolean, rank int,
+    available_at bigint, seq bigint, body bytea
 ) LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$
 DECLARE
     arrival_lanes bytea[];
@@ -262,7 +262,7 @@ END $$;
 -- planner inlines this function, and `OFFSET 0` keeps it one index lookup per job.
 CREATE OR REPLACE FUNCTION @.peeked_job(job_seq bigint) RETURNS TABLE (
     id text, name text, header bytea, lane bytea, admission smallint, was_attempted boolean,
-    enqueued_at bigint
+    enqueued_at bigint, due_since bigint
 ) LANGUAGE sql STABLE AS $$
     SELECT
         job.id,
@@ -271,7 +271,8 @@ CREATE OR REPLACE FUNCTION @.peeked_job(job_seq bigint) RETURNS TABLE (
         job.group_name AS lane,
         job.admission,
         greatest(job.failures, job.crashes, job.releases, job.suspensions) > 0 AS was_attempted,
-        job.enqueued_at
+        job.enqueued_at,
+        job.due_since
     FROM @.job AS job
     WHERE job.seq = job_seq
     OFFSET 0

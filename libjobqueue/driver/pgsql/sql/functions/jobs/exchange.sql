@@ -45,7 +45,7 @@ CREATE OR REPLACE FUNCTION @.exchange(
     summary bigint[], queue_index int, rank smallint, available_at bigint, seq bigint, id text,
     name text, version int, unique_key bytea, deliveries bigint, failures bigint, crashes bigint,
     releases bigint, stalls bigint, snoozes bigint, snoozed_since bigint, snoozed_for bigint,
-    fence bigint, enqueued_at bigint, deadline_base bigint, suspensions bigint,
+    due_since bigint, fence bigint, enqueued_at bigint, deadline_base bigint, suspensions bigint,
     rescued boolean, cancel smallint,
     header bytea, body bytea, group_name bytea, admission smallint, journaled boolean,
     tracked boolean, dedup_ms bigint, has_attachments boolean
@@ -299,6 +299,7 @@ BEGIN
         job.snoozes,
         job.snoozed_since,
         job.snoozed_for,
+        job.due_since,
         @.increment(job.fence) AS fence,
         job.enqueued_at,
         job.deadline_base,

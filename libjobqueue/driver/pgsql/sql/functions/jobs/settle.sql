@@ -149,6 +149,7 @@ BEGIN
                 new_suspensions => numbers[base + {FIELD_SUSPENSIONS}],
                 awaits => numbers[base + {FIELD_AWAITS}] <> 0,
                 new_snoozed_for => numbers[base + {FIELD_SNOOZED_FOR}],
+                new_due_since => numbers[base + {FIELD_DUE_SINCE}],
                 new_rank => numbers[base + {FIELD_RANK}],
                 new_header => new_headers[i],
                 new_body => new_bodies[i],
@@ -211,6 +212,7 @@ CREATE OR REPLACE FUNCTION @.settle_series(
     new_releases bigint DEFAULT NULL, new_stalls bigint DEFAULT NULL,
     new_snoozes bigint DEFAULT NULL, new_suspensions bigint DEFAULT NULL,
     new_snoozed_since bigint DEFAULT NULL, new_snoozed_for bigint DEFAULT NULL,
+    new_due_since bigint DEFAULT NULL,
     -- Retry, block: another group.
     new_group bytea DEFAULT NULL,
     -- Retry: the jobs wait for something such as a signal, and the delay is the timeout.
@@ -266,7 +268,7 @@ BEGIN
     WHEN {OP_DEAD} THEN
         ended := @.settle_dead(queue_name, seqs, adds_detail, now_ms, keep_ms, dead_reason,
             new_failures, new_crashes, new_releases, new_stalls, new_snoozes, new_suspensions,
-            new_snoozed_since, new_snoozed_for);
+            new_snoozed_since, new_snoozed_for, new_due_since);
         settled := ended.settled;
 
     WHEN {OP_RETRY} THEN
@@ -275,7 +277,7 @@ BEGIN
         END IF;
         settled := @.settle_retry(queue_name, seqs, adds_detail, now_ms, delays_ms, awaits,
             new_failures, new_crashes, new_releases, new_stalls, new_snoozes, new_suspensions,
-            new_snoozed_since, new_snoozed_for);
+            new_snoozed_since, new_snoozed_for, new_due_since);
 
     WHEN {OP_REQUEUE} THEN
         settled := @.settle_requeue(queue_name, seqs, adds_detail, now_ms);
@@ -361,7 +363,7 @@ CREATE OR REPLACE FUNCTION @.settle_dead(
     dead_reason bigint,
     new_failures bigint, new_crashes bigint, new_releases bigint, new_stalls bigint,
     new_snoozes bigint, new_suspensions bigint, new_snoozed_since bigint, new_snoozed_for bigint,
-    OUT settled bigint[], OUT ids text[], OUT successors bigint[]
+    new_due_since bigint, OUT settled bigint[], OUT ids text[], OUT successors bigint[]
 ) LANGUAGE plpgsql AS $$
 DECLARE
     cancelled_count bigint;
@@ -386,6 +388,7 @@ BEGIN
             suspensions = new_suspensions,
             snoozed_since = new_snoozed_since,
             snoozed_for = new_snoozed_for,
+            due_since = new_due_since,
             deliveries = @.increment(deliveries),
             fence = @.increment(fence),
             has_detail = has_detail OR adds_detail
@@ -410,7 +413,8 @@ END $$;
 CREATE OR REPLACE FUNCTION @.settle_retry(
     queue_name text, seqs bigint[], adds_detail boolean, now_ms bigint, delays_ms bigint[],
     awaits boolean, new_failures bigint, new_crashes bigint, new_releases bigint, new_stalls bigint,
-    new_snoozes bigint, new_suspensions bigint, new_snoozed_since bigint, new_snoozed_for bigint
+    new_snoozes bigint, new_suspensions bigint, new_snoozed_since bigint, new_snoozed_for bigint,
+    new_due_since bigint
 ) RETURNS bigint[] LANGUAGE plpgsql AS $$
 DECLARE
     changed record;
@@ -440,6 +444,7 @@ BEGIN
             suspensions = new_suspensions,
             snoozed_since = new_snoozed_since,
             snoozed_for = new_snoozed_for,
+            due_since = new_due_since,
             deliveries = @.increment(deliveries),
             fence = @.increment(fence),
             has_detail = has_detail OR adds_detail

@@ -165,6 +165,7 @@ BEGIN
         suspensions = NULL,
         snoozed_since = NULL,
         snoozed_for = NULL,
+        due_since = NULL,
         awaited = NULL
     WHERE seq = job_seq
     RETURNING id, queue, available_at, predecessor, group_name, has_attachments INTO job;

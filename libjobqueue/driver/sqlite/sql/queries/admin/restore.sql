@@ -21,16 +21,16 @@ END
 -- The first four values are converted. Every other column gets the parameter of the same name.
 -- params: id, name, unique_key, group_name, header, body, awaited, error, result
 -- params: deliveries, failures, crashes, releases, stalls, snoozes, snoozed_since, snoozed_for
--- params: fence, enqueued_at, deadline_base, suspensions, state, rank, version, available_at
--- params: died_at, keep_until, reason, rescued, cancel, admission, journaled, tracked, dedup_ms
--- params: unique_role, goes_first, has_attachments, queue, has_detail
+-- params: due_since, fence, enqueued_at, deadline_base, suspensions, state, rank, version
+-- params: available_at, died_at, keep_until, reason, rescued, cancel, admission, journaled, tracked
+-- params: dedup_ms, unique_role, goes_first, has_attachments, queue, has_detail
 INSERT INTO jobqueue_job (
     state, died_at, key_state, keep_until,
     queue, id, name, version, header, body,
     rank, unique_key, group_name, journaled, tracked, dedup_ms,
     enqueued_at, available_at, deadline_base,
     deliveries, fence, failures, crashes, releases, suspensions, stalls,
-    snoozes, snoozed_since, snoozed_for,
+    snoozes, snoozed_since, snoozed_for, due_since,
     reason, rescued, cancel, admission, awaited, has_attachments, has_detail
 ) VALUES (
     {stored_state}, {stored_died_at}, {stored_key_state}, nullif(:keep_until, 0),
@@ -38,7 +38,7 @@ INSERT INTO jobqueue_job (
     :rank, :unique_key, :group_name, :journaled, :tracked, :dedup_ms,
     :enqueued_at, :available_at, :deadline_base,
     :deliveries, :fence, :failures, :crashes, :releases, :suspensions, :stalls,
-    :snoozes, :snoozed_since, :snoozed_for,
+    :snoozes, :snoozed_since, :snoozed_for, :due_since,
     :reason, :rescued, :cancel, :admission, :awaited, :has_attachments, :has_detail
 );
 

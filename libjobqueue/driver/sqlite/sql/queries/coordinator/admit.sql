@@ -63,6 +63,7 @@ WHERE queue = :queue
 UPDATE jobqueue_job
 SET admission = :flags,
     rank = {admitted_rank},
+    due_since = coalesce(nullif(due_since, 0), available_at),
     available_at = :now
 WHERE seq = :seq
     -- The blocked job may have been deleted by hand, and its seq given to another job.

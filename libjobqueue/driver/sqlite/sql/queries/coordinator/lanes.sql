@@ -13,6 +13,7 @@
 {job}.admission,
 ({job}.failures OR {job}.crashes OR {job}.releases OR {job}.suspensions) AS has_run_before,
 {job}.enqueued_at,
+{job}.due_since,
 {entry}.rank < 0 AS goes_first,
 {job}.rank,
 {entry}.available_at,

@@ -9,8 +9,8 @@
 SELECT entry.rank, entry.available_at, entry.seq,
     job.id, job.name, job.version, job.unique_key, job.cancel,
     job.deliveries, job.failures, job.crashes, job.releases, job.stalls, job.snoozes,
-    job.snoozed_since, job.snoozed_for, job.fence, job.enqueued_at, job.deadline_base,
-    job.suspensions,
+    job.snoozed_since, job.snoozed_for, job.due_since, job.fence, job.enqueued_at,
+    job.deadline_base, job.suspensions,
     job.admission, job.journaled, job.tracked, job.dedup_ms, job.has_attachments, job.group_name,
     job.header, job.body
 FROM {table} entry

@@ -41,11 +41,12 @@ stalls = :stalls,
 snoozes = :snoozes,
 snoozed_since = :snoozed_since,
 snoozed_for = :snoozed_for,
+due_since = :due_since,
 suspensions = :suspensions
 
 -- name: mark_dead
 -- params: seq, adds_detail, failures, crashes, releases, stalls, snoozes, snoozed_since
--- params: snoozed_for, suspensions, now, reason, keep_ms
+-- params: snoozed_for, due_since, suspensions, now, reason, keep_ms
 UPDATE jobqueue_job
 SET state = {DEAD},
     died_at = :now,
@@ -75,7 +76,7 @@ rank | 1
 -- name: retry_job
 -- With :is_waiting, the job awaits a key, and :delay is the timeout.
 -- params: seq, adds_detail, failures, crashes, releases, stalls, snoozes, snoozed_since
--- params: snoozed_for, suspensions, now, delay, is_waiting
+-- params: snoozed_for, due_since, suspensions, now, delay, is_waiting
 UPDATE jobqueue_job
 SET available_at = CASE
         WHEN cancel THEN :now -- a worker should act on the request promptly
