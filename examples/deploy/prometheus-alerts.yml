@@ -49,7 +49,7 @@ groups:
         annotations:
           summary: "A worker's master process is stuck. Run jobqueue workers."
 
-      # To give a throttled queue its own threshold, append:
+      # To give a rate-limited queue its own threshold, append:
       #   unless jobqueue_oldest_due_age_seconds{queue="reports"} < 7200
       - alert: JobqueueJobsWaiting
         expr: jobqueue_oldest_due_age_seconds > 300

@@ -821,7 +821,7 @@ final class JobInfo
     public readonly ?string $group;
     /**
      * What a blocked job waits for: group_concurrency or group_rate, and likewise with name, tag, arg or
-     * queue; paused; ordered_retry or ordered_held (an earlier job of its ordered group waits for a
+     * queue; paused; throttled; ordered_retry or ordered_held (an earlier job of its ordered group waits for a
      * retry, or for a pause or limit); or turn.
      */
     public readonly ?string $blockedBy;
@@ -1485,8 +1485,9 @@ final class Queue implements QueueInterface
 
     /**
      * Returns the paused groups, job names, tags and arguments of one queue or of all queues.
+     * `throttled` is true if a handler has set the pause with Job::throttle().
      * @return array
-     * @phpstan-return list<array{queue: string, group: ?string, name: ?string, tag: ?string, arg: ?string, until: ?\DateTimeImmutable, setBy: ?string, setAt: ?\DateTimeImmutable, note: ?string}>
+     * @phpstan-return list<array{queue: string, group: ?string, name: ?string, tag: ?string, arg: ?string, until: ?\DateTimeImmutable, throttled: bool, setBy: ?string, setAt: ?\DateTimeImmutable, note: ?string}>
      */
     public function pauses(?string $queue = null): array {}
 

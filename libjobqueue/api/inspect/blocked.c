@@ -27,19 +27,34 @@ static jobq_slice lane_suffix_of(const jobq_record *job)
     return jobq__lane_suffix(job->group);
 }
 
-/* Sets the cause "paused" if the job's group or one of its selectors is paused. With several
- * pauses, the latest end counts. `blocked_until_ms` is 0 for a pause without an end. */
-static void explain_pause(jobq_info *info, jobq__queue_lanes *selector_limits,
-                          const jobq__group_state *group, jobq_slice selectors, int64_t now_ms)
+static bool is_paused(const jobq_info *info)
 {
-    int64_t until_ms = group->usage.rule.paused_until_ms;
+    return info->blocked_by && strcmp(info->blocked_by, "paused") == 0;
+}
 
-    for (jobq_slice id; jobq__selectors_next(&selectors, &id);)
-        until_ms =
-            jobq__max(until_ms, jobq__selector_usage_get(selector_limits, id).rule.paused_until_ms);
-    if (until_ms <= now_ms)
-        return;
-    info->blocked_by = "paused";
+static bool rule_matches(jobq__txn *txn, const jobq__shared_rule *item, jobq_slice group,
+                         jobq_slice selectors)
+{
+    if (jobq__rule_has_selector(item))
+        return selectors.n > 0 && jobq__selectors_include(selectors, jobq__selector_id(txn, item));
+    return jobq__rule_covers_group(item, group);
+}
+
+/* Sets the cause "paused" if the job's group or one of `selectors` is paused, or "throttled" if
+ * only by throttle(). The latest end counts. `blocked_until_ms` is 0 for a pause without an end. */
+static void explain_pause(jobq__txn *txn, const jobq__shared_rules *rules, jobq_slice selectors,
+                          jobq_info *info)
+{
+    int64_t until_ms = 0;
+
+    for (const jobq__shared_rule *item = rules->items; item < rules->items + rules->count; item++) {
+        if (item->rule.paused_until_ms <= txn->now_ms ||
+            !rule_matches(txn, item, group_name_of(info->record), selectors))
+            continue;
+        if (!is_paused(info))
+            info->blocked_by = item->rule.is_throttle ? "throttled" : "paused";
+        until_ms = jobq__max(until_ms, item->rule.paused_until_ms);
+    }
     info->blocked_until_ms = until_ms < JOBQ__UNTIL_RESUMED ? until_ms : 0;
 }
 
@@ -92,7 +107,7 @@ static void explain_job(jobq__txn *txn, jobq__queue_state *queue_state, jobq__gr
     const jobq__lane *lane = jobq__lane_get(txn, &group->base, lane_suffix_of(job));
     jobq__queue_lanes *selector_limits = &queue_state->lanes; /* each selector's rule and usage */
 
-    explain_pause(info, selector_limits, group, selectors, txn->now_ms);
+    explain_pause(txn, &queue_state->rules, selectors, info);
     explain_limit(info, group->usage, (cause_names){"group_concurrency", "group_rate"});
     explain_selectors(info, selector_limits, selectors);
     if (!info->blocked_by && waits_for_earlier_jobs_limit(selector_limits, lane))
@@ -136,7 +151,7 @@ int jobq__explain_blocked_jobs(jobq_queue *queue, jobq_info *const *infos, size_
     return jobq__count_if_failed(queue, rc);
 }
 
-/* ---- the oldest blocked job ------------------------------------------------------------------ */
+/* ---- the oldest due job ---------------------------------------------------------------------- */
 
 /* The lanes share this many jobs besides their first ones. A first job may be paused and not moved
  * to its own lane yet, or be younger than the others because of its priority. */
@@ -185,63 +200,120 @@ static void add_recorded_lanes(jobq__txn *txn, const jobq__queue_state *queue_st
     }
 }
 
-/* Like explain_job, but a job behind a paused job of its ordered group is "paused" too. */
-static const char *cause_of_wait(jobq__txn *txn, jobq__queue_state *queue_state,
-                                 const jobq_peeked_job *job)
+static void keep_blocked_if_older(jobq__txn *txn, jobq__queue_state *queue_state,
+                                  const jobq_peeked_job *job, jobq_oldest_due *oldest)
 {
+    const int64_t age_ms =
+        txn->now_ms - (job->due_since_ms ? job->due_since_ms : job->available_at_ms);
     jobq_record record = {
         .name = job->name, .header = job->header, .body = job->body, .group = job->lane};
     jobq_info info = {.record = &record};
-    jobq__group_state group = jobq__group_state_load(txn, queue_state, group_name_of(&record));
-    const jobq__lane *lane = jobq__lane_get(txn, &group.base, lane_suffix_of(&record));
-
-    explain_pause(&info, &queue_state->lanes, &group, lane->stored_condition.selectors,
-                  txn->now_ms);
-    explain_job(txn, queue_state, &group, &info);
-    return info.blocked_by;
-}
-
-static void keep_if_older(jobq__txn *txn, jobq__queue_state *queue_state,
-                          const jobq_peeked_job *job, jobq_oldest_due *oldest)
-{
-    const int64_t age_ms = txn->now_ms - job->available_at_ms;
-    const char *cause;
+    jobq__group_state group;
+    const jobq__lane *lane;
 
     if (age_ms <= oldest->age_ms)
         return;
-    cause = cause_of_wait(txn, queue_state, job);
-    if (strcmp(cause, "paused") != 0)
-        *oldest = (jobq_oldest_due){age_ms, cause};
+    group = jobq__group_state_load(txn, queue_state, group_name_of(&record));
+    lane = jobq__lane_get(txn, &group.base, lane_suffix_of(&record));
+    /* A job behind a paused job of its ordered group counts as paused too. */
+    explain_pause(txn, &queue_state->rules, lane->stored_condition.selectors, &info);
+    explain_job(txn, queue_state, &group, &info);
+    if (!is_paused(&info))
+        *oldest = (jobq_oldest_due){age_ms, info.blocked_by};
 }
 
-int jobq__sample_blocked_jobs(jobq__store *store, jobq_slice queue, jobq_oldest_due *oldest)
+static void sample_blocked_jobs(jobq__txn *txn, jobq__queue_state *queue_state,
+                                jobq_oldest_due *oldest)
 {
-    jobq__txn txn; /* never committed */
+    jobq_batch batch = {0};
     jobq_list_params first = {
-        .queue = queue, .state = JOBQ_BLOCKED, .limit = 1, .keys_only = true, .out = &txn.batch};
-    jobq__queue_state queue_state;
+        .queue = txn->queue, .state = JOBQ_BLOCKED, .limit = 1, .keys_only = true, .out = &batch};
     lane_sample sample = {0};
-    int rc;
 
-    jobq__txn_init(&txn, store, queue);
-    jobq__txn_fail(&txn, jobq__store_list(store, &first));
-    if (!txn.error && txn.batch.first) {
+    jobq__txn_fail(txn, jobq__store_list(txn->store, &first));
+    if (!txn->error && batch.first) {
         /* Without a worker, no lane is recorded, so the sample also has that of the first job. */
-        const jobq_slice first_lane = txn.batch.first->group;
-
-        add_lane(&txn, &sample, first_lane);
-        jobq__queue_state_prefetch(&txn);
-        jobq__queue_state_load(&txn, &queue_state);
-        add_recorded_lanes(&txn, &queue_state, first_lane, &sample);
+        add_lane(txn, &sample, batch.first->group);
+        add_recorded_lanes(txn, queue_state, batch.first->group, &sample);
         for (size_t i = 0; i < sample.count; i++)
             sample.lanes[i].limit = 1 + EXTRA_JOBS / sample.count;
-        jobq__txn_peek(&txn, sample.lanes, sample.count,
-                       jobq__rules_need_bodies(&queue_state.rules));
+        jobq__txn_peek(txn, sample.lanes, sample.count,
+                       jobq__rules_need_bodies(&queue_state->rules));
     }
 
     for (size_t i = 0; i < sample.count; i++)
         for (size_t k = 0; k < sample.lanes[i].count; k++)
-            keep_if_older(&txn, &queue_state, &sample.lanes[i].jobs[k], oldest);
+            keep_blocked_if_older(txn, queue_state, &sample.lanes[i].jobs[k], oldest);
+    jobq__batch_free(&batch);
+}
+
+static bool has_pause_of_tag_or_argument(const jobq__shared_rules *rules)
+{
+    for (const jobq__shared_rule *item = rules->items; item < rules->items + rules->count; item++)
+        if (item->rule.paused_until_ms &&
+            (item->kind == JOBQ__BY_TAG || item->kind == JOBQ__BY_ARGUMENT))
+            return true;
+    return false;
+}
+
+/* A throttled job's own delay can outlast its pause, or be all that holds it (rule U9). */
+static const char *cause_without_pause(const jobq_record *job)
+{
+    if (job->counters.snoozed_since_ms)
+        return "no_handler";
+    return job->state == JOBQ_DELAYED && !job->counters.snoozed_for_ms ? "throttled" : "turn";
+}
+
+/* Examines the first ready or delayed jobs for those that have been due for longer than their
+ * position says. Admitted jobs go first, and throttling and snoozing usually have short delays. */
+static void sample_next_jobs(jobq__txn *txn, const jobq__shared_rules *rules, jobq_state state,
+                             jobq_oldest_due *oldest)
+{
+    enum { SAMPLE_SIZE = 200 };
+    jobq_batch batch = {0};
+    jobq_list_params list = {.queue = txn->queue,
+                             .state = (uint8_t)state,
+                             .limit = SAMPLE_SIZE,
+                             .keys_only = !has_pause_of_tag_or_argument(rules),
+                             .out = &batch};
+
+    jobq__txn_fail(txn, jobq__store_list(txn->store, &list));
+    for (jobq_record *job = batch.first; job; job = job->next) {
+        const int64_t age_ms = txn->now_ms - job->counters.due_since_ms;
+        jobq_info info = {.record = job, .blocked_by = cause_without_pause(job)};
+
+        if (!job->counters.due_since_ms || age_ms <= oldest->age_ms)
+            continue;
+        explain_pause(txn, rules,
+                      jobq__selectors_for_job(txn, rules, job->name, job->header, job->body),
+                      &info);
+        if (!is_paused(&info))
+            *oldest = (jobq_oldest_due){age_ms, info.blocked_by};
+    }
+    jobq__batch_free(&batch);
+}
+
+int jobq__find_oldest_due(jobq__store *store, jobq_slice queue, const int64_t *stats,
+                          jobq_oldest_due *oldest)
+{
+    jobq__txn txn; /* never committed */
+    jobq__queue_state queue_state;
+    int rc;
+
+    *oldest = (jobq_oldest_due){-1, "turn"};
+    if (stats[JOBQ_STAT_PAUSED] || stats[JOBQ_STAT_BACKLOG] == stats[JOBQ_STAT_RESERVED])
+        return 0;
+
+    oldest->age_ms = stats[JOBQ_STAT_OLDEST_READY_AGE_MS];
+    jobq__txn_init(&txn, store, queue);
+    jobq__queue_state_prefetch(&txn);
+    jobq__queue_state_load(&txn, &queue_state);
+    if (!txn.error && stats[JOBQ_STAT_BLOCKED] > 0)
+        sample_blocked_jobs(&txn, &queue_state, oldest);
+    if (!txn.error && stats[JOBQ_STAT_DELAYED] > 0)
+        sample_next_jobs(&txn, &queue_state.rules, JOBQ_DELAYED, oldest);
+    if (!txn.error && stats[JOBQ_STAT_READY] > 0)
+        sample_next_jobs(&txn, &queue_state.rules, JOBQ_READY, oldest);
     rc = txn.error;
     jobq__txn_free(&txn);
     return rc;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reports on blocked jobs, for job listings and a queue's health.
+ * Reports what jobs wait for, for job listings and a queue's health.
  */
 #ifndef JOBQ_API_INSPECT_BLOCKED_H
 #define JOBQ_API_INSPECT_BLOCKED_H
@@ -15,9 +15,9 @@
  * no job is blocked. Returns 0 or an error code. */
 int jobq__explain_blocked_jobs(jobq_queue *queue, jobq_info *const *infos, size_t count);
 
-/* Replaces *oldest if a blocked job of the queue is older and not paused. The stores cannot sort
- * blocked jobs by age, so this examines the first jobs of each lane, in up to 1000 groups. Returns
- * 0 or an error code. */
-int jobq__sample_blocked_jobs(jobq__store *store, jobq_slice queue, jobq_oldest_due *oldest);
+/* Finds the age of the oldest due job, given the queue's jobq_queue_stats. The stores cannot sort
+ * jobs by due time, so this examines the sample of rule N12. Returns 0 or an error code. */
+int jobq__find_oldest_due(jobq__store *store, jobq_slice queue, const int64_t *stats,
+                          jobq_oldest_due *oldest);
 
 #endif

@@ -456,6 +456,8 @@ void jobq_pauses_fields(const jobq_limits *pauses, const char *name, const jobq_
         jobq__emit_marker(v, NULL, JOBQ_FIELD_MAP);
         emit_selector(jobq_limits_get(pauses, i), v);
         jobq__emit_time(v, "until", jobq_limits_get(pauses, i)->until_ms);
+        if (!jobq_limits_get(pauses, i)->worker)
+            jobq__emit_bool(v, "throttled", jobq_limits_get(pauses, i)->is_throttle);
         emit_attribution(jobq_limits_get(pauses, i), v);
         jobq__emit_marker(v, NULL, JOBQ_FIELD_MAP_END);
     }

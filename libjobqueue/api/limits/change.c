@@ -83,7 +83,7 @@ static jobq__rule make_rule(jobq__txn *txn, const jobq__rule_change *change, job
 /* Throttles must leave room for an operator's pauses. */
 static int max_rules(const jobq__rule_change *change)
 {
-    if (change->is_throttle)
+    if (change->item.rule.is_throttle)
         return JOBQ__MAX_PAUSES / 2;
     return change->is_pause ? JOBQ__MAX_PAUSES : JOBQ__MAX_SHARED_LIMITS;
 }
@@ -135,7 +135,7 @@ static void replace_rule(jobq__txn *txn, jobq__shared_rules *rules, const jobq__
         index++;
     if (index < rules->count && compare_with_change(&rules->items[index], change) == 0) {
         old = rules->items[index].rule;
-        if (change->is_throttle && old.paused_until_ms > txn->now_ms + change->ttl_ms)
+        if (item.rule.is_throttle && old.paused_until_ms > txn->now_ms + change->ttl_ms)
             return; /* a throttle never shortens a pause */
         remove_rule_at(rules, index);
     }

@@ -17,8 +17,7 @@ typedef struct {
     char cleaned_tag[JOBQ__TAG_MAX_BYTES]; /* item.subject may point here */
     jobq_attribution attribution;          /* who sets the rule, and why */
     bool is_pause;
-    bool is_throttle; /* a pause that a handler has requested with throttle() */
-    int64_t ttl_ms;   /* how long a pause lasts; 0 means until it is resumed */
+    int64_t ttl_ms; /* how long a pause lasts; 0 means until it is resumed */
     /* Optional, for jobq__rule_change_apply. It runs first in the same transaction, may write to
      * it, and returns whether to change the rule. */
     bool (*condition)(jobq__txn *txn, void *condition_data);

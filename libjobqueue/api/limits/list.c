@@ -74,6 +74,7 @@ static void add_rule(jobq_limits *list, jobq__txn *txn, const jobq__shared_rule 
         .tag = item->kind == JOBQ__BY_TAG ? subject : NULL,
         .arg = item->kind == JOBQ__BY_ARGUMENT ? subject : NULL,
         .until_ms = rule->paused_until_ms < JOBQ__UNTIL_RESUMED ? rule->paused_until_ms : 0,
+        .is_throttle = rule->is_throttle,
         .attribution = copy_attribution(list, txn, rule->attribution),
         .concurrency = rule->concurrency,
         .rate = rule->rate,

@@ -240,8 +240,9 @@ int jobq__pause_remove(jobq_queue *queue, const char *name, size_t n, jobq_selec
 /* Pauses the job's group, or all jobs of its name if the application gave it no group. */
 static int pause_similar_jobs(jobq__store *store, jobq_job *job, int64_t delay_ms)
 {
-    const jobq__rule_change change = {
-        .is_throttle = true, .ttl_ms = delay_ms, .attribution.set_by = "a job's throttle()"};
+    const jobq__rule_change change = {.item.rule.is_throttle = true,
+                                      .ttl_ms = delay_ms,
+                                      .attribution.set_by = "a job's throttle()"};
     jobq_selector jobs = {.name = job->name.p};
     char group[JOBQ_GROUP_MAX + 1];
     const int rc = jobq__store_find(store, job->queue, jobq__slice_text(job->id), &job->scratch);

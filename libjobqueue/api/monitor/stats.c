@@ -167,33 +167,6 @@ static int count_recently_dead(jobq__store *store, jobq_slice name, int64_t max,
     return rc;
 }
 
-/* A job without a handler is postponed again and again, so it looks delayed although it is due.
- * Each delay is at most a minute, which puts it near the start of the list. */
-static int sample_snoozed_jobs(jobq__store *store, jobq_slice name, jobq_oldest_due *oldest)
-{
-    enum { SAMPLE_SIZE = 200 };
-    jobq_batch batch = {0};
-    jobq_list_params list = {.queue = name,
-                             .state = JOBQ_DELAYED,
-                             .limit = SAMPLE_SIZE,
-                             .keys_only = true,
-                             .out = &batch};
-    int64_t since_ms = INT64_MAX, now_ms;
-    int rc = jobq__store_list(store, &list);
-
-    for (const jobq_record *job = batch.first; job; job = job->next)
-        if (job->counters.snoozed_since_ms > 0 && job->counters.snoozed_since_ms < since_ms)
-            since_ms = job->counters.snoozed_since_ms;
-    jobq__batch_free(&batch);
-    if (rc < 0 || since_ms == INT64_MAX)
-        return rc;
-
-    rc = jobq__store_now(store, &now_ms);
-    if (rc == 0 && now_ms - since_ms > oldest->age_ms)
-        *oldest = (jobq_oldest_due){now_ms - since_ms, "no_handler"};
-    return rc;
-}
-
 int jobq_queue_health(jobq_queue *queue, const char *name, int64_t max_dead, jobq_health *out)
 {
     const int64_t *stats = out->stats;
@@ -203,13 +176,7 @@ int jobq_queue_health(jobq_queue *queue, const char *name, int64_t max_dead, job
     rc = jobq_queue_stats(queue, name, strlen(name), out->stats);
     if (rc < 0)
         return rc;
-    if (!stats[JOBQ_STAT_PAUSED]) {
-        out->oldest_due.age_ms = stats[JOBQ_STAT_OLDEST_READY_AGE_MS];
-        if (stats[JOBQ_STAT_BLOCKED] > 0)
-            rc = jobq__sample_blocked_jobs(queue->store, jobq__slice_text(name), &out->oldest_due);
-        if (rc == 0 && stats[JOBQ_STAT_DELAYED] > 0)
-            rc = sample_snoozed_jobs(queue->store, jobq__slice_text(name), &out->oldest_due);
-    }
+    rc = jobq__find_oldest_due(queue->store, jobq__slice_text(name), stats, &out->oldest_due);
     if (rc == 0 && stats[JOBQ_STAT_DEAD] > 0)
         rc = count_recently_dead(queue->store, jobq__slice_text(name), max_dead,
                                  &out->recently_dead);

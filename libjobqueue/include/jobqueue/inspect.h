@@ -53,6 +53,7 @@ typedef enum {
      *
      *     X_concurrency, X_rate  a limit, where X is group, name, tag, arg or queue
      *     paused                 the end of a pause
+     *     throttled              the same, if all its pauses are from jobq_job_throttle
      *     ordered_retry          its group runs in order, and an earlier job awaits a retry
      *     ordered_held           its group runs in order, and an earlier job is paused or limited
      *     turn                   a free worker, and the jobs ahead of it

@@ -74,8 +74,8 @@ JOBQ_API int jobq_queue_resume_jobs(jobq_queue *queue, const char *name, size_t 
  * name. An existing longer pause is kept.
  *
  * The caller must then release the job with the same delay. That release is not added to the job's
- * count of releases. Returns 0 or JOBQ_EINVAL. If the pause cannot be stored, only this job is
- * delayed. @since 0.1 */
+ * count of releases, and does not end its wait in the metrics and health checks. Returns 0 or
+ * JOBQ_EINVAL. If the pause cannot be stored, only this job is delayed. @since 0.1 */
 JOBQ_API int jobq_job_throttle(jobq_job *job, int64_t delay_ms);
 
 /* One limit or pause as it was set. A numeric option that it does not set is 0. */
@@ -95,6 +95,7 @@ typedef struct {
      * -1. The limits of prefixes, names, tags and arguments, and the pauses, share one record with
      * the queue's own limit. If that is unreadable, only the queue's limit is listed. */
     int unreadable;
+    int is_throttle;    /* 1 for a pause from jobq_job_throttle */
     const char *worker; /* only from jobq_queue_paused_workers: an id or a host */
     jobq_attribution attribution;
 } jobq_limit;

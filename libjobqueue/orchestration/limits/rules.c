@@ -27,7 +27,7 @@ bool jobq__rule_has_selector(const jobq__shared_rule *item)
            item->kind == JOBQ__BY_ARGUMENT;
 }
 
-/* This omits paused_until_ms. Only shared rules can be pauses, and they store it separately. */
+/* This omits the fields of a pause. Only shared rules can be pauses, and store them separately. */
 void jobq__rule_write(jobq__buf *out, const jobq__rule *rule)
 {
     jobq__encode_int(out, rule->concurrency);
@@ -98,6 +98,7 @@ bool jobq__shared_rules_load(jobq__txn *txn, jobq__shared_rules *out)
         next->subject = jobq__decode_bytes(&in);
         next->rule = jobq__rule_read(&in);
         next->rule.paused_until_ms = jobq__decode_int_in(&in, 0, JOBQ__UNTIL_RESUMED);
+        next->rule.is_throttle = jobq__decode_int_in(&in, 0, 1);
         in.failed |= !next->subject.p;
     }
     if (jobq__record_close(&in) != JOBQ__RECORD_UNREADABLE)
@@ -135,6 +136,7 @@ void jobq__shared_rules_save(jobq__txn *txn, const jobq__shared_rules *rules)
         jobq__encode_bytes(value, item->subject);
         jobq__rule_write(value, &item->rule);
         jobq__encode_int(value, item->rule.paused_until_ms);
+        jobq__encode_int(value, item->rule.is_throttle);
     }
     jobq__txn_update(txn, key, jobq__txn_sealed(txn));
 }

@@ -21,6 +21,7 @@ typedef struct {
     int64_t weight;          /* a group's share of the queue, relative to other groups */
     jobq__ordered ordered;   /* whether a group's jobs run strictly one after another */
     int64_t paused_until_ms; /* a stored rule has either this or the options above */
+    bool is_throttle;        /* a stored pause that a handler has requested with throttle() */
     jobq_slice attribution;  /* who set the rule (core/control/attribution.h) */
 } jobq__rule;
 

@@ -502,8 +502,9 @@ final class Queue implements QueueInterface
 
     /**
      * Returns the paused groups, job names, tags and arguments of one queue or of all queues.
+     * `throttled` is true if a handler has set the pause with Job::throttle().
      * @return array
-     * @phpstan-return list<array{queue: string, group: ?string, name: ?string, tag: ?string, arg: ?string, until: ?\DateTimeImmutable, setBy: ?string, setAt: ?\DateTimeImmutable, note: ?string}>
+     * @phpstan-return list<array{queue: string, group: ?string, name: ?string, tag: ?string, arg: ?string, until: ?\DateTimeImmutable, throttled: bool, setBy: ?string, setAt: ?\DateTimeImmutable, note: ?string}>
      * @implementation-alias jobqueue_administer
      */
     public function pauses(?string $queue = null): array {}

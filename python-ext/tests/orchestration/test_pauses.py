@@ -338,6 +338,7 @@ def test_throttle_pauses_the_group_or_else_the_name(queue: Queue, group: Any, na
     assert [worker.run_next() for _ in ids] == [True, False]
     assert [(row["group"], row["name"]) for row in queue.pauses()] == [(group, name)]
     assert queue.pauses()[0]["set_by"] == "a job's throttle()"
+    assert queue.pauses()[0]["throttled"] is True
     info = queue.find(ids[0])
     assert info and (info.state, info.failures, info.releases) == ("delayed", 0, 0)
 

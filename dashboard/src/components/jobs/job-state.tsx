@@ -22,6 +22,7 @@ const BLOCKED_BY = {
     ordered_retry: "the retry of an earlier job in its group",
     ordered_held: "a paused or limited job ahead of it in its group",
     paused: "a pause to end",
+    throttled: "throttling to end",
     turn: "its turn",
 };
 

@@ -16,7 +16,7 @@ enum {
     JOBQ_RECENTLY_DEAD_MAX = 1000 /* where counting usually stops, as it reads each job's key */
 };
 
-/* The job that has waited longest since it became due, leaving out paused jobs. */
+/* The job that has waited longest since it became due. Throttled jobs count, paused ones not. */
 typedef struct {
     int64_t age_ms;    /* -1 if there is none */
     const char *cause; /* "no_handler" or a value of JOBQ_INFO_BLOCKED_BY ("turn" if ready) */

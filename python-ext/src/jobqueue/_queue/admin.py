@@ -137,7 +137,8 @@ class AdminMethods(_core.Queue):
     def pauses(self, queue: str | None = None) -> list[dict[str, Any]]:
         """Lists the pauses that apply to a group, name, tag or arg instead of a whole queue.
 
-        Each is a dict of queue, group, name, tag, arg, until, set_by, set_at and note.
+        Each is a dict of queue, group, name, tag, arg, until, set_by, set_at, note and throttled,
+        which is True if a handler has set the pause with Job.throttle().
         """
         return self._administer("pauses", queue)
 
