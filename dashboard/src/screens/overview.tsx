@@ -2,6 +2,7 @@
 import { BacklogCard } from "../components/jobs/breakdown";
 import { oldestDue } from "../components/jobs/job-state";
 import { SearchBox } from "../components/jobs/search";
+import { Throttling } from "../components/monitoring/alerts";
 import { FailingCard } from "../components/monitoring/failing";
 import {
     deadStat,
@@ -95,6 +96,7 @@ export function OverviewScreen() {
                     ) : (
                         <>
                             <Stats stats={[...periodStats(data), ...currentStats(data)]} />
+                            <Throttling pauses={data.pauses} />
                             {data.totals.reserved > 0 && <LongestRunning />}
                             <BacklogCard queue={fullest} />
                             <MetricsCharts overview={data} />

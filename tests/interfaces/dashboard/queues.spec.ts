@@ -142,3 +142,23 @@ test("maintenance mode is a warning, and marks its queues and workers", async ({
     await expect(badge).toHaveText("Maintenance");
     await ui.expectAccessible("maintenance mode");
 });
+
+test("throttling is one line of the overview, and no warning", async ({ ui, site, page }) => {
+    for (const group of ["a", "b", "c"]) {
+        site.push({ name: "job", group });
+        site.run(["pause", "default", `--group=${group}`]);
+    }
+    await editReplies(ui, "overview", ({ pauses }) => ({
+        pauses: pauses.map((pause: object) => ({ ...pause, throttled: true })),
+    }));
+    const line = page.getByText("Throttled by handlers");
+
+    await ui.open("");
+    await expect(line).toContainText("and 2 more");
+    await expect(ui.warnings()).toBeHidden();
+    await expect(ui.button("Resume")).toHaveCount(0);
+    await line.click();
+    await ui.expectAccessible("throttling");
+    await ui.button("Resume").first().click();
+    await expect(line).toContainText("and 1 more");
+});

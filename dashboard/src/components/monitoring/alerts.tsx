@@ -1,4 +1,4 @@
-// The warnings above every screen that say why jobs are not running.
+// Says why jobs are not running: the warnings above every screen, and the line about throttling.
 import { useState } from "preact/hooks";
 import { post } from "../../lib/api";
 import { describeFilter, plural } from "../../lib/format";
@@ -58,6 +58,22 @@ function PauseRow(pause: Pause, index: number) {
     );
 }
 
+/** Throttling is routine and ends by itself, so it is not a warning. */
+export function Throttling({ pauses }: { pauses: Pause[] }) {
+    const throttled = pauses.filter((pause) => pause.throttled);
+    const [first, ...others] = throttled;
+    if (!first) return null;
+    return (
+        <details class="muted">
+            <summary>
+                Throttled by handlers: {describeFilter(targetOf(first))}
+                {others.length > 0 && ` and ${others.length} more`}
+            </summary>
+            <ul class="alerts">{throttled.map(PauseRow)}</ul>
+        </details>
+    );
+}
+
 function WorkerPauseRow(pause: WorkerList["pauses"][number]) {
     const { worker } = pause;
     return (
@@ -101,7 +117,7 @@ export function Alerts() {
     const rows = [
         ...(inMaintenance ? [MaintenanceRow(inMaintenance)] : []),
         ...unserved.map(UnservedRow),
-        ...pauses.map(PauseRow),
+        ...pauses.filter((pause) => !pause.throttled).map(PauseRow),
         ...(workers?.pauses ?? []).map(WorkerPauseRow),
     ];
     if (rows.length === 0) return null;
