@@ -80,7 +80,8 @@ groups:
         expr: jobqueue_recently_dead_jobs > 0
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} jobs of queue {{ $labels.queue }} died in the last 15 minutes."
+          summary: "{{ $value }} jobs of queue {{ $labels.queue }} failed for good in the last 15 minutes."
+          description: "Run jobqueue status, which says where they are kept."
 
       - alert: JobqueueNearCapacity
         expr: sum without (state) (jobqueue_jobs{state!="dead"}) / (jobqueue_queue_capacity > 0) > 0.9

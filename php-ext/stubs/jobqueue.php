@@ -534,8 +534,8 @@ final class Job
     /**
      * Marks the job as done, even if the handler throws afterwards.
      *
-     * With $error, the metrics count the attempt as failed, and the job is not listed among the
-     * recent done jobs. This is for code that has moved a failed job's work somewhere else.
+     * With $error, the job counts as failed for good in the metrics and in `jobqueue status`, and is not listed
+     * among the recent done jobs. This is for code that keeps its failed jobs somewhere else.
      */
     public function delete(?\Throwable $error = null): void {}
 
@@ -1838,7 +1838,7 @@ final class Stats implements \JsonSerializable
     public readonly int $backlog;
     public readonly ?float $oldestReadyAge;
     public readonly int $capacity;
-    /** @var list<array{at: \DateTimeImmutable, pushed: int, done: int, failed: int, retried: int, crashed: int, released: int, timedOut: int, runs: list<array{upTo: ?float, count: int}>}> */
+    /** @var list<array{at: \DateTimeImmutable, pushed: int, done: int, failed: int, retried: int, crashed: int, released: int, timedOut: int, handedOver: int, runs: list<array{upTo: ?float, count: int}>}> */
     public readonly array $perMinute;
 
     private function __construct() {}

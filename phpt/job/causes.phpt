@@ -1,5 +1,5 @@
 --TEST--
-markTimedOut() and markNotAttempted() keep the real cause of a failure that the handler settles (rule D10)
+markTimedOut() and markNotAttempted() keep the real cause of a failure that the handler settles (rules D10, N13)
 --EXTENSIONS--
 jobqueue
 posix
@@ -20,7 +20,7 @@ function run(string $name, int $processes, Closure $handler): void
     $entries = count($info->history ?? []);
     echo $info ? job_summary($info) . " history=$entries | {$info->lastError['message']}" : "$name is gone", "\n ";
     $minutes = $queue->stats('default')->perMinute;
-    foreach (['done', 'failed', 'timedOut', 'crashed', 'released'] as $metric) {
+    foreach (['done', 'failed', 'timedOut', 'crashed', 'released', 'handedOver'] as $metric) {
         echo " $metric=", array_sum(array_column($minutes, $metric));
     }
     echo ' runs=', array_sum(array_column(array_merge(...array_column($minutes, 'runs')), 'count'));
@@ -51,10 +51,10 @@ foreach (['fail', 'delete'] as $method) {
 ?>
 --EXPECT--
 killed-fail dead crashed crashed failures=0 crashes=1 releases=0 history=1 | killed by signal 9 (SIGKILL)
-  done=0 failed=0 timedOut=0 crashed=1 released=0 runs=1 hooks=0
+  done=0 failed=0 timedOut=0 crashed=1 released=0 handedOver=0 runs=1 hooks=0
 slow-fail dead timed_out timed_out failures=2 crashes=0 releases=0 history=2 | too slow
-  done=0 failed=2 timedOut=2 crashed=0 released=0 runs=2 hooks=0
+  done=0 failed=2 timedOut=2 crashed=0 released=0 handedOver=0 runs=2 hooks=0
 killed-delete is gone
-  done=0 failed=0 timedOut=0 crashed=1 released=0 runs=1 hooks=0
+  done=0 failed=0 timedOut=0 crashed=1 released=0 handedOver=1 runs=1 hooks=0
 slow-delete is gone
-  done=0 failed=2 timedOut=2 crashed=0 released=0 runs=2 hooks=0
+  done=0 failed=2 timedOut=2 crashed=0 released=0 handedOver=1 runs=2 hooks=0

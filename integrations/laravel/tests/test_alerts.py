@@ -49,7 +49,9 @@ def test_is_silent_until_a_queue_has_no_worker(app, worker):
     assert 'queue "hihg": no live worker' in alert(app)
 
 
-def test_reports_a_failed_job(app):
+@pytest.mark.parametrize("failer", ["database-uuids", "file", "null"])
+def test_reports_a_failed_job_once_wherever_it_is_kept(app, failer):  # rule N13
+    app.configure({"queue.failed.driver": failer})
     app.php("dispatch(job('a', fn () => throw new Exception));")
     app.work()
     assert "1 job died" in alert(app)

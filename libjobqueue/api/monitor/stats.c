@@ -167,6 +167,28 @@ static int count_recently_dead(jobq__store *store, jobq_slice name, int64_t max,
     return rc;
 }
 
+/* Adds the failures that left no dead job, until `max` jobs are counted in all. The current minute
+ * is incomplete, so one more is read. A check every 15 minutes could otherwise miss a failure. */
+static int count_recently_handed_over(jobq_queue *queue, const char *name, int64_t max,
+                                      jobq_health *health)
+{
+    const int64_t room = max - health->recently_dead;
+    jobq_metrics *minutes = NULL;
+    size_t count = 0;
+    int64_t jobs = 0;
+    const int rc =
+        jobq_queue_metrics(queue, name, strlen(name), JOBQ_RECENT_MINUTES + 1, &minutes, &count);
+
+    if (rc < 0)
+        return rc;
+    for (size_t i = 0; i < count; i++)
+        jobs += minutes[i].counts[JOBQ_METRIC_HANDED_OVER];
+    jobq_metrics_free(minutes);
+    health->recently_handed_over = jobs < room ? jobs : room;
+    health->recently_dead += health->recently_handed_over;
+    return 0;
+}
+
 int jobq_queue_health(jobq_queue *queue, const char *name, int64_t max_dead, jobq_health *out)
 {
     const int64_t *stats = out->stats;
@@ -180,7 +202,9 @@ int jobq_queue_health(jobq_queue *queue, const char *name, int64_t max_dead, job
     if (rc == 0 && stats[JOBQ_STAT_DEAD] > 0)
         rc = count_recently_dead(queue->store, jobq__slice_text(name), max_dead,
                                  &out->recently_dead);
-    return jobq__count_if_failed(queue, rc);
+    if (rc < 0 || out->recently_dead >= max_dead)
+        return jobq__count_if_failed(queue, rc);
+    return count_recently_handed_over(queue, name, max_dead, out);
 }
 
 bool jobq_schedule_is_late(const jobq_schedule_info *schedule)
@@ -215,4 +239,5 @@ void jobq_health_fields(const char *name, const jobq_health *health, jobq_worker
     jobq__emit_seconds(v, "oldest_due_age", health->oldest_due.age_ms);
     jobq__emit_string(v, "waiting_for", jobq_health_waiting_for(health, workers));
     jobq__emit_int(v, "recently_dead", health->recently_dead);
+    jobq__emit_int(v, "recently_handed_over", health->recently_handed_over);
 }

@@ -199,6 +199,7 @@ int jobq_attempt_set_outcome(jobq_job *job, jobq_outcome outcome, int64_t delay_
     if (rc < 0)
         return rc;
     jobq_job_set_exception(job, error);
+    job->cause.is_handed_over = outcome == JOBQ_OUTCOME_DONE && error && error->class_name.p;
     if (error && outcome == JOBQ_OUTCOME_FAILED) {
         if ((error->traits & job_timeout) == job_timeout)
             outcome = JOBQ_OUTCOME_TIMED_OUT;

@@ -159,7 +159,7 @@ static void print_metrics(jobq__cli *cli, const stats_row *rows, size_t n)
 
         jobq__table_add(&t, jobq__cli_sanitize(cli, rows[i].queue));
         /* The titles from PUSHED to TIMED OUT are in the order of the JOBQ_METRIC_* constants. */
-        for (int k = 0; k < JOBQ_METRICS; k++)
+        for (int k = 0; k <= JOBQ_METRIC_TIMED_OUT; k++)
             jobq__table_add_int(&t, sum.counts[k]);
         jobq__table_add(&t, format_quantile(cli, &sum, 0.5));
         jobq__table_add(&t, format_quantile(cli, &sum, 0.95));
@@ -260,6 +260,21 @@ static void print_pauses(jobq__cli *cli, const stats_row *rows, size_t n)
         jobq__print_pause(cli, global);
 }
 
+/* The column DEAD lacks these failures. */
+static void print_handed_over(jobq__cli *cli, const stats_row *rows, size_t n)
+{
+    for (const stats_row *row = rows; row < rows + n; row++) {
+        const int64_t dead = row->health.recently_dead;
+
+        if (row->health.recently_handed_over > 0)
+            printf("%s: %s%lld job%s died in the last %d min; %s\n",
+                   jobq__cli_sanitize(cli, row->queue),
+                   dead == JOBQ_RECENTLY_DEAD_MAX ? "at least " : "", (long long)dead,
+                   jobq__plural(dead), JOBQ_RECENT_MINUTES,
+                   jobq__describe_handed_over(cli, &row->health));
+    }
+}
+
 static void print_tables(jobq__cli *cli, const stats_row *rows, size_t n)
 {
     if (n == 0) {
@@ -267,6 +282,7 @@ static void print_tables(jobq__cli *cli, const stats_row *rows, size_t n)
         return;
     }
     print_counts(cli, rows, n);
+    print_handed_over(cli, rows, n);
     print_pauses(cli, rows, n);
     if (cli->parsed.minutes)
         print_metrics(cli, rows, n);

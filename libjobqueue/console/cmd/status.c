@@ -285,6 +285,18 @@ static void check_schedules(status_run *run, const char *queue)
     }
 }
 
+static const char *describe_where_failures_are(jobq__cli *cli, const jobq_health *health)
+{
+    const char *in_store = "see \"jobqueue jobs --state=dead\"";
+
+    if (health->recently_handed_over == 0)
+        return in_store;
+    if (health->recently_handed_over == health->recently_dead)
+        return jobq__describe_handed_over(cli, health);
+    return jobq__cli_format(cli, "%s; for the rest, %s", jobq__describe_handed_over(cli, health),
+                            in_store);
+}
+
 static void check_queue(status_run *run, const checked_queue *queue)
 {
     jobq__cli *cli = run->cli;
@@ -304,13 +316,12 @@ static void check_queue(status_run *run, const checked_queue *queue)
                              jobq__cli_duration(cli, allowed->max_age_ms),
                              jobq__describe_wait(jobq_health_waiting_for(health, queue->workers))));
     if (dead > allowed->max_dead)
-        report(run, "dead", queue->name,
-               jobq__cli_format(cli,
-                                "%s%lld job%s died in the last %d min (--max-dead is %lld); "
-                                "see \"jobqueue jobs --state=dead\"",
-                                dead == dead_jobs_to_count(queue) ? "at least " : "",
-                                (long long)dead, jobq__plural(dead), JOBQ_RECENT_MINUTES,
-                                (long long)allowed->max_dead));
+        report(
+            run, "dead", queue->name,
+            jobq__cli_format(cli, "%s%lld job%s died in the last %d min (--max-dead is %lld); %s",
+                             dead == dead_jobs_to_count(queue) ? "at least " : "", (long long)dead,
+                             jobq__plural(dead), JOBQ_RECENT_MINUTES, (long long)allowed->max_dead,
+                             describe_where_failures_are(cli, health)));
     if (backlog > allowed->max_backlog)
         report(run, "backlog", queue->name,
                jobq__cli_format(cli, "the backlog is %lld (--max is %lld)", (long long)backlog,

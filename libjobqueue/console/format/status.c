@@ -107,3 +107,10 @@ void jobq__note_history_range(jobq__cli *cli, const char *queue)
             history.evicted_queue, jobq__cli_time(cli, history.evicted_until_ms),
             history.is_limited_by_memory ? "Redis's maxmemory" : "the option history_size");
 }
+
+const char *jobq__describe_handed_over(jobq__cli *cli, const jobq_health *health)
+{
+    return jobq__cli_format(
+        cli, "%lld left no dead job, so see the framework's failure transport or failed jobs",
+        (long long)health->recently_handed_over);
+}

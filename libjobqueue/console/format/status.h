@@ -27,4 +27,7 @@ void jobq__note_prefetching(const jobq__cli *cli, const jobq_workers *workers);
  * whose size is limited. `queue` is NULL for all queues. */
 void jobq__note_history_range(jobq__cli *cli, const char *queue);
 
+/* Says how many of a queue's recent failures are not in the store, and where to look (rule N13). */
+const char *jobq__describe_handed_over(jobq__cli *cli, const jobq_health *health);
+
 #endif

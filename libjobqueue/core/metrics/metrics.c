@@ -27,10 +27,10 @@ enum {
 const char *jobq_metric_name(jobq_metric field)
 {
     static const char *const names[JOBQ_METRICS] = {
-        [JOBQ_METRIC_PUSHED] = "pushed",      [JOBQ_METRIC_DONE] = "done",
-        [JOBQ_METRIC_FAILED] = "failed",      [JOBQ_METRIC_RETRIED] = "retried",
-        [JOBQ_METRIC_CRASHED] = "crashed",    [JOBQ_METRIC_RELEASED] = "released",
-        [JOBQ_METRIC_TIMED_OUT] = "timed_out"};
+        [JOBQ_METRIC_PUSHED] = "pushed",       [JOBQ_METRIC_DONE] = "done",
+        [JOBQ_METRIC_FAILED] = "failed",       [JOBQ_METRIC_RETRIED] = "retried",
+        [JOBQ_METRIC_CRASHED] = "crashed",     [JOBQ_METRIC_RELEASED] = "released",
+        [JOBQ_METRIC_TIMED_OUT] = "timed_out", [JOBQ_METRIC_HANDED_OVER] = "handed_over"};
 
     return (unsigned)field < JOBQ_METRICS ? names[field] : "unknown";
 }
@@ -222,7 +222,7 @@ static unsigned classify_attempt(const jobq__ended_attempt *attempt, jobq_outcom
 {
     if (disposition->reason == JOBQ__REASON_CANCELLED)
         return 0;
-    if (!attempt->has_error)
+    if (!attempt->has_error && !disposition->is_handed_over)
         return outcome_flags[outcome];
 
     /* The attempt has recorded an error, which makes some further outcomes failures. */
@@ -271,9 +271,11 @@ void jobq__metrics_count_outcome(jobq__metrics_buffer *buffer, const jobq__ended
 {
     const bool handler_ran = attempt->run_us >= 0;
     const unsigned flags = classify_attempt(attempt, outcome, disposition);
+    /* This needs no attempt: a framework gives up on a crashed job at its next delivery. */
+    const bool is_handed_over = disposition->op == JOBQ_OP_DONE && disposition->is_handed_over;
     jobq_metrics *cell;
 
-    if (!flags && !handler_ran)
+    if (!flags && !handler_ran && !is_handed_over)
         return;
     cell =
         find_or_add_cell(buffer, &buffer->last_outcome_cell, attempt->queue, attempt->ended_at_ms);
@@ -284,6 +286,7 @@ void jobq__metrics_count_outcome(jobq__metrics_buffer *buffer, const jobq__ended
     jobq__activity_add(&buffer->activity, attempt, flags == IS_DONE,
                        flags & (IS_FAILURE | IS_CRASH | IS_FAILURE_PER_NAME_ONLY));
     add_counts(cell, attempt, flags);
+    cell->counts[JOBQ_METRIC_HANDED_OVER] += is_handed_over;
     if (handler_ran)
         add_durations(cell, attempt->run_us, attempt->wait_ms * 1000);
 }

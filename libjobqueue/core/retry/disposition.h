@@ -42,7 +42,8 @@ typedef struct {
     uint8_t kind;   /* JOBQ__CAUSE_* */
     uint8_t reason; /* the JOBQ__REASON_* to show if the handler fails the job; 0 = the usual */
 
-    uint8_t step_event; /* JOBQ__STEP_EVENT_* */
+    uint8_t step_event;  /* JOBQ__STEP_EVENT_* */
+    bool is_handed_over; /* the handler has deleted the job with an error (rule N13) */
 
     /* For deciding whether to run the undos: */
     bool gives_up;   /* the handler has failed the job on purpose (rule S17) */
@@ -63,6 +64,7 @@ typedef struct {
     bool has_result;     /* the handler's result is to be stored */
     bool keep_tombstone; /* keep only the job's id, for deduplication */
     bool is_skipped;     /* the job did not run, because its flow has stopped */
+    bool is_handed_over; /* the job has failed for good, but is not kept as dead */
 
     /* Only for RETRY: */
     bool awaits; /* the job is suspended in a step, and may be woken before the delay is over */

@@ -206,6 +206,7 @@ static void decide_done(decision *d)
 {
     reset_stalls_and_snoozes(d);
     jobq__disposition_set_done(d->policy, d->out);
+    d->out->is_handed_over = d->end->cause.is_handed_over;
 }
 
 /* Uses a try of the job. Sets the "interrupted step" flag if a step was still running, and keeps

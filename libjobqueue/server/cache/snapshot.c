@@ -119,6 +119,7 @@ jobq__totals jobq__snapshot_totals(const jobq__snapshot *snapshot, const char *n
             continue;
         totals.queues++;
         totals.recently_dead += queue->health.recently_dead;
+        totals.recently_handed_over += queue->health.recently_handed_over;
         for (int stat = 0; stat < JOBQ_STATS; stat++)
             if (stat != JOBQ_STAT_OLDEST_READY_AGE_MS && stat != JOBQ_STAT_CAPACITY)
                 totals.stats[stat] += queue->health.stats[stat];

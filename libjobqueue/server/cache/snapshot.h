@@ -81,7 +81,7 @@ void jobq__snapshot_merge_metrics(jobq__snapshot *snapshot, jobq__queue_sample *
                                   const jobq_metrics *list, size_t count, int64_t read_at_ms);
 
 typedef struct {
-    int64_t queues, recently_dead;
+    int64_t queues, recently_dead, recently_handed_over;
     int64_t stats[JOBQ_STATS];        /* only the job counts */
     const jobq__queue_sample *oldest; /* the queue with the oldest due job, or NULL */
 } jobq__totals;

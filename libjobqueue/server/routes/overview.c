@@ -235,6 +235,7 @@ static void write_overview(jobq__json *json, const jobq__snapshot *snapshot, con
     jobq__json_int(json, "cancelled", stats[JOBQ_STAT_CANCELLED]);
     jobq__json_int(json, "backlog", stats[JOBQ_STAT_BACKLOG]);
     jobq__json_int(json, "recently_dead", totals.recently_dead);
+    jobq__json_int(json, "recently_handed_over", totals.recently_handed_over);
     write_oldest_due(json, totals.oldest);
     write_activity(json, &total);
     jobq__json_close(json, '}');

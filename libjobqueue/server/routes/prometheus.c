@@ -142,7 +142,7 @@ static const queue_metric queue_metrics[] = {
      "How long the oldest due job that is not paused has waited; 0 if there is none."},
     {"oldest_due_info", "gauge", print_cause, 0, "Why the oldest due job waits."},
     {"recently_dead_jobs", "gauge", print_field, FIELD(health.recently_dead),
-     "Jobs that died in the last 15 minutes, up to 1000."},
+     "Jobs that failed for good in the last 15 minutes, wherever they are kept, up to 1000."},
     {"queue_paused", "gauge", print_field, FIELD(health.stats[JOBQ_STAT_PAUSED]),
      "1 if the queue is paused."},
     {"queue_capacity", "gauge", print_field, FIELD(health.stats[JOBQ_STAT_CAPACITY]),

@@ -62,7 +62,7 @@ load helpers
     run_jobqueue 0 stats mail unused --json
     assert_stdout_contains \
         '{"queues":[{"queue":"mail","ready":1,"delayed":0,"blocked":0,"reserved":0,"dead":0,"cancelled":0,"backlog":1,"oldest_ready_age":' \
-        '{"queue":"unused","ready":0,"delayed":0,"blocked":0,"reserved":0,"dead":0,"cancelled":0,"backlog":0,"oldest_ready_age":null,"retrying":0,"paused":false,"capacity":null,"workers":0,"status":"idle","oldest_due_age":null,"waiting_for":null,"recently_dead":0,"paused_until":null,"pause":null,"pauses":[]}]}'
+        '{"queue":"unused","ready":0,"delayed":0,"blocked":0,"reserved":0,"dead":0,"cancelled":0,"backlog":0,"oldest_ready_age":null,"retrying":0,"paused":false,"capacity":null,"workers":0,"status":"idle","oldest_due_age":null,"waiting_for":null,"recently_dead":0,"recently_handed_over":0,"paused_until":null,"pause":null,"pauses":[]}]}'
 }
 
 @test "workers reports that no worker is running (rule N4)" {

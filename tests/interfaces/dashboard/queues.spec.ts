@@ -113,6 +113,17 @@ test("a forgotten limit and recent deaths show on the overview and the queue", a
     await ui.expectLoaded("1 in the last 15 min");
 });
 
+test("failures that left no dead job show on the overview (rule N13)", async ({ ui, site }) => {
+    site.push({ name: "send", queue: "mail" });
+    // Only PHP can hand a job over. See jobq__metrics_counter for the counter's position.
+    const minute = Math.floor(Date.now() / 60_000) * 60_000;
+    site.sql(
+        `INSERT INTO jobqueue_activity VALUES (3, 'mail', ${minute}, x'02', 1, 0, 20, 0, 0, 0, x'')`,
+    );
+    await ui.open("");
+    await ui.expectLoaded("Dead jobs 0 20 in the last 15 min, 20 handed over to the framework");
+});
+
 test("a queue whose oldest job has waited five minutes is not green", async ({ ui, site }) => {
     site.push({ name: "job" });
     await site.expectQueue("default", { backlog: 1 });

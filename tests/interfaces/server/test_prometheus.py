@@ -13,6 +13,7 @@ from urllib.request import ProxyHandler, build_opener
 import pytest
 from sampling import (
     DONE,
+    HANDED_OVER,
     RUN_SUM,
     RUNS,
     await_sample,
@@ -108,6 +109,17 @@ def test_a_death_is_recent_for_15_minutes(queue, server, tmp_path):
             db.execute("UPDATE jobqueue_job SET died_at = died_at - ?", [minutes_later * 60000])
     queue.cancel(queue.push("cancelled"))
     assert await_sample(server)['recently_dead_jobs{queue="default"}'] == 1
+
+
+def test_recent_failures_without_a_dead_job_count_as_recently_dead(dsn, queue, server):
+    """rule N13"""
+    queue.push("dies", tries=1)
+    queue.reserve("default").fail(ValueError())
+    for minutes_ago, jobs in (0, 2), (10, 4), (16, 8):
+        set_metrics(dsn, "default", current_minute() - minutes_ago, {HANDED_OVER: jobs})
+    assert await_sample(server)['recently_dead_jobs{queue="default"}'] == 7
+    totals = server.get("/api/overview")["totals"]
+    assert (totals["dead"], totals["recently_dead"], totals["recently_handed_over"]) == (1, 7, 6)
 
 
 def test_the_alerts_page_shows_the_tested_configuration():

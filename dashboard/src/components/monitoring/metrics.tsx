@@ -78,16 +78,18 @@ export function periodStats({ totals }: Overview): Stat[] {
 const MAX_RECENTLY_DEAD = 1000;
 
 export function deadStat(
-    { dead, recently_dead: recent }: Overview["totals"] | Queue,
+    { dead, recently_dead: recent, recently_handed_over: handedOver }: Overview["totals"] | Queue,
     queue?: string,
 ): Stat {
     const count = `${compact(recent)}${recent >= MAX_RECENTLY_DEAD ? "+" : ""}`;
+    const elsewhere = handedOver > 0 ? `, ${compact(handedOver)} handed over to the framework` : "";
+    const hasFailures = dead + handedOver > 0;
     return {
         label: "Dead jobs",
         value: compact(dead),
-        note: dead > 0 ? `${count} in the last 15 min →` : "nothing to review",
+        note: hasFailures ? `${count} in the last 15 min${elsewhere} →` : "nothing to review",
         href: link("dead", { queue }),
-        tone: dead > 0 && "danger",
+        tone: hasFailures && "danger",
     };
 }
 

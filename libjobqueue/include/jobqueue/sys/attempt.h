@@ -22,6 +22,7 @@ JOBQ_BEGIN_DECLS
 /* Sets the outcome that a handler has asked for, as with release() or delete() (rule D3). A later
  * return, exception, interruption or crash does not change it. `delay_ms` is as in jobq_job_settle,
  * and `error` (may be NULL) becomes the job's error. A job from jobq_queue_reserve is settled now.
+ * DONE with an error that has a class counts as a final failure that is kept elsewhere (rule N13).
  *
  * Returns 0, JOBQ_ESTATE if the attempt has an outcome, or an error of jobq_job_settle.
  * @since 0.1 */

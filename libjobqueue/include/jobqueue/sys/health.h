@@ -25,7 +25,8 @@ typedef struct {
 typedef struct {
     int64_t stats[JOBQ_STATS];
     jobq_oldest_due oldest_due;
-    int64_t recently_dead;
+    int64_t recently_dead;        /* the jobs that failed for good, wherever they are kept */
+    int64_t recently_handed_over; /* those of them that left no dead job (rule N13) */
 } jobq_health;
 
 /* Reads the facts about the queue `name`, counting up to `max_dead` recently dead jobs. Returns 0

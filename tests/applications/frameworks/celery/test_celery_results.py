@@ -59,6 +59,7 @@ def test_only_an_unexpected_end_leaves_a_dead_job(project, task, expires, state,
     project.run(*WORKER)
     assert (result.state, project.ledger()) == (state, [signal])
     assert len(project.queue.jobs(state="dead", reason="any")) == dead
+    assert not any(minute["handed_over"] for minute in project.queue.stats("celery").per_minute)
 
 
 def end_chord_member(project, **options):

@@ -106,6 +106,19 @@ def test_a_retry_in_another_queue_links_to_the_old_job(app):
     assert job.context["retry_of"] == id
 
 
+def test_a_retry_in_another_queue_is_not_a_final_failure(app):
+    """rule N13"""
+
+    @app.task(bind=True, shared=False)
+    def look_up(self):
+        self.retry(exc=KeyError("missing"), queue="slow", countdown=HOUR)
+
+    look_up.delay()
+    app.create_worker().run(processes=0, stop_when_empty=True)
+    minutes = app.queue.stats("celery").per_minute
+    assert [sum(minute[key] for minute in minutes) for key in ("failed", "handed_over")] == [1, 0]
+
+
 @pytest.mark.parametrize("kind", ["direct", "topic"])
 def test_a_moved_task_is_retried_in_its_new_queue(app, kind):
     app.conf.task_queues = [Queue("celery"), Queue("typo", Exchange("mail", kind), "mail.new")]
