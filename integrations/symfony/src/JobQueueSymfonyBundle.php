@@ -216,7 +216,7 @@ final class JobQueueSymfonyBundle extends AbstractBundle
             ->tag('monolog.logger', ['channel' => 'messenger'])
             ->set('jobqueue.transports', Transports::class)
             ->args([service('messenger.receiver_locator')])
-            ->tag('kernel.event_listener', ['event' => ConsoleEvents::COMMAND, 'method' => 'checkConsumeCommand']);
+            ->tag('kernel.event_listener', ['event' => ConsoleEvents::COMMAND, 'method' => 'checkCommand']);
 
         // The console commands.
         $services

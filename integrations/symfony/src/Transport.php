@@ -78,6 +78,7 @@ final class Transport implements
      * @internal use TransportFactory
      * @param string $storeKey identifies the connection (DSN and options), which the transports of one pool must share
      * @param string $location identifies the data (DSN, prefix and schema), which different connections may share
+     * @param string|null $database identifies the server's database or the file, whatever the options; null in memory
      * @param float $redeliverTimeout seconds until the message of a killed worker, or one that a listener skipped, is
      *     delivered again
      * @param int $maxCrashes the number of crashes after which a message fails for good, or 0. The store's own limit is
@@ -88,6 +89,7 @@ final class Transport implements
         public readonly Queue $store,
         public readonly string $storeKey,
         public readonly string $location,
+        public readonly ?string $database,
         public readonly string $queue,
         public readonly float $redeliverTimeout,
         private readonly int $maxCrashes,

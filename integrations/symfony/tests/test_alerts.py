@@ -40,3 +40,21 @@ def test_a_message_with_both_a_dead_job_and_a_copy_counts_once(app):
     assert (app.count("failed"), len(app.dead_reasons())) == (2, 1)
     text = problems(app)["async", "dead"]
     assert "2 jobs died" in text and "1 left no dead job" in text and "--state=dead" in text
+
+
+def test_only_a_failure_transport_that_can_be_consumed_needs_workers(pool):
+    for name in "failed", "second":
+        pool.send("", to=name)
+    assert set(problems(pool, "--max-age=0")) == {
+        (None, "workers"),
+        ("second", "workers"),
+        ("second", "age"),
+    }
+    assert ("failed", "backlog") in problems(pool, "--max=failed:0")
+    assert set(problems(pool, "--worker=gone")) == {(None, "workers")}
+
+
+def test_a_queue_that_a_failure_view_shares_still_needs_workers(pool):
+    pool.env["TEST_FAILURE_DSN"] = pool.env["TEST_DSN"] + "async"
+    pool.send("")
+    assert ("async", "workers") in problems(pool)

@@ -146,6 +146,19 @@ def test_a_worker_refuses_a_failure_transport_that_only_lists_dead_jobs(app):
     assert "framework.messenger.transports.failed" in app.work("async", "failed").output(1)
 
 
+def test_a_failure_view_of_another_store_is_refused(app):
+    ids = fail(app, FAIL)
+    app.env["TEST_FAILURE_DSN"] = app.env["TEST_PLAIN_DSN"]
+    for command in app.console("messenger:setup-transports"), app.work("async"):
+        assert 'transport "failed" names another store than "async"' in command.output(1)
+    assert app.send("") and app.failed_ids() == ids
+
+
+def test_a_failure_view_may_have_other_options_than_its_messages(app):
+    app.env["TEST_FAILURE_DSN"] += "&synchronous=normal"
+    assert fail(app, FAIL) == app.failed_ids()
+
+
 @differential
 def test_a_consumed_failure_transport_has_its_own_retries_and_failure_transport(app):
     app.send("throw new RuntimeException()", to="first")

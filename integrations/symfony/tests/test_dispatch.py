@@ -121,6 +121,7 @@ def test_the_stream_of_a_messenger_dsn_names_the_queue(pool):
     stream = uuid.uuid4().hex
     server = os.environ["JOBQUEUE_TEST_REDIS"]
     pool.env["TEST_DSN"] = f"jobqueue:{server}/{stream}/symfony/consumer?prefix={stream}&consumer="
+    pool.env["TEST_FAILURE_DSN"] = "doctrine://messages?queue_name=failed"
     pool.send("$this->note(1)")
     assert pool.run("return $this->transports->get('async')->store->queues()") == [stream]
     pool.work_until_empty("async")
@@ -141,6 +142,7 @@ def test_an_application_with_its_own_schema_must_name_that_of_the_store(pool, da
 
 def test_the_setup_fails_if_the_store_is_unreachable(pool):  # rule B12
     pool.env["TEST_DSN"] = "jobqueue:redis://127.0.0.1:1?auto_setup=0&queue="
+    pool.env["TEST_FAILURE_DSN"] = "doctrine://messages?queue_name=failed"
     assert "refused" in pool.console("messenger:setup-transports", "async").output(1)
 
 

@@ -279,6 +279,7 @@ def test_invalid_arguments_are_explained(pool, arguments, error):
 @pytest.mark.parametrize("preload", ["--preload", "--no-preload"])
 def test_all_consumes_every_store_and_every_kind_of_transport(pool, preload):
     pool.env["TMPDIR"] = str(pool.directory)
+    pool.env["TEST_FAILURE_DSN"] = "doctrine://messages?queue_name=failed"  # serves both stores
     for name in "async", "plain", "doctrine", "failed", "high":
         pool.send(f"$this->note('{name}')", to=name)
     pool.work_until_empty("--all", "--exclude-receivers=high", preload)

@@ -287,6 +287,7 @@ def test_a_signal_follows_the_transaction(make_app, transport):
     with make_app(TRANSPORT) as app:
         app.use_database("sqlite", as_store=True)
         app.env["TEST_PLAIN_DSN"] += "?after_commit=true"
+        app.env["TEST_FAILURE_DSN"] = "doctrine://messages?queue_name=failed"
         app.run(
             f"""$this->db->beginTransaction();
             $sent = $this->bus->dispatch({message(f"$this->note([{WAIT}, {WAIT}])")}, [new Stamp\\TransportNamesStamp('{transport}')]);

@@ -6,6 +6,7 @@ declare(strict_types=1);
 namespace JobQueue\Symfony\Command;
 
 use JobQueue\Shared\CommandLine;
+use JobQueue\Symfony\Transport;
 use JobQueue\Symfony\Transport\Transports;
 use Symfony\Component\Console\Attribute\AsCommand;
 use Symfony\Component\Console\Command\Command;
@@ -65,7 +66,23 @@ final class ConsoleCommand extends Command
             $output->getErrorOutput()->writeln('note: using the first of several stores; select one with --transport');
         }
 
+        if ($line->command() === 'status' && !preg_grep('/^--worker(=|$)/', $line->words)) {
+            $this->exemptFailureViews($line, $transport);
+        }
+
         return $line->run($transport->store, $output);
+    }
+
+    /**
+     * Keeps `status` from checking workers and age for queues that no worker may consume. These thresholds come first,
+     * so that the user's own for such a queue replace them.
+     */
+    private function exemptFailureViews(CommandLine $line, Transport $transport): void
+    {
+        $afterCommand = (int) array_search('status', $line->words, true) + 1;
+        foreach ($this->transports->failures->unconsumableQueues($transport) as $queue) {
+            array_splice($line->words, $afterCommand, 0, ["--min-workers=$queue:0", "--max-age=$queue:3650d"]);
+        }
     }
 
     /**

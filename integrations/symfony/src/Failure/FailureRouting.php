@@ -57,19 +57,73 @@ final class FailureRouting
      */
     public function checkConsumable(string $name): void
     {
-        if (!in_array($name, $this->failureNames, true)) {
+        $source = $this->firstSourceOfView($name);
+        if ($source !== null) {
+            throw new InvalidArgumentException(
+                "Cannot consume the failure transport \"$name\", which lists the dead jobs of \"$source\". " .
+                    'Retry them with messenger:failed:retry. To consume later failures, ' .
+                    "add \"failure_transport: $name\" (or the transport for messages that fail again) " .
+                    "under framework.messenger.transports.$name.",
+            );
+        }
+    }
+
+    /**
+     * Refuses the transport $name if its failed messages would not be in the store that its failure transport names.
+     * A store in memory passes, because it stands in for any store in tests.
+     *
+     * @throws InvalidArgumentException
+     */
+    public function checkFailureStore(string $name): void
+    {
+        $database = $this->transports->find($name)?->database;
+        if ($database === null || $this->copiesFailuresOf($name)) {
             return;
+        }
+        $failureName = $this->failureNameOf($name) ?? $name;
+        if ($this->transports->find($failureName)?->database !== $database) {
+            throw new InvalidArgumentException(
+                "The failure transport \"$failureName\" names another store than \"$name\", but would only list " .
+                    "the dead jobs in the store of \"$name\". To keep failed messages in the other store, " .
+                    "keep Messenger's own transport for \"$failureName\", such as " .
+                    '"doctrine://default?queue_name=failed" without "jobqueue:". Otherwise give both the same store.',
+            );
+        }
+    }
+
+    /** @return list<string> the queues in the store of $selected that workers refuse to consume */
+    public function unconsumableQueues(Transport $selected): array
+    {
+        $refused = $consumable = [];
+        foreach ($this->transports->names() as $name) {
+            $transport = $this->transports->find($name);
+            if (!$transport || $transport->database !== $selected->database) {
+                continue;
+            }
+            if ($this->firstSourceOfView($name) === null) {
+                $consumable[] = $transport->queue;
+            } else {
+                $refused[] = $transport->queue;
+            }
+        }
+
+        // Two transports may name the same queue.
+        return array_values(array_diff($refused, $consumable));
+    }
+
+    /** If $name is a failure transport that lists the dead jobs of other transports, returns one of their names. */
+    private function firstSourceOfView(string $name): ?string
+    {
+        if (!in_array($name, $this->failureNames, true)) {
+            return null;
         }
         foreach (array_keys($this->servedBy($name)) as $source) {
             if ($source !== $name && !$this->copiesFailuresOf($source)) {
-                throw new InvalidArgumentException(
-                    "Cannot consume the failure transport \"$name\", which lists the dead jobs of \"$source\". " .
-                        'Retry them with messenger:failed:retry. To consume later failures, ' .
-                        "add \"failure_transport: $name\" (or the transport for messages that fail again) " .
-                        "under framework.messenger.transports.$name.",
-                );
+                return $source;
             }
         }
+
+        return null;
     }
 
     /**

@@ -126,6 +126,7 @@ final class PoolPlanner
                     );
                 }
             }
+            $this->transports->failures->checkFailureStore($name);
             $jobqueueTransports[$name] = $transport;
         }
         if (!$jobqueueTransports) {

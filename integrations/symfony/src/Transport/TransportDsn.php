@@ -38,7 +38,8 @@ final class TransportDsn
     /** The Doctrine connection, if the DSN names one. */
     public ?string $connectionName = null;
 
-    private readonly string $address;
+    /** The DSN without its query string. It may contain a password. */
+    public readonly string $address;
 
     /** @var array<string> the query string's values by name, still URL-encoded so that they are passed on unchanged */
     private array $parameters = [];

@@ -175,6 +175,7 @@ final class TransportFactory implements TransportFactoryInterface
             $store,
             $storeKey,
             $location,
+            $inMemory ? null : hash('sha256', $dsn->address),
             $queue,
             $timeout,
             $maxCrashes,

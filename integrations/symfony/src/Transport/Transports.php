@@ -199,15 +199,27 @@ final class Transports
         return $this->failureViews[$name] ?? null;
     }
 
-    /** Stops messenger:consume if it names a failure transport that cannot be consumed. */
-    public function checkConsumeCommand(ConsoleCommandEvent $event): void
+    /**
+     * Stops messenger:consume and messenger:setup-transports if a failure transport cannot work as configured.
+     * Dispatching and messenger:failed:* stay possible, so that the mistake loses and hides no message.
+     */
+    public function checkCommand(ConsoleCommandEvent $event): void
     {
-        if ($event->getCommand()?->getName() === 'messenger:consume') {
+        $command = $event->getCommand()?->getName();
+        if ($command === 'messenger:consume') {
             /** @var list<string> $names */
             $names = $event->getInput()->getArgument('receivers');
             foreach ($names as $name) {
                 $this->failures->checkConsumable($name);
             }
+        } elseif ($command === 'messenger:setup-transports') {
+            /** @var list<string> $names */
+            $names = (array) $event->getInput()->getArgument('transport');
+        } else {
+            return;
+        }
+        foreach ($names ?: $this->names() as $name) {
+            $this->failures->checkFailureStore($name);
         }
     }
 }
