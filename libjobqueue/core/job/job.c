@@ -332,7 +332,7 @@ void jobq_job_reset_timeout(jobq_job *job)
 
 void jobq__job_reset_tries_and_timeout(jobq_job *job)
 {
-    jobq__retry_reset_counters(&job->counters);
+    job->cause.cleared_failures |= jobq__retry_reset_counters(&job->counters);
     job->has_reset_counters = true;
     jobq_job_reset_timeout(job);
 }

@@ -244,18 +244,22 @@ static unsigned classify_attempt(const jobq__ended_attempt *attempt, jobq_outcom
     }
 }
 
-static void add_counts(jobq_metrics *cell, const jobq__ended_attempt *attempt, unsigned flags)
+static void add_counts(jobq_metrics *cell, const jobq__ended_attempt *attempt, unsigned flags,
+                       bool cleared_failures)
 {
     /* A retry is counted when it has run, and not when it is scheduled. Laravel, for example, may
-     * fail the job at its next delivery for having too many attempts, without running it. */
-    const bool is_retry = attempt->counters.failures + attempt->counters.crashes > 0;
+     * fail the job at its next delivery for having too many attempts, without running it. A retry
+     * that has stored a step counts however it ends, because no later run knows of the failure. */
+    const bool follows_failure = attempt->counters.failures + attempt->counters.crashes > 0;
+    const bool is_retry =
+        cleared_failures || (follows_failure && (flags & (IS_DONE | IS_FAILURE | IS_CRASH)));
 
     cell->counts[JOBQ_METRIC_DONE] += (flags & IS_DONE) != 0;
     cell->counts[JOBQ_METRIC_FAILED] += (flags & IS_FAILURE) != 0;
     cell->counts[JOBQ_METRIC_CRASHED] += (flags & IS_CRASH) != 0;
     cell->counts[JOBQ_METRIC_RELEASED] += (flags & IS_RELEASE) != 0;
     cell->counts[JOBQ_METRIC_TIMED_OUT] += (flags & IS_TIMEOUT) != 0;
-    cell->counts[JOBQ_METRIC_RETRIED] += is_retry && (flags & (IS_DONE | IS_FAILURE | IS_CRASH));
+    cell->counts[JOBQ_METRIC_RETRIED] += is_retry;
 }
 
 static void add_durations(jobq_metrics *cell, int64_t run_us, int64_t wait_us)
@@ -285,7 +289,7 @@ void jobq__metrics_count_outcome(jobq__metrics_buffer *buffer, const jobq__ended
     /* The statistics per job name distinguish only success and failure. */
     jobq__activity_add(&buffer->activity, attempt, flags == IS_DONE,
                        flags & (IS_FAILURE | IS_CRASH | IS_FAILURE_PER_NAME_ONLY));
-    add_counts(cell, attempt, flags);
+    add_counts(cell, attempt, flags, disposition->cleared_failures);
     cell->counts[JOBQ_METRIC_HANDED_OVER] += is_handed_over;
     if (handler_ran)
         add_durations(cell, attempt->run_us, attempt->wait_ms * 1000);

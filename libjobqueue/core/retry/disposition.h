@@ -42,8 +42,9 @@ typedef struct {
     uint8_t kind;   /* JOBQ__CAUSE_* */
     uint8_t reason; /* the JOBQ__REASON_* to show if the handler fails the job; 0 = the usual */
 
-    uint8_t step_event;  /* JOBQ__STEP_EVENT_* */
-    bool is_handed_over; /* the handler has deleted the job with an error (rule N13) */
+    uint8_t step_event;    /* JOBQ__STEP_EVENT_* */
+    bool is_handed_over;   /* the handler has deleted the job with an error (rule N13) */
+    bool cleared_failures; /* a stored step has reset earlier failures or crashes to 0 */
 
     /* For deciding whether to run the undos: */
     bool gives_up;   /* the handler has failed the job on purpose (rule S17) */
@@ -53,9 +54,10 @@ typedef struct {
 /* What happens to the job next. `op` is DONE, RETRY (after delay_ms), REQUEUE (as if never
  * reserved), DEAD, or BLOCK (wait for a concurrency or rate limit). */
 typedef struct {
-    uint8_t op;     /* JOBQ_OP_* */
-    uint8_t reason; /* JOBQ__REASON_*, such as why the job is dead */
-    uint8_t cause;  /* the `kind` of the run's jobq__cause */
+    uint8_t op;            /* JOBQ_OP_* */
+    uint8_t reason;        /* JOBQ__REASON_*, such as why the job is dead */
+    uint8_t cause;         /* the `kind` of the run's jobq__cause */
+    bool cleared_failures; /* as in that jobq__cause */
     int64_t delay_ms;
     int64_t keep_ms;        /* how long a done or dead job is retained */
     jobq_counters counters; /* after this run */

@@ -102,10 +102,13 @@ bool jobq__outcome_was_started(jobq_outcome outcome)
            outcome != JOBQ_OUTCOME_UNKNOWN_NAME && outcome != JOBQ_OUTCOME_UNSUPPORTED_VERSION;
 }
 
-void jobq__retry_reset_counters(jobq_counters *counters)
+bool jobq__retry_reset_counters(jobq_counters *counters)
 {
+    const bool had_failures = counters->failures + counters->crashes > 0;
+
     counters->failures = counters->crashes = counters->releases = counters->stalls = 0;
     counters->due_since_ms = 0;
+    return had_failures;
 }
 
 bool jobq__outcome_interrupts_step(jobq_outcome outcome)
@@ -377,7 +380,9 @@ void jobq__retry_decide(const jobq__policy *policy, const jobq_counters *counter
     /* cppcheck-suppress ctuuninitvar ; written, not read */
     decision d = {policy, end, now_ms, random, out};
 
-    *out = (jobq__disposition){.counters = *counters, .cause = end->cause.kind};
+    *out = (jobq__disposition){.counters = *counters,
+                               .cause = end->cause.kind,
+                               .cleared_failures = end->cause.cleared_failures};
     if (end->in_step && jobq__outcome_interrupts_step(end->outcome)) {
         decide_interrupted_step(&d);
     } else if (is_final_crash(&d)) {

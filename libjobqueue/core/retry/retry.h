@@ -27,8 +27,9 @@ static inline bool jobq__outcome_is_release(jobq_outcome outcome)
 /* ---- the tries of a job with steps ----------------------------------------------------------- */
 
 /* Gives a job all its tries again, by resetting its failures, crashes, releases and stalls, and
- * ends its wait. This happens whenever one of its steps is stored. */
-void jobq__retry_reset_counters(jobq_counters *counters);
+ * ends its wait. This happens whenever one of its steps is stored. Returns whether it had any
+ * failures or crashes. */
+bool jobq__retry_reset_counters(jobq_counters *counters);
 /* Whether the outcome cuts a running step short: a timeout, crash, exit or shutdown. */
 bool jobq__outcome_interrupts_step(jobq_outcome outcome);
 /* Counts a run that was cut short inside a step. That must use a try of the step and none of the

@@ -226,6 +226,7 @@ static int continue_with_undos(jobq__store *store, jobq_attachments *call,
         return rc;
     *disposition = (jobq__disposition){.op = JOBQ_OP_RETRY,
                                        .cause = disposition->cause,
+                                       .cleared_failures = disposition->cleared_failures,
                                        .counters = disposition->counters,
                                        .begins_undos = true};
     jobq__retry_reset_counters(&disposition->counters);

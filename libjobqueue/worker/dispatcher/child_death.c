@@ -212,7 +212,8 @@ static void reconstruct_report(const jobq__engine *engine, const jobq__slot *slo
         inflight->delay_ms = run->step_backoff_ms;
     }
     if (run && atomic_load(&run->reset_counters_delivery) == inflight->delivery->number) {
-        jobq__retry_reset_counters(&inflight->delivery->counters);
+        inflight->delivery->cause.cleared_failures =
+            jobq__retry_reset_counters(&inflight->delivery->counters);
         inflight->delivery->policy.has_attachments = true; /* the step's stored result */
     }
 }
