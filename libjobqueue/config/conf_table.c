@@ -38,6 +38,7 @@
 static const char *const auto_keyword[] = {"auto", NULL};
 static const char *const error_keywords[] = {"full", "class", NULL};
 static const char *const recycle_keywords[] = {"child", "pool", "command", NULL};
+static const char *const async_keywords[] = {"none", "blocked", "full", NULL};
 static const char *const crash_keywords[] = {"never", "child", "any", NULL};
 static const char *const expire_keywords[] = {"dead", "drop", NULL};
 static const char *const scope_keywords[] = {"until_done", "until_started", NULL};
@@ -141,10 +142,6 @@ const jobq__option jobq__options[] = {
     {"maps", JOBQ__TYPE_ENUM, H, COMMON, FIELD(maps), FORMAT("array or object"),
      .default_value = "array", .keywords = map_keywords,
      .description = "PHP: decode payload maps as arrays or as objects"},
-    {"async_concurrency", JOBQ__TYPE_INT, H, COMMON, FIELD(async_concurrency), RANGE(1, 1000),
-     .default_value = "1",
-     .description =
-         "Python: maximum number of concurrent jobs of an async handler per child process"},
     {"jitter", JOBQ__TYPE_NUMBER, W | H, ADVANCED, FIELD(jitter), RANGE_0(0, 1, "none"),
      .default_value = "0.1",
      .description = "maximum random fraction added to the backoff to spread out retries"},
@@ -156,6 +153,9 @@ const jobq__option jobq__options[] = {
     {"max_processes", JOBQ__TYPE_INT, W, COMMON, FIELD(max_processes),
      RANGE_0(0, 1024, "no autoscaling"), .default_value = "0",
      .description = "add child processes up to this number while jobs are waiting"},
+    {"async_concurrency", JOBQ__TYPE_INT, W, COMMON, FIELD(async_concurrency), RANGE(1, 1000),
+     .default_value = "1",
+     .description = "Python: number of async jobs that each child process runs at once"},
     {"scale_down_after", JOBQ__TYPE_SECONDS, W, ADVANCED, FIELD(scale_down_after_ms),
      RANGE(0.1, 86400), .default_value = "30",
      .description = "idle time after which autoscaling removes a child process"},
@@ -381,11 +381,19 @@ const jobq__option jobq__options[] = {
      FORMAT("never, child or any"), .default_value = "never", .keywords = crash_keywords,
      .description = "mark a started job without steps dead if its child dies or exits; with any, "
                     "also after a hard stop or the loss of its worker"},
+    {"async_support", JOBQ__TYPE_ENUM, W, INTERNAL, FIELD(async_support),
+     FORMAT("none, blocked or full"), .default_value = "none", .keywords = async_keywords,
+     .description = "whether the binding can run jobs concurrently; blocked means that a "
+                    "synchronous middleware prevents it"},
+    {"async_handler", JOBQ__TYPE_BOOL, H, INTERNAL, FIELD(async_handler), FORMAT("true or false"),
+     .default_value = "false", .description = "the handler can run beside other jobs"},
+    {"async_hook", JOBQ__TYPE_BOOL, H, INTERNAL, FIELD(async_hook), FORMAT("true or false"),
+     .default_value = "false",
+     .description = "the handler's dead jobs can be reported beside other jobs"},
     /* Only killing the child could interrupt a thread, and that would end its other jobs too. */
     {"threaded", JOBQ__TYPE_BOOL, H, INTERNAL, FIELD(threaded), FORMAT("true or false"),
      .default_value = "false",
-     .description = "the handler and its failure hook run in threads: async_concurrency covers "
-                    "both, and neither a timeout nor a cancellation interrupts a job"},
+     .description = "the handler runs in a thread, which no timeout or cancellation interrupts"},
 };
 const size_t jobq__option_count = JOBQ_ARRAY_LENGTH(jobq__options);
 _Static_assert(JOBQ_ARRAY_LENGTH(jobq__options) <= JOBQ__OPTIONS_MAX, "increase JOBQ__OPTIONS_MAX");

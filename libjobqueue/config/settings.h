@@ -16,6 +16,7 @@
 enum { JOBQ__RECYCLE_CHILD, JOBQ__RECYCLE_POOL, JOBQ__RECYCLE_COMMAND };
 enum { JOBQ__FAIL_ON_CRASH_NEVER, JOBQ__FAIL_ON_CRASH_CHILD, JOBQ__FAIL_ON_CRASH_ANY };
 enum { JOBQ__ERRORS_FULL, JOBQ__ERRORS_CLASS };
+enum { JOBQ__ASYNC_NONE, JOBQ__ASYNC_BLOCKED, JOBQ__ASYNC_FULL };
 enum { JOBQ__MAPS_ARRAY, JOBQ__MAPS_OBJECT };
 enum { JOBQ__MISSED_ONCE, JOBQ__MISSED_SKIP, JOBQ__MISSED_ALL };
 enum { JOBQ__OVERLAP_ALLOW, JOBQ__OVERLAP_SKIP };
@@ -78,22 +79,22 @@ typedef struct {
     jobq__backoff backoff;
     double jitter;
     jobq__names dont_retry, retry_on;
-    int maps;                  /* handler: JOBQ__MAPS_* (PHP) */
-    int64_t async_concurrency; /* handler (Python) */
-    int fail_on_crash;         /* handler: JOBQ__FAIL_ON_CRASH_* */
-    bool threaded;             /* handler (Python) */
+    int maps;                                 /* handler: JOBQ__MAPS_* (PHP) */
+    int fail_on_crash;                        /* handler: JOBQ__FAIL_ON_CRASH_* */
+    bool async_handler, async_hook, threaded; /* handler (Python) */
 
     /* worker */
     int64_t processes, timeout_grace_ms, lease_ms, sleep_ms, rest_ms, max_jobs, max_time_ms,
         recycle_memory_mb, max_memory_mb, recycle_jobs, recycle_time_ms, stop_when_empty_for_ms,
         drain_ms, max_reserve_failures, unknown_handler_timeout_ms;
     int64_t prefetch; /* -1 = auto */
-    int64_t max_processes, scale_down_after_ms, long_wait_ms;
+    int64_t max_processes, async_concurrency, scale_down_after_ms, long_wait_ms;
     jobq__weight_list weights;
     bool stop_when_empty, once, verbose, force, forward_signals, master_thread;
     int8_t preload; /* 1, 0 or JOBQ__PRELOAD_AUTO, which a worker resolves before it forks */
     bool check_connections, inherit_connections;
     char *shared_sockets;
+    int async_support; /* JOBQ__ASYNC_* */
     int recycle_scope; /* JOBQ__RECYCLE_* */
     int errors;        /* JOBQ__ERRORS_* */
     char *name, *output, *ready_file;

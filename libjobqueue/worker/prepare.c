@@ -6,6 +6,7 @@
 #include "util/error.h"
 #include "util/os/fork.h"
 #include "util/os/platform.h"
+#include "worker/application/handlers.h"
 #include "worker/application/options.h"
 #include "worker/inline/inline.h"
 #include "worker/process/readiness.h"
@@ -105,6 +106,30 @@ static int check_max_memory(const jobq_conf *conf)
     return 0;
 }
 
+static int check_async_concurrency(const jobq_worker *worker)
+{
+    const jobq_conf *conf = worker->run_conf;
+    char option[JOBQ__OPTION_NAME_SIZE];
+
+    jobq__conf_format_merged_name(conf, "async_concurrency", option, sizeof(option));
+    if (conf->s.async_support == JOBQ__ASYNC_NONE && conf->s.async_concurrency > 1)
+        return jobq__error_invalid("async_concurrency",
+                                   "%s must be 1, because only Python has async handlers", option);
+    if (conf->s.async_support == JOBQ__ASYNC_BLOCKED && jobq__worker_max_concurrency(worker) > 1)
+        return jobq__error_invalid("async_concurrency",
+                                   "%s requires async middleware, because a synchronous "
+                                   "middleware would block the other jobs",
+                                   option);
+    return 0;
+}
+
+static int check_child_options(const jobq_worker *worker)
+{
+    const int rc = check_max_memory(worker->run_conf);
+
+    return rc < 0 ? rc : check_async_concurrency(worker);
+}
+
 /* Other processes cannot see the `memory:` store, so its worker must be inline. */
 static int choose_mode(jobq_worker *worker, bool single_job)
 {
@@ -185,7 +210,7 @@ int jobq__worker_prepare(jobq_worker *worker, const char *const *queues, size_t 
     if (rc >= 0)
         rc = set_queues(worker, queues, count);
     if (rc >= 0 && !single_job)
-        rc = check_max_memory(worker->run_conf);
+        rc = check_child_options(worker);
     if (rc >= 0)
         rc = choose_mode(worker, single_job);
     if (rc >= 0)

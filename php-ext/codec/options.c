@@ -107,6 +107,9 @@ zend_result php_jobq_conf_set(jobq_conf *conf, const char *name, zval *value)
     if (is_interval && strcmp(name, "at") == 0) {
         return php_jobq_throw_type("at: expected a time, got a DateInterval; use delay");
     }
+    if (strcmp(name, "asyncConcurrency") == 0) {
+        return php_jobq_throw_usage("unknown option \"%s\": only Python has async handlers", name);
+    }
 
     /* Numbers often come from the environment, as strings. */
     const int rc = jobq_conf_set_value(conf, name, &token, /* numeric_strings */ true, &expected);

@@ -163,10 +163,6 @@ ZEND_METHOD(JobQueue_Worker, handle)
         read_failure_hook(options, &failed) == FAILURE) {
         RETURN_THROWS();
     }
-    if (options && zend_hash_str_exists(options, ZEND_STRL("asyncConcurrency"))) {
-        php_jobq_throw_usage("unknown option \"asyncConcurrency\": only Python has async handlers");
-        RETURN_THROWS();
-    }
 
     zend_class_entry *ce = find_job_class(name, handler);
     if (EG(exception)) {

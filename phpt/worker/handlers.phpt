@@ -54,6 +54,7 @@ print_exception(fn () => $worker->handle('x', Neither::class));
 print_exception(fn () => $worker->handle('x', [new Statics, 'nothing']));
 print_exception(fn () => (new Worker($queue))->handle('x', 'strlen', version: 0));
 print_exception(fn () => $worker->handle('x', 'strlen', asyncConcurrency: 2));
+print_exception(fn () => $worker->run(asyncConcurrency: 2));
 print_exception(fn () => $worker->resolver(new Neither));
 foreach ([fn () => $worker->handle('', 'strlen'), fn () => $worker->handle('y', 'strlen', delay: 1), fn () => $worker->handle('y', 'strlen', failed: 'strlen'),
     fn () => $worker->handle('y', 'strlen', maps: 'tree')] as $call) {
@@ -89,6 +90,7 @@ ValueError: handler "no_such_thing" is neither a function nor a class; to use a 
 ValueError: handler class Neither has neither handle() nor __invoke()
 TypeError: JobQueue\Worker::handle(): Argument #2 ($handler) must be of type callable|string, array given
 ValueError: version must be between 1 and 2147483647, got 0
+ValueError: unknown option "asyncConcurrency": only Python has async handlers
 ValueError: unknown option "asyncConcurrency": only Python has async handlers
 TypeError: JobQueue\Worker::resolver(): Argument #1 ($resolver) must be a callable or a container with has() and get(), Neither given
 ValueError

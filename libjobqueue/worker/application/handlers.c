@@ -64,21 +64,12 @@ const jobq_conf *jobq__worker_handler_conf(const jobq_worker *worker, int index)
     return index < 0 ? NULL : worker->handlers[index].conf;
 }
 
-uint16_t jobq__handler_concurrency(const jobq_conf *conf)
-{
-    return conf ? (uint16_t)conf->s.async_concurrency : 1;
-}
-
 uint32_t jobq__worker_max_concurrency(const jobq_worker *worker)
 {
-    uint32_t max = 1;
-
-    for (size_t i = 0; i < worker->handler_count; i++) {
-        const uint32_t concurrency = jobq__handler_concurrency(worker->handlers[i].conf);
-
-        max = concurrency > max ? concurrency : max;
-    }
-    return max;
+    for (size_t i = 0; i < worker->handler_count; i++)
+        if (worker->handlers[i].conf->s.async_handler)
+            return (uint32_t)worker->run_conf->s.async_concurrency;
+    return 1;
 }
 
 static const jobq_conf *conf_for(const jobq_worker *worker, const jobq_job *job)

@@ -26,10 +26,7 @@ const jobq_conf *jobq__worker_handler_conf(const jobq_worker *worker, int index)
 /* The operation may_retry of a worker's jobs (jobq__job_ops). */
 bool jobq__worker_may_retry(const jobq_job *job, const jobq_exception *exception,
                             bool ignore_retry_on);
-/* Returns how many jobs of a handler one process may run at once: its option async_concurrency, or
- * 1 if `conf` is NULL. */
-uint16_t jobq__handler_concurrency(const jobq_conf *conf);
-/* Returns the highest such number among the registered handlers, and at least 1. */
+/* Returns how many jobs a child may run at once: async_concurrency, or 1 if no handler is async. */
 uint32_t jobq__worker_max_concurrency(const jobq_worker *worker);
 /* Whether this process must be replaced after the job. A timeout or stop request that interrupts a
  * handler may leave the application's state half updated. The process is then kept only if the job

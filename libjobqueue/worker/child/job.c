@@ -568,9 +568,8 @@ static const jobq__job_ops job_ops = {
 
 bool jobq__child_can_start(const struct jobq__child *child, const jobq__job_message *message)
 {
-    return child->running == 0 ||
-           (!child->exclusive && message->concurrency > 1 &&
-            child->running < child->slot->concurrency && child->running < message->concurrency);
+    return child->running == 0 || (!child->exclusive && message->concurrency > 1 &&
+                                   child->running < child->slot->concurrency);
 }
 
 /* Counts the job as running and returns the first free index. */

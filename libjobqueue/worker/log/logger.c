@@ -378,6 +378,29 @@ static void note_unserved_queue(jobq__logger *logger)
     }
 }
 
+/* Points out the first synchronous handler or failure hook that can hold up all async jobs. */
+static void note_synchronous_handler(jobq__logger *logger)
+{
+    const jobq_worker *worker = logger->worker;
+    const jobq__settings *settings = &worker->run_conf->s;
+
+    if (worker->shared.concurrency <= 1 || settings->processes > 1 || settings->max_processes > 1)
+        return;
+    for (size_t i = 0; i < worker->handler_count; i++) {
+        const jobq__handler *handler = &worker->handlers[i];
+        const jobq__settings *options = &handler->conf->s;
+
+        if (!options->async_handler || !options->async_hook) {
+            jobq__logger_note(logger,
+                              "the %s of \"%s\" is synchronous, so no async job starts while it "
+                              "waits for this worker's only process or runs in it; make it async, "
+                              "add processes, or give the job its own queue and worker",
+                              options->async_handler ? "failure hook" : "handler", handler->name);
+            return;
+        }
+    }
+}
+
 void jobq__logger_starting(jobq__logger *logger)
 {
     if (!is_enabled(logger))
@@ -386,6 +409,7 @@ void jobq__logger_starting(jobq__logger *logger)
     logger->formatter->starting(logger);
     write_line_now(logger, &logger->to.out);
     note_unserved_queue(logger);
+    note_synchronous_handler(logger);
 }
 
 static void format_message(jobq__buf *b, const char *fmt, va_list ap)

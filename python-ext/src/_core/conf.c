@@ -60,6 +60,16 @@ static void add_celery_hint(jobq_conf *conf, const char *name)
     }
 }
 
+static void add_concurrency_hint(jobq_conf *conf, const char *name)
+{
+    if (strcmp(name, "async_concurrency") == 0 && jobq_conf_check(conf, name) < 0) {
+        PyErr_SetString(PyExc_ValueError,
+                        "option \"async_concurrency\" belongs to the worker; use "
+                        "Worker(async_concurrency=...) or --async-concurrency, and limit a single "
+                        "task with Queue.limit(name=...)");
+    }
+}
+
 static bool read_timedelta(const char *name, PyObject *value, jobq_token *out)
 {
     if (strcmp(name, "at") == 0) { /* the seconds would be taken for a Unix time */
@@ -150,6 +160,7 @@ bool core_conf_set(core_state *state, jobq_conf *conf, PyObject *key, PyObject *
     const bool ok = name && set_value(state, conf, name, value);
     if (name && !ok) {
         add_celery_hint(conf, name);
+        add_concurrency_hint(conf, name);
     }
     return ok;
 }

@@ -42,6 +42,7 @@ class WorkerOptions(TypedDict, total=False):
     backoff: Backoff | None
     processes: int | None
     max_processes: int | None
+    async_concurrency: int | None
     max_jobs: int | None
     max_time: Seconds | None
     recycle_memory: int | None
@@ -89,7 +90,6 @@ class _Handler(TypedDict, total=False):
     tries: int | None
     timeout: Seconds | None
     backoff: Backoff | None
-    async_concurrency: int | None
     max_crashes: int | None
     max_releases: int | None
     dont_retry: Exceptions | None

@@ -24,7 +24,7 @@ from ._arguments.annotations import function_scope, signature
 from ._arguments.conversion import Arguments
 from ._arguments.push_options import DeclaredPush
 from ._core import Job
-from ._util.callbacks import is_async, reject_generator
+from ._util.callbacks import reject_generator
 from ._util.reporting import log
 from .errors import PayloadError, _payload_error
 from .handles import JobHandle
@@ -131,9 +131,9 @@ def find_tasks(sources: Iterable[Any]) -> list[Task[..., Any]]:
 
 
 def split_options(
-    name: str, function: Any, options: dict[str, Any]
-) -> tuple[Callable[..., Any] | None, bool, dict[str, Any]]:
-    """Returns the `failed` hook, whether jobs run concurrently, and the options for the library."""
+    name: str, options: dict[str, Any]
+) -> tuple[Callable[..., Any] | None, dict[str, Any]]:
+    """Returns the `failed` hook and the options for the library."""
     options = dict(options)
     failed = options.pop("failed", None)
     if failed is not None and not callable(failed):
@@ -142,11 +142,7 @@ def split_options(
         reject_generator(failed, f'the failure hook of "{name}"')
     if "maps" in options:
         raise ValueError('unknown option "maps": it applies only to PHP handlers')
-    concurrency = options.get("async_concurrency")  # the C library reports an invalid value
-    concurrent = type(concurrency) is int and concurrency != 1
-    if concurrent and not is_async(function):
-        raise ValueError(f'async_concurrency: the handler of "{name}" must be an async function')
-    return failed, concurrent, options
+    return failed, options
 
 
 def _mismatch(message: str, *keys: str) -> PayloadError:
@@ -193,7 +189,7 @@ class Task(Generic[P, R]):
         self._read_signature()
         self._declared = DeclaredPush(name, self._signature, self.options)
         self._overrides: dict[str, Any] = {}  # the options of using()
-        _, _, handler_options = split_options(name, function, self.options)
+        _, handler_options = split_options(name, self.options)
         _core.validate_task(name, {"version": self.version}, handler_options)
         if self.schedule_options:
             self._check_schedule()

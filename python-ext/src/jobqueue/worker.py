@@ -56,9 +56,8 @@ class _Handler:
     name: str
     function: Handler
     failed: Handler | None
-    concurrent: bool  # several of its jobs may run at once in a child
-    threaded: bool  # an internal option, with which `concurrent` also covers the `failed` hook
     is_async: bool
+    has_async_hook: bool  # its dead jobs can be reported on the event loop, beside other jobs
     task: Task[..., Any] | None
 
 
@@ -142,12 +141,15 @@ class Worker:
         task = handler if isinstance(handler, Task) else None
         function = task.function if task else handler
         given = {**(task.options if task else {}), **options}
-        failed, concurrent, library_options = split_options(name, function, given)
+        failed, library_options = split_options(name, given)
+        has_async_hook = library_options.setdefault(
+            "async_hook", failed is None or is_async(failed)
+        )
+        library_options["async_handler"] = is_async(function)
         queue = task._declared.fixed.get("queue") if task else None  # from @task(queue=...)
         self._core.handle(name, version, library_options, queue)
-        threaded = bool(given.get("threaded"))
         self._handlers.append(
-            _Handler(name, call, failed, concurrent, threaded, is_async(function), task)
+            _Handler(name, call, failed, is_async(function), has_async_hook, task)
         )
         if task is not None and task.schedule_options:
             job: Message = (name, {}, {**task._push_options({}), "version": version})
@@ -175,7 +177,8 @@ class Worker:
 
         It is called for every such job. The first job with each name causes two calls: the worker
         learns the handler's options from the first, and then delivers the job again. A task keeps
-        its options except async_concurrency. A name's options must not change during a run.
+        its options, which must not change during a run. These jobs run alone in their child, even
+        with async_concurrency.
         """
         if not callable(resolver):
             raise TypeError("a resolver must be callable as resolver(name)")
@@ -339,11 +342,8 @@ class Worker:
 
     def _run_worker(self, queues: Any, overrides: Any, output: Any) -> int:
         """Runs this process as the master, a child or an inline worker. Returns the exit code."""
-        if self._has_concurrent_handlers() and not all(map(is_async, self._middleware)):
-            raise TypeError(
-                "async_concurrency requires async middleware, because a synchronous middleware "
-                "would block the other jobs"
-            )
+        async_support = "full" if all(map(is_async, self._middleware)) else "blocked"
+        self._core.configure({"async_support": async_support})
         sys_exit_status: int | None = None
         with running_worker():
             try:
@@ -370,8 +370,9 @@ class Worker:
         _repeat_sys_exit(sys_exit_status)
         return code
 
-    def _has_concurrent_handlers(self) -> bool:
-        return any(handler.concurrent for handler in self._handlers)
+    def _is_concurrent(self) -> bool:
+        """Whether this process runs several jobs at once. Only then does it have a descriptor."""
+        return self._core.fd() >= 0
 
     def _log_dead_job(self, info: JobInfo, cause: str) -> None:
         """The Celery worker overrides this."""
@@ -454,7 +455,7 @@ class Worker:
         if isinstance(error, SystemExit):
             self._core.retire("a listener of child.started called sys.exit()")
         self._job_log.start()
-        if self._has_concurrent_handlers():
+        if self._is_concurrent():
             ConcurrentLoop(self).run()
         else:
             self._loop()

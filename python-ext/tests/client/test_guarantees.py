@@ -478,12 +478,13 @@ def test_progress_of_running_jobs_is_visible(program: Program) -> None:
         def plain(job, payload):
             job.progress(25, "plain")
             while not released(): time.sleep(0.02)
-        @on("concurrent", async_concurrency=5)
+        @on("concurrent")
         async def concurrent(job, payload):
             job.progress(75, "concurrent")
             while not released(): await asyncio.sleep(0.02)
         """,
         processes=2,
+        async_concurrency=5,
     )
 
     def seen(id: str) -> Any:
@@ -513,12 +514,13 @@ def test_execute_fenced(program: Program) -> None:
         def plain(job, payload):
             job.execute_fenced([write, [7]])
             return job.fingerprint()
-        @on("concurrent", async_concurrency=5)
+        @on("concurrent")
         async def concurrent(job, payload):
             job.execute_fenced((write, (30,)))
             await asyncio.sleep(0)
             return job.execute_fenced(read)
-        """
+        """,
+        async_concurrency=5,
     )
     assert run.code == 0, run.err
     assert (
@@ -575,7 +577,7 @@ def test_threads_push_during_fenced_statements(program: Program, kind: str) -> N
             for n in range(9):
                 job.execute_fenced([write, [1]])
             return pushed_count()
-        @on("concurrent", async_concurrency=1, timeout=60)
+        @on("concurrent", timeout=60)
         async def concurrent(job, payload):
             start_pusher(job)
             for n in range(9):

@@ -214,7 +214,7 @@ def test_concurrent_jobs_keep_their_own_branches(program):
         program.queue.push("trip", n)
     run = program.run(
         """
-        @on("trip", async_concurrency=4)
+        @on("trip")
         async def trip(job, n):
             async def flight():
                 await asyncio.sleep(0.05 if job.is_undoing() else 0)
@@ -223,7 +223,8 @@ def test_concurrent_jobs_keep_their_own_branches(program):
             async with asyncio.TaskGroup() as group:
                 group.create_task(job.astep("hotel", lambda: 1 / 0))
                 group.create_task(flight())
-        """
+        """,
+        async_concurrency=4,
     )
     assert sorted(run.records()) == [0, 1, 2, 3], run.err
     assert [job.reason for job in run.queue.jobs(state="dead")] == ["attempts_exhausted"] * 4

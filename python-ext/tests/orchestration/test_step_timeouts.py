@@ -28,10 +28,10 @@ def run(request, tmp_path):
         while queue.find(id).state != "dead":  # an inline worker stops after a timeout
             worker = Worker(queue, processes=int(request.param != "inline"), output="quiet")
             if request.param == "concurrent":
-                worker.handle("job", await_in_step, async_concurrency=2)
+                worker.handle("job", await_in_step)
             else:
                 worker.handle("job", sleep_in_step)
-            worker.run(stop_when_empty=True)
+            worker.run(stop_when_empty=True, async_concurrency=2)
         (step,) = queue.steps(id)
         return queue.find(id).reason, step
 

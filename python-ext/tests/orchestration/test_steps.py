@@ -600,12 +600,13 @@ def test_the_steps_of_another_task_do_not_make_a_failure_permanent(tester):
 def test_a_failed_step_does_not_abandon_the_others_in_gather(program, concurrency):
     id = program.queue.push("a")
     run = program.run(
-        f"""
-        @on("a", async_concurrency={concurrency})
+        """
+        @on("a")
         async def a(job, payload):
             slow = job.astep("slow", asyncio.sleep, 0.1, "stored")
             await asyncio.gather(slow, job.astep("broken", lambda: 1 / 0))
-        """
+        """,
+        async_concurrency=concurrency,
     )
     assert run.dead("a").last_error["class"] == "ZeroDivisionError"
     assert {s.name: s.value for s in run.queue.steps(id)} == {"slow": "stored", "broken": None}
@@ -616,7 +617,7 @@ def test_a_step_that_waits_for_the_store_does_not_block_the_event_loop(program):
     id = program.queue.push("a", track=True)
     run = program.run(
         """
-        @on("a", async_concurrency=2)
+        @on("a")
         async def a(job, payload):
             code = "import sqlite3; db = sqlite3.connect('queue.db'); db.execute('BEGIN IMMEDIATE')"
             code += "; print(flush=True); input()"
@@ -629,7 +630,8 @@ def test_a_step_that_waits_for_the_store_does_not_block_the_event_loop(program):
             record(step.done())
             await holder.communicate(b"\\n")
             return await step
-        """
+        """,
+        async_concurrency=2,
     )
     assert (run.records(), run.queue.wait(id, 0)) == ([False], 1)
 
@@ -649,7 +651,7 @@ def test_a_step_that_waits_for_the_store_does_not_block_other_jobs(program):
         import psycopg
         is_blocked, free_task = asyncio.Event(), []
 
-        @on("blocked", async_concurrency=2)
+        @on("blocked")
         async def blocked(job, dsn):
             address, schema = dsn.split("schema=")
             waiters = "SELECT FROM pg_locks WHERE pg_backend_pid() = ANY(pg_blocking_pids(pid))"
@@ -665,13 +667,14 @@ def test_a_step_that_waits_for_the_store_does_not_block_other_jobs(program):
                 record(step.done())
             return await step
 
-        @on("free", async_concurrency=2)
+        @on("free")
         async def free(job, dsn):
             free_task.append(asyncio.current_task())
             await is_blocked.wait()
             return await job.astep("a", lambda: 2)
         """,
-        tries=2,  # the start of a final attempt is stored, which would also wait for the row
+        tries=2,
+        async_concurrency=2,  # the start of a final attempt is stored, which would also wait for the row
     )
     assert run.records() == [False], run.err
     assert [run.queue.wait(id, 0) for id in ids] == [1, 2]
@@ -684,7 +687,7 @@ def test_concurrent_jobs_keep_their_own_steps_and_children(program):
         """
         worker.handle("double", lambda job, n: 2 * n)
 
-        @on("parent", async_concurrency=10)
+        @on("parent")
         async def parent(job, n):
             async def work(part):
                 await asyncio.sleep(0.001)
@@ -701,6 +704,7 @@ def test_concurrent_jobs_keep_their_own_steps_and_children(program):
                 worker.stop()
         """,
         stop_when_empty=False,
+        async_concurrency=10,
     )
     assert [run.queue.wait(id, 0) for id in ids] == [4 * n for n in range(20)], run.err
     assert sorted(run.records()) == [[n, part] for n in range(20) for part in "ab"]

@@ -257,8 +257,8 @@ def test_every_kind_of_worker_undoes_jobs(program, processes, concurrency):
     for n in range(3):
         program.queue.push("a", n)
     run = program.run(
-        f"""
-        @on("a", async_concurrency={concurrency})
+        """
+        @on("a")
         async def a(job, n):
             await job.astep("a", list, undo=lambda: record(n, "a"))
             await job.astep("b", lambda: 1 / n, undo=lambda: record(n, "b"))
@@ -267,6 +267,7 @@ def test_every_kind_of_worker_undoes_jobs(program, processes, concurrency):
         worker.on("job.exception", lambda e: record(e.job.payload, e.data["exception"].error_class))
         """,
         processes=processes,
+        async_concurrency=concurrency,
     )
     for n, cause in enumerate(["ZeroDivisionError", "", "jobqueue.SignalTimedOut"]):
         assert [what for job, what in run.records() if job == n] == ["b", "a", cause], run.err

@@ -109,5 +109,5 @@ if __name__ == "__main__":
     for handler in ends, waits, floods, redacts, configures, uses_loggers, uses_thread, prints:
         worker.handle(handler.__name__, handler)
     worker.handle("adds_queue_handler", adds_queue_handler)
-    worker.handle("overlaps", overlaps, async_concurrency=concurrency)
-    sys.exit(worker.run(stop_when_empty=True))
+    worker.handle("overlaps", overlaps)
+    sys.exit(worker.run(stop_when_empty=True, async_concurrency=concurrency))

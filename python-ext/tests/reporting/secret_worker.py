@@ -50,8 +50,8 @@ def is_killed(job: Job, token: str) -> None:
 
 if __name__ == "__main__":
     processes = int(sys.argv[2])
-    worker = Worker(Queue(sys.argv[1]), processes=processes, tries=1)
+    worker = Worker(Queue(sys.argv[1]), processes=processes, async_concurrency=2, tries=1)
     for handler in raises, fails, in_step, in_child, in_thread, is_killed:
         worker.handle(handler.__name__, handler)
-    worker.handle("concurrently", concurrently, async_concurrency=2 if processes else 1)
+    worker.handle("concurrently", concurrently)
     sys.exit(worker.run(stop_when_empty=True))

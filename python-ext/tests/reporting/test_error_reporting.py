@@ -105,11 +105,11 @@ def test_timeout_shows_where_the_handler_was(program: Program, processes: int) -
 def test_timeout_of_a_concurrent_job(program: Program) -> None:
     program.queue.push("awaits")
     handler = """
-@on("awaits", timeout=1, async_concurrency=2)
+@on("awaits", timeout=1)
 async def awaits(job, payload):
     await asyncio.sleep(60)
 """
-    (event,) = program.run(SENTRY + handler, timeout_grace=30).records()
+    (event,) = program.run(SENTRY + handler, timeout_grace=30, async_concurrency=2).records()
     name, functions = exception_of(event)
     assert name == "JobTimeout" and "awaits" in functions
 

@@ -62,6 +62,4 @@ logging.basicConfig()
 worker = Worker(Queue(os.environ["JOBQUEUE_DSN"]), keep_done=600, timeout_grace=0.1)
 for handler in query, coroutine, crash, block_signals, grow, leak, compute, wait:
     worker.handle(handler.__name__, handler)
-if "CONCURRENT" in os.environ:
-    worker.handle("concurrent", coroutine, async_concurrency=2)
 sys.exit(console.run(sys.argv, worker))

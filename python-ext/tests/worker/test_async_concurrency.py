@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+import re
 import signal
 import subprocess
 import tempfile
@@ -56,7 +57,7 @@ def test_jobs_run_concurrently(program: Program) -> None:
         """
         job_number = contextvars.ContextVar("job_number")
         running, full = 0, []
-        @task("sleeps", async_concurrency=50)
+        @task("sleeps")
         async def sleeps(job: Job, n: int):
             global running
             job_number.set(n)
@@ -69,7 +70,8 @@ def test_jobs_run_concurrently(program: Program) -> None:
             assert job_number.get() == n == job.payload["n"]
             record(n, os.getpid(), seen)
         worker.register(sleeps)
-        """
+        """,
+        async_concurrency=50,
     )
     assert run.code == 0, run.err
     rows = run.records()
@@ -92,7 +94,7 @@ def test_attempt_lifecycle(program: Program) -> None:
             finally:
                 record("middleware", payload["case"])
         worker.middleware(middleware)
-        @task("dispatch", async_concurrency=20)
+        @task("dispatch")
         async def dispatch(job: Job, case: str):
             job.defer(lambda: record("cleanup", case))
             await asyncio.sleep(0.1)
@@ -112,7 +114,8 @@ def test_attempt_lifecycle(program: Program) -> None:
             record(event.name, event.job.payload["case"])
         for name in ("job.processed", "job.exception", "job.released"):
             worker.on(name, listener)
-        """
+        """,
+        async_concurrency=20,
     )
     assert run.code == 0, run.err
     records = run.records()
@@ -139,7 +142,7 @@ def test_timeout_cancels_only_its_own_job(program: Program) -> None:
     program.queue.push_many([("sleeps", {"s": 1.5})] * 5)
     run = program.run(
         """
-        @task("sleeps", async_concurrency=10)
+        @task("sleeps")
         async def sleeps(s: float):
             try:
                 async with asyncio.timeout(30):
@@ -148,7 +151,8 @@ def test_timeout_cancels_only_its_own_job(program: Program) -> None:
                 await asyncio.sleep(0.01)
                 record(s, os.getpid())
         worker.register(sleeps)
-        """
+        """,
+        async_concurrency=10,
     )
     assert run.code == 0, run.err
     info = run.dead("sleeps")
@@ -168,17 +172,18 @@ def test_job_that_ignores_cancellation_is_killed(program: Program) -> None:
     program.queue.push_many([("sleeps", None)] * 3)
     run = program.run(
         """
-        @on("swallows", async_concurrency=10)
+        @on("swallows")
         async def swallows(job, payload):
             while True:
                 try: await asyncio.sleep(60)
                 except asyncio.CancelledError: record("swallowed")
-        @on("sleeps", async_concurrency=10)
+        @on("sleeps")
         async def sleeps(job, payload):
             await until(lambda: queue.jobs(state="dead"))
             record("slept", job.attempt, job.crashes)
         """,
         timeout_grace=0.5,
+        async_concurrency=10,
     )
     assert run.code == 0, run.err
     assert [info.id for info in run.queue.jobs(state="dead")] == [ignoring_id]
@@ -193,11 +198,11 @@ def test_crash_is_recorded_for_every_running_job(program: Program, case: str) ->
     ids = program.queue.push_many([("sleeps", None)] * 3)
     process = program.start(
         f"""
-        @on("sleeps", async_concurrency=10)
+        @on("sleeps")
         async def sleeps(job, payload):
             record("started")
             await asyncio.sleep(60)
-        @on("dies", async_concurrency=10)
+        @on("dies")
         async def dies(job, payload):
             await asyncio.sleep(0.2)
             {case}
@@ -205,6 +210,7 @@ def test_crash_is_recorded_for_every_running_job(program: Program, case: str) ->
         tries=2,
         backoff=300,
         stop_when_empty=False,
+        async_concurrency=10,
     )
     wait_for(lambda: program.records().count("started") == 3, "three running jobs")
     ids.append(program.queue.push("dies"))
@@ -222,21 +228,22 @@ def test_sys_exit_lets_other_jobs_finish(program: Program) -> None:
     run = program.run(
         """
         started = []
-        @on("sleeps", async_concurrency=10)
+        @on("sleeps")
         async def sleeps(job, payload):
             started.append(job.id)
             await until(lambda: "exits" in started)
             await asyncio.sleep(0.5)
             record("slept", os.getpid(), job.attempt)
-        @on("exits", async_concurrency=10)
+        @on("exits")
         async def exits(job, payload):
             await until(lambda: len(started) == 3)
             started.append("exits")
             worker.queue.push("after")
             sys.exit(3)
-        @on("after", async_concurrency=10)
+        @on("after")
         async def after(job, payload): record("after", os.getpid(), job.attempt)
-        """
+        """,
+        async_concurrency=10,
     )
     assert run.code == 0, run.err
     assert last_attempt(run.queue, run.dead("exits").id)["outcome"] == "exited"
@@ -249,14 +256,14 @@ def test_sys_exit_lets_other_jobs_finish(program: Program) -> None:
 
 def test_other_handlers_run_exclusively(program: Program) -> None:
     """A synchronous handler blocks the loop, so it runs alone and gets the usual timeout exception.
-    Without the option, async handlers also run one at a time."""
+    An async handler from the resolver also runs alone (rule G6)."""
     for i in range(30):
         program.queue.push(("sleeps", "plain", "serial")[i % 3], timeout=20)
     timed_out = program.queue.push("times_out", timeout=0.5)
     run = program.run(
         """
         running = 0
-        @on("sleeps", async_concurrency=10)
+        @on("sleeps")
         async def sleeps(job, payload):
             global running
             running += 1
@@ -265,13 +272,14 @@ def test_other_handlers_run_exclusively(program: Program) -> None:
             running -= 1
         @on("plain")
         def plain(job, payload): record("plain", running)
-        @on("serial")
         async def serial(job, payload):
             record("serial", running)
             await asyncio.sleep(0.01)
+        worker.resolver({"serial": serial}.get)
         @on("times_out")
         def times_out(job, payload): time.sleep(60)
-        """
+        """,
+        async_concurrency=10,
     )
     assert run.code == 0, run.err
     records = run.records()
@@ -281,6 +289,7 @@ def test_other_handlers_run_exclusively(program: Program) -> None:
         ("serial", 0),
     }
     assert len(records) == 30
+    assert 'task "serial" comes from a resolver' in run.err
     info = run.queue.find(timed_out)
     assert info is not None and info.reason == "timed_out"
     assert "killed" not in (info.last_error or {})["message"]
@@ -291,7 +300,7 @@ def test_sigterm_waits_for_all_running_jobs(program: Program) -> None:
     program.queue.push_many([("sleeps", None)] * 20)
     process = program.start(
         """
-        @on("sleeps", async_concurrency=8)
+        @on("sleeps")
         async def sleeps(job, payload):
             record("begin")
             await until(job.is_stopping)
@@ -299,6 +308,7 @@ def test_sigterm_waits_for_all_running_jobs(program: Program) -> None:
             record("end")
         """,
         stop_when_empty=False,
+        async_concurrency=8,
     )
     wait_for(lambda: program.records().count("begin") == 8, "eight running jobs")
     process.send_signal(signal.SIGTERM)
@@ -315,11 +325,12 @@ def test_failure_hook_runs_once(program: Program) -> None:
         async def hook(info, error):
             await asyncio.sleep(0.01)
             record("hook", info.id)
-        @on("fails", async_concurrency=10, failed=hook)
+        @on("fails", failed=hook)
         async def fails(job, payload):
             await asyncio.sleep(0.05)
             raise ValueError("no")
-        """
+        """,
+        async_concurrency=10,
     )
     assert run.code == 0, run.err
     notified = [row[1] for row in run.records()]
@@ -338,7 +349,7 @@ def test_payloads_are_isolated(program: Program) -> None:
         )
     run = program.run(
         """
-        @on("checks", async_concurrency=30)
+        @on("checks")
         async def checks(job, payload):
             await asyncio.sleep(0.1)
             i, text = payload["i"], payload["text"]
@@ -347,7 +358,8 @@ def test_payloads_are_isolated(program: Program) -> None:
             assert text == chr(97 + i % 26) * size == job.payload["text"]
             assert job.context == {"i": str(i)} and again.payload["i"] == i
             record(i)
-        """
+        """,
+        async_concurrency=30,
     )
     assert run.code == 0, run.err
     assert sorted(run.records()) == list(range(60)), run.out
@@ -357,7 +369,7 @@ def test_inline_worker_runs_one_job_at_a_time(queue: Queue) -> None:
     running = 0
     seen = []
 
-    @task("a", async_concurrency=10)
+    @task("a")
     async def sleeps() -> None:
         nonlocal running
         running += 1
@@ -366,18 +378,25 @@ def test_inline_worker_runs_one_job_at_a_time(queue: Queue) -> None:
         running -= 1
 
     queue.push_many([("a", None)] * 5)
-    assert Worker(queue, tasks=[sleeps], processes=0).run(stop_when_empty=True, output="quiet") == 0
+    worker = Worker(queue, tasks=[sleeps], processes=0, async_concurrency=10)
+    assert worker.run(stop_when_empty=True, output="quiet") == 0
     assert seen == [1] * 5
 
 
-def test_invalid_configurations(queue: Queue) -> None:
-    worker = Worker(queue)
-    with pytest.raises(ValueError, match="must be an async function"):
-        worker.handle("a", must_not_run, async_concurrency=2)
-    with pytest.raises(ValueError, match="async_concurrency"):
-        worker.handle("a", must_not_run, async_concurrency=0)
+def test_the_option_of_a_task_is_refused(queue: Queue) -> None:
+    remedy = r"use Worker\(async_concurrency=.*Queue.limit\(name="
+    with pytest.raises(ValueError, match=remedy):
+        Worker(queue).handle("a", must_not_run, async_concurrency=2)
+    with pytest.raises(ValueError, match=remedy):
+        task("a", async_concurrency=2)(asyncio.sleep)
 
-    @task("b", async_concurrency=5)
+
+def test_invalid_configurations(queue: Queue) -> None:
+    with pytest.raises(ValueError, match="async_concurrency.* from 1 to 1000"):
+        Worker(queue, async_concurrency=0)
+    worker = Worker(queue)
+
+    @task("b")
     async def concurrent() -> None:
         pass
 
@@ -385,5 +404,30 @@ def test_invalid_configurations(queue: Queue) -> None:
         return call_next()
 
     worker.register(concurrent).middleware(middleware)
-    with pytest.raises(TypeError, match="requires async middleware"):
-        worker.run()
+    with pytest.raises(ValueError, match="requires async middleware"):
+        worker.run(async_concurrency=5)
+
+
+@pytest.mark.parametrize(
+    "arguments, options, subject",
+    [
+        ("print", {}, "handler"),
+        ("waits, failed=print", {}, "failure hook"),
+        ("waits, failed=waits", {}, None),
+        ("print", {"processes": 2}, None),
+        ("print", {"max_processes": 2}, None),
+        ("print", {"async_concurrency": 1}, None),
+    ],
+)
+def test_single_process_notes_synchronous_code(
+    program: Program, arguments: str, options: dict[str, int], subject: str | None
+) -> None:
+    """Rule G12."""
+    source = f"""
+        async def waits(*_): pass
+        worker.handle("a", waits).handle("b", {arguments})
+        """
+    run = program.run(source, **{"async_concurrency": 2} | options)
+    assert run.code == 0, run.err
+    noted = re.findall('note: the (.*) of "b" is synchronous', run.out + run.err)
+    assert noted == ([subject] if subject else [])

@@ -73,12 +73,12 @@ def test_wrapped_callbacks_run_or_fail(program: Program, processes: int, concurr
     for case in ["dropped", "nested", "returned", *generators]:
         program.queue.push("a", case, id=case)
     run = program.run(
-        f"""
+        """
         def generator():
             yield
         async def body(case):
             record(case)
-        @on("a", async_concurrency={concurrency})
+        @on("a")
         async def handler(job, case):
             if case == "deferred":
                 return job.defer(generator)
@@ -94,6 +94,7 @@ def test_wrapped_callbacks_run_or_fail(program: Program, processes: int, concurr
         worker.on("job.processing", lambda e: generator() if e.job.id == "listener" else None)
         """,
         processes=processes,
+        async_concurrency=concurrency,
     )
     errors = {job.id: str(job.last_error) for job in program.queue.jobs(state="dead")}
     assert sorted(run.records()) == ["nested", "returned"]

@@ -181,7 +181,7 @@ def test_each_child_loads_the_application(program: Program) -> None:
         buffered = []
         atexit.register(lambda: [record(item) for item in buffered])
         worker.on("worker.starting", lambda event: record("starting"))
-        @on("a", tries=2, backoff=0, async_concurrency=2)
+        @on("a", tries=2, backoff=0)
         async def check(job, n):
             assert thread.is_alive() and os.path.exists("../ready")
             buffered.append("attempt")
@@ -193,7 +193,15 @@ def test_each_child_loads_the_application(program: Program) -> None:
         """
     large = program.queue.push("large", "x" * 900_000, track=True)
     ready = str(program.directory / "ready")
-    run = run_jobs(program, 2, application, preload=False, recycle_jobs=3, ready_file=ready)
+    run = run_jobs(
+        program,
+        2,
+        application,
+        preload=False,
+        recycle_jobs=3,
+        ready_file=ready,
+        async_concurrency=2,
+    )
     assert run.records() == ["starting"] + ["attempt"] * 4
     assert program.queue.wait(large, timeout=5) == "x" * 900_000
 

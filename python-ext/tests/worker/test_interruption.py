@@ -143,8 +143,8 @@ def test_cancelled_task(program: Program, concurrency: int, awaits: str, childre
     """The child is replaced only if the cancelled task leaves something running."""
     program.queue.push("slow", awaits, timeout=0.3, tries=2, backoff=0)
     run = program.run(
-        f"""
-        @on("slow", async_concurrency={concurrency})
+        """
+        @on("slow")
         async def slow(job, awaits):
             record(os.getpid())
             if job.attempt == 2:
@@ -154,7 +154,8 @@ def test_cancelled_task(program: Program, concurrency: int, awaits: str, childre
             if awaits == "subprocess":
                 await (await asyncio.create_subprocess_exec("sleep", "60")).wait()
             await asyncio.sleep(60)
-        """
+        """,
+        async_concurrency=concurrency,
     )
     assert (len(run.records()), len(set(run.records()))) == (2, children)
 

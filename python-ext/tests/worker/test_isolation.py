@@ -146,18 +146,18 @@ def test_concurrent_jobs_do_not_roll_back_each_other(program: Program) -> None:
             kept.append(db := named(await psycopg.AsyncConnection.connect(url, autocommit=True)))
             await db.execute("BEGIN"), await insert(db, n)
             return db
-        @on("slow", async_concurrency=3)
+        @on("slow")
         async def slow(*_):
             db = await begin(1)
             began.set(), await ended.wait(), await asyncio.sleep(0.2), await db.commit()
-        @on("careless", async_concurrency=3)
+        @on("careless")
         async def careless(*_): await began.wait(), await begin(2), ended.set()
         @functools.partial(worker.on, "child.stopping")
         async def stopping(event):
             for db in kept: await db.commit(), await db.close()
             record(rows())
         """
-    result = run(program, "slow careless", source, POSTGRESQL)
+    result = run(program, "slow careless", source, POSTGRESQL, async_concurrency=3)
     assert result.records() == [[1]] and "slow" not in dead(result)
     assert "transaction was left open on a psycopg connection" in result.err
 
@@ -212,11 +212,11 @@ MODES = pytest.mark.parametrize("processes, concurrency", [(0, 1), (1, 1), (1, 2
 
 @MODES
 def test_signal_handlers_are_restored(program: Program, processes: int, concurrency: int) -> None:
-    source = f"""
+    source = """
         signal.signal(signal.SIGALRM, lambda *_: record("boot"))
         @functools.partial(worker.on, "child.started")
         def started(event): signal.signal(signal.SIGPROF, lambda *_: record("started"))
-        @on("change", async_concurrency={concurrency})
+        @on("change")
         async def change(*_):
             for number in signal.SIGALRM, signal.SIGPROF, signal.SIGWINCH, signal.SIGTERM:
                 signal.signal(number, lambda *_: record("job"))
@@ -226,7 +226,9 @@ def test_signal_handlers_are_restored(program: Program, processes: int, concurre
                 signal.raise_signal(number)
             record(signal.getsignal(signal.SIGWINCH))
         """
-    result = run(program, "change check", source, processes=processes)
+    result = run(
+        program, "change check", source, processes=processes, async_concurrency=concurrency
+    )
     assert result.records() == ["boot", "started", 0] and not dead(result)
 
 
@@ -270,32 +272,34 @@ def test_signal_handler_that_raises_between_jobs_loses_no_job(program: Program) 
 def test_each_job_has_its_own_sentry_scope(
     program: Program, processes: int, concurrency: int
 ) -> None:
-    source = f"""
+    source = """
         import sentry_sdk
         sentry_sdk.init("http://key@127.0.0.1:9/1", auto_enabling_integrations=False,
                         before_send=lambda event, hint: record([event.get("user"), event["tags"]]))
         sentry_sdk.set_tag("boot", "yes")
-        @on("first", async_concurrency={concurrency})
-        async def first(*_): sentry_sdk.set_user({{"id": 1}}), sentry_sdk.set_tag("first", "yes")
-        @on("second", async_concurrency={concurrency})
+        @on("first")
+        async def first(*_): sentry_sdk.set_user({"id": 1}), sentry_sdk.set_tag("first", "yes")
+        @on("second")
         async def second(*_): sentry_sdk.capture_message("second")
         """
-    result = run(program, "first second", source, processes=processes)
+    result = run(
+        program, "first second", source, processes=processes, async_concurrency=concurrency
+    )
     assert result.records() == [[None, {"boot": "yes", "job.name": "second", "job.tags": "-"}]]
 
 
 @pytest.mark.parametrize("concurrency", [1, 2])
 def test_event_loop_policy_is_used(program: Program, concurrency: int) -> None:
-    source = f"""
+    source = """
         import uvloop
         asyncio.set_event_loop_policy(uvloop.EventLoopPolicy())
         worker.on("worker.starting", lambda event: asyncio.sleep(0))
-        @on("hang", async_concurrency={concurrency}, timeout=0.2)
+        @on("hang", timeout=0.2)
         async def hang(*_): await asyncio.sleep(30)
-        @on("spawn", async_concurrency={concurrency})
+        @on("spawn")
         async def spawn(*_):
             await (await asyncio.create_subprocess_exec("true")).wait()
             record(await asyncio.to_thread(isinstance, asyncio.get_running_loop(), uvloop.Loop))
         """
-    result = run(program, "spawn hang spawn", source)
+    result = run(program, "spawn hang spawn", source, async_concurrency=concurrency)
     assert result.records() == [True, True] and dead(result) == {"hang": "jobqueue.JobTimeout"}

@@ -45,14 +45,15 @@ def find(queue: Queue, job_id: str) -> Any:
     return queue.find(job_id)
 
 
-@pytest.mark.parametrize("name", ["query", "coroutine", "concurrent"])
+@pytest.mark.parametrize(
+    "function, concurrency", [("query", 1), ("coroutine", 1), ("coroutine", 2)]
+)
 def test_timeout_names_the_blocked_function(
-    start: Start, queue: Queue, name: str, monkeypatch: pytest.MonkeyPatch
+    start: Start, queue: Queue, function: str, concurrency: int
 ) -> None:
-    monkeypatch.setenv(name.upper(), "1")
-    job_id = queue.push(name, timeout=0.5)
-    drain(start)
-    error, function = find(queue, job_id).last_error, name.replace("concurrent", "coroutine")
+    job_id = queue.push(function, timeout=0.5)
+    drain(start, f"--async-concurrency={concurrency}")
+    error = find(queue, job_id).last_error
     assert f"timeout of 0.5 s and was killed in {function}() at {SCRIPT}:" in error["message"]
     assert error["trace"].startswith("Traceback (most recent call last):\n")
     assert error["trace"].endswith(f", in {function}\n")

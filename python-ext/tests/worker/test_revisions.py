@@ -20,7 +20,7 @@ def test_a_worker_retries_the_same_job_with_each_new_payload(program: Program, m
     id = program.queue.push("grow", "x", tags=["a"], priority=3, context={"k": "v"})
     run = program.run(
         f"""
-        @on("grow", **{options})
+        @on("grow")
         {keyword}def grow(job, text):
             record(job.id, job.attempt, len(text))
             if job.attempt < 3:
@@ -28,6 +28,7 @@ def test_a_worker_retries_the_same_job_with_each_new_payload(program: Program, m
             raise KeyError(job.attempt)
         """,
         processes=processes,
+        **options,
         stop_when_empty=False,
         max_jobs=3,
     )

@@ -35,7 +35,7 @@ def test_pool_grows_only_when_all_async_slots_are_busy(program: Program, preload
     program.queue.push_many([("waits", None)] * 6)
     process = program.start(
         """
-        @task("waits", async_concurrency=4)
+        @task("waits")
         async def waits():
             record(os.getpid())
             while not os.path.exists("gate"):
@@ -47,6 +47,7 @@ def test_pool_grows_only_when_all_async_slots_are_busy(program: Program, preload
         scale_down_after=2,
         preload=preload,
         stop_when_empty=False,
+        async_concurrency=4,
     )
     try:
         wait_for(lambda: len(program.records()) == 6, "all jobs to start")

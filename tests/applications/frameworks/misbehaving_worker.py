@@ -271,7 +271,9 @@ def label_of(job):
     return job.payload["args"][0]
 
 
-options = {"async_concurrency": 2} if MODE == "concurrent" else {}
+# The listener of job.failed shares the jobs' connection, so it must run alone, as a synchronous
+# failure hook does.
+options = {"async_hook": False}
 if "tasks" in VARIANT:
     from django import tasks
 
@@ -296,5 +298,5 @@ if not os.path.exists("runs"):
     worker.queue.push_many((name, {"args": [label]}) for label in JOBS)
     if {"tasks", "manual"} <= set(VARIANT):  # the pushes have joined Django's transaction
         transaction.commit()
-processes = int(MODE != "inline")
-sys.exit(worker.run(processes=processes, tries=2, backoff=0, stop_when_empty=True, output="jobs"))
+size = {"processes": int(MODE != "inline"), "async_concurrency": 2 if MODE == "concurrent" else 1}
+sys.exit(worker.run(**size, tries=2, backoff=0, stop_when_empty=True, output="jobs"))

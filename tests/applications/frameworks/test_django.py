@@ -670,12 +670,23 @@ def test_without_autocommit_a_task_must_commit(project, processes):
     )
 
 
+def test_a_dead_task_is_reported_beside_running_async_tasks(project):
+    """Rule G12. The receiver of task_finished can use the ORM."""
+    project.run(
+        """
+        result = await_failure.enqueue()
+        work("--async-concurrency=2", "--tries=1")
+        assert refreshed(result).status == SUCCESSFUL
+        """
+    )
+
+
 def test_native_async_tasks_use_the_orm_concurrently(project):
     project.run(
         """
         for text in "abc":
             concurrent_note.delay(text=text)
-        work("--preload=false")
+        work("--preload=false", "--async-concurrency=3")
         assert sorted(notes()) == ["a", "b", "c"] and not backend.queue.jobs(state="dead")
         """
     )

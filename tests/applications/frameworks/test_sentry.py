@@ -65,9 +65,11 @@ def succeed(job, payload):
     pass
 
 
-def run(queue, handler=succeed, worker_class=Worker, **options):
+def run(queue, handler=succeed, worker_class=Worker, async_concurrency=1, **options):
     worker = worker_class(queue).handle("a", handler, **options).handle("child", succeed)
-    worker.run(stop_when_empty=True, processes=1, output="quiet")
+    worker.run(
+        stop_when_empty=True, processes=1, async_concurrency=async_concurrency, output="quiet"
+    )
 
 
 def push_in_a_transaction(queue):

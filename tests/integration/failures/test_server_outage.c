@@ -191,7 +191,7 @@ static int run_two_jobs_in_one_child(jobq_worker *worker)
     jobq_event *event;
     int code = 0, rc, count = 0;
 
-    jobq_conf_set(conf, "async_concurrency", "2", 1);
+    jobq_conf_set_bool(conf, "async_handler", true);
     rc = jobq_worker_handle(worker, "gated_result", 12, /* version */ 1, conf);
     jobq_conf_free(conf);
     if (rc < 0 || (rc = jobq_worker_start(worker, NULL, 0, NULL, &code)) <= 0)
@@ -223,7 +223,7 @@ static void test_second_large_result_waits_for_the_first(void **state)
     p->loop = run_two_jobs_in_one_child;
     pool_push(p, "gated_result", 300000, "id=first track=true");
     pool_push(p, "gated_result", 900000, "id=second track=true");
-    pool_start(p, "processes=1");
+    pool_start(p, "processes=1 async_support=full async_concurrency=2");
     wait_until(pool_ledger_count(p, "begin gated_result") == 1);
     server_stop(f->server);
     pool_open_gate(p);

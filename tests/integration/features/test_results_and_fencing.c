@@ -563,7 +563,7 @@ static int loop_concurrent(jobq_worker *worker)
     int code = 0, rc, n = 0;
     jobq_event *event;
 
-    jobq_conf_set(conf, "async_concurrency", "6", 1);
+    jobq_conf_set_bool(conf, "async_handler", true);
     rc = jobq_worker_handle(worker, "concurrent", 10, /* version */ 1, conf);
     jobq_conf_free(conf);
     /* In the master, jobq_worker_start() returns 0 after the worker has exited. */
@@ -596,7 +596,7 @@ static void test_concurrent_jobs_keep_separate_results(void **state)
     }
     current_pool = p;
     p->loop = loop_concurrent;
-    pool_start(p, "processes=1");
+    pool_start(p, "processes=1 async_support=full async_concurrency=6");
     for (int i = 0; i < CONCURRENT_JOBS; i++) {
         double percent = -1;
         jobq_info *info;

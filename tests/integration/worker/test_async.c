@@ -142,9 +142,18 @@ static int set_up(void **state)
 
     pool_open(&p);
     p.loop = run_event_loop;
-    p.handler_options = "async_concurrency=50";
+    p.handler_options = "async_handler=true";
     *state = &p;
     return 0;
+}
+
+/* A child runs 50 jobs at once, unless `options` sets another number. */
+static void start_worker(pool *p, const char *options)
+{
+    char all[256];
+
+    snprintf(all, sizeof(all), "async_support=full async_concurrency=50 %s", options);
+    pool_start(p, all);
 }
 
 /* Returns the outcome of attempt i, such as "timed_out" or "crashed shared". */
@@ -164,7 +173,7 @@ static const char *attempt_outcome(pool *p, const char *id, size_t i)
 /* No job ends until `count` are running. */
 static void run_together(pool *p, const char *options, int count)
 {
-    pool_start(p, options);
+    start_worker(p, options);
     wait_until(pool_ledger_count(p, "begin sleep") >= count);
     pool_open_gate(p);
     assert_int_equal(pool_wait(p), 0);
@@ -202,7 +211,7 @@ static void test_descriptor_wakes_child(void **state)
     pool *p = *state;
 
     pool_push(p, "sleep", UNTIL_GATE, NULL);
-    pool_start(p, "processes=1");
+    start_worker(p, "processes=1");
     wait_until(pool_ledger_count(p, "begin sleep") == 1);
     for (int i = 1; i <= 3; i++) {
         pool_push(p, "noop", 0, NULL);
@@ -215,7 +224,7 @@ static void test_descriptor_wakes_child(void **state)
     pool_stop(p);
 }
 
-/* A handler without async_concurrency runs alone in its child, and no job starves. Rule G1. */
+/* A synchronous handler runs alone in its child, and no job starves. Rule G1. */
 static void test_sync_handler_runs_alone(void **state)
 {
     pool *p = *state;
@@ -223,21 +232,20 @@ static void test_sync_handler_runs_alone(void **state)
     p->handler_with_defaults = "noop";
     for (int i = 0; i < 40; i++)
         pool_push(p, i % 4 == 3 ? "noop" : "sleep", 50, NULL);
-    pool_start(p, "processes=1 stop_when_empty=1");
+    start_worker(p, "processes=1 stop_when_empty=1");
     assert_int_equal(pool_wait(p), 0);
     assert_int_equal(pool_ledger_count(p, "end noop"), 10);
     assert_int_equal(pool_ledger_count(p, "end sleep"), 30);
     assert_true(pool_ledger_count(p, "running 2 ") >= 1);
 }
 
-/* A child does not exceed the handler's async_concurrency. Rule G1. */
+/* A child does not exceed the worker's async_concurrency. Rule G1. */
 static void test_child_obeys_async_concurrency(void **state)
 {
     pool *p = *state;
 
-    p->handler_options = "async_concurrency=3";
     pool_push_many(p, "sleep", UNTIL_GATE, NULL, 20);
-    run_together(p, "processes=2 stop_when_empty=1", 6);
+    run_together(p, "processes=2 async_concurrency=3 stop_when_empty=1", 6);
     assert_int_equal(pool_ledger_count(p, "end sleep"), 20);
     assert_true(pool_ledger_count(p, "running 3 ") >= 1);
     assert_int_equal(pool_ledger_count(p, "running 4 "), 0);
@@ -253,7 +261,7 @@ static void test_crash_is_shared(void **state)
 
     for (int i = 0; i < 2; i++)
         strcpy(ids[i], pool_push(p, "sleep", UNTIL_GATE, "backoff=300"));
-    pool_start(p, "processes=1");
+    start_worker(p, "processes=1");
     wait_until(pool_ledger_count(p, "begin sleep") == 2);
     pool_push(p, "crash", SIGKILL, "tries=1");
     for (int i = 0; i < 2; i++) {
@@ -272,7 +280,7 @@ static void test_exit_is_shared(void **state)
     char sleeping[64], exiting[64];
 
     strcpy(sleeping, pool_push(p, "sleep", UNTIL_GATE, "backoff=300"));
-    pool_start(p, "processes=1");
+    start_worker(p, "processes=1");
     wait_until(pool_ledger_count(p, "begin sleep") == 1);
     strcpy(exiting, pool_push(p, "exit", 3, "backoff=300"));
     wait_until(strcmp(attempt_outcome(p, exiting, 0), "crashed shared") == 0);
@@ -287,7 +295,7 @@ static void test_lone_crash_is_not_shared(void **state)
     char id[64];
 
     strcpy(id, pool_push(p, "crash", SIGSEGV, "backoff=300"));
-    pool_start(p, "processes=1");
+    start_worker(p, "processes=1");
     wait_until(strcmp(attempt_outcome(p, id, 0), "crashed") == 0);
     pool_stop(p);
 }
@@ -301,7 +309,7 @@ static void test_timeout_affects_one_job(void **state)
     pool_push(p, "sleep", UNTIL_GATE, NULL);
     strcpy(id, pool_push(p, "sleep", UNTIL_GATE, "timeout=0.5 backoff=300"));
     pool_push(p, "sleep", UNTIL_GATE, NULL);
-    pool_start(p, "processes=1");
+    start_worker(p, "processes=1");
     wait_until(pool_ledger_count(p, "timed-out sleep") == 1);
     pool_open_gate(p); /* the outcome is stored when the child has exited */
     wait_until(strcmp(attempt_outcome(p, id, 0), "timed_out") == 0);
@@ -320,7 +328,7 @@ static void test_kill_spares_others(void **state)
 
     strcpy(other, pool_push(p, "sleep", UNTIL_GATE, "backoff=300"));
     strcpy(unresponsive, pool_push(p, "ignore_interrupt", UNTIL_GATE, "timeout=0.5 backoff=300"));
-    pool_start(p, "processes=1");
+    start_worker(p, "processes=1");
     wait_until(strcmp(attempt_outcome(p, unresponsive, 0), "timed_out") == 0);
     wait_until(pool_ledger_count(p, "begin sleep") == 2);
     pool_assert_job(p, unresponsive, "delayed failures=1 crashes=0 ");
@@ -335,9 +343,8 @@ static void test_shutdown_finishes_running_jobs(void **state)
 {
     pool *p = *state;
 
-    p->handler_options = "async_concurrency=10";
     pool_push_many(p, "sleep", PAST_STOP, NULL, 30);
-    pool_start(p, "processes=1");
+    start_worker(p, "processes=1 async_concurrency=10");
     wait_until(pool_ledger_count(p, "begin sleep") == 10);
     pool_stop(p);
     assert_int_equal(pool_ledger_count(p, "end sleep"), 10);
@@ -352,7 +359,7 @@ static void test_drain_timeout_requeues_running_jobs(void **state)
     pool *p = *state;
 
     pool_push_many(p, "sleep", UNTIL_GATE, NULL, 10);
-    pool_start(p, "processes=1 drain=1");
+    start_worker(p, "processes=1 drain=1");
     wait_until(pool_ledger_count(p, "begin sleep") == 10);
     pool_signal(p, SIGTERM);
     assert_int_equal(pool_wait(p), JOBQ_EXIT_INTERRUPTED);
@@ -367,7 +374,7 @@ static void test_failed_cleanup_retires_child(void **state)
     pool *p = *state;
 
     pool_push(p, "sleep", UNTIL_GATE, NULL);
-    pool_start(p, "processes=1");
+    start_worker(p, "processes=1");
     wait_until(pool_ledger_count(p, "begin sleep") == 1);
     pool_push(p, "cleanup_error", 0, "tries=2 backoff=0");
     wait_until(pool_ledger_count(p, "begin cleanup_error") >= 1);
@@ -386,7 +393,7 @@ static void test_blocked_loop_gets_no_more_jobs(void **state)
     pool *p = *state;
 
     pool_push(p, "unresponsive", UNTIL_GATE, NULL);
-    pool_start(p, "processes=2");
+    start_worker(p, "processes=2");
     wait_until(pool_ledger_count(p, "begin unresponsive") == 1);
     pool_push_many(p, "sleep", 10, NULL, 60);
     wait_until(pool_ledger_count(p, "end sleep") == 60);
@@ -401,7 +408,7 @@ static void test_heartbeat_covers_concurrent_jobs(void **state)
     pool *p = *state;
 
     pool_push_many(p, "sleep", 4000, NULL, 5);
-    pool_start(p, "processes=1 lease=2");
+    start_worker(p, "processes=1 lease=2");
     wait_until(pool_ledger_count(p, "end sleep") == 5);
     assert_int_equal(pool_ledger_count(p, "begin sleep"), 5);
     pool_stop(p);
@@ -414,7 +421,7 @@ static void test_new_dispatcher_adopts_running_jobs(void **state)
     pid_t dispatcher;
 
     pool_push_many(p, "sleep", UNTIL_GATE, NULL, 20);
-    pool_start(p, "processes=1");
+    start_worker(p, "processes=1");
     wait_until(pool_ledger_count(p, "begin sleep") == 20);
     dispatcher = pool_dispatcher(p);
     kill(dispatcher, SIGKILL);
@@ -437,7 +444,7 @@ static void test_forced_cancel_affects_one_job(void **state)
     pool_push(p, "sleep", UNTIL_GATE, NULL);
     strcpy(id, pool_push(p, "sleep", UNTIL_GATE, NULL));
     pool_push(p, "sleep", UNTIL_GATE, NULL);
-    pool_start(p, "processes=1");
+    start_worker(p, "processes=1");
     wait_until(pool_ledger_count(p, "begin sleep") == 3);
     assert_int_equal(assert_ok(jobq_test_cancel(p->queue, id, /* hard */ true)),
                      JOBQ_JOB_REQUESTED);

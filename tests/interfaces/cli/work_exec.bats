@@ -15,6 +15,7 @@ END
 
 @test "work rejects missing and conflicting options" {
     assert_usage_error 'needs --exec=PROGRAM' work
+    assert_usage_error 'only Python has async handlers' work --exec=true --async-concurrency=2
     assert_usage_error 'not both' work redis --dsn=memory: --exec=true
     assert_usage_error 'only one of' work --exec=true --json --output=quiet
 }

@@ -68,5 +68,5 @@ async def handle_async(job, payload):
 if __name__ == "__main__":
     dsn, _, mode, *queues = sys.argv[1:]
     worker = Worker(Queue(dsn), jitter=0, processes=2 if mode == "sync" else 1)
-    worker.handle("job", handle if mode == "sync" else handle_async, async_concurrency=PLACES[mode])
-    sys.exit(worker.run(queues))
+    worker.handle("job", handle if mode == "sync" else handle_async)
+    sys.exit(worker.run(queues, async_concurrency=PLACES[mode]))

@@ -91,10 +91,9 @@ def run() -> list[list[int]]:
     worker.middleware(plain_middleware if kind == "plain" else async_middleware)
     worker.on("job.processed", ignore_event)
     worker.on("child.started", lambda event: tracemalloc.start() if traced else None)
-    options = {"async_concurrency": 50} if kind == "concurrent" else {}
-    worker.handle("mixed", work if kind == "plain" else work_async, tries=1, **options)
+    worker.handle("mixed", work if kind == "plain" else work_async, tries=1)
     start = time.monotonic()
-    worker.run(stop_when_empty=True)
+    worker.run(stop_when_empty=True, async_concurrency=50 if kind == "concurrent" else 1)
     print(f"{jobs} {kind} jobs, {jobs / (time.monotonic() - start):.0f} per second")
     lines = (directory / "samples").read_text().splitlines()
     return [[int(field) for field in line.split()] for line in lines]

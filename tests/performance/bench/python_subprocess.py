@@ -78,8 +78,8 @@ def run_async_steps(dsn: str, steps: str, ledger: str, concurrency: str) -> dict
         with open(ledger, "a", encoding="ascii") as file:
             print(start, monotonic_ns(), file=file)
 
-    worker = Worker(Queue(dsn), processes=1, output="quiet")
-    worker.handle("noop", take_steps, async_concurrency=int(concurrency))
+    worker = Worker(Queue(dsn), processes=1, async_concurrency=int(concurrency), output="quiet")
+    worker.handle("noop", take_steps)
     return {"code": worker.run([QUEUE], stop_when_empty=True)}
 
 

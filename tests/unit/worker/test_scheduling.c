@@ -64,7 +64,7 @@ static void create_children(fixture *f)
         atomic_store(&engine->children[i].slot->state, JOBQ__SLOT_LIVE);
 }
 
-/* `concurrency` is the async_concurrency of the "async" handler. */
+/* `concurrency` is the option async_concurrency, which applies to the handler "async". */
 static void open_engine(fixture *f, const char *concurrency)
 {
     const char *queues[] = {"default"};
@@ -76,8 +76,10 @@ static void open_engine(fixture *f, const char *concurrency)
     assert_ok(jobq_worker_new(f->queue, NULL, &f->worker));
     add_handler(f, "one_try", "tries", "1");
     add_handler(f, "plain", "tries", "5");
-    add_handler(f, "async", "async_concurrency", concurrency);
+    add_handler(f, "async", "async_handler", "true");
     assert_ok(jobq__worker_prepare(f->worker, queues, 1, NULL, false));
+    assert_ok(
+        jobq_conf_set(f->worker->run_conf, "async_concurrency", concurrency, strlen(concurrency)));
     f->worker->run_conf->s.processes = CHILDREN; /* bypasses the memory store's check */
     assert_ok(jobq__shared_new(&f->worker->shared, CHILDREN,
                                jobq__worker_max_concurrency(f->worker), (size_t)1 << 20,

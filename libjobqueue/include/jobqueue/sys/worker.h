@@ -72,8 +72,8 @@ JOBQ_API void jobq_worker_set_handler_queue(jobq_worker *worker, const char *que
 JOBQ_API void jobq_worker_expect_resolved_options(jobq_worker *worker);
 
 /* Reports the options of the handler that the resolver found for the current job or failure hook.
- * conf has handler scope, may be NULL and is copied. It must be the same for every job of a name;
- * async_concurrency has no effect.
+ * conf has handler scope, may be NULL and is copied. It must be the same for every job of a name.
+ * Such a job always runs alone in its child.
  *
  * Returns 0 if the handler may run. Returns 1 if the worker did not know these options yet and has
  * therefore delivered the job with its own defaults, for example for the timeout. Do not run the
@@ -206,16 +206,18 @@ JOBQ_API int jobq_worker_next(jobq_worker *worker, jobq_job **job_out, jobq_even
 /* The non-blocking variant of jobq_worker_next.
  *
  * In a child, you can call it again before the previous job is settled, to run several jobs at
- * once up to the handler option async_concurrency. Settle them from this thread, in any order.
- * Failure hooks and jobs of handlers without that option are delivered only when all earlier jobs
- * are settled. After JOBQ_STEP_STOP, settle the remaining jobs and call jobq_worker_finish.
+ * once up to the worker option async_concurrency, which requires async_support=full. Settle them
+ * from this thread, in any order. This applies to the jobs of handlers with the option
+ * async_handler, and to the failure hooks of those with async_hook. Any other is delivered only
+ * when all earlier jobs are settled. After JOBQ_STEP_STOP, settle the remaining jobs and call
+ * jobq_worker_finish.
  *
  * An inline worker blocks as in jobq_worker_next and returns one job at a time. @since 0.1 */
 JOBQ_API int jobq_worker_poll(jobq_worker *worker, jobq_job **job_out, jobq_event **event_out);
 
 /* Returns a borrowed descriptor to wait on after JOBQ_STEP_WAIT. Call jobq_worker_poll, which
  * drains it, when it becomes readable and at least once a second. Returns -1 outside a child, or if
- * no handler uses async_concurrency. @since 0.1 */
+ * the child runs only one job at a time. @since 0.1 */
 JOBQ_API int jobq_worker_fd(const jobq_worker *worker);
 
 /* After JOBQ_STEP_HOOK, returns the dead job that the hook is for, borrowed until the next step.

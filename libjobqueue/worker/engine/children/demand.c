@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Computes the dispatcher's demand. A child runs either one exclusive job or several async jobs, up
- * to their concurrency. Further jobs can be queued in a full child, or wait in the dispatcher. How
+ * to async_concurrency. Further jobs can be queued in a full child, or wait in the dispatcher. How
  * many may wait in all is the prefetch allowance, prefetch_count (prefetch.h). For example, with an
  * allowance of 8:
  *
@@ -83,9 +83,7 @@ static bool needs_handler_lookup(const jobq__inflight *inflight)
 static bool can_queue(const jobq__engine *engine, const jobq__child_state *child,
                       const jobq__inflight *inflight)
 {
-    const size_t job_concurrency = inflight->delivery->concurrency;
     const size_t child_concurrency = jobq__demand_concurrency(child);
-    const bool job_is_async = job_concurrency > 1, child_is_async = child_concurrency > 1;
 
     /* If job B were queued behind the lookup for job A, B would start while A is being sent
      * back. */
@@ -96,9 +94,8 @@ static bool can_queue(const jobq__engine *engine, const jobq__child_state *child
      * a child, nor have another job take the room that is planned for it. */
     if (inflight->delivery->write_ahead || child->planned > 0)
         return false;
-    /* Exclusive and async jobs never share a child, and a job must allow as many concurrent jobs as
-     * the child runs. */
-    if (job_is_async != child_is_async || job_concurrency < child_concurrency)
+    /* Exclusive and async jobs never share a child. */
+    if (inflight->delivery->concurrency != child_concurrency)
         return false;
     return !jobq__demand_is_slow(engine, child) &&
            jobq__demand_load(child) < child_concurrency + max_queued(engine);
@@ -113,8 +110,8 @@ bool jobq__demand_accepts(const jobq__engine *engine, const jobq__child_state *c
         return false;
     if (load >= jobq__demand_concurrency(child))
         return can_queue(engine, child, inflight);
-    /* The child has room, but the job has its own limit: an exclusive job needs an empty child. */
-    return load < inflight->delivery->concurrency;
+    /* The child has room, but an exclusive job needs an empty child. */
+    return load == 0 || inflight->delivery->concurrency > 1;
 }
 
 /* ---- reading the children's state ------------------------------------------------------------ */

@@ -322,6 +322,12 @@ static void get_handler_policy(const jobq__engine *engine, const char *name, con
     out->unresolved = !conf && worker->has_resolver && worker->expects_resolved_options;
 }
 
+/* A job without a registered handler is not, because the resolver may return a synchronous one. */
+static bool is_async(const jobq__delivery *delivery, const jobq_conf *conf)
+{
+    return conf && (delivery->is_hook_job ? conf->s.async_hook : conf->s.async_handler);
+}
+
 jobq__inflight *jobq__accept_job(jobq__engine *engine, const jobq_record *record,
                                  jobq__fetch_batch *fetch)
 {
@@ -346,7 +352,7 @@ jobq__inflight *jobq__accept_job(jobq__engine *engine, const jobq_record *record
     conf = jobq__worker_handler_conf(engine->worker, delivery->handler);
     get_handler_policy(engine, delivery->name, conf, &policy);
     delivery->concurrency =
-        delivery->is_hook_job && !policy.threaded ? 1 : jobq__handler_concurrency(conf);
+        is_async(delivery, conf) ? (uint16_t)engine->worker->shared.concurrency : 1;
 
     jobq__jobs_add(engine, inflight);
     count_received(engine, delivery);

@@ -24,6 +24,7 @@ from .._steps.run import (
     take_retried_error,
     with_branches,
 )
+from .._util.callbacks import is_async
 from .._util.exceptions import Description, classify, deliberate_failure, describe
 from .._util.reporting import (
     REASONS_LOGGED_BY_ATTEMPT,
@@ -183,23 +184,21 @@ class Attempt:
         self.handler = as_handler(handler)
         if self.job._has_steps:
             self.handler = with_branches(self.handler)
-        concurrent = False
         options: dict[str, Any] = {}
         if isinstance(handler, Task):
             if handler.version != self.job.version and self._requires_same_version:
                 self.job._outcome = _core.OUTCOME_UNSUPPORTED_VERSION
                 return False
             self.declared_task = handler
-            self.failure_hook, concurrent, options = split_options(
-                handler.name, handler.function, handler.options
-            )
+            self.failure_hook, options = split_options(handler.name, handler.options)
 
         if self.core.set_resolved_options(options):
             return True
 
         # The worker did not know these options yet, and has delivered the job with its defaults,
         # for example for the timeout. It will deliver the job again with the right ones.
-        if concurrent:
+        function = handler.function if isinstance(handler, Task) else handler
+        if self.worker._is_concurrent() and is_async(function):
             log.warning(
                 'task "%s" comes from a resolver, so each child runs one such job at a time; '
                 "register the task to use async_concurrency",

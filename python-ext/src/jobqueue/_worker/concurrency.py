@@ -3,9 +3,9 @@
 
 The loop acts on each answer of core.poll():
 
-    job of a concurrent handler   start a task (ConcurrentAttempt)
+    async job or failure hook     start a task (ConcurrentAttempt, ConcurrentHook)
     other job or failure hook     run it outside the event loop (sent only when no task is running)
-    event                         call its listeners
+    event                         start a task that calls its listeners
     stop                          wait for the running tasks, and return
     nothing to do                 sleep until the worker's descriptor is readable or a task ends
 
@@ -33,7 +33,6 @@ if TYPE_CHECKING:
     from ..worker import Worker
 
 _POLL_SECONDS = 1.0  # needed to notice that the parent process has died, which sends no wakeup
-_FALLBACK_POLL_SECONDS = 0.02  # without a wakeup descriptor
 
 # For core.retire(). If the child crashed before it exits, a reason would be stored as the error of
 # all its running jobs, even the unrelated ones.
@@ -145,8 +144,11 @@ class ConcurrentHook(FailureHookAttempt, ConcurrentAttempt):
         error = recorded_error(self.info)
         if self.job.failures == 0:
             exit_request = await self.runner.afire(*self._report_dead_job(self.info, error))
-            self._handle_listener_exit(exit_request)
-        if self.failure_hook is not None:
+            if exit_request is not None:
+                self._handle_raised(exit_request)
+                return
+
+        if self.failure_hook is not None and not self.job._interrupt:
             if not self._check_call(*await self.runner.acall(self.failure_hook, self.info, error)):
                 return
         self._decide()
@@ -157,6 +159,7 @@ class ConcurrentLoop:
         self.worker = worker
         self.core = worker._core
         self.running: set[ConcurrentAttempt] = set()
+        self._event_tasks: set[asyncio.Task[None]] = set()
         self._waiter: asyncio.Future[None] | None = None
         self._signal_handler: Any = None  # the SIGURG handler that the event loop installed
 
@@ -205,9 +208,11 @@ class ConcurrentLoop:
             if kind == _core.STEP_STOP:
                 while self.running:
                     await asyncio.wait([a.task for a in self.running if a.task is not None])
+                if self._event_tasks:
+                    await asyncio.wait(self._event_tasks)
                 return None
             if kind == _core.STEP_EVENT:
-                await self._fire(*details)
+                await self._start_event(*details)
             elif kind == _core.STEP_WAIT:
                 await self._wait_for_wakeup()
             elif self._is_concurrent(kind, handler_index=details[1]):
@@ -219,11 +224,22 @@ class ConcurrentLoop:
             else:
                 return worker._make_attempt(kind, *details)
 
+    async def _start_event(self, name: str, *details: Any) -> None:
+        """Jobs go on starting while a listener awaits, for example to send an alert."""
+        if name in ("looping", "idle"):  # their listeners rely on running before the next job
+            await self._fire(name, *details)
+            return
+        task = asyncio.create_task(self._fire(name, *details))
+        self._event_tasks.add(task)
+        task.add_done_callback(self._event_tasks.discard)
+        await asyncio.sleep(0)  # lets it start before the next poll() ends the event's Job
+
     async def _fire(self, *details: Any) -> None:
         worker = self.worker
         listeners, event = worker._events.listeners_and_event(*details)
         worker._events.retire_on_exit(await worker._runner.afire(listeners, event))
-        if self.running:  # an open transaction may belong to a running job
+        # An open transaction may belong to a running job, or to a listener of another event.
+        if self.running or self._event_tasks - {asyncio.current_task()}:
             return
         for rollback in worker._transactions.rollbacks(last=True, failed=False, awaited=True):
             result = await worker._runner.acall(rollback.run)
@@ -234,7 +250,7 @@ class ConcurrentLoop:
         if handler_index < 0:
             return False
         handler = self.worker._handlers[handler_index]
-        return handler.concurrent and (kind == _core.STEP_JOB or handler.threaded)
+        return handler.is_async if kind == _core.STEP_JOB else handler.has_async_hook
 
     def _start(self, attempt: ConcurrentAttempt) -> None:
         loop = asyncio.get_running_loop()
@@ -264,13 +280,11 @@ class ConcurrentLoop:
         loop = asyncio.get_running_loop()
         fd = self.core.fd()
         self._waiter = loop.create_future()
-        timer = loop.call_later(_POLL_SECONDS if fd >= 0 else _FALLBACK_POLL_SECONDS, self._wake)
-        if fd >= 0:
-            loop.add_reader(fd, self._wake)
+        timer = loop.call_later(_POLL_SECONDS, self._wake)
+        loop.add_reader(fd, self._wake)
         try:
             await self._waiter
         finally:
             self._waiter = None
             timer.cancel()
-            if fd >= 0:
-                loop.remove_reader(fd)
+            loop.remove_reader(fd)

@@ -24,7 +24,8 @@ class ThreadPool:
     def __init__(self, worker: Worker, size: int) -> None:
         if size > _MAX_THREADS:
             raise ValueError(f"cannot run {size} threads; set a concurrency up to {_MAX_THREADS}")
-        self._worker, self._size = worker, size
+        worker._core.configure({"async_concurrency": size})
+        self._worker = worker
         self._executor = ThreadPoolExecutor(size)
         self._busy_threads: set[int] = set()
 
@@ -35,7 +36,7 @@ class ThreadPool:
         """Like Worker.handle(), but the handler and its failure hook run in the threads."""
         if "failed" in options:
             options["failed"] = self._in_thread(options["failed"])
-        options |= {"async_concurrency": self._size, "threaded": True}
+        options["threaded"] = True
         self._worker.handle(name, self._in_thread(handler), **options)
 
     def _in_thread(self, function: Handler) -> Handler:

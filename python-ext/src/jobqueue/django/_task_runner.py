@@ -52,8 +52,14 @@ class TaskRunner:
         result, args = await sync_to_async(self._start)(job, payload)
         return self._finish(job, result, await self.task.func(*args, **result.kwargs))
 
-    def failed(self, info: JobInfo, error: BaseException | None) -> None:
-        """Sends task_finished for a dead job, even one that has crashed."""
+    def failed(self, info: JobInfo, error: BaseException | None) -> Any:
+        """Sends task_finished for a dead job, even one that has crashed.
+
+        On an event loop, returns an awaitable for that.
+        """
+        return _call_outside_loop(partial(self._report_failure, info, error))
+
+    def _report_failure(self, info: JobInfo, error: BaseException | None) -> None:
         result = result_of_info(self.task, info, self.alias)
         error = RecordedError(info.reason) if error is None else error
         error.add_note(result.errors[-1].traceback if result.errors else "")
@@ -113,6 +119,11 @@ def report_success(sender: type, pending_results: dict[Job, Any], event: Event) 
     if event.job not in pending_results:
         return None
     send = partial(send_robust, "task_finished", sender, pending_results[event.job])
+    return _call_outside_loop(send)
+
+
+def _call_outside_loop(send: Callable[[], Any]) -> Any:
+    """A signal's receiver may use the ORM, which refuses to run on an event loop."""
     return with_own_connections(sync_to_async(send))() if is_loop_running() else send()
 
 

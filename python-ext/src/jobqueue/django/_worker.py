@@ -96,6 +96,7 @@ class DjangoWorker(Worker):
                 handler = with_own_connections(runner.arun)
             with _reporting_invalid_options(name, overrides):
                 options = TaskOptions(django_task, overrides.get(name, {}))
+                options.handler.setdefault("async_hook", True)  # runner.failed suits an event loop
                 self.handle(name, handler, failed=runner.failed, **options.handler)
                 if options.schedule:
                     self._core.schedule(backend.message(django_task), options.schedule)

@@ -90,8 +90,8 @@ def work(processes):
             await barrier.wait()
             works(job, payload)
 
-        worker.handle("overlaps", overlaps, async_concurrency=3)
-    instrument_worker(worker).run(stop_when_empty=True)
+        worker.handle("overlaps", overlaps)
+    instrument_worker(worker).run(stop_when_empty=True, async_concurrency=3)
 
 
 if command == "push":

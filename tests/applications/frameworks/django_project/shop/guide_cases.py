@@ -21,7 +21,7 @@ async def count():
     return await Note.objects.acount()
 
 
-@jobqueue.task("count.native", track=True, async_concurrency=2)
+@jobqueue.task("count.native", track=True)
 async def native_count() -> int:
     return await Note.objects.acount()
 

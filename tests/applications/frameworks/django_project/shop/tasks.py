@@ -58,6 +58,24 @@ async def anote(text):
     return (await Note.objects.acreate(text=text)).text
 
 
+@task
+async def await_failure():
+    """Ends only if the failure of another task is reported while it runs."""
+
+    def note_failure(task_result, **kwargs):
+        Note.objects.create(text=task_result.status)
+
+    signals.task_finished.connect(note_failure)
+    await arefuse.aenqueue()
+    while not await Note.objects.filter(text="FAILED").aexists():
+        await asyncio.sleep(0.01)
+
+
+@task
+async def arefuse():
+    raise jobqueue.NotRetryable("refused")
+
+
 @task(priority=7, queue_name="mail")
 def echo(*args, **kwargs):
     return args, kwargs
@@ -211,7 +229,7 @@ def add_notes(job: jobqueue.Job):
             transaction.set_rollback(text == "rolled back")
 
 
-@jobqueue.task("note.concurrent", async_concurrency=3)
+@jobqueue.task("note.concurrent")
 async def concurrent_note(text: str):
     """Ends only if three of its jobs run at once."""
     await Note.objects.acreate(text=text)
