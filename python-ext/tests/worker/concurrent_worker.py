@@ -1,0 +1,96 @@
+# SPDX-License-Identifier: MIT
+"""The worker of test_async_stalls.py.
+
+It writes what happens to the file `ledger`. Code that waits does so until the file `gate` exists.
+"""
+import asyncio
+import itertools
+import os
+import sys
+
+from jobqueue import Job, Queue, Worker, console, task
+
+hook_calls = itertools.count(1)
+
+
+def record(line):
+    with open("ledger", "a") as ledger:
+        ledger.write(line + "\n")
+
+
+async def wait_for_gate():
+    while not os.path.exists("gate"):
+        await asyncio.sleep(0.01)
+
+
+async def holds(job: Job, waiting_listener: str = ""):
+    record(f"child {os.getpid()}")
+    record(f"started {job.id}")
+    await wait_for_gate()
+
+
+async def holds_thread():
+    try:
+        await asyncio.to_thread(asyncio.run, wait_for_gate())
+    finally:
+        record("thread abandoned")
+
+
+async def succeeds():
+    pass
+
+
+def synchronous():
+    pass
+
+
+async def fails():
+    raise ValueError("refused")
+
+
+async def catches():
+    record("caught")
+
+
+async def takes_steps(job: Job):
+    await job.astep("first", list, undo=lambda: record("undone"))
+    await job.acall("second", "fails")
+
+
+async def waiting_hook(info, error):
+    record("hook")
+    await wait_for_gate()
+
+
+async def failing_hook(info, error):
+    record(f"hook {next(hook_calls)}")
+    raise ValueError("refused")
+
+
+def synchronous_hook(info, error):
+    asyncio.run(asyncio.sleep(0))  # would raise on the event loop
+    record("synchronous hook")
+
+
+def record_event(event):
+    record(f"{event.name} {(event.job or event.data['info']).id}")
+
+
+async def wait_if_asked(event):
+    if (event.job or event.data["info"]).payload == {"waiting_listener": event.name}:
+        record(f"waiting in {event.name}")
+        await wait_for_gate()
+
+
+worker = Worker(
+    Queue(), async_concurrency=10, tries=1, backoff=0, timeout=0, unknown_handler_timeout=0
+)
+for function in holds, holds_thread, succeeds, synchronous, fails, catches, takes_steps:
+    worker.register(task(function.__name__)(function))
+for hook in waiting_hook, failing_hook, synchronous_hook:
+    worker.register(task(f"has_{hook.__name__}", failed=hook)(fails))
+for name in "job.processed", "job.failed":
+    worker.on(name, record_event)
+for name in "job.exception", "job.retrying", "job.timed_out", "job.failed":
+    worker.on(name, wait_if_asked)
+sys.exit(console.run(sys.argv, worker))

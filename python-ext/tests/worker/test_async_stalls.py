@@ -1,0 +1,171 @@
+# SPDX-License-Identifier: MIT
+"""Rule G12: whatever happens to other jobs, an async job does not wait beside a free place.
+
+Each test runs beside jobs that stay open until it ends, so the worker's only child is never empty.
+Anything that waits for an empty child therefore waits forever. The handlers are in
+concurrent_worker.py.
+"""
+import os
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from conftest import HANG_SECONDS, wait_for
+from stores import STORES, fresh_store
+
+HELD_JOBS = 3
+FURTHER_JOBS = 30  # more than the worker has places
+
+
+class BusyWorker:
+    def __init__(self, queue, directory):
+        self.queue = queue
+        self.ledger = directory / "ledger"
+        self.ledger.touch()
+
+    def has_recorded(self, line):
+        return line in self.ledger.read_text().splitlines()
+
+    def expect(self, line):
+        wait_for(lambda: self.has_recorded(line), line)
+
+    def start_job(self, name):
+        id = self.queue.push(name)
+        self.expect(f"started {id}")
+        return id
+
+    def finish_further_jobs(self):
+        for id in self.queue.push_many([("succeeds", None)] * FURTHER_JOBS):
+            self.expect(f"job.processed {id}")
+
+
+@pytest.fixture(
+    params=[pytest.param(s, marks=() if s == "sqlite" else pytest.mark.slow) for s in STORES]
+)
+def dsn(request, directory):
+    yield from fresh_store(request.param, directory)
+
+
+@pytest.fixture
+def worker(request, queue, dsn, directory):
+    """The optional parameter is a list of options for the `work` command."""
+    worker = BusyWorker(queue, directory)
+    program = Path(__file__).with_name("concurrent_worker.py")
+    command = [sys.executable, program, "work", *getattr(request, "param", [])]
+    process = subprocess.Popen(command, cwd=directory, env=os.environ | {"JOBQUEUE_DSN": dsn})
+    try:
+        held = [worker.start_job("holds") for _ in range(HELD_JOBS)]
+        yield worker
+        (directory / "gate").touch()
+        for id in held:  # each has only one try
+            worker.expect(f"job.processed {id}")
+        process.terminate()
+        assert process.wait(HANG_SECONDS) == 0
+    finally:
+        process.kill()
+        process.wait()
+
+
+@pytest.mark.parametrize(
+    "name, payload, options, reason",
+    [
+        ("fails", None, {}, "attempts_exhausted"),
+        ("fails", None, {"tries": 3}, "attempts_exhausted"),
+        ("holds", None, {"timeout": 0.1}, "timed_out"),
+        ("succeeds", "no arguments", {}, "undecodable"),
+        ("succeeds", None, {"version": 2}, "unsupported_version"),
+    ],
+)
+def test_dead_job(worker, queue, name, payload, options, reason):
+    id = queue.push(name, payload, **options)
+    worker.expect(f"job.failed {id}")
+    assert queue.find(id).reason == reason
+    worker.finish_further_jobs()
+
+
+def test_job_without_a_handler(worker, queue):
+    id = queue.push("unknown")
+    wait_for(lambda: queue.find(id).state == "dead", "the dead job")
+    worker.finish_further_jobs()
+
+
+def test_cancelled_running_job(worker, queue):
+    id = worker.start_job("holds")
+    queue.cancel(id, hard=True)
+    worker.expect(f"job.failed {id}")
+    worker.finish_further_jobs()
+
+
+@pytest.mark.parametrize("delay", [0, 3600])
+def test_cancelled_job_of_a_synchronous_handler(worker, queue, delay):
+    id = queue.push("synchronous", delay=delay)
+    if delay == 0:
+        wait_for(lambda: queue.stats("default").reserved > HELD_JOBS, "the child to be drained")
+    queue.cancel(id)
+    worker.expect(f"job.failed {id}")
+    worker.finish_further_jobs()
+
+
+@pytest.mark.parametrize("kind", ["batch", "chain"])
+def test_flow_with_a_dead_member(worker, queue, kind):
+    members = ["succeeds", "fails", "succeeds"]
+    getattr(queue, kind)(members, on_failure="cancel", catch="catches")
+    worker.expect("caught")
+    for info in queue.jobs(state="dead", name="fails"):
+        worker.expect(f"job.failed {info.id}")
+    worker.finish_further_jobs()
+
+
+def test_job_that_is_undone_after_its_child_job_failed(worker, queue):
+    id = queue.push("takes_steps")
+    worker.expect("undone")
+    worker.expect(f"job.failed {id}")
+    worker.finish_further_jobs()
+
+
+def test_async_hook_that_waits(worker, queue):
+    queue.push("has_waiting_hook")
+    worker.expect("hook")
+    worker.finish_further_jobs()
+
+
+def test_async_hook_that_is_retried(worker, queue):
+    queue.push("has_failing_hook")
+    worker.expect("hook 2")
+    worker.finish_further_jobs()
+
+
+@pytest.mark.parametrize("event", ["job.exception", "job.retrying", "job.timed_out", "job.failed"])
+def test_async_listener_that_waits(worker, queue, event):
+    queue.push("holds", {"waiting_listener": event}, timeout=0.1, tries=2)
+    worker.expect(f"waiting in {event}")
+    worker.finish_further_jobs()
+
+
+def test_timeout_that_replaces_the_child(worker, queue):
+    queue.push("holds_thread", timeout=0.1)
+    worker.expect("thread abandoned")
+    worker.finish_further_jobs()
+
+
+@pytest.mark.parametrize("worker", [["--recycle-jobs=5"], ["--prefetch=50"]], indirect=True)
+def test_many_dead_jobs(worker, queue):
+    ids = queue.push_many([("fails", None)] * FURTHER_JOBS)
+    worker.finish_further_jobs()
+    for id in ids:
+        worker.expect(f"job.failed {id}")
+
+
+@pytest.mark.parametrize("worker", [["--processes=2"]], indirect=True)
+def test_synchronous_hook_drains_only_one_child(worker, queue, directory):
+    while len(set(re.findall(r"child \d+", worker.ledger.read_text()))) < 2:
+        worker.start_job("holds")
+    id = queue.push("has_synchronous_hook")
+    wait_for(lambda: queue.find(id).state == "dead", "the dead job")
+    worker.finish_further_jobs()
+    assert not worker.has_recorded("synchronous hook")
+    (directory / "gate").touch()
+    worker.expect("synchronous hook")
