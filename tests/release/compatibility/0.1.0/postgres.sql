@@ -250,6 +250,7 @@ BEGIN
             SET
                 admission = batch.flags,
                 rank = job.rank & ~1,
+                due_since = coalesce(nullif(job.due_since, 0), job.available_at),
                 available_at = now_ms
             WHERE job.seq = ANY (batch.seqs)
             RETURNING
@@ -1342,7 +1343,7 @@ BEGIN
     END IF;
 END $$;
 
-CREATE FUNCTION jobqueue.jobqueue_exchange(worker_id text, lease_ms bigint, done_seqs bigint[], done_nonces bigint[], done_results bytea[], settlement_numbers bigint[], errors bytea[], history_entries bytea[], results bytea[], group_names bytea[], new_headers bytea[], new_bodies bytea[], hook_numbers bigint[], hook_strings bytea[], queues text[], epochs bigint[], scan_modes smallint[], marks_at bigint[], marks_seq bigint[], max_jobs bigint, max_rescued bigint, max_bytes bigint, new_nonce bigint, due_mark bigint, listener_key bigint, deregister boolean, wakeups text[], running_seqs bigint[], running_nonces bigint[], skip_locked boolean DEFAULT false) RETURNS TABLE(summary bigint[], queue_index integer, rank smallint, available_at bigint, seq bigint, id text, name text, version integer, unique_key bytea, deliveries bigint, failures bigint, crashes bigint, releases bigint, stalls bigint, snoozes bigint, snoozed_since bigint, snoozed_for bigint, fence bigint, enqueued_at bigint, deadline_base bigint, suspensions bigint, rescued boolean, cancel smallint, header bytea, body bytea, group_name bytea, admission smallint, journaled boolean, tracked boolean, dedup_ms bigint, has_attachments boolean)
+CREATE FUNCTION jobqueue.jobqueue_exchange(worker_id text, lease_ms bigint, done_seqs bigint[], done_nonces bigint[], done_results bytea[], settlement_numbers bigint[], errors bytea[], history_entries bytea[], results bytea[], group_names bytea[], new_headers bytea[], new_bodies bytea[], hook_numbers bigint[], hook_strings bytea[], queues text[], epochs bigint[], scan_modes smallint[], marks_at bigint[], marks_seq bigint[], max_jobs bigint, max_rescued bigint, max_bytes bigint, new_nonce bigint, due_mark bigint, listener_key bigint, deregister boolean, wakeups text[], running_seqs bigint[], running_nonces bigint[], skip_locked boolean DEFAULT false) RETURNS TABLE(summary bigint[], queue_index integer, rank smallint, available_at bigint, seq bigint, id text, name text, version integer, unique_key bytea, deliveries bigint, failures bigint, crashes bigint, releases bigint, stalls bigint, snoozes bigint, snoozed_since bigint, snoozed_for bigint, due_since bigint, fence bigint, enqueued_at bigint, deadline_base bigint, suspensions bigint, rescued boolean, cancel smallint, header bytea, body bytea, group_name bytea, admission smallint, journaled boolean, tracked boolean, dedup_ms bigint, has_attachments boolean)
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off'
@@ -1577,6 +1578,7 @@ BEGIN
         job.snoozes,
         job.snoozed_since,
         job.snoozed_for,
+        job.due_since,
         "jobqueue".jobqueue_increment(job.fence) AS fence,
         job.enqueued_at,
         job.deadline_base,
@@ -2033,7 +2035,7 @@ CREATE FUNCTION jobqueue.jobqueue_items_of_jobs(items anyarray, seqs bigint[], w
     SELECT ARRAY(SELECT items[array_position(seqs, seq)] FROM unnest(wanted) seq)
 $$;
 
-CREATE FUNCTION jobqueue.jobqueue_job_info(seqs bigint[], ranks integer[], times bigint[], keys_only boolean, omits_large boolean, now_ms bigint) RETURNS TABLE(queue text, state integer, rank smallint, available_at bigint, id text, name text, version integer, unique_key bytea, deliveries bigint, failures bigint, crashes bigint, releases bigint, stalls bigint, snoozes bigint, snoozed_since bigint, snoozed_for bigint, fence bigint, enqueued_at bigint, deadline_base bigint, suspensions bigint, died_at bigint, reason smallint, rescued boolean, reserved_by text, reserved_until bigint, cancel smallint, header bytea, body bytea, error bytea, history bytea[], result bytea, keep_until bigint, group_name bytea, admission smallint, journaled boolean, tracked boolean, dedup_ms bigint, unique_role integer, goes_first boolean, has_attachments boolean, awaited bytea, job_seq bigint, omitted_bytes integer, key_rank integer, key_time bigint, key_seq bigint)
+CREATE FUNCTION jobqueue.jobqueue_job_info(seqs bigint[], ranks integer[], times bigint[], keys_only boolean, omits_large boolean, now_ms bigint) RETURNS TABLE(queue text, state integer, rank smallint, available_at bigint, id text, name text, version integer, unique_key bytea, deliveries bigint, failures bigint, crashes bigint, releases bigint, stalls bigint, snoozes bigint, snoozed_since bigint, snoozed_for bigint, due_since bigint, fence bigint, enqueued_at bigint, deadline_base bigint, suspensions bigint, died_at bigint, reason smallint, rescued boolean, reserved_by text, reserved_until bigint, cancel smallint, header bytea, body bytea, error bytea, history bytea[], result bytea, keep_until bigint, group_name bytea, admission smallint, journaled boolean, tracked boolean, dedup_ms bigint, unique_role integer, goes_first boolean, has_attachments boolean, awaited bytea, job_seq bigint, omitted_bytes integer, key_rank integer, key_time bigint, key_seq bigint)
     LANGUAGE plpgsql STABLE ROWS 1
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off'
@@ -2065,6 +2067,7 @@ BEGIN
         j.snoozes,
         j.snoozed_since,
         j.snoozed_for,
+        j.due_since,
         CASE WHEN reservation.worker IS NULL THEN j.fence ELSE "jobqueue".jobqueue_increment(j.fence) END AS fence,
         j.enqueued_at,
         coalesce(j.deadline_base, j.enqueued_at) AS deadline_base,
@@ -3245,6 +3248,7 @@ BEGIN
         suspensions = NULL,
         snoozed_since = NULL,
         snoozed_for = NULL,
+        due_since = NULL,
         awaited = NULL
     WHERE seq = job_seq
     RETURNING id, queue, available_at, predecessor, group_name, has_attachments INTO job;
@@ -3261,7 +3265,7 @@ BEGIN
     RETURN job.id;
 END $$;
 
-CREATE FUNCTION jobqueue.jobqueue_peek(queue_name text, lanes bytea[], limits bigint[], below_priority bigint, with_bodies boolean) RETURNS TABLE(range_index bigint, id text, name text, header bytea, lane bytea, admission smallint, was_attempted boolean, enqueued_at bigint, goes_first boolean, rank integer, available_at bigint, seq bigint, body bytea)
+CREATE FUNCTION jobqueue.jobqueue_peek(queue_name text, lanes bytea[], limits bigint[], below_priority bigint, with_bodies boolean) RETURNS TABLE(range_index bigint, id text, name text, header bytea, lane bytea, admission smallint, was_attempted boolean, enqueued_at bigint, due_since bigint, goes_first boolean, rank integer, available_at bigint, seq bigint, body bytea)
     LANGUAGE plpgsql STABLE
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off'
@@ -3340,7 +3344,7 @@ BEGIN
         ) AS head;
 END $$;
 
-CREATE FUNCTION jobqueue.jobqueue_peeked_job(job_seq bigint) RETURNS TABLE(id text, name text, header bytea, lane bytea, admission smallint, was_attempted boolean, enqueued_at bigint)
+CREATE FUNCTION jobqueue.jobqueue_peeked_job(job_seq bigint) RETURNS TABLE(id text, name text, header bytea, lane bytea, admission smallint, was_attempted boolean, enqueued_at bigint, due_since bigint)
     LANGUAGE sql STABLE
     AS $$
     SELECT
@@ -3350,7 +3354,8 @@ CREATE FUNCTION jobqueue.jobqueue_peeked_job(job_seq bigint) RETURNS TABLE(id te
         job.group_name AS lane,
         job.admission,
         greatest(job.failures, job.crashes, job.releases, job.suspensions) > 0 AS was_attempted,
-        job.enqueued_at
+        job.enqueued_at,
+        job.due_since
     FROM "jobqueue".jobqueue_job AS job
     WHERE job.seq = job_seq
     OFFSET 0
@@ -4912,6 +4917,7 @@ BEGIN
         suspensions = NULL,
         snoozed_since = NULL,
         snoozed_for = NULL,
+        due_since = NULL,
         awaited = NULL
     WHERE seq = job_seq
     RETURNING queue, rank, length(body) AS size, group_name, has_attachments INTO job;
@@ -5145,7 +5151,7 @@ BEGIN
     RETURN settled;
 END $$;
 
-CREATE FUNCTION jobqueue.jobqueue_settle_dead(queue_name text, seqs bigint[], adds_detail boolean, now_ms bigint, keep_ms bigint, dead_reason bigint, new_failures bigint, new_crashes bigint, new_releases bigint, new_stalls bigint, new_snoozes bigint, new_suspensions bigint, new_snoozed_since bigint, new_snoozed_for bigint, OUT settled bigint[], OUT ids text[], OUT successors bigint[]) RETURNS record
+CREATE FUNCTION jobqueue.jobqueue_settle_dead(queue_name text, seqs bigint[], adds_detail boolean, now_ms bigint, keep_ms bigint, dead_reason bigint, new_failures bigint, new_crashes bigint, new_releases bigint, new_stalls bigint, new_snoozes bigint, new_suspensions bigint, new_snoozed_since bigint, new_snoozed_for bigint, new_due_since bigint, OUT settled bigint[], OUT ids text[], OUT successors bigint[]) RETURNS record
     LANGUAGE plpgsql
     AS $$
 DECLARE
@@ -5171,6 +5177,7 @@ BEGIN
             suspensions = new_suspensions,
             snoozed_since = new_snoozed_since,
             snoozed_for = new_snoozed_for,
+            due_since = new_due_since,
             deliveries = "jobqueue".jobqueue_increment(deliveries),
             fence = "jobqueue".jobqueue_increment(fence),
             has_detail = has_detail OR adds_detail
@@ -5211,13 +5218,13 @@ DECLARE
     requeued bigint[];
 BEGIN
     FOR i IN 1 .. settlement_count LOOP
-        base := (i - 1) * 18 + 1;
+        base := (i - 1) * 19 + 1;
         series_seqs := series_seqs || numbers[base + 0];
         series_delays := series_delays || numbers[base + 4];
         series_errors := series_errors || errors[i];
         series_history := series_history || history_entries[i];
         series_results := series_results || results[i];
-        CONTINUE WHEN numbers[base + 17] = 0;
+        CONTINUE WHEN numbers[base + 18] = 0;
 
         job_nonce := numbers[base + 1];
         op := numbers[base + 2];
@@ -5243,7 +5250,8 @@ BEGIN
                 new_suspensions => numbers[base + 13],
                 awaits => numbers[base + 14] <> 0,
                 new_snoozed_for => numbers[base + 15],
-                new_rank => numbers[base + 16],
+                new_due_since => numbers[base + 16],
+                new_rank => numbers[base + 17],
                 new_header => new_headers[i],
                 new_body => new_bodies[i],
                 new_group => group_names[i],
@@ -5318,7 +5326,7 @@ BEGIN
     RETURN settled;
 END $$;
 
-CREATE FUNCTION jobqueue.jobqueue_settle_retry(queue_name text, seqs bigint[], adds_detail boolean, now_ms bigint, delays_ms bigint[], awaits boolean, new_failures bigint, new_crashes bigint, new_releases bigint, new_stalls bigint, new_snoozes bigint, new_suspensions bigint, new_snoozed_since bigint, new_snoozed_for bigint) RETURNS bigint[]
+CREATE FUNCTION jobqueue.jobqueue_settle_retry(queue_name text, seqs bigint[], adds_detail boolean, now_ms bigint, delays_ms bigint[], awaits boolean, new_failures bigint, new_crashes bigint, new_releases bigint, new_stalls bigint, new_snoozes bigint, new_suspensions bigint, new_snoozed_since bigint, new_snoozed_for bigint, new_due_since bigint) RETURNS bigint[]
     LANGUAGE plpgsql
     AS $$
 DECLARE
@@ -5348,6 +5356,7 @@ BEGIN
             suspensions = new_suspensions,
             snoozed_since = new_snoozed_since,
             snoozed_for = new_snoozed_for,
+            due_since = new_due_since,
             deliveries = "jobqueue".jobqueue_increment(deliveries),
             fence = "jobqueue".jobqueue_increment(fence),
             has_detail = has_detail OR adds_detail
@@ -5392,7 +5401,7 @@ BEGIN
     RETURN changed.seqs;
 END $$;
 
-CREATE FUNCTION jobqueue.jobqueue_settle_series(worker_key integer, now_ms bigint, seqs bigint[], job_nonce bigint, op bigint, keep_ms bigint DEFAULT 0, drop_body boolean DEFAULT false, history_entries bytea[] DEFAULT NULL::bytea[], results bytea[] DEFAULT NULL::bytea[], errors bytea[] DEFAULT NULL::bytea[], dead_reason bigint DEFAULT NULL::bigint, delays_ms bigint[] DEFAULT NULL::bigint[], new_failures bigint DEFAULT NULL::bigint, new_crashes bigint DEFAULT NULL::bigint, new_releases bigint DEFAULT NULL::bigint, new_stalls bigint DEFAULT NULL::bigint, new_snoozes bigint DEFAULT NULL::bigint, new_suspensions bigint DEFAULT NULL::bigint, new_snoozed_since bigint DEFAULT NULL::bigint, new_snoozed_for bigint DEFAULT NULL::bigint, new_group bytea DEFAULT NULL::bytea, awaits boolean DEFAULT false, new_header bytea DEFAULT NULL::bytea, new_body bytea DEFAULT NULL::bytea, new_rank bigint DEFAULT NULL::bigint) RETURNS bigint[]
+CREATE FUNCTION jobqueue.jobqueue_settle_series(worker_key integer, now_ms bigint, seqs bigint[], job_nonce bigint, op bigint, keep_ms bigint DEFAULT 0, drop_body boolean DEFAULT false, history_entries bytea[] DEFAULT NULL::bytea[], results bytea[] DEFAULT NULL::bytea[], errors bytea[] DEFAULT NULL::bytea[], dead_reason bigint DEFAULT NULL::bigint, delays_ms bigint[] DEFAULT NULL::bigint[], new_failures bigint DEFAULT NULL::bigint, new_crashes bigint DEFAULT NULL::bigint, new_releases bigint DEFAULT NULL::bigint, new_stalls bigint DEFAULT NULL::bigint, new_snoozes bigint DEFAULT NULL::bigint, new_suspensions bigint DEFAULT NULL::bigint, new_snoozed_since bigint DEFAULT NULL::bigint, new_snoozed_for bigint DEFAULT NULL::bigint, new_due_since bigint DEFAULT NULL::bigint, new_group bytea DEFAULT NULL::bytea, awaits boolean DEFAULT false, new_header bytea DEFAULT NULL::bytea, new_body bytea DEFAULT NULL::bytea, new_rank bigint DEFAULT NULL::bigint) RETURNS bigint[]
     LANGUAGE plpgsql
     AS $$
 DECLARE
@@ -5442,7 +5451,7 @@ BEGIN
     WHEN 3 THEN
         ended := "jobqueue".jobqueue_settle_dead(queue_name, seqs, adds_detail, now_ms, keep_ms, dead_reason,
             new_failures, new_crashes, new_releases, new_stalls, new_snoozes, new_suspensions,
-            new_snoozed_since, new_snoozed_for);
+            new_snoozed_since, new_snoozed_for, new_due_since);
         settled := ended.settled;
 
     WHEN 1 THEN
@@ -5451,7 +5460,7 @@ BEGIN
         END IF;
         settled := "jobqueue".jobqueue_settle_retry(queue_name, seqs, adds_detail, now_ms, delays_ms, awaits,
             new_failures, new_crashes, new_releases, new_stalls, new_snoozes, new_suspensions,
-            new_snoozed_since, new_snoozed_for);
+            new_snoozed_since, new_snoozed_for, new_due_since);
 
     WHEN 2 THEN
         settled := "jobqueue".jobqueue_settle_requeue(queue_name, seqs, adds_detail, now_ms);
@@ -5895,6 +5904,7 @@ CREATE TABLE jobqueue.jobqueue_job (
     snoozed_since bigint,
     snoozed_for bigint,
     suspensions bigint,
+    due_since bigint,
     fence bigint,
     died_at bigint,
     dedup_ms bigint,
@@ -6099,77 +6109,76 @@ ALTER TABLE jobqueue.jobqueue_worker ALTER COLUMN key ADD GENERATED BY DEFAULT A
 );
 
 COPY jobqueue.jobqueue_activity (kind, at, weight, sum1, sum2, sum3, sum4, peak, queue, label, data) FROM stdin;
-3	1433117400000	1	59445	3230000	13	8	0	default	\\x00	\\x
+3	1433117400000	1	28027	1699000	13	8	0	default	\\x00	\\x
 3	1433117400000	1	2	0	0	0	0	default	\\x01	\\x
-3	1433117400000	1	0	10	0	0	0	default	\\x02	\\x
-3	1433117400000	1	1	3	1	0	0	default	\\x03	\\x
-3	1433117400000	1	0	0	0	1	0	default	\\x08	\\x
-3	1433117400000	1	0	1	1	1	0	default	\\x09	\\x
-3	1433117400000	1	0	5	6	0	0	default	\\x0a	\\x
-3	1433117400000	1	545	109000	2	2	0	limited	\\x00	\\x
-3	1433117400000	1	0	2	0	0	0	limited	\\x02	\\x
-3	1433117400000	1	0	0	0	2	0	limited	\\x09	\\x
-0	1433117400760	13	8	0	0	0	0	default	\\x0b85d6f44523d7	\\x010001000000efb8d0e3da29e7bad0e3da29e101c3030100c303ec8e020804646f6e65046e6f746500000b81a130a7747261636b6564186578616d706c653a3438313a623861643336613236363735010001000000fbb8d0e3da29f6bad0e3da29ed01e1020080b89929e102ec8e02050a6964656d706f74656e74046e6f746500000881a130a46f6e6365186578616d706c653a3438313a623861643336613236363735010001000000aab9d0e3da29dcbbd0e3da29ab02e5020000e502ec8e02082430313464616337342d316339382d373464662d623464302d643935373832623265386535046e6f746539016d81a16692d929666c6f777e30313464616337342d316339382d373464662d623464302d643935373832623265386534a764656661756c74000b81a130a7636861696e2030186578616d706c653a3438313a623861643336613236363735010001000000b4b9d0e3da2995bcd0e3da29d802a9020000a902ec8e02082430313464616337342d316362302d373732642d626663312d643935376266333936616566046e6f746539016d81a16692d929666c6f777e30313464616337342d316362302d373732642d626663312d643935376266333936616565a764656661756c74000b81a130a762617463682030186578616d706c653a3438313a623861643336613236363735010001000000c4b9d0e3da29b5bcd0e3da29eb02940200009402ec8e020b2430313464616337342d316363312d373163312d613633372d643935373863616262366532046e6f74653e016d81a16693d929666c6f777e30313464616337342d316363312d373163312d613633372d643935373863616262366531a764656661756c74a46c656674000e81a130aa6772617068206c656674186578616d706c653a3438313a623861643336613236363735010001000000adbcd0e3da29ebbcd0e3da293cf0010000f001ec8e020f2430313464616337342d316362302d373732642d626663312d6439353762663339366165300863616c6c6261636b39016d81a16692d929666c6f777e30313464616337342d316362302d373732642d626663312d643935376266333936616565a764656661756c74001281a130ae6361746368206f66206261746368186578616d706c653a3438313a623861643336613236363735010001000000dcbcd0e3da29ffbcd0e3da291aaa020000aa02ec8e020c2430313464616337342d316535322d373632642d393031662d643935373733653936396330046e6f746539016d81a16692d929666c6f777e30313464616337342d316535322d373632642d393031662d643935373733653936396266a764656661756c74000f81a130ab6669727374206368696c64186578616d706c653a3438313a623861643336613236363735010001000000a9bdd0e3da29b8bdd0e3da290cfe010000fe01ec8e020f2430313464616337342d316561362d373430642d626139352d643935373933616462386231046e6f746539016d81a16692d929666c6f777e30313464616337342d316561362d373430642d626139352d643935373933616462386230a764656661756c74001281a130ae66696e6973686564206368696c64186578616d706c653a3438313a623861643336613236363735
-0	1433117400789	5	2	0	0	0	0	limited	\\xcb49f10353969c	\\x010001000000d6b9d0e3da29c4bdd0e3da292e860200008602ec8e020a09726571756573742d31046e6f746500056170693a310d81a130a9726571756573742031186578616d706c653a3438313a623861643336613236363735010001000000d9b9d0e3da29d5bdd0e3da293f9b0200009b02ec8e020a09726571756573742d32046e6f746500056170693a310d81a130a9726571756573742032186578616d706c653a3438313a623861643336613236363735
-1	1433117400000	1	0	0	1	5765	5765	default	\\x617070726f76616c	\\x
-1	1433117400000	1	1	0	1	240	240	default	\\x63616c6c6261636b	\\x
-1	1433117400000	1	0	2	2	1169	701	default	\\x6661696c5f6669727374	\\x
-1	1433117400000	1	7	0	7	2286	451	default	\\x6e6f7465	\\x
-1	1433117400000	1	0	0	3	41956	18299	default	\\x6f72646572	\\x
-1	1433117400000	1	0	0	1	8029	8029	default	\\x72656d696e646572	\\x
-1	1433117400000	1	2	0	2	545	283	limited	\\x6e6f7465	\\x
-4	1433117400000	1	1	2387	0	0	34668	default	\\x617070726f76616c	\\x
-4	1433117400000	1	1	240	0	0	34668	default	\\x63616c6c6261636b	\\x
-4	1433117400000	1	2	1169	0	0	34668	default	\\x6661696c5f6669727374	\\x
-4	1433117400000	1	7	2286	0	0	34668	default	\\x6e6f7465	\\x
-4	1433117400000	1	3	8802	0	0	34668	default	\\x6f72646572	\\x
-4	1433117400000	1	1	2150	0	0	34668	default	\\x72656d696e646572	\\x
-4	1433117400000	1	2	545	0	0	34668	limited	\\x6e6f7465	\\x
-5	1433116800000	1	10	2304	0	0	85799577	,all	\\x	\\x
-5	1433116800000	1	8	1664	0	0	85799577	default	\\x	\\x
-5	1433116800000	1	2	640	0	0	85799228	limited	\\x	\\x
-6	1433117400000	1	0	2	2	1169	1433117400611	default	\\x6661696c5f6669727374	\\x30313464616337342d316362302d373732642d626663312d6439353762663339366166300056616c75654572726f72
+3	1433117400000	1	0	0	10	0	0	default	\\x02	\\x
+3	1433117400000	1	2	2	1	0	0	default	\\x03	\\x
+3	1433117400000	1	1	0	2	1	0	default	\\x09	\\x
+3	1433117400000	1	1	0	10	0	0	default	\\x0a	\\x
+3	1433117400000	1	530	447000	2	2	0	limited	\\x00	\\x
+3	1433117400000	1	0	0	2	0	0	limited	\\x02	\\x
+3	1433117400000	1	0	0	2	0	0	limited	\\x0a	\\x
+0	1433117400432	13	8	0	0	0	0	default	\\x963a8c301994b6	\\x010001000000d5b8d0e3da29e6b9d0e3da298501ba020100ba02a88f020804646f6e65046e6f746500000b81a130a7747261636b65641a6578616d706c653a31323437303a363738666161653361306632010001000000dab8d0e3da29eeb9d0e3da298d01fd010080b89929fd01a88f02050a6964656d706f74656e74046e6f746500000881a130a46f6e63651a6578616d706c653a31323437303a363738666161653361306632010001000000f6b8d0e3da2999bad0e3da29a201e9010000e901a89002082430313464616337342d316336382d373631332d626266352d643935376630353261386662046e6f746539016d81a16692d929666c6f777e30313464616337342d316336382d373631332d626266352d643935376630353261386661a764656661756c74000b81a130a7636861696e20301a6578616d706c653a31323437303a36373866616165336130663201000100000080b9d0e3da29aabad0e3da29a701ea010000ea01a89002082430313464616337342d316337642d373534622d383038652d643935376633356532376533046e6f746539016d81a16692d929666c6f777e30313464616337342d316337642d373534622d383038652d643935376633356532376532a764656661756c74000b81a130a7626174636820301a6578616d706c653a31323437303a3637386661616533613066320100010000008db9d0e3da29b6bad0e3da29a601d9010000d901a890020b2430313464616337342d316338622d373361642d626638612d643935373438326532653666046e6f74653e016d81a16693d929666c6f777e30313464616337342d316338622d373361642d626638612d643935373438326532653665a764656661756c74a46c656674000e81a130aa6772617068206c6566741a6578616d706c653a31323437303a363738666161653361306632010001000000b4bad0e3da29c8bad0e3da2912bd010000bd01a890020f2430313464616337342d316337642d373534622d383038652d6439353766333565323764340863616c6c6261636b39016d81a16692d929666c6f777e30313464616337342d316337642d373534622d383038652d643935376633356532376532a764656661756c74001281a130ae6361746368206f662062617463681a6578616d706c653a31323437303a363738666161653361306632010001000000c1bad0e3da29cdbad0e3da290bd3010000d301a890020c2430313464616337342d316433662d373031342d626163342d643935373461656161366238046e6f746539016d81a16692d929666c6f777e30313464616337342d316433662d373031342d626163342d643935373461656161366237a764656661756c74000f81a130ab6669727374206368696c641a6578616d706c653a31323437303a363738666161653361306632010001000000e6bad0e3da29f0bad0e3da2909f1010000f101a890020f2430313464616337342d316436342d373030652d613733342d643935373232376535336466046e6f746539016d81a16692d929666c6f777e30313464616337342d316436342d373030652d613733342d643935373232376535336465a764656661756c74001281a130ae66696e6973686564206368696c641a6578616d706c653a31323437303a363738666161653361306632
+0	1433117400447	5	2	0	0	0	0	limited	\\x985dee518e84d9	\\x01000100000099b9d0e3da29f8bad0e3da29dd01b6020000b602a890020a09726571756573742d31046e6f746500056170693a310d81a130a97265717565737420311a6578616d706c653a31323437303a3637386661616533613066320100010000009cb9d0e3da29ffbad0e3da29e201dc010000dc01a890020a09726571756573742d32046e6f746500056170693a310d81a130a97265717565737420321a6578616d706c653a31323437303a363738666161653361306632
+1	1433117400000	1	0	0	1	2984	2984	default	\\x617070726f76616c	\\x
+1	1433117400000	1	1	0	1	189	189	default	\\x63616c6c6261636b	\\x
+1	1433117400000	1	0	2	2	853	442	default	\\x6661696c5f6669727374	\\x
+1	1433117400000	1	7	0	7	1703	314	default	\\x6e6f7465	\\x
+1	1433117400000	1	0	0	3	20209	9784	default	\\x6f72646572	\\x
+1	1433117400000	1	0	0	1	2089	2089	default	\\x72656d696e646572	\\x
+1	1433117400000	1	2	0	2	530	310	limited	\\x6e6f7465	\\x
+4	1433117400000	1	1	1369	0	0	34856	default	\\x617070726f76616c	\\x
+4	1433117400000	1	1	189	0	0	34856	default	\\x63616c6c6261636b	\\x
+4	1433117400000	1	2	853	0	0	34856	default	\\x6661696c5f6669727374	\\x
+4	1433117400000	1	7	1703	0	0	34856	default	\\x6e6f7465	\\x
+4	1433117400000	1	3	5533	0	0	34856	default	\\x6f72646572	\\x
+4	1433117400000	1	1	1092	0	0	34856	default	\\x72656d696e646572	\\x
+4	1433117400000	1	2	530	0	0	34856	limited	\\x6e6f7465	\\x
+5	1433116800000	1	10	2304	0	0	85799706	,all	\\x	\\x
+5	1433116800000	1	8	1664	0	0	85799706	default	\\x	\\x
+5	1433116800000	1	2	640	0	0	85799560	limited	\\x	\\x
+6	1433117400000	1	0	2	2	853	1433117400366	default	\\x6661696c5f6669727374	\\x30313464616337342d316337642d373534622d383038652d6439353766333565323765340056616c75654572726f72
 5	1433116800000	1	0	0	0	0	0	,all	\\x627564676574	\\x6f3333353534343332
-3	1433117400000	1	6534	32000	1	0	0	php	\\x00	\\x
-3	1433117400000	1	0	0	1	0	0	php	\\x02	\\x
-3	1433117400000	1	1	0	0	0	0	php	\\x03	\\x
-3	1433117400000	1	0	1	0	0	0	php	\\x08	\\x
-3	1433117400000	1	0	0	1	0	0	php	\\x09	\\x
-1	1433117400000	1	0	0	2	6534	4965	php	\\x696e766f696365	\\x
-4	1433117400000	1	2	1250	0	0	34668	php	\\x696e766f696365	\\x
+3	1433117400000	1	6388	33000	1	0	0	php	\\x00	\\x
+3	1433117400000	1	0	0	0	1	0	php	\\x02	\\x
+3	1433117400000	1	0	1	0	0	0	php	\\x03	\\x
+3	1433117400000	1	0	0	1	0	0	php	\\x08	\\x
+3	1433117400000	1	0	0	0	1	0	php	\\x09	\\x
+1	1433117400000	1	0	0	2	6388	4758	php	\\x696e766f696365	\\x
+4	1433117400000	1	2	1208	0	0	34856	php	\\x696e766f696365	\\x
 \.
 
 COPY jobqueue.jobqueue_attachment (seq, queue, key, value) FROM stdin;
-4	default	\\x676561726c79000000000000000000	\\x040100000000000000000000014dac741c920000000000000000000000000000000000000000000000001681a473656e74af6265666f7265207468652077616974ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000013c2989cba63d8e84
+4	default	\\x676561726c79000000000000000000	\\x040100000000000000000000014dac741c630000000000000000000000000000000000000000000000001681a473656e74af6265666f7265207468652077616974ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000016ed12ef92e2d0657
 4	default	\\x612a000000000000000000	\\x31
 5	default	\\x612a000000000000000000	\\x31
-5	default	\\x736472616674000000000000000000	\\x000100000000001000000000014dac741dad0000014dac741dad0000000000000000000000000000000008c406ff6472616674ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000014538ee97e16d6eaf
-5	default	\\x73766f7465000000000000000000	\\x020100000000001000010000014dac741dae0000014dac741dae0000000000000000000000000000000004a3416461ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff000000000000000000000000000000000192699769ef7104ad
+5	default	\\x736472616674000000000000000000	\\x000100000000001000000000014dac741d0a0000014dac741d0a0000000000000000000000000000000008c406ff6472616674ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001e82adaf07d977eaf
+5	default	\\x73766f7465000000000000000000	\\x020100000000001000010000014dac741d0a0000014dac741d0a0000000000000000000000000000000004a3416461ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001a271def4000213d5
 5	default	\\x67766f7465000000000000000000	\\x75736564
-5	default	\\x73766f7465000000000000000001	\\x020400000000001000020000014dac741daf00000000000000000000014db19a79af00ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000017cf5d6a0307598b9
-6	default	\\x7373656e64000000000000000000	\\x000100000000001000000000014dac741dc70000014dac741dc7000000000000000000000000000000000ad7ffbc1d78803a7b8372ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000012a296b013cd4818a
-6	default	\\x737061757365000000000000000000	\\x010400000000001000010000014dac741dca00000000000000000000014dad4fd7ca00ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000017d23c4cce8813a56
-4	default	\\x7363617264000000000000000000	\\x000200000000001000000000014dac741d8e0000014dac741d91000000000000000000ffffffffffffffff0000000000000015666978747572655f6170702e4465636c696e65640000000000000000096e6f2066756e647300ffffffffffffffffffffffffffffffff0000000000000000000000000000000100000000000000427374657020226361726422206174202f6d6e742f74657374732f72656c656173652f636f6d7061746962696c6974792f666978747572655f6170702e70793a39340000000000000000cf54726163656261636b20286d6f737420726563656e742063616c6c206c617374293a0a202046696c6520222f6d6e742f74657374732f72656c656173652f636f6d7061746962696c6974792f666978747572655f6170702e7079222c206c696e652039342c20696e206465636c696e650a202020207261697365204465636c696e6564287265636f7264282273746570206f66206f726465723a2063617264222c20226e6f2066756e64732229290a666978747572655f6170702e4465636c696e65643a206e6f2066756e64730a00000000000000000001c00101b59de58274a80615
-4	default	\\x736974656d000000000000000000	\\x000100000000002000010000014dac741e4d0000014dac741e4f000000000000000000000000000000000101ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff000000000000000000000000000000000187f11261390ad868
-4	default	\\x736974656d000000000000000001	\\x000100000000002000020000014dac741e500000014dac741e50000000000000000000000000000000000102ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff000000000000000000000000000000000145ad754b572ac4ba
-4	default	\\x736669727374000000000000000000	\\x030100000000002000030000014dac741e520000014dac741ea5000000000000000000000000000000000fdc0001ab4649525354204348494c44ffffffffffffffffffffffffffffffff000000000000002a666c6f777e30313464616337342d316535322d373632642d393031662d643935373733653936396266000000000000000067000000000000000100000000811c9dc500000000000000000100ffffffffffffffff000000000000002530313464616337342d316535322d373632642d393031662d64393537373365393639633000ffffffffffffffffffffffffffffffff000000000000000c00000000000000000000000000000000013f2b538637d90d81
-4	default	\\x7372657374000000000000000000	\\x030400000000003000040000014dac741ea600000000000000000000000000000000000000000000000005dc0002c0c0ffffffffffffffffffffffffffffffff000000000000002a666c6f777e30313464616337342d316561362d373430642d626139352d6439353739336164623862300000000000000000b6000000000000000200000000811c9dc500000000000000000000ffffffffffffffff000000000000002530313464616337342d316561362d373430642d626139352d64393537393361646238623100ffffffffffffffffffffffffffffffff00000000000000010000ffffffffffffffff000000000000002530313464616337342d316561362d373430642d626139352d62666532393361646238623200ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000001c021dc90348fd62d
-4	default	\\x6d666c6f777e30313464616337342d316561362d373430642d626139352d643935373933616462386230000000000000000000	\\x
-23	php	\\x736e756d626572000000000000000000	\\x000100000000001000000000014dac741f460000014dac741f46000000000000000000000000000000000981a66e756d6265722affffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001680622045c326d6e
-23	php	\\x736d61696c000000000000000000	\\x000200000000001000010000014dac741f470000014dac741f48000000000000000000ffffffffffffffff000000000000001152756e74696d65457863657074696f6e0000000000000000136275737920696e2064656c6976657279203100ffffffffffffffffffffffffffffffff0000000000000000000000000000000100000000000000437374657020226d61696c22206174202f6d6e742f74657374732f72656c656173652f636f6d7061746962696c6974792f666978747572655f6170702e7068703a33370000000000000000f02330205b696e7465726e616c2066756e6374696f6e5d3a207b636c6f737572657d28290a2331202f6d6e742f74657374732f72656c656173652f636f6d7061746962696c6974792f666978747572655f6170702e706870283337293a204a6f6251756575655c4a6f622d3e7374657028290a2332205b696e7465726e616c2066756e6374696f6e5d3a207b636c6f737572657d28290a2333202f6d6e742f74657374732f72656c656173652f636f6d7061746962696c6974792f666978747572655f6170702e706870283437293a204a6f6251756575655c576f726b65722d3e72756e28290a2334207b6d61696e7d00000000000000000001000101c4b05df0aac03194
-23	php	\\x737061757365000000000000000000	\\x010400000000002000020000014dac741f5100000000000000000000014dacab0dd100ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001cfb1204cecf29c92
-44	crashed	\\x73726f7773000000000000000000	\\x000000000000001000000000014dac74203600000000000000000000000000000000000000000000000002ccc8ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000010000000000000000014ee8976e02f2dc9b
+5	default	\\x73766f7465000000000000000001	\\x020400000000001000020000014dac741d0b00000000000000000000014db19a790b00ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001ec5f7c1bbaade2f9
+6	default	\\x7373656e64000000000000000000	\\x000100000000001000000000014dac741d140000014dac741d14000000000000000000000000000000000ad7ffbc1d78803a7b8372ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001b9bd6374cc62d0d2
+6	default	\\x737061757365000000000000000000	\\x010400000000001000010000014dac741d1500000000000000000000014dad4fd71500ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001bc37772a816c1a22
+4	default	\\x7363617264000000000000000000	\\x000200000000001000000000014dac741cfa0000014dac741cfb000000000000000000ffffffffffffffff0000000000000015666978747572655f6170702e4465636c696e65640000000000000000096e6f2066756e647300ffffffffffffffffffffffffffffffff0000000000000000000000000000000100000000000000427374657020226361726422206174202f6d6e742f74657374732f72656c656173652f636f6d7061746962696c6974792f666978747572655f6170702e70793a39340000000000000000cf54726163656261636b20286d6f737420726563656e742063616c6c206c617374293a0a202046696c6520222f6d6e742f74657374732f72656c656173652f636f6d7061746962696c6974792f666978747572655f6170702e7079222c206c696e652039342c20696e206465636c696e650a202020207261697365204465636c696e6564287265636f7264282273746570206f66206f726465723a2063617264222c20226e6f2066756e64732229290a666978747572655f6170702e4465636c696e65643a206e6f2066756e64730a00000000000000000001c0010120ff0f18c609bd47
+4	default	\\x736974656d000000000000000000	\\x000100000000002000010000014dac741d3d0000014dac741d3d000000000000000000000000000000000101ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001bc117e2233d971da
+4	default	\\x736974656d000000000000000001	\\x000100000000002000020000014dac741d3e0000014dac741d3e000000000000000000000000000000000102ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff000000000000000000000000000000000126ba2d9063925aea
+4	default	\\x736669727374000000000000000000	\\x030100000000002000030000014dac741d3e0000014dac741d63000000000000000000000000000000000fdc0001ab4649525354204348494c44ffffffffffffffffffffffffffffffff000000000000002a666c6f777e30313464616337342d316433662d373031342d626163342d643935373461656161366237000000000000000067000000000000000100000000811c9dc500000000000000000100ffffffffffffffff000000000000002530313464616337342d316433662d373031342d626163342d64393537346165616136623800ffffffffffffffffffffffffffffffff000000000000000c0000000000000000000000000000000001a0957d01fb5a3175
+4	default	\\x7372657374000000000000000000	\\x030400000000003000040000014dac741d6300000000000000000000000000000000000000000000000005dc0002c0c0ffffffffffffffffffffffffffffffff000000000000002a666c6f777e30313464616337342d316436342d373030652d613733342d6439353732323765353364650000000000000000b6000000000000000200000000811c9dc500000000000000000000ffffffffffffffff000000000000002530313464616337342d316436342d373030652d613733342d64393537323237653533646600ffffffffffffffffffffffffffffffff00000000000000010000ffffffffffffffff000000000000002530313464616337342d316436342d373030652d613733342d62666532323237653533653000ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000014eee896045c6b04a
+4	default	\\x6d666c6f777e30313464616337342d316436342d373030652d613733342d643935373232376535336465000000000000000000	\\x
+23	php	\\x736e756d626572000000000000000000	\\x000100000000001000000000014dac741dee0000014dac741dee000000000000000000000000000000000981a66e756d6265722affffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001de6a97254d6a3b2a
+23	php	\\x736d61696c000000000000000000	\\x000200000000001000010000014dac741df00000014dac741df1000000000000000000ffffffffffffffff000000000000001152756e74696d65457863657074696f6e0000000000000000136275737920696e2064656c6976657279203100ffffffffffffffffffffffffffffffff0000000000000000000000000000000100000000000000437374657020226d61696c22206174202f6d6e742f74657374732f72656c656173652f636f6d7061746962696c6974792f666978747572655f6170702e7068703a33370000000000000000f02330205b696e7465726e616c2066756e6374696f6e5d3a207b636c6f737572657d28290a2331202f6d6e742f74657374732f72656c656173652f636f6d7061746962696c6974792f666978747572655f6170702e706870283337293a204a6f6251756575655c4a6f622d3e7374657028290a2332205b696e7465726e616c2066756e6374696f6e5d3a207b636c6f737572657d28290a2333202f6d6e742f74657374732f72656c656173652f636f6d7061746962696c6974792f666978747572655f6170702e706870283437293a204a6f6251756575655c576f726b65722d3e72756e28290a2334207b6d61696e7d00000000000000000001000101a7a95ba146c62d02
+23	php	\\x737061757365000000000000000000	\\x010400000000002000020000014dac741dfc00000000000000000000014dacab0c7c00ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001cf900ae15eb01341
+44	crashed	\\x73726f7773000000000000000000	\\x000000000000001000000000014dac741eb200000000000000000000000000000000000000000000000002ccc8ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001000000000000000001524d2a6974edd665
 \.
 
 COPY jobqueue.jobqueue_blocked (available_at, seq, place, queue, group_name) FROM stdin;
-1433117400282	15	19	limited	\\x6170693a31
-1433117401091	41	19	limited	\\x6163636f756e743a37
-1433117401092	42	19	limited	\\x6163636f756e743a37
+1433117400221	15	19	limited	\\x6170693a31
+1433117400698	41	19	limited	\\x6163636f756e743a37
+1433117400699	42	19	limited	\\x6163636f756e743a37
 \.
 
 COPY jobqueue.jobqueue_blocked_gap (available_at, seq, expires_at, place, queue, group_name) FROM stdin;
-1433117400278	13	1433118000721	19	limited	\\x6170693a31
-1433117401088	40	1433118001111	19	limited	\\x6163636f756e743a37
+1433117400217	13	1433118000405	19	limited	\\x6170693a31
+1433117400694	40	1433118000723	19	limited	\\x6163636f756e743a37
 \.
 
 COPY jobqueue.jobqueue_capacity (queue, value) FROM stdin;
@@ -6187,64 +6196,64 @@ COPY jobqueue.jobqueue_coordinator (version, txid, claim, claimed_until, wake_at
 8	781	0	0	0	\N	781	0	,index	{}	\N	\N	\N
 12	866	0	0	1433120400000	\N	866	0	periodic	{}	\N	\N	\N
 8	883	0	0	0	\N	883	0	later	{}	\N	\N	\N
-36	891	0	0	1433117460667	\N	891	0	default	{}	\N	{"\\\\x6f","\\\\x72"}	{"\\\\x6f6c61746572000000000000000001","\\\\x73"}
-18	957	0	0	1433131800776	\N	957	10	limited	{}	\N	{"\\\\x72"}	{"\\\\x73"}
+36	891	0	0	1433117460384	\N	891	0	default	{}	\N	{"\\\\x6f","\\\\x72"}	{"\\\\x6f6c61746572000000000000000001","\\\\x73"}
+18	957	0	0	1433131800444	\N	957	10	limited	{}	\N	{"\\\\x72"}	{"\\\\x73"}
 \.
 
 COPY jobqueue.jobqueue_delayed (due, seq, size, rank, queue, has_group, is_successor) FROM stdin;
-1433203800496	5	1	19	default	f	f
-1433131800525	6	1	19	default	f	f
-1748736600754	4	1	19	default	f	f
-1433121000913	23	1	19	php	f	f
-1433131800949	29	8	19	default	f	f
-1433131801082	39	12	19	crashed	f	f
-1433117401133	46	10	19	crashed	f	t
+1433203800332	5	1	19	default	f	f
+1433131800342	6	1	19	default	f	f
+1748736600428	4	1	19	default	f	f
+1433121000573	23	1	19	php	f	f
+1433131800598	29	8	19	default	f	f
+1433131800689	39	12	19	crashed	f	f
+1433117400745	46	10	19	crashed	f	t
 \.
 
-COPY jobqueue.jobqueue_job (seq, available_at, enqueued_at, version, rank, state, reason, rescued, has_detail, has_attachments, tracked, admission, journaled, deadline_base, deliveries, failures, crashes, releases, stalls, snoozes, snoozed_since, snoozed_for, suspensions, fence, died_at, dedup_ms, keep_until, predecessor, successor, cancel, queue, id, name, unique_key, group_name, awaited, header, body) FROM stdin;
-10	1433117400255	1433117400255	1	19	0	0	f	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-1cb0-772d-bfc1-bfe2bf396af1	note	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d316362302d373732642d626663312d643935376266333936616565a764656661756c74	\\xa762617463682032
-12	1433117400267	1433117400267	1	19	0	0	f	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-1cc1-71c1-a637-bfe28cabb6e3	note	\N	\N	\N	\\x016d81a16693d929666c6f777e30313464616337342d316363312d373163312d613633372d643935373863616262366531a764656661756c74a57269676874	\\xab6772617068207269676874
-15	1433117400282	1433117400282	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	limited	request-3	note	\N	\\x6170693a31	\N	\N	\\xa9726571756573742033
-1	1433117400175	1433117400175	1	19	3	0	f	t	f	t	0	f	\N	1	\N	\N	\N	\N	\N	\N	\N	\N	1	\N	\N	1433121000423	\N	\N	\N	default	done	note	\N	\N	\N	\N	\\xa7747261636b6564
-2	1433117400187	1433117400187	1	19	3	0	f	f	f	f	0	f	\N	1	\N	\N	\N	\N	\N	\N	\N	\N	1	\N	86400000	1433203800438	\N	\N	\N	default	idempotent	note	\N	\N	\N	\N	\\x
-3	1433117400191	1433117400191	1	19	4	9	f	t	f	f	0	f	\N	1	1	0	0	0	0	0	0	0	1	1433117400444	\N	\N	\N	\N	\N	default	dead	fail_first	\N	\N	\N	\\x016d81a167a6757365723a37	\\xa864656164206a6f62
-22	1433117400752	1433117400752	1	19	0	0	f	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-1ea6-740d-ba95-bfe293adb8b2	note	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d316561362d373430642d626139352d643935373933616462386230a764656661756c74	\\xad77616974696e67206368696c64
-4	1748736600754	1433117400192	1	19	0	0	f	f	t	f	0	f	\N	3	0	0	0	0	0	0	0	3	3	\N	\N	\N	\N	\N	\N	default	order	order	\N	\N	\\x72666c6f777e30313464616337342d316561362d373430642d626139352d643935373933616462386230000000000000000000	\N	\\xc0
-5	1433203800496	1433117400192	1	19	0	0	f	f	t	f	0	f	\N	1	0	0	0	0	0	0	0	1	1	\N	\N	\N	\N	\N	\N	default	approval	approval	\N	\N	\\x67766f7465000000000000000001	\N	\\xc0
-6	1433131800525	1433117400193	1	19	0	0	f	f	t	f	0	f	\N	1	0	0	0	0	0	0	0	1	1	\N	\N	\N	\N	\N	\N	default	reminder	reminder	\N	\N	\\x2d	\N	\\xc0
-17	1433117400579	1433117400579	1	19	0	0	f	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-1c98-74df-b4d0-bfe282b2e8e6	collect	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d316339382d373464662d623464302d643935373832623265386534a764656661756c74	\\x9100
-9	1433117400244	1433117400244	1	19	4	9	f	t	f	f	0	t	\N	1	1	0	0	0	0	0	0	0	1	1433117400611	\N	\N	\N	\N	\N	default	014dac74-1cb0-772d-bfc1-d957bf396af0	fail_first	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d316362302d373732642d626663312d643935376266333936616565a764656661756c74	\\xa762617463682031
-23	1433121000913	1433117400860	1	19	0	0	f	f	t	f	0	f	\N	2	0	0	0	0	0	0	0	2	2	\N	\N	\N	\N	\N	\N	php	invoice	invoice	\N	\N	\\x2d	\N	\\xc0
-24	1433117400929	1433117400929	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	php	php-values	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa5627974657392c403ff0080c40474657874a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
-25	1433117400931	1433117400931	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	php-values-for-python	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa5627974657392c403ff0080c40474657874a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
-26	1433117400941	1433117400941	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	ready	note	\N	\N	\N	\\x016d82a16381a57472616365a3616263a167a9757365723a372cc3a9	\\xa57265616479
-27	1433117400946	1433117400946	1	1	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	urgent	note	\N	\N	\N	\\x016d83a17407a16fcd7530a16292cd03e8cd07d0	\\xa6757267656e74
-28	1433117400948	1433117400948	2	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	version-2	note	\N	\N	\N	\\x016d81a152ce05265c00	\\xa976657273696f6e2032
-29	1433131800949	1433117400949	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	delayed	note	\N	\N	\N	\N	\\xa764656c61796564
-30	1433117400950	1433117400950	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	expires	note	\N	\N	\N	\\x016d81a158ce0036ee80	\\xa765787069726564
-31	1433117400950	1433117400950	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	unique	note	\\x6f6e6c79	\N	\N	\N	\\xa6756e69717565
-32	1433117400951	1433117400951	1	19	4	11	f	t	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	1433117400961	\N	\N	\N	\N	\N	default	cancelled	note	\N	\N	\N	\N	\\xa963616e63656c6c6564
-33	1433117400965	1433117400965	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	014dac74-1f7c-7017-a61c-0fac98e67ce9	note	\N	\N	\N	\\x	\\x83a26964a963616e63656c6c6564a6726561736f6ea963616e63656c6c6564a464696564cf0000014dac741f7c
-34	1433117400970	1433117400970	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	paused	paused	note	\N	\N	\N	\N	\\xa6706175736564
-35	1433117400979	1433117400979	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	python-values	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa56279746573c403ff0080a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
-36	1433117400980	1433117400980	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	php	python-values-for-php	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa56279746573c403ff0080a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
-37	1433117400981	1433117400981	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	typed	typed	\N	\N	\N	\N	\\x83a57072696365a4312e3130a3646179aa323030312d30322d3033a7756e747970656481a674616767656481a82470793a64617465aa323030342d30352d3036
-38	1433117401030	1433117401030	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	json	values	\N	\N	\N	\N	\\x82a466726f6db074686520636f6d6d616e64206c696e65a56279746573c402ff00
-39	1433131801082	1433117401037	1	19	0	0	f	t	f	f	0	f	\N	1	1	0	0	0	0	0	0	0	1	\N	\N	\N	\N	\N	\N	crashed	retried	fail_first	\N	\N	\N	\\x016d81a17405	\\xab72657472696564206a6f62
-41	1433117401091	1433117401091	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	limited	entry-2	note	\N	\\x6163636f756e743a37	\N	\N	\\xa7656e7472792032
-42	1433117401092	1433117401092	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	limited	entry-3	note	\N	\\x6163636f756e743a37	\N	\N	\\xa7656e7472792033
-40	1433117401113	1433117401088	1	18	0	0	f	f	f	f	3	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	limited	entry-1	note	\N	\\x6163636f756e743a37	\N	\N	\\xa7656e7472792031
-46	1433117401133	1433117401133	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	43	\N	\N	crashed	successor	note	\\x6b6579	\N	\N	\N	\\xa9737563636573736f72
-43	1433117401093	1433117401093	1	19	0	0	f	t	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	46	\N	crashed	predecessor	note	\\x6b6579	\N	\N	\N	\\xab7072656465636573736f72
-44	1433117401094	1433117401094	1	19	0	0	f	f	t	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	crashed	import	import_rows	\N	\N	\N	\N	\\xc0
+COPY jobqueue.jobqueue_job (seq, available_at, enqueued_at, version, rank, state, reason, rescued, has_detail, has_attachments, tracked, admission, journaled, deadline_base, deliveries, failures, crashes, releases, stalls, snoozes, snoozed_since, snoozed_for, suspensions, due_since, fence, died_at, dedup_ms, keep_until, predecessor, successor, cancel, queue, id, name, unique_key, group_name, awaited, header, body) FROM stdin;
+10	1433117400201	1433117400201	1	19	0	0	f	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-1c7d-754b-808e-bfe2f35e27e5	note	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d316337642d373534622d383038652d643935376633356532376532a764656661756c74	\\xa762617463682032
+12	1433117400210	1433117400210	1	19	0	0	f	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-1c8b-73ad-bf8a-bfe2482e2e70	note	\N	\N	\N	\\x016d81a16693d929666c6f777e30313464616337342d316338622d373361642d626638612d643935373438326532653665a764656661756c74a57269676874	\\xab6772617068207269676874
+15	1433117400221	1433117400221	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	limited	request-3	note	\N	\\x6170693a31	\N	\N	\\xa9726571756573742033
+1	1433117400149	1433117400149	1	19	3	0	f	t	f	t	0	f	\N	1	\N	\N	\N	\N	\N	\N	\N	\N	\N	1	\N	\N	1433121000294	\N	\N	\N	default	done	note	\N	\N	\N	\N	\\xa7747261636b6564
+2	1433117400154	1433117400154	1	19	3	0	f	f	f	f	0	f	\N	1	\N	\N	\N	\N	\N	\N	\N	\N	\N	1	\N	86400000	1433203800302	\N	\N	\N	default	idempotent	note	\N	\N	\N	\N	\\x
+3	1433117400154	1433117400154	1	19	4	9	f	t	f	f	0	f	\N	1	1	0	0	0	0	0	0	0	0	1	1433117400305	\N	\N	\N	\N	\N	default	dead	fail_first	\N	\N	\N	\\x016d81a167a6757365723a37	\\xa864656164206a6f62
+22	1433117400426	1433117400426	1	19	0	0	f	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-1d64-700e-a734-bfe2227e53e0	note	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d316436342d373030652d613733342d643935373232376535336465a764656661756c74	\\xad77616974696e67206368696c64
+4	1748736600428	1433117400155	1	19	0	0	f	f	t	f	0	f	\N	3	0	0	0	0	0	0	0	3	0	3	\N	\N	\N	\N	\N	\N	default	order	order	\N	\N	\\x72666c6f777e30313464616337342d316436342d373030652d613733342d643935373232376535336465000000000000000000	\N	\\xc0
+5	1433203800332	1433117400155	1	19	0	0	f	f	t	f	0	f	\N	1	0	0	0	0	0	0	0	1	0	1	\N	\N	\N	\N	\N	\N	default	approval	approval	\N	\N	\\x67766f7465000000000000000001	\N	\\xc0
+6	1433131800342	1433117400156	1	19	0	0	f	f	t	f	0	f	\N	1	0	0	0	0	0	0	0	1	0	1	\N	\N	\N	\N	\N	\N	default	reminder	reminder	\N	\N	\\x2d	\N	\\xc0
+17	1433117400357	1433117400357	1	19	0	0	f	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-1c68-7613-bbf5-bfe2f052a8fc	collect	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d316336382d373631332d626266352d643935376630353261386661a764656661756c74	\\x9100
+9	1433117400192	1433117400192	1	19	4	9	f	t	f	f	0	t	\N	1	1	0	0	0	0	0	0	0	0	1	1433117400366	\N	\N	\N	\N	\N	default	014dac74-1c7d-754b-808e-d957f35e27e4	fail_first	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d316337642d373534622d383038652d643935376633356532376532a764656661756c74	\\xa762617463682031
+23	1433121000573	1433117400513	1	19	0	0	f	f	t	f	0	f	\N	2	0	0	0	0	0	0	0	2	0	2	\N	\N	\N	\N	\N	\N	php	invoice	invoice	\N	\N	\\x2d	\N	\\xc0
+24	1433117400585	1433117400585	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	php	php-values	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa5627974657392c403ff0080c40474657874a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
+25	1433117400588	1433117400588	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	php-values-for-python	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa5627974657392c403ff0080c40474657874a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
+26	1433117400593	1433117400593	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	ready	note	\N	\N	\N	\\x016d82a16381a57472616365a3616263a167a9757365723a372cc3a9	\\xa57265616479
+27	1433117400597	1433117400597	1	1	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	urgent	note	\N	\N	\N	\\x016d83a17407a16fcd7530a16292cd03e8cd07d0	\\xa6757267656e74
+28	1433117400597	1433117400597	2	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	version-2	note	\N	\N	\N	\\x016d81a152ce05265c00	\\xa976657273696f6e2032
+29	1433131800598	1433117400598	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	delayed	note	\N	\N	\N	\N	\\xa764656c61796564
+30	1433117400598	1433117400598	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	expires	note	\N	\N	\N	\\x016d81a158ce0036ee80	\\xa765787069726564
+31	1433117400599	1433117400599	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	unique	note	\\x6f6e6c79	\N	\N	\N	\\xa6756e69717565
+32	1433117400599	1433117400599	1	19	4	11	f	t	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	1433117400610	\N	\N	\N	\N	\N	default	cancelled	note	\N	\N	\N	\N	\\xa963616e63656c6c6564
+33	1433117400614	1433117400614	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	014dac74-1e1e-7409-8ec9-0facee302451	note	\N	\N	\N	\\x	\\x83a26964a963616e63656c6c6564a6726561736f6ea963616e63656c6c6564a464696564cf0000014dac741e1e
+34	1433117400618	1433117400618	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	paused	paused	note	\N	\N	\N	\N	\\xa6706175736564
+35	1433117400624	1433117400624	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	python-values	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa56279746573c403ff0080a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
+36	1433117400624	1433117400624	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	php	python-values-for-php	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa56279746573c403ff0080a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
+37	1433117400625	1433117400625	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	typed	typed	\N	\N	\N	\N	\\x83a57072696365a4312e3130a3646179aa323030312d30322d3033a7756e747970656481a674616767656481a82470793a64617465aa323030342d30352d3036
+38	1433117400659	1433117400659	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	json	values	\N	\N	\N	\N	\\x82a466726f6db074686520636f6d6d616e64206c696e65a56279746573c402ff00
+39	1433131800689	1433117400665	1	19	0	0	f	t	f	f	0	f	\N	1	1	0	0	0	0	0	0	0	0	1	\N	\N	\N	\N	\N	\N	crashed	retried	fail_first	\N	\N	\N	\\x016d81a17405	\\xab72657472696564206a6f62
+41	1433117400698	1433117400698	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	limited	entry-2	note	\N	\\x6163636f756e743a37	\N	\N	\\xa7656e7472792032
+42	1433117400699	1433117400699	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	limited	entry-3	note	\N	\\x6163636f756e743a37	\N	\N	\\xa7656e7472792033
+40	1433117400727	1433117400694	1	18	0	0	f	f	f	f	3	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	1433117400694	\N	\N	\N	\N	\N	\N	\N	limited	entry-1	note	\N	\\x6163636f756e743a37	\N	\N	\\xa7656e7472792031
+46	1433117400745	1433117400745	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	43	\N	\N	crashed	successor	note	\\x6b6579	\N	\N	\N	\\xa9737563636573736f72
+43	1433117400700	1433117400700	1	19	0	0	f	t	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	46	\N	crashed	predecessor	note	\\x6b6579	\N	\N	\N	\\xab7072656465636573736f72
+44	1433117400701	1433117400701	1	19	0	0	f	f	t	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	crashed	import	import_rows	\N	\N	\N	\N	\\xc0
 \.
 
 COPY jobqueue.jobqueue_job_detail (seq, error, history, result) FROM stdin;
-1	\N	{"\\\\x9ad30000014dac741d50d30000014dac741d50db000000186578616d706c653a3438313a623861643336613236363735db00000004646f6e65c0c0c0c2d300000000000001c3d3000000000000876c"}	\\x95c0c000c600000008a7545241434b4544c0
-3	\\x94db0000000a56616c75654572726f72db0000001172656a65637465642064656164206a6f62c0db0000001e56616c75654572726f723a2072656a65637465642064656164206a6f620a	{"\\\\x9ad30000014dac741d77d30000014dac741d77db000000186578616d706c653a3438313a623861643336613236363735db000000066661696c6564db0000000a56616c75654572726f72db0000001172656a65637465642064656164206a6f62c0c2d300000000000002bdd3000000000000876c"}	\N
-9	\\x94db0000000a56616c75654572726f72db0000001072656a65637465642062617463682031c0db0000001d56616c75654572726f723a2072656a656374656420626174636820310a	{"\\\\x9ad30000014dac741e1dd30000014dac741e1ddb000000186578616d706c653a3438313a623861643336613236363735db000000066661696c6564db0000000a56616c75654572726f72db0000001072656a65637465642062617463682031c0c2d300000000000001d4d3000000000000876c"}	\N
-32	\N	{"\\\\x9ad30000014dac741f7cd30000014dac741f7cc0db0000000773746f70706564c0db0000001b63616e63656c6c6564206265666f72652069742073746172746564c0c2d30000000000000000d30000000000000000"}	\N
-39	\\x94db0000000f436f6e6e656374696f6e4572726f72db00000009747279206c61746572c0db0000001b436f6e6e656374696f6e4572726f723a20747279206c617465720a	{"\\\\x9ad30000014dac741fded30000014dac741fe0db000000186578616d706c653a3438313a623861643336613236363737db000000066661696c6564db0000000f436f6e6e656374696f6e4572726f72db00000009747279206c61746572db0000001b436f6e6e656374696f6e4572726f723a20747279206c617465720ac2d30000000000000000d30000000000000000"}	\N
+1	\N	{"\\\\x9ad30000014dac741cdad30000014dac741cdadb0000001a6578616d706c653a31323437303a363738666161653361306632db00000004646f6e65c0c0c0c2d3000000000000013ad300000000000087a8"}	\\x95c0c000c600000008a7545241434b4544c0
+3	\\x94db0000000a56616c75654572726f72db0000001172656a65637465642064656164206a6f62c0db0000001e56616c75654572726f723a2072656a65637465642064656164206a6f620a	{"\\\\x9ad30000014dac741cefd30000014dac741cefdb0000001a6578616d706c653a31323437303a363738666161653361306632db000000066661696c6564db0000000a56616c75654572726f72db0000001172656a65637465642064656164206a6f62c0c2d300000000000001bad300000000000087a8"}	\N
+9	\\x94db0000000a56616c75654572726f72db0000001072656a65637465642062617463682031c0db0000001d56616c75654572726f723a2072656a656374656420626174636820310a	{"\\\\x9ad30000014dac741d2dd30000014dac741d2ddb0000001a6578616d706c653a31323437303a363738666161653361306632db000000066661696c6564db0000000a56616c75654572726f72db0000001072656a65637465642062617463682031c0c2d3000000000000019bd30000000000008828"}	\N
+32	\N	{"\\\\x9ad30000014dac741e1ed30000014dac741e1ec0db0000000773746f70706564c0db0000001b63616e63656c6c6564206265666f72652069742073746172746564c0c2d30000000000000000d30000000000000000"}	\N
+39	\\x94db0000000f436f6e6e656374696f6e4572726f72db00000009747279206c61746572c0db0000001b436f6e6e656374696f6e4572726f723a20747279206c617465720a	{"\\\\x9ad30000014dac741e62d30000014dac741e63db0000001a6578616d706c653a31323437303a363738666161653361306634db000000066661696c6564db0000000f436f6e6e656374696f6e4572726f72db00000009747279206c61746572db0000001b436f6e6e656374696f6e4572726f723a20747279206c617465720ac2d30000000000000000d30000000000000000"}	\N
 43	\N	{}	\\x95cb4044000000000000db0000000670616765203400c0c0
 \.
 
@@ -6253,62 +6262,62 @@ COPY jobqueue.jobqueue_journal (txid, seq, job_count, mark, first_available_at, 
 
 COPY jobqueue.jobqueue_kv (queue, key, value) FROM stdin;
 ,index	\\x6664656661756c74	\\x
-default	\\x4630313464616337342d316339382d373464662d623464302d6439353738326232653865346f0000000000000000	\\xffffffffffffffff00000000000000046e6f7465000000000000000764656661756c740000000000000000ffffffffffffffff0000000000000007636f6c6c65637400000000000000056c6174657200000000000000080000000000000000ffffffffffffffff0000000000000007636f6c6c656374000000000000000764656661756c740000000000000008000000000000000101e2953e1a552d2436
-default	\\x4630313464616337342d316339382d373464662d623464302d6439353738326232653865346e0000000000000002	\\x0000000000000000000000000000002430313464616337342d316339382d373464662d623464302d643935373832623265386537000000000000000764656661756c740000000000000007636f6c6c6563740000000000000039016d81a16692d929666c6f777e30313464616337342d316339382d373464662d623464302d643935373832623265386534a764656661756c7400000000000000029101ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000100019a6c61c630174da9
-default	\\x4630313464616337342d316339382d373464662d623464302d6439353738326232653865346e00000000fffffff0	\\xffffffffffffffff000000000000002430313464616337342d316339382d373464662d623464302d643935373832623265386435000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316339382d373464662d623464302d643935373832623265386534a764656661756c74000000000000000ead7468656e206f6620636861696effffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001f543074558d759aa
-default	\\x4630313464616337342d316339382d373464662d623464302d6439353738326232653865346e00000000fffffff1	\\xffffffffffffffff000000000000002430313464616337342d316339382d373464662d623464302d643935373832623265386436000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316339382d373464662d623464302d643935373832623265386534a764656661756c74000000000000000fae6361746368206f6620636861696effffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000100013ef75bc214e2e8db
-default	\\x4630313464616337342d316339382d373464662d623464302d6439353738326232653865346e00000000fffffff2	\\xffffffffffffffff000000000000002430313464616337342d316339382d373464662d623464302d643935373832623265386437000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316339382d373464662d623464302d643935373832623265386534a764656661756c740000000000000011b066696e616c6c79206f6620636861696effffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001a57886e87e60cd2c
-default	\\x55666c6f777e30313464616337342d316339382d373464662d623464302d643935373832623265386534	\\x
-default	\\x41636861696e	\\x0000000000000029666c6f777e30313464616337342d316339382d373464662d623464302d64393537383262326538653401f1ce2080ea1f9c10
-default	\\x4630313464616337342d316362302d373732642d626663312d6439353762663339366165656e00000000fffffff0	\\xffffffffffffffff000000000000002430313464616337342d316362302d373732642d626663312d643935376266333936616466000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316362302d373732642d626663312d643935376266333936616565a764656661756c74000000000000000ead7468656e206f66206261746368ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001879d045b0c8b07a7
-default	\\x4630313464616337342d316362302d373732642d626663312d6439353762663339366165656e00000000fffffff2	\\xffffffffffffffff000000000000002430313464616337342d316362302d373732642d626663312d643935376266333936616531000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316362302d373732642d626663312d643935376266333936616565a764656661756c740000000000000011b066696e616c6c79206f66206261746368ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001a02116f67e80ed87
-default	\\x55666c6f777e30313464616337342d316362302d373732642d626663312d643935376266333936616565	\\x
-default	\\x416261746368	\\x0000000000000029666c6f777e30313464616337342d316362302d373732642d626663312d64393537626633393661656501592859797055b2f9
-default	\\x416772617068	\\x0000000000000029666c6f777e30313464616337342d316363312d373163312d613633372d6439353738636162623665310189cc2fed3889203b
-default	\\x66cfcecb9b9e9cc8cbd2ce9c9dcfd2c8c8cd9bd29d999cced29bc6cac89d99ccc6c99e9a9a	\\x0000000000000029666c6f777e30313464616337342d316362302d373732642d626663312d64393537626633393661656500000000000000046e6f746500000000000000056261746368000000000000000e64656661756c740a6c617465720affffffffffffffff000000000000002430313464616337342d316362302d373732642d626663312d643935376266333936616630000000000000000131000000000000000a6661696c5f6669727374000000000000001c56616c75654572726f723a2072656a6563746564206261746368203100000000000000010000000000000000000000000000000100000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000030000000000000000000000000000000300000000000000010000000000000001000000000000000000000000000000010000000000000000000000000000000000000000000000d600000000000000d700000000000000d900000000000000020000014dac741cb00000014dac741cb7000000000000000000000000000000000000014dac741e770000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000114f6cf23c765ef1b
+default	\\x4630313464616337342d316336382d373631332d626266352d6439353766303532613866616f0000000000000000	\\xffffffffffffffff00000000000000046e6f7465000000000000000764656661756c740000000000000000ffffffffffffffff0000000000000007636f6c6c65637400000000000000056c6174657200000000000000080000000000000000ffffffffffffffff0000000000000007636f6c6c656374000000000000000764656661756c740000000000000008000000000000000101e2953e1a552d2436
+default	\\x4630313464616337342d316336382d373631332d626266352d6439353766303532613866616e0000000000000002	\\x0000000000000000000000000000002430313464616337342d316336382d373631332d626266352d643935376630353261386664000000000000000764656661756c740000000000000007636f6c6c6563740000000000000039016d81a16692d929666c6f777e30313464616337342d316336382d373631332d626266352d643935376630353261386661a764656661756c7400000000000000029101ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001fccc221b6a997651
+default	\\x4630313464616337342d316336382d373631332d626266352d6439353766303532613866616e00000000fffffff0	\\xffffffffffffffff000000000000002430313464616337342d316336382d373631332d626266352d643935376630353261386562000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316336382d373631332d626266352d643935376630353261386661a764656661756c74000000000000000ead7468656e206f6620636861696effffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001704329aca673854a
+default	\\x4630313464616337342d316336382d373631332d626266352d6439353766303532613866616e00000000fffffff1	\\xffffffffffffffff000000000000002430313464616337342d316336382d373631332d626266352d643935376630353261386563000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316336382d373631332d626266352d643935376630353261386661a764656661756c74000000000000000fae6361746368206f6620636861696effffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000100011a72c7b51355f3d1
+default	\\x4630313464616337342d316336382d373631332d626266352d6439353766303532613866616e00000000fffffff2	\\xffffffffffffffff000000000000002430313464616337342d316336382d373631332d626266352d643935376630353261386564000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316336382d373631332d626266352d643935376630353261386661a764656661756c740000000000000011b066696e616c6c79206f6620636861696effffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001e69d103b424ae8b0
+default	\\x55666c6f777e30313464616337342d316336382d373631332d626266352d643935376630353261386661	\\x
+default	\\x41636861696e	\\x0000000000000029666c6f777e30313464616337342d316336382d373631332d626266352d6439353766303532613866610104c601e8d2967751
+default	\\x4630313464616337342d316337642d373534622d383038652d6439353766333565323765326e00000000fffffff0	\\xffffffffffffffff000000000000002430313464616337342d316337642d373534622d383038652d643935376633356532376433000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316337642d373534622d383038652d643935376633356532376532a764656661756c74000000000000000ead7468656e206f66206261746368ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001f38a58a895f26f35
+default	\\x4630313464616337342d316337642d373534622d383038652d6439353766333565323765326e00000000fffffff2	\\xffffffffffffffff000000000000002430313464616337342d316337642d373534622d383038652d643935376633356532376435000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316337642d373534622d383038652d643935376633356532376532a764656661756c740000000000000011b066696e616c6c79206f66206261746368ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001811fcd3c3146537f
+default	\\x55666c6f777e30313464616337342d316337642d373534622d383038652d643935376633356532376532	\\x
+default	\\x416261746368	\\x0000000000000029666c6f777e30313464616337342d316337642d373534622d383038652d64393537663335653237653201c57531c9c8de8b57
+default	\\x416772617068	\\x0000000000000029666c6f777e30313464616337342d316338622d373361642d626638612d64393537343832653265366501778f45438fc54bf9
+default	\\x66cfcecb9b9e9cc8cbd2ce9cc89bd2c8cacb9dd2c7cfc79ad29bc6cac899ccca9acdc89acd	\\x0000000000000029666c6f777e30313464616337342d316337642d373534622d383038652d64393537663335653237653200000000000000046e6f746500000000000000056261746368000000000000000e64656661756c740a6c617465720affffffffffffffff000000000000002430313464616337342d316337642d373534622d383038652d643935376633356532376534000000000000000131000000000000000a6661696c5f6669727374000000000000001c56616c75654572726f723a2072656a6563746564206261746368203100000000000000010000000000000000000000000000000100000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000030000000000000000000000000000000300000000000000010000000000000001000000000000000000000000000000010000000000000000000000000000000000000000000000d600000000000000d700000000000000d900000000000000020000014dac741c7d0000014dac741c83000000000000000000000000000000000000014dac741d4b0000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000167e4f02f23c1e615
 default	\\x4f6c61746572	\\x0000000000000004000000000000000001eb65c7f1c4b70cc8
-default	\\x66cfcecb9b9e9cc8cbd2ce9cc6c7d2c8cb9b99d29dcb9bcfd29bc6cac8c7cd9dcd9ac79acb	\\x0000000000000029666c6f777e30313464616337342d316339382d373464662d623464302d64393537383262326538653400000000000000046e6f74650000000000000005636861696e000000000000000e64656661756c740a6c617465720affffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000030000000000000000000000000000000200000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000d600000000000000d700000000000000d900000000000000000000014dac741c9b0000000000000000000000000000000000000000000000000000014dac741de800000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000001c200a71d210dacef
-default	\\x4630313464616337342d316339382d373464662d623464302d6439353738326232653865346e0000000000000001	\\x0000000000000010000000000000000200000000000000c901a5aeaa5d98162a0f
+default	\\x66cfcecb9b9e9cc8cbd2ce9cc9c7d2c8c9ceccd29d9d99cad29bc6cac899cfcacd9ec7999e	\\x0000000000000029666c6f777e30313464616337342d316336382d373631332d626266352d64393537663035326138666100000000000000046e6f74650000000000000005636861696e000000000000000e64656661756c740a6c617465720affffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000030000000000000000000000000000000200000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000d600000000000000d700000000000000d900000000000000000000014dac741c6a0000000000000000000000000000000000000000000000000000014dac741d1c000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000019ba43546cafa3e59
+default	\\x4630313464616337342d316336382d373631332d626266352d6439353766303532613866616e0000000000000001	\\x0000000000000010000000000000000200000000000000c901a5aeaa5d98162a0f
 later	\\x4964656661756c74	\\x0000000000000004000000000000000001eb65c7f1c4b70cc8
-default	\\x4630313464616337342d316363312d373163312d613633372d6439353738636162623665316f0000000000000000	\\x00000000000000046c65667400000000000000046e6f7465000000000000000764656661756c7400000000000000000000000000000005726967687400000000000000046e6f746500000000000000056c61746572000000000000000000000000000000046a6f696e0000000000000007636f6c6c656374000000000000000764656661756c7400000000000000100000000000000000000000000000000101f7aa9fd35aa21c19
-default	\\x4630313464616337342d316363312d373163312d613633372d6439353738636162623665316e0000000000000001	\\x0000000000000010000000000000000200000000000000d801a57bae5d97ead742
-default	\\x4630313464616337342d316363312d373163312d613633372d6439353738636162623665316e0000000000000002	\\x0000000000000000000000000000002430313464616337342d316363312d373163312d613633372d643935373863616262366534000000000000000764656661756c740000000000000007636f6c6c656374000000000000003e016d81a16693d929666c6f777e30313464616337342d316363312d373163312d613633372d643935373863616262366531a764656661756c74a46a6f696e000000000000000c92a46c656674a57269676874ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001994ee7cf3af412af
-default	\\x4630313464616337342d316363312d373163312d613633372d6439353738636162623665316e00000000fffffff0	\\xffffffffffffffff000000000000002430313464616337342d316363312d373163312d613633372d643935373863616262366432000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316363312d373163312d613633372d643935373863616262366531a764656661756c74000000000000000ead7468656e206f66206772617068ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000100018d06e5f1757df0a3
-default	\\x4630313464616337342d316363312d373163312d613633372d6439353738636162623665316e00000000fffffff1	\\xffffffffffffffff000000000000002430313464616337342d316363312d373163312d613633372d643935373863616262366433000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316363312d373163312d613633372d643935373863616262366531a764656661756c74000000000000000fae6361746368206f66206772617068ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001eb53ffc8ed201ef4
-default	\\x4630313464616337342d316363312d373163312d613633372d6439353738636162623665316e00000000fffffff2	\\xffffffffffffffff000000000000002430313464616337342d316363312d373163312d613633372d643935373863616262366434000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316363312d373163312d613633372d643935373863616262366531a764656661756c740000000000000011b066696e616c6c79206f66206772617068ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001599ae905326a1475
-default	\\x55666c6f777e30313464616337342d316363312d373163312d613633372d643935373863616262366531	\\x
-limited	\\x4c	\\x00000000000000050000000000000000000000000000000000000000000000000000000000000000370000014dac741cce000000000000001f746865206170706c69636174696f6e2028726f6f74406578616d706c652900ffffffffffffffff000000000000000300000000000000046170693a000000000000000000000000000000020000000000dbba0000000000000000030000000000000000370000014dac741cd1000000000000001f746865206170706c69636174696f6e2028726f6f74406578616d706c652900ffffffffffffffff0000000000000000011f0cb8a0cbafeb29
-limited	\\x6c6163636f756e743a37	\\x00000000000000000000000000000000000000000000000000000000000000000200000000000000370000014dac741cd4000000000000001f746865206170706c69636174696f6e2028726f6f74406578616d706c652900ffffffffffffffff01225b22facd27f6d2
+default	\\x4630313464616337342d316338622d373361642d626638612d6439353734383265326536656f0000000000000000	\\x00000000000000046c65667400000000000000046e6f7465000000000000000764656661756c7400000000000000000000000000000005726967687400000000000000046e6f746500000000000000056c61746572000000000000000000000000000000046a6f696e0000000000000007636f6c6c656374000000000000000764656661756c7400000000000000100000000000000000000000000000000101f7aa9fd35aa21c19
+default	\\x4630313464616337342d316338622d373361642d626638612d6439353734383265326536656e0000000000000001	\\x0000000000000010000000000000000200000000000000d801a57bae5d97ead742
+default	\\x4630313464616337342d316338622d373361642d626638612d6439353734383265326536656e0000000000000002	\\x0000000000000000000000000000002430313464616337342d316338622d373361642d626638612d643935373438326532653731000000000000000764656661756c740000000000000007636f6c6c656374000000000000003e016d81a16693d929666c6f777e30313464616337342d316338622d373361642d626638612d643935373438326532653665a764656661756c74a46a6f696e000000000000000c92a46c656674a57269676874ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000100015445599ecce5aadd
+default	\\x4630313464616337342d316338622d373361642d626638612d6439353734383265326536656e00000000fffffff0	\\xffffffffffffffff000000000000002430313464616337342d316338622d373361642d626638612d643935373438326532653566000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316338622d373361642d626638612d643935373438326532653665a764656661756c74000000000000000ead7468656e206f66206772617068ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000100016d5e65ce1ce2f03d
+default	\\x4630313464616337342d316338622d373361642d626638612d6439353734383265326536656e00000000fffffff1	\\xffffffffffffffff000000000000002430313464616337342d316338622d373361642d626638612d643935373438326532653630000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316338622d373361642d626638612d643935373438326532653665a764656661756c74000000000000000fae6361746368206f66206772617068ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001e3a87c70974654b0
+default	\\x4630313464616337342d316338622d373361642d626638612d6439353734383265326536656e00000000fffffff2	\\xffffffffffffffff000000000000002430313464616337342d316338622d373361642d626638612d643935373438326532653631000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316338622d373361642d626638612d643935373438326532653665a764656661756c740000000000000011b066696e616c6c79206f66206772617068ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001e3d02cfefb6a22bb
+default	\\x55666c6f777e30313464616337342d316338622d373361642d626638612d643935373438326532653665	\\x
+limited	\\x4c	\\x00000000000000050000000000000000000000000000000000000000000000000000000000000000370000014dac741c94000000000000001f746865206170706c69636174696f6e2028726f6f74406578616d706c652900ffffffffffffffff000000000000000300000000000000046170693a000000000000000000000000000000020000000000dbba0000000000000000030000000000000000370000014dac741c96000000000000001f746865206170706c69636174696f6e2028726f6f74406578616d706c652900ffffffffffffffff0000000000000000000000000000000001f7f02ecc401b0342
+limited	\\x6c6163636f756e743a37	\\x00000000000000000000000000000000000000000000000000000000000000000200000000000000370000014dac741c98000000000000001f746865206170706c69636174696f6e2028726f6f74406578616d706c652900ffffffffffffffff01dbe1793386b2781e
 ,index	\\x73706572696f646963	\\x
 ,index	\\x6e686f75726c79	\\x0000000000000008706572696f646963ffffffffffffffffffffffffffffffff00000000000000000146205fc7164e176f
 periodic	\\x740000014daca1e28073686f75726c79	\\x01f99a09e5ce27230f
 periodic	\\x73686f75726c79	\\x0000000000000006686f75726c79ffffffffffffffff0000000000000008706572696f6469630000000000000008706572696f646963ffffffffffffffff0000000000000001c0ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000000000000000000000930202a202a202a202a0000000000000003555443000000000000000002000000000000014daca1e2800000000000000000000000000000000001fe45592d7e9042da
 ,index	\\x6e696e74657276616c	\\x0000000000000008706572696f646963ffffffffffffffffffffffffffffffff00000000000000000146205fc7164e176f
-periodic	\\x740000014dace1f9e473696e74657276616c	\\x018cd433d346c0d614
-periodic	\\x73696e74657276616c	\\x0000000000000008696e74657276616cffffffffffffffff0000000000000008706572696f6469630000000000000008706572696f646963ffffffffffffffff000000000000000481a16e01ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000003000000ffffffffffffffffffffffffffffffff00000000006ddd0000000000000000014dace1f9e4000000000000000000000000000000000143cf6d3b18747ece
-default	\\x66cfcecb9b9e9cc8cbd2ce9c9cced2c8ce9cced29ec9ccc8d29bc6cac8c79c9e9d9dc99ace	\\x0000000000000029666c6f777e30313464616337342d316363312d373163312d613633372d64393537386361626236653100000000000000046e6f746500000000000000056772617068000000000000000e64656661756c740a6c617465720affffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000020000000000000000000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000030000000000000000000000000000000200000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000d600000000000000d700000000000000d900000000000000000000014dac741cc10000014dac741cc6000000000000000000000000000000000000014dac741e3900000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000001fb1b1c857a997b51
+periodic	\\x740000014dace1f9a373696e74657276616c	\\x01cbe03bbb00ee0125
+periodic	\\x73696e74657276616c	\\x0000000000000008696e74657276616cffffffffffffffff0000000000000008706572696f6469630000000000000008706572696f646963ffffffffffffffff000000000000000481a16e01ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000003000000ffffffffffffffffffffffffffffffff00000000006ddd0000000000000000014dace1f9a30000000000000000000000000000000001540da1a30049c301
+default	\\x66cfcecb9b9e9cc8cbd2ce9cc79dd2c8cc9e9bd29d99c79ed29bc6cac8cbc7cd9acd9ac99a	\\x0000000000000029666c6f777e30313464616337342d316338622d373361642d626638612d64393537343832653265366500000000000000046e6f746500000000000000056772617068000000000000000e64656661756c740a6c617465720affffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000020000000000000000000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000030000000000000000000000000000000200000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000d600000000000000d700000000000000d900000000000000000000014dac741c8b0000014dac741c8e000000000000000000000000000000000000014dac741d3700000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000001de646afe18dff79a
 ,index	\\x6e6265726c696e	\\x0000000000000008706572696f646963ffffffffffffffffffffffffffffffff00000000000000000146205fc7164e176f
 periodic	\\x740000014dad9913c0736265726c696e	\\x01e38b91737ecfa338
 periodic	\\x736265726c696e	\\x00000000000000066265726c696effffffffffffffff0000000000000008706572696f6469630000000000000008706572696f646963ffffffffffffffff0000000000000001c0ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000000000000000000000a33302037202a202a202a000000000000000d4575726f70652f4265726c696e000000000000000000000000000000014dad9913c0000000000000000000000000000000000191a4133f82e9bb6b
-default	\\x4630313464616337342d316363312d373163312d613633372d643935373863616262366531750000000000000002	\\x000000000000000101e6011d3a248d4849
+default	\\x4630313464616337342d316338622d373361642d626638612d643935373438326532653665750000000000000002	\\x000000000000000101e6011d3a248d4849
 ,index	\\x6e706175736564	\\x0000000000000008706572696f646963ffffffffffffffffffffffffffffffff00000000000000000146205fc7164e176f
-periodic	\\x53	\\x0000014dac741cf0ffffffffffffffff019dc5b9c2eb85af7a
-limited	\\x740000014dad4fd8c86c6170693a31	\\x014f8fa15fbae64247
-periodic	\\x73706175736564	\\x0000000000000006706175736564ffffffffffffffff0000000000000008706572696f6469630000000000000008706572696f646963ffffffffffffffff0000000000000001c0000000000000000f7363686564756c653a706175736564ffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000000ffffffffffffffffffffffffffffffff000000000000ea6001010001000000014dac75074e0000000000000000000000000000000001e933ecfaa3d7896d
-default	\\x4630313464616337342d316339382d373464662d623464302d6439353738326232653865347230	\\x97c0c000c600000008a7434841494e2030c0db000000046e6f7465d300000000000000010170082f8c2ceebdf6
-default	\\x4630313464616337342d316362302d373732642d626663312d6439353762663339366165657230	\\x97c0c000c600000008a742415443482030c0db000000046e6f7465d3000000000000000001353a5feacb82d09e
-default	\\x4630313464616337342d316362302d373732642d626663312d6439353762663339366165657231	\\x6661696c656401d027382418761c4f
-default	\\x4630313464616337342d316362302d373732642d626663312d6439353762663339366165656430313464616337342d316362302d373732642d626663312d643935376266333936616630	\\x
-default	\\x4630313464616337342d316363312d373163312d613633372d643935373863616262366531726c656674	\\x97c0c000c60000000baa4752415048204c454654c0db000000046e6f7465d300000000000000000129b6497c04b0fed9
-default	\\x740000014dac7508bb66500000000000000029666c6f777e30313464616337342d316535322d373632642d393031662d64393537373365393639626600000000000000000000000000000000	\\x01bf0af380af06401b
-default	\\x4630313464616337342d316535322d373632642d393031662d6439353737336539363962667230	\\x97c0c000c60000000cab4649525354204348494c44c0db000000046e6f7465d30000000000000001016dcd8a81cdbcb5eb
-default	\\x66cfcecb9b9e9cc8cbd2ce9acacdd2c8c9cd9bd2c6cfce99d29bc6cac8c8cc9ac6c9c69d99	\\x0000000000000029666c6f777e30313464616337342d316535322d373632642d393031662d64393537373365393639626600000000000000046e6f7465ffffffffffffffff000000000000000864656661756c740a00000000000000056f72646572ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000010000000000000001000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000010000000000000000000000000000000100000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000014dac741e5b00000000000000000000014dac741e870000014db19a7a9c0000014dac741e9c00000000000000000000000000000001000000000000000c0000000000000000000000000000000000000000000000000195cf679836144400
-default	\\x740000014db19a7a9c66650000000000000029666c6f777e30313464616337342d316535322d373632642d393031662d64393537373365393639626600000000000000000000000000000000	\\x0136bf1d72eb021b43
-default	\\x740000014dac75090866500000000000000029666c6f777e30313464616337342d316561362d373430642d626139352d64393537393361646238623000000000000000000000000000000000	\\x014cc78029fc5f0d4e
-default	\\x55666c6f777e30313464616337342d316561362d373430642d626139352d643935373933616462386230	\\x
-default	\\x66cfcecb9b9e9cc8cbd2ce9a9ec9d2c8cbcf9bd29d9ec6cad29bc6cac8c6cc9e9b9dc79dcf	\\x0000000000000029666c6f777e30313464616337342d316561362d373430642d626139352d64393537393361646238623000000000000000046e6f7465ffffffffffffffff000000000000000e64656661756c740a6c617465720a00000000000000056f72646572ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000020000000000000000000000000000000200000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000014dac741ea80000000000000000000000000000000000000000000000000000014dac741ebb00000000000000000000000000000000000000000000000f000000000000000000000000000000000000000000000000015d7b5ec1d8e6ccb8
-default	\\x4630313464616337342d316561362d373430642d626139352d6439353739336164623862307230	\\x97c0c000c60000000fae46494e4953484544204348494c44c0db000000046e6f7465d30000000000000001012f083ccfb88cfaf5
-limited	\\x676170693a31	\\x0000000000000003000000000000000200000000000aff500000000000000000000000000000000000000000000000000000000000000000000000014dad4fd8c8000000014dac741edd000000000000000201470a910f256626d7
+periodic	\\x53	\\x0000014dac741cacffffffffffffffff01b6798dadf51b2fbe
+limited	\\x740000014dad4fd77c6c6170693a31	\\x01b5f00b8e725073b2
+periodic	\\x73706175736564	\\x0000000000000006706175736564ffffffffffffffff0000000000000008706572696f6469630000000000000008706572696f646963ffffffffffffffff0000000000000001c0000000000000000f7363686564756c653a706175736564ffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000000ffffffffffffffffffffffffffffffff000000000000ea6001010001000000014dac75070a000000000000000000000000000000000128ec3dbb4a8af951
+default	\\x4630313464616337342d316336382d373631332d626266352d6439353766303532613866617230	\\x97c0c000c600000008a7434841494e2030c0db000000046e6f7465d300000000000000010170082f8c2ceebdf6
+default	\\x4630313464616337342d316337642d373534622d383038652d6439353766333565323765327230	\\x97c0c000c600000008a742415443482030c0db000000046e6f7465d3000000000000000001353a5feacb82d09e
+default	\\x4630313464616337342d316337642d373534622d383038652d6439353766333565323765327231	\\x6661696c656401d027382418761c4f
+default	\\x4630313464616337342d316337642d373534622d383038652d6439353766333565323765326430313464616337342d316337642d373534622d383038652d643935376633356532376534	\\x
+default	\\x4630313464616337342d316338622d373361642d626638612d643935373438326532653665726c656674	\\x97c0c000c60000000baa4752415048204c454654c0db000000046e6f7465d300000000000000000129b6497c04b0fed9
+default	\\x740000014dac7507a066500000000000000029666c6f777e30313464616337342d316433662d373031342d626163342d64393537346165616136623700000000000000000000000000000000	\\x01bc245a7a18e4cadf
+default	\\x4630313464616337342d316433662d373031342d626163342d6439353734616561613662377230	\\x97c0c000c60000000cab4649525354204348494c44c0db000000046e6f7465d30000000000000000016dd0ee81cdbf95ae
+default	\\x66cfcecb9b9e9cc8cbd2ce9bcc99d2c8cfcecbd29d9e9ccbd29bc6cac8cb9e9a9e9ec99dc8	\\x0000000000000029666c6f777e30313464616337342d316433662d373031342d626163342d64393537346165616136623700000000000000046e6f7465ffffffffffffffff000000000000000864656661756c740a00000000000000056f72646572ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000010000000000000001000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000010000000000000000000000000000000100000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000014dac741d4000000000000000000000014dac741d510000014db19a795d0000014dac741d5d00000000000000000000000000000001000000000000000c00000000000000000000000000000000000000000000000001de939775e8be9db7
+default	\\x740000014db19a795d66650000000000000029666c6f777e30313464616337342d316433662d373031342d626163342d64393537346165616136623700000000000000000000000000000000	\\x01ccd9e99e0a8503c9
+default	\\x740000014dac7507c566500000000000000029666c6f777e30313464616337342d316436342d373030652d613733342d64393537323237653533646500000000000000000000000000000000	\\x01ab7d069744bcb35a
+default	\\x55666c6f777e30313464616337342d316436342d373030652d613733342d643935373232376535336465	\\x
+default	\\x66cfcecb9b9e9cc8cbd2ce9bc9cbd2c8cfcf9ad29ec8cccbd29bc6cac8cdcdc89acacc9b9a	\\x0000000000000029666c6f777e30313464616337342d316436342d373030652d613733342d64393537323237653533646500000000000000046e6f7465ffffffffffffffff000000000000000e64656661756c740a6c617465720a00000000000000056f72646572ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000020000000000000000000000000000000200000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000014dac741d650000000000000000000000000000000000000000000000000000014dac741d7200000000000000000000000000000000000000000000000f000000000000000000000000000000000000000000000000014aceb05c67879ddf
+default	\\x4630313464616337342d316436342d373030652d613733342d6439353732323765353364657230	\\x97c0c000c60000000fae46494e4953484544204348494c44c0db000000046e6f7465d30000000000000001012f083ccfb88cfaf5
+limited	\\x676170693a31	\\x0000000000000003000000000000000200000000000aff500000000000000000000000000000000000000000000000000000000000000000000000014dad4fd77c000000014dac741d84000000000000000201085ad487449a9370
 limited	\\x71	\\x000000000012543000000000000000020000000000000000ffffffffffffffff000000000000000000000000000000000000000100000000000000000000000000000000000000000000000000014256fadc442e5d59
 limited	\\x676163636f756e743a37	\\x0000000000000003000000000000000100000000001d538000000000000000000000000000000000010000000000000000000000000000000000000000000000000001dbedc76c4ab25ac1
 \.
@@ -6317,36 +6326,36 @@ COPY jobqueue.jobqueue_listener (key, expires_at, busy, queue) FROM stdin;
 \.
 
 COPY jobqueue.jobqueue_pause (queue, until, attribution) FROM stdin;
-paused	0	\\x0000014dac741f90000000000000001f746865206170706c69636174696f6e2028726f6f74406578616d706c652900ffffffffffffffff
+paused	0	\\x0000014dac741e2e000000000000001f746865206170706c69636174696f6e2028726f6f74406578616d706c652900ffffffffffffffff
 \.
 
 COPY jobqueue.jobqueue_ready (available_at, seq, size, rank, queue) FROM stdin;
-1433117400255	10	8	19	later
-1433117400267	12	12	19	later
-1433117400579	17	2	19	later
-1433117400752	22	14	19	later
-1433117400929	24	225	19	php
-1433117400931	25	225	19	python
-1433117400941	26	6	19	default
-1433117400946	27	7	1	default
-1433117400948	28	10	19	default
-1433117400950	30	8	19	default
-1433117400950	31	7	19	default
-1433117400965	33	45	19	default
-1433117400970	34	7	19	paused
-1433117400979	35	218	19	python
-1433117400980	36	218	19	php
-1433117400981	37	64	19	python
-1433117401030	38	33	19	python
+1433117400201	10	8	19	later
+1433117400210	12	12	19	later
+1433117400357	17	2	19	later
+1433117400426	22	14	19	later
+1433117400585	24	225	19	php
+1433117400588	25	225	19	python
+1433117400593	26	6	19	default
+1433117400597	27	7	1	default
+1433117400597	28	10	19	default
+1433117400598	30	8	19	default
+1433117400599	31	7	19	default
+1433117400614	33	45	19	default
+1433117400618	34	7	19	paused
+1433117400624	35	218	19	python
+1433117400624	36	218	19	php
+1433117400625	37	64	19	python
+1433117400659	38	33	19	python
 \.
 
 COPY jobqueue.jobqueue_rescued (available_at, seq, size, rank, queue) FROM stdin;
 \.
 
 COPY jobqueue.jobqueue_reserved (seq, nonce, worker, queue) FROM stdin;
-40	4572349255777181562	3	limited
-43	1140069182144576748	4	crashed
-44	3726843507170287247	5	crashed
+40	1028483951750642985	3	limited
+43	2510890450077899817	4	crashed
+44	3531165050268433437	5	crashed
 \.
 
 COPY jobqueue.jobqueue_scan_epoch (queue, txid, epoch) FROM stdin;
@@ -6361,9 +6370,9 @@ paused	1	f	\N
 \.
 
 COPY jobqueue.jobqueue_worker (key, id, lease_expires_at, lease, started_at, rescued, running_seq, running_nonce, host, pid, queues, handlers, label, status, schedules, processes) FROM stdin;
-3	example:481:b8ad36a26677	1433117404124	3000	1433117401051	f	{40}	{4572349255777181562}	example	0	crashed\nlimited\n	\N	\N	\N	\N	0
-4	example:481:b8ad36a26678	1433117404126	3000	1433117401124	f	{43}	{1140069182144576748}	example	0	crashed\nlimited\n	\N	\N	\N	\N	0
-5	example:481:b8ad36a26679	1433117404132	3000	1433117401126	f	{44}	{3726843507170287247}	example	0	crashed\nlimited\n	\N	\N	\N	\N	0
+3	example:12470:678faae3a0f4	1433117403739	3000	1433117400670	f	{40}	{1028483951750642985}	example	0	crashed\nlimited\n	\N	\N	\N	\N	0
+4	example:12470:678faae3a0f5	1433117403741	3000	1433117400739	f	{43}	{2510890450077899817}	example	0	crashed\nlimited\n	\N	\N	\N	\N	0
+5	example:12470:678faae3a0f6	1433117403744	3000	1433117400742	f	{44}	{3531165050268433437}	example	0	crashed\nlimited\n	\N	\N	\N	\N	0
 \.
 
 SELECT pg_catalog.setval('jobqueue.jobqueue_job_seq_seq', 46, true);
@@ -6734,15 +6743,15 @@ REVOKE ALL ON FUNCTION jobqueue.jobqueue_set_queue(job_seq bigint, job_state int
 
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_settle_block(seqs bigint[], adds_detail boolean, new_group bytea) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.jobqueue_settle_dead(queue_name text, seqs bigint[], adds_detail boolean, now_ms bigint, keep_ms bigint, dead_reason bigint, new_failures bigint, new_crashes bigint, new_releases bigint, new_stalls bigint, new_snoozes bigint, new_suspensions bigint, new_snoozed_since bigint, new_snoozed_for bigint, OUT settled bigint[], OUT ids text[], OUT successors bigint[]) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_settle_dead(queue_name text, seqs bigint[], adds_detail boolean, now_ms bigint, keep_ms bigint, dead_reason bigint, new_failures bigint, new_crashes bigint, new_releases bigint, new_stalls bigint, new_snoozes bigint, new_suspensions bigint, new_snoozed_since bigint, new_snoozed_for bigint, new_due_since bigint, OUT settled bigint[], OUT ids text[], OUT successors bigint[]) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_settle_many(worker_key integer, now_ms bigint, numbers bigint[], errors bytea[], history_entries bytea[], results bytea[], group_names bytea[], new_headers bytea[], new_bodies bytea[], hook_numbers bigint[], hook_strings bytea[], OUT seqs bigint[], OUT nonces bigint[]) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_settle_requeue(queue_name text, seqs bigint[], adds_detail boolean, now_ms bigint) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.jobqueue_settle_retry(queue_name text, seqs bigint[], adds_detail boolean, now_ms bigint, delays_ms bigint[], awaits boolean, new_failures bigint, new_crashes bigint, new_releases bigint, new_stalls bigint, new_snoozes bigint, new_suspensions bigint, new_snoozed_since bigint, new_snoozed_for bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_settle_retry(queue_name text, seqs bigint[], adds_detail boolean, now_ms bigint, delays_ms bigint[], awaits boolean, new_failures bigint, new_crashes bigint, new_releases bigint, new_stalls bigint, new_snoozes bigint, new_suspensions bigint, new_snoozed_since bigint, new_snoozed_for bigint, new_due_since bigint) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.jobqueue_settle_series(worker_key integer, now_ms bigint, seqs bigint[], job_nonce bigint, op bigint, keep_ms bigint, drop_body boolean, history_entries bytea[], results bytea[], errors bytea[], dead_reason bigint, delays_ms bigint[], new_failures bigint, new_crashes bigint, new_releases bigint, new_stalls bigint, new_snoozes bigint, new_suspensions bigint, new_snoozed_since bigint, new_snoozed_for bigint, new_group bytea, awaits boolean, new_header bytea, new_body bytea, new_rank bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_settle_series(worker_key integer, now_ms bigint, seqs bigint[], job_nonce bigint, op bigint, keep_ms bigint, drop_body boolean, history_entries bytea[], results bytea[], errors bytea[], dead_reason bigint, delays_ms bigint[], new_failures bigint, new_crashes bigint, new_releases bigint, new_stalls bigint, new_snoozes bigint, new_suspensions bigint, new_snoozed_since bigint, new_snoozed_for bigint, new_due_since bigint, new_group bytea, awaits boolean, new_header bytea, new_body bytea, new_rank bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_shrink_blocked_gaps(state jobqueue.jobqueue_coordinator) FROM PUBLIC;
 
