@@ -33,8 +33,11 @@ static inline int64_t read_integer(const unsigned char *bytes, size_t size)
 
 int64_t jobq__pgsql_integer(const PGresult *res, int row, int column)
 {
-    return read_integer((const unsigned char *)PQgetvalue(res, row, column),
-                        (size_t)PQgetlength(res, row, column));
+    const size_t size = (size_t)PQgetlength(res, row, column);
+
+    if (size == 0) /* NULL, as most of a job's counters are */
+        return 0;
+    return read_integer((const unsigned char *)PQgetvalue(res, row, column), size);
 }
 
 int jobq__pgsql_read_integers_and_free(PGresult *res, int64_t *values, int count)
