@@ -10,6 +10,7 @@
 #include "worker/engine/jobs/failure_hooks.h"
 #include "worker/engine/jobs/job_table.h"
 #include "worker/engine/jobs/progress.h"
+#include "worker/engine/settle/postponed.h"
 #include "worker/engine/settle/reconcile.h"
 
 /* The child's value is untrusted, because a handler can corrupt shared memory. */
@@ -95,6 +96,9 @@ static void apply_result(jobq__engine *engine, jobq__child_state *child, jobq__i
     if (!inflight->awaits_exit)
         jobq__jobs_end(engine, inflight, inflight->outcome);
     jobq__results_count_unsettled(child, inflight);
+    /* The child cannot exit until the results of its other jobs have passed through the ring. */
+    if (inflight->awaits_exit && inflight->delivery->concurrency > 1)
+        jobq__postponed_move_result(engine, inflight);
 
     if (engine->settings->rest_ms > 0 && inflight->ran)
         child->rest_until_ms = inflight->ended_mono_ms + engine->settings->rest_ms;

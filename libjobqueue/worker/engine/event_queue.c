@@ -172,9 +172,8 @@ bool jobq__event_queue_pending(const jobq__engine *engine)
         return false;
     for (size_t i = 0; i < engine->child_count; i++) {
         const jobq__child_state *child = &engine->children[i];
-        const bool has_unstored_outcomes = child->unsettled > 0;
 
-        if (has_unstored_outcomes && any_awaits_exit(&child->assigned))
+        if (atomic_load(&child->slot->retiring) && any_awaits_exit(&child->assigned))
             return true;
     }
     return engine->events->first || any_awaits_exit(&engine->jobs->ended);

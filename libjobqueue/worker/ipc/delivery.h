@@ -14,7 +14,7 @@ enum {
     JOBQ__DELIVERY_NONE /* the entry is free */,
     JOBQ__DELIVERY_PREFETCHED /* reserved, but not sent to a child */,
     JOBQ__DELIVERY_ASSIGNED /* in a slot */,
-    JOBQ__DELIVERY_POSTPONED /* ended; writing its outcome met a database lock and is retried */
+    JOBQ__DELIVERY_POSTPONED /* ended; its outcome waits for a database lock or the child's exit */
 };
 
 /* What must be written to the store before a job starts (engine/jobs/write_ahead.h). */

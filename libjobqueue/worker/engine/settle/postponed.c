@@ -47,8 +47,7 @@ static void save_outcome_in_delivery(const jobq__inflight *inflight)
     atomic_store(&delivery->state, JOBQ__DELIVERY_POSTPONED);
 }
 
-/* If memory runs out, the result stays in the slot. */
-static void move_result_out_of_child(jobq__engine *engine, jobq__inflight *inflight)
+void jobq__postponed_move_result(jobq__engine *engine, jobq__inflight *inflight)
 {
     if (!copy_unless_owned(&inflight->job_error, &inflight->own_job_error) ||
         !copy_unless_owned(&inflight->result_data, &inflight->own_result))
@@ -68,7 +67,7 @@ void jobq__postponed_add(jobq__engine *engine, jobq__inflight *inflight)
         engine->jobs->postponed_count++;
     inflight->postponed = true;
     if (inflight->counted_in_child)
-        move_result_out_of_child(engine, inflight);
+        jobq__postponed_move_result(engine, inflight);
 }
 
 bool jobq__settlement_is_due(const jobq__engine *engine, const jobq__inflight *inflight)

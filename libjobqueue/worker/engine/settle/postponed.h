@@ -29,4 +29,8 @@ void jobq__postponed_back_off(jobq__engine *engine);
  * Otherwise backs off if the postponed settlements were just tried (`resent`). */
 void jobq__postponed_schedule_resend(jobq__engine *engine, bool resent);
 
+/* Copies an unsettled job's result out of its child's slot, so that the child can reuse the memory.
+ * If memory runs out, the result stays there. */
+void jobq__postponed_move_result(jobq__engine *engine, jobq__inflight *inflight);
+
 #endif
