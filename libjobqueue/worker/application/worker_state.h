@@ -86,7 +86,7 @@ struct jobq_worker {
     jobq_info *dead_job;      /* the job whose failure hook is running, or NULL */
     jobq__loop loop;
     bool abandoned_connection; /* a database connection of the application is unusable */
-    bool interrupted;          /* a job was interrupted, so this process must run no other */
+    bool interrupted;          /* a job was interrupted, so this process must be replaced */
     jobq__stdio_guard stdio;
     /* The master flushed all C streams before the last fork. The child can thus flush them when it
      * exits, without repeating the master's output. */

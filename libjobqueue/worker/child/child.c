@@ -384,6 +384,8 @@ static int take_job_or_event(jobq_worker *worker, bool wait, jobq_job **job_out,
         const uint32_t seen_wakeups = atomic_load(&child->slot->wakeup);
         int step;
 
+        if (worker->interrupted)
+            jobq__child_recycle_interrupted(worker, /* has_other_jobs */ child->running > 0);
         if (atomic_load(&child->slot->retiring))
             return JOBQ_STEP_STOP;
         step = next_periodic_event(worker, event_out);

@@ -107,6 +107,9 @@ void jobq__child_set_crash_message(jobq__slot *slot, const char *text, size_t n)
 void jobq__child_recycle_with_error(jobq_worker *worker, const char *text, size_t n);
 /* Recycles this child. The reason from the first call is logged. */
 void jobq__child_recycle(const jobq_worker *worker, const char *reason, ...) JOBQ_PRINTF(2, 3);
+/* Recycles the child after an interruption (rule I4). If other async jobs keep it from exiting and
+ * no replacement can start yet, it goes on taking jobs instead, and must call this again. */
+void jobq__child_recycle_interrupted(const jobq_worker *worker, bool has_other_jobs);
 /* Recycles the child if it has reached the memory, recycle_jobs or recycle_time limit. */
 void jobq__child_recycle_if_at_limit(jobq_worker *worker, int64_t now_ms);
 bool jobq__child_recycle_if_at_time_limit(const jobq_worker *worker, int64_t now_ms);

@@ -194,7 +194,7 @@ static bool recycle_if_unsafe(jobq_worker *worker, const jobq_job *job)
     if (jobq__worker_needs_restart(job)) {
         worker->interrupted = true; /* the exit must not commit an open transaction */
         atomic_store(&child->slot->interrupted, 1); /* the master must kill our subprocesses */
-        jobq__child_recycle(worker, "a job was interrupted");
+        jobq__child_recycle_interrupted(worker, /* has_other_jobs */ child->running > 1);
         return true;
     }
     if (job->handler_outcome == JOBQ_OUTCOME_CLEANUP_FAILED) {

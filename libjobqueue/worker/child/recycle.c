@@ -25,6 +25,17 @@ void jobq__child_recycle(const jobq_worker *worker, const char *reason, ...)
     jobq__child_wake_master(worker);
 }
 
+void jobq__child_recycle_interrupted(const jobq_worker *worker, bool has_other_jobs)
+{
+    const jobq__control_block *control_block = worker->shared.control_block;
+    /* The master replaces at most pool_size children before they have exited. */
+    const bool can_be_replaced =
+        atomic_load(&control_block->retiring_children) < atomic_load(&control_block->pool_size);
+
+    if (can_be_replaced || !has_other_jobs)
+        jobq__child_recycle(worker, "a job was interrupted");
+}
+
 void jobq__child_set_crash_message(jobq__slot *slot, const char *text, size_t n)
 {
     if (!text)

@@ -116,6 +116,7 @@ typedef struct {
     jobq__atomic_u32 pool_size;
     /* 1 asks the master for an extra child, to run event listeners while all others are busy. */
     jobq__atomic_u32 spare_children;
+    jobq__atomic_u32 retiring_children; /* master: those that have not exited yet */
     jobq__atomic_i64 next_delivery; /* the serial number for the next job that goes to a child */
     jobq__atomic_i64 counters[JOBQ__COUNTERS]; /* statistics, indexed by JOBQ__COUNT_* */
     jobq__atomic_i64 jobs_run;                 /* how many handlers have run, for max_jobs */

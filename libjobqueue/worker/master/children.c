@@ -362,10 +362,22 @@ static bool is_slot_free(const jobq__master *master, uint32_t i)
            atomic_load(&jobq__master_slot(master, i)->state) == JOBQ__SLOT_FREE;
 }
 
+/* A child needs this number, but has no access to the others' slots. */
+static void publish_retiring_children(const jobq__master *master)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < master->control_block->slot_count; i++)
+        if (master->children[i].pid && atomic_load(&jobq__master_slot(master, i)->retiring))
+            count++;
+    atomic_store(&master->control_block->retiring_children, count);
+}
+
 int jobq__master_fork_children(jobq__master *master)
 {
     int64_t missing = master->worker->master_thread ? 0 : count_missing_children(master);
 
+    publish_retiring_children(master);
     for (uint32_t i = 0; i < master->control_block->slot_count && missing > 0; i++) {
         if (atomic_load(&master->control_block->stop) != JOBQ__SHUTDOWN_NONE)
             break;

@@ -29,11 +29,24 @@ async def holds(job: Job, waiting_listener: str = ""):
     await wait_for_gate()
 
 
-async def holds_thread():
+async def holds_thread(job: Job):
     try:
         await asyncio.to_thread(asyncio.run, wait_for_gate())
     finally:
-        record("thread abandoned")
+        record(f"abandoned {job.id}")
+
+
+async def holds_subprocess(job: Job):
+    process = await asyncio.create_subprocess_exec("sleep", "600")
+    try:
+        await process.wait()
+    finally:
+        record(f"abandoned {job.id}")
+
+
+async def returns_text(job: Job):
+    await holds(job)
+    return "x" * 60_000
 
 
 async def succeeds():
@@ -85,7 +98,8 @@ async def wait_if_asked(event):
 worker = Worker(
     Queue(), async_concurrency=10, tries=1, backoff=0, timeout=0, unknown_handler_timeout=0
 )
-for function in holds, holds_thread, succeeds, synchronous, fails, catches, takes_steps:
+HOLDING = holds, holds_thread, holds_subprocess, returns_text
+for function in *HOLDING, succeeds, synchronous, fails, catches, takes_steps:
     worker.register(task(function.__name__)(function))
 for hook in waiting_hook, failing_hook, synchronous_hook:
     worker.register(task(f"has_{hook.__name__}", failed=hook)(fails))

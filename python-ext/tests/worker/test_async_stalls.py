@@ -32,8 +32,8 @@ class BusyWorker:
     def expect(self, line):
         wait_for(lambda: self.has_recorded(line), line)
 
-    def start_job(self, name):
-        id = self.queue.push(name)
+    def start_job(self, name, **options):
+        id = self.queue.push(name, **options)
         self.expect(f"started {id}")
         return id
 
@@ -145,10 +145,32 @@ def test_async_listener_that_waits(worker, queue, event):
     worker.finish_further_jobs()
 
 
-def test_timeout_that_replaces_the_child(worker, queue):
-    queue.push("holds_thread", timeout=0.1)
-    worker.expect("thread abandoned")
+@pytest.mark.parametrize("name", ["holds_thread", "holds_subprocess"])
+def test_timeouts_that_replace_one_child_after_another(worker, queue, directory, name):
+    ids = []
+    for _ in range(3):  # one process can have only one replacement at a time (rule I4)
+        worker.start_job("holds")
+        ids.append(queue.push(name, timeout=1))
+        worker.expect(f"abandoned {ids[-1]}")
+        worker.finish_further_jobs()
+    assert {queue.find(id).state for id in ids} == {"reserved"}  # no retry meets what they left
+
+    (directory / "gate").touch()
+    for id in ids:
+        worker.expect(f"job.failed {id}")
+        assert queue.find(id).reason == "timed_out"
+
+
+def test_large_results_pass_an_outcome_that_awaits_the_exit(worker, queue, directory):
+    """Together, the results exceed the buffer between the child and the dispatcher."""
+    ids = [worker.start_job("returns_text", track=True) for _ in range(6)]
+    timed_out = queue.push("holds_thread", timeout=0.1)
+    worker.expect(f"abandoned {timed_out}")
     worker.finish_further_jobs()
+    (directory / "gate").touch()
+    for id in ids:
+        assert queue.wait(id, timeout=HANG_SECONDS) == "x" * 60_000
+    worker.expect(f"job.failed {timed_out}")
 
 
 @pytest.mark.parametrize("worker", [["--recycle-jobs=5"], ["--prefetch=50"]], indirect=True)
