@@ -50,9 +50,10 @@ groups:
           summary: "A worker's master process is stuck. Run jobqueue workers."
 
       # To give a rate-limited queue its own threshold, append:
-      #   unless jobqueue_oldest_due_age_seconds{queue="reports"} < 7200
+      #   unless max_over_time(jobqueue_oldest_due_age_seconds{queue="reports"}[2m]) < 7200
       - alert: JobqueueJobsWaiting
-        expr: jobqueue_oldest_due_age_seconds > 300
+        # A throttled job has no age while it runs, which must not resolve the alert.
+        expr: max_over_time(jobqueue_oldest_due_age_seconds[2m]) > 300
         labels: {severity: warning}
         annotations:
           summary: "A job in queue {{ $labels.queue }} has waited for {{ $value | humanizeDuration }}."

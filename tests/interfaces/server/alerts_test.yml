@@ -14,7 +14,7 @@ tests:
       - {series: 'jobqueue_queue_workers{queue="bad"}', values: 0x70}
       - {series: 'jobqueue_queue_paused{queue="bad"}', values: 0x70}
       - {series: 'jobqueue_queue_capacity{queue="bad"}', values: 100x70}
-      - {series: 'jobqueue_oldest_due_age_seconds{queue="bad"}', values: 900x70}
+      - {series: 'jobqueue_oldest_due_age_seconds{queue="bad"}', values: 900x64 0 900x4}
       - {series: 'jobqueue_jobs_done_total{queue="bad"}', values: 0+10x70}
       - {series: 'jobqueue_attempts_failed_total{queue="bad"}', values: 0+5x70}
       - {series: 'jobqueue_attempts_crashed_total{queue="bad"}', values: 0+1x70}
