@@ -53,7 +53,7 @@ released 1
 timedOut 0
 now 7
 queue ready delayed blocked reserved dead cancelled retrying paused backlog oldest_ready_age capacity per_minute
-at pushed done failed retried crashed released timed_out handed_over runs up_to count
+at pushed done failed retried crashed released timed_out handed_over throttled runs up_to count
 pushed: 1
 done: 1
 metrics of 0 minutes: []

@@ -167,25 +167,52 @@ static int count_recently_dead(jobq__store *store, jobq_slice name, int64_t max,
     return rc;
 }
 
-/* Adds the failures that left no dead job, until `max` jobs are counted in all. The current minute
- * is incomplete, so one more is read. A check every 15 minutes could otherwise miss a failure. */
-static int count_recently_handed_over(jobq_queue *queue, const char *name, int64_t max,
-                                      jobq_health *health)
+/* Adds the failures that left no dead job, until `max` jobs are counted in all. */
+static void add_handed_over(const jobq_metrics *minutes, size_t count, int64_t max,
+                            jobq_health *health)
 {
-    const int64_t room = max - health->recently_dead;
+    int64_t jobs = 0;
+
+    for (size_t i = 0; i < count; i++)
+        jobs += minutes[i].counts[JOBQ_METRIC_HANDED_OVER];
+    health->recently_handed_over = jobq__min(jobs, max - health->recently_dead);
+    health->recently_dead += health->recently_handed_over;
+}
+
+/* Refused attempts use up rate limits and workers. Between two pauses, jobs then seem to wait for
+ * those, although raising them would not help. The last minute is incomplete, so two count. */
+static bool is_mostly_throttled(const jobq_metrics *minutes, size_t count)
+{
+    int64_t throttled = 0, done = 0;
+    int counted = 0;
+
+    for (size_t i = count; i > 0 && counted < 2; i--) {
+        const int64_t *counts = minutes[i - 1].counts;
+
+        throttled += counts[JOBQ_METRIC_THROTTLED];
+        done += counts[JOBQ_METRIC_DONE];
+        if (counts[JOBQ_METRIC_THROTTLED] > 0 || counts[JOBQ_METRIC_DONE] > 0)
+            counted++;
+    }
+    return throttled > done;
+}
+
+/* The current minute is incomplete, so one more is read. A check every 15 minutes could otherwise
+ * miss a failure. */
+static int apply_recent_metrics(jobq_queue *queue, const char *name, int64_t max_dead,
+                                jobq_health *health)
+{
     jobq_metrics *minutes = NULL;
     size_t count = 0;
-    int64_t jobs = 0;
     const int rc =
         jobq_queue_metrics(queue, name, strlen(name), JOBQ_RECENT_MINUTES + 1, &minutes, &count);
 
     if (rc < 0)
         return rc;
-    for (size_t i = 0; i < count; i++)
-        jobs += minutes[i].counts[JOBQ_METRIC_HANDED_OVER];
+    add_handed_over(minutes, count, max_dead, health);
+    if (is_mostly_throttled(minutes, count) && strcmp(health->oldest_due.cause, "no_handler") != 0)
+        health->oldest_due.cause = "throttled";
     jobq_metrics_free(minutes);
-    health->recently_handed_over = jobs < room ? jobs : room;
-    health->recently_dead += health->recently_handed_over;
     return 0;
 }
 
@@ -202,9 +229,9 @@ int jobq_queue_health(jobq_queue *queue, const char *name, int64_t max_dead, job
     if (rc == 0 && stats[JOBQ_STAT_DEAD] > 0)
         rc = count_recently_dead(queue->store, jobq__slice_text(name), max_dead,
                                  &out->recently_dead);
-    if (rc < 0 || out->recently_dead >= max_dead)
+    if (rc < 0)
         return jobq__count_if_failed(queue, rc);
-    return count_recently_handed_over(queue, name, max_dead, out);
+    return apply_recent_metrics(queue, name, max_dead, out);
 }
 
 bool jobq_schedule_is_late(const jobq_schedule_info *schedule)

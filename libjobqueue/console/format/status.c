@@ -68,7 +68,7 @@ const char *jobq__describe_wait(const char *cause)
                   {"ordered_retry", "an earlier job of its ordered group waits for a retry"},
                   {"ordered_held", "a pause or limit holds an earlier job of its ordered group"},
                   {"paused", "its name, tag, argument or group is paused"},
-                  {"throttled", "a handler has throttled its name or group, as after HTTP 429"},
+                  {"throttled", "a handler has throttled jobs, as after HTTP 429"},
                   {"no_worker", "no worker serves the queue"},
                   {"no_handler", "no worker has its handler; see \"jobqueue doctor\""},
                   {"maintenance", "the application is in maintenance mode"},

@@ -30,7 +30,8 @@ const char *jobq_metric_name(jobq_metric field)
         [JOBQ_METRIC_PUSHED] = "pushed",       [JOBQ_METRIC_DONE] = "done",
         [JOBQ_METRIC_FAILED] = "failed",       [JOBQ_METRIC_RETRIED] = "retried",
         [JOBQ_METRIC_CRASHED] = "crashed",     [JOBQ_METRIC_RELEASED] = "released",
-        [JOBQ_METRIC_TIMED_OUT] = "timed_out", [JOBQ_METRIC_HANDED_OVER] = "handed_over"};
+        [JOBQ_METRIC_TIMED_OUT] = "timed_out", [JOBQ_METRIC_HANDED_OVER] = "handed_over",
+        [JOBQ_METRIC_THROTTLED] = "throttled"};
 
     return (unsigned)field < JOBQ_METRICS ? names[field] : "unknown";
 }
@@ -291,6 +292,9 @@ void jobq__metrics_count_outcome(jobq__metrics_buffer *buffer, const jobq__ended
                        flags & (IS_FAILURE | IS_CRASH | IS_FAILURE_PER_NAME_ONLY));
     add_counts(cell, attempt, flags, disposition->cleared_failures);
     cell->counts[JOBQ_METRIC_HANDED_OVER] += is_handed_over;
+    /* Without a delay, a throttle only returns the job, for example to change its group. */
+    cell->counts[JOBQ_METRIC_THROTTLED] +=
+        outcome == JOBQ_OUTCOME_THROTTLED && disposition->delay_ms > 0;
     if (handler_ran)
         add_durations(cell, attempt->run_us, attempt->wait_ms * 1000);
 }

@@ -217,6 +217,7 @@ typedef enum {
     JOBQ_METRIC_RELEASED, /* jobs released by their handler */
     JOBQ_METRIC_TIMED_OUT,
     JOBQ_METRIC_HANDED_OVER, /* jobs that failed for good and left no dead job (rule N13) */
+    JOBQ_METRIC_THROTTLED,   /* the releases that jobq_job_throttle has delayed */
     JOBQ_METRICS
 } jobq_metric;
 #define JOBQ_RUN_BUCKETS 24

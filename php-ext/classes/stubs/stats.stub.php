@@ -39,7 +39,7 @@ final class Stats implements \JsonSerializable
     public readonly int $backlog;
     public readonly ?float $oldestReadyAge;
     public readonly int $capacity;
-    /** @var list<array{at: \DateTimeImmutable, pushed: int, done: int, failed: int, retried: int, crashed: int, released: int, timedOut: int, handedOver: int, runs: list<array{upTo: ?float, count: int}>}> */
+    /** @var list<array{at: \DateTimeImmutable, pushed: int, done: int, failed: int, retried: int, crashed: int, released: int, timedOut: int, handedOver: int, throttled: int, runs: list<array{upTo: ?float, count: int}>}> */
     public readonly array $perMinute;
 
     /** @implementation-alias JobQueue\Job::__construct */

@@ -85,8 +85,8 @@ class Stats:
 
     oldest_ready_age is in seconds, or None if no job is ready. per_minute lists the minutes with
     activity, oldest first, with the keys at (start of the minute), pushed, done, failed, retried,
-    crashed, released, timed_out, handed_over and runs. runs is a histogram of run times: up_to is
-    a bucket's upper bound in seconds, or None for the last bucket.
+    crashed, released, timed_out, handed_over, throttled and runs. runs is a histogram of run times:
+    up_to is a bucket's upper bound in seconds, or None for the last bucket.
     """
 
     queue: str

@@ -12,7 +12,7 @@ from typing import Any
 from serving import PROGRAM, Server
 
 # Counters in SQLite's metrics table. RUNS and WAITS are the first buckets of the histograms.
-DONE, FAILED, RUN_SUM, RUNS, WAITS = 3, 4, 0, 10, 34  # see jobq__metrics_counter
+DONE, FAILED, RUN_SUM, RUNS, WAITS = 3, 4, 0, 11, 35  # see jobq__metrics_counter
 HANDED_OVER = 9
 
 

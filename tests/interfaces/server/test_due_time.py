@@ -136,3 +136,21 @@ def test_another_pause_excuses_throttled_jobs(dsn, queue, selector, value):
     assert oldest_due(dsn)[1] == "throttled"
     queue.pause("default", **{selector: value})
     assert oldest_due(dsn) == (None, None)
+
+
+@pytest.mark.parametrize(("refused", "cause"), [(3, "throttled"), (1, "queue_rate")])
+def test_throttling_is_the_cause_if_it_ends_most_attempts(dsn, queue, refused, cause):
+    """The refused requests use up the rate limit, which then holds the jobs."""
+    queue.limit("default", rate=4, per=3600)
+    for number in range(8):
+        queue.push("ask", group=f"tenant:{number}")
+    with Queue(dsn) as consumer:
+        for number in range(4):
+            job = eventually(consumer.reserve)
+            if number < refused:
+                job.throttle(0.01)
+            else:
+                job.done()
+    let_jobs_wait()
+    assert queue.reserve() is None
+    assert oldest_due(dsn)[1] == cause

@@ -80,6 +80,7 @@ def real_counts(ledger, queue):
         "released": outcomes["released"] + outcomes["throttled"],
         "retried": outcomes["failed"] + outcomes["crashed"],
         "handed_over": 0,
+        "throttled": outcomes["throttled"],
     }
 
 
