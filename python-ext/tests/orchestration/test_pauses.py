@@ -304,7 +304,7 @@ def test_changing_a_limit_keeps_the_pause(queue: Queue) -> None:
     assert queue.remove_limit("default", name="mail")
     assert queue.pauses() == [
         dict(queue="default", group=None, name="mail", tag=None, arg=None, until=None)
-        | dict(set_by=ANY, set_at=ANY, note=None)
+        | dict(set_by=ANY, set_at=ANY, note=None, throttled=False)
     ]
 
 
