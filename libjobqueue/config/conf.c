@@ -13,6 +13,7 @@
 #include <strings.h>
 
 #include "config/conf_table.h"
+#include "config/hints.h"
 #include "util/alloc.h"
 #include "util/duration.h"
 #include "util/error.h"
@@ -300,8 +301,11 @@ static const char *styled_name_at(void *user_data, size_t i)
 static int fail_without_suggestion(jobq_conf *conf, const char *name)
 {
     struct name_iterator name_iterator = {.conf = conf};
-    char allowed[700];
+    char allowed[700], hint[JOBQ__OPTION_HINT_SIZE];
 
+    if (conf->scope != JOBQ_SCOPE_CONNECTION && jobq__conf_hint(conf, name, hint))
+        return jobq__error_set_subject(JOBQ_ECONF, name, strlen(name), "unknown option \"%s\"; %s",
+                                       name, hint);
     if (conf->scope != JOBQ_SCOPE_CONNECTION)
         return jobq__error_set_subject(JOBQ_ECONF, name, strlen(name), "unknown option \"%.64s\"",
                                        name);

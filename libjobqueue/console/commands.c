@@ -491,5 +491,10 @@ const char *jobq__command_nearest(jobq__cli *cli, const char *name)
     const char *nearest = jobq__str_nearest(without_prefix(name), candidate_at, NULL);
     const bool needs_prefix = nearest && !jobq__command_find(nearest);
 
+    /* Other programs have these commands. Their spelling would suggest the wrong ones. */
+    if (strcmp(name, "worker") == 0)
+        return "work";
+    if (strcmp(name, "list") == 0)
+        return "jobs";
     return needs_prefix ? jobq__cli_format(cli, "queue:%s", nearest) : nearest;
 }

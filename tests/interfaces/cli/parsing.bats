@@ -12,6 +12,13 @@ load helpers
     assert_usage_error 'did you mean "queue:flush"' flush
 }
 
+@test "the names that other queues use lead to ours" {
+    assert_usage_error 'did you mean "work"' worker
+    assert_usage_error 'did you mean "jobs"' list
+    assert_usage_error 'use --tries' push a --retries=2
+    assert_usage_error '"replace" for --on-duplicate' push a --debounce=2
+}
+
 @test "a missing, dissimilar or ambiguous command refers to the help" {
     assert_usage_error 'no command given'
     for command in xyzzy-plugh nope halt res; do
