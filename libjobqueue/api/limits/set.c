@@ -86,6 +86,24 @@ static int parse_subject(const char *queue, size_t n, jobq_selector jobs, jobq__
     return 0;
 }
 
+/* Like parse_subject, for a new limit or pause. It refuses "tenant=*", which would match no job. */
+static int parse_new_subject(const char *queue, size_t n, jobq_selector jobs,
+                             jobq__rule_change *change)
+{
+    static const char *const selector_names[] = {
+        [JOBQ__BY_NAME] = "name", [JOBQ__BY_TAG] = "tag", [JOBQ__BY_ARGUMENT] = "arg"};
+    const jobq__shared_rule *item = &change->item;
+    const int rc = parse_subject(queue, n, jobs, change);
+
+    if (rc < 0 || jobs.group || !is_prefix(item->subject))
+        return rc;
+    return jobq__error_invalid(
+        selector_names[item->kind],
+        "%s must be an exact value, got \"%.*s\"; only groups have prefixes, "
+        "so give the jobs a group such as \"tenant:7\" and select \"tenant:*\"",
+        selector_names[item->kind], (int)item->subject.n, (const char *)item->subject.p);
+}
+
 /* ---- limits ---------------------------------------------------------------------------------- */
 
 /* `problem` completes the sentence that starts with the option's name. */
@@ -142,8 +160,8 @@ int jobq__limit_parse(const char *name, size_t n, jobq_selector jobs, const jobq
         return jobq__error_invalid("options", "options must have the scope JOBQ_SCOPE_LIMIT");
     *out = (jobq__rule_change){.attribution = attribution};
     out->item.rule = rule_from_options(options, jobs.group);
-    if (parse_subject(name, n, jobs, out) < 0 || check_rule(options, &out->item, jobs.group) < 0 ||
-        jobq__attribution_check(attribution) < 0)
+    if (parse_new_subject(name, n, jobs, out) < 0 ||
+        check_rule(options, &out->item, jobs.group) < 0 || jobq__attribution_check(attribution) < 0)
         return JOBQ_EINVAL;
     return 0;
 }
@@ -176,7 +194,7 @@ int jobq_queue_remove_limit(jobq_queue *queue, const char *name, size_t n, jobq_
 static int store_pause(jobq__store *store, jobq_slice queue, jobq_selector jobs,
                        jobq__rule_change change)
 {
-    int rc = parse_subject(queue.p, queue.n, jobs, &change);
+    int rc = parse_new_subject(queue.p, queue.n, jobs, &change);
 
     change.is_pause = true;
     change.item.rule.paused_until_ms = JOBQ__UNTIL_RESUMED; /* unless change.ttl_ms is set */

@@ -30,6 +30,12 @@ load helpers
     assert_error 2 'takes no other options' limit sync --remove --rate=1
 }
 
+@test "a wildcard in an argument, tag or name is refused, because it would match nothing (rule U1)" {
+    assert_error 2 'got "tenant=*"; only groups have prefixes' limit --force sync --arg 'tenant=*' --rate=1
+    assert_error 2 'got "user:*"; only groups have prefixes' limit --force sync --tag 'user:*' --rate=1
+    assert_error 2 'got "mail.*"; only groups have prefixes' pause --force sync --name 'mail.*' --exact-name
+}
+
 @test "show says which limit blocks a job" {
     run_jobqueue 0 limit --force default a --rate=1 --per=3600
     run_jobqueue 0 push a --group=a
