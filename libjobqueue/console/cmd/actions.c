@@ -165,6 +165,18 @@ static void note_default_states(const action_command *command)
         jobq__cli_notice(command->cli, "%s", labels[action->kind].default_states);
 }
 
+/* This also applies if nothing matches: the jobs that the user means may all be such members. */
+static void note_unstarted_members(const action_command *command)
+{
+    const jobq_action *action = &command->action;
+    const bool ends_jobs = action->kind == JOBQ_ACTION_CANCEL || action->kind == JOBQ_ACTION_DELETE;
+
+    if (ends_jobs && !action->ids && !selects_only_dead(action, &command->cli->parsed.filter))
+        jobq__cli_notice(command->cli,
+                         "a filter does not reach the members of a flow that still wait for other "
+                         "members, such as the rest of a chain; cancel the flow to stop them");
+}
+
 static void print_report(const action_command *command)
 {
     const jobq_action *action = &command->action;
@@ -227,6 +239,7 @@ static int report(const action_command *command)
     const jobq_action *action = &command->action;
 
     note_default_states(command);
+    note_unstarted_members(command);
     if (action->to && action->affected)
         warn_if_target_idle(cli, action->to);
     if (jobq__cli_prints_text(cli))

@@ -24,6 +24,18 @@ load helpers
     assert_stdout_contains '30 cancelled'
 }
 
+@test "cancel and delete by filter say that they miss members of flows, also if nothing matches" {
+    for command in 'cancel --state=any' 'cancel --dry-run' 'delete --state=any --force'; do
+        push a
+        run_jobqueue 0 $command --arg customer=7
+        assert_stderr_contains 'does not reach the members of a flow'
+    done
+    run_jobqueue 0 cancel "$(jobqueue push a)"
+    refute_stderr_contains flow
+    run_jobqueue 0 delete --arg customer=7
+    refute_stderr_contains flow
+}
+
 @test "a script needs --force to delete jobs that are not dead" {
     push a
     assert_usage_error 'needs --force' delete --state=any --name=a

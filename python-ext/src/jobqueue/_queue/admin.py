@@ -219,6 +219,7 @@ class AdminMethods(_core.Queue):
 
         The arguments and exceptions are as in retry(). The id of a flow cancels all of its members,
         and counts as one. A filter selects running jobs only with the state "running" or "any".
+        It does not reach the members of a flow that still wait for other members.
         """
         ids = [ids] if isinstance(ids, str) else ids
         return self._administer(
