@@ -90,6 +90,18 @@ static void get_service(php_jobq_worker *worker, const zend_function *function, 
     }
 }
 
+/* A job that is pushed without a payload has null, which stands for no arguments. */
+static void copy_standard_argument(zval *out, zval *value, zend_type type)
+{
+    const bool requires_array =
+        ZEND_TYPE_CONTAINS_CODE(type, IS_ARRAY) && !ZEND_TYPE_ALLOW_NULL(type);
+    if (Z_TYPE_P(value) == IS_NULL && requires_array) {
+        ZVAL_EMPTY_ARRAY(out);
+    } else {
+        ZVAL_COPY(out, value);
+    }
+}
+
 /* Fills `out`, whose elements are undefined at first, and returns the number of arguments. PHP
  * replaces an undefined one with the parameter's default.
  *
@@ -113,7 +125,7 @@ static uint32_t choose_arguments(php_jobq_attempt *attempt, const zend_function 
         } else if (ce && is_service(ce, standard)) {
             get_service(attempt->worker, function, n, ce, &out[n]);
         } else if (!used[standard_index]) {
-            ZVAL_COPY(&out[n], &standard[standard_index]);
+            copy_standard_argument(&out[n], &standard[standard_index], type);
             used[standard_index] = true;
         }
     }

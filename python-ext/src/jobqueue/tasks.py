@@ -313,7 +313,7 @@ class Task(Generic[P, R]):
 
     def run(self, job: Job, payload: Any) -> R:
         """Calls the function with the payload's map as keyword arguments of the declared types."""
-        if payload is None:
+        if payload is None or payload == []:  # PHP stores an empty array as a list
             payload = {}
         if not isinstance(payload, dict):
             raise _mismatch(f'the task "{self.name}" requires a map of argument names to values')
