@@ -84,6 +84,18 @@ int jobq_worker_new(jobq_queue *queue, const jobq_conf *conf, jobq_worker **work
     return 0;
 }
 
+static void truncate_handlers(jobq_worker *worker, size_t count)
+{
+    while (worker->handler_count > count) {
+        jobq__handler *handler = &worker->handlers[--worker->handler_count];
+
+        jobq__free(handler->name);
+        jobq__free(handler->queue);
+        jobq__free(handler->group);
+        jobq_conf_free(handler->conf);
+    }
+}
+
 /* In a forked process, this releases only that process's copies of the memory and descriptors. */
 void jobq_worker_free(jobq_worker *worker)
 {
@@ -91,11 +103,7 @@ void jobq_worker_free(jobq_worker *worker)
         return;
     if (worker->inline_state && !jobq__worker_is_forked(worker))
         jobq_worker_finish(worker);
-    for (size_t i = 0; i < worker->handler_count; i++) {
-        jobq__free(worker->handlers[i].name);
-        jobq__free(worker->handlers[i].queue);
-        jobq_conf_free(worker->handlers[i].conf);
-    }
+    truncate_handlers(worker, 0);
     jobq__free(worker->handlers);
     jobq__buf_free(&worker->schedules);
     jobq__arena_free(&worker->schedule_strings);
@@ -173,9 +181,14 @@ int jobq_worker_handle(jobq_worker *worker, const char *name, size_t n, int64_t 
     return 0;
 }
 
-void jobq_worker_set_handler_queue(jobq_worker *worker, const char *queue)
+void jobq_worker_describe_handler(jobq_worker *worker, const char *queue, const char *group,
+                                  bool track)
 {
-    worker->handlers[worker->handler_count - 1].queue = jobq__strdup(queue);
+    jobq__handler *handler = &worker->handlers[worker->handler_count - 1];
+
+    handler->queue = queue ? jobq__strdup(queue) : NULL;
+    handler->group = group ? jobq__strdup(group) : NULL;
+    handler->track = track;
 }
 
 void jobq_worker_set_resolver(jobq_worker *worker, bool has_resolver)

@@ -96,6 +96,11 @@ static zend_long declared_version(php_jobq_as_job *attribute)
     return Z_LVAL_P(PHP_JOBQ_AS(attribute, VERSION));
 }
 
+static const char *text_or_null(const zval *value)
+{
+    return Z_TYPE_P(value) == IS_STRING ? Z_STRVAL_P(value) : NULL;
+}
+
 /* Returns the job class whose jobs handle($name, $handler) is for, or NULL. It finds SendMail both
  * in handle(SendMail::class, ...) and in handle('mail.send', fn (SendMail $mail) => ...), if
  * "mail.send" is the name in the class's #[AsJob]. */
@@ -139,9 +144,9 @@ static zend_result add_class_handler(php_jobq_worker *worker, zend_class_entry *
     }
 
     const zval *queue = PHP_JOBQ_AS(attribute, QUEUE);
-    if (Z_TYPE_P(queue) == IS_STRING) { /* applies to the handler that was just added */
-        jobq_worker_set_handler_queue(worker->worker, Z_STRVAL_P(queue));
-    }
+    const zval *group = PHP_JOBQ_AS(attribute, GROUP);
+    jobq_worker_describe_handler(worker->worker, text_or_null(queue), text_or_null(group),
+                                 /* track */ false);
     return php_jobq_as_job_declare_schedule(worker->worker, ce, attribute);
 }
 

@@ -20,7 +20,11 @@ typedef struct {
     size_t name_n;
     int32_t version;
     jobq_conf *conf;
-    char *queue; /* where its jobs are pushed, for a note in the log; may be NULL */
+
+    /* From jobq_worker_describe_handler, for notes in the log. The strings may be NULL. */
+    char *queue, *group;
+    bool track;
+    bool has_noted_group, has_noted_track; /* a job that lacks it has had its note */
 } jobq__handler;
 
 /* A log destination that was set through the API. With NONE, the `output` option applies. */

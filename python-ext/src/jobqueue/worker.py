@@ -146,8 +146,10 @@ class Worker:
             "async_hook", failed is None or is_async(failed)
         )
         library_options["async_handler"] = is_async(function)
-        queue = task._declared.fixed.get("queue") if task else None  # from @task(queue=...)
-        self._core.handle(name, version, library_options, queue)
+        self._core.handle(name, version, library_options)
+        if task is not None:
+            fixed, group = task._declared.fixed, task._declared.group
+            self._core.describe_handler(fixed.get("queue"), group, fixed.get("track", False))
         self._handlers.append(
             _Handler(name, call, failed, is_async(function), has_async_hook, task)
         )

@@ -18,6 +18,7 @@
 
 #include <string.h>
 
+#include "config/validate.h"
 #include "core/retry/settlement.h"
 #include "orchestration/flows/start_check.h"
 #include "orchestration/steps/progress.h"
@@ -284,6 +285,33 @@ static void count_received(jobq__engine *engine, const jobq__delivery *delivery)
                                  delivery->enqueued_at_ms, delivery->delivered_at_ms);
 }
 
+/* A push by name knows nothing of the options that are declared with the handler. */
+static void note_missing_push_options(jobq__engine *engine, const jobq__inflight *inflight)
+{
+    const jobq_record *record = inflight->record;
+    jobq__handler *handler = &engine->worker->handlers[inflight->delivery->handler];
+    const bool lacks_group = handler->group && !jobq__group_is_user_defined(record->group);
+    /* A flow or parent gets the result without `track`, and keep_done keeps it too. */
+    const bool lacks_track =
+        handler->track && !record->journaled && inflight->delivery->policy.keep_done_ms == 0;
+
+    if (lacks_group && !handler->has_noted_group) {
+        handler->has_noted_group = true;
+        jobq__logger_note(engine->logger,
+                          "a job \"%s\" was pushed without the group that its handler declares, so "
+                          "no group's limit applies; a push by name must pass the group "
+                          "\"%s:VALUE\"",
+                          handler->name, handler->group);
+    }
+    if (lacks_track && !handler->has_noted_track) {
+        handler->has_noted_track = true;
+        jobq__logger_note(engine->logger,
+                          "a job \"%s\" was pushed without the option track that its handler "
+                          "declares, so its result is not kept; a push by name must pass it",
+                          handler->name);
+    }
+}
+
 static void apply_policy_and_check(jobq__engine *engine, jobq__inflight *inflight,
                                    const jobq__policy *policy)
 {
@@ -299,6 +327,8 @@ static void apply_policy_and_check(jobq__engine *engine, jobq__inflight *infligh
     jobq__policy_apply_retention(&delivery->policy, record);
     if (delivery->is_hook_job)
         jobq__hooks_set_policy(engine, &delivery->policy);
+    else if (delivery->handler >= 0)
+        note_missing_push_options(engine, inflight);
 
     /* The write-ahead depends on the handler's options. */
     delivery->write_ahead =

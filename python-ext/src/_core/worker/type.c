@@ -121,29 +121,36 @@ static void worker_dealloc(core_worker *self)
 
 /* ---- handlers -------------------------------------------------------------------------------- */
 
-/* handle(name, version, {option: value}, queue or None) registers a handler. Python keeps the
- * function, and the library refers to it by its index in the order of registration. `queue` is
- * where its jobs are pushed, and only serves a note in the log. */
+/* handle(name, version, {option: value}) registers a handler. Python keeps the function, and the
+ * library refers to it by its index in the order of registration. */
 static PyObject *worker_handle(core_worker *self, PyObject *args)
 {
     core_str_arg name = {.name = "name"};
     core_int_arg version = {.name = "version", .value = 1};
     PyObject *options;
-    const char *queue;
-    if (!PyArg_ParseTuple(args, "O&O&O!z:handle", core_str_arg_read, &name, core_int_arg_read,
-                          &version, &PyDict_Type, &options, &queue)) {
+    if (!PyArg_ParseTuple(args, "O&O&O!:handle", core_str_arg_read, &name, core_int_arg_read,
+                          &version, &PyDict_Type, &options)) {
         return NULL;
     }
 
     jobq_conf *conf = core_conf_make(self->state, JOBQ_SCOPE_HANDLER, options);
     const int rc =
         conf ? jobq_worker_handle(self->worker, name.p, name.n, version.value, conf) : -1;
-    if (rc >= 0 && queue) {
-        jobq_worker_set_handler_queue(self->worker, queue);
-    }
     PyObject *result = core_none_or_raise(self->state, rc);
     jobq_conf_free(conf);
     return result;
+}
+
+/* describe_handler(queue or None, group or None, track) */
+static PyObject *worker_describe_handler(core_worker *self, PyObject *args)
+{
+    const char *queue, *group;
+    int track;
+    if (!PyArg_ParseTuple(args, "zzp:describe_handler", &queue, &group, &track)) {
+        return NULL;
+    }
+    jobq_worker_describe_handler(self->worker, queue, group, track);
+    Py_RETURN_NONE;
 }
 
 static PyObject *worker_enable_resolver(core_worker *self, PyObject *Py_UNUSED(args))
@@ -399,6 +406,7 @@ static PyMethodDef methods[] = {
 
     /* Handlers */
     {"handle", METHOD(worker_handle), METH_VARARGS, NULL},
+    {"describe_handler", METHOD(worker_describe_handler), METH_VARARGS, NULL},
     {"enable_resolver", METHOD(worker_enable_resolver), METH_NOARGS, NULL},
     {"set_resolved_options", METHOD(worker_set_resolved_options), METH_O, NULL},
     {"missing_handler_outcome", METHOD(worker_missing_handler_outcome), METH_O, NULL},

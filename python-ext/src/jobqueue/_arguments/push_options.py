@@ -37,20 +37,20 @@ class DeclaredPush:
             k: value for k in FIXED_OPTIONS if (value := options.pop(k, None)) is not None
         }
         self._unique: str | bool | None = options.pop("unique", None)  # a parameter, or True
-        self._group: str | None = options.pop("group", None)  # a parameter
+        self.group: str | None = options.pop("group", None)  # a parameter
         tags = options.pop("tags", None)
         if (debounce := options.pop("debounce", None)) is not None:
             self._debounce(debounce)
 
         unique_parameter = None if isinstance(self._unique, bool) else self._unique
-        checked = {**self.fixed, "unique": unique_parameter, "group": self._group}
+        checked = {**self.fixed, "unique": unique_parameter, "group": self.group}
         if tags:
             checked["tags"] = tags
         _core.validate_task(task, checked, {})  # {}: no handler options
         self._tags: list[str] = tags.split(",") if isinstance(tags, str) else list(tags or ())
 
         # Pairs of an option and the parameter that it names.
-        used = [("unique", unique_parameter), ("group", self._group)]
+        used = [("unique", unique_parameter), ("group", self.group)]
         used += [("tags", name) for tag in self._tags for name in _PLACEHOLDER.findall(tag)]
         self.uses_arguments = any(name is not None for _, name in used)
         for option, name in used:
@@ -105,9 +105,9 @@ class DeclaredPush:
             else:
                 key = self._key_text("unique", self._unique, value_of(self._unique))
             options["unique"] = f"{self._task}:{key}"
-        if self._group is not None and "group" not in options:
-            key = self._key_text("group", self._group, value_of(self._group))
-            options["group"] = f"{self._group}:{key}"
+        if self.group is not None and "group" not in options:
+            key = self._key_text("group", self.group, value_of(self.group))
+            options["group"] = f"{self.group}:{key}"
         if self._tags and "tags" not in options:
             options["tags"] = self._fill_in_tags(value_of)
         return options
