@@ -200,7 +200,7 @@ int jobq__worker_prepare(jobq_worker *worker, const char *const *queues, size_t 
 {
     int rc;
 
-    if (worker->role == JOBQ_ROLE_CHILD || worker->inline_state)
+    if (jobq__worker_is_running(worker))
         return jobq__error_set(JOBQ_EINVAL, "the worker is already running");
     if (worker->interrupted)
         return jobq__inline_restart_error(worker);

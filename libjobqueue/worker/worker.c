@@ -50,11 +50,6 @@ void jobq_worker_set_restart_mark(jobq_worker *worker, jobq_restart_mark mark)
     worker->restart_mark = mark;
 }
 
-void jobq_worker_set_queue(jobq_worker *worker, jobq_queue *queue)
-{
-    worker->queue = queue;
-}
-
 int jobq_worker_new(jobq_queue *queue, const jobq_conf *conf, jobq_worker **worker_out)
 {
     jobq_worker *worker;
@@ -124,9 +119,9 @@ void jobq_worker_free(jobq_worker *worker)
 
 static int check_not_started(const jobq_worker *worker, const char *what)
 {
-    return worker->role == ROLE_NOT_STARTED
-               ? 0
-               : jobq__error_set(JOBQ_EINVAL, "%s must be set before the worker starts", what);
+    if (jobq__worker_is_running(worker))
+        return jobq__error_set(JOBQ_EINVAL, "%s must be set before the worker starts", what);
+    return 0;
 }
 
 int jobq_worker_configure(jobq_worker *worker, const jobq_conf *conf)
@@ -229,4 +224,23 @@ int jobq_worker_set_hooks(jobq_worker *worker, const jobq_worker_hooks *hooks)
                                hooks->size, sizeof(*hooks));
     worker->callbacks = *hooks;
     return 0;
+}
+
+/* ---- an application's tests ------------------------------------------------------------------ */
+
+void jobq_worker_begin_test(jobq_worker *worker, jobq_queue *queue)
+{
+    worker->queue = queue;
+    worker->before_test.handler_count = worker->handler_count;
+    worker->before_test.schedules_size = worker->schedules.n;
+    worker->before_test.has_resolver = worker->has_resolver;
+}
+
+void jobq_worker_end_test(jobq_worker *worker, jobq_queue *queue)
+{
+    worker->queue = queue;
+    truncate_handlers(worker, worker->before_test.handler_count);
+    worker->schedules.n = worker->before_test.schedules_size;
+    worker->has_resolver = worker->before_test.has_resolver;
+    worker->interrupted = false; /* or a test of a timeout would fail all later tests */
 }

@@ -56,10 +56,14 @@ print_exception(fn () => (new Worker($queue))->handle('x', 'strlen', version: 0)
 print_exception(fn () => $worker->handle('x', 'strlen', asyncConcurrency: 2));
 print_exception(fn () => $worker->run(asyncConcurrency: 2));
 print_exception(fn () => $worker->resolver(new Neither));
-foreach ([fn () => $worker->handle('', 'strlen'), fn () => $worker->handle('y', 'strlen', delay: 1), fn () => $worker->handle('y', 'strlen', failed: 'strlen'),
+foreach ([fn () => $worker->handle('', 'strlen'), fn () => $worker->handle('y', 'strlen', delay: 1),
     fn () => $worker->handle('y', 'strlen', maps: 'tree')] as $call) {
     echo exception_class($call), "\n";
 }
+// A handler can be registered between two runs, but not during one.
+$worker->handle('registers', fn () => print_exception(fn () => $worker->handle('y', 'strlen')));
+$queue->push('registers', queue: 'registers');
+$worker->runNext('registers');
 $worker = (new Worker($queue))->handle('maps', fn ($job, $payload) => print(get_class($payload) . ' ' . $payload->{'5'} . ' ' . get_class($payload->in) . "\n"), maps: 'object');
 $queue->push('maps', [5 => 'five', 'in' => ['x' => 1], 'list' => []], queue: 'maps');
 $worker->runNext('maps');
@@ -96,5 +100,5 @@ TypeError: JobQueue\Worker::resolver(): Argument #1 ($resolver) must be a callab
 ValueError
 ValueError
 ValueError
-ValueError
+ValueError: handlers must be set before the worker starts
 stdClass five stdClass

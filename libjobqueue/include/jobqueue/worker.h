@@ -26,8 +26,8 @@ JOBQ_API void jobq_worker_free(jobq_worker *worker);
 
 /* Declares that the worker handles the jobs with this name and payload version (1 to 2147483647).
  * The function that runs them is passed to jobq_worker_run. `conf` has handler scope, may be NULL
- * and is copied. Returns JOBQ_EINVAL if the handler is already registered or the worker has
- * started. */
+ * and is copied. Returns JOBQ_EINVAL if the handler is already registered or the worker is
+ * running. */
 JOBQ_API int jobq_worker_handle(jobq_worker *worker, const char *name, size_t n, int64_t version,
                                 const jobq_conf *conf);
 /* Declares that the caller finds handlers by job name itself, so that the worker also accepts jobs

@@ -41,7 +41,7 @@ int jobq_worker_schedule(jobq_worker *worker, jobq_message *message, const jobq_
     jobq__error_clear();
     if (!worker || !message || message->name.n == 0)
         return jobq__error_set(JOBQ_EINVAL, "expected a worker and a message that has a name");
-    if (worker->role >= 0) /* it is -1 until the worker starts */
+    if (jobq__worker_is_running(worker))
         return jobq__error_set(JOBQ_EINVAL, "schedules must be set before the worker starts");
     name = jobq__slice(message->name.p, message->name.n);
     rc = jobq__schedule_prepare(worker->queue, name, message, conf, &schedule);

@@ -50,6 +50,12 @@ struct jobq_worker {
     jobq__buf schedules;      /* an array of jobq__schedule */
     jobq__arena schedule_strings;
 
+    /* What jobq_worker_end_test returns to. */
+    struct {
+        size_t handler_count, schedules_size;
+        bool has_resolver;
+    } before_test;
+
     char **queues;
     size_t queue_count;
     bool queues_given; /* otherwise it serves the default queue */
@@ -109,6 +115,12 @@ struct jobq_worker {
 static inline bool jobq__worker_is_forked(const jobq_worker *worker)
 {
     return worker->fork_generation != jobq__fork_generation();
+}
+
+/* Whether this process is running the worker's jobs. */
+static inline bool jobq__worker_is_running(const jobq_worker *worker)
+{
+    return worker->role == JOBQ_ROLE_CHILD || worker->inline_state;
 }
 
 /* Whether a second SIGTERM or SIGINT interrupts the jobs. Frameworks have their own rules. */

@@ -51,6 +51,7 @@ class JobTester:
     Use it as a context manager, in the main thread. Inside the block, the worker's `queue` uses a
     store in memory whatever its DSN, and Task.delay() pushes to it. A push to a store that is not
     in memory raises RuntimeError. Leaving the block deletes all jobs and resets the store's clock.
+    It also removes the handlers, middleware, listeners and resolver that were added inside it.
 
     A rollback undoes the pushes, flows and signals that went through Queue.using().
     """
@@ -68,7 +69,8 @@ class JobTester:
         self._at_exit = ExitStack()
 
     def __enter__(self) -> JobTester:
-        self.worker._core.set_tested(True)  # switches to the store in memory
+        self._tested_worker = self.worker._tested()
+        self._tested_worker.__enter__()
         self._transactions = MemoryTransactions(self.queue, self._at_exit)
         self._previous_default = tasks._default
         tasks.set_default(self.queue)
@@ -88,7 +90,7 @@ class JobTester:
         self.worker._on_attempt_end = None
         self.worker._runner.close()
         self.queue.close()
-        self.worker._core.set_tested(False)
+        self._tested_worker.__exit__(None, None, None)
 
     # ---- pushed jobs -------------------------------------------------------------------------
 

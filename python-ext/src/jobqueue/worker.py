@@ -248,6 +248,21 @@ class Worker:
         self._pools = pools
         return self
 
+    @contextmanager
+    def _tested(self) -> Iterator[None]:
+        """Switches to a store in memory, and afterwards removes what the test has registered."""
+        handlers, middleware = list(self._handlers), list(self._middleware)
+        listeners = {event: list(functions) for event, functions in self._listeners.items()}
+        resolver = self._resolver
+        self._core.set_tested(True)
+        try:
+            yield
+        finally:
+            self._core.set_tested(False)
+            self._handlers, self._middleware, self._resolver = handlers, middleware, resolver
+            self._listeners.clear()  # _events has the same dict
+            self._listeners.update(listeners)
+
     # ---- control and status ------------------------------------------------------------------
 
     def stop(self) -> None:

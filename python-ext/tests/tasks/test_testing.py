@@ -12,7 +12,7 @@ from uuid import UUID
 
 import pytest
 
-from jobqueue import Job, JobTimeout, PayloadError, Queue, State, Worker, task, tasks
+from jobqueue import Job, JobTimeout, PayloadError, Queue, QueueError, State, Worker, task, tasks
 from jobqueue.pytest_plugin import job_tester, job_worker  # noqa: F401
 from jobqueue.testing import JobTester
 
@@ -191,6 +191,47 @@ def test_each_use_of_a_worker_starts_empty() -> None:
             assert len(tester.pushed()) == 2
             tester.advance(86400)
     assert tasks._default is default
+
+
+def test_each_test_has_its_own_stand_in_handler() -> None:
+    worker = Worker(Queue("memory:"), tasks=[add])
+    for answer in "first", "second":
+        with JobTester(worker) as tester:
+            add.delay(1)
+            tester.run_pending()
+            worker.handle("mail.send", lambda job, payload, answer=answer: answer)
+            id = tester.queue.push("mail.send", track=True)
+            tester.run_pending()
+            assert tester.queue.wait(id, 0) == answer
+    with JobTester(worker) as tester:
+        tester.queue.push("mail.send")
+        with pytest.raises(AssertionError, match="has no handler"):
+            tester.run_pending()
+
+
+def test_a_tests_middleware_listeners_and_schedules_end_with_it() -> None:
+    worker, calls = Worker(Queue("memory:"), tasks=[add]), []
+    with JobTester(worker):
+        worker.middleware(lambda job, payload, call_next: calls.append("middleware"))
+        worker.on("job.processed", lambda event: calls.append("listener"))
+        worker.register(task("tick", every=60)(lambda: calls.append("schedule")))
+    with JobTester(worker) as tester:
+        add.delay(1)
+        tester.advance(60)
+        assert tester.run_pending() == 1
+    assert calls == []
+
+
+def test_a_timeout_does_not_stop_the_worker_of_later_tests() -> None:
+    worker = Worker(Queue("memory:"), tasks=[add])
+    with JobTester(worker) as tester:
+        worker.handle("hang", lambda job, payload: time.sleep(3600), timeout=0.05)
+        tester.queue.push("hang")
+        with pytest.raises(QueueError, match="timed out"):
+            tester.run_pending()
+    with JobTester(worker) as tester:
+        add.delay(1)
+        assert tester.run_pending() == 1
 
 
 def test_replaces_the_store_of_the_worker(queue: Queue) -> None:

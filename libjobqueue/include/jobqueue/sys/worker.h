@@ -36,9 +36,11 @@ JOBQ_BEGIN_DECLS
  * loading is not missed. If the mark is unknown, the worker reads one when it starts. @since 0.1 */
 JOBQ_API void jobq_worker_set_restart_mark(jobq_worker *worker, jobq_restart_mark mark);
 
-/* Replaces the handle that was given to jobq_worker_new. The worker must not be running.
- * @since 0.1 */
-JOBQ_API void jobq_worker_set_queue(jobq_worker *worker, jobq_queue *queue);
+/* These enclose one of the application's tests, and each replaces the worker's handle by `queue`.
+ * The second one removes the handlers, schedules and resolver that the test has added, and lets the
+ * worker run jobs again after a timeout. The worker must not be running. @since 0.1 */
+JOBQ_API void jobq_worker_begin_test(jobq_worker *worker, jobq_queue *queue);
+JOBQ_API void jobq_worker_end_test(jobq_worker *worker, jobq_queue *queue);
 
 /* Returns true if a worker with preload=false started this process as its child. jobq_worker_start
  * then joins that worker and returns JOBQ_ROLE_CHILD without calling the fork callbacks.

@@ -30,7 +30,7 @@ static bool create_worker(core_worker *self, core_queue *queue, const jobq_conf 
 }
 
 /* set_tested(True) moves the worker and its Queue to a memory store for JobTester.
- * set_tested(False) moves them back. */
+ * set_tested(False) moves them back, and removes the test's handlers. */
 static PyObject *worker_set_tested(core_worker *self, PyObject *is_tested)
 {
     int rc = 0;
@@ -42,7 +42,11 @@ static PyObject *worker_set_tested(core_worker *self, PyObject *is_tested)
     }
     core_queue *previous = self->queue;
     self->queue = queue;
-    jobq_worker_set_queue(self->worker, queue->queue);
+    if (is_tested == Py_True) {
+        jobq_worker_begin_test(self->worker, queue->queue);
+    } else {
+        jobq_worker_end_test(self->worker, queue->queue);
+    }
     self->state->testers += is_tested == Py_True ? 1 : -1;
     Py_DECREF((PyObject *)previous);
     Py_RETURN_NONE;
