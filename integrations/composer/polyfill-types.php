@@ -590,6 +590,7 @@ final class Worker
     public function handle(string $name, callable|string $handler, int $version = 1, mixed ...$options): static { return $this; }
     public function register(string ...$classes): static { return $this; }
     public function storeSchedules(): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
+    public function limit(string $queue, ?string $group = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $note = null, mixed ...$options): static { return $this; }
     public function resolver(callable|object $resolver): static { return $this; }
     public function middleware(callable ...$middleware): static { return $this; }
     public function on(string $event, callable $listener): static { return $this; }

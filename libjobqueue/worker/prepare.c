@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "worker/prepare.h"
 
+#include "api/limits/declared.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
@@ -130,13 +131,18 @@ static int check_child_options(const jobq_worker *worker)
     return rc < 0 ? rc : check_async_concurrency(worker);
 }
 
+static bool has_shared_store(const jobq_worker *worker)
+{
+    return jobq__store_driver(worker->queue->store)->features & JOBQ_FEATURE_SHARED;
+}
+
 /* Other processes cannot see the `memory:` store, so its worker must be inline. */
 static int choose_mode(jobq_worker *worker, bool single_job)
 {
     jobq__settings *settings = &worker->run_conf->s;
     char option[64];
 
-    if (jobq__store_driver(worker->queue->store)->features & JOBQ_FEATURE_SHARED)
+    if (has_shared_store(worker))
         return 0;
 
     /* A test may run one job from one queue with the application's production worker, which has,
@@ -153,6 +159,15 @@ static int choose_mode(jobq_worker *worker, bool single_job)
             jobq_queue_dsn(worker->queue));
     settings->processes = 0;
     return 0;
+}
+
+/* The limits are added only now, because the command line may have selected another store. Tests
+ * run single jobs from memory, and a rate would make their results depend on their speed. */
+static int declare_limits(jobq_worker *worker, bool single_job)
+{
+    if (single_job && !has_shared_store(worker))
+        return 0;
+    return jobq__declared_limits_merge(&worker->queue->declared_limits, &worker->limits);
 }
 
 /* The calling process can stand in only for a single child that is never replaced. */
@@ -215,6 +230,8 @@ int jobq__worker_prepare(jobq_worker *worker, const char *const *queues, size_t 
         rc = choose_mode(worker, single_job);
     if (rc >= 0)
         rc = jobq__worker_check_options(worker->run_conf, worker->queue_count);
+    if (rc >= 0)
+        rc = declare_limits(worker, single_job);
     if (rc < 0)
         return rc;
 

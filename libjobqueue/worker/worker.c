@@ -7,6 +7,8 @@
 #include <jobqueue/sys/binding.h>
 #include <jobqueue/sys/pools.h>
 
+#include "api/limits/declared.h"
+#include "api/limits/set.h"
 #include "util/alloc.h"
 #include "util/error.h"
 #include "util/os/fork.h"
@@ -102,6 +104,7 @@ void jobq_worker_free(jobq_worker *worker)
     jobq__free(worker->handlers);
     jobq__buf_free(&worker->schedules);
     jobq__arena_free(&worker->schedule_strings);
+    jobq__arena_free(&worker->limits.arena);
     jobq__worker_free_queues(worker);
     jobq_conf_free(worker->conf);
     jobq_conf_free(worker->resolved_conf);
@@ -184,6 +187,26 @@ void jobq_worker_describe_handler(jobq_worker *worker, const char *queue, const 
     handler->queue = queue ? jobq__strdup(queue) : NULL;
     handler->group = group ? jobq__strdup(group) : NULL;
     handler->track = track;
+}
+
+int jobq_worker_limit(jobq_worker *worker, const char *source, const char *queue, size_t n,
+                      jobq_selector jobs, const jobq_conf *options, const char *note)
+{
+    jobq__rule_change limit;
+    int rc = jobq__limit_parse(queue, n, jobs, options, (jobq_attribution){.note = note}, &limit);
+
+    if (rc >= 0)
+        rc = check_not_started(worker, "limits");
+    if (rc >= 0 && !worker->limits.source)
+        rc = jobq__declared_limits_begin(&worker->limits, source);
+    if (rc < 0)
+        return rc;
+    if (jobq__declared_limits_find(&worker->limits, jobq__slice(queue, n), &limit.item))
+        return jobq__error_set(JOBQ_EINVAL,
+                               "a limit for these jobs of queue \"%.*s\" is already declared; give "
+                               "all of its options in one call",
+                               (int)n, queue);
+    return jobq__declared_limits_add(&worker->limits, jobq__slice(queue, n), &limit);
 }
 
 void jobq_worker_set_resolver(jobq_worker *worker, bool has_resolver)

@@ -1276,7 +1276,8 @@ final class Queue implements QueueInterface
      * Job::isCancelled() starts to return true.
      *
      * Pass either ids or a filter (see jobs()). A filter selects running jobs only with the $state "reserved" or "any".
-     * It leaves alone the jobs that are pushed meanwhile, and an interrupted call can be repeated.
+     * It leaves alone the jobs that are pushed meanwhile, and the members of a flow that still wait for other members.
+     * An interrupted call can be repeated.
      *
      * @param array|string|null $ids one id or a non-empty list of ids. The id of a flow cancels all of its members, and
      *     counts as one.
@@ -1334,7 +1335,8 @@ final class Queue implements QueueInterface
 
     /**
      * Sets a limit that applies to all workers together, and replaces all options of an earlier
-     * limit for the same jobs. Setting an unchanged limit writes nothing.
+     * limit for the same jobs. Setting an unchanged limit writes nothing. For a limit that belongs
+     * to the application's code, use Worker::limit(), which leaves an operator's change alone.
      *
      * @param string|null $group null limits the total of the queue's jobs, "shop:42" one group, and
      *     "shop:*" each group with that prefix separately. Each option comes from the longest match.
@@ -1696,7 +1698,8 @@ interface QueueInterface
      * Job::isCancelled() starts to return true.
      *
      * Pass either ids or a filter (see jobs()). A filter selects running jobs only with the $state "reserved" or "any".
-     * It leaves alone the jobs that are pushed meanwhile, and an interrupted call can be repeated.
+     * It leaves alone the jobs that are pushed meanwhile, and the members of a flow that still wait for other members.
+     * An interrupted call can be repeated.
      *
      * @param array|string|null $ids one id or a non-empty list of ids. The id of a flow cancels all of its members, and
      *     counts as one.
@@ -1961,7 +1964,8 @@ final class Worker
      *
      * The handler is called with (Job $job, mixed $payload). Its parameters are matched by type, so
      * it may omit these, and may declare services (see resolver()) and a class with #[AsJob], which
-     * is built from the payload. For a class name, the worker gets an instance from the resolver or
+     * is built from the payload. A parameter of type array gets [] if the job has no payload.
+     * For a class name, the worker gets an instance from the resolver or
      * creates one per job, and calls handle() or __invoke().
      *
      * @param string $name a job name, or a class with #[AsJob], which then supplies the name, version, options and schedule
@@ -1983,7 +1987,7 @@ final class Worker
      * @param \DateInterval|int|float|null $keepDead how long dead jobs are retained and can be retried (default 0)
      * @param int|float|null $jitter maximum random fraction added to the backoff to spread out retries (default 0.1)
      * @param ?callable $failed the failure hook, called with (JobInfo, ?\Throwable) when a job of this handler becomes dead
-     * @throws \ValueError the name and version are registered already, or the worker has started
+     * @throws \ValueError the name and version are registered already, or the worker is running
      */
     public function handle(string $name, callable|string $handler, int $version = 1, ?int $tries = null, \DateInterval|int|float|null $timeout = null, \DateInterval|int|float|array|string|null $backoff = null, ?string $maps = null, ?int $maxCrashes = null, ?int $maxReleases = null, array|string|null $dontRetry = null, array|string|null $retryOn = null, ?bool $failOnTimeout = null, \DateInterval|int|float|null $keepDone = null, \DateInterval|int|float|null $keepDead = null, int|float|null $jitter = null, ?callable $failed = null): static {}
 
@@ -1999,6 +2003,22 @@ final class Worker
      * but a test must call it before it advances the store's clock.
      */
     public function storeSchedules(): void {}
+
+    /**
+     * Declares a limit for all workers together. It takes the arguments of Queue::limit(), and does not call the store.
+     *
+     * The worker stores the limit before it takes jobs, and restores it if the store loses it. A change by an operator
+     * stands, also after a restart, until the declared values change. A worker that declares any limit removes those that
+     * PHP workers have declared for its queues and it does not. Tests with InteractsWithJobs ignore declared limits.
+     *
+     * @param ?int $concurrency maximum number of jobs that run at the same time, across all workers
+     * @param ?int $rate maximum number of jobs that start in any period, including retries
+     * @param \DateInterval|int|float|null $per length of the period for the rate (default 1)
+     * @param ?int $weight a group's share of the job starts, relative to the other groups that have waiting jobs (default 1)
+     * @param ?bool $ordered run a group's jobs one at a time, and let no job overtake one that waits for a retry (default false)
+     * @throws \ValueError the limit is invalid, these jobs have a declared limit already, or the worker is running
+     */
+    public function limit(string $queue, ?string $group = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $note = null, ?int $concurrency = null, ?int $rate = null, \DateInterval|int|float|null $per = null, ?int $weight = null, ?bool $ordered = null): static {}
 
     /**
      * Sets the resolver, a PSR-11 container or a callable. It supplies instances of handler classes,

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Registers handlers with a Worker, in one of two ways:
+ * Registers limits and handlers with a Worker. A handler is registered in one of two ways:
  *
  *     register(SendMail::class)      a job class, which has #[AsJob] and its own handle() method
  *     handle('mail.send', $handler)  a callable, or the name of a class or container service
@@ -237,6 +237,32 @@ ZEND_METHOD(JobQueue_Worker, register)
         if (EG(exception)) {
             RETURN_THROWS();
         }
+    }
+    RETURN_OBJ_COPY(Z_OBJ_P(ZEND_THIS));
+}
+
+ZEND_METHOD(JobQueue_Worker, limit)
+{
+    char *queue, *group = NULL, *name = NULL, *tag = NULL, *arg = NULL, *note = NULL;
+    size_t queue_length, length;
+    if (zend_parse_parameters(ZEND_NUM_ARGS(), "p|p!p!p!p!p!", &queue, &queue_length, &group,
+                              &length, &name, &length, &tag, &length, &arg, &length, &note,
+                              &length) == FAILURE) {
+        RETURN_THROWS();
+    }
+
+    php_jobq_worker *worker = php_jobq_worker_get(ZEND_THIS);
+    HashTable *options = php_jobq_named_arguments(execute_data);
+    jobq_conf *conf = worker ? php_jobq_conf_new(JOBQ_SCOPE_LIMIT, options, NULL) : NULL;
+    if (!conf) {
+        RETURN_THROWS();
+    }
+    const jobq_selector jobs = {.group = group, .name = name, .tag = tag, .arg = arg};
+    php_jobq_check(jobq_worker_limit(worker->worker, "from the PHP worker", queue, queue_length,
+                                     jobs, conf, note));
+    jobq_conf_free(conf);
+    if (EG(exception)) {
+        RETURN_THROWS();
     }
     RETURN_OBJ_COPY(Z_OBJ_P(ZEND_THIS));
 }

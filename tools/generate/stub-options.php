@@ -38,6 +38,7 @@ const METHODS = [
         ['id', 'unique', 'uniqueScope', 'onDuplicate', 'maxWait', 'idempotent', 'idempotentFor'],
     ],
     'Queue::limit' => ['Limit', []],
+    'Worker::limit' => ['Limit', []],
     'QueueInternals::declareLimit' => ['Limit', []],
 ];
 /* Options that accept additional types in PHP. */

@@ -11,7 +11,6 @@
 
 #include <string.h>
 
-#include "core/queue.h"
 #include "util/clock.h"
 #include "util/error.h"
 
@@ -37,14 +36,21 @@ static const char *copy_text(jobq__declared_limits *all, const char *text)
     return jobq__arena_copy(&all->arena, text, strlen(text));
 }
 
-static jobq__declared_queue *find_or_add_queue(jobq__declared_limits *all, jobq_slice name)
+static jobq__declared_queue *find_queue(const jobq__declared_limits *all, jobq_slice name)
 {
-    jobq__declared_queue *queue;
-    const char *copy;
-
-    for (queue = all->queues; queue; queue = queue->next)
+    for (jobq__declared_queue *queue = all->queues; queue; queue = queue->next)
         if (jobq__slice_equal(jobq__slice_text(queue->name), name))
             return queue;
+    return NULL;
+}
+
+static jobq__declared_queue *find_or_add_queue(jobq__declared_limits *all, jobq_slice name)
+{
+    jobq__declared_queue *queue = find_queue(all, name);
+    const char *copy;
+
+    if (queue)
+        return queue;
     queue = jobq__arena_alloc(&all->arena, sizeof(*queue));
     copy = jobq__arena_copy(&all->arena, name.p, name.n);
     if (!queue || !copy)
@@ -78,19 +84,17 @@ static declared_limit *find_or_add_limit(jobq__declared_limits *all, jobq__decla
     return limit;
 }
 
-int jobq__declared_limits_begin(jobq_queue *handle, const char *source)
+int jobq__declared_limits_begin(jobq__declared_limits *all, const char *source)
 {
-    jobq__declared_limits *all = &handle->declared_limits;
-
     /* The arena stays, because a worker may be in the middle of the previous list. */
     *all = (jobq__declared_limits){.arena = all->arena};
     all->source = copy_text(all, source);
     return all->source ? 0 : jobq__error_nomem();
 }
 
-int jobq__declared_limits_add(jobq_queue *handle, jobq_slice queue, const jobq__rule_change *limit)
+int jobq__declared_limits_add(jobq__declared_limits *all, jobq_slice queue,
+                              const jobq__rule_change *limit)
 {
-    jobq__declared_limits *all = &handle->declared_limits;
     jobq__declared_queue *owner;
     declared_limit *added = NULL;
     jobq__buf key = {0};
@@ -111,7 +115,44 @@ int jobq__declared_limits_add(jobq_queue *handle, jobq_slice queue, const jobq__
         return jobq__error_nomem();
     added->change.item.rule = limit->item.rule;
     added->change.attribution.note = note;
+    added->was_checked = false;
+    all->check_at_mono_ms = 0;
     return 0;
+}
+
+const jobq__rule *jobq__declared_limits_find(const jobq__declared_limits *all, jobq_slice queue,
+                                             const jobq__shared_rule *limit)
+{
+    const jobq__declared_queue *owner = find_queue(all, queue);
+
+    for (const declared_limit *other = owner ? owner->limits : NULL; other; other = other->next) {
+        const jobq__shared_rule *item = &other->change.item;
+
+        if (item->kind == limit->kind && jobq__slice_equal(item->subject, limit->subject))
+            return &item->rule;
+    }
+    return NULL;
+}
+
+/* Adding an unchanged limit again would repeat its first check in every call of run_next. */
+static int add_if_changed(jobq__declared_limits *all, jobq_slice queue,
+                          const jobq__rule_change *limit)
+{
+    const jobq__rule *known = jobq__declared_limits_find(all, queue, &limit->item);
+
+    if (known && jobq__limits_are_equal(known, &limit->item.rule))
+        return 0;
+    return jobq__declared_limits_add(all, queue, limit);
+}
+
+int jobq__declared_limits_merge(jobq__declared_limits *all, const jobq__declared_limits *other)
+{
+    int rc = other->source && !all->source ? jobq__declared_limits_begin(all, other->source) : 0;
+
+    for (const jobq__declared_queue *queue = other->queues; queue; queue = queue->next)
+        for (const declared_limit *limit = queue->limits; limit && rc == 0; limit = limit->next)
+            rc = add_if_changed(all, jobq__slice_text(queue->name), &limit->change);
+    return rc;
 }
 
 int jobq__declared_limits_serve(jobq_queue *handle, const jobq_slice *queues, size_t count)
@@ -224,7 +265,10 @@ static void check_limit(jobq__txn *reader, const jobq__declared_limits *all, dec
         change.condition = update_declaration;
         change.condition_data = &own;
         jobq__txn_fail(reader, jobq__rule_change_apply(reader->store, reader->queue, &change));
-        check->outcome = limit->was_checked ? JOBQ__LIMIT_RESTORED : JOBQ__LIMIT_STORED;
+        if (jobq__rule_is_empty(&change.item.rule))
+            check->outcome = JOBQ__LIMIT_REMOVED;
+        else
+            check->outcome = limit->was_checked ? JOBQ__LIMIT_RESTORED : JOBQ__LIMIT_STORED;
     } else if (!limit->was_checked) {
         own.is_overridden = !has_stored_limit(reader, limit, &change.item.rule);
     }

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * The limits that a framework's configuration declares (rule U11). They belong to the queue handle,
- * because both a worker and jobq_queue_reserve keep them stored.
+ * The limits that an application declares (rule U11). The list that is kept stored belongs to the
+ * queue handle, because both a worker and jobq_queue_reserve do that.
  */
 #ifndef JOBQ_API_LIMITS_DECLARED_H
 #define JOBQ_API_LIMITS_DECLARED_H
 
 #include "api/limits/change.h"
+#include "core/queue.h"
 
 enum { JOBQ__DECLARATIONS_INTERVAL_MS = 10000 };
 
@@ -23,6 +24,7 @@ typedef struct {
         JOBQ__LIMITS_CHECKED,  /* nothing is left to do */
         JOBQ__LIMIT_STORED,    /* at its first check */
         JOBQ__LIMIT_RESTORED,  /* at a later one */
+        JOBQ__LIMIT_REMOVED,   /* its declaration was deleted */
         JOBQ__LIMIT_OVERRIDDEN /* an operator's change stands; not repeated at later checks */
     } outcome;
     const jobq__shared_rule *limit;
@@ -30,9 +32,15 @@ typedef struct {
 
 /* Starts an empty list of declarations. `source`, such as "from Django's settings", is their
  * default note, and tells them from those of another framework. */
-int jobq__declared_limits_begin(jobq_queue *handle, const char *source);
+int jobq__declared_limits_begin(jobq__declared_limits *all, const char *source);
 /* Adds a copy of a limit from jobq__limit_parse, without calling the store. */
-int jobq__declared_limits_add(jobq_queue *handle, jobq_slice queue, const jobq__rule_change *limit);
+int jobq__declared_limits_add(jobq__declared_limits *all, jobq_slice queue,
+                              const jobq__rule_change *limit);
+/* Returns the list's rule for the same jobs as `limit`, or NULL. */
+const jobq__rule *jobq__declared_limits_find(const jobq__declared_limits *all, jobq_slice queue,
+                                             const jobq__shared_rule *limit);
+/* Adds the limits of `other`, and takes its source if the list has none. */
+int jobq__declared_limits_merge(jobq__declared_limits *all, const jobq__declared_limits *other);
 /* Includes queues whose jobs this process runs, as their last declaration may have been deleted.
  * Does nothing without jobq__declared_limits_begin. */
 int jobq__declared_limits_serve(jobq_queue *handle, const jobq_slice *queues, size_t count);

@@ -100,7 +100,7 @@ static int set_limit(operation_call *call)
 /* This and declare_limit are only for the framework adapters. */
 static int begin_limits(operation_call *call)
 {
-    return jobq__declared_limits_begin(call->handle, call->note.string);
+    return jobq__declared_limits_begin(&call->handle->declared_limits, call->note.string);
 }
 
 static int declare_limit(operation_call *call)
@@ -111,7 +111,8 @@ static int declare_limit(operation_call *call)
 
     if (rc < 0)
         return rc;
-    return jobq__declared_limits_add(call->handle, jobq__slice_text(call->queue.string), &limit);
+    return jobq__declared_limits_add(&call->handle->declared_limits,
+                                     jobq__slice_text(call->queue.string), &limit);
 }
 
 static int remove_limit(operation_call *call)

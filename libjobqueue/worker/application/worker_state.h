@@ -9,6 +9,7 @@
 #include <sys/types.h>
 
 #include "core/job/job.h"
+#include "core/queue.h"
 #include "util/os/fork.h"
 #include "util/os/platform.h"
 #include "util/os/stdio_guard.h"
@@ -49,6 +50,7 @@ struct jobq_worker {
     uint32_t listened_events; /* bit i: the event named jobq_event_list(i) has a listener */
     jobq__buf schedules;      /* an array of jobq__schedule */
     jobq__arena schedule_strings;
+    jobq__declared_limits limits; /* each run adds them to those of `queue` */
 
     /* What jobq_worker_end_test returns to. */
     struct {

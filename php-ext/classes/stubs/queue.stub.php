@@ -308,7 +308,8 @@ final class Queue implements QueueInterface
      * Job::isCancelled() starts to return true.
      *
      * Pass either ids or a filter (see jobs()). A filter selects running jobs only with the $state "reserved" or "any".
-     * It leaves alone the jobs that are pushed meanwhile, and an interrupted call can be repeated.
+     * It leaves alone the jobs that are pushed meanwhile, and the members of a flow that still wait for other members.
+     * An interrupted call can be repeated.
      *
      * @param array|string|null $ids one id or a non-empty list of ids. The id of a flow cancels all of its members, and
      *     counts as one.
@@ -371,7 +372,8 @@ final class Queue implements QueueInterface
 
     /**
      * Sets a limit that applies to all workers together, and replaces all options of an earlier
-     * limit for the same jobs. Setting an unchanged limit writes nothing.
+     * limit for the same jobs. Setting an unchanged limit writes nothing. For a limit that belongs
+     * to the application's code, use Worker::limit(), which leaves an operator's change alone.
      *
      * @param string|null $group null limits the total of the queue's jobs, "shop:42" one group, and
      *     "shop:*" each group with that prefix separately. Each option comes from the longest match.

@@ -25,13 +25,14 @@ final class Worker
      *
      * The handler is called with (Job $job, mixed $payload). Its parameters are matched by type, so
      * it may omit these, and may declare services (see resolver()) and a class with #[AsJob], which
-     * is built from the payload. For a class name, the worker gets an instance from the resolver or
+     * is built from the payload. A parameter of type array gets [] if the job has no payload.
+     * For a class name, the worker gets an instance from the resolver or
      * creates one per job, and calls handle() or __invoke().
      *
      * @param string $name a job name, or a class with #[AsJob], which then supplies the name, version, options and schedule
      * @phpstan-param callable|class-string $handler
      * @param mixed $options handler options by name: tries, timeout, backoff, failed, maps, keepDone ...
-     * @throws \ValueError the name and version are registered already, or the worker has started
+     * @throws \ValueError the name and version are registered already, or the worker is running
      */
     public function handle(string $name, callable|string $handler, int $version = 1, mixed ...$options): static {}
 
@@ -47,6 +48,18 @@ final class Worker
      * but a test must call it before it advances the store's clock.
      */
     public function storeSchedules(): void {}
+
+    /**
+     * Declares a limit for all workers together. It takes the arguments of Queue::limit(), and does not call the store.
+     *
+     * The worker stores the limit before it takes jobs, and restores it if the store loses it. A change by an operator
+     * stands, also after a restart, until the declared values change. A worker that declares any limit removes those that
+     * PHP workers have declared for its queues and it does not. Tests with InteractsWithJobs ignore declared limits.
+     *
+     * @param mixed $options concurrency, rate, per (seconds, default 1), and for groups weight and ordered
+     * @throws \ValueError the limit is invalid, these jobs have a declared limit already, or the worker is running
+     */
+    public function limit(string $queue, ?string $group = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $note = null, mixed ...$options): static {}
 
     /**
      * Sets the resolver, a PSR-11 container or a callable. It supplies instances of handler classes,

@@ -20,7 +20,7 @@ static const struct {
     {"autoscale", "use processes and max_processes"},
     {"base", "use Worker.middleware() or the option failed"},
     {"bind", "annotate the task's first parameter as Job"},
-    {"concurrency", "use the worker option processes, or Queue.limit()"},
+    {"concurrency", "use the worker option processes, or Worker.limit()"},
     {"countdown", "use delay"},
     {"default_retry_delay", "use backoff"},
     {"dont_autoretry_for", "use dont_retry"},
@@ -33,7 +33,7 @@ static const struct {
     {"max_retries", "use tries, which includes the first attempt"},
     {"max_tasks_per_child", "use recycle_jobs"},
     {"prefetch_multiplier", "use prefetch"},
-    {"rate_limit", "use Queue.limit()"},
+    {"rate_limit", "use Worker.limit()"},
     {"reject_on_worker_lost", "omit it, because a job is retried after a crash"},
     {"retry_backoff", "use backoff=\"exponential:BASE,CAP\""},
     {"retry_backoff_max", "use backoff=\"exponential:BASE,CAP\""},
@@ -66,7 +66,7 @@ static void add_concurrency_hint(jobq_conf *conf, const char *name)
         PyErr_SetString(PyExc_ValueError,
                         "option \"async_concurrency\" belongs to the worker; use "
                         "Worker(async_concurrency=...) or --async-concurrency, and limit a single "
-                        "task with Queue.limit(name=...)");
+                        "task with Worker.limit(name=...)");
     }
 }
 

@@ -52,6 +52,7 @@ class JobTester:
     store in memory whatever its DSN, and Task.delay() pushes to it. A push to a store that is not
     in memory raises RuntimeError. Leaving the block deletes all jobs and resets the store's clock.
     It also removes the handlers, middleware, listeners and resolver that were added inside it.
+    The limits of Worker.limit() do not apply.
 
     A rollback undoes the pushes, flows and signals that went through Queue.using().
     """

@@ -42,7 +42,7 @@ from ._worker.reload import watch_loaded_modules
 from ._worker.runner import Runner, current_loop
 from .options import HandlerOptions, WorkerOptions
 from .pools import Pools, check_pools, run_pools
-from .queue import Listener, Message, Queue
+from .queue import Listener, Message, Queue, Seconds
 from .records import JobInfo
 from .tasks import Task, as_handler, find_tasks, split_options, worker_default
 
@@ -172,6 +172,34 @@ class Worker:
         """
         for task in find_tasks(tasks):
             self.handle(task.name, task, task.version)
+        return self
+
+    def limit(
+        self,
+        queue: str,
+        group: str | None = None,
+        *,
+        name: str | None = None,
+        tag: str | None = None,
+        arg: str | None = None,
+        concurrency: int | None = None,
+        rate: int | None = None,
+        per: Seconds | None = None,
+        weight: int | None = None,
+        ordered: bool | None = None,
+        note: str | None = None,
+    ) -> Worker:
+        """Declares a limit for all workers together. It takes the arguments of Queue.limit().
+
+        This does not call the store. The worker stores the limit before it takes jobs, and restores
+        it if the store loses it. A change by an operator stands, also after a restart, until the
+        declared values change. A worker that declares any limit removes those that Python workers
+        have declared for its queues and it does not. JobTester ignores declared limits.
+
+        Raises ValueError if the limit is invalid, or these jobs have a declared limit already.
+        """
+        options = dict(concurrency=concurrency, rate=rate, per=per, weight=weight, ordered=ordered)
+        self._core.limit(queue, group, name, tag, arg, note, options)
         return self
 
     def resolver(self, resolver: Callable[[str], Any]) -> Worker:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""The limits that the framework adapters declare (rule U11)."""
+"""The limits that a worker or a framework's configuration declares (rule U11)."""
 from __future__ import annotations
 
 import os
@@ -11,14 +11,13 @@ from typing import Any
 import pytest
 
 from conftest import Program, wait_for
-from jobqueue import Queue, StoreError
+from jobqueue import Queue, StoreError, Worker, console
 from jobqueue._queue.declared_limits import DeclaredLimits
 from stores import STORES, fresh_store, server_command
 
 SELECTORS = [{}, {"group": "*"}, {"group": "a"}, {"name": "a"}, {"tag": "a"}, {"arg": "a=1"}]
 HOURLY = """
-from jobqueue._queue.declared_limits import DeclaredLimits
-DeclaredLimits(worker._core, "from a test").add("default", rate=1, per=3600)
+worker.limit("default", rate=1, per=3600)
 worker.handle("job", lambda job, payload: record("ran"))
 worker.on("store.error", lambda event: record("down"))
 """
@@ -129,3 +128,58 @@ def test_a_limit_is_back_before_the_first_fetch(
     finally:
         worker.kill()
         program.wait(worker)
+
+
+def run_worker(dsn: str, **rates_by_name: int) -> Queue:
+    """Runs a plain worker that declares a rate for each job name."""
+    worker = Worker(Queue(dsn), processes=0, output="jobs")
+    for name, rate in rates_by_name.items():
+        worker.limit("default", name=name, rate=rate)
+    assert worker.run(stop_when_empty=True) == 0
+    return worker.queue
+
+
+def test_a_restarted_worker_keeps_an_operators_change(store: str) -> None:
+    run_worker(store, a=1).limit("default", name="a", rate=9)
+    assert rates(run_worker(store, a=1)) == [9]
+    assert rates(run_worker(store, a=2)) == [2]
+
+
+def test_a_worker_reports_the_limit_that_it_removes(dsn: str, capfd: Any) -> None:
+    run_worker(dsn, a=1, b=2)
+    assert rates(run_worker(dsn, b=2)) == [2]
+    assert 'Removed the limit for a in queue "default"' in capfd.readouterr().out
+
+
+def test_a_worker_without_limits_removes_none(dsn: str) -> None:
+    run_worker(dsn, a=1)
+    assert rates(run_worker(dsn)) == [1]
+
+
+def test_run_next_obeys_a_declared_limit(queue: Queue) -> None:
+    worker = Worker(queue).handle("job", lambda job, payload: None)
+    worker.limit("default", rate=1, per=3600)
+    queue.push_many([("job", None)] * 2)
+    assert [worker.run_next() for _ in range(3)].count(True) == 1
+
+
+def test_a_limit_goes_to_the_store_of_the_command_line(
+    dsn: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("JOBQUEUE_DSN", "memory:")
+    worker = Worker(Queue(), processes=0).limit("default", rate=1)
+    assert console.run(["jobs.py", "work", dsn, "--stop-when-empty"], worker) == 0
+    assert rates(Queue(dsn)) == [1]
+
+
+def test_declaring_a_limit_calls_no_store(queue: Queue) -> None:
+    Worker(queue).limit("default", rate=1)
+    assert rates(queue) == []
+
+
+def test_a_second_limit_for_the_same_jobs_is_refused(queue: Queue) -> None:
+    worker = Worker(queue)
+    for jobs in SELECTORS:
+        worker.limit("default", concurrency=1, **jobs)
+        with pytest.raises(ValueError, match="already declared; give all of its options in one"):
+            worker.limit("default", rate=1, **jobs)

@@ -234,6 +234,14 @@ def test_a_timeout_does_not_stop_the_worker_of_later_tests() -> None:
         assert tester.run_pending() == 1
 
 
+def test_ignores_the_declared_limits(queue: Queue) -> None:
+    """Rule U11."""
+    with JobTester(Worker(queue, tasks=[add]).limit("math", rate=1, per=3600)) as tester:
+        add.delay(1)
+        add.delay(2)
+        assert tester.run_pending() == 2
+
+
 def test_replaces_the_store_of_the_worker(queue: Queue) -> None:
     real = add.push(queue, 1)
     with JobTester(Worker(queue, tasks=[add])) as tester:

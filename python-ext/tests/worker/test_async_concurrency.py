@@ -384,7 +384,7 @@ def test_inline_worker_runs_one_job_at_a_time(queue: Queue) -> None:
 
 
 def test_the_option_of_a_task_is_refused(queue: Queue) -> None:
-    remedy = r"use Worker\(async_concurrency=.*Queue.limit\(name="
+    remedy = r"use Worker\(async_concurrency=.*Worker.limit\(name="
     with pytest.raises(ValueError, match=remedy):
         Worker(queue).handle("a", must_not_run, async_concurrency=2)
     with pytest.raises(ValueError, match=remedy):

@@ -22,6 +22,7 @@
 #ifndef JOBQUEUE_SYS_WORKER_H
 #define JOBQUEUE_SYS_WORKER_H
 
+#include <jobqueue/limits.h>
 #include <jobqueue/sys/attempt.h>
 #include <jobqueue/sys/binding.h>
 #include <jobqueue/sys/events.h>
@@ -41,6 +42,18 @@ JOBQ_API void jobq_worker_set_restart_mark(jobq_worker *worker, jobq_restart_mar
  * worker run jobs again after a timeout. The worker must not be running. @since 0.1 */
 JOBQ_API void jobq_worker_begin_test(jobq_worker *worker, jobq_queue *queue);
 JOBQ_API void jobq_worker_end_test(jobq_worker *worker, jobq_queue *queue);
+
+/* Validates a limit like jobq_queue_limit, and declares it without calling the store. The worker
+ * keeps it stored while it runs (rule U11). Everything is copied.
+ *
+ * `source`, such as "from the Python worker", must be the same in every call. The worker removes
+ * the limits that this source has declared before but no longer does. `source` is also the default
+ * of `note`, which may be NULL.
+ *
+ * Errors: JOBQ_EINVAL, also if these jobs have a declared limit already or the worker is running;
+ * JOBQ_ENOMEM. Not thread-safe. @since 0.1 */
+JOBQ_API int jobq_worker_limit(jobq_worker *worker, const char *source, const char *queue, size_t n,
+                               jobq_selector jobs, const jobq_conf *options, const char *note);
 
 /* Returns true if a worker with preload=false started this process as its child. jobq_worker_start
  * then joins that worker and returns JOBQ_ROLE_CHILD without calling the fork callbacks.

@@ -105,6 +105,11 @@ static void log_limit(jobq__logger *logger, const char *queue, const jobq__limit
     if (check->outcome == JOBQ__LIMIT_RESTORED)
         jobq__logger_info(logger, "Restored the declared limit for %.*s%s in queue \"%s\"",
                           (int)jobs.n, (const char *)jobs.p, star, queue);
+    else if (check->outcome == JOBQ__LIMIT_REMOVED)
+        jobq__logger_info(logger,
+                          "Removed the limit for %.*s%s in queue \"%s\", which is no longer "
+                          "declared",
+                          (int)jobs.n, (const char *)jobs.p, star, queue);
     else if (check->outcome == JOBQ__LIMIT_OVERRIDDEN)
         jobq__logger_warning(logger,
                              "the limit for %.*s%s in queue \"%s\" is not as configured, because "

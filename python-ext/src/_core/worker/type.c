@@ -157,6 +157,26 @@ static PyObject *worker_describe_handler(core_worker *self, PyObject *args)
     Py_RETURN_NONE;
 }
 
+/* limit(queue, group, name, tag, arg, note, {option: value}) */
+static PyObject *worker_limit(core_worker *self, PyObject *args)
+{
+    const char *queue, *note;
+    jobq_selector jobs = {0};
+    PyObject *options;
+    if (!PyArg_ParseTuple(args, "szzzzzO!:limit", &queue, &jobs.group, &jobs.name, &jobs.tag,
+                          &jobs.arg, &note, &PyDict_Type, &options)) {
+        return NULL;
+    }
+
+    jobq_conf *conf = core_conf_make(self->state, JOBQ_SCOPE_LIMIT, options);
+    const int rc = conf ? jobq_worker_limit(self->worker, "from the Python worker", queue,
+                                            strlen(queue), jobs, conf, note)
+                        : -1;
+    PyObject *result = core_none_or_raise(self->state, rc);
+    jobq_conf_free(conf);
+    return result;
+}
+
 static PyObject *worker_enable_resolver(core_worker *self, PyObject *Py_UNUSED(args))
 {
     jobq_worker_set_resolver(self->worker, true);
@@ -401,6 +421,7 @@ static PyMethodDef methods[] = {
     {"configure", METHOD(core_worker_configure), METH_O, NULL},
     {"_administer", METHOD(worker_administer), METH_VARARGS, NULL},
     {"schedule", METHOD(core_worker_schedule), METH_VARARGS, NULL},
+    {"limit", METHOD(worker_limit), METH_VARARGS, NULL},
     {"store_schedules", METHOD(core_worker_store_schedules), METH_NOARGS, NULL},
     {"use_framework_log", METHOD(worker_use_framework_log), METH_NOARGS, NULL},
     {"set_output", METHOD(core_worker_set_output), METH_O, NULL},

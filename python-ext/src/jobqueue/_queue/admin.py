@@ -342,7 +342,8 @@ class AdminMethods(_core.Queue):
 
         The call replaces all options of an earlier limit for the same jobs, and writes
         nothing if they are unchanged. Raises ValueError if no option is given or the options
-        contradict each other.
+        contradict each other. For a limit that belongs to the application's code, use
+        Worker.limit(), which leaves an operator's change alone.
         """
         options = dict(concurrency=concurrency, rate=rate, per=per, weight=weight, ordered=ordered)
         self._administer("limit", queue, group, name, tag, arg, note, options)
