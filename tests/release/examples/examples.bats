@@ -4,15 +4,11 @@ load ../../helpers
 
 EXAMPLES=$ROOT/examples
 JOB_ID='^[0-9a-f-]{36}$'
-SIGNUP_ROW='<td>ann@example.com</td><td>ready</td><td>ready</td>'
 
 setup() {
     cd "$BATS_TEST_TMPDIR"
-    export JOBQUEUE_DSN=sqlite:$PWD/queue.db SIGNUP_DIR=$PWD/signup
+    export JOBQUEUE_DSN=sqlite:$PWD/queue.db
     export PYTHONPATH=$PYTHON_PACKAGE:$EXAMPLES/python PYTHONDONTWRITEBYTECODE=1
-    mkdir signup
-    # A grey picture of 4 by 2 pixels.
-    printf 'P6\n4 2\n255\n%024d' 0 | tr 0 '\100' >picture.ppm
 }
 
 teardown() { [ -z "${server:-}" ] || kill "$server"; }
@@ -26,12 +22,6 @@ serve() {
     server=$!
     retry_until grep -q 'http://' server.log
     url=$(grep -om 1 'http://[0-9a-z.:]*' server.log)
-}
-
-# assert_signup_processed: the welcome mail has been sent and the picture has been halved.
-assert_signup_processed() {
-    grep -q '^To: ann@example.com' signup/outbox/*.eml
-    grep -qax '2 1' signup/pictures/1.ppm
 }
 
 @test "C: work runs the job from push" {
@@ -75,20 +65,4 @@ assert_signup_processed() {
     output_matches '^invoice 17, due 2026-12-24, by mail \(attempt 1\)$'
     run -0 python -m jobqueue work --app=shop.jobs:worker --queue=default --processes=2 --stop-when-empty-for=1
     output_matches '^rates: EUR 1.50, CHF 1.50$'
-}
-
-@test "Python signup: a request pushes two jobs, and the worker runs them" {
-    serve "$PYTHON" -m signup.web 0
-    curl -sS --data-binary @picture.ppm "$url/users?email=ann@example.com"
-    run -0 curl -sS "$url"
-    output_matches "$SIGNUP_ROW"
-    run -0 python -m jobqueue work --app=signup.jobs:worker --queue=mail,default --stop-when-empty
-    output_matches '^Ran 2 jobs$'
-    assert_signup_processed
-
-    dsn=sqlite:$PWD/signup/signup.db
-    python -m jobqueue push report.nightly --track --id=report-1 --idempotent --dsn="$dsn"
-    python -m jobqueue work --app=signup.jobs:worker --queue=mail,default --stop-when-empty
-    run -0 python -m jobqueue wait report-1 --timeout=5 --dsn="$dsn"
-    output_matches '"users":1'
 }

@@ -1,2 +1,0 @@
-# SPDX-License-Identifier: MIT
-"""A sign-up page that sends emails, resizes pictures and writes a report in the background."""
