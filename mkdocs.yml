@@ -74,6 +74,7 @@ nav:
       - Django in five minutes: getting-started/django.md
       - PHP in five minutes: getting-started/php.md
       - Python in five minutes: getting-started/python.md
+      - Tutorial: getting-started/tutorial.md
       - Concepts: getting-started/concepts.md
       - Guarantees: getting-started/guarantees.md
   - Features:

@@ -16,7 +16,7 @@ declare -A PACKAGES=(
         python3-mypy python3-mysqldb python3-numpy python3-sentry-sdk python3-sqlalchemy python3-uvloop python3-venv'
     [suite-cli]='bash-completion mandoc tmux zsh'
     [suite-contract]='pgbouncer'
-    [suite-docs]='python3-mypy systemd'
+    [suite-docs]='python3-httpx python3-mypy systemd'
     [suite-examples]='python3-yaml supervisor systemd'
     [suite-fpm]='php-fpm'
     [suite-frameworks]='python3-alembic supervisor'

@@ -34,8 +34,9 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[3]
 TEMPLATES = ROOT / "tests/release/docs/templates"
+TUTORIAL = ROOT / "doc/getting-started/tutorial.md"  # test_tutorial.py follows it
 FENCE = re.compile(r"^( *)```(\w+)([^\n]*)\n(.*?)^\1```", re.S | re.M)
-OPTIONS = {"in", "file", "stop", "exit", "output", "among", "install"}
+OPTIONS = {"in", "file", "stop", "exit", "output", "among", "install", "terminal", "repeat"}
 # language: (file extension, command)
 RUNNERS = {
     "php": ("php", ["php"]),
@@ -80,6 +81,7 @@ class Sample:
             self.language in (*RUNNERS, "c", "json")
             or self.is_expected_output
             or "file" in self.options
+            or "terminal" in self.options
         )
 
 
@@ -288,7 +290,7 @@ def line_matches(expected, actual):
 def compare_output(sample, output):
     actual = [line for line in output.split("\n") if line.strip()]
     expected = [line for line in sample.code.split("\n") if line.strip()]
-    if "among" in sample.options:
+    if "output" not in sample.options:
         matches = all(any(line_matches(wanted, line) for line in actual) for wanted in expected)
     else:
         matches = len(actual) == len(expected) and all(map(line_matches, expected, actual))

@@ -8,14 +8,20 @@ import sys
 
 import pytest
 
-from samples import FENCE, PACKAGES, ROOT, PageRun, pages, samples_of, write_development_commands
+from samples import FENCE, PACKAGES, ROOT, TUTORIAL, PageRun, pages, samples_of
+from samples import write_development_commands
 
 PAGES = [
     page
     for page in pages()
     if not PACKAGES or any("install" in sample.options for sample in samples_of(page))
 ]
-SAMPLES = [sample for page in PAGES for sample in samples_of(page) if not sample.skip_reason]
+SAMPLES = [
+    sample
+    for page in PAGES
+    for sample in samples_of(page)
+    if not sample.skip_reason and page != TUTORIAL
+]
 INDENTED_COMMAND = re.compile(
     r"^ {4,}(?:\./dev|jobqueue|php|python3?|pip3?|pecl|composer|make|cc|apt\S*) \S.*", re.M
 )
