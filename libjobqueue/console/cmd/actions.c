@@ -173,8 +173,8 @@ static void note_unstarted_members(const action_command *command)
 
     if (ends_jobs && !action->ids && !selects_only_dead(action, &command->cli->parsed.filter))
         jobq__cli_notice(command->cli,
-                         "a filter does not reach the members of a flow that still wait for other "
-                         "members, such as the rest of a chain; cancel the flow to stop them");
+                         "if you use chains or graphs: a filter does not reach their members that "
+                         "are in no queue yet; cancel the flow to stop those");
 }
 
 static void print_report(const action_command *command)

@@ -28,7 +28,7 @@ load helpers
     for command in 'cancel --state=any' 'cancel --dry-run' 'delete --state=any --force'; do
         push a
         run_jobqueue 0 $command --arg customer=7
-        assert_stderr_contains 'does not reach the members of a flow'
+        assert_stderr_contains 'a filter does not reach their members'
     done
     run_jobqueue 0 cancel "$(jobqueue push a)"
     refute_stderr_contains flow

@@ -13,7 +13,7 @@ load helpers
     assert_stdout '0 cancelled'
     run_jobqueue 0 cancel --name=SendInvoice
     assert_stdout '1 cancelled'
-    assert_stderr 'note: SendInvoice is App\Jobs\SendInvoice'
+    assert_stderr_contains 'note: SendInvoice is App\Jobs\SendInvoice'
     run_jobqueue 0 retry --name=SendInvoice --reason=cancelled
 }
 

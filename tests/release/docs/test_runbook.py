@@ -131,7 +131,7 @@ def test_other_jobs_overtake_a_flood(site):
 
     site.run(move)
     assert site.queue.stats("slow").backlog == 99
-    assert site.run(cancel).strip() == "99 cancelled"
+    assert site.run(cancel).splitlines()[-1] == "99 cancelled"
 
 
 def test_the_jobs_of_a_misspelt_queue_are_moved(site):
