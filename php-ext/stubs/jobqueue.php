@@ -423,9 +423,9 @@ final class FlowInfo
     public readonly string $id;
     /** "chain", "batch" or "graph"; "unknown" if the flow is or was unreadable */
     public readonly string $kind;
-    /** The job name of the first member. */
+    /** The job name of the first member or, in a flow of child jobs, of their parent. */
     public readonly string $name;
-    /** The queue of the first member. */
+    /** The queue of that job. */
     public readonly string $queue;
     /** "running", "done", "failed", "cancelled", "abandoned" or "unreadable" */
     public readonly string $state;

@@ -112,15 +112,14 @@ int jobq__child_prepare(const jobq__store *store, const jobq__children *children
  * and sets a timer that checks that the parent still waits. */
 static jobq__flow_summary begin_flow(jobq__txn *txn, const jobq__children *children)
 {
-    const jobq__flow_summary summary = {
-        .id = children->flow,
-        .name = jobq__slice_text(jobq__buf_text(&children->messages[0]->name)),
-        .parent = jobq__slice_text(children->parent->id),
-        .kind = JOBQ_FLOW_BATCH,
-        .keep_for_ms = KEEP_FOR_MS,
-        .keep_dead_ms = children->parent->policy.keep_dead_ms,
-        .created = (int64_t)children->count,
-        .created_at_ms = txn->now_ms};
+    const jobq__flow_summary summary = {.id = children->flow,
+                                        .name = children->parent->name,
+                                        .parent = jobq__slice_text(children->parent->id),
+                                        .kind = JOBQ_FLOW_BATCH,
+                                        .keep_for_ms = KEEP_FOR_MS,
+                                        .keep_dead_ms = children->parent->policy.keep_dead_ms,
+                                        .created = (int64_t)children->count,
+                                        .created_at_ms = txn->now_ms};
 
     jobq__txn_put(txn, jobq__flow_unfinished_key(txn, summary.id), jobq__slice_text(""));
     jobq__parent_watch_after(txn, summary.id, JOBQ__MIN_WATCH_MS);

@@ -101,7 +101,8 @@ typedef enum {
 
 typedef struct {
     char id[JOBQ_FLOW_ID_SIZE];
-    char queue[129], name[256]; /* those of the first member */
+    /* Those of the first member or, in a flow of child jobs, of their parent. */
+    char queue[129], name[256];
     jobq_flow_kind kind;
     jobq_flow_state state;
     /* The number of members, which is the sum of the next four fields. A member has failed if it is

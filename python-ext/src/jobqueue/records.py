@@ -114,8 +114,8 @@ class FlowInfo:
 
     id: str
     kind: str  # chain, batch or graph; unknown if the flow is or was unreadable
-    name: str  # the job name of the first member
-    queue: str  # the queue of the first member
+    name: str  # the job name of the first member or, in a flow of child jobs, of their parent
+    queue: str  # the queue of that job
     state: str  # running, done, failed, cancelled, abandoned or unreadable
     total: int  # pending + done + failed + skipped
     pending: int  # running, waiting in a queue or waiting for other members

@@ -138,6 +138,8 @@ static void test_show_names_the_flow_of_a_call(void **state)
     run(0, "show j");
     assert_output("waiting    for the child jobs of \"print\" (flow");
     assert_null(strstr(output, "available"));
+    run(0, "flows --json"); /* rule S11 */
+    assert_output("\"name\":\"order\"");
 }
 
 static void test_retry_keeps_steps_unless_it_is_fresh(void **state)

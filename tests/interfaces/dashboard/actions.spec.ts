@@ -128,7 +128,8 @@ test("a job shows its steps, takes a signal and can be retried fresh", async ({ 
     await ui.expectAccessible("a job with steps");
     await ui.step("label").click();
     await ui.link("View child jobs").click();
-    await expect(ui.heading()).toHaveText("print");
+    await expect(ui.main).toContainText("Batch created");
+    await expect(ui.heading()).toHaveText("ship"); // rule S11
     await ui.open("jobs?signal=rejected");
     await ui.expectLoaded("No jobs match");
     await ui.search("signal:approved");

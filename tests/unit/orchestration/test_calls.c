@@ -318,6 +318,21 @@ static void test_parent_wakes_once_with_all_results_in_order(void **state)
 }
 
 /* Rule S11. */
+static void test_flow_has_the_name_and_queue_of_the_parent(void **state)
+{
+    char flow[JOBQ_FLOW_ID_SIZE];
+    jobq_flow_status status;
+
+    (void)state;
+    add("child@a", 2);
+    suspend(push_parent());
+    assert_ok(jobq_queue_steps(queue, "p", copy_flow_id, flow));
+    assert_ok(jobq_queue_find_flow(queue, flow, strlen(flow), &status));
+    assert_string_equal(status.name, "parent");
+    assert_string_equal(status.queue, "default");
+}
+
+/* Rule S11. */
 static void test_call_without_children_is_done_at_once(void **state)
 {
     jobq_job *job = push_parent();
@@ -907,6 +922,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_parent_wakes_once_with_all_results_in_order),
+        TEST(test_flow_has_the_name_and_queue_of_the_parent),
         TEST(test_call_without_children_is_done_at_once),
         TEST(test_children_may_end_together_before_the_parent_has_suspended),
         TEST(test_cost_is_linear_in_the_number_of_children),
