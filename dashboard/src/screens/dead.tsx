@@ -3,6 +3,7 @@
 import { CircleCheck } from "lucide-preact";
 import { BulkButton } from "../components/actions/bulk-actions";
 import { PauseButton } from "../components/actions/limits";
+import { reasonLabel } from "../components/jobs/job-state";
 import { StateBadge } from "../components/ui/badge";
 import { Filters, Tabs, useQueueFilter } from "../components/ui/form";
 import { Name } from "../components/ui/name";
@@ -11,7 +12,7 @@ import { Empty, LoadedCard, Notice } from "../components/ui/states";
 import { Count, Table, type Column } from "../components/ui/table";
 import { Time } from "../components/ui/time";
 import { get } from "../lib/api";
-import { label, plural } from "../lib/format";
+import { plural } from "../lib/format";
 import { ONCE, useResource } from "../lib/poll";
 import { link, linkWith, route } from "../lib/router";
 import type { DeadGroup, DeadGroups } from "../lib/types";
@@ -75,7 +76,7 @@ const COLUMNS: Column<DeadGroup>[] = [
                 ) : (
                     <>
                         {group.undos_pending && <StateBadge state="undos_pending" />}{" "}
-                        <Name>{group.error_class || label(group.reason ?? "unknown")}</Name>
+                        <Name>{group.error_class || reasonLabel(group.reason ?? "unknown")}</Name>
                     </>
                 )}
                 <div class="detail">{group.error_message}</div>

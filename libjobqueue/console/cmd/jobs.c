@@ -157,17 +157,21 @@ static void print_page(jobq__cli *cli, jobq_scan *scan, const jobq_info *job)
     const int listed_state =
         state_name && jobq_state_parse(state_name, &state) == 0 ? (int)state : SEVERAL_STATES;
     int64_t failed_undos = 0;
+    bool has_not_retryable = false;
     job_table jobs;
 
     begin_table(&jobs, cli, listed_state);
     jobq__json_open(cli->json, "jobs", '[');
     for (int64_t i = 0; job && i < cli->parsed.limit; i++, job = jobq_scan_next(scan)) {
         const int has_undos = jobq_queue_has_left_undos(cli->queue, job);
+        const char *reason;
 
         if (has_undos < 0)
             jobq__cli_fail(cli);
         add_row(&jobs, cli, job, has_undos > 0);
-        failed_undos += strcmp(jobq__job_string(cli, job, JOBQ_INFO_REASON), "undo_failed") == 0;
+        reason = jobq__job_string(cli, job, JOBQ_INFO_REASON);
+        failed_undos += strcmp(reason, "undo_failed") == 0;
+        has_not_retryable |= strcmp(reason, "not_retryable") == 0;
         jobq__json_open(cli->json, NULL, '{');
         jobq__job_json(cli->json, job);
         if (has_undos > 0)
@@ -181,6 +185,9 @@ static void print_page(jobq__cli *cli, jobq_scan *scan, const jobq_info *job)
                          "an undo failed in %lld of these jobs, so steps may still be in effect; "
                          "`%s retry --reason=undo_failed` continues the undoing",
                          (long long)failed_undos, cli->program);
+    if (has_not_retryable && jobq__cli_prints_text(cli))
+        jobq__cli_notice(cli, "not_retryable rules out only automatic retries, not `%s retry`",
+                         cli->program);
 }
 
 /* ---- the breakdown --------------------------------------------------------------------------- */

@@ -286,6 +286,8 @@ static void print_state(jobq__cli *cli, const jobq_info *info)
         printf("%-10s %s%s", "state", jobq_state_name(state), describe_blockage(cli, info));
         if (*reason)
             printf(" (%s)", reason);
+        if (strcmp(reason, "not_retryable") == 0)
+            printf(", which rules out only automatic retries");
     }
     if (jobq_info_number(info, JOBQ_INFO_SNOOZED))
         printf(", snoozed: waiting for a worker with a matching handler");

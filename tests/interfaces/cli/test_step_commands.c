@@ -249,6 +249,22 @@ static void test_undo_of_a_discarded_step_is_still_named(void **state)
     assert_output("\"undo\":{\"state\":\"pending\",\"pending\":1,\"steps\":[\"ship\"]}");
 }
 
+/* Rule F2. A parent whose child job has failed has this reason, and a retry is its remedy. */
+static void test_not_retryable_is_said_to_allow_a_manual_retry(void **state)
+{
+    const jobq_exception error = {.traits = JOBQ_EXCEPTION_NOT_RETRYABLE};
+
+    (void)state;
+    jobq_job_set_exception(job, &error);
+    assert_ok(jobq_job_settle(job, JOBQ_OUTCOME_NOT_RETRYABLE, -1));
+    jobq_job_free(job);
+    run(0, "show j");
+    assert_output("dead (not_retryable), which rules out only automatic retries");
+    run(0, "jobs --state=dead");
+    assert_output("not_retryable rules out only automatic retries, not `jobqueue retry`");
+    run(0, "retry j");
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -262,6 +278,7 @@ int main(void)
         TEST(test_dead_job_with_pending_undos_is_undone_by_cancel),
         TEST(test_failed_undo_is_reported_with_its_remedy),
         TEST(test_undo_of_a_discarded_step_is_still_named),
+        TEST(test_not_retryable_is_said_to_allow_a_manual_retry),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -120,3 +120,19 @@ test("a failed undo stands out, and the undoing can be continued", async ({ ui, 
     await ui.expectLoaded("This job was undone");
     await expect(ui.step("Undo reserve")).toContainText("Done");
 });
+
+// Rule F2.
+test("a parent whose child job has failed does not seem beyond retrying", async ({ ui, site }) => {
+    const child = { fail: "out of paper", unless: site.repairFile };
+    const [id] = site.push({ name: "ship", payload: { child } });
+    site.startWorker("default");
+    await site.expectJob(id, { state: "dead", reason: "not_retryable" });
+
+    await ui.open("jobs?state=dead");
+    await expect(ui.row("ChildFailed")).toContainText("No automatic retry");
+    await ui.open(`jobs/${id}`);
+    await expect(ui.card("Timeline")).toContainText("No automatic retry");
+    site.repair();
+    await ui.button("Retry").click();
+    await site.expectQueue("default", { backlog: 0, dead: 0 });
+});

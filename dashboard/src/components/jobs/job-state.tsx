@@ -57,6 +57,10 @@ export function shownState({ state, reason, retrying }: JobSummary): string {
     return retrying ? "retrying" : state;
 }
 
+/** "Not retryable" would suggest that the button "Retry" is of no use. */
+export const reasonLabel = (reason: string) =>
+    reason === "not_retryable" ? "No automatic retry" : label(reason);
+
 export function explainState(job: JobSummary): ComponentChildren {
     switch (job.state) {
         case "delayed":
@@ -82,7 +86,7 @@ export function explainState(job: JobSummary): ComponentChildren {
             if (job.reason === "undo_failed") return <StateBadge state={job.reason} />;
             if (job.undos_pending) return <StateBadge state="undos_pending" />;
             if (job.reason === "cancelled") return null;
-            return job.reason && label(job.reason);
+            return job.reason && reasonLabel(job.reason);
         default:
             return null;
     }

@@ -9,6 +9,7 @@
     allocate   use this many MiB for a second
     crash      kill the process
     steps      run a step and a child job, and return the value of the signal "approved"
+    child      call a child job with this payload
     items      run this many steps, and then one that lasts until the job is cancelled
     order      run two steps with undos, and then "wait", "give up" or hit a "bug"; one undo fails
                until the file named by `unless` exists
@@ -69,6 +70,8 @@ def handle(job: Job, payload):
         job.step("charge", lambda: {"charge": 2**63 - 1})
         job.call("label", "print", {"result": "label.pdf"})
         return job.wait_for("approved")
+    if "child" in payload:
+        return job.call("label", "print", payload["child"])
     if "items" in payload:
         return export(job, payload)
     if "order" in payload:
