@@ -21,7 +21,7 @@ import { Name } from "../components/ui/name";
 import { Card, PageHeader, Properties } from "../components/ui/page";
 import { FlowProgress } from "../components/ui/progress";
 import { Empty, Loaded, Notice } from "../components/ui/states";
-import { Time } from "../components/ui/time";
+import { Time, UpcomingTime } from "../components/ui/time";
 import { serverInfo } from "../lib/api";
 import { size } from "../lib/format";
 import { phpProperties } from "../lib/php";
@@ -133,8 +133,8 @@ function Details({ job }: { job: Job }) {
                     ["Interrupted runs", job.stalls > 0 && job.stalls],
                     ["Payload size", job.payload_size > 0 && size(job.payload_size)],
                     ["Enqueued", <Time at={job.enqueued_at} />],
-                    ["Unblocked", job.blocked_until && <Time at={job.blocked_until} />],
-                    ["Expires", job.kept_until && <Time at={job.kept_until} />],
+                    ["Unblocked", job.blocked_until && <UpcomingTime at={job.blocked_until} />],
+                    ["Expires", job.kept_until && <UpcomingTime at={job.kept_until} />],
                 ]}
             />
         </Card>

@@ -6,7 +6,7 @@ import { ListScreen, type Page } from "../components/ui/list-screen";
 import { Name } from "../components/ui/name";
 import { Empty } from "../components/ui/states";
 import type { Column } from "../components/ui/table";
-import { Time } from "../components/ui/time";
+import { Time, UpcomingTime } from "../components/ui/time";
 import { get, post, serverNow } from "../lib/api";
 import { absolute, duration, number } from "../lib/format";
 import { jobLink } from "../lib/router";
@@ -46,11 +46,11 @@ function Status({ schedule }: { schedule: Schedule }) {
 }
 
 function NextRuns({ schedule: { next_run_at, next_runs } }: { schedule: Schedule }) {
-    if (next_runs.length === 0) return <Time at={next_run_at} />;
+    if (next_runs.length === 0) return <UpcomingTime at={next_run_at} />;
     return (
         <details>
             <summary>
-                <Time at={next_run_at} />
+                <UpcomingTime at={next_run_at} />
             </summary>
             <ol class="muted" aria-label="Next runs">
                 {next_runs.map((at) => (

@@ -173,3 +173,30 @@ test("throttling is one line of the overview, and no warning", async ({ ui, site
     await ui.button("Resume").first().click();
     await expect(line).toContainText("and 1 more");
 });
+
+// Rule X9.
+test("an event that is still to come is never said to be in the past", async ({ ui, site }) => {
+    const passed = new Date(Date.now() - 11_000).toISOString();
+    const [id] = site.push({ name: "order", payload: { order: "wait" } });
+    site.startWorker("default");
+    await site.expectState(id, "delayed");
+    site.run(["pause", "default", "--name=order", "--ttl=1h"]);
+    site.run(["schedule", "nightly", "report", "--cron=0 3 29 2 *"]);
+    await editReplies(ui, "overview", ({ pauses }) => ({
+        pauses: pauses.map((pause: object) => ({ ...pause, until: passed })),
+    }));
+    await editReplies(ui, "schedules", ({ schedules }) => ({
+        schedules: [{ ...schedules[0], next_run_at: passed }],
+    }));
+    await editReplies(ui, `jobs/${id}`, () => ({ blocked_until: passed, kept_until: passed }));
+    await editReplies(ui, `jobs/${id}/steps`, ({ waiting_for }) => ({
+        waiting_for: { ...waiting_for, due_at: passed },
+    }));
+
+    await ui.open("schedules");
+    await expect(ui.warnings()).toContainText("Resumes now.");
+    await expect(ui.row("nightly").locator("summary")).toHaveText("now");
+    await ui.open(`jobs/${id}`);
+    await expect(ui.main).toContainText("The wait times out now.");
+    await expect(ui.card("Details")).toContainText(/Unblocked\s*now\s*Expires\s*now/);
+});

@@ -17,7 +17,7 @@ import { Dialog } from "../ui/dialog";
 import { InputField } from "../ui/form";
 import { Card } from "../ui/page";
 import { Pager } from "../ui/table";
-import { Time, useNow } from "../ui/time";
+import { Time, UpcomingTime, useNow } from "../ui/time";
 import { errorText } from "./job-state";
 
 type Waiting = NonNullable<StepList["waiting_for"]>;
@@ -43,14 +43,14 @@ export function explainWaiting({ name, kind, signals, due_at }: Waiting): Compon
     if (kind === "sleep") {
         return (
             <>
-                Waiting for the sleep {subject}, which ends <Time at={due_at} />.
+                Waiting for the sleep {subject}, which ends <UpcomingTime at={due_at} />.
             </>
         );
     }
     if (!due_at) return <>Waiting for the signal {subject}, without a timeout.</>;
     return (
         <>
-            Waiting for the signal {subject}. The wait times out <Time at={due_at} />.
+            Waiting for the signal {subject}. The wait times out <UpcomingTime at={due_at} />.
         </>
     );
 }
@@ -154,7 +154,7 @@ function StepDetails({ step, job }: StepProps) {
             <p class="muted">
                 {KINDS[step.kind]}
                 {step.started_at && ` · ${absolute(step.started_at)}`}
-                {step.status === "retrying" && [" · next try ", <Time at={step.due_at} />]}
+                {step.status === "retrying" && [" · next try ", <UpcomingTime at={step.due_at} />]}
                 {step.key && [" · idempotency key ", <code>{step.key}</code>]}
                 {hasCheckpoint && " · last checkpoint:"}
             </p>

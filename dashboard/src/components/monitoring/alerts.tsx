@@ -11,7 +11,7 @@ import { isHidden, SetBy, targetOf } from "../actions/limits";
 import { ResumeWorkerButton } from "../actions/workers";
 import { ActionButton } from "../ui/action";
 import { Notice } from "../ui/states";
-import { Time } from "../ui/time";
+import { UpcomingTime } from "../ui/time";
 
 const INTERVAL_MS = 10_000;
 /** More warnings would fill the screen of a phone. */
@@ -23,7 +23,7 @@ function PauseRow(pause: Pause, index: number) {
     const resume = () => post(path`queues/${queue}/resume`, targetOf(pause)).then(() => "Resumed.");
     const details = (
         <>
-            {until && [". Resumes ", <Time at={until} />]}. <SetBy {...pause} />
+            {until && [". Resumes ", <UpcomingTime at={until} />]}. <SetBy {...pause} />
         </>
     );
     if (isHidden(pause)) {

@@ -25,3 +25,17 @@ export function Time({ at, withDate }: { at: string | null | undefined; withDate
         </time>
     );
 }
+
+/**
+ * The time of an event that has not happened yet. It can pass before the screen is updated, or
+ * while no worker runs. The event is then due "now", because "Resumes 11 s ago" makes no sense.
+ */
+export function UpcomingTime({ at }: { at: string | null | undefined }) {
+    const now = useNow();
+    if (!at || Date.parse(at) - now >= 1000) return <Time at={at} />;
+    return (
+        <time dateTime={at} title={absolute(at)}>
+            now
+        </time>
+    );
+}
