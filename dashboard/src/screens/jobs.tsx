@@ -147,14 +147,18 @@ function StateTabs({ filter, history, matches }: StateTabsProps) {
 interface MostCommonProps {
     breakdown: Breakdown;
     filter: Filter;
+    isOpen: boolean;
+    onToggle: (isOpen: boolean) => void;
     onCountAll: () => void;
 }
 
-function MostCommon({ breakdown, filter, onCountAll }: MostCommonProps) {
-    // On a phone, an open breakdown would push the jobs off the first screen.
-    const [isInitiallyOpen] = useState(() => matchMedia("(width >= 52rem)").matches);
+function MostCommon({ breakdown, filter, isOpen, onToggle, onCountAll }: MostCommonProps) {
     return (
-        <details class="card most-common" open={isInitiallyOpen}>
+        <details
+            class="card most-common"
+            open={isOpen}
+            onToggle={(event) => onToggle(event.currentTarget.open)}
+        >
             <summary>
                 <h2>{describeBreakdown(breakdown, `${tabOf(filter)} job`.trim())}</h2>
             </summary>
@@ -319,6 +323,9 @@ export function JobsScreen() {
     // Without a filter, the breakdown describes the waiting jobs, to show what fills the queues.
     const breakdownFilter = showsNewest(filter) ? { ...filter, state: "waiting" } : filter;
     const breakdown = useTabBreakdown(breakdownFilter, countAll, matches);
+    // It starts closed, to leave the first screen to the jobs. The state is kept here, because
+    // MostCommon is removed while another breakdown loads.
+    const [isBreakdownOpen, setBreakdownOpen] = useState(false);
 
     const history = useHistory(filter.queue);
     const queues = breakdown ? valuesOf(breakdown, "queue").map(({ value }) => value) : [];
@@ -326,6 +333,7 @@ export function JobsScreen() {
     return (
         <div class="stack jobs-screen">
             <PageHeader title="Jobs">
+                <SearchBox filter={filter} />
                 {filter.name && (
                     <a class="button" href={jobTypeLink(filter.name)}>
                         <ChartLine />
@@ -333,12 +341,13 @@ export function JobsScreen() {
                     </a>
                 )}
             </PageHeader>
-            <SearchBox filter={filter} />
             <StateTabs filter={filter} history={history} matches={matches} />
             {breakdown && breakdown.jobs >= MIN_BREAKDOWN_JOBS && (
                 <MostCommon
                     breakdown={breakdown}
                     filter={breakdownFilter}
+                    isOpen={isBreakdownOpen}
+                    onToggle={setBreakdownOpen}
                     onCountAll={onCountAll}
                 />
             )}

@@ -91,7 +91,7 @@ test("the search box takes what a person would type, or says why not", async ({ 
 test("the breakdown counts the first jobs, or all on request", async ({ ui, site }) => {
     site.push(...copies(1000, invoice(1)), ...copies(1100, invoice(2)));
     await ui.open("jobs?state=waiting");
-    await expect(ui.main).toContainText("Most common among the first");
+    await ui.main.getByText("Most common among the first").click();
     await ui.button("Count all").click();
     const values = ui.main.getByRole("list", { name: "Argument" }).getByRole("listitem");
     await expect(values).toHaveText(["customer=21,100", "customer=11,000"]);
@@ -158,4 +158,62 @@ test("a phone shows jobs on its first screen, with whole words", async ({ ui, si
         return range.getClientRects().length;
     });
     expect(linesOfLastWord).toBe(1);
+});
+
+/** A job with as many arguments and tags as an application would give it. */
+const documentPage = (payload: object, options: object = {}) => ({
+    name: "documents.read_page",
+    group: "tenant:t2",
+    tags: ["document:4812", "plan:enterprise"],
+    payload: { document: 4812, file: "uploads/2026/annual-report.pdf", page: 17, ...payload },
+    ...options,
+});
+
+test("a laptop shows eight jobs on its first screen", async ({ ui, site }) => {
+    const fail = "HTTP 503 from https://ocr.example.com/v2/pages: the service is overloaded";
+    const cancelled = site.push(...copies(10, documentPage({}, { delay: 3600 })));
+    site.run(["cancel", ...cancelled]);
+    site.push(
+        ...copies(10, documentPage({})),
+        ...copies(10, documentPage({ fail })),
+        ...copies(10, documentPage({ fail }, { tries: 2, backoff: 3600 })),
+        ...copies(10, documentPage({}, { group: "tenant:t3" })),
+        ...copies(10, documentPage({}, { queue: "imports", group: undefined })),
+        ...copies(10, documentPage({ hold: "reading the tables" }, { queue: "scans" })),
+    );
+    site.run(["pause", "default", "--group=tenant:t3"]);
+    site.startWorker("default");
+    for (let i = 0; i < 4; i++) site.startWorker("scans");
+    await site.expectQueue("default", { ready: 0, reserved: 0, dead: 10, blocked: 10 });
+
+    const tabs = "waiting ready delayed retrying blocked running done dead cancelled".split(" ");
+    for (const filter of ["", "name=documents.read_page&tag=document:4812"]) {
+        for (const state of ["", ...tabs]) {
+            await ui.open(`jobs?state=${state}&${filter}`);
+            await expect(ui.warnings()).toContainText("tenant:t3");
+            await ui.expectLoaded(state === "running" ? "reading the tables" : "Most common");
+            const eighth = ui.jobRows().nth(7);
+            await expect(eighth, `${state} ${filter}`).toBeInViewport({ ratio: 1 });
+        }
+    }
+});
+
+test("a row shows what it has cut off when the keyboard gets there", async ({ ui, site, page }) => {
+    site.push(documentPage({ callback: "https://example.com/done" }));
+    await ui.open("jobs");
+    await ui.link("page=17").focus();
+    await page.keyboard.press("Tab");
+    await expect(ui.main.getByRole("link", { name: "callback=" })).toBeInViewport({ ratio: 1 });
+});
+
+test("a short queue or group stays on one line", async ({ ui, site, page }) => {
+    site.push(documentPage({}, { queue: "ocr.eu" }));
+    await ui.open("jobs");
+    for (const width of [1360, 1024]) {
+        await page.setViewportSize({ width, height: 900 });
+        for (const name of ["ocr.eu", "tenant:t2"]) {
+            const { height } = (await ui.link(name, ui.table()).boundingBox())!;
+            expect(height, `${name} at ${width} pixels`).toBeLessThan(30);
+        }
+    }
 });

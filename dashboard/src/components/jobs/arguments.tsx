@@ -47,7 +47,7 @@ export function ArgumentSummary(props: JobProps) {
     const entries = entriesOf(props);
     if (entries.length === 0) return null;
     return (
-        <div class="row arguments">
+        <div class="row arguments job-line">
             {entries.slice(0, ARGUMENTS_PER_ROW).map(([name, value]) => (
                 <Argument name={name} value={value} text={shorten(`${name}=${textOf(value)}`)} />
             ))}

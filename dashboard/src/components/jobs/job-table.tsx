@@ -49,16 +49,23 @@ function RunTime({ startedAt }: Pick<RowProps, "startedAt">) {
 function Status({ job, startedAt }: RowProps) {
     const isRunning = job.state === "reserved";
     const failures = job.state === "dead" || job.state === "done" ? 0 : job.attempt - 1;
+    const error = job.last_error && errorText(job.last_error.class, job.last_error.message);
     return (
         <>
-            <StateBadge state={shownState(job)} />{" "}
-            {isRunning ? <RunTime startedAt={startedAt} /> : explainState(job)}
-            {failures > 0 && <span class="muted"> · {plural(failures, "failed attempt")}</span>}
-            {job.worker && [<span class="muted"> · </span>, <WorkerLinks id={job.worker} />]}
-            {isRunning && job.progress && <JobProgress progress={job.progress} />}
-            {job.last_error && (
-                <div class="detail error">
-                    {errorText(job.last_error.class, job.last_error.message)}
+            <div class="job-line">
+                <StateBadge state={shownState(job)} />{" "}
+                {isRunning ? <RunTime startedAt={startedAt} /> : explainState(job)}
+                {failures > 0 && <span class="muted"> · {plural(failures, "failed attempt")}</span>}
+                {job.worker && [<span class="muted"> · </span>, <WorkerLinks id={job.worker} />]}
+            </div>
+            {isRunning && job.progress && (
+                <div class="job-progress">
+                    <JobProgress progress={job.progress} />
+                </div>
+            )}
+            {error && (
+                <div class="detail error" title={error}>
+                    {error}
                 </div>
             )}
         </>
@@ -78,28 +85,36 @@ function Row({ job, startedAt, checkbox }: RowProps & { checkbox: ComponentChild
         <tr onClick={open}>
             <td class="job-select">{checkbox}</td>
             <td class="job-name">
-                <a href={filterLink({ name })} title="Show only this job type">
-                    <Name>{name || "(no name)"}</Name>
-                </a>
+                <div class="job-line">
+                    <a href={filterLink({ name })} title="Show only this job type">
+                        <Name>{name || "(no name)"}</Name>
+                    </a>
+                    <Tags tags={job.tags} />
+                </div>
                 <ArgumentSummary job={job} />
-                <Tags tags={job.tags} />
             </td>
             <td class="job-status">
                 <Status job={job} startedAt={startedAt} />
             </td>
             <td class="job-queue">
-                <a href={filterLink({ queue })} title="Show only this queue">
-                    <Name>{queue}</Name>
+                <a href={filterLink({ queue })} title={`Show only the queue ${queue}`}>
+                    {queue}
                 </a>
                 {group && (
-                    <a class="detail" href={filterLink({ group })} title="Show only this group">
-                        <Name>{group}</Name>
+                    <a
+                        class="detail"
+                        href={filterLink({ group })}
+                        title={`Show only the group ${group}`}
+                    >
+                        {group}
                     </a>
                 )}
             </td>
-            <td class="job-size">{size(job.payload_size)}</td>
             <td class="job-time">
                 <Time at={job.enqueued_at} />
+                <div class="detail" title="Payload size">
+                    {size(job.payload_size)}
+                </div>
             </td>
             <td class="job-open">
                 <a href={jobLink(id)} aria-label={`Open job ${shortId(id)}`} title={id}>
@@ -144,7 +159,7 @@ export function JobTable({ jobs, selected, onSelect }: JobTableProps) {
                 <thead>
                     <tr>
                         <td />
-                        {["Job", "Status", "Queue", "Size", "Enqueued", "Id"].map((title) => (
+                        {["Job", "Status", "Queue", "Enqueued", "Id"].map((title) => (
                             <th scope="col">{title}</th>
                         ))}
                     </tr>
