@@ -97,6 +97,7 @@ test("a deletion takes the listed jobs, and says what else it means", async ({ u
     await expect(ui.jobRows()).toHaveCount(1);
     await ui.button("Delete all").click();
     await expect(ui.dialog).toContainText("name mail.send");
+    await expect(ui.dialog).toContainText("members of chains and graphs that are in no queue yet");
     await expect(ui.dialog).toContainText("batches wait for or end with their members.");
     await expect(ui.dialog).toContainText("changes only the store");
     await ui.confirm("Delete 1 job");

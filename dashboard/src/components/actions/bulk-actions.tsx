@@ -257,7 +257,10 @@ function BulkDialog({ label, verb, filter, before, children }: BulkProps) {
                     {filters.length > 1 && counted[i] && ` (${number(counted[i].affected)})`}.
                 </p>
             ))}
-            <p class="muted">{effect} Jobs that arrive after this count are not affected.</p>
+            <p class="muted">
+                {effect} Jobs that arrive after this count are not affected, and neither are members
+                of chains and graphs that are in no queue yet.
+            </p>
             <SideEffects verb={verb} />
             {skipped > 0 && (
                 <p>
