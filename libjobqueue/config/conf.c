@@ -301,11 +301,13 @@ static const char *styled_name_at(void *user_data, size_t i)
 static int fail_without_suggestion(jobq_conf *conf, const char *name)
 {
     struct name_iterator name_iterator = {.conf = conf};
-    char allowed[700], hint[JOBQ__OPTION_HINT_SIZE];
+    const jobq__option_hint *hint = jobq__option_hint_find(name);
+    char allowed[700], option[JOBQ__OPTION_NAME_SIZE];
 
-    if (conf->scope != JOBQ_SCOPE_CONNECTION && jobq__conf_hint(conf, name, hint))
-        return jobq__error_set_subject(JOBQ_ECONF, name, strlen(name), "unknown option \"%s\"; %s",
-                                       name, hint);
+    if (conf->scope != JOBQ_SCOPE_CONNECTION && hint)
+        return jobq__error_set_subject(
+            JOBQ_ECONF, name, strlen(name), "unknown option \"%s\"; %s %s", name, hint->text,
+            jobq__conf_format_name(conf, hint->option, option, sizeof(option)));
     if (conf->scope != JOBQ_SCOPE_CONNECTION)
         return jobq__error_set_subject(JOBQ_ECONF, name, strlen(name), "unknown option \"%.64s\"",
                                        name);

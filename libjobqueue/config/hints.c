@@ -4,29 +4,17 @@
 #include <jobqueue/sys/array.h>
 #include <string.h>
 
-#include "config/settings.h"
-#include "util/str.h"
-
-/* Each text leads up to the option to use. */
-static const struct {
-    const char *name, *text, *option;
-} hints[] = {
+static const jobq__option_hint hints[] = {
     {"debounce", "give the push a unique key, a delay and the value \"replace\" for",
      "on_duplicate"},
     {"queues", "pass a worker's queues to run(), and choose the queue of a job with", "queue"},
     {"retries", "count the first attempt too, and use", "tries"},
 };
 
-bool jobq__conf_hint(const jobq_conf *conf, const char *name, char out[JOBQ__OPTION_HINT_SIZE])
+const jobq__option_hint *jobq__option_hint_find(const char *name)
 {
-    char option[JOBQ__OPTION_NAME_SIZE];
-
-    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(hints); i++) {
-        if (strcmp(name, hints[i].name) != 0)
-            continue;
-        jobq__format(out, JOBQ__OPTION_HINT_SIZE, "%s %s", hints[i].text,
-                     jobq__conf_format_name(conf, hints[i].option, option, sizeof(option)));
-        return true;
-    }
-    return false;
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(hints); i++)
+        if (strcmp(name, hints[i].name) == 0)
+            return &hints[i];
+    return NULL;
 }

@@ -5,13 +5,12 @@
 #ifndef JOBQ_CONFIG_HINTS_H
 #define JOBQ_CONFIG_HINTS_H
 
-#include <jobqueue/conf.h>
-#include <stdbool.h>
+/* The hint is `text`, followed by `option` in the user's naming style. */
+typedef struct {
+    const char *name, *text, *option;
+} jobq__option_hint;
 
-enum { JOBQ__OPTION_HINT_SIZE = 160 };
-
-/* Writes what to use instead of `name`, in the naming style of `conf`. Returns false if there is no
- * hint for it. */
-bool jobq__conf_hint(const jobq_conf *conf, const char *name, char out[JOBQ__OPTION_HINT_SIZE]);
+/* Returns NULL if there is no hint for this name. */
+const jobq__option_hint *jobq__option_hint_find(const char *name);
 
 #endif

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "config/hints.h"
+#include "config/settings.h"
 #include "console/commands.h"
 #include "console/format/print.h"
 #include "console/options.h"
@@ -81,7 +82,8 @@ static int reject_option(jobq__cli *cli, const char *name)
     jobq__buf buffer = {0};
     const char *uses = jobq__cli_format(cli, "%s", list_valid_uses(cli, name, &buffer));
     const char *nearest = nearest_option(cli, name);
-    char hint[JOBQ__OPTION_HINT_SIZE];
+    const jobq__option_hint *hint = jobq__option_hint_find(name);
+    char option[JOBQ__OPTION_NAME_SIZE];
 
     jobq__buf_free(&buffer);
     /* Celery's users will try --concurrency, which here is an option of "limit". */
@@ -97,8 +99,10 @@ static int reject_option(jobq__cli *cli, const char *name)
         return JOBQ__EXIT_USAGE;
     if (nearest)
         return jobq__cli_usage(cli, "unknown option --%s, did you mean --%s?", name, nearest);
-    if (cli->conf && jobq__conf_hint(cli->conf, name, hint))
-        return jobq__cli_usage(cli, "unknown option --%s; %s", name, hint);
+    if (hint && cli->conf)
+        return jobq__cli_usage(
+            cli, "unknown option --%s; %s %s", name, hint->text,
+            jobq__conf_format_name(cli->conf, hint->option, option, sizeof(option)));
     if (cli->command)
         return jobq__cli_usage(cli, "unknown option --%s; see \"%s help %s\"", name, cli->program,
                                cli->command->name);
