@@ -8,7 +8,7 @@
 
 #include <jobqueue/statement.h>
 
-#include "config/settings.h"
+#include "config/values.h"
 
 enum { JOBQ__UNIQUE_MAX_BYTES = 255 };
 

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "config/settings.h"
 #include "core/queue.h"
 #include "util/alloc.h"
 #include "util/clock.h"

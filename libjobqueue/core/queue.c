@@ -6,6 +6,7 @@
 
 #include <jobqueue/sys/binding.h>
 
+#include "config/settings.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"

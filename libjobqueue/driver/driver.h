@@ -9,7 +9,8 @@
 #ifndef JOBQ_DRIVER_DRIVER_H
 #define JOBQ_DRIVER_DRIVER_H
 
-#include "config/settings.h"
+#include <jobqueue/conf.h>
+
 #include "driver/interface.h"
 #include "util/buf.h"
 

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "config/settings.h"
 #include "util/clock.h"
 #include "util/error.h"
 #include "worker/child/child.h"

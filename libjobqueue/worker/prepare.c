@@ -2,6 +2,7 @@
 #include "worker/prepare.h"
 
 #include "api/limits/declared.h"
+#include "config/settings.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"

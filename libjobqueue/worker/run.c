@@ -8,6 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "config/settings.h"
 #include "util/error.h"
 #include "util/os/platform.h"
 #include "worker/inline/inline.h"

@@ -12,6 +12,7 @@
  *
  * With the option master_thread, it returns only in the calling process, as a CHILD.
  */
+#include "config/settings.h"
 #include "util/error.h"
 #include "worker/child/child.h"
 #include "worker/inline/inline.h"

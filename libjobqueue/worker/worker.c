@@ -9,6 +9,7 @@
 
 #include "api/limits/declared.h"
 #include "api/limits/set.h"
+#include "config/settings.h"
 #include "util/alloc.h"
 #include "util/error.h"
 #include "util/os/fork.h"

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "api/actions/passes.h"
+#include "config/settings.h"
 #include "core/queue.h"
 #include "core/record/info.h"
 #include "orchestration/cancel.h"

@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "api/actions/rerun.h"
+#include "config/settings.h"
 #include "core/push/capacity.h"
 #include "core/record/id.h"
 #include "core/record/info.h"

@@ -12,6 +12,7 @@
 
 #include <jobqueue/sys/bulk.h>
 
+#include "config/settings.h"
 #include "core/push/capacity.h"
 #include "core/push/message.h"
 #include "core/push/view.h"

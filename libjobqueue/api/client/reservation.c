@@ -9,6 +9,7 @@
 
 #include <jobqueue/sys/worker.h>
 
+#include "config/settings.h"
 #include "core/queue.h"
 #include "core/record/failure_hook.h"
 #include "core/record/result.h"

@@ -19,6 +19,7 @@
 #include "api/client/reservation.h"
 #include "api/client/spare_worker.h"
 #include "api/limits/declared.h"
+#include "config/settings.h"
 #include "core/control/pauses.h"
 #include "core/queue.h"
 #include "core/retry/settlement.h"

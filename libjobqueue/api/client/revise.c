@@ -4,6 +4,7 @@
  */
 #include <jobqueue/sys/worker.h>
 
+#include "config/settings.h"
 #include "core/job/job.h"
 #include "core/push/message.h"
 #include "core/record/large_body.h"

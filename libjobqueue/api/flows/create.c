@@ -14,6 +14,7 @@
  */
 #include "api/flows/chunk_writer.h"
 #include "api/flows/member_job.h"
+#include "config/settings.h"
 #include "core/record/info.h"
 #include "orchestration/flows/graph.h"
 #include "util/alloc.h"

@@ -5,6 +5,7 @@
  */
 #include "api/flows/member_job.h"
 
+#include "config/settings.h"
 #include "core/job/job.h"
 #include "core/queue.h"
 #include "orchestration/flows/format.h"

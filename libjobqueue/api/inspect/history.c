@@ -7,6 +7,7 @@
 #include <jobqueue/sys/array.h>
 
 #include "api/inspect/list.h"
+#include "config/settings.h"
 #include "core/queue.h"
 #include "core/record/info.h"
 #include "core/record/job_error.h"

@@ -7,7 +7,7 @@
 
 #include <jobqueue/limits.h>
 
-#include "config/settings.h"
+#include "config/values.h"
 #include "orchestration/limits/rules.h"
 
 typedef struct {

@@ -2,6 +2,7 @@
 #include "api/limits/set.h"
 
 #include "config/clean.h"
+#include "config/settings.h"
 #include "core/control/attribution.h"
 #include "core/job/job.h"
 #include "core/queue.h"

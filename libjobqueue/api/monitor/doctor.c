@@ -20,6 +20,7 @@
 
 #include "api/copy/copy.h"
 #include "api/inspect/list.h"
+#include "config/settings.h"
 #include "core/control/pauses.h"
 #include "core/control/workers.h"
 #include "orchestration/coordinator/health.h"

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "config/settings.h"
 #include "core/push/capacity.h"
 #include "core/push/message.h"
 #include "orchestration/schedules/change.h"

@@ -9,6 +9,7 @@
 
 #include "api/flows/flows.h"
 #include "api/flows/member_job.h"
+#include "config/settings.h"
 #include "driver/common/lane.h"
 #include "orchestration/coordinator/catch_up.h"
 #include "orchestration/coordinator/txn/index.h"

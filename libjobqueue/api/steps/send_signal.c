@@ -2,6 +2,7 @@
  *
  * Sends a signal, either at once or as a deferred operation of a view.
  */
+#include "config/settings.h"
 #include "orchestration/steps/deliver_signal.h"
 
 #include <string.h>

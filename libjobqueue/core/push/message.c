@@ -8,6 +8,7 @@
 
 #include <jobqueue/sys/array.h>
 
+#include "config/settings.h"
 #include "core/job/statement.h"
 #include "core/record/large_body.h"
 #include "driver/common/queue_tag.h"

@@ -20,6 +20,7 @@
 
 #include <jobqueue/sys/array.h>
 
+#include "config/settings.h"
 #include "config/validate.h"
 #include "core/job/statement.h"
 #include "core/push/view_sql.h"

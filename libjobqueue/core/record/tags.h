@@ -7,7 +7,9 @@
 #ifndef JOBQ_CORE_RECORD_TAGS_H
 #define JOBQ_CORE_RECORD_TAGS_H
 
-#include "config/settings.h"
+#include <jobqueue/statement.h>
+
+#include "config/values.h"
 
 /* Followed by a UUID, this marks the jobs of a framework's batch. */
 #define JOBQ__BATCH_TAG_PREFIX "batch:"

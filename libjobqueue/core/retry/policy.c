@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "config/settings.h"
+
 enum { TRACKED_MIN_MS = 3600000 }; /* how long the `track` option keeps a result, at least */
 
 static const jobq_conf *select_conf(const jobq_conf *worker, const jobq_conf *handler,

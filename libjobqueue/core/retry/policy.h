@@ -6,8 +6,8 @@
 #ifndef JOBQ_CORE_RETRY_POLICY_H
 #define JOBQ_CORE_RETRY_POLICY_H
 
-#include "config/settings.h"
 #include "config/validate.h"
+#include "config/values.h"
 #include "driver/interface.h"
 #include "payload/header.h"
 

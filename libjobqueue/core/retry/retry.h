@@ -7,7 +7,7 @@
 #ifndef JOBQ_CORE_RETRY_RETRY_H
 #define JOBQ_CORE_RETRY_RETRY_H
 
-#include "config/settings.h"
+#include "config/values.h"
 #include "core/retry/disposition.h"
 #include "core/retry/start_check.h"
 

@@ -11,6 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "config/settings.h"
 #include "driver/store/store.h"
 #include "util/alloc.h"
 #include "util/error.h"

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "config/values.h"
 #include "core/record/id.h"
 #include "driver/common/queue_tag.h"
 #include "payload/header.h"

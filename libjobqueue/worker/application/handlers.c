@@ -5,6 +5,7 @@
 #include <sys/wait.h>
 
 #include "api/inspect/dead_job.h"
+#include "config/settings.h"
 #include "util/error.h"
 #include "worker/application/worker_state.h"
 

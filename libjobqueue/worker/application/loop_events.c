@@ -12,6 +12,7 @@
 
 #include <string.h>
 
+#include "config/settings.h"
 #include "util/clock.h"
 #include "util/str.h"
 #include "worker/application/event.h"

@@ -3,8 +3,10 @@
 
 #include <string.h>
 
+#include "config/settings.h"
 #include "util/error.h"
 #include "util/str.h"
+#include "worker/application/worker_state.h"
 
 static int check_weights(const jobq_conf *conf, size_t queue_count)
 {
@@ -38,4 +40,9 @@ int jobq__worker_check_options(const jobq_conf *conf, size_t queue_count)
     const int rc = check_weights(conf, queue_count);
 
     return rc < 0 ? rc : check_max_processes(conf);
+}
+
+bool jobq__worker_forces_stop(const jobq_worker *worker)
+{
+    return !worker->has_own_forced_stop && !worker->run_conf->s.forward_signals;
 }

@@ -2,6 +2,7 @@
 #include "worker/application/schedules.h"
 
 #include "api/schedules/manage.h"
+#include "config/settings.h"
 #include "core/push/message.h"
 #include "orchestration/schedules/change.h"
 

@@ -125,10 +125,4 @@ static inline bool jobq__worker_is_running(const jobq_worker *worker)
     return worker->role == JOBQ_ROLE_CHILD || worker->inline_state;
 }
 
-/* Whether a second SIGTERM or SIGINT interrupts the jobs. Frameworks have their own rules. */
-static inline bool jobq__worker_forces_stop(const jobq_worker *worker)
-{
-    return !worker->has_own_forced_stop && !worker->run_conf->s.forward_signals;
-}
-
 #endif

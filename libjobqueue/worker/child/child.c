@@ -15,6 +15,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "config/settings.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"

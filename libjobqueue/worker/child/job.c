@@ -10,6 +10,7 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
+#include "config/settings.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"

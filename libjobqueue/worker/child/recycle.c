@@ -6,6 +6,7 @@
 #include <stdarg.h>
 #include <string.h>
 
+#include "config/settings.h"
 #include "util/os/platform.h"
 #include "util/str.h"
 #include "worker/child/child.h"

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "worker/dispatcher/autoscale.h"
 
+#include "config/settings.h"
 #include "util/str.h"
 #include "worker/engine/children/demand.h"
 #include "worker/engine/engine.h"

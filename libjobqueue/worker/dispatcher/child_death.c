@@ -13,6 +13,7 @@
 
 #include <jobqueue/sys/array.h>
 
+#include "config/settings.h"
 #include "util/str.h"
 #include "worker/dispatcher/results.h"
 #include "worker/engine/children/assign.h"

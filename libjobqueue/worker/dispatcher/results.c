@@ -5,6 +5,7 @@
  */
 #include "worker/dispatcher/results.h"
 
+#include "config/settings.h"
 #include "worker/engine/children/assign.h"
 #include "worker/engine/fetch/accept.h"
 #include "worker/engine/jobs/failure_hooks.h"

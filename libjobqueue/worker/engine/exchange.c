@@ -16,6 +16,7 @@
  */
 #include "worker/engine/exchange.h"
 
+#include "config/settings.h"
 #include "orchestration/coordinator/catch_up.h"
 #include "util/clock.h"
 #include "util/error.h"

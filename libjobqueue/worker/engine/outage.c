@@ -12,6 +12,7 @@
 
 #include <jobqueue/sys/array.h>
 
+#include "config/settings.h"
 #include "util/clock.h"
 #include "util/rng.h"
 #include "worker/engine/event_queue.h"

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "config/settings.h"
 #include "util/clock.h"
 
 enum { LOG_INTERVAL_MS = 60000, WATCHDOG_MARGIN_MS = 20000, LOG_KEY_NAME_MAX = 48 };

@@ -15,6 +15,7 @@
 #include <signal.h>
 #include <string.h>
 
+#include "config/settings.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"

@@ -3,6 +3,7 @@
  * The running job of an inline worker: its start, its end and the handler's calls on it. `job` is
  * the handler's record of it, and state->current the engine's.
  */
+#include "config/settings.h"
 #include "util/clock.h"
 #include "util/error.h"
 #include "worker/application/handlers.h"

@@ -13,8 +13,10 @@
  */
 #include <signal.h>
 
+#include "config/settings.h"
 #include "util/clock.h"
 #include "util/str.h"
+#include "worker/application/options.h"
 #include "worker/inline/inline.h"
 #include "worker/process/readiness.h"
 #include "worker/process/signals.h"

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "config/settings.h"
 #include "payload/json_text.h"
 #include "util/clock.h"
 #include "util/str.h"

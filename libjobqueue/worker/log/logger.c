@@ -11,10 +11,12 @@
 #include <jobqueue/sys/array.h>
 
 #include "api/inspect/queue_names.h"
+#include "config/settings.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
 #include "util/str.h"
+#include "worker/application/options.h"
 #include "worker/log/formatter.h"
 #include "worker/log/sink.h"
 

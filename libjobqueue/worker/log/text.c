@@ -6,6 +6,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "config/settings.h"
 #include "util/clock.h"
 #include "util/str.h"
 #include "worker/log/formatter.h"

@@ -10,6 +10,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "config/settings.h"
 #include "util/os/process.h"
 #include "util/str.h"
 #include "worker/child/child.h"

@@ -11,6 +11,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "config/settings.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"

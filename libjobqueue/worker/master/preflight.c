@@ -12,6 +12,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "config/settings.h"
 #include "core/push/message.h"
 #include "util/error.h"
 #include "util/os/fork.h"

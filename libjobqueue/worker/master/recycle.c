@@ -23,6 +23,7 @@
  * 3. An export that takes an hour would hold up the queues for that long. The master therefore ends
  *    the pause once a job has run for LONG_JOB_MS. should_recycle stays set.
  */
+#include "config/settings.h"
 #include "worker/master/master.h"
 
 enum { LONG_JOB_MS = 5000 };

@@ -9,6 +9,7 @@
  */
 #include <unistd.h>
 
+#include "config/settings.h"
 #include "util/os/launch.h"
 #include "worker/application/handlers.h"
 #include "worker/master/master.h"

@@ -10,6 +10,7 @@
  */
 #include <signal.h>
 
+#include "config/settings.h"
 #include "worker/master/master.h"
 
 enum { MIN_EXIT_TIMEOUT_MS = 1000, DISPATCHER_EXIT_TIMEOUT_MS = 5000 };

@@ -9,6 +9,8 @@
  */
 #include <signal.h>
 
+#include "config/settings.h"
+#include "worker/application/options.h"
 #include "worker/master/master.h"
 #include "worker/process/signals.h"
 #include "worker/supervisor/channel.h"

@@ -7,6 +7,7 @@
 
 #include <signal.h>
 
+#include "config/settings.h"
 #include "util/os/platform.h"
 #include "worker/master/master.h"
 #include "worker/process/signals.h"

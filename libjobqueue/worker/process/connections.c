@@ -11,6 +11,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "config/settings.h"
 #include "util/os/platform.h"
 #include "util/os/process.h"
 #include "util/str.h"

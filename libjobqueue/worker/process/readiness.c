@@ -12,6 +12,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "config/settings.h"
 #include "util/alloc.h"
 #include "util/error.h"
 #include "util/os/platform.h"

@@ -7,6 +7,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "config/settings.h"
 #include "util/error.h"
 #include "util/os/platform.h"
 #include "util/str.h"

@@ -20,6 +20,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "config/settings.h"
 #include "config/validate.h"
 #include "util/alloc.h"
 #include "util/error.h"

@@ -8,6 +8,7 @@
 
 #include <sqlite3.h>
 
+#include "config/settings.h"
 #include "core/control/worker_status.h"
 #include "core/queue.h"
 #include "driver/store/store.h"

@@ -8,6 +8,7 @@
  * expired before the job was recorded as running. A snooze postpones a job for which the worker has
  * no handler. A tombstone is the id of a completed job, kept for deduplication.
  */
+#include "config/settings.h"
 #include "core/retry/retry.h"
 
 #include <string.h>

@@ -4,6 +4,7 @@
  *
  * "hunter2" is the password that must never appear.
  */
+#include "config/settings.h"
 #include "harness/harness.h"
 
 #include <jobqueue/sys/dsn.h>

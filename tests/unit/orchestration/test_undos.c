@@ -11,6 +11,7 @@
  *
  * The trace has the letter of each function that starts, and the capital letter for its undo.
  */
+#include "config/settings.h"
 #include "harness/actions.h"
 #include "unit/core/store.h"
 #include <jobqueue/sys/attempt.h>

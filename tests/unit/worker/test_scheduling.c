@@ -11,6 +11,7 @@
  * A jobq__slot is the shared memory of one child. In test names, a slot is the capacity to run one
  * job.
  */
+#include "config/settings.h"
 #include "harness/harness.h"
 
 #include <jobqueue/jobqueue.h>

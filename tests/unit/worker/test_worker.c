@@ -3,6 +3,7 @@
  * Tests the public API of a worker that has not started: handlers, options, queues and names (rules
  * G2, G6).
  */
+#include "config/settings.h"
 #include "harness/harness.h"
 
 #include <jobqueue/jobqueue.h>

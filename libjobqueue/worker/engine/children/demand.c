@@ -14,6 +14,7 @@
  */
 #include "worker/engine/children/demand.h"
 
+#include "config/settings.h"
 #include "worker/engine/children/children.h"
 #include "worker/engine/jobs/job_table.h"
 #include "worker/engine/jobs/write_ahead.h"

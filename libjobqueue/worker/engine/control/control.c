@@ -14,6 +14,7 @@
 #include "worker/engine/control/control.h"
 
 #include "api/control/restarts.h"
+#include "config/settings.h"
 #include "util/clock.h"
 #include "worker/engine/control/cancellation.h"
 #include "worker/engine/control/pause_state.h"

@@ -7,6 +7,7 @@
 
 #include <stdio.h>
 
+#include "config/settings.h"
 #include "util/alloc.h"
 #include "util/error.h"
 #include "util/str.h"

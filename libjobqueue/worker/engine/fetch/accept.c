@@ -18,6 +18,7 @@
 
 #include <string.h>
 
+#include "config/settings.h"
 #include "config/validate.h"
 #include "core/retry/settlement.h"
 #include "orchestration/flows/start_check.h"

@@ -20,6 +20,7 @@
  */
 #include "worker/engine/fetch/weights.h"
 
+#include "config/settings.h"
 #include "util/rng.h"
 #include "worker/engine/children/demand.h"
 #include "worker/engine/control/pause_state.h"

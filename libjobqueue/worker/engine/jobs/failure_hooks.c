@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "api/inspect/dead_job.h"
+#include "config/settings.h"
 #include "core/record/failure_hook.h"
 #include "driver/common/common.h"
 #include "util/alloc.h"

@@ -15,6 +15,7 @@
 
 #include <string.h>
 
+#include "config/settings.h"
 #include "core/record/result.h"
 #include "util/clock.h"
 #include "worker/engine/children/children.h"

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "worker/engine/periodic/coordination.h"
 
+#include "config/settings.h"
 #include "driver/common/common.h"
 #include "orchestration/coordinator/round.h"
 #include "util/alloc.h"

@@ -16,6 +16,7 @@
 #include <jobqueue/schedule.h>
 
 #include "api/limits/declared.h"
+#include "config/settings.h"
 #include "util/clock.h"
 #include "util/error.h"
 #include "worker/application/schedules.h"

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "config/settings.h"
 #include "core/control/worker_status.h"
 #include "util/os/platform.h"
 #include "worker/application/handlers.h"

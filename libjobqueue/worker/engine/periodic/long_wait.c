@@ -5,6 +5,7 @@
  */
 #include "worker/engine/periodic/long_wait.h"
 
+#include "config/settings.h"
 #include "orchestration/coordinator/txn/index.h"
 #include "util/alloc.h"
 #include "util/error.h"

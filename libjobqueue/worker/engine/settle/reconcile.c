@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "worker/engine/settle/reconcile.h"
 
+#include "config/settings.h"
 #include "core/retry/settlement.h"
 #include "worker/engine/control/cancellation.h"
 #include "worker/engine/jobs/job_table.h"

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "worker/engine/settle/report.h"
 
+#include "config/settings.h"
 #include "driver/common/lane.h"
 #include "worker/engine/event_queue.h"
 

@@ -13,6 +13,7 @@
 
 #include <string.h>
 
+#include "config/settings.h"
 #include "core/record/result.h"
 #include "core/retry/settlement.h"
 #include "orchestration/steps/request_undo.h"
