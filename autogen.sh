@@ -5,7 +5,7 @@ set -eu
 cd "$(dirname "$0")"
 mkdir -p m4 build-aux
 tools/generate/sources
-autoreconf --install --force
+autoreconf --install --force --verbose
 
 # Add the quotes that libtool needs to install into a directory whose name contains a space.
 sed -e 's|"$install_shared_prog $dir/$srcname $destdir/$realname"|"$install_shared_prog \\"\\$dir/\\$srcname\\" \\"\\$destdir/\\$realname\\""|' \

@@ -114,7 +114,8 @@ if test "$PHP_JOBQUEUE" != "no"; then
     if test -n "$jobqueue_required" && test "$jobqueue_newer" != "${jobqueue_installed%rc*}"; then
       AC_MSG_ERROR([the extension has version $jobqueue_required, but the libjobqueue in "$jobqueue_incdir" is older: $jobqueue_installed (Debian: libjobqueue-dev $jobqueue_required); omit --with-libjobqueue to compile the library in])
     fi
-    test -e "$jobqueue_libdir/libjobqueue.$SHLIB_SUFFIX_NAME" || AC_MSG_ERROR([libjobqueue: no libjobqueue.$SHLIB_SUFFIX_NAME in "$jobqueue_libdir" (Debian: apt-get install libjobqueue-dev)])
+    dnl The library of a build tree may not be linked yet.
+    test -n "$JOBQUEUE_LIBDIR" || test -e "$jobqueue_libdir/libjobqueue.$SHLIB_SUFFIX_NAME" || AC_MSG_ERROR([libjobqueue: no libjobqueue.$SHLIB_SUFFIX_NAME in "$jobqueue_libdir" (Debian: apt-get install libjobqueue-dev)])
     PHP_ADD_INCLUDE([$jobqueue_incdir])
     PHP_ADD_LIBRARY_WITH_PATH([jobqueue], [$jobqueue_libdir], [JOBQUEUE_SHARED_LIBADD])
   else

@@ -36,6 +36,9 @@ source_list() {
     for name; do sed -n "/^$name =/,/^\$/p" "$ROOT/sources.am" | sed '1d;s/\\$//' | xargs -r printf '%s\n'; done
 }
 
+# libtool is a large shell script that runs once per source file. dash runs it twice as fast as Bash.
+use_dash() { if [[ $OSTYPE = linux* && -x /bin/dash ]]; then export CONFIG_SHELL=/bin/dash; fi; }
+
 configure_tree() {
     "$ROOT/tools/generate/sources"
     [ -x "$ROOT/configure" ] && [ -f "$ROOT/Makefile.in" ] ||
@@ -50,8 +53,7 @@ configure_tree() {
         mkdir -p "$BUILD"
         cd "$BUILD"
         export CFLAGS=${CFLAGS:-$DEFAULT_CFLAGS}
-        # libtool is a large shell script that runs once per source file. dash runs it twice as fast as Bash.
-        if [[ $OSTYPE = linux* && -x /bin/dash ]]; then export CONFIG_SHELL=/bin/dash; fi
+        use_dash
         step "configuring" "$BUILD/logs/configure.log" "$ROOT/configure" "${options[@]}"
         echo "$wanted" >.configured
     )
@@ -79,11 +81,16 @@ built_drivers() {
 }
 
 make_targets() {
+    local commands total
     configure_tree
     cd "$BUILD"   # make -C would resolve the symbolic link; see safe_path.
-    make -q "$@" >/dev/null 2>&1 </dev/null ||
-        step "building ${1##*/}" "$BUILD/logs/make-${1##*/}.log" make -j"$(nproc)" "$@"
+    commands=$(make --dry-run --silent "$@" 2>/dev/null </dev/null) && [ -z "$commands" ] && return
+    total=$(grep -c 'echo "  CC  ' <<<"$commands" || true)
+    PROGRESS=count_compiled step "building ${1##*/}" "$BUILD/logs/make-${1##*/}.log" make -j"$(nproc)" "$@"
 }
+
+# count_compiled LOG: the progress of make_targets
+count_compiled() { echo "$(grep -c '^  CC  ' "$1") of $total files compiled, $(grep -c '^  CCLD ' "$1") linked"; }
 
 build_target() { locked make_targets "$@"; }
 build_library() {
@@ -101,27 +108,38 @@ try_dashboard() {
     mkdir -p "$ROOT/build" && touch "$failed"
 }
 
-# Prints nothing if the extension is up to date.
-make_extension() {
-    local log=$BUILD/logs/php-ext.log
-    [ -f "$(php_extension)" ] || note "building the PHP extension"
-    CFLAGS=$EXTENSION_CFLAGS "$ROOT/tools/compile/php-ext" "$BUILD" >"$log" 2>&1 </dev/null && return
-    grep -v "^libtool: " "$log" | tail -n 40 >&2
-    die "failed: building the PHP extension (complete log: $log)"
-}
+# compile_extension php-ext|python-ext [OPTION]
+compile_extension() (
+    use_dash
+    CFLAGS=$EXTENSION_CFLAGS "$ROOT/tools/compile/$1" "$BUILD" "${@:2}"
+)
 
-make_python() {
-    local log=$BUILD/logs/python-ext.log
-    [ -d "$BUILD/python-ext/lib" ] || note "building the Python module"
-    CFLAGS=$EXTENSION_CFLAGS "$ROOT/tools/compile/python-ext" "$BUILD" >"$log" 2>&1 </dev/null && return
-    tail -n 40 "$log" >&2
-    die "failed: building the Python module (complete log: $log)"
+# make_extension php-ext|python-ext DESCRIPTION RESULT: prints DESCRIPTION only for the first build, which makes RESULT
+make_extension() {
+    local log=$BUILD/logs/$1.log
+    [ -e "$3" ] || note "$2"
+    compile_extension "$1" >"$log" 2>&1 </dev/null && return
+    grep -v "^libtool: " "$log" | tail -n 40 >&2
+    die "failed: $2 (complete log: $log)"
+}
+make_php() { make_extension php-ext "building the PHP extension" "$(php_extension)"; }
+make_python() { make_extension python-ext "building the Python module" "$BUILD/python-ext/lib"; }
+
+make_all() {
+    if [ -f "$(php_extension)" ]; then
+        make_targets all
+    else
+        # The first time, the PHP extension is compiled while configure leaves processors idle. make_php reports its
+        # errors. Unlike a background job, a part of a pipeline stops at Ctrl-C.
+        { compile_extension php-ext --no-link >/dev/null 2>&1 </dev/null || true; } | make_targets all
+    fi
+    make_php
+    make_python
 }
 
 build_all() {
-    build_library
-    locked make_extension
-    locked make_python
+    try_dashboard
+    locked make_all
 }
 
 # php_exec ARGUMENT...: execs PHP with the built extension; the system's ini files still apply

@@ -31,16 +31,29 @@ need_clone() {
     error=$(git -C "$ROOT" log -1 --format=%ct 2>&1) || die "git cannot read $ROOT: $error"
 }
 
-# step DESCRIPTION LOG COMMAND...: prints DESCRIPTION, logs the command's output and shows the end of the log on failure
+# step DESCRIPTION LOG COMMAND...: prints DESCRIPTION, logs the command's output and shows the end of the log on failure.
+# While the command runs, it reports the progress every ten seconds. PROGRESS may name a function that prints it, given
+# the log. The default is the log's last line.
 step() {
     local description=$1 log=$2
     shift 2
     note "$description"
     mkdir -p "$(dirname "$log")"
-    "$@" >"$log" 2>&1 </dev/null && return
+    # Nothing is written to the pipe. It closes when the command ends.
+    (set -o pipefail && { "$@" >"$log" 2>&1 </dev/null || exit; } | report_progress "$log") && return
     tail -n 40 "$log" >&2
     die "failed: $description (complete log: $log)"
 }
+
+report_progress() {
+    local start=$SECONDS
+    # A status above 128 means that the time is up.
+    while read -rt "${PROGRESS_SECONDS:-10}"; (($? > 128)); do
+        note "  $((SECONDS - start)) s: $("${PROGRESS:-last_line}" "$1")"
+    done
+}
+
+last_line() { grep -a . "$1" | tail -n 1 | cut -c 1-100; }
 
 # safe_path DIRECTORY: prints the directory, or a symbolic link to it if its path contains a character (such as a space)
 # that configure, phpize or LD_LIBRARY_PATH cannot handle. The link's path is saved in build/ because build products

@@ -42,11 +42,11 @@ declare -A PACKAGES=(
 )
 
 missing_packages() {
-    local group package
+    local group package installed
+    installed=$(dpkg-query -W -f '${db:Status-Status} ${Package}\n' | sed -n 's/^installed //p' | xargs)
     for group; do
         for package in ${PACKAGES[$group]}; do
-            [ "$(dpkg-query -W -f '${db:Status-Status}' "$package" 2>/dev/null)" = installed ] ||
-                echo "$package"
+            [[ " $installed " == *" $package "* ]] || echo "$package"
         done
     done
 }
@@ -66,21 +66,29 @@ check_build_tools() {
     [[ " $* " != *' test '* ]] || note "the tests also need the equivalents of these Debian packages: $(xargs <<<"${PACKAGES[test]} ${PACKAGES[servers]}")"
 }
 
+# Lists the packages that tools/install-packages is adding, with their dependencies. It remains after an interruption.
+PENDING_PACKAGES=/var/lib/jobqueue-pending-packages
+
+# count_installed LOG: the progress of need_packages
+count_installed() {
+    [ -s $PENDING_PACKAGES ] || { echo downloading; return; }
+    echo "$(grep -c '^Unpacking [^ ]* ([^ ]*) \.' "$1") of $(wc -l <$PENDING_PACKAGES) unpacked, $(grep -c '^Setting up ' "$1") set up"
+}
+
 # need_packages GROUP...: installs the missing packages of these groups, with sudo unless the user is root.
 need_packages() {
     local missing=() install=("$ROOT/tools/install-packages")
     [ $# -gt 0 ] || return 0
     command -v dpkg-query >/dev/null || { check_build_tools "$@"; return; }
     mapfile -t missing < <(missing_packages "$@" | sort -u)
-    # The file marks an installation that tools/install-packages still has to finish.
-    [ ${#missing[@]} -gt 0 ] || [ -e /var/lib/jobqueue-pending-packages ] || return 0
+    [ ${#missing[@]} -gt 0 ] || [ -e $PENDING_PACKAGES ] || return 0
     if [ "$(id -u)" != 0 ]; then
         note "installing Debian packages requires sudo"
         # Ask for the password now, because the installation's output goes to a log.
         command -v sudo >/dev/null && sudo true || die "ask an administrator to run: apt-get install ${missing[*]}"
         install=(sudo "${install[@]}")
     fi
-    step "installing ${#missing[@]} packages, with their services disabled: ${missing[*]}" "$BUILD/logs/packages.log" \
+    PROGRESS=count_installed step "installing ${#missing[@]} packages, with their services disabled: ${missing[*]}" "$BUILD/logs/packages.log" \
         "${install[@]}" "${missing[@]}"
 }
 
