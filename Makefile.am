@@ -3,11 +3,12 @@
 include sources.am
 
 ACLOCAL_AMFLAGS = -I m4
+# No source uses the macros of configure, and libtool starts a process to quote each of them.
+DEFS =
 AM_CFLAGS = -std=c11 $(JOBQ_CFLAGS)
 AM_CPPFLAGS = -D_GNU_SOURCE \
     -DJOBQ_WITH_SQLITE=$(JOBQ_WITH_SQLITE) -DJOBQ_WITH_REDIS=$(JOBQ_WITH_REDIS) \
     -DJOBQ_WITH_PGSQL=$(JOBQ_WITH_PGSQL) -DJOBQ_WITH_MYSQL=$(JOBQ_WITH_MYSQL) \
-    "-DJOBQ_LEFT_OUT=($(JOBQ_LEFT_OUT))" \
     -I$(srcdir)/libjobqueue -I$(srcdir)/libjobqueue/include -I$(srcdir)/tests -I$(srcdir)/tests/support \
     $(MSGPACK_CFLAGS) $(CRYPTO_CFLAGS) $(CLIENT_CFLAGS) $(CMOCKA_CFLAGS)
 # The client libraries of the enabled drivers.
@@ -16,56 +17,55 @@ CLIENT_LIBS = $(SQLITE_LIBS) $(REDIS_LIBS) $(PGSQL_LIBS) $(MYSQL_LIBS)
 AM_LDFLAGS = $(JOBQ_LDFLAGS)
 
 # ---- library -----------------------------------------------------------------------------------
-# The sources are compiled once into a convenience archive. The shared library exports its public
-# symbols. The tests link the archive, so that they can call internal functions.
-noinst_LTLIBRARIES = libjobqueue-core.la
-libjobqueue_core_la_SOURCES = $(LIBRARY_C) $(LIBRARY_H)
-libjobqueue_core_la_CPPFLAGS = $(AM_CPPFLAGS) -DJOBQ_BUILDING -Iembedded
-libjobqueue_core_la_CFLAGS = $(AM_CFLAGS) -fvisibility=hidden
-libjobqueue_core_la_LIBADD = $(MSGPACK_LIBS) $(CRYPTO_LIBS) $(CLIENT_LIBS)
+lib_LTLIBRARIES = libjobqueue.la
+libjobqueue_la_SOURCES = $(LIBRARY_C) $(LIBRARY_H)
+libjobqueue_la_LIBADD = $(LIBRARY_LIBS)
+LIBRARY_LIBS = $(MSGPACK_LIBS) $(CRYPTO_LIBS) $(CLIENT_LIBS)
+# With libjobqueue_la_CFLAGS, Automake would write a rule for each file, which makes it and make slow to start.
+LIBRARY_CPPFLAGS = -DJOBQ_BUILDING -Iembedded
+$(libjobqueue_la_OBJECTS): AM_CPPFLAGS += $(LIBRARY_CPPFLAGS)
+$(libjobqueue_la_OBJECTS): AM_CFLAGS += -fvisibility=hidden
 # The driver registry depends on configure's choices. The target is named through a variable, because
 # Automake would otherwise omit its own rule for it.
-registry_object = libjobqueue/driver/core_la-registry.lo
+registry_object = libjobqueue/driver/registry.lo
+$(registry_object): AM_CPPFLAGS += "-DJOBQ_LEFT_OUT=($(JOBQ_LEFT_OUT))"
 $(registry_object): Makefile
 if WITH_SQLITE
-libjobqueue_core_la_SOURCES += $(SQLITE_C)
+libjobqueue_la_SOURCES += $(SQLITE_C)
 endif
 if WITH_REDIS
-libjobqueue_core_la_SOURCES += $(REDIS_C)
+libjobqueue_la_SOURCES += $(REDIS_C)
 endif
 if WITH_PGSQL
-libjobqueue_core_la_SOURCES += $(PGSQL_C)
+libjobqueue_la_SOURCES += $(PGSQL_C)
 endif
 if WITH_MYSQL
-libjobqueue_core_la_SOURCES += $(MYSQL_C)
+libjobqueue_la_SOURCES += $(MYSQL_C)
 endif
 
 # The drivers include their SQL files as string literals.
 EMBEDDED_SQL = $(LIBRARY_SQL:libjobqueue/%=embedded/%.inc)
-$(libjobqueue_core_la_OBJECTS): | $(EMBEDDED_SQL)
-# A file also depends on its driver's common.sql, and on the headers that define constants.
-CONSTANT_FILES = libjobqueue/embed-constants.sh libjobqueue/core/record/reason.h $(PUBLIC_H) $(PUBLIC_SYS_H) \
-    $(filter libjobqueue/driver/%,$(LIBRARY_H))
-$(EMBEDDED_SQL): $(LIBRARY_SQL) $(CONSTANT_FILES)
+$(libjobqueue_la_OBJECTS): | $(EMBEDDED_SQL)
+# The files that define the constants of a driver. sources.am has the dependencies of each SQL file.
+constant_files = libjobqueue/embed-constants.sh libjobqueue/core/record/reason.h $(PUBLIC_H) $(PUBLIC_SYS_H) \
+    $(foreach header,$(LIBRARY_H),$(if $(filter libjobqueue/driver/,$(dir $(header))),$(header))) \
+    $(filter $(patsubst %,libjobqueue/driver/%/%,interface common sql store $(1)),$(LIBRARY_H))
 embedded/%.sql.inc: $(srcdir)/libjobqueue/%.sql $(srcdir)/libjobqueue/embed-sql.sh
 	$(AM_V_GEN)$(SHELL) $(srcdir)/libjobqueue/embed-sql.sh embedded $*.sql
 
 # The Redis driver includes its Lua scripts as string literals.
 EMBEDDED_LUA = embedded/driver/redis/scripts.inc
-$(libjobqueue_core_la_OBJECTS): | $(EMBEDDED_LUA)
-$(EMBEDDED_LUA): $(LIBRARY_LUA) $(CONSTANT_FILES) libjobqueue/embed-lua.sh
+$(libjobqueue_la_OBJECTS): | $(EMBEDDED_LUA)
+$(EMBEDDED_LUA): $(LIBRARY_LUA) $(call constant_files,redis) libjobqueue/embed-lua.sh
 	$(AM_V_GEN)$(SHELL) $(srcdir)/libjobqueue/embed-lua.sh embedded
 
 # The server includes its static files. The dashboard is among them only if it has been built.
 EMBEDDED_ASSETS = embedded/server/assets.inc
-$(libjobqueue_core_la_OBJECTS): | $(EMBEDDED_ASSETS)
+$(libjobqueue_la_OBJECTS): | $(EMBEDDED_ASSETS)
 $(EMBEDDED_ASSETS): libjobqueue/embed-assets.sh libjobqueue/server/openapi.json $(wildcard $(srcdir)/dashboard/dist/*)
 	$(AM_V_GEN)$(SHELL) $(srcdir)/libjobqueue/embed-assets.sh embedded
 
 # The numbers are libtool's current:revision:age; current - age is the soname's number.
-lib_LTLIBRARIES = libjobqueue.la
-libjobqueue_la_SOURCES =
-libjobqueue_la_LIBADD = libjobqueue-core.la
 libjobqueue_la_LDFLAGS = $(AM_LDFLAGS) -version-info 0:0:0 -no-undefined
 if HAVE_VERSION_SCRIPT
 libjobqueue_la_LDFLAGS += -Wl,--version-script=$(srcdir)/libjobqueue/libjobqueue.sym
@@ -110,11 +110,20 @@ install-data-hook:
 uninstall-hook:
 	rm -f '$(DESTDIR)$(libdir)'/libjobqueue.la '$(DESTDIR)$(libdir)'/libjobqueue.so*
 
-# ---- tests, fuzz targets, benchmarks -, examples ------------------------------------------------
+# ---- tests, fuzz targets, benchmarks, examples --------------------------------------------------
+# The tests link an archive of the library's objects, so that they can call internal functions. libtool would need ten
+# seconds to make it. `ar q` keeps the objects whose names occur in several directories.
+check_LIBRARIES = libjobqueue-core.a
+libjobqueue_core_a_SOURCES =
+libjobqueue_core_a_AR = $(AR) qc
+libjobqueue_core_a_LIBADD = $(foreach file,$(libjobqueue_la_OBJECTS:.lo=.o),$(dir $(file))$(JOBQ_OBJDIR)/$(notdir $(file)))
+libjobqueue_core_a_DEPENDENCIES = $(libjobqueue_la_OBJECTS)
+CORE_LIBS = libjobqueue-core.a $(LIBRARY_LIBS)
+
 # Each program is built from the .c file of the same name, which is Automake's default.
-LDADD = tests/libharness.la libjobqueue-core.la $(CMOCKA_LIBS)
-FUZZ_LIBS = tests/libreplay.la libjobqueue-core.la
-BENCH_LIBS = libjobqueue-core.la $(CLIENT_LIBS)
+LDADD = tests/libharness.la $(CORE_LIBS) $(CMOCKA_LIBS)
+FUZZ_LIBS = tests/libreplay.la $(CORE_LIBS)
+BENCH_LIBS = $(CORE_LIBS)
 EXAMPLE_LIBS = libjobqueue.la
 # These tests use the SQLite driver's internal header, which includes generated SQL.
 SQLITE_USERS = tests/fuzz/coordinator.o tests/unit/orchestration/test_simulation.o tests/unit/worker/test_faults.o
@@ -160,7 +169,7 @@ tests_libaudit_la_SOURCES = $(AUDIT_C)
 tests_libaudit_la_CPPFLAGS = $(AM_CPPFLAGS) -Iembedded
 check_PROGRAMS += tests/support/audit/audit
 tests_support_audit_audit_SOURCES = tests/support/audit/main.c
-tests_support_audit_audit_LDADD = tests/libaudit.la libjobqueue-core.la
+tests_support_audit_audit_LDADD = tests/libaudit.la $(CORE_LIBS)
 EMBEDDED_AUDIT = tests/support/audit/queries/sqlite.sql.inc tests/support/audit/queries/pgsql.sql.inc \
     tests/support/audit/queries/mysql.sql.inc tests/support/audit/driver/redis/scripts.inc
 $(tests_libaudit_la_OBJECTS): | $(EMBEDDED_SQL) $(EMBEDDED_AUDIT)

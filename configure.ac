@@ -18,6 +18,9 @@ AS_IF([test -z "$CC$jobq_cc"], [AC_MSG_ERROR([no C compiler was found (Debian: a
 AC_PROG_CC
 AM_PROG_AR
 LT_INIT([disable-static])
+# The subdirectory in which libtool puts the library's objects.
+AS_IF([test "x$enable_shared" = xyes], [JOBQ_OBJDIR=$objdir], [JOBQ_OBJDIR=.])
+AC_SUBST([JOBQ_OBJDIR])
 PKG_PROG_PKG_CONFIG
 AS_IF([test -z "$PKG_CONFIG"],
     [AC_MSG_ERROR([pkg-config is missing, so no library can be found (Debian: apt-get install pkg-config)])])

@@ -15,11 +15,11 @@ build_fallback() (
     local file name objects=() sources=()
     cd "$BUILD" && rm -rf fallback && mkdir fallback || return
     for file in $(source_list LIBRARY_C) $(driver_lists C); do
-        name=la-$(basename "$file" .c)   # Automake adds a prefix that depends on the directory
-        if grep -q util/os/platform.h "${file%/*}/.deps/"*"$name.Plo"; then
+        name=$(basename "$file" .c)
+        if grep -q util/os/platform.h "${file%/*}/.deps/$name.Plo"; then
             sources+=("$ROOT/$file" -o "fallback/${file//\//-}.o")
         else
-            objects+=("${file%/*}/.libs/"*"$name.o")
+            objects+=("${file%/*}/.libs/$name.o")
         fi
     done
     printf '%s\n' "${sources[@]}" | xargs -n 3 -P "$(nproc)" cc -c -std=c11 -fPIC -fvisibility=hidden -Wall -Wextra -Werror \

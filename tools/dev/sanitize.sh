@@ -78,7 +78,7 @@ fuzz_one() {
     mkdir -p "$directory/corpus"
     step "building the fuzz target $name" "$BUILD/logs/build-$name.log" \
         clang -g -O1 -std=c11 -D_GNU_SOURCE "$FUZZ_STRICT" "$FUZZ_SANITIZERS,fuzzer" -I"$ROOT/libjobqueue" \
-        -I"$ROOT/libjobqueue/include" -I"$ROOT/tests"{,/support} -I"$BUILD/embedded" "$ROOT/tests/fuzz/$name.c" "$BUILD/.libs/libjobqueue-core.a" \
+        -I"$ROOT/libjobqueue/include" -I"$ROOT/tests"{,/support} -I"$BUILD/embedded" "$ROOT/tests/fuzz/$name.c" "$BUILD/libjobqueue-core.a" \
         $(make_value MSGPACK_LIBS CRYPTO_LIBS SQLITE_LIBS REDIS_LIBS PGSQL_LIBS MYSQL_LIBS) -lm -o "$directory/fuzz"
     note "fuzzing $name for $2 s"
     (cd "$directory" && ./fuzz -max_total_time="$2" -timeout=60 -print_final_stats=1 corpus "$ROOT/tests/fuzz/corpus/$name") >"$log" 2>&1 || {
@@ -114,7 +114,7 @@ run_fuzz() {
     FUZZ_SANITIZERS=-fsanitize=address,undefined FUZZ_STRICT=-fno-sanitize-recover=undefined
     BUILD=$ROOT/build/fuzz
     CONFIGURE_OPTIONS=(CC=clang "CFLAGS=-g -O1 $FUZZ_STRICT $FUZZ_SANITIZERS,fuzzer-no-link" "LDFLAGS=$FUZZ_SANITIZERS")
-    build_target libjobqueue-core.la
+    build_target libjobqueue-core.a
     [ $# -gt 1 ] || mapfile -t targets < <(source_list FUZZ_TARGETS && driver_lists FUZZ)
     for target in "${targets[@]}"; do fuzz_one "${target##*/}" "$seconds" || failed=1; done
     return $failed

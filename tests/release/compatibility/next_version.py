@@ -102,14 +102,14 @@ def build(directory: Path, compatible: int) -> Path:
     command = [
         *make_variables("$(CC)"),
         f"-I{copy}",
-        *make_variables("$(libjobqueue_core_la_CPPFLAGS) $(CPPFLAGS) $(CFLAGS) $(LDFLAGS)"),
+        *make_variables("$(AM_CPPFLAGS) $(LIBRARY_CPPFLAGS) $(CPPFLAGS) $(CFLAGS) $(LDFLAGS)"),
         *("-O0", "-w", "-fPIC", "-fvisibility=hidden", "-shared", "-Wl,-soname,libjobqueue.so.0"),
         f"-Wl,--version-script={SOURCES}/libjobqueue.sym",
         *("-o", str(directory / "libjobqueue.so.0")),
         *(str(copy / name) for name in sorted(files) if name.endswith(".c")),
         "-Wl,--allow-multiple-definition",  # the first definition of each function is used
-        *("-Wl,--whole-archive", ".libs/libjobqueue-core.a", "-Wl,--no-whole-archive"),
-        *make_variables("$(libjobqueue_core_la_LIBADD) $(LIBS)"),
+        *("-Wl,--whole-archive", "libjobqueue-core.a", "-Wl,--no-whole-archive"),
+        *make_variables("$(LIBRARY_LIBS) $(LIBS)"),
     ]
     subprocess.run(command, cwd=build_directory, check=True)
     return directory

@@ -15,7 +15,7 @@ write_source() { # DIRECTORY SOURCE
 
 compile() { # DIRECTORY SOURCE
     write_source "$@"
-    cc -c "libjobqueue/$1/a.c" -o "build/libjobqueue/$1/core_la-a.o"
+    cc -c "libjobqueue/$1/a.c" -o "build/libjobqueue/$1/a.o"
 }
 
 @test "no layer may include the one above it" {
