@@ -154,10 +154,12 @@ ALL_BENCH += $(MYSQL_BENCH)
 DRIVER_TESTS += $(MYSQL_TESTS)
 DRIVER_FUZZ += $(MYSQL_FUZZ)
 endif
-check-programs: $(check_LTLIBRARIES) $(check_PROGRAMS)
+# ./dev test names the programs that the selected tests use.
+test-programs: $(SELECTED)
+fuzz-programs: $(FUZZ_TARGETS) $(DRIVER_FUZZ)
 bench: $(ALL_BENCH)
 example-programs: $(EXAMPLE_LIST)
-.PHONY: check-programs bench example-programs
+.PHONY: test-programs fuzz-programs bench example-programs
 
 check_LTLIBRARIES = tests/libreplay.la
 check_PROGRAMS = $(FUZZ_TARGETS) $(DRIVER_FUZZ)
@@ -189,9 +191,10 @@ AM_TESTS_ENVIRONMENT = : $${JOBQ_SRCDIR='$(abs_srcdir)'} $${JOBQUEUE_BIN='$(abs_
     export JOBQ_SRCDIR JOBQUEUE_BIN;
 
 # `make check` runs the C tests. ./dev test adds the bats, pytest and phpt tests by overriding TESTS.
-TEST_EXTENSIONS = .bats .py .store
+TEST_EXTENSIONS = .bats .phpt .py .store
 LOG_COMPILER = $(srcdir)/tests/run-test
 BATS_LOG_COMPILER = $(LOG_COMPILER)
+PHPT_LOG_COMPILER = $(LOG_COMPILER)
 PY_LOG_COMPILER = $(LOG_COMPILER)
 STORE_LOG_COMPILER = $(LOG_COMPILER)
 

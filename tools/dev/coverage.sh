@@ -60,7 +60,6 @@ run_coverage() {
     TEST_JOBS=${JOBQUEUE_TEST_JOBS:-$(($(nproc) * 2))}   # instrumented tests use more CPU time
     export JOBQUEUE_TEST_SLOW=1
     # A failed build ends the command here. A failed test does not prevent the report.
-    locked configure_tree
     build_for_suites "${suites[@]}"
     run_suites "${suites[@]}" || status=$?
     report_coverage

@@ -68,6 +68,7 @@ suite_files() (
 suite_of() {
     case $1 in
         python-ext/*) echo python ;;
+        phpt/*) echo phpt ;;
         tests/unit/* | tests/contract/* | tests/integration/* | tests/fuzz/* | integrations/*) cut -d / -f 2 <<<"$1" ;;
         *) cut -d / -f 3 <<<"$1" ;;
     esac
@@ -91,8 +92,8 @@ validate_suites() {
     for argument in "${@:2}"; do
         if [[ $argument != */* ]]; then
             one_of suite "${SUITES[*]} $1" "$argument"
-        elif [[ ! -f $ROOT/$argument || ! $argument =~ ^[a-z].*(/test_[^/]*\.(c|py)|\.bats)$ ]]; then
-            die_usage "unknown test file \"$argument\" (allowed: test_*.c, test_*.py or *.bats, such as tests/interfaces/cli/push.bats)"
+        elif [[ ! -f $ROOT/$argument || ! $argument =~ ^[a-z].*(/test_[^/]*\.(c|py)|\.bats|\.phpt)$ ]]; then
+            die_usage "unknown test file \"$argument\" (allowed: test_*.c, test_*.py, *.phpt or *.bats, such as tests/interfaces/cli/push.bats)"
         fi
     done
 }
@@ -158,35 +159,45 @@ run_together() {
     (mkdir -p "$BUILD/phpt" && cd "$BUILD" && suite_files phpt | xargs touch)
     note "running ${suites[*]}"
     # Automake's own summary counts files. The report below counts test cases, and checks each file's result.
-    (cd "$BUILD" && TEST_SPEED=$SPEED make -s -j"$jobs" check-TESTS TESTS="$(files_of "$@" | xargs)" check_PROGRAMS= 2>&1 8>&-) |
+    (cd "$BUILD" && TEST_SPEED=$SPEED make -s -j"$jobs" check-TESTS TESTS="$(files_of "$@" | xargs)" check_{PROGRAMS,LIBRARIES,LTLIBRARIES}= 2>&1 8>&-) |
         grep --line-buffered -vE '^(=====|# |SKIP: |Testsuite summary|See |make.*(Error|directory))' || true
     # shellcheck disable=SC2086 # word splitting is intended
     for suite in "${suites[@]}"; do report_suite "$suite" ${files[$suite]}; done
 }
 
-# build_for_suites SUITE...: builds what the suites need. The C suites need only their own programs, the Python suite
-# needs only its module, and the server suite needs no test program.
-build_for_suites() {
-    if [[ $* =~ ^((unit|contract|integration|tests/[a-z_/]+\.c)\ ?)+$ ]]; then
-        # shellcheck disable=SC2046 # word splitting is intended
-        build_target all $(files_of "$@")
-        return
-    elif [ "$*" = python ]; then
-        build_library
-        locked make_python
-        return
-    fi
-    build_all
-    [ "$*" != server ] || return 0
-    build_target check-programs example-programs
-    rm -rf "$BUILD/installed" "$BUILD/packages"
-    build_target install prefix="$BUILD/installed"
+# targets_of FILE...: prints the targets of make that the test files need, besides the library and the program.
+targets_of() {
+    local file
+    for file; do
+        case $file in
+            tests/fuzz/corpus.bats) echo fuzz-programs ;;
+            tests/release/examples/examples.bats) echo example-programs ;;
+            tests/release/compatibility/* | */test_released_formats.py) echo tests/support/audit/audit ;;
+            *.*) ;;
+            *) echo "$file" ;;   # a test program
+        esac
+    done
 }
 
-# Builds only what MAIN_TESTS needs. The files without an extension are programs.
-build_for_main_tests() {
-    build_all
-    build_target check-programs check_PROGRAMS="$(files_of "${MAIN_TESTS[@]}" | grep -vF . | xargs)"
+# build_for_suites SUITE...: builds only what the tests of the suites use.
+# shellcheck disable=SC2046,SC2086 # word splitting is intended
+build_for_suites() {
+    local files targets
+    locked configure_tree   # the files depend on the drivers in this build
+    files=$(files_of "$@")
+    if grep -v ^python-ext/ <<<"$files" | grep -F . >/dev/null; then
+        locked make_all
+    else
+        build_target all
+        [[ $files != *python-ext/* ]] || locked make_python
+    fi
+    targets=$(targets_of $files)
+    [ -z "$targets" ] || build_target test-programs SELECTED="$(xargs <<<"$targets")"
+    rm -rf "$BUILD/packages"
+    if [[ $files =~ /tools/install\.bats|/docs/test_samples\.py ]]; then
+        rm -rf "$BUILD/installed"
+        build_target install prefix="$BUILD/installed"
+    fi
 }
 
 # install_for_suites SUITE...: installs the Debian packages that the suites need besides the groups `test` and `servers`.
@@ -239,13 +250,12 @@ run_suites() {
     flock -n 8 || { note "waiting for another test run to finish"; flock 8; }
     # The release packages contain the dashboard. Building it now keeps it from changing while tests run.
     [[ ! $needed =~ \ (package|frameworks|dashboard)\  ]] || build_dashboard
-    if [ "$*" = "${MAIN_TESTS[*]}" ]; then
-        build_for_main_tests
-    else
+    # The main tests do not need the dashboard's pages, and thus not Node.js.
+    if [ "$*" != "${MAIN_TESTS[*]}" ]; then
         install_for_suites "$@"
-        locked configure_tree
-        build_for_suites "$@"
+        try_dashboard
     fi
+    build_for_suites "$@"
     [[ ! $needed =~ \ (frameworks|dashboard)\  ]] || install_frameworks
     [[ ! " $* " =~ \ frameworks\ |test_laravel_13|test_signals_laravel13 ]] || install_frameworks_php
     [[ ! " $* " =~ \ frameworks\ |test_django|test_celery|test_job_data|random_faults|test_signals_celery ]] || install_frameworks_django52
@@ -254,7 +264,7 @@ run_suites() {
     [[ $needed != *' frameworks '* ]] || compile_python "$ROOT/build/frameworks/bin/python"
 
     start=$SECONDS PASSED=0 FAILED=0 SKIPPED=0
-    [ "$*" = unit ] || servers_for_tests
+    [[ $needed =~ ^(\ unit)+\ $ ]] || servers_for_tests
     export_test_environment
     for suite; do
         [[ $suite =~ ^(dashboard|package)$ ]] || concurrent+=("$suite")

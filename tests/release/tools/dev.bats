@@ -80,3 +80,28 @@ teardown() { [ -e "$BATS_TEST_TMPDIR/dist/existing-release" ]; }
     validate_suites '' "${MAIN_TESTS[@]}"
     for selection in "${MAIN_TESTS[@]}"; do one_of suite "${FAST_SUITES[*]}" "$(suite_of "$selection")"; done
 }
+
+@test "a test file needs only the programs that it uses" {
+    . tools/dev/suites.sh
+    [ -z "$(targets_of python-ext/tests/client/test_queue.py tests/interfaces/cli/push.bats phpt/queue/flows.phpt)" ]
+    [ "$(targets_of $(files_of tests/unit/core/test_conf.c))" = tests/unit/core/test_conf ]
+}
+
+@test "a single phpt test can be selected" {
+    . tools/dev/common.sh
+    . tools/dev/suites.sh
+    validate_suites '' phpt/queue/transaction.phpt
+    [ "$(suite_of phpt/queue/transaction.phpt)" = phpt ]
+}
+
+@test "a long step reports the last line of its log, also without a terminal" {
+    . tools/dev/common.sh
+    PROGRESS_SECONDS=0.05 step waiting log sh -c 'echo halfway; until grep -q halfway stderr; do sleep 0.05; done' 2>stderr
+    grep -E '^dev: +[0-9]+ s: halfway$' stderr
+}
+
+@test "a failed step shows its log and fails" {
+    . tools/dev/common.sh
+    run -1 step trying log sh -c 'echo the cause; exit 3'
+    output_matches '^the cause$'
+}
