@@ -76,30 +76,19 @@ final class Settings
         'ordered' => 'a boolean',
     ];
 
-    /** Except for `queues`, these are options of jobqueue:work. */
-    private const POOL_KEYS = [
+    /** The keys of a pool besides those of PoolOption. Except for `queues`, jobqueue:work has them from queue:work. */
+    private const INHERITED_POOL_KEYS = [
         'connection' => 'a string',
         'queues' => 'an array',
-        'weights' => 'an array',
-        'processes' => 'a number',
-        'max_processes' => 'a number',
-        'scale_down_after' => 'a number',
         'tries' => 'a number',
         'timeout' => 'a number',
         'backoff' => 'a number or a list',
-        'recycle_memory' => 'a number',
         'memory' => 'a number',
-        'max_memory' => 'a number',
         'max_jobs' => 'a number',
         'max_time' => 'a number',
         'sleep' => 'a number',
         'rest' => 'a number',
         'force' => 'a boolean',
-        'preload' => 'a boolean or "auto"',
-        'timeout_grace' => 'a number',
-        'drain' => 'a number',
-        'lease' => 'a number',
-        'ready_file' => 'a string',
     ];
 
     public function __construct(private readonly Application $app) {}
@@ -202,7 +191,7 @@ final class Settings
     private static function checkTopLevelKeys(#[\SensitiveParameter] array $file): void
     {
         // Other packages' settings are ignored. A key such as `tries` is not one of those: it belongs in a pool.
-        $ignored = array_diff_key(self::foreignSettings($file), self::POOL_KEYS);
+        $ignored = array_diff_key(self::foreignSettings($file), self::poolKeys());
         $allowed = Arr::except(self::CONNECTION_KEYS, 'driver') + self::APPLICATION_KEYS;
         self::checkKeys('jobqueue', array_diff_key($file, $ignored), $allowed);
     }
@@ -227,9 +216,22 @@ final class Settings
                 throw self::invalid("a key of $path", $name, 'the name of a pool');
             }
             if ($pool !== false) {
-                self::checkKeys("$path.$name", $pool, self::POOL_KEYS);
+                self::checkKeys("$path.$name", $pool, self::poolKeys());
             }
         }
+    }
+
+    /** @return array<string, string> */
+    private static function poolKeys(): array
+    {
+        $keys = self::INHERITED_POOL_KEYS;
+        foreach (PoolOption::all() as $option) {
+            if ($option->type !== null) {
+                $keys[strtr($option->name, '-', '_')] = $option->type;
+            }
+        }
+
+        return $keys;
     }
 
     public static function checkConnection(#[\SensitiveParameter] array $config): void

@@ -12,6 +12,7 @@ use Illuminate\Queue\Worker;
 use Illuminate\Support\Str;
 use JobQueue\Event;
 use JobQueue\Internal\WorkerInternals;
+use JobQueue\Laravel\Configuration\PoolOption;
 use JobQueue\Laravel\Configuration\Settings;
 use JobQueue\Laravel\Failure\DeadJob;
 use JobQueue\Laravel\Fallback\Fallback;
@@ -30,27 +31,16 @@ use Symfony\Component\Console\Output\BufferedOutput;
 #[AsCommand(name: 'jobqueue:work')]
 final class WorkCommand extends Base
 {
-    private const POOL_OPTIONS = '
-        {--processes=1 : The number of child processes (0 runs jobs in this process, like queue:work)}
-        {--max-processes=0 : Add child processes up to this number while jobs are waiting (0 keeps the number fixed)}
-        {--scale-down-after=30 : The number of idle seconds after which an added child process is removed}
-        {--weights= : One weight per queue, such as 3,1, to take jobs in that ratio instead of in strict order}
-        {--preload=auto : Boot once and fork (true) or boot each child (false); auto forks unless booting connects}
-        {--recycle-memory= : The same as --memory: replace a process that has grown by this many megabytes}
-        {--max-memory=0 : Kill a job whose process uses more than this many megabytes (0 is unlimited)}
-        {--timeout-grace=30 : The number of seconds that failed() and listeners may take after a timeout}
-        {--drain=0 : The number of seconds that running jobs may continue after a stop request (0 is unlimited)}
-        {--lease= : The number of seconds after which the jobs of a killed worker return (at most 30 by default)}
-        {--reload : Restart the worker whenever the code or the configuration changes, for development}
-        {--ready-file= : A file that exists while the worker accepts jobs}';
-
     protected $description = 'Process the jobs of a jobqueue connection in a pool of processes';
 
     private ?StatusLineOutput $statusLines = null;
 
     public function __construct(Worker $worker, Cache $cache)
     {
-        $this->signature = Str::replaceFirst('queue:work', 'jobqueue:work', $this->signature) . self::POOL_OPTIONS;
+        $this->signature = Str::replaceFirst('queue:work', 'jobqueue:work', $this->signature);
+        foreach (PoolOption::all() as $option) {
+            $this->signature .= " {$option->signature()}";
+        }
         parent::__construct($worker, $cache);
     }
 
@@ -117,15 +107,12 @@ final class WorkCommand extends Base
     /** Runs Laravel's own loop. It would silently ignore the options that need a pool, so they are rejected. */
     private function runInThisProcess($connection, $queue, array $arguments)
     {
-        $needsPool =
-            $this->option('weights') !== null ||
-            (int) $this->option('max-processes') !== 0 ||
-            $this->option('max-memory') ||
-            $this->option('reload');
-        if ($needsPool) {
+        $refused = collect(PoolOption::all())->filter(fn($option) => $option->needsPool);
+        if ($refused->contains(fn($option) => (bool) $this->option($option->name))) {
+            $names = $refused->map(fn($option) => "--$option->name")->implode(', ');
+
             return $this->reportInvalidSetup(
-                '--reload, --max-memory, --weights and --max-processes ' .
-                    'cannot be combined with --once or --processes=0.',
+                Str::replaceLast(', ', ' and ', $names) . ' cannot be combined with --once or --processes=0.',
             );
         }
 
@@ -159,18 +146,16 @@ final class WorkCommand extends Base
     /** @return array<string, mixed> the options of JobQueue\Worker that queue:work does not have */
     private function poolOptions(Queue $driver): array
     {
-        return [
-            'processes' => $this->option('processes'),
-            'maxProcesses' => $this->option('max-processes'),
-            'scaleDownAfter' => $this->option('scale-down-after'),
-            'weights' => $this->option('weights'),
-            'preload' => $this->preloadOption(),
-            'maxMemory' => $this->option('max-memory'),
-            'timeoutGrace' => $this->option('timeout-grace'),
-            'drain' => $this->option('drain'),
-            'lease' => $this->option('lease') ?? min($driver->retryAfter, 30),
-            'readyFile' => $this->option('ready-file'),
-        ];
+        $values = [];
+        foreach (PoolOption::all() as $option) {
+            if ($option->isNative) {
+                $values[Str::camel($option->name)] = $this->option($option->name);
+            }
+        }
+        $values['preload'] = $this->preloadOption();
+        $values['lease'] ??= min($driver->retryAfter, 30);
+
+        return $values;
     }
 
     private function preloadOption(): bool|string
