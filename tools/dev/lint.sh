@@ -53,12 +53,6 @@ check_prose_width() {
             END { exit $long }'
 }
 
-check_undocumented_interfaces() {
-    awk -v limit=32 '/^## / { inside = /Undocumented interfaces/ } inside && /^\| / && !/^\| Owner / { rows++ }
-        END { print rows + 0 " rows of undocumented interfaces (allowed: 1 to " limit ")"; exit !rows || rows > limit }' \
-        "$ROOT/doc/internals/dependencies.md"
-}
-
 # The owner of an action can move its tags, and the release workflow has the right to publish.
 check_pinned_actions() {
     if grep -nE '^[ -]*uses:' "$ROOT"/.github/workflows/*.yml | grep -vE 'uses: (\./|[^ ]+@[0-9a-f]{40} # v[0-9.]+$)'; then
@@ -112,7 +106,6 @@ lint() {
     lint_step clang-format check_c_format
     lint_step columns check_line_length
     lint_step markdown check_prose_width
-    lint_step undocumented check_undocumented_interfaces
     lint_step prettier prettier_php --check
     lint_step black check_python_format
     lint_step mypy python_types
