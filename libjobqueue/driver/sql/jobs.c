@@ -47,9 +47,11 @@ enum {
     JOB_AWAITED,
     JOB_SEQ,
     JOB_OMITTED_BYTES,
-    JOB_SORT_RANK,
+    JOB_COLUMN_COUNT,
+    JOB_SORT_RANK = JOB_COLUMN_COUNT,
     JOB_SORT_TIME,
-    JOB_SORT_SEQ
+    JOB_SORT_SEQ,
+    LISTED_JOB_COLUMN_COUNT
 };
 
 enum { CURSOR_PARTS = 3 };
@@ -117,21 +119,21 @@ static int add_job(const jobq__sql_rows *rows, jobq_batch *out)
     return rows->history(rows, JOB_HISTORY, out, job);
 }
 
-int jobq__sql_read_jobs(jobq__sql_rows *rows, jobq_batch *out)
+int jobq__sql_read_jobs(jobq__sql_rows *rows, int extra_columns, jobq_batch *out)
 {
     int rc = 0;
 
-    while (rc == 0 && (rc = rows->next(rows)) > 0)
+    while (rc == 0 && (rc = jobq__sql_next(rows, JOB_COLUMN_COUNT + extra_columns, "jobs")) > 0)
         rc = add_job(rows, out);
     return rc;
 }
 
 int jobq__sql_read_reserved_jobs(jobq__sql_rows *rows, jobq_batch *out)
 {
-    enum { ID, QUEUE, SEQ, NONCE, USES_JOURNAL, CANCEL };
+    enum { ID, QUEUE, SEQ, NONCE, USES_JOURNAL, CANCEL, COLUMN_COUNT };
     int rc;
 
-    while ((rc = rows->next(rows)) > 0) {
+    while ((rc = jobq__sql_next(rows, COLUMN_COUNT, "reserved jobs")) > 0) {
         jobq_record *job = jobq_batch_add(out);
 
         if (!job || !rows->copy(rows, ID, out, &job->id) ||
@@ -145,12 +147,14 @@ int jobq__sql_read_reserved_jobs(jobq__sql_rows *rows, jobq_batch *out)
     return rc;
 }
 
-int jobq__sql_read_attachments(jobq__sql_rows *rows, jobq_attachments *params)
+int jobq__sql_read_attachments(jobq__sql_rows *rows, int extra_columns, jobq_attachments *params)
 {
-    enum { KEY, VALUE };
+    enum { KEY, VALUE, COLUMN_COUNT };
     jobq__buf items = {0};
-    int rc;
+    int rc = jobq__sql_check_columns(rows, COLUMN_COUNT + extra_columns, "attachments");
 
+    if (rc < 0)
+        return rc;
     do {
         jobq_kv item = {0};
         const bool copied = rows->copy(rows, KEY, params->out, &item.key) &&
@@ -324,7 +328,8 @@ int jobq__sql_read_page(jobq__sql_rows *rows, jobq_list_params *list)
 {
     int rc;
 
-    for (size_t count = 0; (rc = rows->next(rows)) > 0; count++) {
+    for (size_t count = 0;
+         (rc = jobq__sql_next(rows, LISTED_JOB_COLUMN_COUNT, "a page of jobs")) > 0; count++) {
         const int64_t sort_key[] = {rows->integer(rows, JOB_SORT_RANK),
                                     rows->integer(rows, JOB_SORT_TIME),
                                     rows->integer(rows, JOB_SORT_SEQ)};

@@ -3,6 +3,25 @@
 #include "util/error.h"
 #include <string.h>
 
+int jobq__sql_check_columns(const jobq__sql_rows *rows, int count, const char *subject)
+{
+    const int found = rows->column_count(rows);
+
+    if (found == count)
+        return 0;
+    return jobq__error_set(JOBQ_EPROTO,
+                           "cannot read %s: the query returned %d columns, but this version of "
+                           "jobqueue expects %d",
+                           subject, found, count);
+}
+
+int jobq__sql_next(jobq__sql_rows *rows, int count, const char *subject)
+{
+    const int rc = rows->next(rows);
+
+    return rc > 0 && jobq__sql_check_columns(rows, count, subject) < 0 ? JOBQ_EPROTO : rc;
+}
+
 void *jobq__sql_move_to_batch(jobq__buf *array, jobq_batch *out, int *rc)
 {
     void *copy = NULL;

@@ -4,9 +4,9 @@
  * query, wraps the result in a jobq__sql_rows, and passes it to a shared reader such as
  * jobq__sql_read_jobs(). The reader copies the values to a batch. The driver then frees the result.
  *
- * Each reader lists the columns that it expects, in order. NULL is read as 0 or as an absent slice.
- * Times are milliseconds since 1970 on the store's clock. A reader returns 0, or sets the last
- * error and returns its code.
+ * Each reader lists the columns that it expects, in order, and refuses a row with more or fewer.
+ * NULL is read as 0 or as an absent slice. Times are milliseconds since 1970 on the store's clock.
+ * A reader returns 0, or sets the last error and returns its code.
  */
 #ifndef JOBQ_DRIVER_SQL_ROWS_H
 #define JOBQ_DRIVER_SQL_ROWS_H
@@ -24,7 +24,15 @@ struct jobq__sql_rows {
     bool (*copy)(const jobq__sql_rows *rows, int column, jobq_batch *out, jobq_slice *to);
     /* Sets job->history from a job's `history` column, whose format is up to the driver. */
     int (*history)(const jobq__sql_rows *rows, int column, jobq_batch *out, jobq_record *job);
+    int (*column_count)(const jobq__sql_rows *rows);
 };
+
+/* Returns 0, or JOBQ_EPROTO unless the rows have `count` columns. Columns are read by position, so
+ * one too many or too few would put values into the wrong fields. `subject` says what the rows
+ * describe, such as "jobs". */
+int jobq__sql_check_columns(const jobq__sql_rows *rows, int count, const char *subject);
+/* Like rows->next, and checks the columns of the row. */
+int jobq__sql_next(jobq__sql_rows *rows, int count, const char *subject);
 
 /* For a reader that has collected an unknown number of rows in a growing array. Returns a copy of
  * `array` in the batch, or NULL if it is empty, and frees the original. Sets *rc if out of memory,
@@ -58,8 +66,9 @@ void jobq__sql_read_counters(const jobq__sql_rows *rows, int first_column, jobq_
  *     died_at, reason, rescued, reserved_by, reserved_until, cancel
  *     header, body, error, history, result, keep_until
  *     lane, admission, journaled, tracked, dedup_ms, unique_role, goes_first
- *     has_attachments, awaited, seq, omitted_bytes */
-int jobq__sql_read_jobs(jobq__sql_rows *rows, jobq_batch *out);
+ *     has_attachments, awaited, seq, omitted_bytes
+ *     `extra_columns`, which are ignored */
+int jobq__sql_read_jobs(jobq__sql_rows *rows, int extra_columns, jobq_batch *out);
 
 /* Listings use keyset pagination: a page starts after the sort key of the previous page's last job.
  * One type of key serves all states. For example, ready jobs are sorted by rank, then by the time
@@ -89,8 +98,9 @@ int jobq__sql_read_reserved_jobs(jobq__sql_rows *rows, jobq_batch *out);
  *     body */
 int jobq__sql_read_peeked_jobs(jobq__sql_rows *rows, jobq_peek *peek);
 
-/* The caller has already advanced to the first row. Columns: key, value. */
-int jobq__sql_read_attachments(jobq__sql_rows *rows, jobq_attachments *params);
+/* The caller has already advanced to the first row. Columns: key, value, and `extra_columns` that
+ * the caller reads. */
+int jobq__sql_read_attachments(jobq__sql_rows *rows, int extra_columns, jobq_attachments *params);
 
 /* Converts a job to the parameters of the INSERT with which `jobqueue copy` restores it.
  * Integers are never NULL. Parameters:
@@ -105,8 +115,9 @@ void jobq__sql_job_values(const jobq_record *job, jobq_param out[JOBQ__SQL_JOB_V
 /* ---- the journal ----------------------------------------------------------------------------- */
 
 /* Reads the current row. Columns: seq, kind, group_name, old_admission, new_admission, event,
- * reason, job_count, mark, id, header, data. */
-int jobq__sql_read_entry(const jobq__sql_rows *row, jobq_batch *out, jobq_journal_entry *entry);
+ * reason, job_count, mark, id, header, data, and `extra_columns` that the caller reads. */
+int jobq__sql_read_entry(const jobq__sql_rows *row, int extra_columns, jobq_batch *out,
+                         jobq_journal_entry *entry);
 
 /* Converts an entry to the parameters of the INSERT that copies it into another store:
  * group_name, id, header, data, kind, old_admission, new_admission, event, reason, job_count,

@@ -8,12 +8,13 @@
 
 int jobq__sql_read_queue_names(jobq__sql_rows *rows, jobq_batch *out)
 {
+    enum { NAME, COLUMN_COUNT };
     int rc;
 
-    while ((rc = rows->next(rows)) > 0) {
+    while ((rc = jobq__sql_next(rows, COLUMN_COUNT, "queue names")) > 0) {
         jobq_record *record = jobq_batch_add(out);
 
-        if (!record || !rows->copy(rows, 0, out, &record->queue))
+        if (!record || !rows->copy(rows, NAME, out, &record->queue))
             return jobq__error_nomem();
     }
     return rc;
@@ -31,9 +32,10 @@ int jobq__sql_read_counts(jobq__sql_rows *rows, jobq_counts *counts_out)
         CAPACITY,
         BLOCKED,
         CANCELLED,
-        RETRYING
+        RETRYING,
+        COLUMN_COUNT
     };
-    const int rc = rows->next(rows);
+    const int rc = jobq__sql_next(rows, COLUMN_COUNT, "the counts of a queue");
 
     if (rc <= 0)
         return rc;
@@ -52,8 +54,8 @@ int jobq__sql_read_counts(jobq__sql_rows *rows, jobq_counts *counts_out)
 
 int jobq__sql_read_backlog_page(jobq__sql_rows *rows, jobq_backlog_page *page)
 {
-    enum { COUNT, LANE, RANK, TIME, SEQ };
-    const int rc = rows->next(rows);
+    enum { COUNT, LANE, RANK, TIME, SEQ, COLUMN_COUNT };
+    const int rc = jobq__sql_next(rows, COLUMN_COUNT, "the backlog");
 
     if (rc <= 0)
         return rc;
@@ -66,13 +68,14 @@ int jobq__sql_read_backlog_page(jobq__sql_rows *rows, jobq_backlog_page *page)
 
 int jobq__sql_read_work(jobq__sql_rows *rows, jobq_watch *watch)
 {
-    enum { QUEUE, DUE_IN, CLAIMED_FOR };
+    enum { QUEUE, DUE_IN, CLAIMED_FOR, COLUMN_COUNT };
     jobq_batch names = {0};
     jobq_slice queue;
     int rc;
 
     jobq__watch_clear(watch);
-    while ((rc = rows->next(rows)) > 0 && rows->copy(rows, QUEUE, &names, &queue))
+    while ((rc = jobq__sql_next(rows, COLUMN_COUNT, "due jobs")) > 0 &&
+           rows->copy(rows, QUEUE, &names, &queue))
         jobq__watch_report(watch, queue, rows->integer(rows, DUE_IN),
                            rows->integer(rows, CLAIMED_FOR));
     jobq__batch_free(&names);
@@ -95,11 +98,12 @@ int jobq__sql_read_workers(jobq__sql_rows *rows, jobq_batch *out)
         EXPIRES,
         LEASE,
         RUNNING,
-        RESERVED
+        RESERVED,
+        COLUMN_COUNT
     };
     int rc;
 
-    while ((rc = rows->next(rows)) > 0) {
+    while ((rc = jobq__sql_next(rows, COLUMN_COUNT, "workers")) > 0) {
         jobq_worker_record *worker = jobq_batch_add_worker(out);
 
         if (!worker || !rows->copy(rows, ID, out, &worker->id) ||
@@ -123,11 +127,11 @@ int jobq__sql_read_workers(jobq__sql_rows *rows, jobq_batch *out)
 
 int jobq__sql_read_control(jobq__sql_rows *rows, jobq_control *control)
 {
-    enum { NOW, CONTROL_VERSION, GENERATION, QUEUE, UNTIL, ATTRIBUTION };
+    enum { NOW, CONTROL_VERSION, GENERATION, QUEUE, UNTIL, ATTRIBUTION, COLUMN_COUNT };
     jobq_pause *first = NULL, **link = &first;
     int rc;
 
-    while ((rc = rows->next(rows)) > 0) {
+    while ((rc = jobq__sql_next(rows, COLUMN_COUNT, "pauses")) > 0) {
         jobq_pause *pause = jobq_batch_alloc(control->out, sizeof(*pause));
 
         if (!pause || !rows->copy(rows, QUEUE, control->out, &pause->queue) ||
@@ -153,13 +157,13 @@ int jobq__sql_read_control(jobq__sql_rows *rows, jobq_control *control)
 
 int jobq__sql_read_activity(jobq__sql_rows *rows, jobq_activity_range *range)
 {
-    enum { QUEUE, LABEL, AT, WEIGHT, SUMS, PEAK = SUMS + JOBQ_ACTIVITY_SUMS, DATA };
+    enum { QUEUE, LABEL, AT, WEIGHT, SUMS, PEAK = SUMS + JOBQ_ACTIVITY_SUMS, DATA, COLUMN_COUNT };
     jobq_activity **link = &range->entries;
     int64_t weight_left = range->weight;
     int rc = 0;
 
     range->entries = NULL;
-    while (weight_left > 0 && (rc = rows->next(rows)) > 0) {
+    while (weight_left > 0 && (rc = jobq__sql_next(rows, COLUMN_COUNT, "activity")) > 0) {
         jobq_activity *entry = jobq_batch_alloc(range->out, sizeof(*entry));
 
         if (!entry || !rows->copy(rows, QUEUE, range->out, &entry->queue) ||

@@ -52,7 +52,7 @@ static int find(mysql_store *store, void *context)
              bytes_arg(params->queue)),
         &rows);
 
-    return rc ? rc : jobq__sql_read_jobs(rows, params->out);
+    return rc ? rc : jobq__sql_read_jobs(rows, /* extra_columns */ 0, params->out);
 }
 
 int jobq__mysql_find(void *handle, jobq_find_params *params)

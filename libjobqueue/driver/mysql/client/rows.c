@@ -171,7 +171,8 @@ int jobq__mysql_bind_columns(mysql_statement *statement)
 {
     const MYSQL_FIELD *fields = mariadb_stmt_fetch_fields(statement->stmt);
 
-    statement->rows = (jobq__sql_rows){next_row, read_integer, copy_bytes, read_history};
+    statement->rows = (jobq__sql_rows){next_row, read_integer, copy_bytes, read_history,
+                                       jobq__mysql_column_count};
     statement->column_count = mysql_stmt_field_count(statement->stmt);
     if (statement->column_count == 0)
         return 0;

@@ -340,12 +340,12 @@ static int read_entries(mysql_store *store, jobq__sql_rows *rows, jobq_kv_read *
 
         if (rows->integer(rows, ENTRY_KIND) == JOBQ_JOURNAL_ARRIVAL) {
             if (request->arrival_count < request->max_arrivals)
-                rc = jobq__sql_read_entry(rows, request->out,
+                rc = jobq__sql_read_entry(rows, /* extra_columns */ 1, request->out,
                                           &request->arrivals[request->arrival_count++]);
         } else if (has_room_for_entry(request, bytes)) {
             jobq_journal_entry *entry = &request->entries[request->entry_count++];
 
-            rc = jobq__sql_read_entry(rows, request->out, entry);
+            rc = jobq__sql_read_entry(rows, /* extra_columns */ 1, request->out, entry);
             bytes += entry->header.n + data_size;
             if (data_size > entry->data.n)
                 omitted_seqs[omitted_count++] = entry->position[0];

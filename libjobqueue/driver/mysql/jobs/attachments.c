@@ -51,7 +51,9 @@ static int try_fenced_read(mysql_store *store, jobq_attachments *params)
         return rc;
     params->now_ms = rows->integer(rows, NOW);
     /* A job without attachments yields one row whose name is NULL. */
-    rc = jobq__mysql_is_null(rows, NAME) ? 0 : jobq__sql_read_attachments(rows, params);
+    rc = jobq__mysql_is_null(rows, NAME)
+             ? 0
+             : jobq__sql_read_attachments(rows, /* extra_columns */ 1, params);
     return rc < 0 ? rc : 1;
 }
 
@@ -326,7 +328,7 @@ static int read_all_values(mysql_store *store, jobq_attachments *params, const j
     const int rc =
         jobq__mysql_select_row(store, SQL_ATTACHMENTS_GET, ARGS(int_arg(job->seq)), &rows);
 
-    return rc > 0 ? jobq__sql_read_attachments(rows, params) : rc;
+    return rc > 0 ? jobq__sql_read_attachments(rows, /* extra_columns */ 0, params) : rc;
 }
 
 /* Performs a call that has not been rejected. `job` describes the row as it was before the call. */

@@ -9,6 +9,7 @@
 
 int jobq__pgsql_find(void *store, jobq_find_params *params)
 {
+    enum { SORT_KEY_COLUMNS = 3 }; /* job_info() also serves listings */
     pgsql_params args = {0};
     pgsql_rows rows;
     int rc;
@@ -17,7 +18,9 @@ int jobq__pgsql_find(void *store, jobq_find_params *params)
     jobq__pgsql_add_text(&args, params->queue);
     jobq__pgsql_add_bool(&args, params->omits_large);
     rc = jobq__pgsql_call(store, SQL_FIND_JOBS, &args, PG_SAFE_TO_RETRY, &rows);
-    return rc ? rc : jobq__pgsql_free_rows(&rows, jobq__sql_read_jobs(&rows.base, params->out));
+    return rc ? rc
+              : jobq__pgsql_free_rows(
+                    &rows, jobq__sql_read_jobs(&rows.base, SORT_KEY_COLUMNS, params->out));
 }
 
 /* Blocked jobs need a query of their own, because they are sorted by lane first. */

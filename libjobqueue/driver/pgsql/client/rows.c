@@ -135,9 +135,15 @@ static int rows_history(const jobq__sql_rows *base, int column, jobq_batch *out,
     return 0;
 }
 
+static int rows_column_count(const jobq__sql_rows *base)
+{
+    return PQnfields(((const pgsql_rows *)base)->res);
+}
+
 pgsql_rows jobq__pgsql_rows(PGresult *res)
 {
-    return (pgsql_rows){{rows_next, rows_integer, rows_copy, rows_history}, res, /* row */ -1};
+    return (pgsql_rows){
+        {rows_next, rows_integer, rows_copy, rows_history, rows_column_count}, res, /* row */ -1};
 }
 
 int jobq__pgsql_free_rows(pgsql_rows *rows, int rc)

@@ -19,7 +19,8 @@ int jobq__sqlite_find(void *store, jobq_find_params *params)
             ARGS(BOOT_AND_UPTIME(store), INTEGER(jobq__sqlite_clock_ms(store)), INTEGER(keys_only),
                  INTEGER(params->omits_large), STRING(params->ids[i]), STRING(params->queue)));
 
-        rc = jobq__sqlite_end_query(&rows, jobq__sql_read_jobs(&rows.base, params->out));
+        rc = jobq__sqlite_end_query(
+            &rows, jobq__sql_read_jobs(&rows.base, /* extra_columns */ 0, params->out));
     }
     return jobq__sqlite_leave(store, rc);
 }

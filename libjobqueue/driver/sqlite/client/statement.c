@@ -123,6 +123,11 @@ static int rows_history(const jobq__sql_rows *rows, int column, jobq_batch *out,
     return jobq__sqlite_end_query(&entries, rc);
 }
 
+static int rows_column_count(const jobq__sql_rows *rows)
+{
+    return sqlite3_column_count(((const sqlite_rows *)rows)->stmt);
+}
+
 /* ---- running queries ------------------------------------------------------------------------- */
 
 sqlite_rows jobq__sqlite_query(sqlite_store *store, const char *sql, sqlite_args args)
@@ -132,7 +137,8 @@ sqlite_rows jobq__sqlite_query(sqlite_store *store, const char *sql, sqlite_args
 
     for (int i = 0; i < args.count && i < parameter_count; i++)
         bind_value(stmt, i + 1, &args.values[i]);
-    return (sqlite_rows){{rows_next, rows_integer, rows_copy, rows_history}, store, stmt};
+    return (sqlite_rows){
+        {rows_next, rows_integer, rows_copy, rows_history, rows_column_count}, store, stmt};
 }
 
 int jobq__sqlite_select(sqlite_store *store, const char *sql, sqlite_args args, int64_t *values,

@@ -64,7 +64,7 @@ static int read_entries(sqlite_rows rows, const jobq_kv_read *params,
         if (rc <= 0)
             break;
 
-        rc = jobq__sql_read_entry(&rows.base, params->out, &entry);
+        rc = jobq__sql_read_entry(&rows.base, /* extra_columns */ 0, params->out, &entry);
         jobq__buf_add(&entries, &entry, sizeof(entry));
         bytes += entry.header.n + entry.data.n;
     }

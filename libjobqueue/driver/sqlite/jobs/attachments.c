@@ -109,8 +109,8 @@ static int read_attachments(sqlite_store *store, jobq_attachments *params, const
                                           ARGS(INTEGER(job->queue), INTEGER(job->seq)));
     const int rc = jobq__sqlite_next(&rows);
 
-    return jobq__sqlite_end_query(&rows,
-                                  rc > 0 ? jobq__sql_read_attachments(&rows.base, params) : rc);
+    return jobq__sqlite_end_query(
+        &rows, rc > 0 ? jobq__sql_read_attachments(&rows.base, /* extra_columns */ 0, params) : rc);
 }
 
 /* Writes the attachments, and for a worker also the awaited key. Other callers fail if the disk is
