@@ -46,6 +46,7 @@ trait HasSteps
             return $job->getJobId();
         }
 
+        // @phpstan-ignore assign.propertyType, return.type (the UUID in Laravel's payload is a string)
         return $this->jobqueueId ??= $job?->payload()['uuid'] ?? (string) Str::uuid();
     }
 
@@ -187,8 +188,9 @@ trait HasSteps
     /**
      * Like call(), for children that run at the same time. Returns their results under the keys of $jobs.
      *
-     * @param iterable<object|array<mixed>> $jobs queued jobs, or named jobs as [name, payload, 'queue' => …]
+     * @param iterable<array-key, object|array<mixed>> $jobs queued jobs, or named jobs as [name, payload, 'queue' => …]
      * @param callable|null $undo runs once if any child has succeeded; Step::$result has the results of those, by key
+     * @return array<mixed>
      * @throws ChildFailed
      */
     public function callAll(

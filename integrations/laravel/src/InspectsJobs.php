@@ -7,6 +7,7 @@ namespace JobQueue\Laravel;
 
 use Illuminate\Queue\Jobs\InspectedJob;
 use Illuminate\Support\Collection;
+use JobQueue\JobInfo;
 use JobQueue\Laravel\Payload\Payload;
 use JobQueue\State;
 
@@ -20,89 +21,109 @@ use JobQueue\State;
  */
 trait InspectsJobs
 {
-    public function size($queue = null, ...$arguments): int
+    public function size($queue = null, mixed ...$arguments): int
     {
         return $this->native()->stats($this->getQueue($queue), minutes: 0)->backlog;
     }
 
-    public function pendingSize($queue = null, ...$arguments): int
+    /** @param \UnitEnum|string|null $queue */
+    public function pendingSize($queue = null, mixed ...$arguments): int
     {
         $stats = $this->native()->stats($this->getQueue($queue), minutes: 0);
 
         return $stats->ready + $stats->blocked;
     }
 
-    public function delayedSize($queue = null, ...$arguments): int
+    /** @param \UnitEnum|string|null $queue */
+    public function delayedSize($queue = null, mixed ...$arguments): int
     {
         return $this->native()->stats($this->getQueue($queue), minutes: 0)->delayed;
     }
 
-    public function reservedSize($queue = null, ...$arguments): int
+    /** @param \UnitEnum|string|null $queue */
+    public function reservedSize($queue = null, mixed ...$arguments): int
     {
         return $this->native()->stats($this->getQueue($queue), minutes: 0)->reserved;
     }
 
-    public function creationTimeOfOldestPendingJob($queue = null, ...$arguments): ?int
+    /** @param \UnitEnum|string|null $queue */
+    public function creationTimeOfOldestPendingJob($queue = null, mixed ...$arguments): ?int
     {
         $age = $this->native()->stats($this->getQueue($queue), minutes: 0)->oldestReadyAge;
 
         return $age === null ? null : $this->currentTime() - (int) $age;
     }
 
-    public function totalSize(...$arguments): int
+    public function totalSize(mixed ...$arguments): int
     {
-        return $this->statsOfAllQueues()->sum('backlog');
+        return $this->statsOfAllQueues()->sum(static fn($stats) => $stats->backlog);
     }
 
-    public function totalPendingSize(...$arguments): int
+    public function totalPendingSize(mixed ...$arguments): int
     {
         return $this->statsOfAllQueues()->sum(static fn($stats) => $stats->ready + $stats->blocked);
     }
 
-    public function totalDelayedSize(...$arguments): int
+    public function totalDelayedSize(mixed ...$arguments): int
     {
-        return $this->statsOfAllQueues()->sum('delayed');
+        return $this->statsOfAllQueues()->sum(static fn($stats) => $stats->delayed);
     }
 
-    public function totalReservedSize(...$arguments): int
+    public function totalReservedSize(mixed ...$arguments): int
     {
-        return $this->statsOfAllQueues()->sum('reserved');
+        return $this->statsOfAllQueues()->sum(static fn($stats) => $stats->reserved);
     }
 
-    public function pendingJobs($queue = null, ...$arguments): Collection
+    /**
+     * @param \UnitEnum|string|null $queue
+     * @return Collection<int, object>
+     */
+    public function pendingJobs($queue = null, mixed ...$arguments): Collection
     {
         return $this->inspect([$this->getQueue($queue)], State::Ready)->concat(
             $this->inspect([$this->getQueue($queue)], State::Blocked),
         );
     }
 
-    public function delayedJobs($queue = null, ...$arguments): Collection
+    /**
+     * @param \UnitEnum|string|null $queue
+     * @return Collection<int, object>
+     */
+    public function delayedJobs($queue = null, mixed ...$arguments): Collection
     {
         return $this->inspect([$this->getQueue($queue)], State::Delayed);
     }
 
-    public function reservedJobs($queue = null, ...$arguments): Collection
+    /**
+     * @param \UnitEnum|string|null $queue
+     * @return Collection<int, object>
+     */
+    public function reservedJobs($queue = null, mixed ...$arguments): Collection
     {
         return $this->inspect([$this->getQueue($queue)], State::Reserved);
     }
 
-    public function allPendingJobs(...$arguments): Collection
+    /** @return Collection<int, object> */
+    public function allPendingJobs(mixed ...$arguments): Collection
     {
         $queues = $this->native()->queues();
 
         return $this->inspect($queues, State::Ready)->concat($this->inspect($queues, State::Blocked));
     }
 
-    public function allDelayedJobs(...$arguments): Collection
+    /** @return Collection<int, object> */
+    public function allDelayedJobs(mixed ...$arguments): Collection
     {
         return $this->inspect($this->native()->queues(), State::Delayed);
     }
 
-    public function allReservedJobs(...$arguments): Collection
+    /** @return Collection<int, object> */
+    public function allReservedJobs(mixed ...$arguments): Collection
     {
         return $this->inspect($this->native()->queues(), State::Reserved);
     }
 
+    /** @return \Generator<JobInfo> */
     private function laravelJobs(string $queue, State $state): \Generator
     {
         $options = ['limit' => 1000];
@@ -119,7 +140,7 @@ trait InspectsJobs
 
     /**
      * @param list<string> $queues
-     * @return Collection<int, InspectedJob>
+     * @return Collection<int, object> of InspectedJob
      */
     private function inspect(array $queues, State $state): Collection
     {
@@ -127,6 +148,7 @@ trait InspectsJobs
         foreach ($queues as $queue) {
             foreach ($this->laravelJobs($queue, $state) as $info) {
                 $attempts = $info->failures + $info->crashes + $info->releases + (int) ($state === State::Reserved);
+                // @phpstan-ignore class.notFound (since Laravel 13)
                 $jobs->push(InspectedJob::fromPayload(Payload::envelopeOf($info), $attempts, $queue));
             }
         }

@@ -48,6 +48,8 @@ use JobQueue\UndoFailed;
  *
  * A suspended job looks released to Laravel, and ignores release(), delete() and fail(). A job that gives up with
  * pending undos is suspended, runs them in later runs, and fails only after the last one.
+ *
+ * @phpstan-import-type Fields from Payload
  */
 final class Job extends Base implements JobContract
 {
@@ -109,6 +111,7 @@ final class Job extends Base implements JobContract
 
     private readonly int $reservedAtNs;
     private readonly TransactionGuard $transactions;
+    /** @var Fields|null */
     private ?array $decodedPayload = null;
 
     /** Null until the job uses a step. */
@@ -144,7 +147,7 @@ final class Job extends Base implements JobContract
 
     // ---- Running ----------------------------------------------------------------------------------------------------
 
-    public function fire(...$arguments)
+    public function fire(mixed ...$arguments)
     {
         $this->onFire?->__invoke($this);
         $this->container->make(JobLog::class)->begin($this);
@@ -159,7 +162,11 @@ final class Job extends Base implements JobContract
         }
     }
 
-    /** Runs the job, and leaves no transaction open. A suspended job returns to the store. */
+    /**
+     * Runs the job, and leaves no transaction open. A suspended job returns to the store.
+     *
+     * @param array<mixed> $arguments
+     */
     private function fireGuarded(array $arguments): void
     {
         $this->fired = $this->running = true;
@@ -242,7 +249,7 @@ final class Job extends Base implements JobContract
     }
 
     /** An application that binds its own CallQueuedHandler keeps it. */
-    protected function resolve($class, ...$arguments)
+    protected function resolve($class, mixed ...$arguments)
     {
         return $class === CallQueuedHandler::class && !$this->container->bound($class)
             ? $this->container->make(GuardedCallQueuedHandler::class, ['job' => $this])
@@ -255,7 +262,7 @@ final class Job extends Base implements JobContract
      * Settles the job as done or, because Laravel's fail() also calls this, as failed. Inside a transaction it takes
      * effect with the commit, as with the database driver, or else when the job has returned.
      */
-    public function delete(...$arguments)
+    public function delete(mixed ...$arguments)
     {
         // A middleware must not delete a half-finished job. ResumedJobPipeline postpones or fails the job instead.
         if ($this->isSuspended() || ($this->middlewareInProgress && !$this->failed)) {
@@ -344,7 +351,7 @@ final class Job extends Base implements JobContract
 
     // ---- Releasing --------------------------------------------------------------------------------------------------
 
-    public function release($delay = 0, ...$arguments)
+    public function release($delay = 0, mixed ...$arguments)
     {
         // A middleware such as RateLimited is releasing a half-finished job. That must not use up its attempts.
         if ($this->middlewareInProgress?->mayPostpone()) {
@@ -371,12 +378,17 @@ final class Job extends Base implements JobContract
         $this->releaseWith(fn() => $this->settle(fn() => JobInternals::postpone($this->native, max(1, $seconds))));
     }
 
-    /** Marks the job as released for Laravel, and calls $release to store that: now, or after an open transaction. */
+    /**
+     * Marks the job as released for Laravel, and calls $release to store that: now, or after an open transaction.
+     *
+     * @param array<mixed> $arguments
+     */
     private function releaseWith(\Closure $release, array $arguments = []): void
     {
         if ($this->isSuspended()) {
             return;
         }
+        // @phpstan-ignore argument.type (these are the arguments of release)
         parent::release(...$arguments);
         if ($this->isInTransaction()) {
             $this->deferredOutcome ??= $release;
@@ -418,19 +430,29 @@ final class Job extends Base implements JobContract
             $this->thrown = new JobTimeout("{$this->resolveName()} has timed out.");
             $this->abandon();
             $this->suspended = true; // The job is back in the store, so any later fail() or release() is ignored.
-        } elseif (!$this->inPool && (Worker::$killOnTimeout ?? true)) {
+        } elseif (!$this->inPool && self::timeoutKillsProcess()) {
             // queue:work is about to kill itself, which the store would take for a crash.
             $this->thrown = TimeoutExceededException::forJob($this);
             rescue($this->abandon(...));
         }
     }
 
-    public function isReleased(...$arguments)
+    /** @internal False if the application has asked Laravel to throw timeouts into the job instead. */
+    public static function timeoutKillsProcess(): bool
+    {
+        // @phpstan-ignore staticProperty.notFound (since Laravel 13)
+        return (bool) (Worker::$killOnTimeout ?? true);
+    }
+
+    public function isReleased(mixed ...$arguments)
     {
         return $this->released || $this->isSuspended();
     }
 
-    /** @internal Converts a time or an interval to seconds from now. Returns a number or null unchanged. */
+    /**
+     * @internal Converts a time or an interval to seconds from now. Returns a number or null unchanged.
+     * @return ($duration is null ? null : int|float)
+     */
     public static function toSeconds(\DateTimeInterface|\DateInterval|int|float|null $duration): int|float|null
     {
         $now = Carbon::now();
@@ -446,7 +468,7 @@ final class Job extends Base implements JobContract
      * and fails after the last one. If the worker calls it, because no tries are left or after a timeout, the job fails
      * at once and nothing is undone.
      */
-    public function fail($e = null, ...$arguments)
+    public function fail($e = null, mixed ...$arguments)
     {
         $givesUp = $this->running && !($e instanceof TimeoutExceededException);
         if ($givesUp && $this->suspendToUndo(self::toThrowable($e))) {
@@ -465,6 +487,8 @@ final class Job extends Base implements JobContract
      * this waits for the end of the job, because a rollback would undo failed() and the row in failed_jobs.
      *
      * @internal
+     * @param \Throwable|null $e
+     * @param array<mixed> $arguments
      */
     public function failWithoutUndo(mixed $e, array $arguments = []): void
     {
@@ -556,7 +580,7 @@ final class Job extends Base implements JobContract
      * Returns 0 (unlimited) before a run for undos, so that Laravel does not refuse it as attempted too many times.
      * Once the job has started, the normal limit applies to its errors.
      */
-    public function maxTries(...$arguments)
+    public function maxTries(mixed ...$arguments)
     {
         return !$this->fired && !$this->standsForPreviousAttempt && $this->native->isUndoing()
             ? 0
@@ -567,7 +591,7 @@ final class Job extends Base implements JobContract
      * Returns the deadline, or null if it has passed but the job may still have to clean up after its steps. Laravel
      * would otherwise fail the job without running it. StepRunner applies the deadline to the steps instead.
      */
-    public function retryUntil(...$arguments)
+    public function retryUntil(mixed ...$arguments)
     {
         $deadline = $this->deadline(...$arguments);
         $hasPassed = $deadline && $deadline < $this->currentTime();
@@ -579,8 +603,9 @@ final class Job extends Base implements JobContract
      * Returns the deadline as a Unix time, or null if there is none. Undos have no deadline.
      *
      * @internal
+     * @return int|null
      */
-    public function deadline(...$arguments): mixed
+    public function deadline(mixed ...$arguments): mixed
     {
         $deadline = $this->native->isUndoing() ? null : parent::retryUntil(...$arguments);
         if (!$deadline) {
@@ -596,7 +621,7 @@ final class Job extends Base implements JobContract
     }
 
     /** Unlike the store, Laravel counts a release as an attempt. */
-    public function attempts(...$arguments): int
+    public function attempts(mixed ...$arguments): int
     {
         return $this->native->attempt + $this->native->releases - (int) $this->standsForPreviousAttempt;
     }
@@ -612,7 +637,7 @@ final class Job extends Base implements JobContract
         return $this->native->fence - $this->native->deliveries;
     }
 
-    public function getJobId(...$arguments): string
+    public function getJobId(mixed ...$arguments): string
     {
         return $this->native->id;
     }
@@ -621,12 +646,12 @@ final class Job extends Base implements JobContract
      * Returns Laravel's payload. For a failed job, Laravel stores it in failed_jobs, so it gets the additional fields
      * that queue:retry needs to restore the job's arguments and to find its dead job.
      */
-    public function getRawBody(...$arguments): string
+    public function getRawBody(mixed ...$arguments): string
     {
         if (!$this->failed || !$this->decodedPayload) {
             return (string) Payload::envelopeOf($this->native);
         }
-        $namedArguments = $this->native->payload['$arguments'] ?? [];
+        $namedArguments = ((array) $this->native->payload)['$arguments'] ?? [];
         $fields = $this->decodedPayload + [Payload::ARGUMENTS_FIELD => $namedArguments];
         if ($this->needsDeadJob()) {
             $fields[self::DEAD_ID_FIELD] = $this->native->id;
@@ -636,13 +661,21 @@ final class Job extends Base implements JobContract
         return Payload::encodeFailed($fields, $this->native->id);
     }
 
-    /** Decoded once, because Laravel reads it many times for each job. */
-    public function payload(...$arguments)
+    /**
+     * Decoded once, because Laravel reads it many times for each job.
+     *
+     * @return Fields
+     */
+    public function payload(mixed ...$arguments)
     {
+        // @phpstan-ignore assign.propertyType, return.type (Laravel declares only an array)
         return $this->decodedPayload ??= parent::payload(...$arguments);
     }
 
-    /** @internal Whether Laravel has encrypted the command in this payload. A plain serialized one starts with "O:". */
+    /**
+     * @internal Whether Laravel has encrypted the command in this payload. A plain serialized one starts with "O:".
+     * @param Fields|null $payload
+     */
     public static function isEncrypted(mixed $payload): bool
     {
         return isset($payload['data']['commandName']) && !str_starts_with($payload['data']['command'], 'O:');

@@ -49,6 +49,11 @@ use JobQueue\Shared\ConfiguredLimits;
  *
  * If the store belongs to the application's database, a rollback leaves no job behind (see SharedDatabase). On any
  * other store the job is pushed at once, unless Laravel's after_commit applies, as it does by default on Redis.
+ *
+ * @phpstan-type Message array{job: string, payload: array<string, mixed>, id: ?string, ...<string, mixed>}
+ * @phpstan-type BulkEntry array{object|string, string, array<mixed>}
+ * @phpstan-import-type ConnectionConfig from Settings
+ * @phpstan-import-type Fields from Payload
  */
 final class Queue extends Base implements QueueContract, ClearableQueue
 {
@@ -73,7 +78,10 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     /** Whether dispatches and attempts create OpenTelemetry spans. */
     public readonly bool $tracing;
 
-    /** @internal The worker's --backoff, for the steps of jobs that have none of their own. */
+    /**
+     * @internal The worker's --backoff, for the steps of jobs that have none of their own.
+     * @var int|string|array<int>
+     */
     public mixed $workerBackoff = 0;
 
     /** @internal The id of the job whose failed() and JobFailed listeners are running. */
@@ -82,6 +90,8 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     /**
      * The named arguments of the job that was last passed to createPayload(), so read them right after that call.
      * Laravel lets the method return only JSON, and passing the arguments through that would make a push 2% slower.
+     *
+     * @var array<mixed>
      */
     private array $lastNamedArguments = [];
 
@@ -94,7 +104,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
 
     /**
      * @internal
-     * @param array<string, mixed> $settings the connection's configuration, which Settings has checked
+     * @param ConnectionConfig $settings the connection's configuration, which Settings has checked
      * @param string|null $database the database connection that the store was taken from
      * @param bool $emulatesDatabase whether a store in memory stands for that database, as it does in tests
      * @param bool $hasSeparateFile whether that database is SQLite, and the store is the file next to it
@@ -119,10 +129,10 @@ final class Queue extends Base implements QueueContract, ClearableQueue
      */
     public static function of(Application $app, string $connection): ?self
     {
-        if ($app['config']["queue.connections.$connection.driver"] !== 'jobqueue') {
+        if ($app->make('config')->get("queue.connections.$connection.driver") !== 'jobqueue') {
             return null;
         }
-        $driver = $app['queue']->connection($connection);
+        $driver = $app->make('queue')->connection($connection);
 
         return $driver instanceof self ? $driver : null;
     }
@@ -137,7 +147,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         $aliases = array_diff([Settings::CONNECTION, ...$settings->replaced()], [$settings->mainConnection()]);
 
         // Only the names are passed on, so that no stack trace has the connections' passwords.
-        return collect(extension_loaded('jobqueue') ? array_keys($app['config']['queue.connections']) : [])
+        return collect(extension_loaded('jobqueue') ? array_keys(Settings::connections($app)) : [])
             ->diff($aliases)
             ->mapWithKeys(fn($name) => [$name => self::of($app, (string) $name)])
             ->filter()
@@ -171,15 +181,30 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     /** @param \UnitEnum|string|null $queue null for the connection's default queue */
     public function getQueue($queue = null): string
     {
-        $name = (string) ($queue instanceof \UnitEnum ? $queue->value ?? $queue->name : $queue);
-        $name = trim($name) ?: $this->settings['queue'] ?? 'default';
+        $name = trim(self::nameOf($queue)) ?: $this->settings['queue'] ?? 'default';
 
+        // @phpstan-ignore function.impossibleType, return.type (since Laravel 13)
         return method_exists($this, 'resolveQueue') ? $this->resolveQueue($name) : $name;
+    }
+
+    /**
+     * Converts the name of a queue or connection, which may be an enum case, to a string.
+     *
+     * @internal
+     * @param \UnitEnum|string|null $name
+     */
+    public static function nameOf(mixed $name): string
+    {
+        return (string) match (true) {
+            $name instanceof \BackedEnum => $name->value,
+            $name instanceof \UnitEnum => $name->name,
+            default => $name,
+        };
     }
 
     // ---- Pushing ----------------------------------------------------------------------------------------------------
 
-    public function push($job, $data = '', $queue = null, ...$arguments)
+    public function push($job, $data = '', $queue = null, mixed ...$arguments)
     {
         $payload = $this->createPayload($job, $this->getQueue($queue), $data);
         $named = $this->lastNamedArguments;
@@ -193,7 +218,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         );
     }
 
-    public function later($delay, $job, $data = '', $queue = null, ...$arguments)
+    public function later($delay, $job, $data = '', $queue = null, mixed ...$arguments)
     {
         $payload = $this->createPayload($job, $this->getQueue($queue), $data, $delay);
         $named = $this->lastNamedArguments;
@@ -209,24 +234,37 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         );
     }
 
-    /** Laravel returns null for a job that waits for a commit, but its id is known already. */
-    protected function enqueueUsing($job, $payload, $queue, $delay, $callback, ...$arguments)
+    /**
+     * Laravel returns null for a job that waits for a commit, but its id is known already.
+     *
+     * @param \Closure(string, \UnitEnum|string|null, \DateTimeInterface|\DateInterval|int): mixed $callback
+     */
+    protected function enqueueUsing($job, $payload, $queue, $delay, $callback, mixed ...$arguments)
     {
         $id = parent::enqueueUsing($job, $payload, $queue, $delay, $callback, ...$arguments);
 
-        return $this->shouldDispatchAfterCommit($job) ? json_decode($payload, true)['uuid'] ?? null : $id;
+        return $this->shouldDispatchAfterCommit($job) ? Payload::decode($payload)['uuid'] ?? null : $id;
     }
 
-    /** False outside a transaction, where Laravel would push at once but discard the result. */
-    protected function shouldDispatchAfterCommit($job, ...$arguments)
+    /**
+     * False outside a transaction, where Laravel would push at once but discard the result.
+     *
+     * @param object|string|null $job
+     */
+    protected function shouldDispatchAfterCommit($job, mixed ...$arguments)
     {
+        // @phpstan-ignore argument.type (Laravel also accepts null, which signal passes)
         return parent::shouldDispatchAfterCommit($job, ...$arguments) &&
             $this->container->bound('db.transactions') &&
-            $this->container['db.transactions']->callbackApplicableTransactions()->isNotEmpty();
+            $this->container->make('db.transactions')->callbackApplicableTransactions()->isNotEmpty();
     }
 
-    /** Packages retry failed jobs with this method. As with a dispatch, a duplicate is dropped. */
-    public function pushRaw($payload, $queue = null, array $options = [], ...$arguments)
+    /**
+     * Packages retry failed jobs with this method. As with a dispatch, a duplicate is dropped.
+     *
+     * @param array<mixed> $options
+     */
+    public function pushRaw($payload, $queue = null, array $options = [], mixed ...$arguments)
     {
         try {
             return $this->deadJobActions()->retryPayload($payload, $queue, onDuplicate: null);
@@ -237,8 +275,10 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         }
     }
 
-    protected function createObjectPayload($job, $queue, ...$arguments)
+    /** @return array<mixed> */
+    protected function createObjectPayload($job, $queue, mixed ...$arguments)
     {
+        /** @var Fields $fields */
         $fields = parent::createObjectPayload($job, $queue, ...$arguments);
         $isHidden = JobArguments::$continuesHiddenChain || Job::isEncrypted($fields);
         $fields += (new JobOptions($job, $this->container->make(Store::class)))->payloadFields();
@@ -254,12 +294,13 @@ final class Queue extends Base implements QueueContract, ClearableQueue
      * Converts Laravel's payload to what the extension needs to push the job.
      *
      * @internal
-     * @param array|null $named the job's named arguments, or null to read them from the payload
-     * @return array<string, mixed> the arguments for Native::push(), by parameter name
+     * @param array<mixed>|null $named the job's named arguments, or null to read them from the payload
+     * @param \UnitEnum|string|null $queue
+     * @return Message the arguments for Native::push(), by parameter name
      */
     public function message(string $payload, mixed $queue, int|float $delay, ?array $named = null): array
     {
-        $fields = json_decode($payload, true);
+        $fields = Payload::decode($payload);
         if (isset($fields['data']['commandName']) && !isset($fields[Payload::ARGUMENTS_FIELD])) {
             $fields += $named === null ? SerializedJob::recoveredFields($fields) : [Payload::ARGUMENTS_FIELD => $named];
         }
@@ -286,6 +327,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         }
         $tags = JobOptions::tagTexts((array) ($fields['tags'] ?? []));
 
+        /** @var Message */
         return $message + $options + ($tags ? ['tags' => $tags] : []);
     }
 
@@ -300,7 +342,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
      */
     private static function jobName(mixed $displayName): string
     {
-        $name = is_string($displayName) ? trim(preg_split('/[[:cntrl:]]/', $displayName, 2)[0]) : '';
+        $name = is_string($displayName) ? trim((string) preg_replace('/[[:cntrl:]].*/s', '', $displayName)) : '';
 
         return mb_strcut(self::PREFIX . ($name ?: 'job'), 0, 255, 'UTF-8');
     }
@@ -322,6 +364,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
      * gets a new one, because Laravel's own drivers also accept the same payload twice.
      *
      * @internal
+     * @param Message $message
      */
     public function pushMessage(array $message): ?string
     {
@@ -329,8 +372,10 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             return $message['id'];
         }
         try {
+            // @phpstan-ignore argument.type (the extension validates the options)
             return $this->send(fn($producer) => $producer->push(...$message));
         } catch (DuplicateJob) {
+            // @phpstan-ignore argument.type (the extension validates the options)
             return $this->send(fn($producer) => $producer->push(...['id' => null] + $message));
         }
     }
@@ -341,9 +386,9 @@ final class Queue extends Base implements QueueContract, ClearableQueue
      */
     private function deferIfNeeded(\Closure $write): bool
     {
-        if ($this->database !== null && $this->container->runningUnitTests()) {
+        if ($this->database !== null && $this->container->make('app')->runningUnitTests()) {
             // LazilyRefreshDatabase begins the test's transaction only at the first query.
-            $this->container['db']->connection($this->database)->select('SELECT 1');
+            $this->container->make('db')->connection($this->database)->select('SELECT 1');
         }
         $this->native(); // In a test, this may set emulatesDatabase.
 
@@ -355,8 +400,10 @@ final class Queue extends Base implements QueueContract, ClearableQueue
      * Pushes through the application's connection if that is the store's database. Like Laravel's queries, a push
      * outside Laravel's transactions is repeated once if the connection was lost.
      *
-     * @param \Closure(Native|TracedQueue, bool): mixed $push receives the object to push with, and whether this is the
+     * @template T
+     * @param \Closure(Native|TracedQueue, bool): T $push receives the object to push with, and whether this is the
      *     repetition
+     * @return T
      */
     private function send(\Closure $push, bool $traced = true): mixed
     {
@@ -415,8 +462,12 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             : $this->container->make(SharedDatabase::class)->connection($native, $this->database);
     }
 
-    /** Pushes the jobs in chunks, now or after the commit. A delayed job is pushed separately. */
-    public function bulk($jobs, $data = '', $queue = null, ...$arguments)
+    /**
+     * Pushes the jobs in chunks, now or after the commit. A delayed job is pushed separately.
+     *
+     * @param array<object|string> $jobs
+     */
+    public function bulk($jobs, $data = '', $queue = null, mixed ...$arguments)
     {
         $immediate = $afterCommit = [];
         foreach ((array) $jobs as $job) {
@@ -436,14 +487,18 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             $this->enqueueBulk($immediate, $queue);
         }
         if ($afterCommit) {
-            $this->container['db.transactions']->addCallback(fn() => $this->enqueueBulk($afterCommit, $queue));
+            $this->container->make('db.transactions')->addCallback(fn() => $this->enqueueBulk($afterCommit, $queue));
         }
     }
 
-    /** @param list<array{mixed, string, array}> $entries the jobs, their payloads and their named arguments */
+    /**
+     * @param list<BulkEntry> $entries the jobs, their payloads and their named arguments
+     * @param string|null $queue
+     */
     private function enqueueBulk(array $entries, mixed $queue): void
     {
         foreach ($entries as [$job, $payload]) {
+            // @phpstan-ignore argument.type (Laravel itself passes null for the default queue)
             $this->raiseJobQueueingEvent($queue, $job, $payload, null);
         }
         if (!$this->deferIfNeeded(fn() => $this->pushBulk($entries, $queue))) {
@@ -451,7 +506,10 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         }
     }
 
-    /** @param list<array{mixed, string, array}> $entries */
+    /**
+     * @param list<BulkEntry> $entries
+     * @param string|null $queue
+     */
     private function pushBulk(array $entries, mixed $queue): void
     {
         [$ids, $hasReconnected] = $this->send(
@@ -478,7 +536,8 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     /**
      * Yields each job in the form that pushMany() takes: [name, payload, ...options].
      *
-     * @param list<array{mixed, string, array}> $entries
+     * @param list<BulkEntry> $entries
+     * @param string|null $queue
      */
     private function bulkItems(array $entries, mixed $queue): \Generator
     {
@@ -490,14 +549,17 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         }
     }
 
+    /** @return \DateTimeInterface|\DateInterval|int|null */
     private function delayOf(mixed $job): mixed
     {
+        // @phpstan-ignore class.notFound, return.type (since Laravel 13)
         return $this->jobSetting($job, Delay::class, 'delay');
     }
 
     /** The value of a job's property or, since Laravel 13, of its attribute. */
     private function jobSetting(mixed $job, string $attribute, string $property): mixed
     {
+        // @phpstan-ignore function.impossibleType (since Laravel 13)
         return is_object($job) && method_exists($this, 'getAttributeValue')
             ? $this->getAttributeValue($job, $attribute, $property)
             : $job->$property ?? null;
@@ -505,7 +567,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
 
     // ---- For workers and commands -----------------------------------------------------------------------------------
 
-    public function pop($queue = null, ...$arguments)
+    public function pop($queue = null, mixed ...$arguments)
     {
         // A transaction that is open already, such as a test's, must not be taken for one that the job left open.
         $this->container->make(TransactionGuard::class)->noteOuterTransactions();
@@ -517,7 +579,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         return $job ? new Job($this->container, $this, $job) : null;
     }
 
-    public function clear($queue = null, ...$arguments): int
+    public function clear($queue = null, mixed ...$arguments): int
     {
         return $this->withoutDeletionListener(fn(Native $native) => $native->clear($this->getQueue($queue)));
     }
@@ -541,6 +603,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             static fn(array $limit) => Arr::except($limit, ['queue', 'group', 'name', 'tag', 'arg']) !== [],
         );
         try {
+            // @phpstan-ignore argument.type (Settings has checked the limits)
             ConfiguredLimits::declare($store, $limits, 'Laravel', self::PREFIX);
         } catch (\ValueError $e) {
             throw new \InvalidArgumentException("Invalid configuration: {$e->getMessage()}", previous: $e);
@@ -554,6 +617,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
      */
     public function workerOptions(): array
     {
+        /** @var array<string, mixed> */
         return Arr::whereNotNull(Arr::only($this->settings, ['keep_done', 'long_wait']));
     }
 
@@ -564,7 +628,10 @@ final class Queue extends Base implements QueueContract, ClearableQueue
      */
     public function poolName(string $name): string
     {
-        return self::PREFIX . Str::slug((string) $this->container['config']['app.name'], language: null) . ":$name";
+        /** @var string|null $application */
+        $application = $this->container->make('config')->get('app.name');
+
+        return self::PREFIX . Str::slug((string) $application, language: null) . ":$name";
     }
 
     /**
@@ -586,10 +653,15 @@ final class Queue extends Base implements QueueContract, ClearableQueue
 
     private static function listenToDeletions(Native $native): void
     {
+        // @phpstan-ignore argument.type (the extension passes a list of JobInfo)
         QueueInternals::setDeletionListener($native, static fn(array $jobs) => app(DeletionListener::class)($jobs));
     }
 
-    /** Hides the properties that lead to passwords. dump() would still show a property that is only left out. */
+    /**
+     * Hides the properties that lead to passwords. dump() would still show a property that is only left out.
+     *
+     * @return array<mixed>
+     */
     public function __debugInfo(): array
     {
         // These are PHP's internal names of a private property and two protected ones.
@@ -600,7 +672,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
 
     // ---- Jobs with steps --------------------------------------------------------------------------------------------
 
-    public function getJobTries($job, ...$arguments)
+    public function getJobTries($job, mixed ...$arguments)
     {
         return parent::getJobTries($job, ...$arguments) ??
             (Job::hasSteps($job instanceof CallQueuedListener ? $job->class : $job) ? self::STEP_TRIES : null);
@@ -609,17 +681,22 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     /**
      * Lets a job with steps choose the payload's UUID, which becomes its id, because the application may already have
      * read that from jobId(). This happens before the hooks, so that they see the final UUID.
+     *
+     * @param array<mixed> $payload
+     * @return array<mixed>
      */
-    protected function withCreatePayloadHooks($queue, array $payload, ...$arguments)
+    protected function withCreatePayloadHooks($queue, array $payload, mixed ...$arguments)
     {
         $job = is_array($payload['data']) ? $payload['data']['command'] ?? null : null;
         if (is_object($job) && Job::hasSteps($job)) {
-            $id = $payload['uuid'] = $job->assignJobId();
+            /** @var string $id */
+            $id = $job->assignJobId(); // @phpstan-ignore method.notFound (the class uses HasSteps)
+            $payload['uuid'] = $id;
             // signal() needs to know whether the job is encrypted, and cannot look that up before the commit.
             $this->signalPreparer()->noteDispatch(
                 $id,
                 $this->jobShouldBeEncrypted($job),
-                $this->container['db.transactions'],
+                $this->container->make('db.transactions'),
             );
         }
 
@@ -627,10 +704,10 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     }
 
     /** Corrects jobId() if the push has returned another id, such as that of the job which this one duplicates. */
-    protected function raiseJobQueuedEvent($queue, $jobId, $job, $payload, $delay, ...$arguments)
+    protected function raiseJobQueuedEvent($queue, $jobId, $job, $payload, $delay, mixed ...$arguments)
     {
         if (is_object($job) && Job::hasSteps($job)) {
-            $job->assignJobId($jobId);
+            $job->assignJobId($jobId); // @phpstan-ignore method.notFound (the class uses HasSteps)
         }
         parent::raiseJobQueuedEvent($queue, $jobId, $job, $payload, $delay, ...$arguments);
     }
@@ -653,12 +730,9 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             $id,
             $value,
         );
-        $send = fn() => $this->send(
-            fn(Native $producer) => $producer->signal($id, $name, $value, key: $key),
-            traced: false,
-        );
+        $send = fn() => $this->send(fn($producer) => $producer->signal($id, $name, $value, key: $key), traced: false);
         if ($this->shouldDispatchAfterCommit(null)) {
-            $this->container['db.transactions']->addCallback($send);
+            $this->container->make('db.transactions')->addCallback($send);
         } elseif (!$this->deferIfNeeded($send)) {
             return $send();
         }
@@ -688,11 +762,12 @@ final class Queue extends Base implements QueueContract, ClearableQueue
 
         $queue = $this->routeChild($job) ?? $parentQueue;
         $payload = $this->createPayload($job, $this->getQueue($queue));
-        $fields = json_decode($payload, true);
+        /** @var Fields $fields */
+        $fields = Payload::decode($payload);
         if ($parentIsEncrypted && !Job::isEncrypted($fields)) {
             $fields['data']['command'] = encrypt($fields['data']['command']);
             $fields[Payload::ARGUMENTS_FIELD] = false;
-            $payload = json_encode($fields, JSON_UNESCAPED_UNICODE);
+            $payload = json_encode($fields, JSON_UNESCAPED_UNICODE | JSON_THROW_ON_ERROR);
         }
         $message = $this->message($payload, $queue, delay: 0, named: $this->lastNamedArguments);
         $message['delay'] = max(0, $this->secondsUntil($this->delayOf($job) ?? 0)) ?: null;
@@ -703,20 +778,25 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             );
     }
 
-    /** Returns the queue that a child job asks for, or null. Throws if the job asks for another connection. */
+    /**
+     * Returns the queue that a child job asks for, or null. Throws if the job asks for another connection.
+     *
+     * @return \UnitEnum|string|null
+     */
     private function routeChild(object $job): mixed
     {
+        // @phpstan-ignore class.notFound (since Laravel 13)
         $connection = $this->jobSetting($job, ConnectionAttribute::class, 'connection');
+        // @phpstan-ignore class.notFound (since Laravel 13)
         $queue = $this->jobSetting($job, QueueAttribute::class, 'queue');
-        // Laravel 13 has queue routes.
+        // @phpstan-ignore function.impossibleType (Laravel 13 has queue routes)
         if (method_exists($this, 'resolveQueueFromQueueRoute')) {
             $connection ??= $this->resolveConnectionFromQueueRoute($job);
             $queue ??= $this->resolveQueueFromQueueRoute($job);
         }
-        $connection ??= $this->connectionName;
-        if ($connection instanceof \UnitEnum) {
-            $connection = $connection->value ?? $connection->name;
-        }
+        /** @var \UnitEnum|string $requested */
+        $requested = $connection ?? $this->connectionName;
+        $connection = self::nameOf($requested);
         if ($connection !== $this->connectionName) {
             throw new \InvalidArgumentException(
                 $job::class .
@@ -725,6 +805,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             );
         }
 
+        /** @var \UnitEnum|string|null */
         return $queue;
     }
 }

@@ -35,38 +35,45 @@ class QueueManager extends Base
     }
 
     /** Since Laravel 12. */
-    public function isPaused($connection, $queue, ...$arguments)
+    public function isPaused($connection, $queue, mixed ...$arguments)
     {
         return parent::isPaused($connection, $queue, ...$arguments) && !$this->isResumedInStore($connection, $queue);
     }
 
-    /** Since Laravel 13. */
-    public function getPausedQueues($connection, $queues, ...$arguments)
+    /**
+     * Since Laravel 13.
+     *
+     * @param \UnitEnum|string $connection
+     * @param list<string> $queues
+     * @return list<string>
+     */
+    public function getPausedQueues($connection, $queues, mixed ...$arguments)
     {
-        return array_values(
-            array_filter(
-                parent::getPausedQueues($connection, $queues, ...$arguments),
-                fn($queue) => !$this->isResumedInStore($connection, $queue),
-            ),
-        );
+        /** @var array<string> $paused */
+        // @phpstan-ignore staticMethod.notFound (since Laravel 13)
+        $paused = parent::getPausedQueues($connection, $queues, ...$arguments);
+
+        return array_values(array_filter($paused, fn($queue) => !$this->isResumedInStore($connection, $queue)));
     }
 
     /**
      * Whether this is a jobqueue connection whose own record says that the queue is not paused. That overrules Laravel,
      * because `jobqueue resume` cannot remove the flag that queue:pause has put in Laravel's cache.
+     *
+     * @param \UnitEnum|string $queue
      */
     private function isResumedInStore(\UnitEnum|string $connection, mixed $queue): bool
     {
-        $driver = Queue::of($this->app, (string) ($connection->value ?? ($connection->name ?? $connection)));
+        $driver = Queue::of($this->app, Queue::nameOf($connection));
 
-        return $driver &&
-            !QueueInternals::isPaused($driver->native(), (string) ($queue->value ?? ($queue->name ?? $queue)));
+        return $driver && !QueueInternals::isPaused($driver->native(), Queue::nameOf($queue));
     }
 
     /** See Queue::signal(). */
     public function signal(string $id, string $name, mixed $value = null, ?string $key = null): bool
     {
         if (is_callable([$this->connection(), 'signal'])) {
+            /** @var bool */
             return $this->connection()->signal($id, $name, $value, $key);
         }
         $problem =

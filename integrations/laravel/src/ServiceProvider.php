@@ -11,6 +11,7 @@ use Illuminate\Console\Events\CommandStarting;
 use Illuminate\Contracts\Console\Kernel;
 use Illuminate\Contracts\Debug\ExceptionHandler;
 use Illuminate\Database\Console\WipeCommand as StockWipeCommand;
+use Illuminate\Foundation\Application;
 use Illuminate\Queue\Console\RetryCommand as StockRetryCommand;
 use Illuminate\Queue\Events\JobExceptionOccurred;
 use Illuminate\Queue\Events\JobFailed;
@@ -21,6 +22,7 @@ use Illuminate\Queue\Events\Looping;
 use Illuminate\Queue\Events\WorkerStarting;
 use Illuminate\Queue\Failed\DatabaseUuidFailedJobProvider;
 use Illuminate\Queue\QueueManager as StockManager;
+use Illuminate\Routing\Router;
 use Illuminate\Support\Facades\Queue as QueueFacade;
 use Illuminate\Support\ServiceProvider as Base;
 use Illuminate\Support\Testing\Fakes\QueueFake as StockFake;
@@ -57,7 +59,7 @@ final class ServiceProvider extends Base
     /** The commands that run workers. `jobqueue` stands for `jobqueue work`, as Telescope compares only one word. */
     private const WORKER_COMMANDS = ['jobqueue', 'jobqueue:start', 'jobqueue:work'];
 
-    public function register(...$arguments): void
+    public function register(mixed ...$arguments): void
     {
         $this->app->singleton(Store::class);
         $this->app->singleton(Fallback::class);
@@ -70,7 +72,8 @@ final class ServiceProvider extends Base
             $this->app->make(Settings::class)->registerConnection();
             // The keys are passed directly. Exporting JOBQUEUE_KEYS for the extension would override .env, so the next
             // config:cache would miss new keys.
-            $keys = $this->app['config']['jobqueue.secret_keys'];
+            /** @var string|null $keys */
+            $keys = $this->app->make('config')->get('jobqueue.secret_keys');
             if ($keys) {
                 Secret::useKeys($keys);
             }
@@ -88,12 +91,12 @@ final class ServiceProvider extends Base
     {
         $this->app->extend(
             'queue',
-            fn($queue) => $queue::class === StockManager::class ? new QueueManager($queue) : $queue,
+            fn(object $queue) => $queue::class === StockManager::class ? new QueueManager($queue) : $queue,
         );
-        $this->callAfterResolving('queue', static function (StockManager $manager, $app): void {
+        $this->callAfterResolving('queue', static function (StockManager $manager, Application $app): void {
             $manager->addConnector('jobqueue', static fn(): Connector => $app->make(Connector::class));
             // Queue::fake() rebinds the manager. Our subclass of its fake adds Queue::signal().
-            $app->rebinding('queue', static function ($app, $queue): void {
+            $app->rebinding('queue', static function ($app, object $queue): void {
                 if ($queue::class === StockFake::class) {
                     QueueFacade::swap(new QueueFake($queue));
                 }
@@ -101,7 +104,7 @@ final class ServiceProvider extends Base
         });
         $this->app->singleton(
             WorkCommand::class,
-            static fn($app) => new WorkCommand($app['queue.worker'], $app['cache.store']),
+            static fn(Application $app) => new WorkCommand($app->make('queue.worker'), $app->make('cache.store')),
         );
     }
 
@@ -110,23 +113,23 @@ final class ServiceProvider extends Base
     {
         $this->app->extend(
             'queue.failer',
-            static fn($stock, $app) => $stock::class === DatabaseUuidFailedJobProvider::class
+            static fn(object $stock, Application $app) => $stock::class === DatabaseUuidFailedJobProvider::class
                 ? new FailedJobTable($app, $stock)
                 : $stock,
         );
         $this->app->extend(
             StockRetryCommand::class,
-            static fn($stock) => $stock::class === StockRetryCommand::class ? new RetryCommand() : $stock,
+            static fn(object $stock) => $stock::class === StockRetryCommand::class ? new RetryCommand() : $stock,
         );
         $this->app->extend(
             DatabaseBatchRepository::class,
-            static fn($stock, $app) => $stock::class === DatabaseBatchRepository::class
+            static fn(object $stock, Application $app) => $stock::class === DatabaseBatchRepository::class
                 ? new Batches($app, $stock)
                 : $stock,
         );
         $this->app->extend(
             StockWipeCommand::class,
-            static fn($stock) => $stock::class === StockWipeCommand::class ? new WipeCommand() : $stock,
+            static fn(object $stock) => $stock::class === StockWipeCommand::class ? new WipeCommand() : $stock,
         );
     }
 
@@ -134,23 +137,23 @@ final class ServiceProvider extends Base
     {
         $this->app->singleton(TransactionGuard::class);
         $this->app->make(TransactionGuard::class)->listen();
-        $this->app['events']->listen(Looping::class, (new DeadJobExpiry($this->app))(...));
+        $this->app->make('events')->listen(Looping::class, (new DeadJobExpiry($this->app))(...));
 
         // A job with steps can also run on another driver, such as sync.
-        $this->app['events']->listen(function (JobExceptionOccurred $event): void {
+        $this->app->make('events')->listen(function (JobExceptionOccurred $event): void {
             if ($event->job instanceof Job) {
                 $event->job->thrown = $event->exception; // release() stores it, but does not get it from Laravel.
             }
             InPlaceSteps::end($event->job, $event->exception);
         });
-        $this->app['events']->listen(static fn(JobProcessed $event) => InPlaceSteps::end($event->job));
+        $this->app->make('events')->listen(static fn(JobProcessed $event) => InPlaceSteps::end($event->job));
 
-        $this->app['events']->listen(function (JobTimedOut $event): void {
+        $this->app->make('events')->listen(function (JobTimedOut $event): void {
             if ($event->job instanceof Job) {
                 $event->job->timedOut();
             }
         });
-        $this->app['events']->listen(WorkerStarting::class, function (WorkerStarting $event): void {
+        $this->app->make('events')->listen(WorkerStarting::class, function (WorkerStarting $event): void {
             $driver = Queue::of($this->app, $event->connectionName);
             if ($driver) {
                 $driver->workerBackoff = $event->workerOptions->backoff;
@@ -158,7 +161,7 @@ final class ServiceProvider extends Base
         });
 
         // A job with steps throws these as the result of an earlier exception, which has been reported.
-        $this->callAfterResolving(ExceptionHandler::class, static function ($handler): void {
+        $this->callAfterResolving(ExceptionHandler::class, static function (object $handler): void {
             if (method_exists($handler, 'ignore')) {
                 $handler->ignore(StepFailed::class);
                 $handler->ignore(JobUndone::class);
@@ -171,7 +174,7 @@ final class ServiceProvider extends Base
         (new ControlForwarder($this->app))->listen();
 
         // A job that fails on "redis-old" is recorded under "redis", which exists with and without this package.
-        $this->app['events']->listen(function (JobFailed $event): void {
+        $this->app->make('events')->listen(function (JobFailed $event): void {
             foreach ($this->app->make(Settings::class)->replaced() as $name) {
                 if ($event->connectionName === $name . Settings::OLD) {
                     $event->connectionName = $name;
@@ -180,14 +183,14 @@ final class ServiceProvider extends Base
         });
         // A developer's web server may lack the extension, and then leaves its jobs in a file for the worker to import.
         if (extension_loaded('jobqueue') && $this->app->environment(QueueManager::DEVELOPMENT)) {
-            $this->app['events']->listen(
-                [WorkerStarting::class, Looping::class, JobPopping::class],
-                [Fallback::class, 'moveJobs'],
-            );
+            $this->app
+                ->make('events')
+                ->listen([WorkerStarting::class, Looping::class, JobPopping::class], [Fallback::class, 'moveJobs']);
         }
         if (function_exists('Sentry\configureScope')) {
-            $this->app->booted(fn() => SentryListener::listen($this->app['events']));
+            $this->app->booted(fn() => SentryListener::listen($this->app->make('events')));
         }
+        // @phpstan-ignore class.notFound (Horizon is optional)
         if ($this->app->providerIsLoaded(HorizonServiceProvider::class)) {
             $this->app->booted(
                 fn() => $this->callAfterResolving(Kernel::class, $this->app->make(Horizon::class)->register(...)),
@@ -197,21 +200,22 @@ final class ServiceProvider extends Base
 
         if ($this->app->runningInConsole()) {
             $this->commands([InstallCommand::class, StartCommand::class, WorkCommand::class, ConsoleCommand::class]);
-            $this->app['events']->listen(CommandStarting::class, ConsoleCommand::replaceHelp(...));
+            $this->app->make('events')->listen(CommandStarting::class, ConsoleCommand::replaceHelp(...));
         }
     }
 
     private function addDashboardRoute(): void
     {
-        $dashboard = $this->app['config']['jobqueue.dashboard'];
+        /** @var array<string, mixed>|null $dashboard */
+        $dashboard = $this->app->make('config')->get('jobqueue.dashboard');
         if (is_string($dashboard['path'] ?? null) && !$this->app->routesAreCached()) {
-            $this->app['router']->group(
+            $this->app->make('router')->group(
                 [
                     'prefix' => $dashboard['path'],
                     'domain' => $dashboard['domain'] ?? null,
                     'middleware' => ['web', ...(array) ($dashboard['middleware'] ?? [])],
                 ],
-                static fn($router) => $router
+                static fn(Router $router) => $router
                     ->match(['GET', 'POST'], '{path?}', DashboardController::class)
                     ->where('path', '.*')
                     ->name('jobqueue'),
@@ -227,18 +231,20 @@ final class ServiceProvider extends Base
     {
         $this->app->booting(function (): void {
             foreach (self::WORKER_COMMANDS as $name) {
-                $this->app['config']->push('telescope.ignore_commands', $name);
+                $this->app->make('config')->push('telescope.ignore_commands', $name);
             }
         });
-        $this->app['events']->listen([CommandStarting::class, CommandFinished::class], static function (
-            object $event,
-        ): void {
-            if (
-                in_array(ConsoleCommand::fullName($event->command, $event->input), self::WORKER_COMMANDS, true) ||
-                ($event->command === 'horizon' && app(Horizon::class)->isReplaced)
-            ) {
-                $event->command = 'queue:work';
-            }
-        });
+        $this->app
+            ->make('events')
+            ->listen([CommandStarting::class, CommandFinished::class], static function (
+                CommandStarting|CommandFinished $event,
+            ): void {
+                if (
+                    in_array(ConsoleCommand::fullName($event->command, $event->input), self::WORKER_COMMANDS, true) ||
+                    ($event->command === 'horizon' && app(Horizon::class)->isReplaced)
+                ) {
+                    $event->command = 'queue:work';
+                }
+            });
     }
 }

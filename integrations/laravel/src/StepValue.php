@@ -43,6 +43,9 @@ final class StepValue
      * An instance is a placeholder for an object that cannot be serialized, such as an HTTP response. It holds the
      * class and the constructor's arguments, from which restore() builds the object again. Stored results thus contain
      * the name of this class, which must not change.
+     *
+     * @param class-string $class
+     * @param list<mixed> $arguments
      */
     private function __construct(private readonly string $class, private readonly array $arguments) {}
 
@@ -71,13 +74,16 @@ final class StepValue
     /** Reverses pack(). Never pass it data from another source, because unserialize() can instantiate any class. */
     public static function unpack(string $step, mixed $stored): mixed
     {
+        /** @var array<string> $markers */
+        $markers = is_array($stored) ? $stored : [];
+
         return match (true) {
-            isset($stored[self::ENCRYPTED]) => self::unpack($step, EncryptedStep::decrypt($stored)),
-            isset($stored[self::SERIALIZED]) => self::map(
-                unserialize(base64_decode($stored[self::SERIALIZED])),
+            isset($markers[self::ENCRYPTED]) => self::unpack($step, EncryptedStep::decrypt($stored)),
+            isset($markers[self::SERIALIZED]) => self::map(
+                unserialize(base64_decode($markers[self::SERIALIZED])),
                 self::restore(...),
             ),
-            isset($stored[self::UNSTORED]) => new UnstoredResult($step, $stored[self::UNSTORED]),
+            isset($markers[self::UNSTORED]) => new UnstoredResult($step, $markers[self::UNSTORED]),
             default => $stored,
         };
     }
@@ -86,7 +92,9 @@ final class StepValue
     private static function isPlain(mixed $value): bool
     {
         return is_array($value)
-            ? collect($value)->every(fn($item, $key) => !str_starts_with("$key", 'laravel:') && self::isPlain($item))
+            ? collect($value)->every(
+                fn($item, int|string $key) => !str_starts_with("$key", 'laravel:') && self::isPlain($item),
+            )
             : !is_object($value);
     }
 

@@ -16,5 +16,11 @@ use Illuminate\Process\FakeProcessResult;
  */
 final class StoredProcessResult extends FakeProcessResult
 {
-    public function __construct(protected $exitCode, protected $output, protected $errorOutput) {}
+    public function __construct(?int $exitCode, string $output, string $errorOutput)
+    {
+        // @phpstan-ignore assign.propertyType (as in ProcessResult, the code may be unknown)
+        $this->exitCode = $exitCode;
+        $this->output = $output;
+        $this->errorOutput = $errorOutput;
+    }
 }

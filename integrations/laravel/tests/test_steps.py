@@ -363,6 +363,15 @@ def test_steps_take_the_retry_settings_of_the_job_and_worker(app):
     assert app.entries() == []
 
 
+def test_step_takes_a_list_as_the_workers_backoff(app):
+    """WorkerOptions allows an array, which a subclass of queue:work may pass."""
+    app.on_boot("Queue::looping(fn () => Queue::connection()->workerBackoff = [0, 600]);")
+    app.php("dispatch(durable('a', fn ($job) => $job->step('s', fn () => throw new Exception())));")
+    app.work()
+
+    assert app.notes() == ["a 1", "a 1"]
+
+
 def test_progress_renews_tries_and_timeout(app):
     app.php(
         """

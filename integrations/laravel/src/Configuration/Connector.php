@@ -18,6 +18,7 @@ use OpenTelemetry\API\Globals;
  * Creates the driver from config/jobqueue.php, or from a connection in config/queue.php with the same keys.
  *
  * @internal
+ * @phpstan-import-type ConnectionConfig from Settings
  */
 final class Connector implements ConnectorInterface
 {
@@ -26,8 +27,8 @@ final class Connector implements ConnectorInterface
 
     public function __construct(private readonly Store $store) {}
 
-    /** @param array<string, mixed> $config */
-    public function connect(#[\SensitiveParameter] array $config, ...$arguments): QueueContract
+    /** @param ConnectionConfig $config */
+    public function connect(#[\SensitiveParameter] array $config, mixed ...$arguments): QueueContract
     {
         Settings::checkConnection($config);
         if (!extension_loaded('jobqueue')) {
@@ -41,7 +42,7 @@ final class Connector implements ConnectorInterface
         $dsn = $this->store->dsn($config);
         $database = $this->store->databaseOf($config);
         $native = new \JobQueue\Queue($dsn, $this->nativeOptions($dsn, $config));
-        if ($this->usesDatabaseServer($dsn, $config)) {
+        if ($database !== null && $this->usesDatabaseServer($dsn, $config)) {
             $this->store->retain($database, $native);
         }
 
@@ -56,7 +57,11 @@ final class Connector implements ConnectorInterface
         );
     }
 
-    /** Opens another connection to the store, which closes with the object and has no deletion listener. */
+    /**
+     * Opens another connection to the store, which closes with the object and has no deletion listener.
+     *
+     * @param ConnectionConfig $config
+     */
     public function openTemporary(#[\SensitiveParameter] array $config): \JobQueue\Queue
     {
         $dsn = $this->store->dsn($config);
@@ -64,6 +69,7 @@ final class Connector implements ConnectorInterface
         return new \JobQueue\Queue($dsn, $this->nativeOptions($dsn, $config, isTemporary: true));
     }
 
+    /** @param ConnectionConfig $config */
     public static function setsKeepDead(#[\SensitiveParameter] array $config): bool
     {
         return isset($config['keep_dead']) ||
@@ -72,6 +78,7 @@ final class Connector implements ConnectorInterface
             preg_match('/[?&]keep_dead=/', $config['dsn'] ?? '');
     }
 
+    /** @param ConnectionConfig $config */
     private function usesDatabaseServer(#[\SensitiveParameter] string $dsn, #[\SensitiveParameter] array $config): bool
     {
         return $this->store->databaseOf($config) !== null && Str::startsWith($dsn, ['postgresql:', 'mysql:']);
@@ -80,12 +87,16 @@ final class Connector implements ConnectorInterface
     /**
      * The defaults imitate Laravel's own drivers, which limit neither crashes nor payload size, keep no database
      * connection between requests, and wait 60 seconds for SQLite's write lock, as PDO does.
+     *
+     * @param ConnectionConfig $config
+     * @return array<string, mixed>
      */
     private function nativeOptions(
         #[\SensitiveParameter] string $dsn,
         #[\SensitiveParameter] array $config,
         bool $isTemporary = false,
     ): array {
+        /** @var array<string, mixed> $options */
         $options = Arr::whereNotNull($config['options'] ?? []);
         // JOBQUEUE_SCHEMA stays set when a test or JOBQUEUE_STORE selects a store that has no schemas.
         if (str_starts_with($dsn, 'sqlite:') || preg_match(Store::REDIS_LOCATION, $dsn)) {

@@ -15,13 +15,31 @@ use JobQueue\Internal\QueueInternals;
  * The connection may be a server, a socket, Sentinel or a cluster, in the notation of PhpRedis or Predis.
  *
  * @internal
+ * @phpstan-type Context array{stream?: array<mixed>, ssl?: array<mixed>, ...}
+ * @phpstan-type RedisSettings array{
+ *     host?: ?string,
+ *     port?: int|string|null,
+ *     database?: int|string|null,
+ *     username?: ?scalar,
+ *     password?: ?scalar,
+ *     prefix?: ?string,
+ *     scheme?: ?string,
+ *     driver?: ?string,
+ *     service?: ?string,
+ *     parameters?: array{scheme?: string, ...},
+ *     ssl?: ?array<mixed>,
+ *     context?: ?Context,
+ *     ...
+ * }
+ * @phpstan-type Entry array{options?: array<mixed>, ...}
+ * @phpstan-type Section array{options?: Entry, clusters?: array<Entry>, ...<Entry>}
  */
 final class RedisDsn
 {
     /** Options of PHP's TLS streams without which the connection is at least as strict. */
     private const IGNORED_TLS = ['verify_peer_name', 'allow_self_signed', 'SNI_enabled', 'disable_compression'];
 
-    /** @param array<string, mixed> $all the section `redis` of config/database.php */
+    /** @param Section $all the section `redis` of config/database.php */
     public static function of(string $name, #[\SensitiveParameter] array $all): string
     {
         $isCluster = !isset($all[$name]);
@@ -33,6 +51,7 @@ final class RedisDsn
         }
         $nodes = self::nodes($entry);
         // The order in which Laravel's connectors merge the settings.
+        /** @var array{parameters?: array<array<mixed>>, ...} $options */
         $options = array_merge(
             $all['options'] ?? [],
             $isCluster ? $all['clusters']['options'] ?? [] : [],
@@ -45,19 +64,32 @@ final class RedisDsn
         return self::url($config, $nodes, $isSentinel, $isCluster);
     }
 
-    /** Returns the settings of each server of a Redis connection. */
+    /**
+     * Returns the settings of each server of a Redis connection.
+     *
+     * @param array<mixed> $entry
+     * @return list<RedisSettings>
+     */
     private static function nodes(#[\SensitiveParameter] mixed $entry): array
     {
         $nodes = [];
         // The entry is one node or a list. With array_map(), a stack trace would show their passwords as its arguments.
+        /** @var array<mixed>|string $node */
         foreach (isset($entry[0]) ? Arr::except($entry, 'options') : [$entry] as $node) {
             $nodes[] = Store::expandUrl($node);
         }
 
+        /** @var list<RedisSettings> */
         return $nodes;
     }
 
-    /** Merges a connection's options with its first node, which supplies the login and database for all nodes. */
+    /**
+     * Merges a connection's options with its first node, which supplies the login and database for all nodes.
+     *
+     * @param RedisSettings $firstNode
+     * @param array{parameters: array<mixed>, ...} $options
+     * @return RedisSettings
+     */
     private static function mergeSettings(
         #[\SensitiveParameter] array $firstNode,
         #[\SensitiveParameter] array $options,
@@ -75,9 +107,14 @@ final class RedisDsn
             [$config['username'], $config['password']] = array_pad(array_values($config['password']), -2, null);
         }
 
+        /** @var RedisSettings */
         return $config;
     }
 
+    /**
+     * @param RedisSettings $config
+     * @param list<RedisSettings> $nodes
+     */
     private static function url(
         #[\SensitiveParameter] array $config,
         #[\SensitiveParameter] array $nodes,
@@ -117,6 +154,10 @@ final class RedisDsn
         };
     }
 
+    /**
+     * @param RedisSettings $config
+     * @return array<string, mixed>
+     */
     private static function tls(#[\SensitiveParameter] array $config, string $host, bool $isCluster): array
     {
         // Each client ignores the other's options. Those of PhpRedis turn TLS on, unless the host has a scheme.
@@ -145,8 +186,13 @@ final class RedisDsn
         return $settings;
     }
 
+    /**
+     * @param Context|null $context
+     * @return array<mixed>|null
+     */
     private static function streamOptions(#[\SensitiveParameter] ?array $context, bool $isCluster): ?array
     {
+        // @phpstan-ignore greaterOrEqual.alwaysFalse, booleanAnd.alwaysFalse (PHPStan sees only Laravel 12)
         if ($context && (int) Application::VERSION >= 13) {
             return $context['stream'] ?? ($context['ssl'] ?? Arr::except($context, 'auth'));
         }

@@ -16,6 +16,18 @@ use JobQueue\Secret;
  * mainly checks types. The extension checks the ranges of the values that it receives.
  *
  * @internal
+ * @phpstan-type ConnectionConfig array{
+ *     driver?: ?string,
+ *     store?: ?string,
+ *     dsn?: ?string,
+ *     queue?: ?string,
+ *     connection?: ?string,
+ *     retry_after?: numeric|null,
+ *     options?: array{schema?: ?string, ...<string, mixed>}|null,
+ *     limits?: array<array<string, mixed>>|null,
+ *     ...<string, mixed>
+ * }
+ * @phpstan-type PoolConfig array{connection: string, queues?: list<string>, ...<string, scalar|list<scalar>>}
  */
 final class Settings
 {
@@ -93,13 +105,33 @@ final class Settings
 
     public function __construct(private readonly Application $app) {}
 
+    /** @return array<string, ConnectionConfig> Laravel's queue connections, by name */
+    public static function connections(Application $app): array
+    {
+        /** @var array<string, ConnectionConfig> */
+        return $app->make('config')->get('queue.connections');
+    }
+
+    /** @return ConnectionConfig empty if there is no such connection */
+    public static function connection(Application $app, string $name): array
+    {
+        /** @var ConnectionConfig */
+        return $app->make('config')->get("queue.connections.$name") ?? [];
+    }
+
+    public static function defaultConnection(Application $app): string
+    {
+        /** @var string */
+        return $app->make('config')->get('queue.default') ?? '';
+    }
+
     /**
      * Adds the file's connection to those of config/queue.php. Each connection in `replaces` is switched to jobqueue,
      * and its original is kept as NAME-old. This may run again on a cached configuration, and never throws.
      */
     public function registerConnection(): void
     {
-        $file = $this->app['config']['jobqueue'];
+        $file = $this->app->make('config')->get('jobqueue');
         if (!is_array($file)) {
             return;
         }
@@ -107,7 +139,7 @@ final class Settings
         if (blank($fromFile['store'] ?? null)) {
             $fromFile['store'] = $this->storeOfMainConnection();
         }
-        $existing = $this->app['config']['queue.connections'];
+        $existing = self::connections($this->app);
         $ownConnection = $fromFile + self::foreignSettings($existing[self::CONNECTION] ?? []);
 
         $connections = [self::CONNECTION => $ownConnection] + $existing;
@@ -116,13 +148,13 @@ final class Settings
             $connections[$name . self::OLD] ??= $connections[$name];
             $connections[$name] = self::settingsToKeep($connections[$name]) + $fromFile;
         }
-        $this->app['config']['queue.connections'] = $connections;
+        $this->app->make('config')->set('queue.connections', $connections);
     }
 
     /** Where the replaced connection kept its jobs in this environment, as a value of `store`. */
     private function storeOfMainConnection(): string
     {
-        $connections = $this->app['config']['queue.connections'];
+        $connections = self::connections($this->app);
         $name = $this->mainConnection();
         $original = $connections[$name . self::OLD] ?? ($connections[$name] ?? []);
         $driver = $original['driver'] ?? null;
@@ -133,6 +165,10 @@ final class Settings
         return empty($original['connection']) ? $driver : "$driver:{$original['connection']}";
     }
 
+    /**
+     * @param array<mixed> $connection
+     * @return array<mixed>
+     */
     private static function settingsToKeep(#[\SensitiveParameter] array $connection): array
     {
         return array_filter(Arr::only($connection, ['queue', 'after_commit'])) + self::foreignSettings($connection);
@@ -141,11 +177,11 @@ final class Settings
     /** @return list<string> the existing connections that `replaces` names */
     public function replaced(): array
     {
-        $others = array_keys(Arr::except($this->app['config']['queue.connections'], self::CONNECTION));
+        $others = array_keys(Arr::except(self::connections($this->app), self::CONNECTION));
 
         return array_values(
             array_filter(
-                (array) $this->app['config']['jobqueue.replaces'],
+                (array) $this->app->make('config')->get('jobqueue.replaces'),
                 fn($name) => in_array($name, $others, true),
             ),
         );
@@ -155,7 +191,7 @@ final class Settings
     public function mainConnection(): string
     {
         $names = [...$this->replaced(), self::CONNECTION];
-        $default = $this->app['config']['queue.default'];
+        $default = self::defaultConnection($this->app);
 
         return in_array($default, $names, true) ? $default : $names[0];
     }
@@ -165,14 +201,15 @@ final class Settings
      */
     public function check(): void
     {
-        $file = $this->app['config']['jobqueue'] ?? [];
+        /** @var array{job_log_channels?: ?array<mixed>, replaces?: ?array<mixed>, environments?: ?array<mixed>, ...} */
+        $file = $this->app->make('config')->get('jobqueue') ?? [];
         self::checkTopLevelKeys($file);
         $this->dashboard(); // Throws if that section is invalid.
         if (!empty($file['secret_keys'])) {
             self::checkSecretKeys();
         }
         foreach ($file['job_log_channels'] ?? [] as $name) {
-            if (!is_string($name) || !$this->app['config']->has("logging.channels.$name")) {
+            if (!is_string($name) || !$this->app->make('config')->has("logging.channels.$name")) {
                 throw self::invalid('jobqueue.job_log_channels', $name, 'a list of channels in config/logging.php');
             }
         }
@@ -188,11 +225,12 @@ final class Settings
         }
     }
 
+    /** @param array<mixed> $file */
     private static function checkTopLevelKeys(#[\SensitiveParameter] array $file): void
     {
         // Other packages' settings are ignored. A key such as `tries` is not one of those: it belongs in a pool.
         $ignored = array_diff_key(self::foreignSettings($file), self::poolKeys());
-        $allowed = Arr::except(self::CONNECTION_KEYS, 'driver') + self::APPLICATION_KEYS;
+        $allowed = array_diff_key(self::CONNECTION_KEYS, ['driver' => true]) + self::APPLICATION_KEYS;
         self::checkKeys('jobqueue', array_diff_key($file, $ignored), $allowed);
     }
 
@@ -234,6 +272,7 @@ final class Settings
         return $keys;
     }
 
+    /** @param ConnectionConfig $config */
     public static function checkConnection(#[\SensitiveParameter] array $config): void
     {
         self::checkKeys('jobqueue', array_diff_key($config, self::foreignSettings($config)), self::CONNECTION_KEYS);
@@ -248,21 +287,24 @@ final class Settings
         }
     }
 
-    /** @return array<string, mixed> */
+    /** @return array{hide_payloads?: mixed, log_channel?: ?string, ...} */
     public function dashboard(): array
     {
-        $dashboard = $this->app['config']['jobqueue.dashboard'] ?? [];
+        $dashboard = $this->app->make('config')->get('jobqueue.dashboard') ?? [];
         self::checkKeys('jobqueue.dashboard', $dashboard, self::DASHBOARD_KEYS);
 
+        /** @var array{hide_payloads?: mixed, log_channel?: ?string, ...} */
         return $dashboard;
     }
 
-    /** @return array<string, array<string, mixed>> the pools after the changes of the first matching environment */
+    /** @return array<string, PoolConfig> the pools after the changes of the first matching environment */
     public function pools(): array
     {
-        $pools = $this->app['config']['jobqueue.pools'] ?? [];
-        $environments = $this->app['config']['jobqueue.environments'] ?? [];
-        $isCurrent = fn($changes, $pattern) => Str::is((string) $pattern, $this->app->environment());
+        /** @var array<string, array<string, mixed>|false> $pools */
+        $pools = $this->app->make('config')->get('jobqueue.pools') ?? [];
+        /** @var array<array<string, array<string, mixed>|false>> $environments */
+        $environments = $this->app->make('config')->get('jobqueue.environments') ?? [];
+        $isCurrent = fn($changes, int|string $pattern) => Str::is((string) $pattern, $this->app->environment());
         foreach (Arr::first($environments, $isCurrent, []) as $name => $changes) {
             // False turns a pool off.
             $defaults = empty($pools[$name]) ? [] : $pools[$name];
@@ -279,6 +321,7 @@ final class Settings
             );
         }
 
+        /** @var array<string, PoolConfig> */
         return array_map(fn($pool) => Arr::whereNotNull($pool) + ['connection' => $this->mainConnection()], $enabled);
     }
 
@@ -289,7 +332,7 @@ final class Settings
     ): \InvalidArgumentException {
         $shown = json_encode($value, JSON_UNESCAPED_SLASHES | JSON_UNESCAPED_UNICODE | JSON_PARTIAL_OUTPUT_ON_ERROR);
         // The value may be a misplaced DSN or connection, so anything that could be a password is removed.
-        $shown = preg_replace('~(://|"password":")(?:[^"\\\\]|\\\\.)*~', '$1…', $shown);
+        $shown = preg_replace('~(://|"password":")(?:[^"\\\\]|\\\\.)*~', '$1…', (string) $shown);
 
         return new \InvalidArgumentException("Invalid configuration: $key must be $allowed, got $shown");
     }
@@ -298,13 +341,18 @@ final class Settings
      * Returns the settings of a connection that belong to other packages, such as `central` of stancl/tenancy, and so
      * are not checked. Likely mistakes do not count as foreign, because ignoring them could send jobs to the wrong
      * database: a key within one letter of ours, `dns` for `dsn`, and the `connection` of Laravel's own drivers.
+     *
+     * @param array<mixed> $config
+     * @return array<mixed>
      */
     private static function foreignSettings(#[\SensitiveParameter] array $config): array
     {
         $ours = collect(self::CONNECTION_KEYS + self::APPLICATION_KEYS)
             ->keys()
             ->push('connection', 'dns');
-        $resemblesOurs = fn($key) => $ours->contains(fn($our) => levenshtein(strtolower((string) $key), $our) <= 1);
+        $resemblesOurs = fn(int|string $key) => $ours->contains(
+            fn($our) => levenshtein(strtolower((string) $key), $our) <= 1,
+        );
 
         return Arr::where($config, fn($value, $key) => !$resemblesOurs($key));
     }
@@ -323,7 +371,7 @@ final class Settings
                 'a boolean' => in_array($value, [true, false, 0, 1, '0', '1'], true),
                 'a boolean or "auto"' => in_array($value, [true, false, 0, 1, '0', '1', 'auto'], true),
                 'an array' => is_array($value),
-                null => throw new \InvalidArgumentException(
+                default => throw new \InvalidArgumentException(
                     "Invalid configuration: $path has the unknown key \"$key\" (allowed: " .
                         implode(', ', array_keys($types)) .
                         ')',

@@ -21,6 +21,20 @@ use JobQueue\Shared\MysqlSettings;
  * config/database.php.
  *
  * @internal
+ * @phpstan-import-type Section from RedisDsn
+ * @phpstan-type DatabaseConfig array{
+ *     driver: string,
+ *     database: string,
+ *     password?: ?scalar,
+ *     prefix?: ?string,
+ *     search_path?: string|list<string>|null,
+ *     schema?: string|list<string>|null,
+ *     options?: ?array<mixed>,
+ *     write?: array{0?: array<mixed>, ...}|null,
+ *     ...
+ * }
+ * @phpstan-type BootConfig array{default: string, connections: array<string, DatabaseConfig>, redis: Section}
+ * @phpstan-import-type ConnectionConfig from Settings
  */
 final class Store
 {
@@ -36,18 +50,26 @@ final class Store
     /**
      * config/database.php before the service providers boot. Tenancy packages change it later, and the store must not
      * follow them.
+     *
+     * @var BootConfig
      */
     private readonly array $bootConfig;
 
     /** @var array<string, \JobQueue\Queue> by database connection; see retain() */
-    private array $retained = [];
+    private array $retained = []; // @phpstan-ignore property.onlyWritten (it only holds references)
 
     public function __construct(private readonly Application $app)
     {
-        $this->bootConfig = $app['config']['database'] + ['default' => '', 'connections' => [], 'redis' => []];
+        /** @var array{default?: string, connections?: array<string, DatabaseConfig>, redis?: Section} $config */
+        $config = $app->make('config')->get('database');
+        $this->bootConfig = $config + ['default' => '', 'connections' => [], 'redis' => []];
     }
 
-    /** The name of the database connection that a queue connection takes its store from, if any. */
+    /**
+     * The name of the database connection that a queue connection takes its store from, if any.
+     *
+     * @param ConnectionConfig $config
+     */
     public function databaseOf(#[\SensitiveParameter] array $config): ?string
     {
         $store = $config['store'] ?? 'database';
@@ -61,6 +83,8 @@ final class Store
     /**
      * The setting `after_commit`, which on Redis defaults to true: a worker would start the job within milliseconds,
      * before its data is committed. A test's DSN "memory:" does not change the result.
+     *
+     * @param ConnectionConfig $config
      */
     public static function dispatchesAfterCommit(#[\SensitiveParameter] array $config): bool
     {
@@ -69,12 +93,15 @@ final class Store
         return (bool) ($config['after_commit'] ?? preg_match(self::REDIS_LOCATION, $location));
     }
 
-    /** @throws \InvalidArgumentException if the settings name no store that can be used */
+    /**
+     * @param ConnectionConfig $config
+     * @throws \InvalidArgumentException if the settings name no store that can be used
+     */
     public function dsn(#[\SensitiveParameter] array $config): string
     {
         if (!empty($config['dsn'])) {
             // A relative path becomes absolute, because the web server and the worker have different directories.
-            return preg_replace_callback(
+            return (string) preg_replace_callback(
                 '~^sqlite:(?![/:])~',
                 fn() => self::sqlite($this->app->basePath() . '/'),
                 $config['dsn'],
@@ -148,18 +175,19 @@ final class Store
      * The queue connections whose store belongs to the database that $db is connected to. The name of $db does not
      * tell, because parallel tests and tenancy packages repoint it to another database, schema or table prefix.
      *
-     * @return array<array<string, mixed>> their settings, by name
+     * @return array<string, ConnectionConfig> their settings, by name
      */
     public function queueConnectionsOf(Connection $db): array
     {
         // A missing extension or an invalid store is reported when the queue is used.
         return array_filter(
-            $this->app['config']['queue.connections'],
+            Settings::connections($this->app),
             fn(#[\SensitiveParameter] $config) => ($config['driver'] ?? null) === 'jobqueue' &&
                 rescue(fn() => $this->storeBelongsTo($db, $config), report: false),
         );
     }
 
+    /** @param ConnectionConfig $queueConfig */
     private function storeBelongsTo(Connection $db, #[\SensitiveParameter] array $queueConfig): bool
     {
         $name = $this->databaseOf($queueConfig);
@@ -168,11 +196,25 @@ final class Store
         // For an SQLite connection, dsn() would return the separate file next to the database.
         $dsn = $name === null ? $this->dsn($queueConfig) : $this->dsnOfConnection($name);
         $client = new \JobQueue\Queue($dsn); // This does not connect. It only serves to compare the two DSNs.
+        $settings = self::settingsOf($db);
+        $databaseDsn = $this->databaseDsn($settings);
 
-        return self::schemaAndPrefix($settingsAtBoot) === self::schemaAndPrefix($db->getConfig()) &&
-            QueueInternals::usesDatabase($client, $this->databaseDsn($db->getConfig()));
+        return self::schemaAndPrefix($settingsAtBoot) === self::schemaAndPrefix($settings) &&
+            $databaseDsn !== null &&
+            QueueInternals::usesDatabase($client, $databaseDsn);
     }
 
+    /** @return DatabaseConfig */
+    public static function settingsOf(Connection $db): array
+    {
+        /** @var DatabaseConfig */
+        return $db->getConfig();
+    }
+
+    /**
+     * @param DatabaseConfig $settings
+     * @return array{string|list<string>, string}
+     */
     private static function schemaAndPrefix(#[\SensitiveParameter] array $settings): array
     {
         return [$settings['search_path'] ?? ($settings['schema'] ?? 'public'), $settings['prefix'] ?? ''];
@@ -205,7 +247,11 @@ final class Store
             );
     }
 
-    /** Converts the settings of a database connection to a DSN, or to null if its driver cannot hold a store. */
+    /**
+     * Converts the settings of a database connection to a DSN, or to null if its driver cannot hold a store.
+     *
+     * @param DatabaseConfig $config
+     */
     public function databaseDsn(#[\SensitiveParameter] array $config): ?string
     {
         $config = self::writeSettings($config);
@@ -222,7 +268,7 @@ final class Store
             'sqlite' => $this->sqliteDatabase($config['database']),
             'pgsql' => QueueInternals::buildDsn(
                 'postgresql',
-                $server + Arr::only($config, ['sslmode', 'sslcert', 'sslkey', 'sslrootcert']),
+                $server + array_intersect_key($config, array_flip(['sslmode', 'sslcert', 'sslkey', 'sslrootcert'])),
             ),
             'mysql', 'mariadb' => QueueInternals::buildDsn(
                 'mysql',
@@ -234,25 +280,38 @@ final class Store
         };
     }
 
-    /** With separate read and write servers, the first write server is used. */
+    /**
+     * With separate read and write servers, the first write server is used.
+     *
+     * @param DatabaseConfig $config
+     * @return DatabaseConfig
+     */
     private static function writeSettings(#[\SensitiveParameter] array $config): array
     {
         $config = self::expandUrl($config);
         $write = $config['write'] ?? [];
 
+        /** @var DatabaseConfig */
         return array_merge($config, $write[0] ?? $write);
     }
 
-    /** Replaces a connection's `url` by the separate settings that it contains. */
+    /**
+     * Replaces a connection's `url` by the separate settings that it contains.
+     *
+     * @param array<mixed>|string $config
+     * @return DatabaseConfig
+     */
     public static function expandUrl(#[\SensitiveParameter] array|string $config): array
     {
         try {
+            /** @var DatabaseConfig */
             return (new ConfigurationUrlParser())->parseConfiguration($config);
         } catch (\InvalidArgumentException $e) {
             throw new \InvalidArgumentException($e->getMessage()); // The original's stack trace has the URL.
         }
     }
 
+    /** @param list<int|string> $names */
     public static function unknownConnection(string $store, array $names): \InvalidArgumentException
     {
         return Settings::invalid('store', $store, 'a connection in config/database.php: ' . implode(', ', $names));
@@ -272,6 +331,7 @@ final class Store
         return QueueInternals::buildDsn('sqlite', ['path' => $path]);
     }
 
+    /** @return BootConfig */
     public function bootConfig(): array
     {
         return $this->bootConfig;
@@ -279,6 +339,6 @@ final class Store
 
     public function databases(): ConnectionResolverInterface
     {
-        return $this->app['db'];
+        return $this->app->make('db');
     }
 }

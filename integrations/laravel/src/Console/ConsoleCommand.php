@@ -13,6 +13,7 @@ use JobQueue\Laravel\Configuration\Store;
 use JobQueue\Laravel\Fallback\Fallback;
 use JobQueue\Laravel\Queue;
 use JobQueue\Shared\CommandLine;
+use Symfony\Component\Console\Application as Console;
 use Symfony\Component\Console\Attribute\AsCommand;
 use Symfony\Component\Console\Input\ArgvInput;
 use Symfony\Component\Console\Input\InputInterface;
@@ -32,7 +33,7 @@ final class ConsoleCommand extends Command
 
     protected $description = 'Inspect and control jobs, queues and workers: status, doctor, jobs, retry and more';
 
-    protected function configure(...$arguments): void
+    protected function configure(mixed ...$arguments): void
     {
         $this->ignoreValidationErrors(); // The library knows the options.
     }
@@ -45,6 +46,7 @@ final class ConsoleCommand extends Command
             $this->input->bind($this->getDefinition());
         }
         $line = self::parse($this->input);
+        /** @var Console $artisan */
         $artisan = $this->getApplication();
         // Some commands are Artisan's own: `jobqueue work` runs jobqueue:work, for example.
         $artisanName = $line->frameworkName();
@@ -68,7 +70,9 @@ final class ConsoleCommand extends Command
     public static function replaceHelp(CommandStarting $event): void
     {
         if ($event->command === 'help' && CommandLine::isSubjectOfHelp($event->input)) {
-            self::parse($event->input)->printHelp(Artisan::all()['help']->getApplication(), $event->output);
+            /** @var Console $artisan */
+            $artisan = Artisan::all()['help']->getApplication();
+            self::parse($event->input)->printHelp($artisan, $event->output);
             $event->output->setVerbosity(OutputInterface::VERBOSITY_QUIET);
         }
     }
@@ -86,7 +90,7 @@ final class ConsoleCommand extends Command
 
     private function runOnStore(CommandLine $line): int
     {
-        $default = config('queue.default');
+        $default = Settings::defaultConnection($this->laravel);
         $connection = $line->storeName() ?? (Queue::of($this->laravel, $default) ? $default : Settings::CONNECTION);
         $driver = Queue::of($this->laravel, $connection);
         if (!$driver) {
@@ -100,8 +104,11 @@ final class ConsoleCommand extends Command
 
         // `copy` takes two DSNs. Here, a short name as in the setting `store`, such as redis:cache, is expanded to one.
         if ($line->command() === 'copy') {
-            foreach (preg_grep('~^(sqlite|(database|redis)(:[^/]+)?)$~', $line->words) as $i => $store) {
-                $line->words[$i] = $this->dsnOf($store, config("queue.connections.$connection.options.schema"));
+            $schema = Settings::connection($this->laravel, $connection)['options']['schema'] ?? null;
+            foreach ($line->words as $i => $word) {
+                if (preg_match('~^(sqlite|(database|redis)(:[^/]+)?)$~', $word)) {
+                    $line->words[$i] = $this->dsnOf($word, $schema);
+                }
             }
         }
 

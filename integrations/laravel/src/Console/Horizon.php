@@ -54,17 +54,17 @@ final class Horizon
     {
         $supervisors = $this->supervisors();
         $replaced = $supervisors->filter(fn(array $options) => $this->usesJobQueue($options['connection'] ?? 'redis'));
-        if ($replaced->isEmpty() && !$this->usesJobQueue($this->app['config']['queue.default'])) {
+        if ($replaced->isEmpty() && !$this->usesJobQueue(Settings::defaultConnection($this->app))) {
             return;
         }
-        $this->app['events']->listen(CommandFinished::class, $this->restartAfterTerminate(...));
+        $this->app->make('events')->listen(CommandFinished::class, $this->restartAfterTerminate(...));
         $this->isReplaced = $replaced->count() === $supervisors->count();
         if ($this->isReplaced) {
             $this->replaceCommands($artisan);
 
             return;
         }
-        $this->app['events']->listen(CommandStarting::class, self::warn(...));
+        $this->app->make('events')->listen(CommandStarting::class, self::warn(...));
         if ($replaced->isNotEmpty()) {
             $names = $replaced->keys()->join(', ');
             self::replaceWithError(
@@ -77,7 +77,9 @@ final class Horizon
         // Horizon removes queue:listen from `artisan dev`, so nothing there would run jobqueue's jobs.
         if (class_exists(DevCommands::class)) {
             DevCommands::artisan(
-                $this->app['config']['jobqueue.pools'] ? 'jobqueue:start --reload' : 'jobqueue:work --reload',
+                $this->app->make('config')->get('jobqueue.pools')
+                    ? 'jobqueue:start --reload'
+                    : 'jobqueue:work --reload',
                 'jobqueue',
             );
         }
@@ -85,7 +87,10 @@ final class Horizon
 
     private function replaceCommands(Kernel $artisan): void
     {
-        foreach (Arr::except(self::ALTERNATIVES, ['horizon', 'horizon:status']) as $name => $alternative) {
+        foreach (
+            array_diff_key(self::ALTERNATIVES, array_flip(['horizon', 'horizon:status']))
+            as $name => $alternative
+        ) {
             self::replaceWithError($artisan, $name, "jobqueue has replaced Horizon. Use \"php artisan $alternative\".");
         }
         // Artisan binds $this in these closures to the command.
@@ -103,6 +108,7 @@ final class Horizon
     private static function replaceWithError(Kernel $artisan, string $name, string $message): void
     {
         $fail = function () use ($message): int {
+            // @phpstan-ignore variable.undefined, method.nonObject (Artisan binds $this to the command)
             $this->error($message);
 
             return Command::INVALID;
@@ -112,6 +118,7 @@ final class Horizon
 
     private function start(Command $command): int
     {
+        /** @var string $environment */
         $environment = $command->option('environment') ?? $this->app->environment();
         if ($environment !== $this->app->environment()) {
             $command->error("jobqueue selects its pools by APP_ENV. Remove --environment=$environment.");
@@ -120,9 +127,12 @@ final class Horizon
         }
         $served = collect($this->app->make(Settings::class)->pools())->flatMap(
             fn($pool) => (array) ($pool['queues'] ??
-                config("queue.connections.{$pool['connection']}.queue", 'default')),
+                (Settings::connection($this->app, $pool['connection'])['queue'] ?? 'default')),
         );
-        $queues = $this->supervisors()->pluck('queue')->flatten()->filter()->flatMap(fn($list) => explode(',', $list));
+        $queues = $this->supervisors()
+            ->flatMap(fn($options) => (array) ($options['queue'] ?? []))
+            ->filter()
+            ->flatMap(fn($list) => explode(',', $list));
         foreach ($queues->unique()->diff($served) as $queue) {
             $command->warn("No pool in config/jobqueue.php serves Horizon's queue [$queue].");
         }
@@ -184,22 +194,26 @@ final class Horizon
         }
     }
 
-    /** @return Collection<string, array<string, mixed>> the options of this environment's supervisors, by name */
+    /**
+     * @return Collection<string, array{connection?: string, queue?: string|list<string>}> this environment's, by name
+     */
     private function supervisors(): Collection
     {
-        $config = $this->app['config']['horizon'];
+        /** @var array{env?: string, environments?: array<array<mixed>>, defaults?: array<mixed>} $config */
+        $config = $this->app->make('config')->get('horizon');
         $environment = $config['env'] ?? $this->app->environment();
         $changes = Arr::first(
             $config['environments'] ?? [],
-            fn($_, $pattern) => Str::is((string) $pattern, $environment),
+            fn($_, int|string $pattern) => Str::is((string) $pattern, $environment),
             [],
         );
 
+        /** @var Collection<string, array{connection?: string, queue?: string|list<string>}> */
         return collect(array_replace_recursive($config['defaults'] ?? [], $changes));
     }
 
     private function usesJobQueue(?string $connection): bool
     {
-        return $this->app['config']["queue.connections.$connection.driver"] === 'jobqueue';
+        return $this->app->make('config')->get("queue.connections.$connection.driver") === 'jobqueue';
     }
 }

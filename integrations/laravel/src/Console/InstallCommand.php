@@ -44,12 +44,14 @@ final class InstallCommand extends Command
         }
 
         $chosen = array_filter(['store' => $this->option('store'), 'replaces' => $this->connectionsToReplace()]);
-        $config = $isNew ? $chosen + (require __DIR__ . '/../../config/jobqueue.php') : require $path;
+        /** @var array<string, mixed> $file */
+        $file = require $isNew ? __DIR__ . '/../../config/jobqueue.php' : $path;
+        $config = $isNew ? $chosen + $file : $file;
         try {
-            $this->laravel['config']['jobqueue'] = $config;
+            $this->laravel->make('config')->set('jobqueue', $config);
             $settings->registerConnection();
             $settings->check();
-            $sqliteFile = Store::fileOf($store->dsn(config('queue.connections.' . Settings::CONNECTION)));
+            $sqliteFile = Store::fileOf($store->dsn(Settings::connection($this->laravel, Settings::CONNECTION)));
             if ($sqliteFile !== null) {
                 $this->addToGitignore($sqliteFile);
             }
@@ -80,8 +82,8 @@ final class InstallCommand extends Command
      */
     private function connectionsToReplace(): array
     {
-        $name = config('queue.default');
-        $driver = config('queue.connections')[$name]['driver'] ?? null;
+        $name = Settings::defaultConnection($this->laravel);
+        $driver = Settings::connections($this->laravel)[$name]['driver'] ?? null;
 
         return in_array($driver, Settings::DRIVERS_WITH_STORE, true) ? [$name] : [];
     }
@@ -93,7 +95,7 @@ final class InstallCommand extends Command
         $replaces = isset($values['replaces']) ? var_export($values['replaces'][0], true) : '';
         file_put_contents(
             $path,
-            strtr(file_get_contents(__DIR__ . '/../../config/jobqueue.php'), [
+            strtr((string) file_get_contents(__DIR__ . '/../../config/jobqueue.php'), [
                 "env('JOBQUEUE_STORE')" => "env('JOBQUEUE_STORE'$defaultStore)",
                 "'replaces' => []" => "'replaces' => [$replaces]",
             ]),
@@ -110,7 +112,7 @@ final class InstallCommand extends Command
                     "after deploying, run \"php artisan queue:work $name-old\" until none are left.",
             );
         }
-        $default = (string) config('queue.default');
+        $default = Settings::defaultConnection($this->laravel);
         if (!Queue::of($this->laravel, $default)) {
             $this->components->warn(
                 "The default connection [$default] was not replaced. " .
@@ -127,11 +129,11 @@ final class InstallCommand extends Command
 
     private function checkFailedJobTable(): void
     {
-        $failer = $this->laravel['queue.failer'];
+        $failer = $this->laravel->make('queue.failer');
         if ($failer instanceof FailedJobTable && !rescue($failer->hasTable(...), report: false)) {
             $this->components->warn(
                 'The table [' .
-                    config('queue.failed.table') .
+                    config()->string('queue.failed.table') .
                     '] was not found, so Laravel cannot record failed jobs. ' .
                     'Create it with "php artisan make:queue-failed-table" and "php artisan migrate".',
             );
@@ -142,7 +144,7 @@ final class InstallCommand extends Command
     private function addToGitignore(string $file): void
     {
         $ignore = dirname($file) . '/.gitignore';
-        $patterns = is_file($ignore) ? file($ignore, FILE_IGNORE_NEW_LINES) : [];
+        $patterns = is_file($ignore) ? (file($ignore, FILE_IGNORE_NEW_LINES) ?: []) : [];
         $isIgnored = array_filter(
             $patterns,
             fn($pattern) => fnmatch($pattern, basename($file)) && fnmatch($pattern, basename($file) . '-wal'),

@@ -18,18 +18,20 @@ use Symfony\Component\Console\Attribute\AsCommand;
  * pushing it, which loses a job that a worker has failed again by then.
  *
  * @internal
+ * @phpstan-import-type FailedRow from FailedJobTable
  */
 #[AsCommand(name: 'queue:retry')]
 final class RetryCommand extends Base
 {
-    public function handle(...$arguments)
+    public function handle(mixed ...$arguments): int
     {
         $ids = $this->getJobIds();
         $this->components->info($ids ? 'Pushing failed queue jobs back onto the queue.' : 'No retryable jobs found.');
         $skipped = 0;
         foreach ($ids as $id) {
             try {
-                $row = $this->laravel['queue.failer']->find($id);
+                /** @var FailedRow|null $row */
+                $row = $this->laravel->make('queue.failer')->find($id);
                 if ($row && $this->retry($row)) {
                     $this->components->task((string) $id);
                 } else {
@@ -53,24 +55,30 @@ final class RetryCommand extends Base
         return $skipped > 0 ? self::FAILURE : self::SUCCESS;
     }
 
-    /** Returns listed jobs oldest first. Laravel's order would reverse jobs that have to run in sequence. */
-    protected function getJobIds(...$arguments)
+    /**
+     * Returns listed jobs oldest first. Laravel's order would reverse jobs that have to run in sequence.
+     *
+     * @return array<string>
+     */
+    protected function getJobIds(mixed ...$arguments)
     {
         $isListing = (array) $this->argument('id') === ['all'] || $this->option('queue');
 
+        /** @var array<string> */
         return $isListing ? array_reverse(parent::getJobIds(...$arguments)) : parent::getJobIds(...$arguments);
     }
 
     /**
      * Retries one job. Returns false if another client has retried or deleted it meanwhile.
      *
+     * @param FailedRow $row
      * @throws ActionIncomplete|\ValueError the retry is refused
      */
     private function retry(object $row): bool
     {
-        $this->laravel['events']->dispatch(new JobRetryRequested($row));
+        $this->laravel->make('events')->dispatch(new JobRetryRequested($row));
         $driver = Queue::of($this->laravel, $row->connection);
-        $failer = $this->laravel['queue.failer'];
+        $failer = $this->laravel->make('queue.failer');
         if (!$driver) {
             $this->retryJob($row);
             $failer->forget($row->id);

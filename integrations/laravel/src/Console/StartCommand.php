@@ -19,6 +19,8 @@ use Symfony\Component\Console\Attribute\AsCommand;
  * Runs jobqueue:work once for each pool in config/jobqueue.php. The extension supervises them.
  *
  * @internal
+ * @phpstan-type ResolvedPool array{connection: string, queues: list<string>, ...<string, scalar|list<scalar>>}
+ * @phpstan-import-type PoolConfig from Settings
  */
 #[AsCommand(name: 'jobqueue:start')]
 final class StartCommand extends Command
@@ -53,6 +55,10 @@ final class StartCommand extends Command
         }
     }
 
+    /**
+     * @param PoolConfig $pool
+     * @return ResolvedPool
+     */
     private function resolvePool(array $pool, string $name): array
     {
         $connection = $pool['connection'];
@@ -65,17 +71,25 @@ final class StartCommand extends Command
             );
         $driver->declareLimits();
 
+        /** @var ResolvedPool */
         return Arr::whereNotNull(['drain' => $this->option('drain')]) + $pool + ['queues' => [$driver->getQueue()]];
     }
 
-    /** Returns the settings that Pools::run() validates before it starts any pool. */
+    /**
+     * Returns the settings that Pools::run() validates before it starts any pool.
+     *
+     * @param ResolvedPool $pool
+     * @return array<string, mixed>
+     */
     private function workerOptions(array $pool): array
     {
-        return Arr::except($pool, 'connection') + Queue::of($this->laravel, $pool['connection'])->workerOptions();
+        return array_diff_key($pool, ['connection' => true]) + $this->driverOf($pool['connection'])->workerOptions();
     }
 
+    /** @param Collection<string, ResolvedPool> $pools */
     private function work(string $name, Collection $pools): int
     {
+        /** @var ResolvedPool $pool */
         $pool = $pools[$name];
         $queues = implode(',', $pool['queues']);
         if (!$this->option('json')) {
@@ -87,23 +101,27 @@ final class StartCommand extends Command
             $this->components->info("Starting the pool [$name] for the queues [$queues].");
         }
         $arguments = ['connection' => $pool['connection'], '--name' => $name, '--queue' => $queues];
-        foreach (Arr::except($pool, ['connection', 'queues']) as $key => $value) {
+        foreach (array_diff_key($pool, array_flip(['connection', 'queues'])) as $key => $value) {
             $arguments['--' . strtr($key, '_', '-')] = is_array($value) ? implode(',', $value) : $value;
         }
 
         return $this->call(WorkCommand::class, $arguments + array_filter(['--json' => $this->option('json')]));
     }
 
-    /** The previous worker's queues were in its command line, so it is easy to omit one from the pools. */
+    /**
+     * The previous worker's queues were in its command line, so it is easy to omit one from the pools.
+     *
+     * @param Collection<string, ResolvedPool> $pools
+     */
     private function warnOfQueuesWithoutPool(Collection $pools): void
     {
         $unserved = collect();
-        foreach ($pools->pluck('connection')->unique() as $connection) {
-            $driver = Queue::of($this->laravel, $connection);
+        foreach ($pools->map(fn($pool) => $pool['connection'])->unique() as $connection) {
+            $driver = $this->driverOf($connection);
             $store = $driver->native();
             $served = $pools
                 ->flatMap(fn(array $pool) => array_map($driver->getQueue(...), $pool['queues']))
-                ->concat(collect($store->workers())->pluck('queues')->flatten());
+                ->concat(collect($store->workers())->flatMap(fn($worker) => $worker['queues']));
             foreach (collect($store->queues())->diff($served) as $queue) {
                 if ($store->stats($queue, minutes: 0)->backlog > 0) {
                     $unserved->push($queue);
@@ -118,10 +136,17 @@ final class StartCommand extends Command
         }
     }
 
+    /** Call this only for the connection of a pool that resolvePool() has accepted. */
+    private function driverOf(string $connection): Queue
+    {
+        /** @var Queue */
+        return Queue::of($this->laravel, $connection);
+    }
+
     /** These settings come from .env, so they may differ from those that jobqueue:install has seen. */
     private function warnOfSettings(): void
     {
-        $default = (string) config('queue.default');
+        $default = Settings::defaultConnection($this->laravel);
         if (!Queue::of($this->laravel, $default)) {
             $this->components->warn(
                 "The default connection [$default] does not use jobqueue, so no pool runs its jobs. " .

@@ -22,7 +22,8 @@ final class StatusLineOutput extends OutputStyle
     private string $line = '';
     private ?string $dot = null;
 
-    public function write(string|iterable $messages, bool $newline = false, int $options = 0, ...$arguments): void
+    /** @param string|iterable<string> $messages */
+    public function write(string|iterable $messages, bool $newline = false, int $options = 0, mixed ...$arguments): void
     {
         foreach (is_string($messages) ? [$messages] : $messages as $message) {
             $this->line .= $this->format($message);
@@ -34,7 +35,8 @@ final class StatusLineOutput extends OutputStyle
         }
     }
 
-    public function writeln(string|iterable $messages, int $type = self::OUTPUT_NORMAL, ...$arguments): void
+    /** @param string|iterable<string> $messages */
+    public function writeln(string|iterable $messages, int $type = self::OUTPUT_NORMAL, mixed ...$arguments): void
     {
         $this->write($messages, true);
     }
@@ -44,7 +46,7 @@ final class StatusLineOutput extends OutputStyle
         $dots = substr_count($message, self::DOT);
 
         return $message === ' ' . str_repeat(self::DOT, $dots)
-            ? ' ' . str_repeat($this->dot ??= $this->getFormatter()->format(self::DOT), $dots)
-            : $this->getFormatter()->format($message);
+            ? ' ' . str_repeat($this->dot ??= (string) $this->getFormatter()->format(self::DOT), $dots)
+            : (string) $this->getFormatter()->format($message);
     }
 }

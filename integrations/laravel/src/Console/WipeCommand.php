@@ -21,9 +21,9 @@ use Symfony\Component\Console\Attribute\AsCommand;
 #[AsCommand(name: 'db:wipe')]
 final class WipeCommand extends Base
 {
-    protected function dropAllTables($database, ...$arguments)
+    protected function dropAllTables($database, mixed ...$arguments)
     {
-        $db = $this->laravel['db']->connection($database);
+        $db = $this->laravel->make('db')->connection($database);
         $this->laravel->make(SchemaCommands::class)->emptyStores($db); // First, because it may refuse the store.
         $isWal = $db instanceof SQLiteConnection && $db->scalar('PRAGMA journal_mode') === 'wal';
         if ($isWal) {
@@ -36,6 +36,7 @@ final class WipeCommand extends Base
     private static function dropSqliteTables(SQLiteConnection $db): void
     {
         $sql = "SELECT name, type FROM sqlite_master WHERE type IN ('table', 'view') AND name NOT GLOB 'sqlite_*'";
+        /** @var array<string> $types */
         $types = array_column($db->select($sql), 'type', 'name');
         $db->getSchemaBuilder()->withoutForeignKeyConstraints(
             fn() => $db->transaction(function () use ($db, $types): void {

@@ -27,6 +27,7 @@ use Symfony\Component\Console\Output\BufferedOutput;
  * `queue:work` on a pool of forked processes (see PoolWorker). Options, output and failed-job logging are inherited.
  *
  * @internal
+ * @phpstan-import-type PoolConfig from Settings
  */
 #[AsCommand(name: 'jobqueue:work')]
 final class WorkCommand extends Base
@@ -48,7 +49,7 @@ final class WorkCommand extends Base
      * Runs a worker and returns its exit status. If a deployment has deleted the application's directory meanwhile, the
      * process exits here, because Laravel would load more files while it terminates.
      *
-     * @param bool $reload whether to call $run in a subprocess, which is restarted when a file changes
+     * @param \Closure(): int $run in a subprocess, which is restarted when a file changes
      * @internal
      */
     public static function supervise(\Closure $run, bool $reload): int
@@ -60,13 +61,14 @@ final class WorkCommand extends Base
             base_path('composer.lock'),
             app()->environmentFilePath(),
         ];
+        /** @var list<string> $ignoredPaths */
         $ignoredPaths = array_values(array_filter([realpath(storage_path()), config('view.compiled')]));
         $status = $reload ? WorkerInternals::watch($watchedPaths, $ignoredPaths, $run) : $run();
 
         return file_exists(base_path()) ? $status : exit($status);
     }
 
-    protected function runWorker($connection, $queue, ...$arguments)
+    protected function runWorker($connection, $queue, mixed ...$arguments)
     {
         $this->statusLines = null; // Artisan::call() runs this object again, with another output.
         if (Fallback::isActive($this->laravel)) {
@@ -76,7 +78,7 @@ final class WorkCommand extends Base
         try {
             $this->convertDurations();
             $this->laravel->make(Settings::class)->check();
-            $driver = $this->laravel['queue']->connection($connection);
+            $driver = $this->laravel->make('queue')->connection($connection);
             if (!($driver instanceof Queue)) {
                 return $this->reportInvalidSetup(
                     "The [$connection] connection does not use the jobqueue driver. Use queue:work for it.",
@@ -94,18 +96,24 @@ final class WorkCommand extends Base
         return $this->runInPool($driver, $queue);
     }
 
-    private function runWithoutExtension($connection, $queue, array $arguments)
+    /** @param array<mixed> $arguments */
+    private function runWithoutExtension(string $connection, string $queue, array $arguments): ?int
     {
         $this->convertDurations();
-        $pool = ['connection' => $connection, 'queues' => $queue] + $this->options();
+        /** @var PoolConfig $pool */
+        $pool = ['connection' => $connection, 'queues' => [$queue]] + $this->options();
 
         return $this->option('reload')
             ? Listeners::run($this, [$this->option('name') => $pool])
             : parent::runWorker($connection, $queue, ...$arguments);
     }
 
-    /** Runs Laravel's own loop. It would silently ignore the options that need a pool, so they are rejected. */
-    private function runInThisProcess($connection, $queue, array $arguments)
+    /**
+     * Runs Laravel's own loop. It would silently ignore the options that need a pool, so they are rejected.
+     *
+     * @param array<mixed> $arguments
+     */
+    private function runInThisProcess(string $connection, string $queue, array $arguments): ?int
     {
         $refused = collect(PoolOption::all())->filter(fn($option) => $option->needsPool);
         if ($refused->contains(fn($option) => (bool) $this->option($option->name))) {
@@ -122,9 +130,15 @@ final class WorkCommand extends Base
     private function runInPool(Queue $driver, string $queue): int
     {
         try {
-            $worker = new PoolWorker($this->laravel, $this->worker, $driver, $queue, $this->gatherWorkerOptions());
+            $worker = new PoolWorker(
+                $this->laravel->make('app'),
+                $this->worker,
+                $driver,
+                $queue,
+                $this->gatherWorkerOptions(),
+            );
 
-            $worker->setName($this->option('name'))->setCache($this->cache);
+            $worker->setName((string) $this->option('name'))->setCache($this->cache);
 
             return self::supervise(
                 fn() => $worker->runPool($this->poolOptions($driver), $this->writeScaling(...)),
@@ -185,9 +199,10 @@ final class WorkCommand extends Base
     }
 
     /** Raises --memory by what the booted application uses, so that it limits only the growth after that. */
-    protected function gatherWorkerOptions(...$arguments)
+    protected function gatherWorkerOptions(mixed ...$arguments)
     {
         $options = parent::gatherWorkerOptions(...$arguments);
+        // @phpstan-ignore assign.propertyType (Laravel also assigns the option as a string)
         $options->memory = $this->option('recycle-memory') ?? $options->memory;
         $totalMegabytes = (int) $options->memory + (memory_get_usage(true) >> 20);
         $phpLimitMegabytes = ini_parse_quantity(ini_get('memory_limit')) >> 20;
@@ -203,20 +218,20 @@ final class WorkCommand extends Base
      * Checks for maintenance mode only with --once, the one case in which Laravel uses this answer. The check may
      * connect to the cache, and an application with an open connection cannot be forked (see --preload).
      */
-    protected function downForMaintenance(...$arguments)
+    protected function downForMaintenance(mixed ...$arguments)
     {
         return $this->option('once') && parent::downForMaintenance(...$arguments);
     }
 
     /** Skips a cancelled job that only releases its lock, which would be printed as DONE. */
-    protected function writeOutput(JobContract $job, $status, ...$arguments)
+    protected function writeOutput(JobContract $job, $status, mixed ...$arguments)
     {
         if (!($job instanceof DeadJob && $job->isCancelled())) {
             parent::writeOutput($job, $status, ...$arguments);
         }
     }
 
-    protected function writeOutputForCli(JobContract $job, $status, ...$arguments)
+    protected function writeOutputForCli(JobContract $job, $status, mixed ...$arguments)
     {
         $this->statusLines ??= new StatusLineOutput($this->input, $this->output);
         $destination = $this->statusLines;
@@ -241,15 +256,17 @@ final class WorkCommand extends Base
 
     private function writeScaling(Event $event): void
     {
+        /** @var array{message: string, ...} $data */
+        $data = $event->data;
         $this->output->writeln(
             $this->hasOption('json') && $this->option('json')
-                ? json_encode([
+                ? (string) json_encode([
                     'level' => 'info',
                     'status' => 'scaled',
-                    ...$event->data,
+                    ...$data,
                     'timestamp' => $this->now()->format('Y-m-d\TH:i:s.uP'),
                 ])
-                : "  <fg=gray>{$this->now()->format('Y-m-d H:i:s')}</> {$event->data['message']}",
+                : "  <fg=gray>{$this->now()->format('Y-m-d H:i:s')}</> {$data['message']}",
         );
     }
 }

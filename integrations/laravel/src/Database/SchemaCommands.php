@@ -11,6 +11,8 @@ use Illuminate\Database\Events;
 use Illuminate\Database\MySqlConnection;
 use Illuminate\Database\PostgresConnection;
 use Illuminate\Database\SQLiteConnection;
+use Illuminate\Support\Collection;
+use JobQueue\Laravel\Configuration\Settings;
 use JobQueue\Laravel\Configuration\Store;
 use JobQueue\Laravel\Fallback\Fallback;
 use JobQueue\Laravel\Queue;
@@ -35,7 +37,7 @@ final class SchemaCommands
 
     public function listen(): void
     {
-        $events = $this->app['events'];
+        $events = $this->app->make('events');
         $events->listen([Events\MigrationsStarted::class, Events\MigrationsEnded::class], $this->emptyAfterReset(...));
         $events->listen([Events\MigrationsStarted::class, Events\NoPendingMigrations::class], $this->migrate(...));
         $events->listen(Events\SchemaDumped::class, $this->makeDumpPortable(...));
@@ -44,7 +46,7 @@ final class SchemaCommands
     /** Empties the stores of a database, so that old jobs do not act on new rows with the same ids. */
     public function emptyStores(Connection $db): void
     {
-        $this->app->make(Fallback::class)->emptyFor($db->getName());
+        $this->app->make(Fallback::class)->emptyFor((string) $db->getName());
         foreach ($this->store->queueConnectionsOf($db) as $config) {
             $dsn = $this->store->dsn($config);
             if ($db instanceof PostgresConnection) {
@@ -66,6 +68,7 @@ final class SchemaCommands
         $query = explode('?', $dsn, 2)[1] ?? '';
         parse_str($query, $parameters);
 
+        /** @var string */
         return $parameters['schema'] ?? 'jobqueue';
     }
 
@@ -74,6 +77,7 @@ final class SchemaCommands
     {
         $verb = $db instanceof PostgresConnection ? 'TRUNCATE' : 'DELETE FROM';
         $quotedSchema = $db->getQueryGrammar()->wrap($schema);
+        /** @var Collection<int, string> $statements */
         $statements = collect();
         foreach ($db->getSchemaBuilder()->getTables() as $table) {
             $isInSchema = ($table['schema'] ?? $schema) === $schema;
@@ -94,7 +98,7 @@ final class SchemaCommands
             return;
         }
 
-        $db = $this->app['db']->connection();
+        $db = $this->app->make('db')->connection();
         $wasRolledBack = $event instanceof Events\MigrationsEnded && $event->method === 'down';
         // A developer may have deleted the SQLite file, but not the store next to it.
         $mayBeNewFile = $event instanceof Events\MigrationsStarted && $db instanceof SQLiteConnection;
@@ -102,7 +106,7 @@ final class SchemaCommands
             return;
         }
 
-        $hasNoMigrations = rescue(fn() => !$this->app['migration.repository']->getRan(), report: false);
+        $hasNoMigrations = rescue(fn() => !$this->app->make('migration.repository')->getRan(), report: false);
         if ($hasNoMigrations) {
             $this->emptyStores($db);
         }
@@ -118,10 +122,10 @@ final class SchemaCommands
         if ($event->method !== 'up' || !empty($event->options['pretend'])) {
             return;
         }
-        $names = array_keys($this->store->queueConnectionsOf($this->app['db']->connection()));
+        $names = array_keys($this->store->queueConnectionsOf($this->app->make('db')->connection()));
         // A test migrates before it can call Queue::fake(), and may have no queue server.
         if (!$this->app->runningUnitTests() && !Fallback::isActive($this->app)) {
-            $names[] = $this->app['config']['queue.default'];
+            $names[] = Settings::defaultConnection($this->app);
         }
         foreach (array_unique($names) as $name) {
             $this->migrateStore((string) $name);
@@ -135,7 +139,7 @@ final class SchemaCommands
             Queue::of($this->app, $name)?->native()->migrate();
         } catch (QueueException $e) {
             // Only a dispatch through the application's connection needs MySQL's stored routines (rule B12).
-            $db = $this->app['db']->connection($this->store->databaseOf(config("queue.connections.$name")));
+            $db = $this->app->make('db')->connection($this->store->databaseOf(Settings::connection($this->app, $name)));
             if ($e->errorCode !== 'unsupported' || isset($this->store->queueConnectionsOf($db)[$name])) {
                 throw $e;
             }
@@ -149,7 +153,7 @@ final class SchemaCommands
     private function makeDumpPortable(Events\SchemaDumped $event): void
     {
         if ($event->connection instanceof MySqlConnection) {
-            $dump = file_get_contents($event->path);
+            $dump = $this->app->make('files')->get($event->path);
             file_put_contents($event->path, preg_replace(self::ROUTINE, '', $dump) ?? $dump);
         }
     }

@@ -14,6 +14,7 @@ use Illuminate\Database\Events\TransactionRolledBack;
 use Illuminate\Database\SQLiteConnection;
 use Illuminate\Foundation\Testing\DatabaseTransactionsManager as TestTransactions;
 use Illuminate\Queue\Events\JobProcessing;
+use Illuminate\Support\Collection;
 use JobQueue\Internal\QueueInternals;
 use JobQueue\Laravel\Configuration\Store;
 use JobQueue\Laravel\Failure\DeletionListener;
@@ -40,6 +41,7 @@ use PHPUnit\Framework\TestCase;
  * The class also keeps the application's SQLite transactions from failing when workers write to the same file.
  *
  * @internal
+ * @phpstan-import-type DatabaseConfig from Store
  */
 final class SharedDatabase
 {
@@ -69,11 +71,11 @@ final class SharedDatabase
 
     public function listen(): void
     {
-        $this->app['events']->listen(TransactionBeginning::class, $this->beginImmediately(...));
-        $this->app['events']->listen(TransactionCommitting::class, $this->putWritesFirst(...));
-        $this->app['events']->listen(TransactionBeginning::class, $this->resetUndoableWrites(...));
-        $this->app['events']->listen(TransactionRolledBack::class, $this->undoWrites(...));
-        $this->app['events']->listen(JobProcessing::class, function (JobProcessing $event): void {
+        $this->app->make('events')->listen(TransactionBeginning::class, $this->beginImmediately(...));
+        $this->app->make('events')->listen(TransactionCommitting::class, $this->putWritesFirst(...));
+        $this->app->make('events')->listen(TransactionBeginning::class, $this->resetUndoableWrites(...));
+        $this->app->make('events')->listen(TransactionRolledBack::class, $this->undoWrites(...));
+        $this->app->make('events')->listen(JobProcessing::class, function (JobProcessing $event): void {
             $this->hasRunJob = $this->hasRunJob || $event->job instanceof Job;
         });
     }
@@ -87,14 +89,15 @@ final class SharedDatabase
      */
     public function connection(Native $native, ?string $database): ?Connection
     {
-        $candidates = $database === null ? $this->busyConnections() : [$this->app['db']->connection($database)];
+        $candidates = $database === null ? $this->busyConnections() : [$this->app->make('db')->connection($database)];
         foreach ($candidates as $connection) {
-            if (!$this->containsStore($connection->getConfig(), $native)) {
+            if (!$this->containsStore(Store::settingsOf($connection), $native)) {
                 continue;
             }
             // A tenancy package may have changed the configuration and called DB::reconnect(). The connection then
             // leads to another database, although getConfig() still returns the old settings.
-            $configured = config("database.connections.{$connection->getName()}") ?? $connection->getConfig();
+            /** @var DatabaseConfig $configured */
+            $configured = config("database.connections.{$connection->getName()}") ?? Store::settingsOf($connection);
             if (!$this->containsStore($configured, $native)) {
                 continue;
             }
@@ -117,7 +120,7 @@ final class SharedDatabase
      */
     private function busyConnections(): array
     {
-        $all = $this->app->resolved('db') ? $this->app['db']->getConnections() : [];
+        $all = $this->app->resolved('db') ? $this->app->make('db')->getConnections() : [];
         $inTransaction = array_filter($all, self::isInTransaction(...));
         $openSqlite = array_filter(
             $all,
@@ -127,6 +130,7 @@ final class SharedDatabase
         return $inTransaction + $openSqlite;
     }
 
+    /** @param DatabaseConfig $config */
     private function containsStore(#[\SensitiveParameter] array $config, Native $native): bool
     {
         $dsn = $this->store->databaseDsn($config);
@@ -144,8 +148,11 @@ final class SharedDatabase
     /** Calls $write after the open transaction of a connection has committed. Returns false if there is none. */
     public function deferUntilCommit(?string $database, \Closure $write): bool
     {
-        $db = $this->app['db']->connection($database);
-        $open = $this->app['db.transactions']->callbackApplicableTransactions()->where('connection', $db->getName());
+        $db = $this->app->make('db')->connection($database);
+        $open = $this->app
+            ->make('db.transactions')
+            ->callbackApplicableTransactions()
+            ->where('connection', $db->getName());
         if ($db->transactionLevel() === 0 || $open->isEmpty()) {
             return false;
         }
@@ -171,12 +178,15 @@ final class SharedDatabase
     private function putWritesFirst(TransactionCommitting $event): void
     {
         if (count($this->deferred) > 0) {
-            $committed = $this->app['db.transactions']->getCommittedTransactions();
+            /** @var Collection<int, DatabaseTransactionRecord> $committed */
+            $committed = $this->app->make('db.transactions')->getCommittedTransactions();
             // Laravel runs the callbacks of this list in order, so a dummy transaction at its front gets the writes.
             $first = new DatabaseTransactionRecord($event->connectionName, level: 1);
             $committed->prepend($first);
+            /** @var Collection<int, DatabaseTransactionRecord> $pending */
+            $pending = $this->app->make('db.transactions')->getPendingTransactions();
             $committed
-                ->concat($this->app['db.transactions']->getPendingTransactions())
+                ->concat($pending)
                 ->where('connection', $event->connectionName)
                 ->flatMap(fn($transaction) => $transaction->getCallbacks())
                 ->filter(fn($callback) => $callback instanceof \Closure && isset($this->deferred[$callback]))
@@ -193,7 +203,7 @@ final class SharedDatabase
     public function isResetByTests(Native $native, ?string $database): bool
     {
         $inTestTransaction =
-            $this->app->resolved('db.transactions') && $this->app['db.transactions'] instanceof TestTransactions;
+            $this->app->resolved('db.transactions') && $this->app->make('db.transactions') instanceof TestTransactions;
 
         // A store with its own DSN is affected only if that DSN leads to a database that the test is using.
         if ($database === null) {
@@ -205,12 +215,18 @@ final class SharedDatabase
 
     // ---- Undoing a push after a rollback ----------------------------------------------------------------------------
 
-    /** Calls $write on a store in memory, and undoes it if a transaction that is open now is rolled back. */
+    /**
+     * Calls $write on a store in memory, and undoes it if a transaction that is open now is rolled back.
+     *
+     * @template T
+     * @param \Closure(): T $write
+     * @return T
+     */
     public function undoOnRollback(string $database, Native $store, \Closure $write): mixed
     {
         $label = ++$this->lastLabel;
         QueueInternals::labelWrites($store, $label);
-        for ($level = $this->app['db']->connection($database)->transactionLevel(); $level > 0; $level--) {
+        for ($level = $this->app->make('db')->connection($database)->transactionLevel(); $level > 0; $level--) {
             $this->undoable[$database][$level][$label] = $store;
         }
         try {
@@ -264,7 +280,7 @@ final class SharedDatabase
     /** Whether other jobqueue processes are likely to write to this SQLite database. */
     private function hasOtherWriters(SQLiteConnection $connection): bool
     {
-        $inPool = $this->app->resolved('queue.worker') && $this->app['queue.worker'] instanceof PoolWorker;
+        $inPool = $this->app->resolved('queue.worker') && $this->app->make('queue.worker') instanceof PoolWorker;
         // Workers and deletions update Laravel's table of batches at the same time.
         $updatesBatches = $inPool || $this->hasRunJob || $this->app->resolved(DeletionListener::class);
         $batchDatabase = config('queue.batching.database') ?? config('database.default');

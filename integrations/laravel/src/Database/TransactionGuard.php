@@ -70,7 +70,7 @@ final class TransactionGuard
         $this->listenOnJobQueue([Events\WorkerStarting::class, Events\Looping::class], $this->workerStarted(...));
         $this->listenOnJobQueue([Events\JobFailed::class], $this->rollBackAndReport(...));
         $this->app->booted(fn() => $this->listenAfterApplication());
-        $this->app['events']->listen(Events\WorkerStopping::class, function (): void {
+        $this->app->make('events')->listen(Events\WorkerStopping::class, function (): void {
             $this->inWorker = false;
         });
     }
@@ -95,10 +95,15 @@ final class TransactionGuard
         $this->listenOnJobQueue([Events\JobFailed::class], $this->beginFailedJobsTransaction(...));
     }
 
-    /** Adds a listener that ignores the jobs and workers of other queue drivers. */
+    /**
+     * Adds a listener that ignores the jobs and workers of other queue drivers.
+     *
+     * @param list<string> $events
+     */
     private function listenOnJobQueue(array $events, \Closure $listener): void
     {
-        $this->app['events']->listen($events, function (object $event) use ($listener): void {
+        $this->app->make('events')->listen($events, function (object $event) use ($listener): void {
+            /** @var object{job?: object, connectionName: string} $event */
             $usesJobQueue = isset($event->job)
                 ? $event->job instanceof Job || $event->job instanceof DeadJob
                 : Queue::of($this->app, $event->connectionName) !== null;
@@ -124,6 +129,10 @@ final class TransactionGuard
     /**
      * Calls a job's handle(), and rolls back what it leaves open before the job's middleware continues. Otherwise
      * WithoutOverlapping could release its database lock inside the transaction, and the rollback would restore it.
+     *
+     * @template T
+     * @param \Closure(): T $handle
+     * @return T
      */
     public function aroundHandle(\Closure $handle): mixed
     {
@@ -204,6 +213,8 @@ final class TransactionGuard
     /**
      * Whether $pdo is a connected PDO object with an open transaction. PDO also reports one for a lost PostgreSQL
      * connection. That does not count, because Laravel reconnects on the next query.
+     *
+     * @phpstan-assert-if-true =\PDO $pdo
      */
     public static function isClientInTransaction(mixed $pdo): bool
     {
@@ -215,8 +226,10 @@ final class TransactionGuard
 
     private function beginFailedJobsTransaction(): void
     {
-        if (str_starts_with((string) $this->app['config']['queue.failed.driver'], 'database')) {
-            $connection = $this->app['db']->connection($this->app['config']['queue.failed.database']);
+        /** @var array{driver?: ?string, database?: ?string}|null $failed */
+        $failed = $this->app->make('config')->get('queue.failed');
+        if (str_starts_with($failed['driver'] ?? '', 'database')) {
+            $connection = $this->app->make('db')->connection($failed['database'] ?? null);
             $connection->reconnectIfMissingConnection();
             $pdo = $connection->getPdo();
             if ($pdo instanceof \PDO && !self::autocommits($pdo)) {
@@ -230,7 +243,7 @@ final class TransactionGuard
     private function rollBackConnection(int|string $name, Connection $connection): void
     {
         if (self::explicitDepth($connection) > 0) {
-            $this->unreportedRollbacks[] = $name;
+            $this->unreportedRollbacks[] = (string) $name;
         }
         try {
             $outerDepth = $this->outerDepths[$name] ?? 0;
@@ -251,10 +264,10 @@ final class TransactionGuard
     {
         if ($connection->transactionLevel() > 0) {
             // Discard the callbacks of afterCommit().
-            $this->app['db.transactions']->rollback($connection->getName(), 0);
+            $this->app->make('db.transactions')->rollback((string) $connection->getName(), 0);
         }
         $connection->disconnect();
-        $worker = $this->app['queue.worker'];
+        $worker = $this->app->make('queue.worker');
         if ($worker instanceof PoolWorker) {
             // This makes jobqueue:work replace the process, which also restores the session settings made at boot.
             $worker->lostConnection = true;
@@ -310,6 +323,6 @@ final class TransactionGuard
     /** @return array<string, Connection> */
     private function connections(): array
     {
-        return $this->app->resolved('db') ? $this->app['db']->getConnections() : [];
+        return $this->app->resolved('db') ? $this->app->make('db')->getConnections() : [];
     }
 }

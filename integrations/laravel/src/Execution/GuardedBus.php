@@ -38,6 +38,7 @@ final class GuardedBus
         return $result;
     }
 
+    /** @param array<mixed> $arguments */
     public function __call(string $method, array $arguments): mixed
     {
         return $this->bus->$method(...$arguments);
@@ -45,6 +46,8 @@ final class GuardedBus
 
     /**
      * If the job is suspended, this returns null, and the middleware sees a job that has returned after a release().
+     *
+     * @param array<mixed> $arguments
      */
     private function callHandle(array $arguments): mixed
     {

@@ -12,11 +12,13 @@ use Illuminate\Contracts\Queue\ShouldBeUniqueUntilProcessing;
 use Illuminate\Database\Eloquent\ModelNotFoundException;
 use Illuminate\Queue\CallQueuedHandler;
 use Illuminate\Queue\InteractsWithQueue;
+use Illuminate\Support\Str;
 use JobQueue\Internal\Arguments;
 use JobQueue\Laravel\Database\TransactionGuard;
 use JobQueue\Laravel\Job;
 use JobQueue\Laravel\Payload\JobArguments;
 use JobQueue\Laravel\Payload\Payload;
+use JobQueue\Laravel\Payload\SerializedJob;
 use JobQueue\Laravel\Steps\OverlapLocks;
 use JobQueue\Laravel\Steps\ResumedJobPipeline;
 
@@ -42,7 +44,8 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
         parent::__construct($bus, $container);
     }
 
-    protected function getCommand(array $data, ...$arguments)
+    /** @param array{commandName: class-string, command: string} $data */
+    protected function getCommand(array $data, mixed ...$arguments)
     {
         $command = $this->restoreCommand($data, $arguments);
         Arguments::maskSensitive($this->job->native(), $command);
@@ -57,10 +60,15 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
     /**
      * Unlike in Laravel, a missing model does not fail a job that has completed steps, because one of its own steps may
      * have deleted the model.
+     *
+     * @param array{commandName: class-string, command: string} $data
+     * @param array<mixed> $arguments
+     * @return object
      */
     private function restoreCommand(array $data, array $arguments): mixed
     {
         try {
+            /** @var object */
             return parent::getCommand($data, ...$arguments);
         } catch (ModelNotFoundException $e) {
             $usesSerializesModels = method_exists($data['commandName'], 'restoreModel');
@@ -70,18 +78,25 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
         return self::restoreWithoutMissingModels($data);
     }
 
-    /** Restores the properties one by one. One whose model is missing is left unset, so that only reading it throws. */
+    /**
+     * Restores the properties one by one. One whose model is missing is left unset, so that only reading it throws.
+     *
+     * @param array{commandName: class-string, command: string} $data
+     */
     private static function restoreWithoutMissingModels(array $data): object
     {
-        $serialized = str_starts_with($data['command'], 'O:') ? $data['command'] : decrypt($data['command']);
+        $serialized = SerializedJob::decrypt($data['command']);
         $command = (new \ReflectionClass($data['commandName']))->newInstanceWithoutConstructor();
         // Replacing O:length:"class" by "a" turns the serialized object into an array of its properties.
-        foreach (unserialize(preg_replace('/^O:\d+:"[^"]+"/', 'a', $serialized)) as $key => $value) {
+        /** @var array<string, mixed> $properties */
+        $properties = unserialize((string) preg_replace('/^O:\d+:"[^"]+"/', 'a', $serialized));
+        foreach ($properties as $key => $value) {
             try {
+                // @phpstan-ignore method.notFound (the class uses SerializesModels)
                 $command->__unserialize([$key => $value]);
             } catch (ModelNotFoundException) {
                 // The key of a private or protected property has a prefix that ends in a NUL byte.
-                $property = new \ReflectionProperty($command, last(explode("\0", $key)));
+                $property = new \ReflectionProperty($command, Str::afterLast($key, "\0"));
                 $unset = function (string $name): void {
                     unset($this->$name);
                 };
@@ -94,19 +109,23 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
     }
 
     /** Fails a job that has done a part of its work, which deleteWhenMissingModels would discard silently. */
-    protected function handleModelNotFound(JobContract $job, $e, ...$arguments)
+    protected function handleModelNotFound(JobContract $job, $e, mixed ...$arguments)
     {
-        return $this->job->hasStoredSteps()
-            ? $this->job->failWithoutUndo($e)
-            : parent::handleModelNotFound($job, $e, ...$arguments);
+        if ($this->job->hasStoredSteps()) {
+            $this->job->failWithoutUndo($e);
+        } else {
+            parent::handleModelNotFound($job, $e, ...$arguments);
+        }
     }
 
-    protected function dispatchThroughMiddleware(JobContract $job, $command, ...$arguments)
+    /** @param object $command */
+    protected function dispatchThroughMiddleware(JobContract $job, $command, mixed ...$arguments)
     {
         $locks = Job::hasSteps($command) ? new OverlapLocks($command, $this->job->getJobId()) : null;
         $locks?->releaseAbandoned();
 
         // After the last middleware, Laravel calls handle() through $this->dispatcher.
+        // @phpstan-ignore assign.propertyType (GuardedBus forwards the other methods with __call)
         $this->dispatcher = new GuardedBus($this->bus, $this->transactions, $this->job, $locks);
 
         $pipeline = ResumedJobPipeline::of($this->job, $command);
@@ -124,8 +143,10 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
 
     private function dispatchWithoutMiddleware(object $command): mixed
     {
+        /** @var object|null $handler */
         $handler = $this->dispatcher->getCommandHandler($command) ?: null;
         if ($handler && in_array(InteractsWithQueue::class, class_uses_recursive($handler), true)) {
+            // @phpstan-ignore method.notFound (the class uses InteractsWithQueue)
             $handler->setJob($this->job);
         }
 
@@ -136,7 +157,7 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
      * Releases the unique lock, unless an earlier run of a ShouldBeUniqueUntilProcessing job with steps has done so.
      * The lock may belong to another dispatch by now.
      */
-    protected function ensureUniqueJobLockIsReleased($command, ...$arguments)
+    protected function ensureUniqueJobLockIsReleased($command, mixed ...$arguments)
     {
         $wasReleased =
             $command instanceof ShouldBeUniqueUntilProcessing &&
@@ -151,7 +172,7 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
      * If this job is encrypted, the rest of its chain was encrypted with it, so the dashboard must not show the next
      * job's arguments either.
      */
-    protected function ensureNextJobInChainIsDispatched($command, ...$arguments)
+    protected function ensureNextJobInChainIsDispatched($command, mixed ...$arguments)
     {
         JobArguments::$continuesHiddenChain = Payload::isHidden($this->job->payload());
         try {
@@ -164,8 +185,10 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
     /**
      * Updates the batch, which may run its callbacks and continue a chain. The job already counts as successful then,
      * so a transaction that a callback leaves open is rolled back and reported, but does not fail the job.
+     *
+     * @param object $command
      */
-    protected function ensureSuccessfulBatchJobIsRecorded($command, ...$arguments)
+    protected function ensureSuccessfulBatchJobIsRecorded($command, mixed ...$arguments)
     {
         parent::ensureSuccessfulBatchJobIsRecorded($command, ...$arguments);
         if (isset($command->batchId)) {

@@ -10,6 +10,7 @@ use Illuminate\Support\InteractsWithTime;
 use JobQueue\Job as Native;
 use JobQueue\Laravel\Job;
 use JobQueue\Laravel\Payload\Payload;
+use JobQueue\Laravel\Payload\SerializedJob;
 use JobQueue\Laravel\Queue;
 
 /**
@@ -38,7 +39,12 @@ final class RetryDeadline
         $this->native = $job->native();
     }
 
-    /** Returns the Unix time that applies, given the one in the payload, or null if there is no deadline any more. */
+    /**
+     * Returns the Unix time that applies, given the one in the payload, or null if there is no deadline any more.
+     *
+     * @param int $deadline
+     * @return int|null
+     */
     public function current(mixed $deadline): mixed
     {
         // Each retry by an operator gets a deadline of its own.
@@ -76,7 +82,11 @@ final class RetryDeadline
         );
     }
 
-    /** Whether an operator has retried or rerun the job since the deadline in its payload was computed. */
+    /**
+     * Whether an operator has retried or rerun the job since the deadline in its payload was computed.
+     *
+     * @param int $deadline
+     */
     private function isStale(mixed $deadline, string $cacheKey): bool
     {
         if ($this->job->deliveriesBeforeRetry() !== 0 || Payload::isRerun($this->native)) {
@@ -107,15 +117,15 @@ final class RetryDeadline
     {
         $serialized = $this->job->payload()['data']['command'] ?? '';
         // If a model is missing, running the job reports that.
-        $command = rescue(
-            fn() => unserialize(str_starts_with($serialized, 'O:') ? $serialized : decrypt($serialized)),
-            report: false,
-        );
+        $command = rescue(fn() => unserialize(SerializedJob::decrypt($serialized)), report: false);
         // A copy of a job was enqueued later than its deadline was computed, so the time in its payload is used.
         $createdAt = Payload::isRerun($this->native) ? $this->job->payload()['createdAt'] ?? null : null;
 
-        return is_object($command) && method_exists($command, 'retryUntil')
-            ? (int) $this->driver->getJobExpiration($command)
-            : $this->currentTime() + $original - ($createdAt ?? $this->native->enqueuedAt->getTimestamp());
+        if (is_object($command) && method_exists($command, 'retryUntil')) {
+            // @phpstan-ignore cast.int (it is a timestamp or null)
+            return (int) $this->driver->getJobExpiration($command);
+        }
+
+        return $this->currentTime() + $original - ($createdAt ?? $this->native->enqueuedAt->getTimestamp());
     }
 }

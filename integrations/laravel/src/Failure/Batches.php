@@ -9,6 +9,7 @@ use Illuminate\Bus\Batch;
 use Illuminate\Bus\DatabaseBatchRepository;
 use Illuminate\Contracts\Foundation\Application;
 use JobQueue\Internal\QueueInternals;
+use JobQueue\Laravel\Configuration\Settings;
 use JobQueue\Laravel\Queue;
 
 /**
@@ -35,34 +36,35 @@ class Batches extends DatabaseBatchRepository
             "\"php artisan queue:retry-batch $batchId\"";
     }
 
-    public function cancel(string $batchId, ...$arguments)
+    public function cancel(string $batchId, mixed ...$arguments)
     {
         parent::cancel($batchId, ...$arguments);
         $this->setRefusalIfCancelled($this->find($batchId), self::refusal($batchId));
     }
 
-    public function delete(string $batchId, ...$arguments)
+    public function delete(string $batchId, mixed ...$arguments)
     {
         $batch = $this->find($batchId);
         parent::delete($batchId, ...$arguments);
         $this->setRefusalIfCancelled($batch, refusal: null);
     }
 
-    public function prune(\DateTimeInterface $before, ...$arguments)
+    public function prune(\DateTimeInterface $before, mixed ...$arguments)
     {
         return $this->pruneWithRefusals($before, fn() => parent::prune($before, ...$arguments));
     }
 
-    public function pruneUnfinished(\DateTimeInterface $before, ...$arguments)
+    public function pruneUnfinished(\DateTimeInterface $before, mixed ...$arguments)
     {
         return $this->pruneWithRefusals($before, fn() => parent::pruneUnfinished($before, ...$arguments));
     }
 
-    public function pruneCancelled(\DateTimeInterface $before, ...$arguments)
+    public function pruneCancelled(\DateTimeInterface $before, mixed ...$arguments)
     {
         return $this->pruneWithRefusals($before, fn() => parent::pruneCancelled($before, ...$arguments));
     }
 
+    /** @param \Closure(): int $prune */
     private function pruneWithRefusals(\DateTimeInterface $before, \Closure $prune): int
     {
         // Laravel returns only a count, so this query runs before and after $prune to find out which batches are gone.
@@ -72,6 +74,7 @@ class Batches extends DatabaseBatchRepository
             ->whereNotNull('cancelled_at')
             ->where('created_at', '<', $before->getTimestamp());
         $queueConnectionsByBatch = [];
+        /** @var object{id: string} $row */
         foreach ($cancelledQuery->lazyById(100) as $row) {
             $queueConnectionsByBatch[$row->id] = $this->queueConnectionOf($this->toBatch($row));
         }
@@ -93,12 +96,10 @@ class Batches extends DatabaseBatchRepository
 
     private function queueConnectionOf(Batch $batch): string
     {
-        $queueConnection = $batch->options['connection'] ?? $this->app['config']['queue.default'];
-        if ($queueConnection instanceof \UnitEnum) {
-            return (string) ($queueConnection->value ?? $queueConnection->name);
-        }
+        /** @var \UnitEnum|string|null $name */
+        $name = $batch->options['connection'] ?? null;
 
-        return (string) $queueConnection;
+        return Queue::nameOf($name ?? Settings::defaultConnection($this->app));
     }
 
     /**

@@ -8,6 +8,7 @@ namespace JobQueue\Laravel\Failure;
 use Illuminate\Container\Container;
 use Illuminate\Contracts\Queue\Job as JobContract;
 use Illuminate\Queue\Jobs\Job as Base;
+use Illuminate\Support\Arr;
 use JobQueue\JobInfo;
 use JobQueue\Laravel\Database\TransactionGuard;
 use JobQueue\Laravel\Job;
@@ -20,6 +21,8 @@ use JobQueue\RecordedException;
  * unique lock.
  *
  * @internal
+ * @method Fields payload()
+ * @phpstan-import-type Fields from Payload
  */
 final class DeadJob extends Base implements JobContract
 {
@@ -60,8 +63,8 @@ final class DeadJob extends Base implements JobContract
         }
 
         // With another reason, a job that Laravel has failed ends with a failed attempt that was not retried.
-        $lastAttempt = last($info->history);
-        $hasFailed = $info->failures > 0 && ($lastAttempt['outcome'] ?? null) === 'failed';
+        $lastAttempt = Arr::last($info->history);
+        $hasFailed = $info->failures > 0 && $lastAttempt && $lastAttempt['outcome'] === 'failed';
         $wasRetried = isset($lastAttempt['trace']); // The history has a trace only for an attempt that was retried.
         if (!$hasFailed || $wasRetried) {
             return false;
@@ -79,18 +82,18 @@ final class DeadJob extends Base implements JobContract
     }
 
     /** Unlike jobqueue, Laravel counts a release as an attempt. */
-    public function attempts(...$arguments): int
+    public function attempts(mixed ...$arguments): int
     {
         return $this->info->failures + $this->info->crashes + $this->info->releases + 1;
     }
 
-    public function getJobId(...$arguments): string
+    public function getJobId(mixed ...$arguments): string
     {
         return $this->info->id;
     }
 
     /** Replaces any earlier row in failed_jobs, because the store may report a dead job more than once. */
-    public function fail($e = null, ...$arguments)
+    public function fail($e = null, mixed ...$arguments)
     {
         $failer = $this->container->make('queue.failer');
         if ($failer instanceof FailedJobTable && !$this->failed) {
@@ -104,10 +107,13 @@ final class DeadJob extends Base implements JobContract
     }
 
     /** Laravel stores this in failed_jobs, so it names the dead job. */
-    public function getRawBody(...$arguments): string
+    public function getRawBody(mixed ...$arguments): string
     {
         $link = [Job::DEAD_ID_FIELD => $this->info->id, Job::DEAD_QUEUE_FIELD => $this->queue];
 
-        return Payload::encodeFailed($link + (array) json_decode(Payload::envelopeOf($this->info)), $this->info->id);
+        return Payload::encodeFailed(
+            $link + (array) json_decode(Payload::envelopeOf($this->info) ?? ''),
+            $this->info->id,
+        );
     }
 }

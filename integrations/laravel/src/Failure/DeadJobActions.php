@@ -15,6 +15,7 @@ use JobQueue\Laravel\Job;
 use JobQueue\Laravel\Payload\JobOptions;
 use JobQueue\Laravel\Payload\Payload;
 use JobQueue\Laravel\Queue;
+use JobQueue\Queue as Native;
 use JobQueue\State;
 
 /**
@@ -23,6 +24,8 @@ use JobQueue\State;
  * A retry prefers the dead job to its row in failed_jobs, because it has the history and the steps' results.
  *
  * @internal
+ * @phpstan-import-type Fields from Payload
+ * @phpstan-import-type Message from Queue
  */
 final class DeadJobActions
 {
@@ -39,6 +42,7 @@ final class DeadJobActions
      *
      * @param string|null $onDuplicate 'error' throws for the duplicate of a unique job, and null drops it
      * @param (\Closure(): bool)|null $hasRecord tells whether the row in failed_jobs still exists
+     * @param \UnitEnum|string|null $queue
      * @return string|null null if both the dead job and its row are gone, so someone else may have retried it
      * @throws DuplicateJob a queued job has the unique key of the new job
      * @throws \ValueError the stored job is running or has been cancelled
@@ -50,7 +54,7 @@ final class DeadJobActions
         ?string $onDuplicate = 'error',
         ?\Closure $hasRecord = null,
     ): ?string {
-        $fields = json_decode($payload, true);
+        $fields = Payload::decode($payload);
         $id = $fields[Job::DEAD_ID_FIELD] ?? null;
         // A job that its own failed() or a JobFailed listener retries may not be dead yet, so a copy is pushed. A job
         // with steps is exempt, because the copy would lack its progress.
@@ -58,7 +62,7 @@ final class DeadJobActions
             $id && ($id !== $this->driver->failingId || Job::hasSteps($fields['data']['commandName'] ?? null));
         if ($reusesStoredJob) {
             $info = $this->driver->native()->find($id);
-            if ($info && $this->retryOrDeleteStored($info, $fields, $this->driver->getQueue($queue))) {
+            if ($info && $fields && $this->retryOrDeleteStored($info, $fields, $this->driver->getQueue($queue))) {
                 return $id;
             }
             if ($hasRecord && !$hasRecord()) {
@@ -66,6 +70,7 @@ final class DeadJobActions
             }
         }
         // Leave out the options for debouncing, with which this old payload would replace a newer job.
+        /** @var Message $message */
         $message = Arr::except($this->driver->message($payload, $queue, delay: 0), ['delay', 'maxWait']);
 
         return $this->driver->pushMessage(
@@ -76,6 +81,8 @@ final class DeadJobActions
     /**
      * Requeues a job that the store still has, or deletes it if it has expired or the caller has changed its queue or
      * data. Returns false if the job is gone, so that the caller pushes the payload, and true if nothing is left to do.
+     *
+     * @param Fields $fields
      */
     private function retryOrDeleteStored(JobInfo $info, array $fields, string $queue): bool
     {
@@ -98,10 +105,14 @@ final class DeadJobActions
         return $this->retry($info) || $this->driver->native()->find($id);
     }
 
-    /** Whether a retry has another queue or other data than the stored job, and a new job can take its place. */
+    /**
+     * Whether a retry has another queue or other data than the stored job, and a new job can take its place.
+     *
+     * @param Fields $fields
+     */
     private static function needsReplacement(JobInfo $stored, array $fields, string $queue): bool
     {
-        $storedData = json_decode(Payload::envelopeOf($stored) ?? '', true)['data'] ?? null;
+        $storedData = Payload::decode(Payload::envelopeOf($stored))['data'] ?? null;
         $failedIn = $fields[Job::DEAD_QUEUE_FIELD] ?? $stored->queue;
         $isChanged = $queue !== $failedIn || ($fields['data'] ?? null) !== $storedData;
 
@@ -138,7 +149,7 @@ final class DeadJobActions
      */
     public function delete(string $id, bool $dryRun = false): bool
     {
-        $delete = static fn($native) => $native->delete($id, state: State::Dead, dryRun: $dryRun);
+        $delete = static fn(Native $native) => $native->delete($id, state: State::Dead, dryRun: $dryRun);
 
         return self::ifDead(fn() => $this->driver->withoutDeletionListener($delete));
     }
@@ -147,6 +158,7 @@ final class DeadJobActions
      * Returns those of the ids that belong to dead or cancelled jobs, with their keys.
      *
      * @param array<string> $ids
+     * @return array<string>
      */
     public function filterDead(array $ids): array
     {
@@ -154,7 +166,7 @@ final class DeadJobActions
         $cursor = null;
         while ($jobs = $this->driver->native()->jobs(state: State::Dead, reason: 'any', after: $cursor)) {
             $dead += array_flip(array_column($jobs, 'id'));
-            $cursor = last($jobs)->cursor;
+            $cursor = end($jobs)->cursor;
         }
 
         return array_filter($ids, static fn(string $id) => isset($dead[$id]));

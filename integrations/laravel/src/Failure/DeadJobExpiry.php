@@ -10,6 +10,7 @@ use Illuminate\Queue\Events\Looping;
 use JobQueue\ActionIncomplete;
 use JobQueue\JobInfo;
 use JobQueue\Laravel\Configuration\Connector;
+use JobQueue\Laravel\Configuration\Settings;
 use JobQueue\Laravel\Configuration\Store;
 use JobQueue\Laravel\Payload\Payload;
 use JobQueue\NotFound;
@@ -23,6 +24,7 @@ use JobQueue\State;
  * that, or fails to.
  *
  * @internal
+ * @phpstan-import-type ConnectionConfig from Settings
  */
 final class DeadJobExpiry
 {
@@ -47,13 +49,17 @@ final class DeadJobExpiry
         }
         $this->nextPassAt = time() + self::PASS_INTERVAL_SECONDS;
 
-        $config = $this->app['config']["queue.connections.$event->connectionName"];
-        if ($this->appliesTo($config ?? [])) {
+        $config = Settings::connection($this->app, $event->connectionName);
+        if ($this->appliesTo($config)) {
             rescue(fn() => $this->runPassIfDue($config, "jobqueue:expiry:$event->connectionName"));
         }
     }
 
-    /** The cache has $key until the next pass is due, so that only one of the connection's workers runs it. */
+    /**
+     * The cache has $key until the next pass is due, so that only one of the connection's workers runs it.
+     *
+     * @param ConnectionConfig $config
+     */
     private function runPassIfDue(#[\SensitiveParameter] array $config, string $key): void
     {
         // A child of jobqueue:work would otherwise keep a connection that it does not need for its jobs.
@@ -64,26 +70,28 @@ final class DeadJobExpiry
             return;
         }
         // The worker itself reports an outage of the cache.
-        if (rescue(fn() => $this->app['cache']->add($key, true, self::SCAN_INTERVAL_SECONDS), report: false)) {
+        if (rescue(fn() => $this->app->make('cache')->add($key, true, self::SCAN_INTERVAL_SECONDS), report: false)) {
             $this->runPass($openStore(), $key);
         }
     }
 
+    /** @param ConnectionConfig $config */
     private function appliesTo(#[\SensitiveParameter] array $config): bool
     {
         return ($config['driver'] ?? null) === 'jobqueue' &&
             extension_loaded('jobqueue') &&
             !$this->app->runningUnitTests() &&
             !Connector::setsKeepDead($config) &&
-            $this->app['queue.failer'] instanceof FailedJobTable;
+            $this->app->make('queue.failer') instanceof FailedJobTable;
     }
 
     private function runPass(Native $store, string $key): void
     {
-        $cursor = $this->app['cache']->pull("$key:cursor");
+        /** @var string|null $cursor */
+        $cursor = $this->app->make('cache')->pull("$key:cursor");
         for ($page = 0; $page < self::PAGES_PER_PASS; $page++) {
             $jobs = self::oldJobs($store, $cursor);
-            if (!$jobs || !$this->app['queue.failer']->hasTable()) {
+            if (!$jobs || !$this->app->make('queue.failer')->hasTable()) {
                 return;
             }
             try {
@@ -94,10 +102,10 @@ final class DeadJobExpiry
             } catch (NotFound | ActionIncomplete) {
                 // Someone has just retried or deleted one of the jobs. A later pass finds any that are left.
             }
-            $cursor = last($jobs)->cursor;
+            $cursor = end($jobs)->cursor;
         }
-        $this->app['cache']->put("$key:cursor", $cursor, self::KEEP_SECONDS);
-        $this->app['cache']->put($key, true, self::PASS_INTERVAL_SECONDS);
+        $this->app->make('cache')->put("$key:cursor", $cursor, self::KEEP_SECONDS);
+        $this->app->make('cache')->put($key, true, self::PASS_INTERVAL_SECONDS);
     }
 
     /** @return list<JobInfo> without cancelled jobs */
@@ -109,12 +117,12 @@ final class DeadJobExpiry
     /** A row has neither the link to a parent job (flowId), nor the stored steps and signals. */
     private function isReplaceable(Native $store, JobInfo $job): bool
     {
-        $uuid = json_decode(Payload::envelopeOf($job) ?? '', true)['uuid'] ?? null;
+        $uuid = Payload::decode(Payload::envelopeOf($job))['uuid'] ?? null;
 
         return $job->keptUntil === null &&
             $job->flowId === null &&
             is_string($uuid) &&
-            $this->app['queue.failer']->hasRowOf($uuid, $job->id) &&
+            $this->app->make('queue.failer')->hasRowOf($uuid, $job->id) &&
             !$store->steps($job->id);
     }
 }

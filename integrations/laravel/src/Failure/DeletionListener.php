@@ -18,6 +18,7 @@ use JobQueue\State;
  * locks and their places in batches.
  *
  * @internal
+ * @phpstan-import-type Fields from Payload
  */
 final class DeletionListener
 {
@@ -34,7 +35,7 @@ final class DeletionListener
             if (!str_starts_with($job->name, Queue::PREFIX)) {
                 continue;
             }
-            $fields = json_decode(Payload::envelopeOf($job) ?? '', true);
+            $fields = Payload::decode(Payload::envelopeOf($job));
             $uuids[] = $fields['uuid'] ?? $job->id;
             if (!isset($fields['data']['commandName']) || self::hasEndedInLaravel($job)) {
                 continue;
@@ -79,13 +80,18 @@ final class DeletionListener
         return $job->state === State::Done || ($job->state === State::Dead && $job->reason !== 'cancelled');
     }
 
-    /** Counts the job as processed, as Laravel does for one that it discards. That runs the due callbacks. */
+    /**
+     * Counts the job as processed, as Laravel does for one that it discards. That runs the due callbacks.
+     *
+     * @param Fields $fields
+     */
     private function updateBatch(array $fields): void
     {
+        /** @var array{chained?: ?list<string>, ...} $properties */
         $properties = SerializedJob::propertiesOf(SerializedJob::commandOf($fields));
         $batchId = $properties['batchId'] ?? ($fields['data']['batchId'] ?? null);
         // Only the trait Batchable makes this property the id of a batch. A class that is gone may have had it.
-        $class = $fields['data']['commandName'];
+        $class = $fields['data']['commandName'] ?? '';
         if (!is_string($batchId) || (class_exists($class) && !method_exists($class, 'withBatchId'))) {
             return;
         }
@@ -114,7 +120,9 @@ final class DeletionListener
             return;
         }
         // A driver with numeric ids must not get a UUID, which MySQL would convert to the number of another row.
-        foreach (array_intersect($failer->ids(), $uuids) as $uuid) {
+        /** @var array<int|string> $ids */
+        $ids = $failer->ids();
+        foreach (array_intersect($ids, $uuids) as $uuid) {
             $failer->forget($uuid);
         }
     }

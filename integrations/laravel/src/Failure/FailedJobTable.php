@@ -6,12 +6,14 @@ declare(strict_types=1);
 namespace JobQueue\Laravel\Failure;
 
 use Illuminate\Contracts\Foundation\Application;
+use Illuminate\Database\Connection;
 use Illuminate\Database\Query\Builder;
 use Illuminate\Queue\Failed\DatabaseUuidFailedJobProvider;
 use Illuminate\Support\Arr;
 use JobQueue\ActionIncomplete;
 use JobQueue\Laravel\Configuration\Settings;
 use JobQueue\Laravel\Job;
+use JobQueue\Laravel\Payload\Payload;
 use JobQueue\Laravel\Queue;
 
 /**
@@ -21,6 +23,15 @@ use JobQueue\Laravel\Queue;
  * cannot be deleted. It keeps its row, and the deletion throws ActionIncomplete.
  *
  * @internal
+ * @phpstan-type FailedRow \stdClass&object{
+ *     id: string,
+ *     uuid: string,
+ *     connection: string,
+ *     queue: string,
+ *     payload: string,
+ *     exception: string
+ * }
+ * @method array<string> ids()
  */
 final class FailedJobTable extends DatabaseUuidFailedJobProvider
 {
@@ -31,8 +42,9 @@ final class FailedJobTable extends DatabaseUuidFailedJobProvider
         parent::__construct($stock->resolver, $stock->database, $stock->table);
     }
 
-    public function forget($id, ...$arguments)
+    public function forget($id, mixed ...$arguments)
     {
+        /** @var FailedRow|null $row */
         $row = $this->find($id);
         $deadId = $row ? self::deadIdOf($row) : null;
         $refusals = $deadId ? $this->forgetDead($row->connection, [$deadId]) : [];
@@ -43,7 +55,11 @@ final class FailedJobTable extends DatabaseUuidFailedJobProvider
         return parent::forget($id, ...$arguments);
     }
 
-    /** Deletes only the rows, and leaves the jobs in the store. */
+    /**
+     * Deletes only the rows, and leaves the jobs in the store.
+     *
+     * @param list<string> $uuids
+     */
     public function forgetRows(array $uuids): void
     {
         if ($this->hasTable()) {
@@ -53,12 +69,16 @@ final class FailedJobTable extends DatabaseUuidFailedJobProvider
 
     public function hasTable(): bool
     {
-        return $this->resolver->connection($this->database)->getSchemaBuilder()->hasTable($this->table);
+        /** @var Connection $db */
+        $db = $this->resolver->connection($this->database);
+
+        return $db->getSchemaBuilder()->hasTable($this->table);
     }
 
     /** Whether the row with this UUID exists, and records the failure of that dead job. */
     public function hasRowOf(string $uuid, string $deadId): bool
     {
+        /** @var FailedRow|null $row */
         $row = $this->getTable()
             ->where('uuid', $uuid)
             ->first(['payload']);
@@ -74,12 +94,12 @@ final class FailedJobTable extends DatabaseUuidFailedJobProvider
         return $this->getTable()->useWritePdo()->where('id', $key);
     }
 
-    public function flush($hours = null, ...$arguments)
+    public function flush($hours = null, mixed ...$arguments)
     {
         $this->deleteWithDeadJobs(fn() => parent::flush($hours, ...$arguments));
     }
 
-    public function prune(\DateTimeInterface $before, ...$arguments)
+    public function prune(\DateTimeInterface $before, mixed ...$arguments)
     {
         return $this->deleteWithDeadJobs(fn() => parent::prune($before, ...$arguments));
     }
@@ -93,6 +113,10 @@ final class FailedJobTable extends DatabaseUuidFailedJobProvider
      * 3. inserts the copied rows again if they are gone;
      * 4. asks the store to delete the job of every row that Laravel deleted. For a restored row the store refuses, and
      *    that exception tells the user why the row remains.
+     *
+     * @template T
+     * @param \Closure(): T $deleteRows
+     * @return T
      */
     private function deleteWithDeadJobs(\Closure $deleteRows): mixed
     {
@@ -121,6 +145,7 @@ final class FailedJobTable extends DatabaseUuidFailedJobProvider
     {
         $deadIds = [];
         $rows = $this->getTable()->select('id', 'uuid', 'connection', 'payload')->lazyById(self::PAGE_SIZE);
+        /** @var FailedRow $row */
         foreach ($rows as $row) {
             $deadId = self::deadIdOf($row);
             if ($deadId) {
@@ -141,6 +166,7 @@ final class FailedJobTable extends DatabaseUuidFailedJobProvider
         return (Queue::of($this->app, $connection) ?? Queue::of($this->app, Settings::CONNECTION))?->deadJobActions();
     }
 
+    /** @param array<object> $rows */
     private function restoreRows(array $rows): void
     {
         foreach ($rows as $row) {
@@ -171,6 +197,7 @@ final class FailedJobTable extends DatabaseUuidFailedJobProvider
      * Deletes dead jobs from the store, and returns its refusals. A store that is down is reported, but does not fail
      * the deletion of rows.
      *
+     * @param array<string> $ids
      * @return array<ActionIncomplete> for the jobs that have pending undos, with the keys of $ids
      */
     private function forgetDead(string $connection, array $ids, bool $dryRun = false): array
@@ -190,8 +217,9 @@ final class FailedJobTable extends DatabaseUuidFailedJobProvider
         return $refusals;
     }
 
+    /** @param FailedRow $row */
     private static function deadIdOf(object $row): ?string
     {
-        return json_decode($row->payload, true)[Job::DEAD_ID_FIELD] ?? null;
+        return Payload::decode($row->payload)[Job::DEAD_ID_FIELD] ?? null;
     }
 }

@@ -19,37 +19,43 @@ final class MaskingFailedJobProvider implements FailedJobProviderInterface
         private readonly MaskedException $exception,
     ) {}
 
-    public function log($connection, $queue, $payload, $exception, ...$arguments)
+    public function log($connection, $queue, $payload, $exception, mixed ...$arguments)
     {
         return $this->provider->log($connection, $queue, $payload, $this->exception, ...$arguments);
     }
 
-    public function ids(...$arguments)
+    /** @return array<mixed> */
+    public function ids(mixed ...$arguments)
     {
         return $this->provider->ids(...$arguments);
     }
 
-    public function all(...$arguments)
+    /** @return array<mixed> */
+    public function all(mixed ...$arguments)
     {
         return $this->provider->all(...$arguments);
     }
 
-    public function find(...$arguments)
+    public function find(mixed ...$arguments)
     {
         return $this->provider->find(...$arguments);
     }
 
-    public function forget(...$arguments)
+    public function forget(mixed ...$arguments)
     {
         return $this->provider->forget(...$arguments);
     }
 
-    public function flush(...$arguments)
+    public function flush(mixed ...$arguments)
     {
-        return $this->provider->flush(...$arguments);
+        $this->provider->flush(...$arguments);
     }
 
-    /** Forwards optional methods such as count(). */
+    /**
+     * Forwards optional methods such as count().
+     *
+     * @param array<mixed> $arguments
+     */
     public function __call(string $method, array $arguments): mixed
     {
         return $this->provider->$method(...$arguments);

@@ -6,6 +6,7 @@ declare(strict_types=1);
 namespace JobQueue\Laravel\Failure;
 
 use Illuminate\Container\Container;
+use Illuminate\Support\Arr;
 use JobQueue\Job as Native;
 use JobQueue\JobInfo;
 use JobQueue\JobUndone;
@@ -84,7 +85,7 @@ final class PermanentFailure
         if (!$info) {
             return;
         }
-        $last = last($info->history);
+        $last = Arr::last($info->history);
         // A manual retry resets the counters but keeps the history, whose last entry may then be out of date.
         if (
             $info->failures + $info->crashes === 0 ||

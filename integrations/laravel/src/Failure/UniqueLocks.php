@@ -7,12 +7,13 @@ namespace JobQueue\Laravel\Failure;
 
 use Illuminate\Bus\UniqueLock;
 use Illuminate\Contracts\Cache\Factory as Cache;
+use Illuminate\Contracts\Cache\LockProvider;
 use Illuminate\Contracts\Queue\ShouldBeUnique;
 use Illuminate\Contracts\Queue\ShouldBeUniqueUntilProcessing;
 use Illuminate\Database\Eloquent\ModelNotFoundException;
 use Illuminate\Events\CallQueuedListener;
 use JobQueue\JobInfo;
-use JobQueue\Laravel\Job;
+use JobQueue\Laravel\Payload\Payload;
 use JobQueue\Laravel\Payload\SerializedJob;
 
 /**
@@ -22,6 +23,7 @@ use JobQueue\Laravel\Payload\SerializedJob;
  * so that deleting the job later does not release that of a newer dispatch.
  *
  * @internal
+ * @phpstan-import-type Fields from Payload
  */
 final class UniqueLocks
 {
@@ -30,11 +32,13 @@ final class UniqueLocks
 
     public function __construct(private readonly Cache $cache) {}
 
+    /** @param Fields|null $fields */
     public static function isUnique(mixed $fields): bool
     {
         return is_subclass_of(self::classOf($fields), ShouldBeUnique::class);
     }
 
+    /** @param Fields $fields */
     public function releaseCancelled(JobInfo $job, array $fields): void
     {
         $key = self::RELEASED_PREFIX . $job->id;
@@ -44,6 +48,7 @@ final class UniqueLocks
         }
     }
 
+    /** @param Fields $fields */
     public function releaseDeleted(JobInfo $job, array $fields): void
     {
         if (self::mayHoldLock($job, $fields) && !$this->cache->store()->pull(self::RELEASED_PREFIX . $job->id)) {
@@ -51,6 +56,7 @@ final class UniqueLocks
         }
     }
 
+    /** @param Fields $fields */
     private static function mayHoldLock(JobInfo $job, array $fields): bool
     {
         if (!is_subclass_of(self::classOf($fields), ShouldBeUniqueUntilProcessing::class)) {
@@ -62,30 +68,40 @@ final class UniqueLocks
         return !array_diff(array_column($job->history, 'outcome'), ['released', 'stopped']);
     }
 
+    /** @param Fields $fields */
     private function release(array $fields): void
     {
-        $command = $fields['data']['command'];
         try {
-            $job = unserialize(Job::isEncrypted($fields) ? decrypt($command) : $command);
+            $job = unserialize(SerializedJob::decrypt($fields['data']['command']));
             (new UniqueLock($this->cache->store()))->release($job);
         } catch (ModelNotFoundException $e) {
             // Laravel puts the lock's key into the payload's context for this case. That does not work for a listener,
             // whose context is copied from the job that raised the event.
             $context = $fields['illuminate:log:context']['hidden'] ?? [];
-            $isListener = $fields['data']['commandName'] === CallQueuedListener::class;
+            $isListener = ($fields['data']['commandName'] ?? null) === CallQueuedListener::class;
             if ($isListener || !isset($context['laravel_unique_job_key'])) {
                 throw $e;
             }
-            $store = $this->cache->store(unserialize($context['laravel_unique_job_cache_store']));
-            $store->lock(unserialize($context['laravel_unique_job_key']))->forceRelease();
+            /** @var string|null $storeName */
+            $storeName = unserialize($context['laravel_unique_job_cache_store']);
+            /** @var string $key */
+            $key = unserialize($context['laravel_unique_job_key']);
+            /** @var LockProvider $store the repository forwards lock() to its store */
+            $store = $this->cache->store($storeName);
+            $store->lock($key)->forceRelease();
         }
     }
 
-    /** Returns the class of the application's job or listener, or "" if it has none. */
+    /**
+     * Returns the class of the application's job or listener, or "" if it has none.
+     *
+     * @param Fields|null $fields
+     */
     private static function classOf(mixed $fields): string
     {
         $class = $fields['data']['commandName'] ?? '';
 
+        /** @var string */
         return $class === CallQueuedListener::class
             ? SerializedJob::propertiesOf(SerializedJob::commandOf($fields))['class'] ?? ''
             : $class;

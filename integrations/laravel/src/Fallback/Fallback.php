@@ -12,6 +12,7 @@ use Illuminate\Queue\Events\JobPopping;
 use Illuminate\Queue\Events\Looping;
 use Illuminate\Queue\Events\WorkerStarting;
 use Illuminate\Queue\SyncQueue;
+use JobQueue\Laravel\Configuration\Settings;
 use JobQueue\Laravel\Configuration\Store;
 use JobQueue\Laravel\Queue;
 use JobQueue\Laravel\QueueManager;
@@ -24,6 +25,7 @@ use PHPUnit\Framework\TestCase;
  * it. The configuration stays as it is, so that a PHP with the extension can use the same cached copy.
  *
  * @internal
+ * @phpstan-import-type ConnectionConfig from Settings
  */
 final class Fallback
 {
@@ -43,7 +45,10 @@ final class Fallback
         return "$subject needs the PHP extension jobqueue, which is not loaded. " . self::REMEDY;
     }
 
-    /** @throws \InvalidArgumentException outside development */
+    /**
+     * @param ConnectionConfig $config
+     * @throws \InvalidArgumentException outside development
+     */
     public function connect(#[\SensitiveParameter] array $config): DatabaseQueue|SyncQueue
     {
         if (!self::isActive($this->app)) {
@@ -68,6 +73,7 @@ final class Fallback
         );
     }
 
+    /** @param ConnectionConfig $config */
     private function wouldUseApplicationDatabase(#[\SensitiveParameter] array $config): bool
     {
         // A test may override the location with "memory:", but its transactions should behave as in production.
@@ -98,8 +104,9 @@ final class Fallback
         if (!$driver) {
             return;
         }
-        $table = $this->ensureTable($this->app['config']["queue.connections.$event->connectionName"]);
+        $table = $this->ensureTable(Settings::connection($this->app, $event->connectionName));
         $moveNext = static function (SQLiteConnection $db) use ($driver, $table): bool {
+            /** @var object{id: int, payload: string, queue: string}|null $row */
             $row = $db
                 ->table($table)
                 ->whereNull('reserved_at')
@@ -125,7 +132,7 @@ final class Fallback
         if (!$this->hasFile()) {
             return;
         }
-        foreach ($this->app['config']['queue.connections'] as $config) {
+        foreach (Settings::connections($this->app) as $config) {
             if (
                 ($config['driver'] ?? null) === 'jobqueue' &&
                 $this->app->make(Store::class)->databaseOf($config) === $database
@@ -161,7 +168,7 @@ final class Fallback
         if ($file === null || file_exists($file)) {
             return;
         }
-        $this->app['files']->makeDirectory(dirname($file), 0777, recursive: true, force: true);
+        $this->app->make('files')->makeDirectory(dirname($file), 0777, recursive: true, force: true);
         // If several processes get here at once, only the one that creates the file gives the notice.
         if (!@fopen($file, 'x')) {
             return;
@@ -170,7 +177,7 @@ final class Fallback
             "The PHP extension jobqueue is not loaded, so in development Laravel's " .
             (extension_loaded('pdo_sqlite') ? "database driver keeps jobs in $file. " : 'sync driver runs jobs. ') .
             "Steps run in place, and jobqueue's limits and attributes do not apply.";
-        $this->app['log']->notice($notice);
+        $this->app->make('log')->notice($notice);
         if ($this->app->runningInConsole()) {
             file_put_contents('php://stderr', "$notice\n");
         }
@@ -179,6 +186,8 @@ final class Fallback
     /**
      * Creates the table for a connection's jobs if it is missing, and returns its name. Connections that would keep
      * their jobs in the same place with the extension share a table.
+     *
+     * @param ConnectionConfig $config
      */
     private function ensureTable(#[\SensitiveParameter] array $config): string
     {

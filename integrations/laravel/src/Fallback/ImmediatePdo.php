@@ -15,7 +15,7 @@ namespace JobQueue\Laravel\Fallback;
  */
 final class ImmediatePdo extends \PDO
 {
-    public function beginTransaction(...$arguments): bool
+    public function beginTransaction(mixed ...$arguments): bool
     {
         // The statement deletes nothing, but any write takes the lock.
         return parent::beginTransaction(...$arguments) && $this->exec('DELETE FROM sqlite_sequence WHERE 0') !== false;

@@ -7,6 +7,7 @@ namespace JobQueue\Laravel\Fallback;
 
 use Illuminate\Console\Command;
 use Illuminate\Support\Arr;
+use JobQueue\Laravel\Configuration\Settings;
 use Symfony\Component\Process\Process;
 
 /**
@@ -14,13 +15,14 @@ use Symfony\Component\Process\Process;
  * queue:listen process for each configured pool of workers.
  *
  * @internal
+ * @phpstan-import-type PoolConfig from Settings
  */
 final class Listeners
 {
     /**
      * Runs until a signal arrives or a listener ends, and returns the exit status.
      *
-     * @param array<string, array<string, mixed>> $pools as in config/jobqueue.php
+     * @param array<string, PoolConfig> $pools as in config/jobqueue.php
      */
     public static function run(Command $command, array $pools): int
     {
@@ -41,15 +43,15 @@ final class Listeners
         return $stopping ? Command::SUCCESS : Command::FAILURE;
     }
 
+    /** @param PoolConfig $pool */
     private static function createProcess(array $pool, string $name): Process
     {
         // A job that reached the timeout would end queue:listen.
         $options = ['name' => $name, 'queue' => $pool['queues'] ?? null, 'timeout' => 0];
         $arguments = [PHP_BINARY, 'artisan', 'queue:listen', $pool['connection']];
-        foreach (
-            Arr::whereNotNull($options + Arr::only($pool, ['tries', 'backoff', 'sleep', 'rest']))
-            as $key => $value
-        ) {
+        /** @var array<scalar|list<scalar>> $options */
+        $options = Arr::whereNotNull($options + Arr::only($pool, ['tries', 'backoff', 'sleep', 'rest']));
+        foreach ($options as $key => $value) {
             $arguments[] = "--$key=" . implode(',', (array) $value);
         }
         if (!empty($pool['force'])) {

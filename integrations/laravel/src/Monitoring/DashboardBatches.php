@@ -11,6 +11,7 @@ use Illuminate\Contracts\Foundation\Application;
 use Illuminate\Database\QueryException;
 use Illuminate\Http\Response;
 use Illuminate\Support\Str;
+use JobQueue\Laravel\Failure\FailedJobTable;
 use JobQueue\Laravel\Payload\Payload;
 use JobQueue\Laravel\Queue;
 use JobQueue\State;
@@ -19,6 +20,7 @@ use JobQueue\State;
  * The dashboard's API for Bus::batch(), whose batches Laravel keeps outside the store.
  *
  * @internal
+ * @phpstan-import-type FailedRow from FailedJobTable
  */
 final class DashboardBatches
 {
@@ -56,6 +58,7 @@ final class DashboardBatches
         }
     }
 
+    /** @return array<string, mixed> */
     private function page(?string $after): array
     {
         $found = $this->batches->get(self::PAGE_SIZE + 1, $after);
@@ -66,37 +69,40 @@ final class DashboardBatches
         ];
     }
 
+    /** @return array<string, mixed> */
     private function details(Batch $batch, int $offset): array
     {
         $end = $offset + self::PAGE_SIZE;
+        /** @var list<string> $ids */
+        $ids = $batch->failedJobIds;
 
         return self::summary($batch) + [
-            'failed_jobs' => array_map(
-                $this->failedJob(...),
-                array_slice($batch->failedJobIds, $offset, self::PAGE_SIZE),
-            ),
-            'next' => count($batch->failedJobIds) > $end ? (string) $end : null,
+            'failed_jobs' => array_map($this->failedJob(...), array_slice($ids, $offset, self::PAGE_SIZE)),
+            'next' => count($ids) > $end ? (string) $end : null,
         ];
     }
 
+    /** @return array<string, mixed> */
     private function failedJob(string $id): array
     {
-        $row = $this->app['queue.failer']->find($id);
+        /** @var FailedRow|null $row */
+        $row = $this->app->make('queue.failer')->find($id);
         $state = $row ? Queue::of($this->app, $row->connection)?->native()->find($id)?->state : null;
         $isDead = $state === State::Dead;
 
         return [
             'id' => $id,
-            'name' => json_decode($row->payload ?? '{}')->displayName ?? null,
+            'name' => Payload::decode($row?->payload)['displayName'] ?? null,
             'error' => match (true) {
                 $row === null || ($state && !$isDead) => null, // The job has been retried or deleted.
-                $this->hidesErrors || Payload::isHidden(json_decode($row->payload, true)) => 'Hidden',
+                $this->hidesErrors || Payload::isHidden(Payload::decode($row->payload)) => 'Hidden',
                 default => mb_scrub(Str::before($row->exception, "\n")),
             },
             'is_dead' => $isDead,
         ];
     }
 
+    /** @return array<string, mixed> */
     private static function summary(Batch $batch): array
     {
         $failed = count($batch->failedJobIds); // failedJobs also counts the jobs that have succeeded after a retry.

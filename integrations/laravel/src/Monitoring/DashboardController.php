@@ -10,9 +10,11 @@ use Illuminate\Contracts\Auth\CanResetPassword;
 use Illuminate\Contracts\Foundation\Application;
 use Illuminate\Http\Request;
 use Illuminate\Http\Response;
+use Illuminate\Routing\Route;
 use JobQueue\Dashboard;
 use JobQueue\Laravel\Configuration\Settings;
 use JobQueue\Laravel\Fallback\Fallback;
+use JobQueue\Laravel\Queue;
 
 /**
  * Serves the dashboard behind the application's login.
@@ -56,11 +58,9 @@ final class DashboardController
         $isChange = self::isChange($request);
         $settings = $this->settings->dashboard();
         $hidesPayloads = (bool) ($settings['hide_payloads'] ?? false);
-        $dashboard = new Dashboard(
-            $this->app['queue']->connection($this->settings->mainConnection())->native(),
-            readOnly: !$mayChange,
-            hidePayloads: $hidesPayloads,
-        );
+        /** @var Queue $driver */
+        $driver = $this->app->make('queue')->connection($this->settings->mainConnection());
+        $dashboard = new Dashboard($driver->native(), readOnly: !$mayChange, hidePayloads: $hidesPayloads);
         [$basePath, $pathAndQuery] = self::splitUrl($request);
         // Laravel does not remember an Ajax request as the previous URL. Without this header, a redirect with back() in
         // another tab of the application would lead to the dashboard's API.
@@ -101,7 +101,7 @@ final class DashboardController
     private function remoteReasonInDevelopment(Request $request): ?string
     {
         if ($this->app->environment('local') && extension_loaded('jobqueue')) {
-            return Dashboard::whyNotLocal((string) $request->server('REMOTE_ADDR'), $request->headers->all());
+            return Dashboard::whyNotLocal($request->server->getString('REMOTE_ADDR'), $request->headers->all());
         }
 
         return null;
@@ -119,7 +119,7 @@ final class DashboardController
     private static function announceBatches(string $pathAndQuery, string $body): string
     {
         if ($pathAndQuery === '/api/info' && $body !== '') {
-            return (string) json_encode(['batches' => true] + json_decode($body, true));
+            return (string) json_encode(['batches' => true] + (array) json_decode($body, true));
         }
 
         return $body;
@@ -134,13 +134,16 @@ final class DashboardController
         }
     }
 
-    private function logChange(Request $request, string $pathAndQuery, int $status, mixed $channel): void
+    private function logChange(Request $request, string $pathAndQuery, int $status, ?string $channel): void
     {
-        $this->app['log']->channel($channel)->notice("jobqueue dashboard: POST $pathAndQuery", [
-            'user' => $request->user()?->getAuthIdentifier(),
-            'ip' => $request->ip(),
-            'status' => $status,
-        ]);
+        $this->app
+            ->make('log')
+            ->channel($channel)
+            ->notice("jobqueue dashboard: POST $pathAndQuery", [
+                'user' => $request->user()?->getAuthIdentifier(),
+                'ip' => $request->ip(),
+                'status' => $status,
+            ]);
     }
 
     /**
@@ -151,13 +154,15 @@ final class DashboardController
      */
     private static function splitUrl(Request $request): array
     {
+        /** @var Route $route */
+        $route = $request->route();
         $segments = explode('/', $request->getPathInfo());
         // For the route "jobqueue/{path?}", the prefix has two segments: "" before the leading slash, and "jobqueue".
-        $prefixLength = substr_count($request->route()->uri(), '/') + 1;
+        $prefixLength = substr_count($route->uri(), '/') + 1;
         $prefix = implode('/', array_slice($segments, 0, $prefixLength));
         $path = implode('/', array_slice($segments, $prefixLength));
 
-        return [$request->getBaseUrl() . $prefix, rtrim("/$path?{$request->server('QUERY_STRING')}", '?')];
+        return [$request->getBaseUrl() . $prefix, rtrim("/$path?{$request->server->getString('QUERY_STRING')}", '?')];
     }
 
     private static function userName(Request $request): string
@@ -169,13 +174,14 @@ final class DashboardController
         // A strict model throws if its table has no such column.
         $email = $user instanceof CanResetPassword ? rescue($user->getEmailForPasswordReset(...), report: false) : null;
 
+        // @phpstan-ignore encapsedStringPart.nonString (an identifier is a number or a string)
         return (string) ($email ?: "user {$user->getAuthIdentifier()}");
     }
 
     /** Clears the pause flags in Laravel's cache, which queue:work reads. Older versions of Laravel have none. */
     private function resumeInLaravel(string $queue, bool $endsGlobalPause): void
     {
-        $manager = $this->app['queue'];
+        $manager = $this->app->make('queue');
         // Laravel pauses by connection name, and jobqueue may also serve the names of connections that it replaces.
         foreach ([Settings::CONNECTION, ...$this->settings->replaced()] as $connection) {
             if (method_exists($manager, 'resume')) {

@@ -5,6 +5,7 @@ declare(strict_types=1);
 
 namespace JobQueue\Laravel\Monitoring;
 
+use Illuminate\Log\Logger as Channel;
 use Illuminate\Log\LogManager;
 use JobQueue\Job as Native;
 use JobQueue\Laravel\Job;
@@ -46,7 +47,11 @@ final class JobLog
         return $job->native();
     }
 
-    /** Laravel calls this when it creates a channel whose `tap` lists this class. */
+    /**
+     * Laravel calls this when it creates a channel whose `tap` lists this class.
+     *
+     * @param Channel $channel
+     */
     public function __invoke(object $channel, string $name): void
     {
         $logger = $channel->getLogger();
@@ -65,8 +70,10 @@ final class JobLog
     private function tapChannels(): void
     {
         // A test may have replaced the manager with a mock.
+        /** @var array<Channel> $existing */
         $existing = app('log')::class === LogManager::class ? app('log')->getChannels() : [];
-        $names = [(string) config('logging.default'), ...(array) config('jobqueue.job_log_channels')];
+        /** @var array<string> $names */
+        $names = [config('logging.default') ?? '', ...(array) config('jobqueue.job_log_channels')];
         foreach (array_unique($names) as $name) {
             if (config()->has("logging.channels.$name")) {
                 config()->push("logging.channels.$name.tap", self::class . ":$name");

@@ -9,9 +9,9 @@ use Illuminate\Contracts\Events\Dispatcher;
 use Illuminate\Queue\Events\JobProcessing;
 use Illuminate\Queue\Events\JobTimedOut;
 use Illuminate\Queue\TimeoutExceededException;
-use Illuminate\Queue\Worker;
 use JobQueue\Laravel\Failure\DeadJob;
 use JobQueue\Laravel\Job;
+use Sentry\State\Scope;
 
 /**
  * Tags Sentry's events with the job, and sends timeouts, which do not reach Laravel's exception handler.
@@ -34,9 +34,10 @@ final class SentryListener
             return;
         }
 
+        /** @var list<string> $jobTags */
         $jobTags = $job instanceof Job ? $job->native()->tags : $job->info->options['tags'] ?? [];
         $sentryTags = ['job.name' => $job->resolveName(), 'job.tags' => implode(',', $jobTags) ?: '-'];
-        \Sentry\configureScope(fn($scope) => $scope->setTags($sentryTags));
+        \Sentry\configureScope(fn(Scope $scope) => $scope->setTags($sentryTags));
     }
 
     private static function reportTimeout(JobTimedOut $event): void
@@ -48,7 +49,7 @@ final class SentryListener
 
         // In two cases the worker throws the timeout, so the exception handler reports it: if timeouts do not kill the
         // process, and if a later worker finds that the previous attempt timed out and fails the job for it.
-        $processSurvives = !(Worker::$killOnTimeout ?? true);
+        $processSurvives = !Job::timeoutKillsProcess();
         $failsAtNextDelivery = $job->standsForPreviousAttempt && $job->hasFailed();
         if (!$processSurvives && !$failsAtNextDelivery) {
             \Sentry\captureException($job->timeoutError ?? TimeoutExceededException::forJob($job));

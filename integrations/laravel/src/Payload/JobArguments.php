@@ -50,50 +50,38 @@ final class JobArguments
         'uniqueFor',
     ];
 
-    /** The jobs in which Laravel queues other things. */
-    private const WRAPPERS = [
-        CallQueuedListener::class,
-        SendQueuedMailable::class,
-        SendQueuedNotifications::class,
-        BroadcastEvent::class,
-        CallQueuedClosure::class,
-        QueuedCommand::class,
-    ];
-
-    /** @var array<class-string, class-string|false> the results of wrapperOf() */
-    private static array $wrappers = [];
-
     /** @var array<class-string, array{array<string, mixed>, bool}> the results of inspectClass() */
     private static array $classes = [];
 
-    /** toPlainValue() as a closure, which is created only once. */
+    /**
+     * toPlainValue() as a closure, which is created only once.
+     *
+     * @var (\Closure(object): mixed)|null
+     */
     private static ?\Closure $converter = null;
 
     /** True while a job that follows an encrypted one in a chain is dispatched. It gets no arguments. */
     public static bool $continuesHiddenChain = false;
 
+    /** @return array<mixed> */
     public static function of(object $job): array
     {
         self::$converter ??= self::toPlainValue(...);
-        $wrapper = self::$wrappers[$job::class] ??= self::wrapperOf($job);
-        $values = match ($wrapper) {
-            CallQueuedListener::class => self::ofListener($job),
-            SendQueuedMailable::class => self::recipientsOf($job->mailable) + self::ofObject($job->mailable),
-            SendQueuedNotifications::class => self::ofNotification($job),
-            BroadcastEvent::class => self::ofObject($job->event),
-            CallQueuedClosure::class => self::variablesOf($job->closure->getClosure()),
-            QueuedCommand::class => self::parametersOf($job),
+        // These are the jobs in which Laravel queues other things.
+        $values = match (true) {
+            $job instanceof CallQueuedListener => self::ofListener($job),
+            $job instanceof SendQueuedMailable => self::recipientsOf($job->mailable) + self::ofObject($job->mailable),
+            $job instanceof SendQueuedNotifications => self::ofNotification($job),
+            $job instanceof BroadcastEvent && is_object($job->event) => self::ofObject($job->event),
+            $job instanceof CallQueuedClosure => self::variablesOf($job->closure->getClosure()),
+            $job instanceof QueuedCommand => self::parametersOf($job),
             default => null,
         };
 
         return $values === null ? self::ofObject($job) : Arguments::of($values, [], self::$converter);
     }
 
-    private static function wrapperOf(object $job): string|false
-    {
-        return current(array_filter(self::WRAPPERS, static fn(string $class) => $job instanceof $class));
-    }
-
+    /** @return array<mixed> */
     private static function ofObject(object $object): array
     {
         // Laravel ignores ShouldBeEncrypted on an event, but the application clearly wants such values hidden.
@@ -109,10 +97,15 @@ final class JobArguments
         return Arguments::of($object, $ignored, self::$converter, $serializesItself);
     }
 
-    /** A listener receives an event object, the model of an Eloquent event, or the values of a named event. */
+    /**
+     * A listener receives an event object, the model of an Eloquent event, or the values of a named event.
+     *
+     * @return array<mixed>
+     */
     private static function ofListener(CallQueuedListener $job): array
     {
         $values = [];
+        /** @var array<mixed> $received */
         $received = $job->class === InvokeQueuedClosure::class ? $job->data['arguments'] : $job->data;
         foreach ($received as $key => $value) {
             $values += match (true) {
@@ -125,7 +118,11 @@ final class JobArguments
         return $values;
     }
 
-    /** An object that can be shown as one value, such as a date, is one argument. Any other gives its properties. */
+    /**
+     * An object that can be shown as one value, such as a date, is one argument. Any other gives its properties.
+     *
+     * @return array<mixed>
+     */
     private static function ofReceivedObject(int|string $key, object $object): array
     {
         $asOneArgument = Arguments::of([$key => $object], [], self::$converter);
@@ -133,7 +130,11 @@ final class JobArguments
         return $asOneArgument ?: self::ofObject($object);
     }
 
-    /** Laravel queues a separate job for each recipient. */
+    /**
+     * Laravel queues a separate job for each recipient.
+     *
+     * @return array<mixed>
+     */
     private static function ofNotification(SendQueuedNotifications $job): array
     {
         $notifiable = $job->notifiables->first();
@@ -150,6 +151,7 @@ final class JobArguments
         return ['notifiable' => $addresses] + self::ofObject($job->notification);
     }
 
+    /** @return array<mixed> */
     private static function recipientsOf(object $mailable): array
     {
         if (!($mailable instanceof Mailable)) {
@@ -163,10 +165,15 @@ final class JobArguments
         return array_filter($recipients);
     }
 
-    /** Returns the parameters that were passed to Artisan::queue(), with "force" for "--force". */
+    /**
+     * Returns the parameters that were passed to Artisan::queue(), with "force" for "--force".
+     *
+     * @return array<mixed>
+     */
     private static function parametersOf(QueuedCommand $job): array
     {
         // The protected property `data` is [command, parameters].
+        /** @var array{0?: string, 1?: array<mixed>} $call */
         $call = array_values((array) (get_mangled_object_vars($job)["\0*\0data"] ?? []));
         $parameters = [];
         foreach ($call[1] ?? [] as $name => $value) {
@@ -176,6 +183,7 @@ final class JobArguments
         return $parameters;
     }
 
+    /** @return array<mixed> */
     public static function variablesOf(\Closure $closure): array
     {
         return (new \ReflectionFunction($closure))->getClosureUsedVariables();
@@ -204,10 +212,15 @@ final class JobArguments
         return [array_flip($ignored), self::serializesItself($object)];
     }
 
-    /** Returns the properties of the framework's traits, such as Queueable. They are not the application's data. */
+    /**
+     * Returns the properties of the framework's traits, such as Queueable. They are not the application's data.
+     *
+     * @return list<string>
+     */
     private static function ignoredOfTraits(object $object): array
     {
         $names = [];
+        /** @var class-string $trait */
         foreach (class_uses_recursive($object) as $trait) {
             if (str_starts_with($trait, 'Illuminate\\') || str_starts_with($trait, 'JobQueue\\')) {
                 array_push($names, ...self::propertyNames($trait));
@@ -217,7 +230,11 @@ final class JobArguments
         return $names;
     }
 
-    /** Returns the inherited properties that belong to the framework, or that are not part of the payload. */
+    /**
+     * Returns the inherited properties that belong to the framework, or that are not part of the payload.
+     *
+     * @return list<string>
+     */
     private static function ignoredOfParents(object $object): array
     {
         $names = [];
@@ -233,6 +250,10 @@ final class JobArguments
         return $names;
     }
 
+    /**
+     * @param class-string $class
+     * @return list<string>
+     */
     private static function propertyNames(string $class, ?int $filter = null): array
     {
         return array_column((new \ReflectionClass($class))->getProperties($filter), 'name');

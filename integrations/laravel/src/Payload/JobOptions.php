@@ -14,7 +14,6 @@ use Illuminate\Events\CallQueuedListener;
 use Illuminate\Mail\SendQueuedMailable;
 use Illuminate\Notifications\SendQueuedNotifications;
 use Illuminate\Queue\CallQueuedClosure;
-use Illuminate\Support\Arr;
 use Illuminate\Support\Str;
 use JobQueue\JobStop;
 use JobQueue\JobTimeout;
@@ -23,6 +22,7 @@ use JobQueue\Laravel\Attributes\Priority;
 use JobQueue\Laravel\Attributes\Unique;
 use JobQueue\Laravel\Configuration\Settings;
 use JobQueue\Laravel\Configuration\Store;
+use JobQueue\Laravel\Queue;
 
 /**
  * Reads the options that an application declares on a job, listener, mailable, notification or broadcast event: its
@@ -46,13 +46,15 @@ final class JobOptions
 
     public function __construct(private readonly object $job, private readonly Store $store)
     {
-        $this->subject = match (true) {
+        /** @var object $subject */
+        $subject = match (true) {
             $job instanceof CallQueuedListener => (new \ReflectionClass($job->class))->newInstanceWithoutConstructor(),
             $job instanceof SendQueuedMailable => $job->mailable,
             $job instanceof SendQueuedNotifications => $job->notification,
             $job instanceof BroadcastEvent => $job->event,
             default => $job,
         };
+        $this->subject = $subject;
         $this->methodArguments = $job instanceof CallQueuedListener ? array_values($job->data) : [];
     }
 
@@ -73,7 +75,10 @@ final class JobOptions
             ...$this->deduplication($group),
         ];
 
-        return array_filter(['tags' => $this->tags(), 'jobqueue' => Arr::whereNotNull($options)]);
+        return array_filter([
+            'tags' => $this->tags(),
+            'jobqueue' => array_filter($options, fn($value) => $value !== null),
+        ]);
     }
 
     /** A copy of the job would repeat the rest of its chain, count twice in its batch, or bypass its unique lock. */
@@ -98,6 +103,8 @@ final class JobOptions
     /**
      * Returns the push options for the attribute Debounce or Unique. They do not apply if a batch, the rest of a chain
      * or a chain's catch() depends on the job, because dropping it would lose those too.
+     *
+     * @return array<string, mixed>
      */
     private function deduplication(string $group): array
     {
@@ -144,12 +151,18 @@ final class JobOptions
     private function batchTag(): string
     {
         $isBatchable = method_exists($this->job, 'withBatchId');
+        /** @var string|null $batchId */
         $batchId = $isBatchable ? $this->job->batchId ?? null : null;
 
         return $batchId ? "batch:$batchId" : '';
     }
 
-    /** A model is skipped: its tags() may be a relation. */
+    /**
+     * A model is skipped: its tags() may be a relation.
+     *
+     * @param array<object> $events
+     * @return array<mixed>
+     */
     private function applicationTags(array $events): array
     {
         $tags = $this->declaredTags($this->subject, $this->methodArguments);
@@ -162,12 +175,20 @@ final class JobOptions
         return $tags;
     }
 
+    /**
+     * @param list<mixed> $arguments
+     * @return list<mixed>
+     */
     private function declaredTags(object $object, array $arguments): array
     {
         try {
-            return $this->canCall($object, 'tags', $arguments)
-                ? array_values(collect($object->tags(...$arguments))->all())
-                : [];
+            /** @var iterable<array-key, mixed> $tags collect() also accepts a single value */
+            $tags =
+                method_exists($object, 'tags') && $this->canCall($object, 'tags', $arguments)
+                    ? $object->tags(...$arguments)
+                    : [];
+
+            return array_values(collect($tags)->all());
         } catch (JobTimeout | JobStop $e) {
             throw $e; // The worker is interrupting the job that makes this dispatch.
         } catch (\Throwable) {
@@ -175,7 +196,10 @@ final class JobOptions
         }
     }
 
-    /** @return list<Model> the models in the subject, a listener's events and a notification's recipients */
+    /**
+     * @param array<object> $events
+     * @return list<Model> the models in the subject, a listener's events and a notification's recipients
+     */
     private function models(array $events): array
     {
         $holders = [$this->subject, ...$events];
@@ -205,6 +229,7 @@ final class JobOptions
     /**
      * Converts tags to strings that Laravel's JSON payload accepts. A label is not worth a failed dispatch.
      *
+     * @param array<mixed> $tags
      * @return list<string>
      */
     public static function tagTexts(array $tags): array
@@ -232,12 +257,11 @@ final class JobOptions
     /**
      * Whether the method is public and needs no more than these arguments. The application may have a method of this
      * name for another purpose.
+     *
+     * @param list<mixed> $arguments
      */
     private function canCall(object $object, string $name, array $arguments): bool
     {
-        if (!method_exists($object, $name)) {
-            return false;
-        }
         $method = new \ReflectionMethod($object, $name);
 
         return $method->isPublic() && $method->getNumberOfRequiredParameters() <= count($arguments);
@@ -259,6 +283,7 @@ final class JobOptions
     {
         $attribute = self::$attributes[$this->subject::class][$name] ??= $this->findAttribute($name);
 
+        /** @var T|null */
         return $attribute ?: null;
     }
 
@@ -278,8 +303,9 @@ final class JobOptions
     {
         return match (true) {
             $value instanceof Model => $value::class . ':' . self::text($value->getKey()),
-            $value instanceof \UnitEnum => (string) ($value->value ?? $value->name),
+            $value instanceof \UnitEnum => Queue::nameOf($value),
             is_array($value) => json_encode($value, JSON_THROW_ON_ERROR),
+            // @phpstan-ignore cast.string (any other object is an error)
             default => (string) $value,
         };
     }
@@ -289,7 +315,7 @@ final class JobOptions
      */
     public static function batchIdOf(string $payload): ?string
     {
-        $tag = json_decode($payload, true)['tags'][0] ?? '';
+        $tag = Payload::decode($payload)['tags'][0] ?? '';
 
         return str_starts_with($tag, 'batch:') && Str::isUuid($id = Str::after($tag, 'batch:')) ? $id : null;
     }

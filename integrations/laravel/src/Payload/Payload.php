@@ -23,6 +23,16 @@ use JobQueue\Laravel\Job;
  * An encrypted job is "hidden" as a whole: it has no arguments either.
  *
  * @internal
+ * @phpstan-type Fields array{
+ *     uuid: string,
+ *     data: array{commandName?: string, command: string, ...},
+ *     createdAt?: int,
+ *     tags?: list<string>,
+ *     jobqueue?: array{delay?: int|float, ...<string, mixed>},
+ *     jobqueueDeadId?: string,
+ *     'illuminate:log:context'?: array{hidden?: array<string, string>},
+ *     ...<string, mixed>
+ * }
  */
 final class Payload
 {
@@ -36,8 +46,8 @@ final class Payload
     private static array $confidentialClasses = [];
 
     /**
-     * @param mixed $fields the decoded envelope
-     * @return array<string, mixed> the arguments `payload` and `sensitive` of JobQueue\Queue::push()
+     * @param Fields|null $fields the decoded envelope
+     * @return array{payload: array<string, mixed>, sensitive?: list<string>} arguments of JobQueue\Queue::push()
      */
     public static function build(string $envelope, mixed $fields): array
     {
@@ -64,10 +74,21 @@ final class Payload
         return $message;
     }
 
-    /** Whether the job with this decoded envelope is encrypted, or follows an encrypted job in a chain. */
+    /**
+     * Whether the job with this decoded envelope is encrypted, or follows an encrypted job in a chain.
+     *
+     * @param Fields|null $fields
+     */
     public static function isHidden(mixed $fields): bool
     {
         return ($fields[self::ARGUMENTS_FIELD] ?? null) === false || Job::isEncrypted($fields);
+    }
+
+    /** @return Fields|null null if there is no envelope, or it is not JSON */
+    public static function decode(?string $envelope): mixed
+    {
+        /** @var Fields|null */
+        return json_decode($envelope ?? '', true);
     }
 
     /** Returns Laravel's own payload, or null for a job that Laravel did not push. */
@@ -81,14 +102,19 @@ final class Payload
         return self::isRerun($job) ? self::withOwnIdentity($envelope, $job->id) : $envelope;
     }
 
-    /** Encodes the payload of a row in failed_jobs. Laravel's redis driver would lose it without these two fields. */
+    /**
+     * Encodes the payload of a row in failed_jobs. Laravel's redis driver would lose it without these two fields.
+     *
+     * @param array<mixed> $fields
+     */
     public static function encodeFailed(array $fields, string $id): string
     {
-        return json_encode($fields + ['id' => $id, 'attempts' => 0], JSON_UNESCAPED_UNICODE);
+        return json_encode($fields + ['id' => $id, 'attempts' => 0], JSON_UNESCAPED_UNICODE | JSON_THROW_ON_ERROR);
     }
 
     public static function connectionOf(Native|JobInfo $job): ?string
     {
+        /** @var string|null */
         return is_array($job->payload) ? $job->payload['connection'] ?? null : null;
     }
 
@@ -104,18 +130,20 @@ final class Payload
     private static function withOwnIdentity(string $envelope, string $id): string
     {
         $fields = json_decode($envelope);
-        if (!is_object($fields)) {
+        if (!($fields instanceof \stdClass)) {
             return $envelope;
         }
         $fields->uuid = $id;
         unset($fields->{Job::DEAD_ID_FIELD});
 
-        return json_encode($fields, JSON_UNESCAPED_UNICODE | JSON_PRESERVE_ZERO_FRACTION);
+        return json_encode($fields, JSON_UNESCAPED_UNICODE | JSON_PRESERVE_ZERO_FRACTION | JSON_THROW_ON_ERROR);
     }
 
     /**
      * Whether the application has used Context::addHidden(). Laravel's own entries, such as the key of a unique lock,
      * are not secrets.
+     *
+     * @param array<string, string> $hiddenContext
      */
     private static function hasConfidentialContext(array $hiddenContext): bool
     {
@@ -149,6 +177,7 @@ final class Payload
             return false;
         }
 
+        /** @var class-string $class */
         return self::$confidentialClasses[$class] =
             Arguments::isSensitiveClass($class) ||
             is_subclass_of($class, ShouldBeEncrypted::class) ||

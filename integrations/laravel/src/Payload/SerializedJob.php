@@ -9,6 +9,7 @@ use Illuminate\Contracts\Database\ModelIdentifier;
 use Illuminate\Database\Eloquent\Model;
 use Illuminate\Database\Eloquent\Relations\Relation;
 use Illuminate\Support\Arr;
+use Illuminate\Support\Str;
 use JobQueue\Laravel\Configuration\Store;
 use JobQueue\Laravel\Job;
 
@@ -20,6 +21,7 @@ use JobQueue\Laravel\Job;
  * those, and replaces each model by one that has only its key.
  *
  * @internal
+ * @phpstan-import-type Fields from Payload
  */
 final class SerializedJob
 {
@@ -29,15 +31,30 @@ final class SerializedJob
     /** Captures the class and the key of a serialized model. */
     private const MODEL_PATTERN = '/ModelIdentifier":\d+:{s:5:"class";s:\d+:"([^"]+)";s:2:"id";(?:i:|s:\d+:")([^";]+)/';
 
-    /** Returns the serialized job in Laravel's payload, or "" if there is none or it cannot be decrypted. */
+    /**
+     * Returns the serialized job in Laravel's payload, or "" if there is none or it cannot be decrypted.
+     *
+     * @param Fields|null $fields
+     */
     public static function commandOf(mixed $fields): string
     {
         $command = isset($fields['data']['commandName']) ? $fields['data']['command'] : '';
 
-        return Job::isEncrypted($fields) ? rescue(static fn() => decrypt($command), '', report: false) : $command;
+        return Job::isEncrypted($fields) ? rescue(static fn() => self::decrypt($command), '', report: false) : $command;
     }
 
-    /** Returns the properties of a serialized object. Objects among them stay incomplete. */
+    /** Decrypts a serialized job. A plain one, which starts with "O:", is returned as it is. */
+    public static function decrypt(string $command): string
+    {
+        /** @var string */
+        return str_starts_with($command, 'O:') ? $command : decrypt($command);
+    }
+
+    /**
+     * Returns the properties of a serialized object. Objects among them stay incomplete.
+     *
+     * @return array<mixed>
+     */
     public static function propertiesOf(string $command): array
     {
         return (array) self::parse($command);
@@ -47,11 +64,12 @@ final class SerializedJob
      * Returns the fields that this driver adds to Laravel's payload at a push, such as the job's arguments and tags.
      *
      * @param bool $isHidden whether to omit the arguments, as for an encrypted job; their field is then false
-     * @return array<string, mixed>
+     * @return array{jobqueue?: array<string, mixed>, ...<string, mixed>}
      */
     private static function payloadFields(string $command, bool $isHidden): array
     {
         try {
+            /** @var object $job */
             $job = self::restore(self::parse($command), depth: 0);
 
             return [Payload::ARGUMENTS_FIELD => $isHidden ? false : JobArguments::of($job)] +
@@ -71,12 +89,16 @@ final class SerializedJob
     /**
      * Like payloadFields(), for pushing a decoded payload that lacks those fields, such as that of another driver.
      * Options that affect how the job runs, such as its priority or unique key, are left out.
+     *
+     * @param Fields $fields
+     * @return array<string, mixed>
      */
     public static function recoveredFields(array $fields): array
     {
         $recovered = self::payloadFields(self::commandOf($fields), Payload::isHidden($fields));
         $pushOptions = Arr::only($recovered['jobqueue'] ?? [], 'context');
 
+        /** @var array<string, mixed> */
         return Arr::only($recovered, [Payload::ARGUMENTS_FIELD, 'tags']) + ['jobqueue' => $pushOptions];
     }
 
@@ -108,18 +130,24 @@ final class SerializedJob
         return $hasModels ? self::restoreObject((array) $value, $depth) : unserialize($serialized);
     }
 
-    /** Builds an object from its properties. It bypasses __unserialize(), which would load the models. */
+    /**
+     * Builds an object from its properties. It bypasses __unserialize(), which would load the models.
+     *
+     * @param array<mixed> $properties
+     */
     private static function restoreObject(array $properties, int $depth): object
     {
+        /** @var class-string $class */
         $class = array_shift($properties); // The first property of an incomplete object is its class name.
         if ($class === ModelIdentifier::class) {
+            /** @var array{class: string, id: mixed} $properties */
             return self::restoreModels($properties['class'], $properties['id']);
         }
         $object = (new \ReflectionClass($class))->newInstanceWithoutConstructor();
         foreach ($properties as $key => $value) {
             try {
                 // PHP prefixes the name of a private or protected property with "\0Class\0" or "\0*\0".
-                $name = last(explode("\0", (string) $key));
+                $name = Str::afterLast((string) $key, "\0");
                 // Only the declaring class may initialize a readonly property.
                 $declaringClass = (new \ReflectionProperty($class, $name))->class;
                 $property = new \ReflectionProperty($declaringClass, $name);
@@ -142,8 +170,10 @@ final class SerializedJob
         return is_array($id) ? $model->newCollection(array_map($withKey, $id)) : $withKey($id);
     }
 
+    /** @return class-string<Model> */
     private static function modelClass(string $name): string
     {
+        /** @var class-string<Model> */
         return Relation::getMorphedModel($name) ?? $name;
     }
 }

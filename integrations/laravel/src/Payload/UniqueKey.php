@@ -5,6 +5,7 @@ declare(strict_types=1);
 
 namespace JobQueue\Laravel\Payload;
 
+use Illuminate\Database\Connection;
 use Illuminate\Events\CallQueuedListener;
 use Illuminate\Mail\SendQueuedMailable;
 use Illuminate\Notifications\AnonymousNotifiable;
@@ -68,7 +69,10 @@ final class UniqueKey
     {
         return match (true) {
             $notifiable instanceof AnonymousNotifiable => $notifiable->routes,
-            method_exists($notifiable, 'getKey') => [$notifiable::class, JobOptions::text($notifiable->getKey())],
+            is_object($notifiable) && method_exists($notifiable, 'getKey') => [
+                $notifiable::class,
+                JobOptions::text($notifiable->getKey()),
+            ],
             default => $notifiable,
         };
     }
@@ -77,24 +81,33 @@ final class UniqueKey
      * Returns a value that differs between the tenants of a multi-tenant application.
      * Tenancy packages have no common interface, so it consists of what they change: the cache prefix and the database
      * connections.
+     *
+     * @return list<mixed>
      */
     private static function tenant(Store $store): array
     {
         $changed = self::changedLocations($store);
         // DB::connectUsing() and setTablePrefix() bypass the configuration.
         $name = $store->databases()->getDefaultConnection();
+        /** @var Connection $default */
         $default = $store->databases()->connection($name);
         $switchedDefault = $name === $store->bootConfig()['default'] ? null : [$name, $default->getDatabaseName()];
 
         return [config('cache.prefix'), $changed, $switchedDefault, $default->getTablePrefix()];
     }
 
-    /** The LOCATION_KEYS of each database connection in which they have changed since the boot, sorted by name. */
+    /**
+     * The LOCATION_KEYS of each database connection in which they have changed since the boot, sorted by name.
+     *
+     * @return array<mixed>
+     */
     private static function changedLocations(Store $store): array
     {
         $locationOf = static fn(?array $config) => Arr::only($config ?? [], self::LOCATION_KEYS);
+        /** @var array<array<mixed>|null> $connections */
+        $connections = config('database.connections');
         $changed = array_filter(
-            array_map($locationOf, config('database.connections')),
+            array_map($locationOf, $connections),
             fn(array $location, $name) => $location !== $locationOf($store->bootConfig()['connections'][$name] ?? null),
             ARRAY_FILTER_USE_BOTH,
         );

@@ -18,6 +18,7 @@ final class ControlFlags
 {
     private const MAX_AGE_NS = 30_000_000;
 
+    /** @var array<string, mixed> */
     private array $values = [];
     private int $expiresAtNs = 0;
 
@@ -30,6 +31,11 @@ final class ControlFlags
         });
     }
 
+    /**
+     * @template T
+     * @param \Closure(): T $read
+     * @return T
+     */
     public function remember(string $name, \Closure $read): mixed
     {
         $now = hrtime(true);
@@ -38,6 +44,7 @@ final class ControlFlags
             $this->expiresAtNs = $now + self::MAX_AGE_NS;
         }
 
+        /** @var T */
         return $this->values[$name] ??= $read();
     }
 }

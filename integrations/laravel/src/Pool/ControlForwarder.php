@@ -31,15 +31,15 @@ final class ControlForwarder
 
     public function listen(): void
     {
-        $this->app['events']->listen(QueuePaused::class, $this->pause(...));
-        $this->app['events']->listen(QueueResumed::class, function (QueueResumed $event): void {
+        $events = $this->app->make('events');
+        $events->listen(QueuePaused::class, $this->pause(...));
+        $events->listen(QueueResumed::class, function (QueueResumed $event): void {
             Queue::of($this->app, $event->connection)?->native()->resume($event->queue);
         });
-        $this->app['events']->listen(
-            QueuesPaused::class,
-            fn() => collect(Queue::all($this->app))->map->native()->each->pause(),
-        );
-        $this->app['events']->listen(QueuesResumed::class, function (): void {
+        // @phpstan-ignore class.notFound (since Laravel 13)
+        $events->listen(QueuesPaused::class, fn() => collect(Queue::all($this->app))->map->native()->each->pause());
+        // @phpstan-ignore class.notFound (since Laravel 13)
+        $events->listen(QueuesResumed::class, function (): void {
             foreach (Queue::all($this->app) as $driver) {
                 try {
                     $driver->native()->resume();
@@ -49,7 +49,8 @@ final class ControlForwarder
             }
         });
 
-        $this->app['events']->listen(function (CommandFinished $event): void {
+        $events->listen(function (CommandFinished $event): void {
+            // @phpstan-ignore nullCoalesce.property (older versions of Laravel lack it)
             if ($event->command === 'queue:restart' && (Worker::$restartable ?? true)) {
                 rescue(fn() => collect(Queue::all($this->app))->each(self::restartPools(...)));
             }

@@ -11,6 +11,7 @@ use Illuminate\Queue\WorkerOptions;
 use Illuminate\Support\Arr;
 use Illuminate\Support\Str;
 use JobQueue\Event;
+use JobQueue\Job as NativeJob;
 use JobQueue\Laravel\Events\LongWaitDetected;
 use JobQueue\Laravel\Queue;
 use JobQueue\Worker as NativeWorker;
@@ -35,11 +36,16 @@ final class PoolFactory
     /** @param array<string, mixed> $poolOptions options of JobQueue\Worker, which take precedence */
     public function create(array $poolOptions, WorkerOptions $options): NativeWorker
     {
+        // @phpstan-ignore argument.type (the extension validates the options)
         return (new NativeWorker($this->driver->native(), ...$this->nativeOptions($poolOptions, $options)))
             ->on('job.crashed', $this->reportCrash(...))
             ->on('queue.long_wait', $this->raiseLongWait(...));
     }
 
+    /**
+     * @param array<string, mixed> $poolOptions
+     * @return array<string, mixed>
+     */
     private function nativeOptions(array $poolOptions, WorkerOptions $options): array
     {
         $settings = Arr::mapWithKeys(
@@ -47,6 +53,7 @@ final class PoolFactory
             fn($value, $name) => [Str::camel($name) => $value],
         );
 
+        /** @var array<string, mixed> */
         return array_filter(
             $poolOptions +
                 $settings + [
@@ -55,6 +62,7 @@ final class PoolFactory
                     'sleep' => $options->sleep,
                     'rest' => $options->rest,
                     'stopWhenEmpty' => (bool) $options->stopWhenEmpty,
+                    // @phpstan-ignore nullCoalesce.property (older versions of Laravel lack it)
                     'stopWhenEmptyFor' => $options->stopWhenEmpty ? 0 : $options->stopWhenEmptyFor ?? 0,
                     'backoff' => array_map(
                         fn(int $seconds) => min($seconds, $this->driver->retryAfter),
@@ -78,15 +86,19 @@ final class PoolFactory
     /** The pool hides a crash from the process supervisor, so the application's log has to show it. */
     private function reportCrash(Event $event): void
     {
-        $name = substr($event->job->name, strlen(Queue::PREFIX));
-        $this->app['log']->error("The process running job $name ({$event->job->id}) crashed.", $event->data);
+        /** @var NativeJob $job */
+        $job = $event->job;
+        $name = substr($job->name, strlen(Queue::PREFIX));
+        $this->app->make('log')->error("The process running job $name ($job->id) crashed.", $event->data);
     }
 
     private function raiseLongWait(Event $event): void
     {
+        /** @var array{wait: float} $data */
+        $data = $event->data;
         rescue(
             fn() => $this->events->dispatch(
-                new LongWaitDetected($this->driver->getConnectionName(), $event->queue, $event->data['wait']),
+                new LongWaitDetected($this->driver->getConnectionName(), (string) $event->queue, $data['wait']),
             ),
         );
     }

@@ -5,6 +5,7 @@ declare(strict_types=1);
 
 namespace JobQueue\Laravel\Pool;
 
+use Illuminate\Container\Container;
 use Illuminate\Contracts\Foundation\Application;
 use Illuminate\Queue\Events\WorkerIdle;
 use Illuminate\Queue\Events\WorkerStarting;
@@ -12,6 +13,7 @@ use Illuminate\Queue\TimeoutExceededException;
 use Illuminate\Queue\Worker;
 use Illuminate\Queue\WorkerOptions;
 use Illuminate\Queue\WorkerStopReason;
+use Illuminate\Support\Arr;
 use JobQueue\Event;
 use JobQueue\Internal\JobInternals;
 use JobQueue\Internal\QueueInternals;
@@ -41,6 +43,8 @@ use JobQueue\Worker as NativeWorker;
  * The class has dynamic properties because only Laravel 13 declares jobsProcessed and lastJobProcessedAt.
  *
  * @internal
+ * @property int $jobsProcessed
+ * @property float $lastJobProcessedAt
  */
 #[\AllowDynamicProperties]
 final class PoolWorker extends Worker
@@ -61,7 +65,11 @@ final class PoolWorker extends Worker
 
     private string $connectionName;
 
-    /** The timestamp of the last queue:restart when this child started. A different one means a new request. */
+    /**
+     * The timestamp of the last queue:restart when this child started. A different one means a new request.
+     *
+     * @var int|null
+     */
     private mixed $lastRestart = null;
 
     private int $startedAtNs;
@@ -85,6 +93,7 @@ final class PoolWorker extends Worker
      * @param Worker $laravelWorker the worker that queue:work would use, whose dependencies this one shares
      * @param Queue $driver the queue connection to serve
      * @param string $queueNames comma-separated, highest priority first
+     * @param Application&Container $app
      */
     public function __construct(
         private readonly Application $app,
@@ -149,7 +158,7 @@ final class PoolWorker extends Worker
                 "jobqueue:work cannot apply the popUsing() callback of the [$this->name] worker. Use queue:work.",
             );
         }
-        foreach ($this->app['db']->getConnections() as $name => $connection) {
+        foreach ($this->app->make('db')->getConnections() as $name => $connection) {
             if ($connection->transactionLevel() > 0) {
                 throw new \ValueError(
                     "jobqueue:work cannot fork during a transaction on [$name]. Commit it, or use --processes=0.",
@@ -197,7 +206,7 @@ final class PoolWorker extends Worker
         }
         $mayTakeJob = $this->simulatePop();
         $this->isIdleEventDue = true;
-        $this->checksValidUntilNs = $mayTakeJob ? hrtime(true) + self::CHECKS_VALID_FOR_NS : 0;
+        $this->checksValidUntilNs = $mayTakeJob ? (int) hrtime(true) + self::CHECKS_VALID_FOR_NS : 0;
 
         return $mayTakeJob;
     }
@@ -248,6 +257,10 @@ final class PoolWorker extends Worker
     /**
      * Calls code that runs outside any job, and rolls back the transactions that it leaves open. If it throws, for
      * example during an outage of the cache, the pool backs off and repeats it.
+     *
+     * @template T
+     * @param \Closure(): T $callback
+     * @return T
      */
     private function betweenJobs(\Closure $callback): mixed
     {
@@ -291,7 +304,9 @@ final class PoolWorker extends Worker
         $options = $this->workerOptions;
 
         return match (true) {
-            !$this->childStarted => [self::EXIT_ERROR, null], // startChild() has thrown.
+            // startChild() has thrown.
+            !$this->childStarted => [self::EXIT_ERROR, null],
+            // @phpstan-ignore nullCoalesce.property (older versions of Laravel lack it)
             $this->lostConnection ?? false => [self::EXIT_SUCCESS, 'lost_connection'],
             $this->shouldQuit => [self::EXIT_SUCCESS, 'interrupted'],
             $this->jobsProcessed > 0 && $this->memoryExceeded($options->memory) => [
@@ -315,6 +330,7 @@ final class PoolWorker extends Worker
             $options->maxTime > 0 && (hrtime(true) - $this->startedAtNs) / 1e9 >= $options->maxTime => 'max_time',
             $options->maxJobs > 0 && $this->jobsProcessed >= $options->maxJobs => 'max_jobs',
             (bool) $options->stopWhenEmpty => 'empty',
+            // @phpstan-ignore nullCoalesce.property (older versions of Laravel lack it)
             ($options->stopWhenEmptyFor ?? 0) > 0 => 'empty_for',
             default => null,
         };
@@ -322,6 +338,8 @@ final class PoolWorker extends Worker
 
     /**
      * Calls a method whose parameters differ between Laravel versions, passing by name the arguments that it declares.
+     *
+     * @param array<string, mixed> $arguments
      */
     private function callInherited(string $method, array $arguments = []): void
     {
@@ -350,7 +368,7 @@ final class PoolWorker extends Worker
         return true;
     }
 
-    protected function queueShouldRestart($lastRestart, ...$arguments)
+    protected function queueShouldRestart($lastRestart, mixed ...$arguments)
     {
         return $this->flags->remember('restart', fn() => parent::queueShouldRestart($lastRestart, ...$arguments));
     }
@@ -386,7 +404,7 @@ final class PoolWorker extends Worker
      * clears only the store, so the flag in the cache counts only if the store agrees. The dispatcher also stops
      * fetching from a paused queue, but this check lets a child notice the pause sooner.
      */
-    protected function queuePaused($connectionName, $queue, ...$arguments)
+    protected function queuePaused($connectionName, $queue, mixed ...$arguments)
     {
         return $this->flags->remember(
             "paused:$queue",
@@ -395,18 +413,24 @@ final class PoolWorker extends Worker
         );
     }
 
-    /** The equivalent of queuePaused() in Laravel 13. */
-    protected function getPausedQueues($connectionName, $queues, ...$arguments)
+    /**
+     * The equivalent of queuePaused() in Laravel 13.
+     *
+     * @param string $connectionName
+     * @param list<string> $queues
+     * @return list<string>
+     */
+    protected function getPausedQueues($connectionName, $queues, mixed ...$arguments)
     {
-        return $this->flags->remember(
-            'paused',
-            fn() => array_values(
-                array_filter(
-                    parent::getPausedQueues($connectionName, $queues, ...$arguments),
-                    fn(string $queue) => QueueInternals::isPaused($this->driver->native(), $queue),
-                ),
-            ),
-        );
+        return $this->flags->remember('paused', function () use ($connectionName, $queues, $arguments): array {
+            /** @var array<string> $paused */
+            // @phpstan-ignore staticMethod.notFound (since Laravel 13)
+            $paused = parent::getPausedQueues($connectionName, $queues, ...$arguments);
+
+            return array_values(
+                array_filter($paused, fn($queue) => QueueInternals::isPaused($this->driver->native(), $queue)),
+            );
+        });
     }
 
     // ---- Jobs that have failed outside Laravel ----------------------------------------------------------------------
@@ -442,7 +466,7 @@ final class PoolWorker extends Worker
      * They are reported here because Laravel calls this method right after JobProcessing, whose listeners restore the
      * job's tenant and context. The application sees the same events as for a job without tries left.
      */
-    protected function markJobAsFailedIfAlreadyExceedsMaxAttempts($connectionName, $job, $maxTries, ...$arguments)
+    protected function markJobAsFailedIfAlreadyExceedsMaxAttempts($connectionName, $job, $maxTries, mixed ...$arguments)
     {
         if ($job instanceof DeadJob && $job->isCancelled()) {
             rescue(fn() => $this->app->make(UniqueLocks::class)->releaseCancelled($job->info, $job->payload()));
@@ -484,13 +508,13 @@ final class PoolWorker extends Worker
             }
         } catch (\Throwable $e) {
             // The application has asked Laravel to throw timeouts into the job instead of killing the process.
-            if ($e instanceof TimeoutExceededException && !(static::$killOnTimeout ?? true)) {
+            if ($e instanceof TimeoutExceededException && !Job::timeoutKillsProcess()) {
                 throw $e;
             }
             $this->interruptibleJob->abandon();
             rescue(fn() => $this->exceptions->report($e), report: false);
         }
-        posix_kill(getmypid(), SIGKILL);
+        posix_kill(posix_getpid(), SIGKILL);
     }
 
     /**
@@ -501,6 +525,7 @@ final class PoolWorker extends Worker
     {
         $this->callInherited('registerTimeoutHandler', ['job' => $job]);
         $this->resetTimeoutHandler();
+        /** @var callable $handler */
         $handler = pcntl_signal_get_handler(SIGALRM);
         pcntl_signal(SIGALRM, SIG_DFL);
         $handler(SIGALRM);
@@ -510,8 +535,9 @@ final class PoolWorker extends Worker
      * Laravel's timeout handler calls this last, to end the process. It does nothing during replayTimeout(), where the
      * timeout happened in an earlier process.
      */
-    public function kill(...$arguments)
+    public function kill(mixed ...$arguments)
     {
+        // @phpstan-ignore return.never (Laravel's handler does nothing after this call)
         if ($this->interruptibleJob) {
             $this->interruptibleJob->abandon();
             parent::kill(...$arguments);
@@ -519,8 +545,9 @@ final class PoolWorker extends Worker
     }
 
     /** Prefers the exception whose stack trace shows where the job was when it timed out. */
-    protected function timeoutExceededException($job, ...$arguments)
+    protected function timeoutExceededException($job, mixed ...$arguments)
     {
+        /** @var TimeoutExceededException */
         return $job->timeoutError ?? parent::timeoutExceededException($job, ...$arguments);
     }
 
@@ -545,9 +572,9 @@ final class PoolWorker extends Worker
     /** Whether the job's last attempt was a timeout that Laravel has not seen. Returns true only once for each. */
     private function claimUnreportedTimeout(JobInfo $info): bool
     {
-        $previous = last($info->history ?? []);
+        $previous = Arr::last($info->history);
         // If PHP code had handled the timeout, the attempt would have recorded the class of Laravel's exception.
-        $isUnreportedTimeout = ($previous['outcome'] ?? null) === 'timed_out' && $previous['class'] === null;
+        $isUnreportedTimeout = $previous && $previous['outcome'] === 'timed_out' && $previous['class'] === null;
         if (!$isUnreportedTimeout) {
             return false;
         }

@@ -26,7 +26,7 @@ final class PopProbe extends NullQueue
         $this->connectionName = $connectionName;
     }
 
-    public function pop($queue = null, ...$arguments)
+    public function pop($queue = null, mixed ...$arguments)
     {
         $this->popped = true;
 

@@ -42,7 +42,11 @@ final class EncryptedStep extends Step
         parent::checkpoint($cursor); // updates $this->cursor
     }
 
-    /** Returns the ciphertext in an array whose only key marks it as encrypted. Null stays null. */
+    /**
+     * Returns the ciphertext in an array whose only key marks it as encrypted. Null stays null.
+     *
+     * @return array<string, string>|null
+     */
     public static function encrypt(mixed $value): ?array
     {
         if ($value === null) {
@@ -59,6 +63,7 @@ final class EncryptedStep extends Step
             return $stored;
         }
 
+        // @phpstan-ignore argument.type, argument.type (both texts are strings)
         return StepInternals::decode(\decrypt($stored[StepValue::ENCRYPTED], unserialize: false));
     }
 }

@@ -70,7 +70,12 @@ final class InPlaceSteps extends Base
         return parent::step($name, $reportingErrors, $undo);
     }
 
-    /** Runs the child jobs one after another, and returns their results in the form of StepValue::pack(). */
+    /**
+     * Runs the child jobs one after another, and returns their results in the form of StepValue::pack().
+     *
+     * @param array<mixed> $jobs
+     * @return array<mixed>
+     */
     public function callAll(string $name, array $jobs, ?\Closure $undo): array
     {
         $results = $errors = [];
@@ -88,6 +93,7 @@ final class InPlaceSteps extends Base
             try {
                 $result = StepValue::pack(Bus::dispatchNow($job));
                 if ($queueJob->hasFailed()) {
+                    // @phpstan-ignore nullCoalesce.property (it is null after a call of fail without an exception)
                     throw $queueJob->failedWith ?? new ManuallyFailedException();
                 }
                 $results[$key] = $result;

@@ -29,8 +29,7 @@ final class OverlapLocks
 
     public function __construct(object $command, private readonly string $jobId)
     {
-        $declared = method_exists($command, 'middleware') ? $command->middleware() : [];
-        foreach (array_merge($declared, $command->middleware ?? []) as $middleware) {
+        foreach (ResumedJobPipeline::middlewareOf($command) as $middleware) {
             if ($middleware instanceof WithoutOverlapping) {
                 $this->secondsByLock[$middleware->getLockKey($command)] =
                     ($middleware->expiresAfter ?: self::DEFAULT_SECONDS) - 1;

@@ -40,6 +40,7 @@ final class ResumedJobPipeline
     /** Whether this run has bypassed a middleware. The cached time then stays, so that the next undo need not wait. */
     private bool $hasBypassed = false;
 
+    /** @param array<mixed> $middleware */
     private function __construct(
         private readonly Job $job,
         private readonly object $command,
@@ -55,16 +56,28 @@ final class ResumedJobPipeline
         if ($isFirstDelivery || !Job::hasSteps($command instanceof CallQueuedListener ? $command->class : $command)) {
             return null;
         }
-        $declared = method_exists($command, 'middleware') ? $command->middleware() : [];
-        $middleware = array_merge($declared, $command->middleware ?? []);
+        $middleware = self::middlewareOf($command);
 
         return $middleware && $job->hasStoredSteps() ? new self($job, $command, $middleware) : null;
+    }
+
+    /** @return array<mixed> */
+    public static function middlewareOf(object $command): array
+    {
+        $declared = method_exists($command, 'middleware') ? $command->middleware() : [];
+
+        // @phpstan-ignore argument.type, argument.type (Laravel merges them in the same way)
+        return array_merge($declared, $command->middleware ?? []);
     }
 
     public function run(\Closure $handle): mixed
     {
         $pipes = array_map(
-            fn($middleware) => fn($command, $next) => $this->callMiddleware($middleware, $command, $next),
+            fn($middleware) => fn(object $command, \Closure $next) => $this->callMiddleware(
+                $middleware,
+                $command,
+                $next,
+            ),
             $this->middleware,
         );
         $this->job->middlewareInProgress = $this;
@@ -124,6 +137,7 @@ final class ResumedJobPipeline
         return $now - (int) Cache::remember($this->postponedSinceKey, self::CACHE_TTL_SECONDS, static fn() => $now);
     }
 
+    /** @param array<mixed> $middleware */
     private static function send(object $command, array $middleware, \Closure $destination): mixed
     {
         return (new Pipeline(app()))->send($command)->through($middleware)->then($destination);

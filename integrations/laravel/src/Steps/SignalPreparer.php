@@ -7,7 +7,6 @@ namespace JobQueue\Laravel\Steps;
 
 use Illuminate\Database\Connection;
 use Illuminate\Database\DatabaseTransactionsManager;
-use Illuminate\Support\Arr;
 use JobQueue\JobInfo;
 use JobQueue\Laravel\Database\SharedDatabase;
 use JobQueue\Laravel\Job;
@@ -32,7 +31,9 @@ final class SignalPreparer
     public function noteDispatch(string $id, bool $isEncrypted, DatabaseTransactionsManager $transactions): void
     {
         $this->uncommittedIsEncrypted[$id] = $isEncrypted;
-        $transactions->addCallback(fn() => Arr::forget($this->uncommittedIsEncrypted, $id));
+        $transactions->addCallback(function () use ($id): void {
+            unset($this->uncommittedIsEncrypted[$id]);
+        });
     }
 
     /**
@@ -60,7 +61,7 @@ final class SignalPreparer
      */
     private function mustEncryptSignal(string $id, ?JobInfo $job, mixed $value, bool $isSqliteLocked): bool
     {
-        if (Job::isEncrypted(json_decode(Payload::envelopeOf($job) ?? '{}', true))) {
+        if (Job::isEncrypted(Payload::decode(Payload::envelopeOf($job)))) {
             return true;
         }
         // waitFor() would try to decrypt a plain value that happens to have the marker of encrypted values.

@@ -6,6 +6,7 @@ declare(strict_types=1);
 namespace JobQueue\Laravel\Steps;
 
 use Illuminate\Contracts\Debug\ExceptionHandler;
+use Illuminate\Contracts\Queue\Job as JobContract;
 use Illuminate\Queue\Jobs\FakeJob;
 use Illuminate\Queue\Jobs\SyncJob;
 use Illuminate\Queue\MaxAttemptsExceededException;
@@ -46,6 +47,7 @@ final class StepRunner
             throw new \LogicException("$class uses steps, so it needs the trait InteractsWithQueue.");
         }
 
+        /** @var JobContract|null $job */
         $job = $command->job;
         // A suspended job also looks released, but has not ended.
         $hasEnded = $job?->isDeletedOrReleased() && !($job instanceof Job && $job->isSuspended());
@@ -91,7 +93,11 @@ final class StepRunner
         return $native;
     }
 
-    /** Runs a step with the retry settings that Laravel would apply to the job. */
+    /**
+     * Runs a step with the retry settings that Laravel would apply to the job.
+     *
+     * @param int|float|list<int|float>|null $backoff
+     */
     public function step(
         string $name,
         \Closure $function,
@@ -120,7 +126,8 @@ final class StepRunner
     /**
      * The undo gets the job's retry settings.
      *
-     * @param array<array> $children results of child()
+     * @param array<array<mixed>|object> $children results of child()
+     * @return array<mixed>
      */
     public function callAll(string $name, array $children, int|float|null $within, ?\Closure $undo): array
     {
@@ -138,6 +145,8 @@ final class StepRunner
     /**
      * Converts a child job to an item for Native::callAll(). $job is a Laravel job or, for a handler outside Laravel,
      * already such an item: [name, payload, 'queue' => …].
+     *
+     * @return array<mixed>
      */
     public function child(string $step, mixed $job): array
     {
@@ -174,9 +183,11 @@ final class StepRunner
     /** @return list<int> the job's backoff in seconds, or else the worker's */
     private function stepBackoff(): array
     {
+        $backoff = $this->job->backoff() ?? $this->driver->workerBackoff;
+
         return array_map(
             static fn($seconds) => max(0, (int) $seconds),
-            explode(',', (string) ($this->job->backoff() ?? $this->driver->workerBackoff)),
+            is_array($backoff) ? array_values($backoff) : explode(',', (string) $backoff),
         );
     }
 
