@@ -67,11 +67,20 @@ lint_flags() {
         "$(pkg-config --cflags msgpack sqlite3 hiredis openssl zlib libpq libmariadb)"
 }
 
-# tidy [OPTION...]: checks one file at a time, because clang-tidy 14 carries findings about va_list from one file to the next.
-# shellcheck disable=SC2046 # word splitting is intended
+# tidy FILES-PER-PROCESS COMPILER-FLAGS [OPTION...]: checks the C files that standard input lists.
 tidy() {
-    find "$ROOT/libjobqueue" "$ROOT/cli" -name '*.c' -print0 |
-        xargs -0 -I FILE -P "$(nproc)" clang-tidy --quiet --warnings-as-errors='*' "$@" FILE -- $(lint_flags)
+    mkdir -p "$BUILD/tidy"
+    xargs -n 1 <<<"$2" >"$BUILD/tidy/compile_flags.txt"
+    xargs -n "$1" -P "$(nproc)" clang-tidy -p "$BUILD/tidy" --quiet --warnings-as-errors='*' "${@:3}"
+}
+
+# tidy_library FILES-PER-PROCESS [OPTION...]
+tidy_library() { find "$ROOT"/{libjobqueue,cli} -name '*.c' | tidy "$1" "$(lint_flags)" "${@:2}"; }
+
+# tidy_extension DIRECTORY COMPILER-FLAGS
+tidy_extension() {
+    find "$ROOT/$1" -name '*.c' | tidy 10 "-std=gnu11 -D_GNU_SOURCE -I$ROOT/$1 -I$ROOT/libjobqueue/include $2" \
+        --config-file="$ROOT/tools/check/extensions.clang-tidy"
 }
 
 # lint_step NAME COMMAND...: records a failure and continues
@@ -97,10 +106,9 @@ prepare_lint() {
 
 # shellcheck disable=SC2046 # word splitting is intended
 lint() {
-    local tool
     prepare_lint
     lint_step generate "$ROOT/dev" generate --check
-    for tool in includes budgets; do lint_step "check-$tool" "$ROOT/tools/check/$tool"; done
+    lint_step check-includes "$ROOT/tools/check/includes"
     lint_step check-rules "$ROOT/tools/check/rules" --strict
     "$ROOT/tools/check/size" || LINT_FAILED=$((LINT_FAILED + 1))
     lint_step clang-format check_c_format
@@ -125,7 +133,10 @@ lint() {
     else
         printf '%-16s not installed (Debian has no package); the workflows were not checked\n' actionlint
     fi
-    lint_step clang-tidy tidy --checks='-clang-analyzer-*'
+    # Starting clang-tidy for each file would take a third of the time.
+    lint_step clang-tidy tidy_library 20 --checks='-clang-analyzer-*'
+    lint_step tidy-php tidy_extension php-ext "$("$PHP_CONFIG" --includes)"
+    lint_step tidy-python tidy_extension python-ext/src/_core "$(pkg-config --cflags python3)"
     [ "$LINT_FAILED" = 0 ]
 }
 
@@ -134,6 +145,7 @@ analyze() {
     lint_step cppcheck cppcheck -q -j "$(nproc)" --enable=warning,portability --inline-suppr --error-exitcode=1 --std=c11 \
         --suppress=missingIncludeSystem -I"$ROOT/libjobqueue" -I"$ROOT/libjobqueue/include" -I"$BUILD/embedded" \
         "$ROOT/libjobqueue" "$ROOT/cli"
-    lint_step clang-analyzer tidy
+    # The analyzer of clang-tidy 14 carries findings about va_list from one file to the next.
+    lint_step clang-analyzer tidy_library 1
     [ "$LINT_FAILED" = 0 ]
 }

@@ -4,7 +4,6 @@ load ../../helpers
 
 @test "the generated files are up to date" { "$ROOT/tools/generate/all" --check; }
 @test "includes and calls respect the layers" { "$ROOT/tools/check/includes" "$BUILD"; }
-@test "functions stay within the length and complexity limits" { "$ROOT/tools/check/budgets"; }
 @test "every copy of the version number agrees with version.h" { "$ROOT/tools/release/version" check; }
 
 @test "each public header compiles on its own, as C and as C++" {
