@@ -32,6 +32,6 @@ def test_every_job_state_is_documented(page, pattern):
 
 
 def test_the_stable_interface_is_as_listed():
-    """If the change is intended, run tools/generate/interface >doc/reference/interface.md."""
+    """If the change is intended, run ./dev generate."""
     actual = subprocess.check_output([ROOT / "tools/generate/interface"], text=True)
     assert actual == (ROOT / "doc/reference/interface.md").read_text()
