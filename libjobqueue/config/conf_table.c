@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * The option table. To add an option, add a row here and a field in settings.h. CONTRIBUTING.md
- * has the steps for a push option.
+ * has the steps for a push option and a worker option.
  *
  * The maximum of 315619200 seconds is ten years. It is written out because the macros below turn it
  * into text.
