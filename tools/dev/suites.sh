@@ -192,7 +192,9 @@ build_for_suites() {
         [[ $files != *python-ext/* ]] || locked make_python
     fi
     targets=$(targets_of $files)
-    [ -z "$targets" ] || build_target test-programs SELECTED="$(xargs <<<"$targets")"
+    # The library is up to date, so -O0 applies only to the tests' own code, which then compiles in a third of the time.
+    [ -z "$targets" ] ||
+        build_target test-programs SELECTED="$(xargs <<<"$targets")" CFLAGS="$(make_value CFLAGS) -O0 -U_FORTIFY_SOURCE"
     rm -rf "$BUILD/packages"
     if [[ $files =~ /tools/install\.bats|/docs/test_samples\.py ]]; then
         rm -rf "$BUILD/installed"
