@@ -40,7 +40,7 @@ python_types() {
 check_c_format() { c_files | xargs clang-format --dry-run -Werror; }
 
 # Comments and strings are wrapped by hand: the formatters leave them alone.
-longer_than() { LC_ALL=C.UTF-8 xargs grep -nE "^.{$1}." || true; }
+longer_than() { LC_ALL=C.UTF-8 xargs grep -nP "^.{$1}." || true; }
 check_line_length() { ! { c_files | longer_than 100; php_files | longer_than 120; } | grep .; }
 
 # Tables, headings, code, images, generated pages and lines that cannot be broken may be longer.
@@ -104,9 +104,21 @@ prepare_lint() {
     sh "$ROOT/libjobqueue/embed-assets.sh" "$BUILD/embedded"
 }
 
+lint_with_tidy() {
+    # Starting clang-tidy for each file would take a third of the time.
+    lint_step clang-tidy tidy_library 20 --checks='-clang-analyzer-*'
+    lint_step tidy-php tidy_extension php-ext "$("$PHP_CONFIG" --includes)"
+    lint_step tidy-python tidy_extension python-ext/src/_core "$(pkg-config --cflags python3)"
+    [ "$LINT_FAILED" = 0 ]
+}
+
 # shellcheck disable=SC2046 # word splitting is intended
 lint() {
+    local tidy_job
     prepare_lint
+    # Most other steps use only one processor.
+    lint_with_tidy >"$BUILD/logs/lint-tidy-results.log" &
+    tidy_job=$!
     lint_step generate "$ROOT/dev" generate --check
     lint_step check-includes "$ROOT/tools/check/includes"
     lint_step check-rules "$ROOT/tools/check/rules" --strict
@@ -133,10 +145,8 @@ lint() {
     else
         printf '%-16s not installed (Debian has no package); the workflows were not checked\n' actionlint
     fi
-    # Starting clang-tidy for each file would take a third of the time.
-    lint_step clang-tidy tidy_library 20 --checks='-clang-analyzer-*'
-    lint_step tidy-php tidy_extension php-ext "$("$PHP_CONFIG" --includes)"
-    lint_step tidy-python tidy_extension python-ext/src/_core "$(pkg-config --cflags python3)"
+    wait "$tidy_job" || LINT_FAILED=$((LINT_FAILED + 1))
+    cat "$BUILD/logs/lint-tidy-results.log"
     [ "$LINT_FAILED" = 0 ]
 }
 
