@@ -189,20 +189,22 @@ static void test_diagnose_reports_a_newer_schema(void **state)
 
     (void)state;
     push_job("a", "q");
-    run_sql(client, "ALTER TABLE jobqueue_control COMMENT='jobqueue schema_version=999'");
+    run_sql(client, "ALTER TABLE jobqueue_control "
+                    "COMMENT='jobqueue schema_version=999 compatible_version=999'");
     jobq__store_free(store);
     store = contract_open(dsn);
     jobq__batch_reset(&statements);
     assert_ok(jobq__store_diagnose(store, &e));
     for (const jobq_finding_record *r = e.findings; r; r = r->next)
         if (strcmp(r->check, "schema") == 0) {
-            assert_string_equal(r->advice, "update the library");
+            assert_non_null(strstr(r->text, "update the library"));
             reported = true;
         }
     assert_true(reported);
     snprintf(restore, sizeof(restore),
-             "ALTER TABLE jobqueue_control COMMENT='jobqueue schema_version=%d'",
-             JOBQ__SCHEMA_VERSION);
+             "ALTER TABLE jobqueue_control "
+             "COMMENT='jobqueue schema_version=%d compatible_version=%d'",
+             JOBQ__SCHEMA_VERSION, JOBQ__COMPATIBLE_VERSION);
     run_sql(client, restore);
     mysql_close(client);
 }

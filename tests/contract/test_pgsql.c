@@ -348,7 +348,7 @@ static void test_migrate_false(void **state)
 
 static void test_newer_schema(void **state)
 {
-    char restore[100];
+    char restore[200];
     jobq_push item = job_item("b", "q");
 
     (void)state;
@@ -360,8 +360,9 @@ static void test_newer_schema(void **state)
     assert_error_contains("schema version 999 is newer than this library's");
     assert_true(jobq_error_is_fatal(jobq_error_last()));
     snprintf(restore, sizeof(restore),
-             "ALTER TABLE jobqueue_schema_version ALTER version SET DEFAULT %d",
-             JOBQ__SCHEMA_VERSION);
+             "ALTER TABLE jobqueue_schema_version ALTER version SET DEFAULT %d, "
+             "ALTER compatible_version SET DEFAULT %d",
+             JOBQ__SCHEMA_VERSION, JOBQ__COMPATIBLE_VERSION);
     execute(restore);
     assert_ok(jobq__store_push(store, &item, 1));
 }

@@ -1556,14 +1556,17 @@ static void test_commands_per_plain_job(void **state)
 /* The driver refuses to use keys that have another schema version. */
 static void test_other_schemas_are_rejected(void **state)
 {
-    static const char *const rows[][2] = {{"layout-1", "pre-release"},
-                                          {"schema-1", "pre-release"},
-                                          {"schema-999", "update the library"}};
+    static const char *const rows[][2] = {{"layout-1", "not written by a release"},
+                                          {"schema-1", "not written by a release"},
+                                          {"schema-2", "not written by a release"},
+                                          {"schema-1 compatible-2", "not written by a release"},
+                                          {"schema-7 compatible-7", "development build"},
+                                          {"schema-999 compatible-999", "update the library"}};
     jobq_push item = job_item("a", "q");
 
     (void)state;
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-        redis_cli("set '{%s}:schema' %s", prefix, rows[i][0]);
+        redis_cli("set '{%s}:schema' '%s'", prefix, rows[i][0]);
         jobq__store_free(store);
         store = contract_open(dsn);
         assert_code(jobq__store_push(store, &item, 1), JOBQ_ECONF);

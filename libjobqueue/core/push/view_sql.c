@@ -362,7 +362,7 @@ static void ensure_schema(jobq__view_op *op)
         schema = (jobq__schema){.version = jobq__view_integer(op, 0),
                                 .compatible_version = jobq__view_integer(op, 1)};
     }
-    if (op->error || schema.version == sql->version)
+    if (op->error)
         return;
     if (schema.version == 0 && store->config.migrate) {
         create_schema(op);

@@ -15,28 +15,35 @@ static int schema_error(const char *driver, const char *location, const char *ca
                                   driver, location ? ": " : "", location ? location : "", cause);
 }
 
+/* Development builds have used the same numbers as releases. Those that wrote 1 or 2 recorded no
+ * compatible version, and later ones a higher one than any release up to this library's. */
+static bool can_be_from_release(jobq__schema schema)
+{
+    if (schema.version < 1 || schema.compatible_version < 1)
+        return false;
+    return schema.version > JOBQ__SCHEMA_VERSION ||
+           schema.compatible_version <= JOBQ__COMPATIBLE_VERSION;
+}
+
 int jobq__schema_classify(jobq__schema schema, const char *driver, const char *location)
 {
-    /* A store without a valid compatible_version allows no older library. */
-    const int64_t min_library_version = schema.compatible_version >= JOBQ__FIRST_SCHEMA_VERSION
-                                            ? schema.compatible_version
-                                            : schema.version;
     char cause[CAUSE_MAX];
 
-    if (schema.version != 0 && schema.version < JOBQ__FIRST_SCHEMA_VERSION)
+    if (schema.version != 0 && !can_be_from_release(schema))
         return schema_error(
             driver, location,
-            "the schema version was not written by a release of jobqueue (a pre-release "
-            "version, or damage): restore a backup or use another store");
+            "the schema version was not written by a release of jobqueue (a development "
+            "build, or damage): restore a backup or use another store");
     if (schema.version <= JOBQ__SCHEMA_VERSION)
         return schema.version < JOBQ__SCHEMA_VERSION ? JOBQ__SCHEMA_OUTDATED : JOBQ__SCHEMA_CURRENT;
-    if (min_library_version <= JOBQ__SCHEMA_VERSION)
+    if (schema.compatible_version <= JOBQ__SCHEMA_VERSION)
         return JOBQ__SCHEMA_NEWER;
 
     snprintf(cause, sizeof(cause),
              "schema version %" PRId64 " is newer than this library's %d and needs at least "
-             "%" PRId64 ": update the library",
-             schema.version, JOBQ__SCHEMA_VERSION, min_library_version);
+             "%" PRId64 ": update the library, or use another store if a development build "
+             "created this one",
+             schema.version, JOBQ__SCHEMA_VERSION, schema.compatible_version);
     return schema_error(driver, location, cause);
 }
 
@@ -56,10 +63,11 @@ int jobq__schema_require(jobq__schema schema, const char *driver, const char *lo
 
 int jobq__schema_diagnose(jobq__schema schema, const char *driver, jobq_diagnose_params *report)
 {
+    const bool can_migrate = jobq__schema_classify(schema, driver, NULL) == JOBQ__SCHEMA_OUTDATED;
     const int state = jobq__schema_require(schema, driver, NULL);
-    const char *advice = schema.version > JOBQ__SCHEMA_VERSION
-                             ? "update the library"
-                             : "run `jobqueue migrate` as a user who can change the schema";
+    /* The other errors name their remedy. */
+    const char *advice =
+        can_migrate ? "run `jobqueue migrate` as a user who can change the schema" : NULL;
     int rc;
 
     if (state == JOBQ__SCHEMA_CURRENT)

@@ -9,18 +9,16 @@
 #include "driver/driver.h"
 
 enum {
-    JOBQ__FIRST_SCHEMA_VERSION = 7, /* lower numbers were never released */
-    JOBQ__SCHEMA_VERSION = 7,
+    JOBQ__SCHEMA_VERSION = 1,
     /* A store that this library has migrated can be used by libraries of this schema version or
      * later, which allows rolling deployments. */
-    JOBQ__COMPATIBLE_VERSION = 7,
-    JOBQ__MIGRATION_COUNT = JOBQ__SCHEMA_VERSION - JOBQ__FIRST_SCHEMA_VERSION + 1
+    JOBQ__COMPATIBLE_VERSION = 1
 };
 
 /* The two numbers that a store records. */
 typedef struct {
     int64_t version;            /* 0 if there is no schema; -1 if the stored value is invalid */
-    int64_t compatible_version; /* 0 if it is not recorded, which excludes all older libraries */
+    int64_t compatible_version; /* 0 if it is not recorded */
 } jobq__schema;
 
 enum {
@@ -38,12 +36,5 @@ int jobq__schema_require(jobq__schema schema, const char *driver, const char *lo
 /* For `jobqueue doctor`. Returns 1 if the schema is current, so that the driver may compare its
  * objects with its own definitions. Otherwise adds a finding and returns 0 or JOBQ_ENOMEM. */
 int jobq__schema_diagnose(jobq__schema schema, const char *driver, jobq_diagnose_params *report);
-
-/* Returns the index of the first migration that a schema needs. Migration 0 creates
- * JOBQ__FIRST_SCHEMA_VERSION, and each later one adds 1. */
-static inline int jobq__next_migration(int64_t version)
-{
-    return version < JOBQ__FIRST_SCHEMA_VERSION ? 0 : (int)version - JOBQ__FIRST_SCHEMA_VERSION + 1;
-}
 
 #endif

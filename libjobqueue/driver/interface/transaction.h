@@ -79,7 +79,6 @@ typedef struct {
     const char *empty_begin, *empty_commit;
     const char *queue_add;   /* (queue) creates it unless it exists */
     const char *version_get; /* returns the two numbers of jobq__schema */
-    int version;             /* the version that `schema` creates */
     const char *schema;      /* the statements that create the schema */
     /* Returns the length of the first statement in `sql`, or 0 if there is none or no memory. */
     size_t (*statement_length)(const char *sql);

@@ -56,7 +56,7 @@ enum { PROCEDURE_COUNT = JOBQ_ARRAY_LENGTH(procedures) };
 
 /* Each migration upgrades the schema by one version. Missing routines are created afterwards. */
 static const char *const migrations[] = {schema_sql};
-_Static_assert(JOBQ_ARRAY_LENGTH(migrations) == JOBQ__MIGRATION_COUNT, "one for each version");
+_Static_assert(JOBQ_ARRAY_LENGTH(migrations) == JOBQ__SCHEMA_VERSION, "one for each version");
 
 /* If a table was missing and has been created, its `rebuild` query refills it from the jobs. */
 static const struct {
@@ -183,7 +183,7 @@ static int migrate_tables(mysql_store *store)
         if (!exists[i])
             from = 0;
     }
-    for (int i = jobq__next_migration(from); i < JOBQ__MIGRATION_COUNT && rc == 0; i++)
+    for (int64_t i = from; i < JOBQ__SCHEMA_VERSION && rc == 0; i++)
         rc = execute_script(store, migrations[i]);
     for (size_t i = 0; i < MYSQL_TABLE_COUNT && rc == 0; i++)
         if (!exists[i] && tables[i].rebuild)

@@ -17,7 +17,7 @@
 static const char *const migrations[] = {
 #include "driver/pgsql/sql/schema.sql.inc"
 };
-_Static_assert(JOBQ_ARRAY_LENGTH(migrations) == JOBQ__MIGRATION_COUNT, "one for each version");
+_Static_assert(JOBQ_ARRAY_LENGTH(migrations) == JOBQ__SCHEMA_VERSION, "one for each version");
 
 /* Every migration recreates the functions and the view. A LANGUAGE sql function must follow the
  * functions that it calls, and the privileges come last. */
@@ -130,7 +130,7 @@ static int upgrade(pgsql_store *store, int64_t version)
     add_function_names(&args);
     rc = jobq__pgsql_run_integers(store, SQL_SAVE_GRANTEES, &args, PG_SAFE_TO_RETRY, NULL, 0);
     rc = rc ? rc : jobq__pgsql_command(store, SQL_LIMIT_LOCK_WAIT);
-    for (int i = jobq__next_migration(version); i < JOBQ__MIGRATION_COUNT && rc == 0; i++)
+    for (int64_t i = version; i < JOBQ__SCHEMA_VERSION && rc == 0; i++)
         rc = jobq__pgsql_command(store, migrations[i]);
     return rc ? rc : jobq__pgsql_command(store, routines);
 }

@@ -125,9 +125,10 @@ def test_refuses_a_schema_that_has_become_incompatible(
 ) -> None:
     if store == "postgres":
         db.execute(f"DROP TABLE {schema}.jobqueue_schema_version")
-        db.execute(f"CREATE TABLE {schema}.jobqueue_schema_version (version int DEFAULT 99)")
+        columns = "version int DEFAULT 99, compatible_version int DEFAULT 99"
+        db.execute(f"CREATE TABLE {schema}.jobqueue_schema_version ({columns})")
     else:
-        db.execute("DROP PROCEDURE jobqueue_push_simple")
+        db.execute("DROP PROCEDURE jobqueue_push_simple_1")
         db.execute("ALTER TABLE jobqueue_control COMMENT 'schema_version=99 compatible_version=99'")
     db.connection.commit()
     with pytest.raises(StoreError, match="is newer than this library's"):

@@ -60,7 +60,7 @@ def schema_edits(compatible: int) -> list[Edit]:
         add_migration("pgsql", postgres),
         add_migration("mysql", add_column_to_every_table("mysql")),
         # These tests do not create the schema through an application's transaction.
-        ("driver/sqlite/schema.c", r"_Static_assert\(JOBQ__MIGRATION_COUNT == .*", ""),
+        ("driver/sqlite/schema.c", r"_Static_assert\(JOBQ__SCHEMA_VERSION == 1, .*", ""),
     ]
 
 

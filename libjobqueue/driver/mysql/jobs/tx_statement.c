@@ -5,7 +5,7 @@
  *
  *     push             SELECT ... `shop`.jobqueue_push(...)   a function
  *     push, fallback   CALL `shop`.jobqueue_push(...)         a procedure
- *     push, simple     CALL `shop`.jobqueue_push_simple(...)  a procedure
+ *     push, simple     CALL `shop`.jobqueue_push_simple_1(...)  a procedure
  *     complete         CALL `shop`.jobqueue_done(...)         a procedure
  *
  * The function is preferred, because one statement can call it for many jobs. But with binary

@@ -13,9 +13,8 @@
 -- Always empty. The versions are the columns' defaults, so that a schema-only dump has them.
 -- The index's name repeats compatible_version, because a push can look a name up much faster.
 CREATE TABLE @.schema_version (
-    version int DEFAULT {FIRST_SCHEMA_VERSION}
-        CONSTRAINT jobqueue_compatible_{FIRST_SCHEMA_VERSION} PRIMARY KEY,
-    compatible_version int DEFAULT {FIRST_SCHEMA_VERSION}
+    version int DEFAULT 1 CONSTRAINT jobqueue_compatible_1 PRIMARY KEY,
+    compatible_version int DEFAULT 1
 );
 
 -- ---- jobs ---------------------------------------------------------------------------------------

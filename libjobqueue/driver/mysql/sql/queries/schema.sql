@@ -34,7 +34,7 @@ SELECT COUNT(*) FROM information_schema.routines
 WHERE routine_schema = DATABASE()
     AND routine_type = 'PROCEDURE'
     AND routine_name IN ('jobqueue_begin', 'jobqueue_end', 'jobqueue_store_job', 'jobqueue_push',
-        'jobqueue_push_simple', 'jobqueue_done');
+        'jobqueue_push_simple_1', 'jobqueue_done');
 
 -- name: functions_count
 SELECT COUNT(*) FROM information_schema.routines

@@ -4,8 +4,11 @@
 -- does nothing, and the caller uses jobqueue_push. Every connection parses a routine again, so this
 -- one is kept short. Its only write is atomic by itself.
 --
+-- Its callers do not read the schema version first. The name therefore ends with the compatible
+-- version, so that the call fails on an incompatible store.
+--
 -- store_job.sql and push_procedure.sql describe the parameters.
-CREATE PROCEDURE jobqueue_push_simple(
+CREATE PROCEDURE jobqueue_push_simple_1(
     p_id VARBINARY(128),
     p_queue VARBINARY(129),
     p_name VARBINARY(255),

@@ -12,6 +12,9 @@
 concat((date_part('epoch'::text, pg_postmaster_start_time()) * '1000000')::bigint, ' ',
     current_database())
 
+-- fragment: has_compatible_schema
+to_regclass('@.compatible_{COMPATIBLE_VERSION}') IS NOT NULL
+
 -- name: tx_push
 -- Inserts a job. The result is 'stored', 'duplicate' or 'full'. :due is 0 for now, a time in
 -- milliseconds if positive, or a negated delay. A :store_database_id of NULL skips the comparison
@@ -43,7 +46,8 @@ SELECT @.done(
 -- name: tx_database_get
 -- Identifies the connection's database, to check that it is the store's. The schema version is the
 -- default of the first column of schema_version. Reading it from the catalog cannot abort the
--- application's transaction if that table is missing.
+-- application's transaction if that table is missing. The version is NULL then, and also if the
+-- schema is incompatible, so that the caller lets the driver examine it.
 SELECT
     {connected_database_id} AS id,
     (
@@ -51,6 +55,7 @@ SELECT
         FROM pg_attrdef
         WHERE adrelid = to_regclass('@.schema_version')
             AND adnum = 1
+            AND {has_compatible_schema}
     ) AS version,
     -- For error messages: "shop on 10.0.0.5:5432".
     concat(current_database(), ' on ', coalesce(host(inet_server_addr()), 'localhost'), ':',
@@ -72,9 +77,6 @@ WHERE NOT EXISTS (
 -- They are written for a new connection, which must load every table, function, operator and cast
 -- that a statement mentions. They therefore run no stored function, and quote numbers that would
 -- need a cast. `IS TRUE` keeps the planner from loading a comparison's operator families.
-
--- fragment: has_compatible_schema
-to_regclass('@.compatible_{COMPATIBLE_VERSION}') IS NOT NULL
 
 -- name: tx_has_schema
 SELECT 1 WHERE {has_compatible_schema};

@@ -10,7 +10,7 @@
 -- schema-only dumps.
 DROP VIEW IF EXISTS jobqueue_schema_version;
 CREATE VIEW jobqueue_schema_version AS
-SELECT {FIRST_SCHEMA_VERSION} AS version, {FIRST_SCHEMA_VERSION} AS compatible_version;
+SELECT 1 AS version, 1 AS compatible_version;
 
 -- The current time in milliseconds since 1970. It does not change during a statement.
 DROP VIEW IF EXISTS jobqueue_clock;

@@ -23,7 +23,7 @@ SELECT {database_id} AS id,
 FROM information_schema.tables
 WHERE table_schema = DATABASE() AND table_name = 'jobqueue_control'
     AND EXISTS (SELECT 1 FROM information_schema.routines
-                WHERE routine_schema = DATABASE() AND routine_name = 'jobqueue_push_simple');
+                WHERE routine_schema = DATABASE() AND routine_name = 'jobqueue_push_simple_1');
 
 -- fragment: count_usable_push_function
 -- Returns 1 if the function jobqueue_push exists and binary logging is off or row-based. With any
@@ -70,7 +70,7 @@ FROM (
 CALL ~.jobqueue_push({job_parameters}, {is_expected_database});
 
 -- name: tx_push_simple
-CALL ~.jobqueue_push_simple(
+CALL ~.jobqueue_push_simple_1(
     {bytes}, {bytes}, {bytes}, ?, -- id, queue, name, version
     ?, ?, ?,                      -- rank, delay_ms, at
     ?, ?, {bytes}, {bytes},       -- tracked, dedup_ms, header, body
