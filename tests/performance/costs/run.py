@@ -239,17 +239,16 @@ def compare(recorded, current):
     print(f"{'per job':58}{'recorded':>10}{'now':>10}")
     for name in sorted(recorded["counts"] | current["counts"]):
         before, now = recorded["counts"].get(name, 0), current["counts"].get(name, 0)
-        if differences and re.search("instructions|WAL|kB", name):
-            result = "not compared"
-        elif not before or not now:
+        if not before or not now:
             result = "FAILED: not " + ("recorded" if now else "measured")
         else:
             change = now / before - 1
             result = f"{change:+7.1%}" + ("  FAILED" if change > TOLERANCE else "")
         failures += "FAILED" in result
         print(f"{name:58}{before:10,.7g}{now:10,.7g}  {result}")
-    if differences:
-        print(f"Instructions and sizes were not compared: {'; '.join(differences)}.")
+    if failures and differences:
+        print(f"The toolchain differs from the recorded one: {'; '.join(differences)}.")
+        print("To see whether that is the cause, run the check without your change.")
     return failures
 
 
