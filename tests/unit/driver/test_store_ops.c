@@ -253,8 +253,8 @@ static int set_up(void **state)
     return 0;
 }
 
-/* An unsupported unique key or priority is an error and is never ignored (rules B6, C1). */
-static void test_missing_features(void **state)
+/* Rule B7: a store without guards refuses a push that has one, and never ignores the guard. */
+static void test_unsupported_guard_is_refused(void **state)
 {
     const jobq_statement guard = {0};
     jobq_push item = {.id = jobq__slice_text("a"),
@@ -514,7 +514,7 @@ static void test_impossible_time_is_an_error(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup(test_missing_features, set_up),
+        cmocka_unit_test_setup(test_unsupported_guard_is_refused, set_up),
         cmocka_unit_test_setup(test_opens_once, set_up),
         cmocka_unit_test_setup(test_child_reconnects_after_fork, set_up),
         cmocka_unit_test_setup(test_push_is_split, set_up),
