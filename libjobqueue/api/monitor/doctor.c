@@ -87,8 +87,8 @@ static bool is_file_store(const doctor_run *run)
 
 static const char *advice_for(const doctor_run *run, const struct jobq_error *error)
 {
-    if (error->flags & JOBQ__SCHEMA)
-        return "upgrade an older store with `jobqueue migrate`, or update an older library";
+    if (error->flags & JOBQ__SCHEMA) /* the message names the remedy */
+        return NULL;
     if ((error->flags & JOBQ__FATAL) || error->code == JOBQ_ECONF)
         return "check the DSN and the database, files and credentials that it refers to";
     if (error->code == JOBQ_ETIMEOUT)

@@ -15,6 +15,7 @@ import pytest
 from clients import Database, open_database
 from conftest import wait_for
 from jobqueue import DuplicateJob, Queue, QueueFull, StoreError
+from jobqueue._queue.view import View
 from stores import fresh_store
 
 on_servers = pytest.mark.parametrize("store", ["postgres", "mariadb"])
@@ -133,6 +134,25 @@ def test_refuses_a_schema_that_has_become_incompatible(
     db.connection.commit()
     with pytest.raises(StoreError, match="is newer than this library's"):
         queue.using(db.connection).push("a")
+
+
+@pytest.mark.parametrize("store", ["sqlite", "postgres", "mariadb"])
+@pytest.mark.parametrize("is_derived", [False, True])
+def test_refuses_the_version_1_of_a_development_build(
+    db: Database, dsn: str, store: str, schema: str, is_derived: bool
+) -> None:
+    if store == "sqlite":
+        db.execute("DROP VIEW jobqueue_schema_version")
+        db.execute("CREATE VIEW jobqueue_schema_version AS SELECT 1 AS version")
+    elif store == "postgres":
+        db.execute(f"DROP TABLE {schema}.jobqueue_schema_version")
+        db.execute(f"CREATE TABLE {schema}.jobqueue_schema_version (version int DEFAULT 1)")
+    else:
+        db.execute("DROP PROCEDURE jobqueue_push_simple_1")
+        db.execute("ALTER TABLE jobqueue_control COMMENT 'jobqueue schema_version=1'")
+    db.connection.commit()
+    with pytest.raises(StoreError, match="not written by a release"):
+        View(Queue(dsn), db.connection, is_derived=is_derived).push("a")
 
 
 @on_mariadb

@@ -3,10 +3,10 @@
  * Builds statements that push or complete a job in the application's own transaction. Each calls a
  * stored routine. For a store in the database `shop`:
  *
- *     push             SELECT ... `shop`.jobqueue_push(...)   a function
- *     push, fallback   CALL `shop`.jobqueue_push(...)         a procedure
+ *     push             SELECT ... `shop`.jobqueue_push(...)     a function
+ *     push, fallback   CALL `shop`.jobqueue_push(...)           a procedure
  *     push, simple     CALL `shop`.jobqueue_push_simple_1(...)  a procedure
- *     complete         CALL `shop`.jobqueue_done(...)         a procedure
+ *     complete         CALL `shop`.jobqueue_done(...)           a procedure
  *
  * The function is preferred, because one statement can call it for many jobs. But with binary
  * logging, creating a function requires the SUPER privilege, so it may be missing.
