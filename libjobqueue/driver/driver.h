@@ -51,6 +51,7 @@ bool jobq__store_file_is_missing(const jobq__store *store);
 
 /* Creates or migrates the schema. */
 int jobq__store_schema(jobq__store *store);
+int jobq__store_schema_version(jobq__store *store, int64_t *version_out);
 
 /* ---- pushing and running jobs ---------------------------------------------------------------- */
 

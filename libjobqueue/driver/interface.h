@@ -65,6 +65,8 @@ typedef struct jobq_driver {
     void (*close)(void *store);      /* accepts NULL */
     void (*after_fork)(void *store); /* frees the handle without sending anything */
     int (*schema)(void *store);      /* creates or migrates the schema; safe to run concurrently */
+    /* Reads the version of a usable schema, which may be higher than the library's. */
+    int (*schema_version)(void *store, int64_t *version_out);
 
     /* --- pushing and running jobs --- */
     int (*push)(void *store, jobq_push *items, size_t n);

@@ -2,7 +2,7 @@
  *
  * Implements "jobqueue copy". The steps are:
  *
- * 1. Check that neither store has workers, and that the target is empty.
+ * 1. Check that neither store has workers or a newer schema, and that the target is empty.
  * 2. Pause the target, and write the "marker", a key which says that it is an unfinished copy.
  * 3. For each queue, copy the jobs, the key-value records and the journal.
  * 4. Count both stores again, to detect concurrent changes.
@@ -17,6 +17,7 @@
 
 #include "api/copy/copy_jobs.h"
 #include "api/copy/store_walk.h"
+#include "driver/common/schema.h"
 #include "driver/store/store.h"
 #include "orchestration/coordinator/catch_up.h"
 #include "orchestration/coordinator/txn/txn.h"
@@ -173,6 +174,11 @@ static int copy_journal(jobq__stored_queue source, jobq__stored_queue target)
 
 /* ---- steps 1 and 4: checking the stores ------------------------------------------------------ */
 
+static int64_t total_jobs(const jobq__contents *contents)
+{
+    return contents->waiting + contents->dead + contents->cancelled + contents->done;
+}
+
 static int count_done_jobs(jobq_batch *page, void *context)
 {
     jobq__contents *contents = context;
@@ -204,7 +210,8 @@ static int count_queue(jobq__stored_queue queue, void *context)
         return rc;
     }
     contents->waiting += waiting;
-    contents->dead += counts.dead;
+    contents->dead += counts.dead - counts.cancelled;
+    contents->cancelled += counts.cancelled;
     rc = rc ? rc : jobq__walk_state(queue, JOBQ_DONE, /* brief */ true, count_done_jobs, contents);
     rc = rc ? rc : jobq__walk_kv_records(queue, count_kv_records, contents);
     return rc ? rc : count_journal(queue, &contents->records);
@@ -233,6 +240,20 @@ static int refuse(const char *direction, const jobq__store *store, const char *c
                            cause);
 }
 
+/* A compatible migration may have added data that this library would not copy or maintain. */
+static int check_schema_is_known(const char *direction, jobq__store *store)
+{
+    int64_t version = 0;
+    const int rc = jobq__store_schema_version(store, &version);
+
+    if (rc < 0 || version <= JOBQ__SCHEMA_VERSION)
+        return rc;
+    return jobq__error_set(JOBQ_ECONF,
+                           "cannot copy %s %s: schema version %lld is newer than this library's "
+                           "%d; copy with the release that has migrated it",
+                           direction, store->masked_dsn, (long long)version, JOBQ__SCHEMA_VERSION);
+}
+
 static bool failed_for_lack_of_schema(jobq__store *store)
 {
     return (jobq_error_last()->flags & JOBQ__SCHEMA) || jobq__store_file_is_missing(store);
@@ -250,8 +271,9 @@ static int check_source(jobq__store *source, int64_t *job_count_out)
                       "there is no store of this version; check the DSN with \"jobqueue doctor\"");
     if (unfinished_copy_at_ms)
         return refuse("from", source, "it is an unfinished copy");
+    rc = rc ? rc : check_schema_is_known("from", source);
     rc = rc ? rc : count_idle_store(source, &contents);
-    *job_count_out = contents.waiting + contents.dead + contents.done;
+    *job_count_out = total_jobs(&contents);
     if (rc == 0 && *job_count_out + contents.records == 0)
         return refuse("from", source, "it is empty; name the old store, and then the new one");
     return rc;
@@ -304,10 +326,11 @@ static int check_target(jobq__store *source, jobq__store *target, bool *is_unfin
 {
     earlier_copy earlier = {.source = source, .target = target};
     jobq__contents contents = {0};
-    int rc = count_idle_store(target, &contents);
+    int rc = check_schema_is_known("to", target);
 
     if (!(jobq__store_driver(target)->features & JOBQ_FEATURE_SHARED)) /* an in-memory store */
         return refuse("to", target, "it would be lost when this process ends");
+    rc = rc ? rc : count_idle_store(target, &contents);
     rc = rc ? rc : jobq__copy_read_marker(target, &earlier.began_at_ms);
     if (rc < 0)
         return rc;
@@ -315,7 +338,7 @@ static int check_target(jobq__store *source, jobq__store *target, bool *is_unfin
     *is_unfinished_out = earlier.began_at_ms != 0;
     if (*is_unfinished_out)
         return jobq__walk_queues(target, check_no_new_jobs_in_queue, &earlier);
-    if (contents.waiting + contents.dead + contents.done > 0)
+    if (total_jobs(&contents) > 0)
         return refuse("to", target, "it already has jobs; use an empty store");
     if (contents.records > 0)
         return refuse("to", target,
@@ -335,12 +358,13 @@ static int verify_copy(jobq__store *source_store, jobq__store *target_store, job
         return rc;
     return jobq__error_set(
         JOBQ_EBUSY,
-        "the copy has %lld of %lld waiting jobs, %lld of %lld dead jobs, %lld of %lld done jobs "
-        "and %lld of %lld other records; stop every process that writes to either store, "
-        "and copy again",
+        "the copy has %lld of %lld waiting jobs, %lld of %lld dead jobs, %lld of %lld cancelled "
+        "jobs, %lld of %lld done jobs and %lld of %lld other records; stop every process that "
+        "writes to either store, and copy again",
         (long long)target.waiting, (long long)source->waiting, (long long)target.dead,
-        (long long)source->dead, (long long)target.done, (long long)source->done,
-        (long long)target.records, (long long)source->records);
+        (long long)source->dead, (long long)target.cancelled, (long long)source->cancelled,
+        (long long)target.done, (long long)source->done, (long long)target.records,
+        (long long)source->records);
 }
 
 /* ---- step 2: preparing the target ------------------------------------------------------------ */

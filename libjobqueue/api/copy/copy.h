@@ -12,15 +12,15 @@
 /* The number of jobs in a store by state. `records` counts everything else: key-value records,
  * journal entries and failure hooks. */
 typedef struct {
-    int64_t waiting, dead, done, records;
+    int64_t waiting, dead, cancelled, done, records;
 } jobq__contents;
 
 /* Copies everything but metrics and worker records, and only reads `source`. The target must be
  * empty, or hold an interrupted copy, which is deleted first. It stays paused until the copy is
  * complete.
  *
- * Returns 0, JOBQ_EINVAL if either store is unsuitable, JOBQ_EBUSY if either has a live worker or
- * was changed during the copy, or an error of a store. */
+ * Returns 0, JOBQ_EINVAL if either store is unsuitable, JOBQ_ECONF if either has a newer schema,
+ * JOBQ_EBUSY if either has a live worker or was changed during the copy, or an error of a store. */
 int jobq__copy(jobq__store *source, jobq__store *target, jobq__copy_progress *progress,
                void *user_data, jobq__contents *contents_out);
 /* If the store is an unfinished copy, sets *at_ms_out to when that began, and otherwise to 0. */

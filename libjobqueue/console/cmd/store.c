@@ -49,13 +49,15 @@ static void print_contents(const jobq__cli *cli, const jobq__contents *contents)
 {
     jobq__json_int(cli->json, "waiting", contents->waiting);
     jobq__json_int(cli->json, "dead", contents->dead);
+    jobq__json_int(cli->json, "cancelled", contents->cancelled);
     jobq__json_int(cli->json, "done", contents->done);
     jobq__json_int(cli->json, "records", contents->records);
     if (jobq__cli_prints_text(cli))
-        printf("both stores have %lld waiting, %lld dead and %lld done jobs, and %lld records "
-               "of flows, schedules, limits and callbacks\n"
+        printf("both stores have %lld waiting, %lld dead, %lld cancelled and %lld done jobs, and "
+               "%lld records of flows, schedules, limits and callbacks\n"
                "switch every process to the new store: a worker on the old one would repeat jobs\n",
-               (long long)contents->waiting, (long long)contents->dead, (long long)contents->done,
+               (long long)contents->waiting, (long long)contents->dead,
+               (long long)contents->cancelled, (long long)contents->done,
                (long long)contents->records);
 }
 

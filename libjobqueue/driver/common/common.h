@@ -72,6 +72,7 @@ static inline jobq_slice jobq__running_bytes(const jobq_exchange *exchange)
  * as X, to declare its functions and to fill its jobq_driver table. */
 #define JOBQ__OPERATION_LIST(X, driver)                                              \
     X(driver, schema, void *store)                                                   \
+    X(driver, schema_version, void *store, int64_t *version_out)                     \
     X(driver, now, void *store, int64_t *now_ms_out)                                 \
     X(driver, push, void *store, jobq_push *items, size_t count)                     \
     X(driver, exchange, void *store, jobq_exchange *exchange)                        \

@@ -89,6 +89,22 @@ static int classify_schema(mysql_store *store)
     return rc;
 }
 
+static int read_version(mysql_store *store, void *version_out)
+{
+    int rc;
+
+    store->schema_is_cached = false;
+    rc = jobq__mysql_check_schema(store);
+    if (rc == 0)
+        *(int64_t *)version_out = store->schema.version;
+    return rc;
+}
+
+int jobq__mysql_schema_version(void *handle, int64_t *version_out)
+{
+    return jobq__mysql_run_operation(handle, MYSQL_ANY_SCHEMA, read_version, version_out);
+}
+
 const char *jobq__mysql_table_name(size_t index)
 {
     return tables[index].name;

@@ -71,6 +71,17 @@ int jobq__redis_schema(void *handle)
     return rc < 0 || is_automatic ? rc : check_push(store);
 }
 
+int jobq__redis_schema_version(void *store, int64_t *version_out)
+{
+    jobq__schema schema = {0};
+    int rc = jobq__redis_begin_operation(store);
+
+    rc = rc ? rc : jobq__redis_query_schema(store, /* migrate */ false, &schema);
+    if (rc == 0)
+        *version_out = schema.version;
+    return rc;
+}
+
 int jobq__redis_begin_operation(rds_store *store)
 {
     int rc = store->schema_checked ? 0 : verify_schema(store, /* migrate */ false);

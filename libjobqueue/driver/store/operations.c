@@ -486,6 +486,11 @@ int jobq__store_restore(jobq__store *store, const jobq_restore *params)
     return CALL_DRIVER(store, restore, params);
 }
 
+int jobq__store_schema_version(jobq__store *store, int64_t *version_out)
+{
+    return CALL_DRIVER(store, schema_version, version_out);
+}
+
 int jobq__store_now(jobq__store *store, int64_t *now_ms_out)
 {
     const int rc = CALL_DRIVER(store, now, now_ms_out);

@@ -9,10 +9,12 @@ import subprocess
 import sys
 import time
 from collections import Counter
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from datetime import datetime, timedelta
+from urllib.parse import parse_qsl, urlsplit
 
 import pytest
+from clients import open_database
 from stores import STORES, fresh_store
 
 from jobqueue import Queue, Worker
@@ -74,7 +76,42 @@ def drain(dsn, *queues):
 def test_copy_reports_progress_and_counts(store, file):
     fill(store).cancel("job-0")
     output = copy(store, file)
-    assert "251 of 600 jobs" in output and "599 waiting, 1 dead and 0 done jobs" in output
+    assert "251 of 600 jobs" in output and "599 waiting, 0 dead, 1 cancelled and 0 done" in output
+
+
+def migrate_compatibly(dsn):
+    """Raises the schema version, and leaves the compatible version as it is."""
+    Queue(dsn).migrate()
+    url = urlsplit(dsn)
+    options = dict(parse_qsl(url.query))
+    if url.scheme == "redis":
+        marker = ["{%s}:schema" % options["prefix"], "schema-99 compatible-1"]
+        subprocess.run(["redis-cli", "-u", dsn.partition("?")[0], "SET", *marker], check=True)
+        return
+    with closing(open_database(dsn)) as db:
+        if url.scheme == "sqlite":
+            db.execute("DROP VIEW jobqueue_schema_version")
+            columns = "99 AS version, 1 AS compatible_version"
+            db.execute(f"CREATE VIEW jobqueue_schema_version AS SELECT {columns}")
+        elif url.scheme.startswith("postgres"):
+            table = f"{options['schema']}.jobqueue_schema_version"
+            db.execute(f"ALTER TABLE {table} ALTER version SET DEFAULT 99")
+        else:
+            comment = "jobqueue schema_version=99 compatible_version=1"
+            db.execute(f"ALTER TABLE jobqueue_control COMMENT '{comment}'")
+        db.connection.commit()
+
+
+@pytest.mark.parametrize("direction", ["from", "to"])
+def test_store_with_a_newer_schema_is_refused(store, file, direction):
+    source, target = (store, file) if direction == "from" else (file, store)
+    migrate_compatibly(store)
+    Queue(source).push("note")
+    error = copy(source, target, 2)
+    assert f"cannot copy {direction} " in error and "schema version 99 is newer" in error
+    assert "copy with the release that has migrated it" in error
+    stats = Queue(target).stats("default")
+    assert not stats.ready and not stats.paused
 
 
 def test_interrupted_copy_starts_again_from_the_current_source(file, store):
