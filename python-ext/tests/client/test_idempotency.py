@@ -18,7 +18,7 @@ import pytest
 
 from clients import open_database
 from conftest import wait_for
-from jobqueue import DuplicateJob, Queue, State
+from jobqueue import DuplicateJob, Queue, State, Worker
 from stores import STORES, fresh_store
 
 Push = Callable[..., str]
@@ -77,6 +77,20 @@ def complete_ready_jobs(queue: Queue) -> list[Any]:
         payloads.append(job.payload)
         job.done(job.payload)
     return payloads
+
+
+def purge_expired_jobs(queue: Queue) -> None:
+    """Lets a worker maintain the store, until it has purged a job that expires after the others."""
+    id = queue.push("a", queue="purged", id="last", idempotent=True, idempotent_for=0.05)
+    wait_for(lambda: queue.reserve("purged"), "the job").done()
+    worker = Worker(queue, processes=0, output="quiet")
+    worker.handle("a", lambda job, payload: None)
+
+    def is_purged() -> bool:
+        assert worker.run(["purged"], stop_when_empty=True) == 0
+        return queue.find(id) is None
+
+    wait_for(is_purged, "the purge")
 
 
 @every_push_method
@@ -139,7 +153,7 @@ def test_id_of_a_replacing_push_is_not_stored(queue: Queue, push: Push) -> None:
 def test_id_of_a_done_job_is_free_after_its_window(
     queue: Queue, push: Push, second_options: dict[str, Any]
 ) -> None:
-    """The old job need not have been pruned, and the new job inherits nothing from it."""
+    """The old job need not have been purged, and the new job inherits nothing from it."""
     hourly = dict(id="hourly", idempotent=True, idempotent_for=0.05)
     push(1, **hourly)
     failing = queue.reserve()
@@ -152,10 +166,11 @@ def test_id_of_a_done_job_is_free_after_its_window(
         return queue.stats(second_options.get("queue", "default")).ready == 1
 
     wait_for(is_stored, "the id to be free")
+    assert queue.jobs("default", State.DONE) == []
+    purge_expired_jobs(queue)  # the old job's expiry must not delete the new one
     info = queue.find("hourly")
     assert info and (info.state, info.payload, info.attempt) == (State.READY, 2, 1)
     assert not info.history and info.last_error is None
-    assert queue.jobs("default", State.DONE) == []
 
 
 @every_push_method
@@ -166,6 +181,7 @@ def test_id_of_a_dead_job_is_free_after_its_window(queue: Queue, push: Push) -> 
     wait_for(lambda: push(2, **hourly) and not queue.jobs(state="dead"), "the id to be free")
     info = queue.find("hourly")
     assert info and (info.id, info.reason, info.died_at) == ("hourly", None, None)
+    purge_expired_jobs(queue)
     assert complete_ready_jobs(queue) == [2]
 
 
