@@ -86,6 +86,51 @@ def check_reports(program: Program, group: str | None) -> None:
         assert program.records().count("job") == 3  # the spare children take no jobs
 
 
+# The job causes a long wait in its first 100 ms. It then waits for the event, for ten times as long
+# as it takes to start a spare child. Its progress keeps the dispatcher awake.
+CAUSES_A_LONG_WAIT = """
+def causes_wait(job, payload):
+    open("began", "w").close()
+    queue.push("behind")
+    deadline = time.monotonic() + 10
+    while not os.path.exists("event") and time.monotonic() < deadline:
+        job.progress(50)
+        time.sleep(0.005)
+    record({"has_event": os.path.exists("event")})
+def on_long_wait(event):
+    if os.path.exists("began"):
+        open("event", "w").close()
+worker.handle("causes_wait", causes_wait)
+worker.handle("behind", lambda job, payload: None)
+worker.on("child.started", lambda e: record("child"))
+worker.on("queue.long_wait", on_long_wait)
+"""
+
+
+def event_arrives_during_the_job(directory: Path) -> bool:
+    directory.mkdir()
+    program = Program(directory, f"sqlite:{directory}/queue.db?synchronous=normal")
+    process = program.start(CAUSES_A_LONG_WAIT, long_wait=0.02, prefetch=0, stop_when_empty=False)
+    try:
+        wait_for(program.records, "the child")
+        program.queue.push("causes_wait")
+        [end] = wait_for(lambda: [r for r in program.records() if r != "child"], "the job's end")
+        return bool(end["has_event"])
+    finally:
+        process.send_signal(signal.SIGTERM)
+        assert program.wait(process).code == 0
+
+
+@pytest.mark.slow
+@pytest.mark.xfail(
+    strict=True, raises=TimeoutError, reason="a child that has just begun a job is free (rule M1)"
+)
+def test_event_does_not_wait_for_a_job_that_has_just_begun(directory: Path) -> None:
+    for attempt in range(50):  # a stalled process can hide the race
+        if not event_arrives_during_the_job(directory / str(attempt)):
+            raise TimeoutError("the event has waited for the end of the job")
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("cause", ["pause", "delay", "limit", "limit and idle child"])
 def test_jobs_that_may_not_start_are_not_reported(program: Program, cause: str) -> None:
