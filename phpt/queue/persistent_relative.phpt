@@ -3,7 +3,7 @@ A persistent connection to a relative path is reused only in the same working di
 --EXTENSIONS--
 jobqueue
 --SKIPIF--
-<?php if (PHP_ZTS) die('skip known limitation: relative paths ignore chdir() in thread-safe PHP'); ?>
+<?php if (PHP_ZTS) die('xfail relative paths ignore chdir() in thread-safe PHP'); ?>
 --FILE--
 <?php
 require __DIR__ . '/../_util/util.inc';
