@@ -57,8 +57,8 @@ def enable_traces(core: _core.Worker) -> None:
 
     The library raises a spare signal, on which faulthandler writes the trace to a pipe.
     """
-    # Valgrind reserves the last real-time signal, and macOS has none.
-    number = getattr(signal, "SIGEMT", None) or signal.SIGRTMAX - 1
+    # Valgrind and QEMU cannot deliver the last few real-time signals, and macOS has none.
+    number = getattr(signal, "SIGEMT", None) or signal.SIGRTMAX - 8
     reader, writer = os.pipe()
     os.set_blocking(reader, False)
     os.set_blocking(writer, False)
