@@ -725,10 +725,11 @@ def test_a_stopping_worker_suspends_at_a_checkpoint_and_a_crash_keeps_it(program
                     step.checkpoint(n)
                     if n == 3:
                         os.kill(os.getpid(), signal.SIGKILL)
+            job.step("first", lambda: record("first"))
             job.step("rows", rows)
             worker.stop()
             return job.attempt
         """
-    assert program.run(source, stop_when_empty=False).records() == [1]
+    assert program.run(source, stop_when_empty=False).records() == ["first", 1]
     run = program.run(source, stop_when_empty=False)
-    assert (run.records(), run.queue.wait(id, 0)) == ([1, 2, 3, 4], 1)
+    assert (run.records(), run.queue.wait(id, 0)) == (["first", 1, 2, 3, 4], 1)
