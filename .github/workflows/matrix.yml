@@ -21,7 +21,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        command: [matrix routes, matrix bookworm, matrix trixie, matrix zts, matrix spaces, matrix readme, matrix servers, matrix interpreters, matrix symfony, matrix posix, matrix musl, matrix cross, failover, tsan, fuzz]
+        command: [matrix routes, matrix bookworm, matrix trixie, matrix zts, matrix spaces, matrix readme, matrix servers, matrix interpreters, matrix symfony, matrix posix, matrix musl, matrix cross, matrix arm64, failover, tsan, fuzz]
     steps:
       - name: Install git, which the checkout and the packaging tests need
         run: |

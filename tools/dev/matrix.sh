@@ -9,12 +9,14 @@
 # described in tools/dev/matrix/servers.sh.
 # "routes" is described in tools/dev/matrix/routes.sh, and "readme" in tools/dev/matrix/readme.sh.
 # "interpreters" and "symfony" are described in tools/dev/matrix/interpreters.sh.
-# "posix", "musl", "cross", "macos" and "arm64" are described in tools/dev/matrix/platforms.sh.
+# "posix", "musl", "cross", "macos" and "arm64-library" are described in tools/dev/matrix/platforms.sh.
+# "arm64-extensions" is described in tools/dev/matrix/arm64_extensions.sh, and "arm64" runs both.
 # shellcheck shell=bash disable=SC2034,SC1091
 
 . "$ROOT/tools/dev/matrix/servers.sh"
 . "$ROOT/tools/dev/matrix/interpreters.sh"
 . "$ROOT/tools/dev/matrix/platforms.sh"
+. "$ROOT/tools/dev/matrix/arm64_extensions.sh"
 . "$ROOT/tools/dev/matrix/routes.sh"
 . "$ROOT/tools/dev/matrix/readme.sh"
 
@@ -100,7 +102,7 @@ run_in_root() {
     local root=$1
     shift
     unshare --mount --pid --fork --kill-child --mount-proc chroot "$root" env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root \
-        LANG=C.UTF-8 DEBIAN_FRONTEND=noninteractive PYTHONDONTWRITEBYTECODE=1 MAKEFLAGS=-j"$(nproc)" \
+        LANG=C.UTF-8 DEBIAN_FRONTEND=noninteractive PYTHONDONTWRITEBYTECODE=1 MAKEFLAGS=-j"$(nproc)" ${QEMU_CPU:+"QEMU_CPU=$QEMU_CPU"} \
         JOBQUEUE_TEST_REDIS="${JOBQUEUE_TEST_REDIS:-}" JOBQUEUE_TEST_POSTGRES="${JOBQUEUE_TEST_POSTGRES:-}" \
         JOBQUEUE_TEST_MARIADB="${JOBQUEUE_TEST_MARIADB:-}" bash -euo pipefail -c \
         'mount -t proc proc /proc; mount -t tmpfs tmpfs /dev/shm; cd /src/jobqueue; . tools/dev/matrix/steps.sh; "$@"' step "$@"
@@ -164,7 +166,9 @@ matrix() {
             need_packages matrix
         fi
         case $environment in
-            zts | spaces | readme | servers | interpreters | symfony | posix | musl | cross | macos | arm64) ("matrix_$environment") || failed=1 ;;
+            zts | spaces | readme | servers | interpreters | symfony | posix | musl | cross | macos) ("matrix_$environment") || failed=1 ;;
+            arm64) matrix arm64-library arm64-extensions || failed=1 ;;
+            arm64-*) ("matrix_${environment/-/_}") || failed=1 ;;
             routes) (matrix_routes "${ROUTES[@]}") || failed=1 ;;
             route-*) (matrix_routes "$environment") || failed=1 ;;
             php-* | python-*) ("matrix_${environment%-*}" "$environment") || failed=1 ;;

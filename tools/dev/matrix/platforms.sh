@@ -7,13 +7,15 @@
 # ./dev matrix macos: the part of `cross` for macOS. It also links the library and the program, and compiles both
 # extensions with the headers of this system's PHP and Python.
 # These four call the compiler directly, because configure needs the target's client libraries.
-# ./dev matrix arm64: cross-compiles with Debian's packages, and runs the unit and contract suites under qemu-user. The
-# database servers run natively.
+# ./dev matrix arm64-library: cross-compiles with Debian's packages, and runs the unit and contract suites under qemu-user.
+# The database servers run natively.
 # shellcheck shell=bash
 
 CROSS_TARGETS=(x86_64-freebsd x86_64-linux-musl)
 ARM64_LIBRARIES=(libc6-dev libcmocka-dev libevent-dev libhiredis-dev libmariadb-dev libmsgpack-dev libpq-dev libsqlite3-dev
     libssl-dev zlib1g-dev)
+# QEMU's default processor has pointer authentication, which is very slow to emulate.
+ARM64_CPU=neoverse-n1
 # The integration programs that need nothing that the fallback lacks (libjobqueue/util/os/platform.h).
 WORKER_TESTS=(job_lifecycle async child_exit control events failure_hooks final_attempts inline kill output pool rescue
     results_and_fencing sd_notify signals sqlite_locks timeouts)
@@ -176,18 +178,30 @@ matrix_cross() {
     return $failed
 }
 
+# arm64_unpack DIRECTORY PACKAGE...: unpacks the ARM64 packages and their dependencies, without running their scripts
+arm64_unpack() {
+    local package apt=(private_apt "$1.apt" deb -o APT::Architecture=arm64 -o APT::Architectures=arm64)
+    rm -rf --one-file-system "$1" "$1.apt"
+    "${apt[@]}" update && "${apt[@]}" install --yes --download-only --no-install-recommends "${@:2}" &&
+        mkdir -p "$1"/{usr/{bin,lib,sbin},var/lib/dpkg} && ln -s usr/{bin,lib,sbin} "$1/" || return
+    for package in "$1".apt/cache/archives/*.deb; do
+        dpkg-deb --fsys-tarfile "$package" | tar x --keep-directory-symlink -C "$1" || return
+        # phpize asks dpkg for the version of libtool.
+        { dpkg-deb --field "$package" && printf 'Status: install ok installed\n\n'; } >>"$1/var/lib/dpkg/status" || return
+    done
+    rm -rf "$1.apt"
+}
+
 # arm64_sysroot DIRECTORY: unpacks the libraries into DIRECTORY/sysroot. Installing them could upgrade the host's own.
 arm64_sysroot() {
-    local link apt=(private_apt "$1/apt" deb -o APT::Architecture=arm64 -o APT::Architectures=arm64)
-    "${apt[@]}" update && "${apt[@]}" install --yes --download-only --no-install-recommends "${ARM64_LIBRARIES[@]}" &&
-        printf '%s\0' "$1"/apt/cache/archives/*.deb | xargs -0 -I{} dpkg-deb --extract {} "$1/unpacked" || return
+    local link
+    arm64_unpack "$1/unpacked" "${ARM64_LIBRARIES[@]}" || return
     # Absolute links would point to the host's files.
     find "$1/unpacked" -lname '/*' | while read -r link; do ln -sfn "$1/sysroot$(readlink "$link")" "$link"; done
-    [ -e "$1/unpacked/lib" ] || ln -s usr/lib "$1/unpacked/lib"
     mv "$1/unpacked" "$1/sysroot"
 }
 
-matrix_arm64() {
+matrix_arm64_library() {
     local sysroot=$BUILD/arm64/sysroot
     . "$ROOT/tools/dev/suites.sh"
     need_packages test servers arm64
@@ -196,7 +210,6 @@ matrix_arm64() {
     CONFIGURE_OPTIONS+=(--build="$(cc -dumpmachine)" --host=aarch64-linux-gnu --with-{redis,pgsql,mysql}
         CC="aarch64-linux-gnu-gcc --sysroot=$sysroot")
     export PKG_CONFIG_SYSROOT_DIR=$sysroot PKG_CONFIG_LIBDIR=$sysroot/usr/lib/aarch64-linux-gnu/pkgconfig
-    # The default processor has pointer authentication, which is very slow to emulate.
-    export TEST_WRAPPER=qemu-aarch64 QEMU_LD_PREFIX=$sysroot QEMU_CPU=neoverse-n1 JOBQUEUE_TEST_SLOW=1
+    export TEST_WRAPPER=qemu-aarch64-static QEMU_LD_PREFIX=$sysroot QEMU_CPU=$ARM64_CPU JOBQUEUE_TEST_SLOW=1
     run_suites unit contract
 }

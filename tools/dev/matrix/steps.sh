@@ -23,6 +23,13 @@ prepare() {
     apt-get -qq -y --no-install-recommends install $MATRIX_PACKAGES
 }
 
+# with_native_tools STEP: runs the step with the programs in /native instead of the emulated ones; see arm64_extensions.sh
+with_native_tools() {
+    local file
+    find /native -type f | while read -r file; do mount --bind "$file" "${file#/native}"; done
+    "$@"
+}
+
 # ---- Debian packages -------------------------------------------------------------------------------
 
 build_debs() { dpkg-buildpackage -us -uc -b; }
@@ -98,13 +105,13 @@ remove_debs() {
 
 no_extension() { fails php --ri jobqueue >/dev/null 2>&1; }
 
-# phpt_suite [ARGUMENT…]: runs the PHP tests; php.ini or the arguments must load the extension
+# phpt_suite [OPTION… TEST…]: runs the PHP tests; php.ini or the options must load the extension
 phpt_suite() {
     local run_tests
     run_tests=$(php-config --prefix)/lib/php/$(php-config --phpapi)/build/run-tests.php
     [ -f "$run_tests" ] || run_tests=$(php-config --prefix)/lib/php/build/run-tests.php
-    NO_INTERACTION=1 REPORT_EXIT_STATUS=1 TEST_PHP_EXECUTABLE=$(command -v php) TEST_TIMEOUT=120 \
-        php "$run_tests" -q --offline --no-color --show-diff -g FAIL,SKIP "$@" phpt
+    NO_INTERACTION=1 REPORT_EXIT_STATUS=1 TEST_PHP_EXECUTABLE=${TEST_PHP_EXECUTABLE:-$(command -v php)} TEST_TIMEOUT=120 \
+        php "$run_tests" -q --offline --no-color --show-diff -g FAIL,SKIP "${@:-phpt}"
 }
 
 check_extension() { php "$@" --ri jobqueue | grep -q '^Drivers => sqlite, redis, redis-cluster, postgresql, mysql, memory'; }
@@ -115,7 +122,20 @@ pecl_install() {
     check_extension -d extension=jobqueue.so
 }
 
-pecl_suite() { phpt_suite -d extension=jobqueue.so; }
+pecl_suite() { phpt_suite -d extension=jobqueue.so "${@:-phpt}"; }
+
+# The tests compare their whole output, so this removes two lines that qemu-user causes: its own report of a crash, and
+# the worker's warning about the emulator's thread.
+emulated_pecl_suite() {
+    cat >/tmp/filtered-php <<'END'
+#!/bin/bash
+export TEST_PHP_EXECUTABLE=/usr/bin/php
+[ /dev/fd/1 -ef /dev/fd/2 ] || exec php "$@" # the test ignores standard error
+exec php "$@" &> >(sed '/^qemu: uncaught target signal/d; /^warning: the application has started 1 thread,/d')
+END
+    chmod +x /tmp/filtered-php
+    TEST_PHP_EXECUTABLE=/tmp/filtered-php pecl_suite "$@"
+}
 
 # Builds php-ext from the source release with phpize instead of pecl.
 phpize_install() {
@@ -131,10 +151,10 @@ phpize_install() {
 
 # ---- Python ----------------------------------------------------------------------------------------
 
-# install_in_venv NAME FILE: installs the file offline with pip, using Debian's setuptools
-install_in_venv() {
-    python3 -m venv --system-site-packages "/opt/$1"
-    "/opt/$1/bin/pip" install --no-build-isolation --no-index --no-deps "$2"
+# run_pip NAME COMMAND ARGUMENT…: runs pip offline with Debian's setuptools, in a virtual environment that it first creates
+run_pip() {
+    [ -d "/opt/$1" ] || python3 -m venv --system-site-packages "/opt/$1"
+    "/opt/$1/bin/pip" "$2" --no-build-isolation --no-index --no-deps "${@:3}"
 }
 
 # python_suite NAME [TEST…]: runs the source release's tests against the package installed in the environment
@@ -151,18 +171,18 @@ python_suite() {
     "/opt/$name/bin/python" -m pytest -q --tb=short -p no:cacheprovider "$@"
 }
 
-sdist_install() { install_in_venv sdist ../dist/python/libjobqueue-*.tar.gz; }
+sdist_install() { run_pip sdist install ../dist/python/libjobqueue-*.tar.gz; }
 
 # Installs the wheel built with this release's Python.
 wheel_install() {
-    "/opt/sdist/bin/pip" wheel --no-build-isolation --no-index --no-deps -w ../wheel ../dist/python/libjobqueue-*.tar.gz
-    install_in_venv wheel ../wheel/libjobqueue-*-abi3-*.whl
+    run_pip wheel wheel -w ../wheel ../dist/python/libjobqueue-*.tar.gz
+    run_pip wheel install ../wheel/libjobqueue-*-abi3-*.whl
 }
 
 # Tests the stable ABI with a wheel built by another Python version, supplying any missing client libraries.
 foreign_wheel() {
     local library
-    install_in_venv foreign ../dist/python/libjobqueue-*-abi3-*.whl
+    run_pip foreign install ../dist/python/libjobqueue-*-abi3-*.whl
     for library in ../libraries/*; do ! ldconfig -p | grep -qF "${library##*/} " || rm "$library"; done
     export LD_LIBRARY_PATH=$PWD/../libraries
     python_suite foreign tests/client/test_payload.py tests/client/test_queue.py tests/worker/test_worker.py
