@@ -139,6 +139,7 @@ extern const char *const jobq__pgsql_client_options[];
 
 /* Inserts the schema's names into SQL. Free the result with jobq__free. NULL: out of memory. */
 char *jobq__pgsql_expand(const pgsql_store *store, const char *sql);
+int jobq__pgsql_read_version(pgsql_store *store, int64_t *version_out);
 /* For `jobqueue doctor`. Returns 1 if the schema is current, 0 after adding the problem to the
  * report, or an error code. */
 int jobq__pgsql_diagnose_version(pgsql_store *store, jobq_diagnose_params *report);

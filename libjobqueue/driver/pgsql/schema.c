@@ -80,17 +80,15 @@ static int read_state(pgsql_store *store, schema_state *state)
     return jobq__schema_classify(state->versions, "postgresql", store->schema);
 }
 
-int jobq__pgsql_schema_version(void *store, int64_t *version_out)
+int jobq__pgsql_read_version(pgsql_store *store, int64_t *version_out)
 {
     schema_state state = {0};
-    int rc = jobq__pgsql_enter(store);
+    const int rc = read_state(store, &state);
 
     if (rc < 0)
         return rc;
-    rc = read_state(store, &state);
-    if (rc >= 0)
-        *version_out = state.versions.version;
-    return jobq__pgsql_leave(store, rc < 0 ? rc : 0);
+    *version_out = state.versions.version;
+    return 0;
 }
 
 int jobq__pgsql_diagnose_version(pgsql_store *store, jobq_diagnose_params *report)

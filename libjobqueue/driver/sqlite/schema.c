@@ -111,17 +111,14 @@ int jobq__sqlite_check_schema(sqlite_store *store)
     return rc < 0 ? rc : 0;
 }
 
-int jobq__sqlite_schema_version(void *store, int64_t *version_out)
+int jobq__sqlite_read_version(sqlite_store *store, int64_t *version_out)
 {
     jobq__schema schema;
-    int rc = jobq__sqlite_enter(store);
+    const int rc = read_versions(store, &schema);
 
-    if (rc < 0)
-        return rc;
-    rc = read_versions(store, &schema);
     if (rc == 0)
         *version_out = schema.version;
-    return jobq__sqlite_leave(store, rc);
+    return rc;
 }
 
 int jobq__sqlite_diagnose_version(sqlite_store *store, jobq_diagnose_params *report)

@@ -27,6 +27,7 @@ int jobq__sqlite_check_schema(sqlite_store *store);
 /* Deletes what an application's ANALYZE has recorded about the queue's tables. After a failure, a
  * later call tries again. */
 void jobq__sqlite_discard_statistics(sqlite_store *store);
+int jobq__sqlite_read_version(sqlite_store *store, int64_t *version_out);
 /* For `jobqueue doctor`: returns 1 if the schema is current. Otherwise it adds a finding to the
  * report and returns 0, or returns an error. */
 int jobq__sqlite_diagnose_version(sqlite_store *store, jobq_diagnose_params *report);

@@ -383,3 +383,10 @@ int jobq__pgsql_schema(void *handle)
     }
     return jobq__pgsql_leave(store, rc);
 }
+
+int jobq__pgsql_schema_version(void *store, int64_t *version_out)
+{
+    const int rc = jobq__pgsql_enter(store);
+
+    return rc < 0 ? rc : jobq__pgsql_leave(store, jobq__pgsql_read_version(store, version_out));
+}

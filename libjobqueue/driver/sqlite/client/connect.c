@@ -393,6 +393,13 @@ int jobq__sqlite_schema(void *handle)
     return jobq__sqlite_leave(store, rc);
 }
 
+int jobq__sqlite_schema_version(void *store, int64_t *version_out)
+{
+    const int rc = jobq__sqlite_enter(store);
+
+    return rc < 0 ? rc : jobq__sqlite_leave(store, jobq__sqlite_read_version(store, version_out));
+}
+
 int jobq__sqlite_now(void *store, int64_t *now_ms_out)
 {
     int rc = jobq__sqlite_enter(store);
