@@ -252,10 +252,10 @@ run_suites() {
     flock -n 8 || { note "waiting for another test run to finish"; flock 8; }
     # The release packages contain the dashboard. Building it now keeps it from changing while tests run.
     [[ ! $needed =~ \ (package|frameworks|dashboard)\  ]] || build_dashboard
-    # The main tests do not need the dashboard's pages, and thus not Node.js.
+    # The main tests and the suites of the library and the extensions do not need the dashboard's pages, or Node.js.
     if [ "$*" != "${MAIN_TESTS[*]}" ]; then
         install_for_suites "$@"
-        try_dashboard
+        [[ $needed =~ ^(\ (unit|contract|integration|fuzz|phpt|python))+\ $ ]] || try_dashboard
     fi
     build_for_suites "$@"
     [[ ! $needed =~ \ (frameworks|dashboard)\  ]] || install_frameworks
