@@ -869,14 +869,21 @@ static void check_queue_is_empty(jobq_slice queue)
     jobq__batch_free(&batch);
 }
 
-static void check_nothing_is_left(void)
+/* Runs rounds until the clock has made up for its steps back, and every timer is due. */
+static void run_idle_rounds(void)
 {
-    delete_dead_jobs();
     for (int i = 0; i < 40 + sim.stepped_back_ms / 200; i++) {
         pass_time(200);
         run_round(queue_name, MAX_HELD);
         run_round(remote_queue, MAX_HELD);
     }
+}
+
+static void check_nothing_is_left(void)
+{
+    run_idle_rounds(); /* `delete` leaves a job whose time of death is still ahead (rule F7) */
+    delete_dead_jobs();
+    run_idle_rounds();
     check_queue_is_empty(queue_name);
     check_queue_is_empty(remote_queue);
     check(stat(sim.queue, JOBQ_STAT_BACKLOG) == 0);
