@@ -358,8 +358,7 @@ def test_hidden_payloads_include_the_values_in_limits_and_pauses(
     queue.limit("default", arg="email=secret", rate=1)
     queue.pause("default", arg="email=secret")
     api = Api(serve("--hide-payloads"))
-    wait_for(lambda: api.get("doctor")["complete"])
-    for reply in api.get("queues/{name}", "default"), api.get("overview"), api.get("doctor"):
+    for reply in api.get("queues/{name}", "default"), api.get("overview"), api.doctor():
         assert "email=(hidden)" in str(reply) and "secret" not in str(reply)
     # The replies to these, or the jobs that they hold, would confirm a guess.
     for action in "pause", "resume", "limit", "remove-limit":
