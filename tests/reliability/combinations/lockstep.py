@@ -137,6 +137,23 @@ def have_fetched_different_jobs(x, y):
     return bool(differing & (x["cancelling"] ^ y["cancelling"]))
 
 
+def may_be_enqueued_late(history, token):
+    """Whether the job is outside its flow's first queue, in that of another member (rule V1)."""
+    spec = history.specs[token]
+    flow = token.partition(".")[0] if spec["name"] == "callback" else spec.get("flow")
+    members = [other for other in history.specs.values() if flow and other.get("flow") == flow]
+    queues = {member["options"]["queue"] for member in members if member is not spec}
+    queue = spec["options"]["queue"]
+    return queue in queues and queue != members[0]["options"]["queue"]
+
+
+def have_enqueued_different_jobs(history, x, y):
+    """run_next() may leave a job of a flow to the next worker that examines its queue, and some
+    drivers examine more queues in a fetch than others."""
+    missing = {token for token, _, _ in x["jobs"]} ^ {token for token, _, _ in y["jobs"]}
+    return bool(missing) and all(may_be_enqueued_late(history, token) for token in missing)
+
+
 def compare(first, other):
     """Yields the cases of a check (checks/__init__.py) that two trials have the same results.
 
@@ -154,7 +171,7 @@ def compare(first, other):
             return
         if a and a["at"] < x["at"]:
             break
-        if have_fetched_different_jobs(x, y):
+        if have_fetched_different_jobs(x, y) or have_enqueued_different_jobs(history, x, y):
             return
         agrees = all(x[key] == y[key] for key in ("op", "result", "jobs"))
         jobs = f"jobs {list(x['jobs'] - y['jobs'])} and {list(y['jobs'] - x['jobs'])}"

@@ -48,6 +48,15 @@ def chain():
     return "flow", dict(flow, callbacks=callbacks)
 
 
+def batch_in_two_queues():
+    member = {"flow": "f", "after": []}
+    members = [job("first", does=member), job("second", does=member, queue="b")]
+    queues = {"then": "b", "finally_": "a"}
+    callbacks = {role: job(f"f.{role}", "callback", queue=queues[role]) for role in queues}
+    flow = dict(token="f", kind="batch", members=members, on_failure="continue")
+    return "flow", dict(flow, callbacks=callbacks)
+
+
 FAILS, RAISES = {"plan": ["fail"]}, {"plan": ["raise"]}
 SHOP, ACCOUNT = {"group": "shop:1", "tags": ["red", "blue"]}, {"group": "account:1"}
 KEY = {"unique": "k2", "unique_scope": "until_done"}
@@ -64,6 +73,7 @@ FAULTY = {**UNDOABLE, "faults": ["raise after"], "undo": ["raise before"]}
 
 SCENARIOS = {
     "plain": [push("x"), work()],
+    "two_queues": [batch_in_two_queues(), work(3), work()],
     "move": [push("x"), push("y"), push("z", delay=HOUR), MOVE, work()],
     "move_held": [
         limit({"concurrency": 1}, tag="red"),
@@ -272,6 +282,13 @@ def test_difference_between_stores_is_noticed(tmp_path):
     reference = run("cancel", tmp_path / "reference")
     other = run("cancel", tmp_path / "other", connect=ignoring("cancel", True))
     assert "stores_agree" in Verdict(other, reference).violations
+
+
+@pytest.mark.parametrize("store", stores.selected_kinds())
+def test_stores_may_enqueue_a_callback_at_different_times(store, tmp_path):
+    reference = run("two_queues", tmp_path / "reference")
+    other = run("two_queues", tmp_path / "other", store)
+    assert dict(Verdict(other, reference).violations) == {}
 
 
 # No client can cause these defects. Each is a second run with these changes in the ledger.
