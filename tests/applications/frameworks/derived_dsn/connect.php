@@ -30,7 +30,8 @@ if ($client === 'doctrine') {
     $dsn = fn() => JobQueue\Symfony\Doctrine\StoreDsn::of($db);
 } else {
     $app = new Illuminate\Foundation\Application($packages);
-    $app['config'] = ['database' => ['connections' => ['own' => $settings], 'redis' => $settings]];
+    $database = ['connections' => ['own' => $settings], 'redis' => $settings];
+    $app['config'] = new Illuminate\Config\Repository(['database' => $database]);
     $own = fn() => match ($client) {
         'database' => (new Illuminate\Database\Connectors\ConnectionFactory($app))->make($settings)->select('SELECT 1'),
         'redis' => (new Illuminate\Redis\RedisManager($app, 'phpredis', $settings))->connection('own')->get('key'),
