@@ -37,6 +37,7 @@ static int children_run;
 static const jobq_driver *real;
 static int store_calls;
 static int crash_at; /* the reply to this call is lost, and later calls fail; 0 = never */
+static void (*before_attachments)(void); /* runs once, as another process would at that moment */
 
 static bool has_crashed(void)
 {
@@ -62,6 +63,11 @@ static int kv_commit(void *store, jobq_kv_commit *commit)
 
 static int attachments(void *store, jobq_attachments *call)
 {
+    void (*const concurrent_action)(void) = before_attachments;
+
+    before_attachments = NULL;
+    if (concurrent_action)
+        concurrent_action();
     return reply(has_crashed() ? 0 : real->attachments(store, call));
 }
 
@@ -587,6 +593,39 @@ static void test_child_that_is_retried_alone_keeps_its_steps_and_does_not_run(vo
     done(resume(JOBQ_STEP_DONE));
 }
 
+static void retry_first_child(void)
+{
+    retry(jobq_message_id(messages[0]), /* fresh */ false);
+}
+
+/* Rule S12. */
+static void test_child_that_is_retried_before_the_call_ends_runs(void **state)
+{
+    (void)state;
+    add("x@default", 1);
+    suspend(push_parent());
+    die(reserve("default"));
+    retry_first_child();
+    run_child(reserve("default"));
+    done(resume(JOBQ_STEP_DONE));
+}
+
+/* Rule S12. The round has read the child's death, and is about to report it to the parent. */
+static void test_child_that_is_retried_while_the_call_ends_is_cancelled(void **state)
+{
+    (void)state;
+    add("x@default", 1);
+    suspend(push_parent());
+    die(reserve("default"));
+    before_attachments = retry_first_child;
+    done(resume(JOBQ_STEP_FAILED));
+    assert_int_equal(backlog("default"), 1);
+    assert_null(reserve("default"));
+    advance(MINUTE_MS + 1000);
+    assert_null(reserve("default"));
+    assert_int_equal(backlog("default"), 0);
+}
+
 /* Rule S12. */
 static void test_crash_at_any_store_call_of_a_retry_continues_the_children(void **state)
 {
@@ -933,6 +972,8 @@ int main(void)
         TEST(test_retry_continues_only_the_failed_children),
         TEST(test_failure_is_kept_once_the_parent_has_continued),
         TEST(test_child_that_is_retried_alone_keeps_its_steps_and_does_not_run),
+        TEST(test_child_that_is_retried_before_the_call_ends_runs),
+        TEST(test_child_that_is_retried_while_the_call_ends_is_cancelled),
         TEST(test_crash_at_any_store_call_of_a_retry_continues_the_children),
         TEST(test_retry_finds_a_child_whose_queue_changed_before_its_push),
         TEST(test_timeout_cancels_the_children_and_a_retry_waits_for_their_end),
