@@ -143,6 +143,7 @@ class Application:
             try:
                 got = job.call_all(name, children, undo=undo)
             except ChildFailed:
+                self.ledger.write("call_failed", token=token, children=expected)
                 if step["catches"]:
                     return
                 raise

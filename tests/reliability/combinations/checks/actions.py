@@ -132,11 +132,21 @@ def check_counts(history):
             yield action["count"] <= len(changed), text
 
 
+def may_have_raced_with_end_of_call(history, action, token):
+    """Whether a worker may have ended the job's call while the retry revived it (rule S12)."""
+    return history.is_live and any(
+        token in call["children"] and call["at"] > action["began"]
+        for call in history.events["call_failed"]
+    )
+
+
 def may_have_ended_unstarted(history, action, job):
     """Whether something after the retry may have kept the job from starting."""
     token, since = job["token"], action["at"]
     lineage = history.lineage(token)
     if history.may_have(["cancel", "delete"], token, after=since):
+        return True
+    if may_have_raced_with_end_of_call(history, action, token):
         return True
     if any(
         push["earlier"] == token and push["verdict"] == "replaced"
