@@ -15,7 +15,7 @@ The package _steps implements these methods.
 """
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any, Concatenate, ParamSpec, Protocol, TypeVar, cast, overload
 
 from ._core import Job, validate_task
@@ -314,13 +314,13 @@ class StepMethods:
 
     @overload
     def call_all(
-        self, name: str, children: dict[K, Any], *, undo: Undo | None = None
+        self, name: str, children: Mapping[K, Any], *, undo: Undo | None = None
     ) -> dict[K, Any]:
         ...
 
     @overload
     def call_all(
-        self, name: str, children: Iterable[Member], *, undo: Undo | None = None
+        self, name: str, children: Sequence[Member] | Iterator[Member], *, undo: Undo | None = None
     ) -> list[Any]:
         ...
 
@@ -339,13 +339,13 @@ class StepMethods:
 
     @overload
     async def acall_all(
-        self, name: str, children: dict[K, Any], *, undo: Undo | None = None
+        self, name: str, children: Mapping[K, Any], *, undo: Undo | None = None
     ) -> dict[K, Any]:
         ...
 
     @overload
     async def acall_all(
-        self, name: str, children: Iterable[Member], *, undo: Undo | None = None
+        self, name: str, children: Sequence[Member] | Iterator[Member], *, undo: Undo | None = None
     ) -> list[Any]:
         ...
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import inspect
 import os
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -63,7 +64,7 @@ async def main(job: Job) -> str:
     await trim(1)
     return await queue.apush("a", {"n": 1}, delay=1)
 """
-# invalid line -> the error code that mypy must report
+# invalid line -> a pattern for the error code that mypy must report, which varies with its version
 BAD = {
     'send_invoice.push(queue, invoice="seven")': "arg-type",
     "send_invoice.push(queue, unknown=1)": "call-arg",
@@ -71,7 +72,7 @@ BAD = {
     "send_invoice.push(invoice=7)": "call-arg",
     "queue.push(7)": "arg-type",
     "asyncio.run(queue.apush(7))": "arg-type",
-    'def f(job: Job) -> None: job.call("a", double, "two")': "arg-type",
+    'def f(job: Job) -> None: job.call("a", double, "two")': "arg-type|call-overload",
     'def g(job: Job) -> str: n = job.step("a", load, "file"); return n': "return-value",
     'def h(job: Job) -> None: job.step("a", load, "file", undo=5)': "call-arg",
     'def i(job: Job) -> str: n = job.step("a", load, "", undo=print); return n': "return-value",
@@ -130,7 +131,7 @@ def test_programs_are_checked(directory: Path) -> None:
     for i, code in enumerate(BAD.values()):
         prefix = f"user.py:{first + i}:"
         errors = [line for line in result.stdout.splitlines() if line.startswith(prefix)]
-        assert any(code in line for line in errors), f"{list(BAD)[i]}\n{result.stdout}"
+        assert any(re.search(code, line) for line in errors), f"{list(BAD)[i]}\n{result.stdout}"
 
 
 @pytest.mark.slow

@@ -106,7 +106,9 @@ class _AsgirefRunner(Runner):
 
     def wait(self, value: Awaitable[Any]) -> tuple[bool, Any]:
         async def run() -> Any:
-            self._core.set_cancel_callback(partial(self._cancel, asyncio.current_task()))
+            task = asyncio.current_task()
+            assert task is not None  # async_to_sync() runs this in a task
+            self._core.set_cancel_callback(partial(self._cancel, task))
             try:
                 return await await_result(value)
             finally:
