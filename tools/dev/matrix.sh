@@ -22,7 +22,7 @@
 
 MATRIX=(routes bookworm trixie zts spaces readme servers interpreters symfony posix musl cross arm64)
 
-# "DESCRIPTION | FUNCTION of tools/dev/matrix/steps.sh [ARGUMENT]"; a failure skips the release's remaining steps
+# "DESCRIPTION | FUNCTION of tools/dev/matrix/steps.sh [ARGUMENT…]"; a failure skips the release's remaining steps
 MATRIX_STEPS='
 Debian packages are built                                | build_debs
 apt installs them                                        | install_debs
@@ -30,18 +30,18 @@ the program runs                                         | check_program
 the extension is loaded                                  | check_extension
 pytest finds the job_tester fixture                      | check_pytest_plugin
 README.md'"'"'s first programs run                             | check_readme
-PHP, Python and C share jobs on every store              | check_stores
+PHP, Python and C share jobs on every store              | with_servers check_stores
 C programs build against the -dev package                | check_library
-the PHP suite passes on php-jobqueue                     | phpt_suite
+the PHP suite passes on php-jobqueue                     | with_servers phpt_suite
 purging the packages leaves no files                    | remove_debs
 pecl installs the PHP package                            | pecl_install
-the PHP suite passes on it                               | pecl_suite
+the PHP suite passes on it                               | with_servers pecl_suite
 phpize, configure and make install it too                | phpize_install
 pip installs the source distribution                     | sdist_install
-the Python suite passes on it                            | python_suite sdist
+the Python suite passes on it                            | with_servers python_suite sdist
 pip builds a wheel and installs it                        | wheel_install
-the Python suite passes on it                            | python_suite wheel
-the wheel of the host'"'"'s Python works too                   | foreign_wheel
+the Python suite passes on it                            | with_servers python_suite wheel
+the wheel of the host'"'"'s Python works too                   | with_servers foreign_wheel
 the source release is built and installed                | source_install
 the C suites pass with its compilers and servers         | c_suites
 '
@@ -103,8 +103,7 @@ run_in_root() {
     shift
     unshare --mount --pid --fork --kill-child --mount-proc chroot "$root" env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root \
         LANG=C.UTF-8 DEBIAN_FRONTEND=noninteractive PYTHONDONTWRITEBYTECODE=1 MAKEFLAGS=-j"$(nproc)" ${QEMU_CPU:+"QEMU_CPU=$QEMU_CPU"} \
-        JOBQUEUE_TEST_REDIS="${JOBQUEUE_TEST_REDIS:-}" JOBQUEUE_TEST_POSTGRES="${JOBQUEUE_TEST_POSTGRES:-}" \
-        JOBQUEUE_TEST_MARIADB="${JOBQUEUE_TEST_MARIADB:-}" bash -euo pipefail -c \
+        bash -euo pipefail -c \
         'mount -t proc proc /proc; mount -t tmpfs tmpfs /dev/shm; cd /src/jobqueue; . tools/dev/matrix/steps.sh; "$@"' step "$@"
 }
 
@@ -174,8 +173,8 @@ matrix() {
             php-* | python-*) ("matrix_${environment%-*}" "$environment") || failed=1 ;;
             *-*) (matrix_server "$environment") || failed=1 ;;
             *)
-                # Prepare the packages and the host's servers once for all releases.
-                [ -n "$prepared" ] || { command_package && build_library && servers_for_tests && prepared=1; }
+                # Build the packages once for all releases.
+                [ -n "$prepared" ] || { command_package && prepared=1; }
                 matrix_release "$environment" || failed=1
                 ;;
         esac

@@ -1,26 +1,36 @@
 # SPDX-License-Identifier: MIT
 # The steps that ./dev matrix runs inside a fresh Debian chroot, one function per step. The working directory is a clean source
-# tree, and the release archives are in ../dist. The JOBQUEUE_TEST_… variables point to servers on the host.
+# tree, and the release archives are in ../dist.
 # shellcheck shell=bash disable=SC2317,SC2164 # called by name; set -e is on
-
-# Build dependencies, followed by test dependencies.
-MATRIX_PACKAGES='build-essential debhelper dh-php chrpath autoconf-archive automake libtool pkg-config libmsgpack-dev libsqlite3-dev
-    libhiredis-dev libssl-dev zlib1g-dev libpq-dev libmariadb-dev php-dev php-cli php-pear php-sqlite3 dh-python python3-dev python3-setuptools
-    libevent-dev procps ca-certificates
-    python3-venv python3-wheel python3-pytest python3-pytest-asyncio python3-mypy python3-msgpack python3-psycopg python3-pymysql
-    redis-server mariadb-client-core psmisc'
 
 # fails COMMAND...: succeeds if the command fails. Use it instead of `! COMMAND`, which never stops
 # the script under set -e.
 fails() { if "$@"; then return 1; fi; }
 
+# Installs what ./dev needs for the same suites, and the tools that build Debian and PECL packages.
 prepare() {
+    . tools/dev/packages.sh
     # Keep the packages from starting their services.
     printf '#!/bin/sh\nexit 101\n' >/usr/sbin/policy-rc.d
     chmod 755 /usr/sbin/policy-rc.d
     apt-get -qq update
     # shellcheck disable=SC2086 # word splitting is intended
-    apt-get -qq -y --no-install-recommends install $MATRIX_PACKAGES
+    apt-get -qq -y --no-install-recommends install ${PACKAGES[build]} ${PACKAGES[test]} ${PACKAGES[servers]} \
+        ${PACKAGES[libraries]} ca-certificates chrpath debhelper dh-php dh-python php-pear psmisc
+}
+
+# with_servers STEP…: runs the step with fresh servers of this release, whose dump tools need not work with the host's
+with_servers() {
+    local name directory dsn
+    directories=()
+    trap 'for directory in "${directories[@]}"; do /src/jobqueue/tools/server remove "$directory"; done' EXIT
+    for name in redis postgres mariadb; do
+        directory=$(mktemp -d)
+        dsn=$(tools/server start $name "$directory" --owner none)
+        directories+=("$directory")
+        export "JOBQUEUE_TEST_${name^^}=$dsn"
+    done
+    "$@"
 }
 
 # with_native_tools STEP: runs the step with the programs in /native instead of the emulated ones; see arm64_extensions.sh
@@ -57,19 +67,9 @@ check_pytest_plugin() {
 # Runs the demo, in which PHP, Python and the command share jobs, on every store.
 check_stores() {
     local dsn
-    for dsn in sqlite:/tmp/demo.db $(fresh_dsns); do JOBQUEUE_DSN=$dsn examples/demo/run; done
-}
-
-# fresh_dsns: prints the DSNs of fresh stores
-fresh_dsns() {
-    local name
-    name=matrix$(date +%s)
-    [ -z "${JOBQUEUE_TEST_REDIS:-}" ] || echo "$JOBQUEUE_TEST_REDIS?prefix=$name"
-    [ -z "${JOBQUEUE_TEST_POSTGRES:-}" ] || echo "$JOBQUEUE_TEST_POSTGRES?schema=$name"
-    [ -z "${JOBQUEUE_TEST_MARIADB:-}" ] || {
-        mariadb --no-defaults -h 127.0.0.1 -P "$(sed 's,.*:\([0-9]*\)/.*,\1,' <<<"$JOBQUEUE_TEST_MARIADB")" -u jobqueue -e "CREATE DATABASE $name"
-        echo "${JOBQUEUE_TEST_MARIADB%/*}/$name"
-    }
+    for dsn in sqlite:/tmp/demo.db "$JOBQUEUE_TEST_REDIS" "$JOBQUEUE_TEST_POSTGRES" "$JOBQUEUE_TEST_MARIADB"; do
+        JOBQUEUE_DSN=$dsn examples/demo/run
+    done
 }
 
 # Runs the plain PHP and Python programs of README.md.
@@ -200,10 +200,7 @@ source_install() {
     check_library
 }
 
-# ./dev installs any missing packages itself, including this release's Redis, PostgreSQL and MariaDB.
-c_suites() (
-    unset JOBQUEUE_TEST_REDIS JOBQUEUE_TEST_POSTGRES JOBQUEUE_TEST_MARIADB
-    ./dev test unit contract integration
-)
+# ./dev starts the servers itself.
+c_suites() { ./dev test unit contract integration; }
 
 version() { sed -n 's/^#define JOBQ_VERSION "\(.*\)"/\1/p' libjobqueue/include/jobqueue/version.h; }
