@@ -44,6 +44,9 @@ class Database:
         self.connection.rollback()
         return values
 
+    def disable_snapshot_isolation(self) -> None:
+        """Lets the session lock rows that changed after its snapshot, which MariaDB may refuse."""
+
     def close(self) -> None:
         self.connection.close()
 
@@ -74,6 +77,10 @@ class Mariadb(Database):
         return pymysql.connect(
             host=url.hostname, port=url.port, user=url.username, database=url.path.strip("/")
         )
+
+    def disable_snapshot_isolation(self) -> None:
+        if self.execute("SHOW VARIABLES LIKE 'innodb_snapshot_isolation'"):
+            self.execute("SET innodb_snapshot_isolation = OFF")
 
 
 def open_database(dsn: str) -> Database:

@@ -168,8 +168,7 @@ def test_a_failed_push_is_not_repeated(db: Database, queue: Queue) -> None:
 
 @on_mariadb
 def test_an_id_taken_after_the_snapshot_is_a_duplicate(db: Database, queue: Queue) -> None:
-    if db.execute("SHOW VARIABLES LIKE 'innodb_snapshot_isolation'"):
-        db.execute("SET innodb_snapshot_isolation = OFF")
+    db.disable_snapshot_isolation()
     db.execute("START TRANSACTION WITH CONSISTENT SNAPSHOT")
     queue.push("a", id="taken")
     pytest.raises(DuplicateJob, queue.using(db.connection).push, "a", id="taken")

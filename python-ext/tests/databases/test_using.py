@@ -365,6 +365,7 @@ def test_concurrent_first_flows_of_a_queue_are_listed_once(dsn: str, queue: Queu
 def test_open_transaction_delays_only_the_same_flow_id(dsn: str, queue: Queue) -> None:
     queue.migrate()
     first, second = open_database(dsn), open_database(dsn)
+    second.disable_snapshot_isolation()
     ids = [queue.using(first.connection).chain(["held"], id="same")]
     queue.chain(["a", "b"], id="another")
     assert drain(queue) == ["a", "b"]
