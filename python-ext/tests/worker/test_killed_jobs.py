@@ -23,8 +23,8 @@ Start = Callable[..., subprocess.Popen[bytes]]
 def start(directory: Path, dsn: str) -> Iterator[Start]:
     processes = []
 
-    def start(*options: str) -> subprocess.Popen[bytes]:
-        command = [sys.executable, str(SCRIPT), "work", "--processes=1", *options]
+    def start(*options: str, launcher: tuple[str, ...] = ()) -> subprocess.Popen[bytes]:
+        command = [*launcher, sys.executable, str(SCRIPT), "work", "--processes=1", *options]
         environment = {**os.environ, "JOBQUEUE_DSN": dsn, "PYTHONDEVMODE": ""}
         with (directory / "log").open("a") as log:
             processes.append(subprocess.Popen(command, env=environment, cwd=directory, stderr=log))
@@ -110,7 +110,9 @@ def test_max_memory_needs_children(start: Start, directory: Path) -> None:
 @pytest.mark.parametrize("processes", [0, 1])
 def test_each_attempt_has_its_own_usage(start: Start, queue: Queue, processes: int) -> None:
     ids = queue.push("grow", 0), queue.push("compute", 0.1), queue.push("compute", 0)
-    drain(start, f"--processes={processes}")
+    # If pytest started the worker directly, its own size would be the least peak (rule N10).
+    launcher = "timeout", str(HANG_SECONDS)
+    assert start("--stop-when-empty", f"--processes={processes}", launcher=launcher).wait() == 0
     large, busy, empty = (find(queue, job_id).history[0] for job_id in ids)
     assert large["peak_memory"] > 150_000_000 > busy["peak_memory"]
     assert busy["cpu_time"] > 0.09 > empty["cpu_time"]
