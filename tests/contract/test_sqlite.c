@@ -604,18 +604,18 @@ static void fill_disk(const char *directory)
     close(fd);
 }
 
-/* The WAL cannot grow, so it has to be checkpointed and reused. Only the first call may fail. */
+/* Rule K3. The reserve is used up and the WAL cannot grow, so even the first deletion fits only if
+ * the frames of earlier commits are checkpointed and reused. */
 static void test_jobs_can_be_deleted_on_a_full_disk(void **state)
 {
     enum { JOBS = 100 };
-    char directory[200], url[300], id[16];
+    char directory[200], url[300], reserve[300], id[16];
     jobq_clear_params clear = {.queue = TEXT("q"), .limit = 1};
     jobq__store *idle; /* closing the last connection would checkpoint too */
-    int failures = 0;
 
     (void)state;
     snprintf(directory, sizeof(directory), "%s/filled", jobq_test_tmpdir());
-    if (!mount_tmpfs(directory, "size=32m")) {
+    if (!mount_tmpfs(directory, "size=64m")) {
         print_message("skipped: a small file system needs root and mount\n");
         skip();
     }
@@ -631,10 +631,11 @@ static void test_jobs_can_be_deleted_on_a_full_disk(void **state)
     idle = contract_open(url);
     for (int i = 0; i < 5; i++)
         assert_ok(jobq__store_clear(idle, &clear));
+    snprintf(reserve, sizeof(reserve), "%s-reserve", path);
+    assert_int_equal(unlink(reserve), 0);
     fill_disk(directory);
     for (int i = 0; i < JOBS; i++)
-        failures += jobq__store_clear(store, &clear) < 0;
-    assert_in_range(failures, 0, 1);
+        assert_ok(jobq__store_clear(store, &clear));
     assert_int_equal(count_jobs("q").ready, 0);
     assert_true(is_intact());
     jobq__store_free(idle);

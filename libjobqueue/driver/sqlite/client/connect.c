@@ -368,6 +368,7 @@ int jobq__sqlite_enter_transaction(sqlite_store *store)
 
     if (rc < 0)
         return rc;
+    jobq__sqlite_checkpoint_if_space_low(store);
     rc = jobq__sqlite_begin(store);
     return rc < 0 ? jobq__sqlite_leave(store, rc) : 0;
 }

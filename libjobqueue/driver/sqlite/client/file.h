@@ -47,6 +47,8 @@ bool jobq__sqlite_is_shm_of_other_file(const sqlite_store *store, ino_t database
 
 /* Sets store->free_bytes, after deleting the reserve file if less than its size is free. */
 void jobq__sqlite_free_reserved_space_if_low(sqlite_store *store);
+/* Runs a checkpoint if the disk is nearly full. Errors are ignored. */
+void jobq__sqlite_checkpoint_if_space_low(sqlite_store *store);
 /* Creates or enlarges the reserve file if the disk has room for it. Errors are ignored. */
 void jobq__sqlite_grow_reserve_file(sqlite_store *store);
 /* Called before the commit of a transaction that adds work. Fails if it leaves too little room. */

@@ -55,6 +55,14 @@ void jobq__sqlite_free_reserved_space_if_low(sqlite_store *store)
     store->free_bytes = jobq__sqlite_free_bytes(store);
 }
 
+/* After a checkpoint, the next transaction overwrites the WAL instead of appending to it. A large
+ * one, such as the deletion of many jobs, may need that room. */
+void jobq__sqlite_checkpoint_if_space_low(sqlite_store *store)
+{
+    if (jobq__sqlite_free_bytes(store) < MAX_RESERVE)
+        sqlite3_wal_checkpoint_v2(store->db, NULL, SQLITE_CHECKPOINT_PASSIVE, NULL, NULL);
+}
+
 /* The reserve should be twice as large as the database, but take at most a third of the free space.
  * The file is replaced rather than extended, because it may belong to another user. Its size is a
  * power of two, so that this happens rarely. */
