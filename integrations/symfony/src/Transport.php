@@ -30,6 +30,7 @@ use Symfony\Component\Messenger\Exception\LogicException;
 use Symfony\Component\Messenger\Exception\MessageDecodingFailedException;
 use Symfony\Component\Messenger\Exception\TransportException;
 use Symfony\Component\Messenger\Exception\UnrecoverableMessageHandlingException;
+use Symfony\Component\Messenger\Middleware\DecodeFailedMessageMiddleware;
 use Symfony\Component\Messenger\Stamp\DelayStamp;
 use Symfony\Component\Messenger\Stamp\ErrorDetailsStamp;
 use Symfony\Component\Messenger\Stamp\HandledStamp;
@@ -141,9 +142,16 @@ final class Transport implements
         $hasNegativeDelay = ($envelope->last(DelayStamp::class)?->getDelay() ?? 0) < 0;
         $options['priority'] ??= $hasNegativeDelay ? 1 : null;
 
+        $name = self::PREFIX . $class;
+        if ($origin?->job && PayloadBuilder::isUndecoded($envelope)) {
+            // Only the original job still knows the message's class and tags.
+            $name = $origin->job->name;
+            $options['tags'] = $origin->job->tags;
+        }
+
         // A failure copy must not roll back, because its original is deleted.
         return self::translateErrors(
-            fn() => $this->sender->push(self::PREFIX . $class, $payload, $options, independent: $isFailureCopy),
+            fn() => $this->sender->push($name, $payload, $options, independent: $isFailureCopy),
         );
     }
 
@@ -181,9 +189,9 @@ final class Transport implements
     /** Returns the job to its queue. Unlike a copy, it keeps its id, history, unique key and place in its group. */
     private function retryJob(JobStamp $stamp, Job $job, Envelope $envelope): void
     {
-        // The stored results of steps fit only the original message.
+        // The stored results of steps fit only the original message, and a decoding error must not replace it.
         $usesSteps = $stamp->stepHandler !== null;
-        if (!$stamp->settled && !$usesSteps) {
+        if (!$stamp->settled && !$usesSteps && !PayloadBuilder::isUndecoded($envelope)) {
             $this->reviser->reviseIfChanged($job, $envelope, $this->decode($job));
         }
         $this->release(
@@ -214,7 +222,7 @@ final class Transport implements
     }
 
     /**
-     * Returns the envelope of a reserved job. If it cannot be decoded, makes the job dead and returns null.
+     * Returns the envelope of a reserved job. If decoding throws, makes the job dead and returns null.
      *
      * @internal
      */
@@ -482,13 +490,7 @@ final class Transport implements
 
         unset($payload['$arguments']); // This entry serves only to display and find the job.
         /** @var array{body: string, headers?: array<string, string>} $payload */
-        $envelope = $this->serializer->decode($payload);
-        // Since Symfony 8.1, a serializer returns its error as the message instead of throwing it. But an error with a
-        // RedeliveryStamp was decoded correctly: Messenger has sent it here as a failed message.
-        $error = $envelope->getMessage();
-        if ($error instanceof MessageDecodingFailedException && !$envelope->last(RedeliveryStamp::class)) {
-            throw $error;
-        }
+        $envelope = $this->deserialize($payload);
         if (self::hasStampsOfEarlierJob($job, $envelope)) {
             foreach ([ErrorDetailsStamp::class, HandledStamp::class, RedeliveryStamp::class] as $class) {
                 $envelope = $envelope->withoutAll($class);
@@ -496,6 +498,27 @@ final class Transport implements
         }
 
         return $envelope->withoutAll(TransportMessageIdStamp::class)->with(new TransportMessageIdStamp($job->id));
+    }
+
+    /**
+     * Since Symfony 8.1, an error is returned as the envelope's message, and Messenger retries or fails it like any
+     * other. Older versions cannot do that, so the error is thrown.
+     *
+     * @param array{body: string, headers?: array<string, string>} $encoded
+     */
+    private function deserialize(array $encoded): Envelope
+    {
+        try {
+            return $this->serializer->decode($encoded);
+        } catch (MessageDecodingFailedException $e) {
+            if (!class_exists(DecodeFailedMessageMiddleware::class)) {
+                throw $e;
+            }
+
+            // The application's own serializer may still throw.
+            // @phpstan-ignore staticMethod.notFound, return.type (PHPStan sees Symfony 7.4)
+            return MessageDecodingFailedException::wrap($encoded, $e->getMessage(), (int) $e->getCode(), $e);
+        }
     }
 
     /**

@@ -26,6 +26,11 @@ def needs_symfony_7(feature):
     return pytest.mark.skipif(is_lacking, reason=f"Symfony 6.4 lacks {feature}")
 
 
+def needs_symfony_8(feature):
+    is_lacking = int(os.environ.get("SYMFONY_VERSION", "7")) < 8
+    return pytest.mark.skipif(is_lacking, reason=f"Symfony before 8.1 lacks {feature}")
+
+
 def differential(scenario):
     """Makes a test that runs the scenario with each worker.
 
@@ -167,13 +172,13 @@ class Application:
         name = "jobqueue:work" if self.worker == POOL else "messenger:consume"
         return self.console(name, "--sleep=0.1", *self.worker_options, *arguments, on_boot=on_boot)
 
-    def work_until_empty(self, *arguments, on_boot=""):
+    def work_until_empty(self, *arguments, on_boot="", **options):
         """Runs the worker until no message is ready, and returns its output."""
         if self.worker == POOL:
-            return self.work(*arguments, "--stop-when-empty", on_boot=on_boot).output()
+            return self.work(*arguments, "--stop-when-empty", on_boot=on_boot, **options).output()
         stop = """$this->events->addListener(Event\\WorkerRunningEvent::class,
             fn ($event) => $event->isWorkerIdle() && $event->getWorker()->stop())"""
-        return self.work(*arguments, on_boot=f"{on_boot}; {stop}").output()
+        return self.work(*arguments, on_boot=f"{on_boot}; {stop}", **options).output()
 
     def count(self, transport):
         return self.run(f"return $this->transports->get('{transport}')->getMessageCount()")

@@ -8,6 +8,7 @@ namespace JobQueue\Symfony\Transport;
 use JobQueue\Internal\Arguments;
 use Symfony\Component\Mailer\Messenger\SendEmailMessage;
 use Symfony\Component\Messenger\Envelope;
+use Symfony\Component\Messenger\Exception\MessageDecodingFailedException;
 use Symfony\Component\Messenger\Stamp\NonSendableStampInterface;
 use Symfony\Component\Messenger\Transport\Serialization\PhpSerializer;
 use Symfony\Component\Messenger\Transport\Serialization\Serializer;
@@ -43,6 +44,7 @@ final class PayloadBuilder
         $arguments = match (true) {
             // The application's own serializer may encrypt the message, so no property is copied in plain text.
             $this->format !== PhpSerializer::class && $this->format !== Serializer::class => [],
+            self::isUndecoded($envelope) => [],
             $message::class === SendEmailMessage::class => self::recipientsOf($message),
             $this->format === PhpSerializer::class => Arguments::of($message),
             default => self::argumentsOfJson($encoded['body'], $message),
@@ -57,7 +59,7 @@ final class PayloadBuilder
 
     /**
      * Returns the push option that hides the serialized message from operators, if the message or a stored stamp has a
-     * #[\SensitiveParameter].
+     * #[\SensitiveParameter]. A message that could not be decoded may have one too.
      *
      * @return array{sensitive?: list<string>}
      */
@@ -70,7 +72,15 @@ final class PayloadBuilder
             }
         }
 
-        return Arguments::containsSensitive($stored) ? ['sensitive' => ['body', 'headers']] : [];
+        return self::isUndecoded($envelope) || Arguments::containsSensitive($stored)
+            ? ['sensitive' => ['body', 'headers']]
+            : [];
+    }
+
+    /** Whether the envelope holds the serializer's error in place of the message, as it can since Symfony 8.1. */
+    public static function isUndecoded(Envelope $envelope): bool
+    {
+        return $envelope->getMessage() instanceof MessageDecodingFailedException;
     }
 
     /**

@@ -8,6 +8,9 @@ services:
         exclude: ../src/{Kernel,Run,Batched,Entry,Misbehaving,Sync,PlaceOrder,CheckOrder}.php
         autowire: true
         autoconfigure: true
+    json_serializer:
+        class: Symfony\Component\Messenger\Transport\Serialization\Serializer
+        factory: [null, create]
 
 doctrine:
     dbal:
@@ -54,6 +57,11 @@ framework:
                 retry_strategy: { max_retries: 1, delay: 0 }
             third: { dsn: '%env(TEST_DSN)%third', failure_transport: third, retry_strategy: { max_retries: 0 } }
             plain: { dsn: '%env(TEST_PLAIN_DSN)%', retry_strategy: { delay: 200000 } }
+            json:
+                dsn: '%env(TEST_DSN)%json'
+                serializer: json_serializer
+                retry_strategy: { max_retries: 2, delay: 0 }
+            strict: { dsn: '%env(TEST_DSN)%strict', serializer: App\StrictSerializer }
             doctrine: 'doctrine://messages?queue_name=other'
             sync: 'sync://'
         routing:
