@@ -29,8 +29,8 @@ return [
     // The queue of jobs that name none. A replaced connection keeps its own.
     'queue' => 'default',
 
-    // Whether a dispatch inside a database transaction waits for the commit. null means true on Redis, and false
-    // elsewhere. If the store is a database connection, a dispatch commits or rolls back with its transaction anyway.
+    // true and false have Laravel's meaning. With null, a dispatch to Redis is sent when the open database transactions
+    // have ended, even in a rollback. If the store is a database connection, a dispatch joins its transaction.
     'after_commit' => null,
 
     // The pools of processes that "php artisan jobqueue:start" runs.

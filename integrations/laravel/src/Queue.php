@@ -8,7 +8,9 @@ namespace JobQueue\Laravel;
 use Illuminate\Contracts\Foundation\Application;
 use Illuminate\Contracts\Queue\ClearableQueue;
 use Illuminate\Contracts\Queue\Queue as QueueContract;
+use Illuminate\Contracts\Queue\ShouldBeUnique;
 use Illuminate\Contracts\Queue\ShouldQueue;
+use Illuminate\Contracts\Queue\ShouldQueueAfterCommit;
 use Illuminate\Database\Connection;
 use Illuminate\Database\DetectsLostConnections;
 use Illuminate\Events\CallQueuedListener;
@@ -17,6 +19,7 @@ use Illuminate\Queue\Attributes\Delay;
 use Illuminate\Queue\Attributes\Queue as QueueAttribute;
 use Illuminate\Queue\Queue as Base;
 use Illuminate\Support\Arr;
+use Illuminate\Support\Carbon;
 use Illuminate\Support\Str;
 use JobQueue\ActionIncomplete;
 use JobQueue\DuplicateJob;
@@ -24,10 +27,12 @@ use JobQueue\Internal\QueueInternals;
 use JobQueue\Laravel\Configuration\Connector;
 use JobQueue\Laravel\Configuration\Settings;
 use JobQueue\Laravel\Configuration\Store;
+use JobQueue\Laravel\Database\DispatchBuffer;
 use JobQueue\Laravel\Database\SharedDatabase;
 use JobQueue\Laravel\Database\TransactionGuard;
 use JobQueue\Laravel\Failure\DeadJobActions;
 use JobQueue\Laravel\Failure\DeletionListener;
+use JobQueue\Laravel\Payload\Dispatch;
 use JobQueue\Laravel\Payload\JobArguments;
 use JobQueue\Laravel\Payload\JobOptions;
 use JobQueue\Laravel\Payload\Payload;
@@ -44,14 +49,15 @@ use JobQueue\Shared\ConfiguredLimits;
  * A dispatch goes through these methods:
  *
  * 1. createObjectPayload() adds the job's options to Laravel's payload.
- * 2. message() turns that payload into the arguments of the extension's push(). Payload describes the stored form.
- * 3. pushMessage() pushes the job.
+ * 2. enqueue() or bulk() decides when the job is pushed, and raises Laravel's events.
+ * 3. message() turns the payload into the arguments of the extension's push(). Payload describes the stored form.
+ * 4. pushMessage() or pushAll() pushes the job.
  *
- * If the store belongs to the application's database, a rollback leaves no job behind (see SharedDatabase). On any
- * other store the job is pushed at once, unless Laravel's after_commit applies, as it does by default on Redis.
+ * If the store belongs to the application's database, a rollback leaves no job behind (see SharedDatabase). On
+ * Redis, the job waits for the end of the transaction (see DispatchBuffer). On any other store it is pushed at once.
+ * Laravel's after_commit and afterCommit() keep their meaning on every store.
  *
  * @phpstan-type Message array{job: string, payload: array<string, mixed>, id: ?string, ...<string, mixed>}
- * @phpstan-type BulkEntry array{object|string, string, array<mixed>}
  * @phpstan-import-type ConnectionConfig from Settings
  * @phpstan-import-type Fields from Payload
  */
@@ -95,6 +101,8 @@ final class Queue extends Base implements QueueContract, ClearableQueue
      */
     private array $lastNamedArguments = [];
 
+    private readonly bool $buffersDispatches;
+
     private bool $hasDeclaredLimits = false;
     private ?bool $isReplacement = null;
 
@@ -118,7 +126,8 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     ) {
         $this->retryAfter = (float) ($settings['retry_after'] ?? 90);
         $this->tracing = (bool) ($settings['tracing'] ?? false);
-        $this->dispatchAfterCommit = Store::dispatchesAfterCommit($settings);
+        $this->dispatchAfterCommit = (bool) ($settings['after_commit'] ?? false);
+        $this->buffersDispatches = !isset($settings['after_commit']) && Store::isOnRedis($settings);
         self::listenToDeletions($native);
     }
 
@@ -206,31 +215,37 @@ final class Queue extends Base implements QueueContract, ClearableQueue
 
     public function push($job, $data = '', $queue = null, mixed ...$arguments)
     {
-        $payload = $this->createPayload($job, $this->getQueue($queue), $data);
-        $named = $this->lastNamedArguments;
-
-        return $this->enqueueUsing(
-            $job,
-            $payload,
-            $queue,
-            null,
-            fn($payload, $queue) => $this->pushMessage($this->message($payload, $queue, delay: 0, named: $named)),
-        );
+        return $this->enqueue($this->prepare($job, $data, $queue, delay: null), $queue);
     }
 
     public function later($delay, $job, $data = '', $queue = null, mixed ...$arguments)
     {
-        $payload = $this->createPayload($job, $this->getQueue($queue), $data, $delay);
-        $named = $this->lastNamedArguments;
+        return $this->enqueue($this->prepare($job, $data, $queue, $delay), $queue);
+    }
 
+    /**
+     * @param object|string $job
+     * @param \UnitEnum|string|null $queue
+     * @param \DateTimeInterface|\DateInterval|int|null $delay
+     */
+    private function prepare(mixed $job, mixed $data, mixed $queue, mixed $delay): Dispatch
+    {
+        $payload = $this->createPayload($job, $this->getQueue($queue), $data, $delay);
+
+        return new Dispatch($job, $payload, $this->lastNamedArguments, $delay);
+    }
+
+    /** @param string|null $queue */
+    private function enqueue(Dispatch $dispatch, mixed $queue): mixed
+    {
         return $this->enqueueUsing(
-            $job,
-            $payload,
+            $dispatch->job,
+            $dispatch->payload,
             $queue,
-            $delay,
-            fn($payload, $queue, $delay) => $this->pushMessage(
-                $this->message($payload, $queue, $this->secondsUntil($delay), $named),
-            ),
+            $dispatch->delay,
+            fn() => $this->shouldBuffer($dispatch->job)
+                ? $this->buffer([$dispatch], $queue)[0]
+                : $this->pushMessage($this->messageOf($dispatch, $queue)),
         );
     }
 
@@ -247,7 +262,8 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     }
 
     /**
-     * False outside a transaction, where Laravel would push at once but discard the result.
+     * False outside a transaction. Laravel would discard the result of the push there, and after a failed COMMIT it
+     * would lose the job.
      *
      * @param object|string|null $job
      */
@@ -255,8 +271,57 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     {
         // @phpstan-ignore argument.type (Laravel also accepts null, which signal passes)
         return parent::shouldDispatchAfterCommit($job, ...$arguments) &&
-            $this->container->bound('db.transactions') &&
-            $this->container->make('db.transactions')->callbackApplicableTransactions()->isNotEmpty();
+            $this->container->make(SharedDatabase::class)->openTransactions()->isNotEmpty();
+    }
+
+    /** Whether the dispatch goes into the DispatchBuffer. A job or a setting that says when to dispatch is obeyed. */
+    private function shouldBuffer(mixed $job): bool
+    {
+        return $this->buffersDispatches &&
+            !isset($job->afterCommit) &&
+            !($job instanceof ShouldQueueAfterCommit) &&
+            $this->container->make(DispatchBuffer::class)->mustWait();
+    }
+
+    /**
+     * Adds the jobs to the DispatchBuffer. The caller raises their events at once, as Laravel's redis driver does, so
+     * that listeners run in the same transaction and tenant.
+     *
+     * @param list<Dispatch> $dispatches
+     * @param string|null $queue
+     * @return list<?string> the ids that the jobs will have
+     */
+    private function buffer(array $dispatches, mixed $queue): array
+    {
+        $buffered = $names = $ids = [];
+        $bytes = 0;
+        foreach ($dispatches as $dispatch) {
+            $fields = Payload::decode($dispatch->payload);
+            $ids[] = $fields['uuid'] ?? null;
+            $names[] = $name = self::jobName($fields['displayName'] ?? null);
+            $bytes += strlen($dispatch->payload);
+            $buffered[] = new Dispatch(
+                // A command may hold large models, so it is kept only if it needs its final id.
+                Job::hasSteps($dispatch->job) ? $dispatch->job : $name,
+                $dispatch->payload,
+                $dispatch->namedArguments,
+                // The delay counts from the dispatch.
+                $dispatch->delay === null ? null : Carbon::createFromTimestamp($this->availableAt($dispatch->delay)),
+            );
+        }
+        $send = function () use ($buffered, $queue): void {
+            // A single push has a tracing span that names its job.
+            $storedIds =
+                count($buffered) === 1
+                    ? [$this->pushMessage($this->messageOf($buffered[0], $queue))]
+                    : $this->pushAll($buffered, $queue);
+            foreach ($storedIds as $i => $id) {
+                self::correctJobId($buffered[$i]->job, $id);
+            }
+        };
+        $this->container->make(DispatchBuffer::class)->add($send, (string) $this->connectionName, $names, $bytes);
+
+        return $ids;
     }
 
     /**
@@ -329,6 +394,17 @@ final class Queue extends Base implements QueueContract, ClearableQueue
 
         /** @var Message */
         return $message + $options + ($tags ? ['tags' => $tags] : []);
+    }
+
+    /**
+     * @param string|null $queue
+     * @return Message
+     */
+    private function messageOf(Dispatch $dispatch, mixed $queue): array
+    {
+        $delay = $dispatch->delay === null ? 0 : $this->secondsUntil($dispatch->delay);
+
+        return $this->message($dispatch->payload, $queue, $delay, $dispatch->namedArguments);
     }
 
     private function isReplacement(): bool
@@ -463,86 +539,102 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     }
 
     /**
-     * Pushes the jobs in chunks, now or after the commit. A delayed job is pushed separately.
+     * Pushes the jobs in chunks.
      *
      * @param array<object|string> $jobs
      */
     public function bulk($jobs, $data = '', $queue = null, mixed ...$arguments)
     {
-        $immediate = $afterCommit = [];
+        // Before Laravel 13, bulk() of the database driver joins the transaction and ignores after_commit.
+        // @phpstan-ignore function.impossibleType (since Laravel 13)
+        $mayWaitForCommit = $this->database === null || method_exists($this, 'partitionJobsByAfterCommit');
+        $immediate = $buffered = $afterCommit = [];
         foreach ((array) $jobs as $job) {
-            $delay = $this->delayOf($job);
-            if ($delay !== null) {
-                $this->later($delay, $job, $data, $queue);
-                continue;
-            }
-            $entry = [$job, $this->createPayload($job, $this->getQueue($queue), $data), $this->lastNamedArguments];
-            if ($this->shouldDispatchAfterCommit($job)) {
-                $afterCommit[] = $entry;
+            $dispatch = $this->prepare($job, $data, $queue, $this->delayOf($job));
+            if ($this->shouldBuffer($job)) {
+                $buffered[] = $dispatch;
+            } elseif (!$mayWaitForCommit || !$this->shouldDispatchAfterCommit($job)) {
+                $immediate[] = $dispatch;
+            } elseif ($job instanceof ShouldBeUnique) {
+                $this->enqueue($dispatch, $queue); // Laravel then releases its lock after a rollback.
             } else {
-                $immediate[] = $entry;
+                $afterCommit[] = $dispatch;
             }
         }
         if ($immediate) {
-            $this->enqueueBulk($immediate, $queue);
+            $this->enqueueBulk($immediate, $queue, $this->pushAll(...));
+        }
+        if ($buffered) {
+            $this->enqueueBulk($buffered, $queue, $this->buffer(...));
         }
         if ($afterCommit) {
-            $this->container->make('db.transactions')->addCallback(fn() => $this->enqueueBulk($afterCommit, $queue));
+            $this->container
+                ->make('db.transactions')
+                ->addCallback(fn() => $this->enqueueBulk($afterCommit, $queue, $this->pushAll(...)));
         }
     }
 
     /**
-     * @param list<BulkEntry> $entries the jobs, their payloads and their named arguments
+     * Calls $push between the events of the jobs.
+     *
+     * @param list<Dispatch> $dispatches
      * @param string|null $queue
+     * @param \Closure(list<Dispatch>, ?string): iterable<int, ?string> $push returns the ids
      */
-    private function enqueueBulk(array $entries, mixed $queue): void
+    private function enqueueBulk(array $dispatches, mixed $queue, \Closure $push): void
     {
-        foreach ($entries as [$job, $payload]) {
+        foreach ($dispatches as $dispatch) {
             // @phpstan-ignore argument.type (Laravel itself passes null for the default queue)
-            $this->raiseJobQueueingEvent($queue, $job, $payload, null);
+            $this->raiseJobQueueingEvent($queue, $dispatch->job, $dispatch->payload, $dispatch->delay);
         }
-        if (!$this->deferIfNeeded(fn() => $this->pushBulk($entries, $queue))) {
-            $this->pushBulk($entries, $queue);
+        $write = function () use ($dispatches, $queue, $push): void {
+            foreach ($push($dispatches, $queue) as $i => $id) {
+                $dispatch = $dispatches[$i];
+                $this->raiseJobQueuedEvent($queue, $id, $dispatch->job, $dispatch->payload, $dispatch->delay);
+            }
+        };
+        if (!$this->deferIfNeeded($write)) {
+            $write();
         }
     }
 
     /**
-     * @param list<BulkEntry> $entries
+     * Pushes the jobs when the iteration begins. Yields their ids, and throws at the first job that was rejected.
+     *
+     * @param list<Dispatch> $dispatches
      * @param string|null $queue
+     * @return \Generator<int, ?string>
      */
-    private function pushBulk(array $entries, mixed $queue): void
+    private function pushAll(array $dispatches, mixed $queue): \Generator
     {
         [$ids, $hasReconnected] = $this->send(
             fn($producer, bool $hasReconnected) => [
-                $producer->pushMany($this->bulkItems($entries, $queue)),
+                $producer->pushMany($this->bulkItems($dispatches, $queue)),
                 $hasReconnected,
             ],
         );
         foreach ($ids as $i => $id) {
-            [$job, $payload, $named] = $entries[$i];
             if ($id instanceof DuplicateJob) {
                 // After a lost connection, the duplicate is the job that the first push has stored. Otherwise the id is
                 // taken by another job, and pushMessage() assigns a new one.
-                $id = $hasReconnected
-                    ? $id->id
-                    : $this->pushMessage($this->message($payload, $queue, delay: 0, named: $named));
+                $id = $hasReconnected ? $id->id : $this->pushMessage($this->messageOf($dispatches[$i], $queue));
             } elseif ($id instanceof \Throwable) {
                 throw $id;
             }
-            $this->raiseJobQueuedEvent($queue, $id, $job, $payload, null);
+            yield $i => $id;
         }
     }
 
     /**
      * Yields each job in the form that pushMany() takes: [name, payload, ...options].
      *
-     * @param list<BulkEntry> $entries
+     * @param list<Dispatch> $dispatches
      * @param string|null $queue
      */
-    private function bulkItems(array $entries, mixed $queue): \Generator
+    private function bulkItems(array $dispatches, mixed $queue): \Generator
     {
-        foreach ($entries as [, $payload, $named]) {
-            $message = $this->message($payload, $queue, delay: 0, named: $named);
+        foreach ($dispatches as $dispatch) {
+            $message = $this->messageOf($dispatch, $queue);
             $positional = [$message['job'], $message['payload']];
             unset($message['job'], $message['payload']);
             yield $positional + array_filter($message, static fn($value) => $value !== null);
@@ -693,27 +785,32 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             $id = $job->assignJobId(); // @phpstan-ignore method.notFound (the class uses HasSteps)
             $payload['uuid'] = $id;
             // signal() needs to know whether the job is encrypted, and cannot look that up before the commit.
-            $this->signalPreparer()->noteDispatch(
-                $id,
-                $this->jobShouldBeEncrypted($job),
-                $this->container->make('db.transactions'),
-            );
+            $this->signalPreparer()->noteDispatch($id, $this->jobShouldBeEncrypted($job));
+            $forget = fn() => $this->signalPreparer()->forgetDispatch($id);
+            if (!$this->bufferIfNeeded($forget, names: [])) {
+                $this->container->make('db.transactions')->addCallback($forget);
+            }
         }
 
         return parent::withCreatePayloadHooks($queue, $payload, ...$arguments);
     }
 
-    /** Corrects jobId() if the push has returned another id, such as that of the job which this one duplicates. */
     protected function raiseJobQueuedEvent($queue, $jobId, $job, $payload, $delay, mixed ...$arguments)
     {
-        if (is_object($job) && Job::hasSteps($job)) {
-            $job->assignJobId($jobId); // @phpstan-ignore method.notFound (the class uses HasSteps)
-        }
+        self::correctJobId($job, $jobId);
         parent::raiseJobQueuedEvent($queue, $jobId, $job, $payload, $delay, ...$arguments);
     }
 
+    /** Corrects jobId() if the push has returned another id, such as that of the job which this one duplicates. */
+    private static function correctJobId(mixed $job, int|string|null $id): void
+    {
+        if (is_object($job) && Job::hasSteps($job)) {
+            $job->assignJobId($id); // @phpstan-ignore method.notFound (the class uses HasSteps)
+        }
+    }
+
     /**
-     * Sends a signal, which the job receives from waitFor(). It joins a transaction or waits for the commit as a
+     * Sends a signal, which the job receives from waitFor(). It joins a transaction or waits for its end as a
      * dispatch does.
      *
      * @param string $id the result of the job's jobId()
@@ -733,12 +830,29 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         $send = fn() => $this->send(fn($producer) => $producer->signal($id, $name, $value, key: $key), traced: false);
         if ($this->shouldDispatchAfterCommit(null)) {
             $this->container->make('db.transactions')->addCallback($send);
-        } elseif (!$this->deferIfNeeded($send)) {
+        } elseif (!$this->bufferIfNeeded($send, ["signal $name"]) && !$this->deferIfNeeded($send)) {
             return $send();
         }
 
-        // The signal waits for the commit, so the result is a prediction.
+        // The signal waits for the transaction, so the result is a prediction.
         return $isJobActive;
+    }
+
+    /**
+     * Like deferIfNeeded(), for the DispatchBuffer.
+     *
+     * @param list<string> $names
+     */
+    private function bufferIfNeeded(\Closure $write, array $names): bool
+    {
+        if (!$this->shouldBuffer(null)) {
+            return false;
+        }
+        $this->container
+            ->make(DispatchBuffer::class)
+            ->add($write, (string) $this->connectionName, $names, payloadBytes: 0);
+
+        return true;
     }
 
     private function signalPreparer(): SignalPreparer

@@ -37,6 +37,7 @@ use JobQueue\Laravel\Console\RetryCommand;
 use JobQueue\Laravel\Console\StartCommand;
 use JobQueue\Laravel\Console\WipeCommand;
 use JobQueue\Laravel\Console\WorkCommand;
+use JobQueue\Laravel\Database\DispatchBuffer;
 use JobQueue\Laravel\Database\SchemaCommands;
 use JobQueue\Laravel\Database\SharedDatabase;
 use JobQueue\Laravel\Database\TransactionGuard;
@@ -66,8 +67,11 @@ final class ServiceProvider extends Base
         $this->app->singleton(Horizon::class);
         $this->app->singleton(JobLog::class);
         $this->app->singleton(SharedDatabase::class);
+        $this->app->singleton(DispatchBuffer::class);
         $this->app->booting(function (): void {
             $this->app->make(SharedDatabase::class)->listen();
+            // Octane would create one for each request, and keep the listeners of them all.
+            $this->app->make(DispatchBuffer::class);
             $this->app->make(SchemaCommands::class)->listen();
             $this->app->make(Settings::class)->registerConnection();
             // The keys are passed directly. Exporting JOBQUEUE_KEYS for the extension would override .env, so the next

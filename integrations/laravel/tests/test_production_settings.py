@@ -72,7 +72,9 @@ def test_the_settings_decide_whether_a_job_waits_for_the_commit(on_redis, settin
     assert on_redis.notes() == sizes
 
 
-def test_a_rollback_discards_jobs_and_batches(on_redis):
+@pytest.mark.parametrize("after_commit, size", [(None, 2), (True, 0)])
+def test_a_rollback_discards_jobs_only_with_after_commit(on_redis, after_commit, size):
+    on_redis.configure({"jobqueue.after_commit": after_commit})
     on_redis.php(
         """DB::beginTransaction();
         dispatch(job('a'));
@@ -80,7 +82,7 @@ def test_a_rollback_discards_jobs_and_batches(on_redis):
         DB::rollBack();
         record(Queue::size());"""
     )
-    assert on_redis.notes() == [0] and "JobQueued" not in on_redis.events()
+    assert (on_redis.notes(), on_redis.events().count("JobQueued")) == ([size], size)
 
 
 def test_a_push_returns_the_id_of_its_job(on_redis):

@@ -81,16 +81,15 @@ final class Store
     }
 
     /**
-     * The setting `after_commit`, which on Redis defaults to true: a worker would start the job within milliseconds,
-     * before its data is committed. A test's DSN "memory:" does not change the result.
+     * Whether the store is Redis. A test's DSN "memory:" does not change the result.
      *
      * @param ConnectionConfig $config
      */
-    public static function dispatchesAfterCommit(#[\SensitiveParameter] array $config): bool
+    public static function isOnRedis(#[\SensitiveParameter] array $config): bool
     {
         $location = empty($config['dsn']) || $config['dsn'] === 'memory:' ? $config['store'] ?? '' : $config['dsn'];
 
-        return (bool) ($config['after_commit'] ?? preg_match(self::REDIS_LOCATION, $location));
+        return (bool) preg_match(self::REDIS_LOCATION, $location);
     }
 
     /**

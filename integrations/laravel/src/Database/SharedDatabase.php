@@ -62,16 +62,23 @@ final class SharedDatabase
      */
     private array $undoable = [];
 
+    /** @var \WeakMap<Connection, true> those that have begun a transaction, which may outlive DB::purge() */
+    private \WeakMap $transacting;
+
     private bool $hasRunJob = false;
 
     public function __construct(private readonly Application $app, private readonly Store $store)
     {
         $this->deferred = new \WeakMap();
+        $this->transacting = new \WeakMap();
     }
 
     public function listen(): void
     {
         $this->app->make('events')->listen(TransactionBeginning::class, $this->beginImmediately(...));
+        $this->app->make('events')->listen(function (TransactionBeginning $event): void {
+            $this->transacting[$event->connection] = true;
+        });
         $this->app->make('events')->listen(TransactionCommitting::class, $this->putWritesFirst(...));
         $this->app->make('events')->listen(TransactionBeginning::class, $this->resetUndoableWrites(...));
         $this->app->make('events')->listen(TransactionRolledBack::class, $this->undoWrites(...));
@@ -145,15 +152,54 @@ final class SharedDatabase
 
     // ---- Pushing after the commit -----------------------------------------------------------------------------------
 
+    /**
+     * Returns the transactions that an afterCommit() callback can wait for, which excludes the one around a test.
+     * Laravel's list keeps a transaction whose COMMIT has failed or whose connection was closed, so those are left out.
+     *
+     * @param (\Closure(Connection): bool)|null $filter a further condition for their connections
+     * @return Collection<int, DatabaseTransactionRecord>
+     */
+    public function openTransactions(?\Closure $filter = null): Collection
+    {
+        /** @var Collection<int, DatabaseTransactionRecord> $listed */
+        $listed = $this->app->bound('db.transactions')
+            ? $this->app->make('db.transactions')->callbackApplicableTransactions()
+            : collect();
+        if ($listed->isEmpty()) {
+            return $listed;
+        }
+        $connections = $this->app->make('db')->getConnections();
+        foreach ($this->transacting as $db => $_) {
+            $connections[] = $db;
+        }
+        $names = [];
+        foreach ($connections as $db) {
+            if ($db->transactionLevel() > 0 && (!$filter || $filter($db))) {
+                $names[] = $db->getName();
+            }
+        }
+
+        return $listed->whereIn('connection', $names);
+    }
+
+    /**
+     * Returns a dummy transaction, whose callbacks run before those of the transaction that is committing. Laravel runs
+     * the callbacks of its list of committed transactions in order.
+     */
+    public function beforeCommitCallbacks(string $connectionName): DatabaseTransactionRecord
+    {
+        $first = new DatabaseTransactionRecord($connectionName, level: 1);
+        $this->app->make('db.transactions')->getCommittedTransactions()->prepend($first);
+
+        return $first;
+    }
+
     /** Calls $write after the open transaction of a connection has committed. Returns false if there is none. */
     public function deferUntilCommit(?string $database, \Closure $write): bool
     {
-        $db = $this->app->make('db')->connection($database);
-        $open = $this->app
-            ->make('db.transactions')
-            ->callbackApplicableTransactions()
-            ->where('connection', $db->getName());
-        if ($db->transactionLevel() === 0 || $open->isEmpty()) {
+        $name = $this->app->make('db')->connection($database)->getName();
+        $innermost = $this->openTransactions()->where('connection', $name)->last();
+        if (!$innermost) {
             return false;
         }
 
@@ -165,7 +211,7 @@ final class SharedDatabase
                 $pending();
             }
         };
-        $open->last()->addCallback($once);
+        $innermost->addCallback($once);
         $this->deferred[$once] = $this->nextDeferredPosition++;
 
         return true;
@@ -178,11 +224,9 @@ final class SharedDatabase
     private function putWritesFirst(TransactionCommitting $event): void
     {
         if (count($this->deferred) > 0) {
+            $first = $this->beforeCommitCallbacks($event->connectionName);
             /** @var Collection<int, DatabaseTransactionRecord> $committed */
             $committed = $this->app->make('db.transactions')->getCommittedTransactions();
-            // Laravel runs the callbacks of this list in order, so a dummy transaction at its front gets the writes.
-            $first = new DatabaseTransactionRecord($event->connectionName, level: 1);
-            $committed->prepend($first);
             /** @var Collection<int, DatabaseTransactionRecord> $pending */
             $pending = $this->app->make('db.transactions')->getPendingTransactions();
             $committed

@@ -57,7 +57,7 @@ final class Fallback
             );
         }
         // Jobs in the application's database roll back with its transaction. Waiting for the commit imitates that.
-        $afterCommit = Store::dispatchesAfterCommit($config) || $this->wouldUseApplicationDatabase($config);
+        $afterCommit = !empty($config['after_commit']) || $this->wouldUseApplicationDatabase($config);
         if (!extension_loaded('pdo_sqlite')) {
             $this->createFileAndNotify(); // Here the file only records that the notice was given.
 

@@ -6,7 +6,6 @@ declare(strict_types=1);
 namespace JobQueue\Laravel\Steps;
 
 use Illuminate\Database\Connection;
-use Illuminate\Database\DatabaseTransactionsManager;
 use JobQueue\JobInfo;
 use JobQueue\Laravel\Database\SharedDatabase;
 use JobQueue\Laravel\Job;
@@ -28,12 +27,14 @@ final class SignalPreparer
     /** @var array<string, bool> by job id */
     private array $uncommittedIsEncrypted = [];
 
-    public function noteDispatch(string $id, bool $isEncrypted, DatabaseTransactionsManager $transactions): void
+    public function noteDispatch(string $id, bool $isEncrypted): void
     {
         $this->uncommittedIsEncrypted[$id] = $isEncrypted;
-        $transactions->addCallback(function () use ($id): void {
-            unset($this->uncommittedIsEncrypted[$id]);
-        });
+    }
+
+    public function forgetDispatch(string $id): void
+    {
+        unset($this->uncommittedIsEncrypted[$id]);
     }
 
     /**

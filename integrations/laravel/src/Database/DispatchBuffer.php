@@ -1,0 +1,254 @@
+<?php
+
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Laravel\Database;
+
+use Illuminate\Contracts\Foundation\Application;
+use Illuminate\Database\DatabaseTransactionRecord;
+use Illuminate\Database\Events\TransactionCommitting;
+use Illuminate\Database\Events\TransactionRolledBack;
+use Illuminate\Foundation\Events\Terminating;
+use Illuminate\Queue\Events\JobAttempted;
+use Illuminate\Queue\Events\JobTimedOut;
+use Illuminate\Queue\Events\WorkerStopping;
+use Illuminate\Queue\Jobs\SyncJob;
+use Illuminate\Support\Collection;
+use JobQueue\OutcomeUnknown;
+use JobQueue\StoreException;
+
+/**
+ * Keeps a dispatch to Redis in memory until the transactions that were open at the time have ended, in whatever way.
+ * This is the default where `after_commit` is unset. A worker would otherwise start the job before its data is
+ * committed. Unlike `after_commit`, the buffer never discards a job, because Laravel's redis driver would have kept it.
+ *
+ * Laravel does not announce every end of a transaction, such as a failed COMMIT or a reconnect. So its callbacks and
+ * events only make the buffer look at the connections. The next dispatch does that too, and the end of the request,
+ * job or command sends whatever is left.
+ *
+ * @internal
+ * @phpstan-type Entry array{
+ *     send: \Closure(): mixed,
+ *     queueConnection: string,
+ *     names: list<string>,
+ *     bytes: int,
+ *     databases: array<string>,
+ * }
+ */
+final class DispatchBuffer
+{
+    /** Beyond this size, the oldest dispatches are sent early. It is enough for about 3,000 small jobs. */
+    private const MAX_BYTES = 8 << 20;
+
+    /** About how much memory a buffered job needs besides its payload. */
+    private const BYTES_PER_JOB = 2048;
+
+    /** @var \SplQueue<Entry> in dispatch order, which is also the order in which they become due */
+    private \SplQueue $entries;
+
+    private int $bytes = 0;
+
+    /** @var \WeakMap<DatabaseTransactionRecord, true> the transactions that have our callback */
+    private \WeakMap $watched;
+
+    private bool $isListening = false;
+
+    /** The process that has added the entries, and has a shutdown function to send them. */
+    private ?int $pid = null;
+
+    public function __construct(private readonly Application $app, private readonly SharedDatabase $database)
+    {
+        $this->entries = new \SplQueue();
+        $this->watched = new \WeakMap();
+    }
+
+    /** Whether a dispatch has to be buffered now. If not, the earlier ones have been sent, so it cannot pass them. */
+    public function mustWait(): bool
+    {
+        $this->sendDue();
+
+        return $this->openTransactions()->isNotEmpty();
+    }
+
+    /**
+     * Call this only if mustWait() is true.
+     *
+     * @param \Closure(): mixed $send writes to the store of $queueConnection
+     * @param list<string> $names what it writes, for the report of a failure
+     * @param int $payloadBytes the size of the data that it keeps in memory
+     * @throws \Throwable the error of a dispatch that had to be sent early
+     */
+    public function add(\Closure $send, string $queueConnection, array $names, int $payloadBytes): void
+    {
+        $transactions = $this->openTransactions();
+        $this->watch($transactions);
+        $bytes = $payloadBytes + count($names) * self::BYTES_PER_JOB;
+        $this->entries->enqueue([
+            'send' => $send,
+            'queueConnection' => $queueConnection,
+            'names' => $names,
+            'bytes' => $bytes,
+            'databases' => $transactions->map(fn($transaction) => $transaction->connection)->all(),
+        ]);
+        $this->bytes += $bytes;
+        if ($this->bytes > self::MAX_BYTES) {
+            self::throwIfSet($this->sendDue());
+        }
+    }
+
+    /**
+     * Laravel still counts a transaction that the server has ended, for example after DB::commit() has failed.
+     *
+     * @return Collection<int, DatabaseTransactionRecord>
+     */
+    private function openTransactions(): Collection
+    {
+        return $this->database->openTransactions(
+            static fn($db) => !($db->getRawPdo() instanceof \PDO) ||
+                TransactionGuard::isClientInTransaction($db->getRawPdo()),
+        );
+    }
+
+    // ---- When to send -----------------------------------------------------------------------------------------------
+
+    /** @param Collection<int, DatabaseTransactionRecord> $transactions */
+    private function watch(Collection $transactions): void
+    {
+        if (!$this->isListening) {
+            $this->isListening = true;
+            $this->listen();
+        }
+        if ($this->pid === null) {
+            $this->pid = (int) getmypid();
+            // For exit() and fatal errors. A test's application is gone by the time that PHPUnit exits.
+            if (!$this->app->runningUnitTests()) {
+                register_shutdown_function($this->shutDown(...));
+            }
+        }
+        // TransactionCommitting is not raised inside a test's transaction, or if the application has turned events off.
+        foreach ($transactions as $transaction) {
+            if (!isset($this->watched[$transaction])) {
+                $this->watched[$transaction] = true;
+                $transaction->addCallback(fn() => self::throwIfSet($this->sendDue()));
+            }
+        }
+    }
+
+    /** The listeners return nothing, because a result could stop the event. */
+    private function listen(): void
+    {
+        $events = $this->app->make('events');
+        $events->listen(TransactionCommitting::class, $this->sendRightAfterCommit(...));
+        $events->listen(TransactionRolledBack::class, function (): void {
+            $this->sendDue();
+        });
+        $events->listen([Terminating::class, JobTimedOut::class, WorkerStopping::class], $this->sendAll(...));
+        $events->listen(JobAttempted::class, function (JobAttempted $event): void {
+            // A job of the sync driver is only a part of the request.
+            if (!($event->job instanceof SyncJob)) {
+                $this->sendAll();
+            }
+        });
+    }
+
+    /**
+     * Laravel's commit callbacks stop at the first that throws. So the dispatches are sent before the application's
+     * callbacks, and an error is thrown after them.
+     */
+    private function sendRightAfterCommit(TransactionCommitting $event): void
+    {
+        if ($this->entries->isEmpty()) {
+            return;
+        }
+        $error = null;
+        $this->database->beforeCommitCallbacks($event->connectionName)->addCallback(function () use (&$error): void {
+            $error = $this->sendDue();
+        });
+        $this->database
+            ->openTransactions()
+            ->where('connection', $event->connectionName)
+            ->last()
+            ?->addCallback(static function () use (&$error): void {
+                self::throwIfSet($error);
+            });
+    }
+
+    private function shutDown(): void
+    {
+        $this->sendAll();
+        $this->pid = null; // A later shutdown function may dispatch too.
+    }
+
+    // ---- Sending ----------------------------------------------------------------------------------------------------
+
+    private function sendAll(): void
+    {
+        $this->sendWhile(static fn() => true);
+    }
+
+    private function sendDue(): ?\Throwable
+    {
+        return $this->sendWhile(
+            fn(array $databases) => $this->bytes > self::MAX_BYTES ||
+                $this->openTransactions()->whereIn('connection', $databases)->isEmpty(),
+        );
+    }
+
+    /**
+     * Sends the oldest entries. It never throws, but reports the failures and returns the first.
+     *
+     * @param \Closure(array<string>): bool $isDue receives the database connections that an entry waits for
+     */
+    private function sendWhile(\Closure $isDue): ?\Throwable
+    {
+        $this->forgetParentProcess();
+        $firstError = null;
+        $failedNames = $outages = [];
+        while (!$this->entries->isEmpty() && $isDue($this->entries->bottom()['databases'])) {
+            $entry = $this->entries->dequeue();
+            $this->bytes -= $entry['bytes'];
+            try {
+                // During an outage, each further entry could take as long as the connection's timeout.
+                self::throwIfSet($outages[$entry['queueConnection']] ?? null);
+                $entry['send']();
+            } catch (\Throwable $e) {
+                if ($e instanceof StoreException || $e instanceof OutcomeUnknown) {
+                    $outages[$entry['queueConnection']] = $e;
+                }
+                $firstError ??= $e;
+                array_push($failedNames, ...$entry['names']);
+            }
+        }
+        if ($firstError) {
+            self::reportFailure($failedNames, $firstError);
+        }
+
+        return $firstError;
+    }
+
+    /** After a fork, the entries are the parent's to send. */
+    private function forgetParentProcess(): void
+    {
+        if ($this->pid !== null && $this->pid !== getmypid()) {
+            $this->entries = new \SplQueue();
+            $this->bytes = 0;
+            $this->pid = null;
+        }
+    }
+
+    /** @param list<string> $names */
+    private static function reportFailure(array $names, \Throwable $cause): void
+    {
+        $counts = collect($names)->countBy()->map(fn($count, $name) => "$count × $name")->implode(', ');
+        $message = "Dispatches that waited for a database transaction may be lost ($counts): {$cause->getMessage()}";
+        rescue(fn() => report(new \RuntimeException($message, previous: $cause)), report: false);
+    }
+
+    private static function throwIfSet(?\Throwable $error): void
+    {
+        if ($error) {
+            throw $error;
+        }
+    }
+}
