@@ -2,9 +2,6 @@
 
 // The settings of jobqueue's connections, workers and dashboard. Durations are in seconds.
 
-// SQLite has one writer at a time, so jobs that run in parallel can fail with "database is locked".
-$usesSqlite = env('DB_CONNECTION') === 'sqlite';
-
 return [
     // The connections of config/queue.php that use jobqueue. List the QUEUE_CONNECTION of production.
     // Run their earlier jobs with: php artisan queue:work NAME-old
@@ -33,12 +30,13 @@ return [
     // have ended, even in a rollback. If the store is a database connection, a dispatch joins its transaction.
     'after_commit' => null,
 
-    // The pools of processes that "php artisan jobqueue:start" runs.
+    // The pools of processes that "php artisan jobqueue:start" runs. These values are those of one "queue:work".
+    // Copy the number and the options of your present workers. More processes run jobs in parallel, which is safe only
+    // if your jobs expect it. On SQLite, such jobs can fail with "database is locked".
     'pools' => [
         'default' => [
             'queues' => null, // such as ['high', 'default']; null is the connection's default queue
             'processes' => 1,
-            'max_processes' => $usesSqlite ? 1 : 3,
             'tries' => 1,
             'timeout' => 60,
         ],
@@ -46,9 +44,7 @@ return [
 
     // Changes to the pools in one environment. An entry may also add a pool, or turn one off with false.
     'environments' => [
-        'production' => [
-            'default' => ['max_processes' => $usesSqlite ? 1 : 10],
-        ],
+        // 'production' => ['default' => ['processes' => 2, 'max_processes' => 10]],
     ],
 
     // Limits across all workers.

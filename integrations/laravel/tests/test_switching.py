@@ -96,6 +96,25 @@ def test_install_leaves_dotenv_alone_and_can_be_repeated(app):  # noqa: F811
     assert [file.read_text() for file in files] == before
 
 
+@pytest.mark.parametrize("environment", ["local", "production"])
+def test_install_configures_one_process(app, monkeypatch, environment):  # noqa: F811
+    assert "--tries" in app.artisan("jobqueue:install")
+    monkeypatch.setenv("APP_ENV", environment)
+    monkeypatch.setenv("DB_CONNECTION", "pgsql")
+    pools = app.php(
+        r"echo json_encode(app(JobQueue\Laravel\Configuration\Settings::class)->pools());"
+    )
+    expected = {"processes": 1, "tries": 1, "timeout": 60, "connection": "database"}
+    assert json.loads(pools) == {"default": expected}
+
+
+def test_install_mentions_horizon_only_if_it_has_a_file(app):  # noqa: F811
+    app.configure({"horizon.silenced": ["set by another package"]})
+    assert "horizon" not in app.artisan("jobqueue:install")
+    (app.skeleton / "config/horizon.php").write_text("<?php return [];")
+    assert "config/horizon.php" in app.artisan("jobqueue:install")
+
+
 @pytest.mark.parametrize("default", ["sync", "sqs"])
 def test_install_replaces_no_other_driver(app, monkeypatch, default):  # noqa: F811
     monkeypatch.setenv("QUEUE_CONNECTION", default)

@@ -70,7 +70,7 @@ final class InstallCommand extends Command
         if ($this->laravel->configurationIsCached() || $this->laravel->routesAreCached()) {
             $this->components->warn('The configuration or the routes are cached. Run "php artisan optimize" again.');
         }
-        $this->components->info('Run the workers with "php artisan jobqueue:start". The dashboard is at /jobqueue.');
+        $this->explainWorkers();
 
         return self::SUCCESS;
     }
@@ -122,9 +122,17 @@ final class InstallCommand extends Command
         $this->components->warn(
             'Check that "replaces" in config/jobqueue.php lists the QUEUE_CONNECTION of production.',
         );
-        if (config('horizon')) {
-            $this->components->warn('Copy the supervisors of config/horizon.php to "pools" in that file.');
-        }
+    }
+
+    private function explainWorkers(): void
+    {
+        $this->components->warn('Keep your number of workers and their options, such as --queue and --tries.');
+        // Other packages set keys under "horizon" too, so only the file shows that Horizon is used.
+        $advice = is_file($this->laravel->configPath('horizon.php'))
+            ? 'Copy the supervisors of config/horizon.php'
+            : 'Run "php artisan jobqueue:work" with the options of your queue:work. Or copy them';
+        $this->components->info("$advice to \"pools\" in config/jobqueue.php, and run \"php artisan jobqueue:start\".");
+        $this->components->info('The dashboard is at /jobqueue.');
     }
 
     private function checkFailedJobTable(): void
