@@ -188,11 +188,26 @@ def test_the_schema_does_not_concern_other_stores(on_redis, monkeypatch, locatio
 
 def test_migrate_fails_only_if_a_dispatch_would(app, monkeypatch):  # noqa: F811
     app.artisan("jobqueue:install")
-    monkeypatch.setenv("JOBQUEUE_DSN", "redis://127.0.0.1:1")
+    monkeypatch.setenv("JOBQUEUE_DSN", "postgresql://127.0.0.1:1/jobs")
     assert "refused" in app.start("migrate").output(1)
     app.artisan("migrate:rollback")
     monkeypatch.setenv("QUEUE_CONNECTION", "sync")
     app.artisan("migrate")
+
+
+def test_migrate_continues_during_an_outage_of_redis(on_redis, monkeypatch):
+    on_redis.artisan("migrate:rollback")
+    monkeypatch.setenv("REDIS_URL", "redis://127.0.0.1:1")
+    output = on_redis.artisan("migrate")
+    assert re.search("WARN .* was not checked: .*refused", output)
+    assert len(on_redis.query("SELECT id FROM migrations")) == 3
+
+
+def test_migrate_fails_if_redis_refuses_the_user(on_redis, monkeypatch):
+    monkeypatch.setenv(
+        "REDIS_URL", os.environ["JOBQUEUE_TEST_REDIS"].replace("//", "//shop:wrong@")
+    )
+    assert "WRONGPASS" in on_redis.start("migrate").output(1)
 
 
 @pytest.mark.parametrize("on_server", ["mariadb"], indirect=True)

@@ -5,6 +5,8 @@ declare(strict_types=1);
 
 namespace JobQueue\Laravel\Database;
 
+use Illuminate\Console\OutputStyle;
+use Illuminate\Console\View\Components\Factory;
 use Illuminate\Contracts\Foundation\Application;
 use Illuminate\Database\Connection;
 use Illuminate\Database\Events;
@@ -17,6 +19,8 @@ use JobQueue\Laravel\Configuration\Store;
 use JobQueue\Laravel\Fallback\Fallback;
 use JobQueue\Laravel\Queue;
 use JobQueue\QueueException;
+use Symfony\Component\Console\Input\ArrayInput;
+use Symfony\Component\Console\Output\ConsoleOutput;
 
 /**
  * Makes Artisan's database commands cover jobqueue's tables if they belong to the application's database. Unlike
@@ -115,7 +119,7 @@ final class SchemaCommands
     /**
      * Creates or upgrades jobqueue's tables. The first dispatch would do that too, but it may be inside a transaction,
      * and MySQL cannot use tables that are newer than the transaction. If a dispatch would fail, this throws before the
-     * application's migrations have changed anything.
+     * application's migrations have changed anything. An outage of Redis only causes a warning.
      */
     private function migrate(Events\MigrationsStarted|Events\NoPendingMigrations $event): void
     {
@@ -128,7 +132,25 @@ final class SchemaCommands
             $names[] = Settings::defaultConnection($this->app);
         }
         foreach (array_unique($names) as $name) {
-            $this->migrateStore((string) $name);
+            try {
+                $this->migrateStore((string) $name);
+            } catch (QueueException $e) {
+                // Redis needs no preparation, and its outage must not block the release that may repair it.
+                if (!$e->isRetryable() || !Store::isOnRedis(Settings::connection($this->app, (string) $name))) {
+                    throw $e;
+                }
+                $this->warn("The Redis store of the queue connection [$name] was not checked: {$e->getMessage()}");
+            }
+        }
+    }
+
+    /** Laravel's events give no access to the output of the command. */
+    private function warn(string $message): void
+    {
+        if ($this->app->runningInConsole()) {
+            (new Factory(new OutputStyle(new ArrayInput([]), (new ConsoleOutput())->getErrorOutput())))->warn($message);
+        } else {
+            $this->app->make('log')->warning($message);
         }
     }
 
