@@ -245,6 +245,7 @@ final class JobQueueSymfonyBundle extends AbstractBundle
                 service('jobqueue.application_files'),
                 service('jobqueue.limits'),
                 service('jobqueue.unix_signals'),
+                service('jobqueue.connections'),
             ])
             ->tag('monolog.logger', ['channel' => 'messenger'])
             ->set('jobqueue.work_command', WorkCommand::class)

@@ -152,6 +152,13 @@ final class Connections
         $this->keptAliveAt = time();
     }
 
+    public function closeAll(): void
+    {
+        foreach ($this->all() as $name => $db) {
+            $this->close($name, $db);
+        }
+    }
+
     /** @return array<string, int> the number of nested transactions on each of Doctrine's connections, by name */
     public function nestingLevels(): array
     {

@@ -7,6 +7,7 @@ namespace JobQueue\Symfony\Pool;
 
 use JobQueue\Event;
 use JobQueue\OpenTelemetry\WorkerTracing;
+use JobQueue\Symfony\Doctrine\Connections;
 use JobQueue\Symfony\LongWaitEvent;
 use JobQueue\Symfony\Transport;
 use JobQueue\Worker as NativeWorker;
@@ -54,6 +55,7 @@ final class Pool
         private readonly array $transports,
         private readonly SteppedWorker $messenger,
         private readonly UnixSignals $signals,
+        private readonly Connections $connections,
         CacheItemPoolInterface $restartSignal,
         ApplicationFiles $files,
         private readonly LoggerInterface $logger,
@@ -109,7 +111,7 @@ final class Pool
             ->resolver(fn() => $this->handler)
             ->on('child.started', $this->startChild(...))
             ->on('looping', $this->child->beforeNextJob(...))
-            ->on('child.stopping', $this->messenger->stop(...))
+            ->on('child.stopping', $this->stopChild(...))
             ->on('worker.scaled', $onScaled)
             ->on('queue.long_wait', $this->reportLongWait(...))
             ->on('job.crashed', $this->logCrash(...))
@@ -156,6 +158,17 @@ final class Pool
         $this->pollStore?->remove();
         $this->signals->listenInChild($this->native);
         $this->child->start();
+    }
+
+    /**
+     * A child does not destroy the container when it exits, so MariaDB would log its connections as aborted. All of
+     * them are its own, because the worker does not fork with an open connection (rule K5).
+     */
+    private function stopChild(): void
+    {
+        // The application's listeners and shutdown functions run first, because they may connect again.
+        register_shutdown_function($this->connections->closeAll(...));
+        $this->messenger->stop();
     }
 
     private function reportLongWait(Event $event): void

@@ -6,6 +6,7 @@ declare(strict_types=1);
 namespace JobQueue\Symfony\Pool;
 
 use JobQueue\Event;
+use JobQueue\Symfony\Doctrine\Connections;
 use JobQueue\Symfony\Transport;
 use JobQueue\Symfony\Transport\Limits;
 use JobQueue\Symfony\Transport\Transports;
@@ -46,6 +47,7 @@ final class PoolRunner
         private readonly ApplicationFiles $files,
         private readonly Limits $limits,
         private readonly UnixSignals $signals,
+        private readonly Connections $connections,
         private readonly bool $hasBatchHandlers,
     ) {}
 
@@ -80,6 +82,7 @@ final class PoolRunner
             $jobqueueTransports,
             $messenger,
             $this->signals,
+            $this->connections,
             $this->restartSignalCache,
             $this->files,
             $this->logger,
