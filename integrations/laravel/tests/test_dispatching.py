@@ -171,6 +171,19 @@ def test_a_chain_waits_for_the_commit(app):
     assert app.notes() == [0, 0, "commit first 1", "commit second 1"]
 
 
+@differential
+def test_after_commit_follows_a_connection_that_was_purged(app):
+    app.php(
+        """$db = DB::connection();
+        DB::purge();
+        $db->beginTransaction();
+        dispatch(job('rolled back'))->afterCommit();
+        $db->rollBack();
+        record(Queue::size());"""
+    )
+    assert app.notes() == [0]
+
+
 def test_a_batch_waits_for_the_commit(pool):
     """The database driver stores a batch in the transaction instead, so it cannot be compared."""
     pool.configure({"queue.connections.tested.after_commit": True})
