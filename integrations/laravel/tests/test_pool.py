@@ -210,6 +210,22 @@ def test_booting_does_not_count_against_the_memory_limit(pool, mode):
     assert first == second
 
 
+@pytest.mark.parametrize("option", ["--memory", "--recycle-memory"])
+def test_laravel_reads_a_memory_limit_in_percent(pool, option):
+    pool.on_boot("Queue::stopping(fn ($event) => record($event->workerOptions->memory));")
+    pool.work(f"{option}=80%")
+    assert pool.notes() == ["80%"]
+
+
+def test_a_pool_may_have_a_memory_limit_in_percent(pool):
+    pool.on_boot("Queue::stopping(fn ($event) => record($event->workerOptions->memory));")
+    pool.configure({"jobqueue.pools.a": {"connection": "tested", "memory": "80%"}})
+    pools = pool.start("jobqueue:start")
+    pool.wait_for_loops(1)
+    pools.terminate()
+    assert (pools.status(), pool.notes()) == (0, ["80%"])
+
+
 def test_the_memory_limit_stays_below_that_of_php(pool):
     pool.on_boot("ini_set('memory_limit', '128M'); $GLOBALS['large'] = str_repeat('x', 40 << 20);")
     pool.php("dispatch(job('a', fn () => strlen($GLOBALS['leak'] = str_repeat('x', 50 << 20))));")

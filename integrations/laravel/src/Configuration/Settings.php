@@ -95,7 +95,7 @@ final class Settings
         'tries' => 'a number',
         'timeout' => 'a number',
         'backoff' => 'a number or a list',
-        'memory' => 'a number',
+        'memory' => 'a number or a percentage',
         'max_jobs' => 'a number',
         'max_time' => 'a number',
         'sleep' => 'a number',
@@ -367,6 +367,7 @@ final class Settings
             $isValid = match ($types[$key] ?? null) {
                 'a string' => is_string($value),
                 'a number' => is_numeric($value) && $value >= 0,
+                'a number or a percentage' => is_scalar($value) && preg_match('/^\d+(\.\d+)?%?$/', (string) $value),
                 'a number or a list' => is_numeric($value) || is_array($value),
                 'a boolean' => in_array($value, [true, false, 0, 1, '0', '1'], true),
                 'a boolean or "auto"' => in_array($value, [true, false, 0, 1, '0', '1', 'auto'], true),

@@ -83,7 +83,9 @@ final class StartCommand extends Command
      */
     private function workerOptions(array $pool): array
     {
-        return array_diff_key($pool, ['connection' => true]) + $this->driverOf($pool['connection'])->workerOptions();
+        // Only Laravel reads `memory`, which may be a percentage.
+        return array_diff_key($pool, array_flip(['connection', 'memory'])) +
+            $this->driverOf($pool['connection'])->workerOptions();
     }
 
     /** @param Collection<string, ResolvedPool> $pools */

@@ -198,12 +198,18 @@ final class WorkCommand extends Base
         }
     }
 
-    /** Raises --memory by what the booted application uses, so that it limits only the growth after that. */
+    /**
+     * Raises --memory by what the booted application uses, so that it limits only the growth after that. A percentage
+     * of memory_limit, which Laravel 13 accepts, is left for Laravel to read.
+     */
     protected function gatherWorkerOptions(mixed ...$arguments)
     {
         $options = parent::gatherWorkerOptions(...$arguments);
         // @phpstan-ignore assign.propertyType (Laravel also assigns the option as a string)
         $options->memory = $this->option('recycle-memory') ?? $options->memory;
+        if (!is_numeric($options->memory)) {
+            return $options;
+        }
         $totalMegabytes = (int) $options->memory + (memory_get_usage(true) >> 20);
         $phpLimitMegabytes = ini_parse_quantity(ini_get('memory_limit')) >> 20;
         // The limit is not raised to memory_limit or beyond, where PHP would abort a job before the worker could stop.
