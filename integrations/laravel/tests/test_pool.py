@@ -232,6 +232,24 @@ def test_the_memory_limit_stays_below_that_of_php(pool):
     assert pool.start_worker("--processes=0", "--memory=90").status() == 12
 
 
+@pytest.mark.parametrize("server", ["postgres"])
+@pytest.mark.parametrize("preload", ["true", "false"])
+def test_a_child_closes_its_database_connections(pool, server, preload):  # rule K7
+    """MariaDB would log them as aborted. Only PostgreSQL counts them for each database."""
+    pool.use_database(server)
+    pool.php(
+        """$query = fn () => DB::select('SELECT 1');
+        dispatch(job('dispatches', fn () => Queue::later(600, job('later'))));
+        dispatch(job('fails', fn () => DB::select('SELECT nothing')));
+        dispatch(job('late', fn () => [app()->terminating($query), register_shutdown_function($query)]));"""
+    )
+    pool.work(f"--preload={preload}")
+    statistics = "SELECT {} FROM pg_stat_database WHERE datname = current_database()"
+    read = lambda column: pool.php(f"echo DB::scalar('{statistics.format(column)}');")  # noqa: E731
+    wait_until(lambda: read("numbackends") == "1", "the end of the sessions")
+    assert read("sessions_abandoned") == "0"
+
+
 def test_an_error_between_jobs_only_delays_the_next_job(pool):
     pool.on_boot(
         "Queue::looping(function () { clearstatcache(); throw_if(is_dir(storage_path('outage'))); });"

@@ -238,6 +238,8 @@ final class PoolWorker extends Worker
 
     private function stopChild(): void
     {
+        // This runs after the application's listeners and shutdown functions, which may connect again.
+        register_shutdown_function($this->disconnectDatabases(...));
         $this->raiseIdleEvent();
         if ($this->childStarted) {
             // Pass on a pending queue:restart. The child that replaces this one would read its timestamp into
@@ -252,6 +254,15 @@ final class PoolWorker extends Worker
             'reason' => $reason && enum_exists(WorkerStopReason::class) ? WorkerStopReason::tryFrom($reason) : null,
         ]);
         $this->app->terminate();
+    }
+
+    /** A child does not destroy the objects that it has inherited, so MariaDB would log its connections as aborted. */
+    private function disconnectDatabases(): void
+    {
+        foreach ($this->app->make('db')->getConnections() as $connection) {
+            $connection->disconnect();
+        }
+        gc_collect_cycles(); // A statement in the trace of a job's exception keeps its connection open.
     }
 
     /**
