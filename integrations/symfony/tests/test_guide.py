@@ -312,13 +312,20 @@ def test_switching_drains_the_old_transport_and_its_failed_messages(site):
     start, drain, *_ = blocks("sh", SWITCHING)
     setup, work = start.strip().splitlines()
     site.shell(f"{setup}; php bin/console app:send async new")
-    # --stop-when-empty could stop early: Doctrine's transport seems empty while SQLite is locked.
-    with site.start(*work.split()[1:]):
-        wait_until(lambda: len(delivered(site)) >= 3)
+    site.shell(f"{work} --limit=3")
     site.shell(drain)
     assert delivered(site) == ["delayed", "failed", "new", "waiting"]
     with closing(sqlite3.connect(site.directory / "var/app.db")) as database:
         assert database.execute("SELECT * FROM messenger_messages").fetchall() == []
+
+
+def test_the_new_worker_handles_one_message_at_a_time(site):
+    deploy(site, blocks("yaml", SWITCHING)[0])
+    site.shell("php bin/console messenger:setup-transports; php bin/console app:send async a b c d")
+    [work] = [block for block in blocks("sh", SWITCHING) if "jobqueue:work" in block]
+    site.shell(f"{work.strip()} --stop-when-empty")
+    assert delivered(site) == ["a", "b", "c", "d"]
+    assert len(set((site.directory / "processes").read_text().split())) == 1
 
 
 def test_going_back_loses_no_waiting_delayed_or_failed_message(site):
