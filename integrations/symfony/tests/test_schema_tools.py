@@ -43,3 +43,11 @@ def test_a_store_that_has_become_the_current_schema_is_reported(pool):
     pool.send("")
     for command in ["doctrine:schema:update", "--force"], ["doctrine:migrations:diff"]:
         assert "named like the database role" in " ".join(pool.console(*command).output(1).split())
+
+
+def test_the_commands_work_while_a_redis_store_is_down(pool):
+    pool.store = "redis://127.0.0.1:1"
+    pool.configure(redeliver_timeout=3600)
+    pool.console("doctrine:migrations:diff").output()
+    pool.console("doctrine:migrations:migrate").output()
+    pool.console("doctrine:schema:update", "--force").output()
