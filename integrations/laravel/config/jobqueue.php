@@ -5,10 +5,10 @@
 return [
     // The connections of config/queue.php that use jobqueue. List the QUEUE_CONNECTION of production.
     // Run their earlier jobs with: php artisan queue:work NAME-old
-    // Before you remove a connection from this list, set "store" to where its jobs are.
+    // Emptying this list keeps the store if it has the QUEUE_CONNECTION. Before any other change, set "store".
     'replaces' => [],
 
-    // Where jobs are kept. null is the replaced queue's database or Redis connection, or else the default database.
+    // Where jobs are kept. null is the database or Redis connection of the replaced queue, or else of the default one.
     // "database" and "redis" use the default connection in config/database.php, and
     // "database:NAME" and "redis:NAME" another one. "sqlite" is the file database/jobqueue.sqlite.
     // The jobs of an SQLite connection are in a file next to its database, such as database.sqlite-jobqueue.

@@ -151,11 +151,14 @@ final class Settings
         $this->app->make('config')->set('queue.connections', $connections);
     }
 
-    /** Where the replaced connection kept its jobs in this environment, as a value of `store`. */
+    /**
+     * Where the replaced connection kept its jobs in this environment, as a value of `store`. If none is replaced, the
+     * default connection counts, so that the waiting jobs are still found after going back.
+     */
     private function storeOfMainConnection(): string
     {
         $connections = self::connections($this->app);
-        $name = $this->mainConnection();
+        $name = $this->replaced() ? $this->mainConnection() : self::defaultConnection($this->app);
         $original = $connections[$name . self::OLD] ?? ($connections[$name] ?? []);
         $driver = $original['driver'] ?? null;
         if (!in_array($driver, self::DRIVERS_WITH_STORE, true)) {
