@@ -108,6 +108,7 @@ nav:
       - C: guides/c.md
       - Writing a binding: guides/bindings.md
   - Switching:
+      - 'Switching from queue:work': switching/queue-work.md
       - Switching from Horizon: switching/horizon.md
       - Switching from Messenger's transports: switching/messenger.md
       - Switching from Celery: switching/celery.md

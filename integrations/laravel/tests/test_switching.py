@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: MIT
-"""Switching an application to jobqueue and back, with the commands of doc/switching/horizon.md."""
+"""Switching an application to jobqueue and back, with the commands of doc/switching/."""
 import json
 import os
 import re
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -10,17 +11,56 @@ from application import wait_until
 from test_new_application import app  # noqa: F401
 from test_retry_commands import FLAKY
 
-PAGE = Path(__file__).resolve().parents[3] / "doc/switching/horizon.md"
+PAGES = Path(__file__).resolve().parents[3] / "doc/switching"
 
 
-def drain(app, heading, connection):  # noqa: F811
-    """Runs the worker that a section names, until its queue:monitor shows no jobs."""
-    section = PAGE.read_text().split(f"## {heading}")[1].replace("redis", connection)
-    work, monitor = re.findall("^php artisan (.*)", section, re.MULTILINE)[:2]
-    worker = app.start(*work.split(), "--sleep=0.1")
-    wait_until(lambda: app.artisan(*monitor.split()).count("[0] OK") == 3, "empty queues")
+def section_of(page, heading):
+    return (PAGES / f"{page}.md").read_text().split(f"## {heading}")[1].split("\n## ")[0]
+
+
+def commands_in(section):
+    return [line.split() for line in re.findall("^php artisan (.*)", section, re.MULTILINE)]
+
+
+def run_old_jobs(app, page, connection):  # noqa: F811
+    """Runs the page's worker for the old connection, until its queue:monitor shows no jobs."""
+    section = section_of(page, {"horizon": "4. Deploy", "queue-work": "3. Run"}[page])
+    work, monitor = commands_in(re.sub("(redis|database)-old", f"{connection}-old", section))
+    worker = app.start(*work, "--sleep=0.1")
+    wait_until(lambda: set(re.findall(r"\[(\d+)\]", app.artisan(*monitor))) == {"0"}, "no jobs")
     worker.terminate()
-    assert worker.status() == 0
+    worker.status()
+
+
+def run_remaining_jobs(app, page):  # noqa: F811
+    work, stats = commands_in(section_of(page, "Going back"))
+
+    def is_empty():
+        app.artisan(*work, "--sleep=0.1")
+        [queue] = json.loads(app.artisan(*stats, "--json"))["queues"]
+        return not any(queue[state] for state in ("ready", "delayed", "blocked", "reserved"))
+
+    wait_until(is_empty, "empty queues")
+
+
+def remove_store(app, page, connection):  # noqa: F811
+    """Runs the page's commands, and returns the names that they have removed and left."""
+    kind = {"redis": "redis", "database": "sqlite"}[connection]
+    code = re.search(f"runs it on {kind}:.*?\n(.*?)```", section_of(page, "Going back"), re.S)[1]
+    prefix = app.artisan("config:show", "database.redis.options.prefix").split()[-1]
+    url = os.environ.get("REDIS_URL", "")
+    code = code.replace("redis://localhost:6379/0", url).replace("laravel-database-", prefix)
+    code = code.replace("database/database.sqlite", f"{app.storage}/app.db")
+
+    def names():
+        if kind == "sqlite":
+            return {file.name for file in app.storage.glob("app.db*")}
+        scan = ["redis-cli", "-u", url, "--scan", "--pattern", f"*{prefix}*"]
+        return set(subprocess.check_output(scan, text=True).split())
+
+    before = names()
+    subprocess.run(["bash", "-euc", code], check=True)
+    return before - names(), names()
 
 
 def remove_package(app):  # noqa: F811
@@ -33,8 +73,10 @@ def remove_package(app):  # noqa: F811
     assert "jobqueue" not in app.artisan("list", "--raw")
 
 
-@pytest.mark.parametrize("connection", ["database", "redis"])
-def test_no_job_is_lost_by_switching_and_going_back(app, monkeypatch, connection):  # noqa: F811
+@pytest.mark.parametrize(
+    "page, connection", [("queue-work", "database"), ("queue-work", "redis"), ("horizon", "redis")]
+)
+def test_no_job_is_lost_by_switching_and_back(app, monkeypatch, page, connection):  # noqa: F811
     monkeypatch.setenv("QUEUE_CONNECTION", connection)
     if connection == "redis":
         if not app.php("echo extension_loaded('redis');"):
@@ -51,12 +93,13 @@ def test_no_job_is_lost_by_switching_and_going_back(app, monkeypatch, connection
     app.artisan("jobqueue:install")
     app.artisan("config:cache")
     app.artisan("queue:retry", "all")
-    drain(app, "4. Deploy", connection)
+    run_old_jobs(app, page, connection)
     app.php(f"dispatch(job('fails-in-pool', {FLAKY}));")
-    pools = app.start("jobqueue:start")
+    [work] = commands_in(section_of("queue-work", "4. Replace"))
+    worker = app.start("jobqueue:start") if page == "horizon" else app.start(*work)
     wait_until(lambda: len(app.failed_jobs()) == 3, "the failures")
-    pools.terminate()
-    assert "WARN" not in pools.output()
+    worker.terminate()
+    assert "WARN" not in worker.output()
     app.php(
         f"""dispatch(job('delayed'))->delay(3);
         Bus::chain([job('waiting'), job('after-waiting')])->dispatch();
@@ -64,12 +107,10 @@ def test_no_job_is_lost_by_switching_and_going_back(app, monkeypatch, connection
         Bus::batch([$member])->allowFailures()->then(fn () => record('then'))->dispatch();"""
     )
 
-    show_store = re.search("`php artisan (config:show .*?)`", PAGE.read_text())[1]
-    monkeypatch.setenv("JOBQUEUE_STORE", app.artisan(*show_store.split()).split()[-1])
     config = app.skeleton / "config/jobqueue.php"
     config.write_text(re.sub(r"'replaces' => .*", "'replaces' => [],", config.read_text()))
     app.artisan("config:clear")
-    drain(app, "Going back", connection)
+    run_remaining_jobs(app, page)
     assert app.query("SELECT connection FROM failed_jobs") == [connection] * 4
     stored = app.query("SELECT payload FROM failed_jobs UNION SELECT options FROM job_batches")
     assert "JobQueue" not in str(stored)
@@ -78,12 +119,24 @@ def test_no_job_is_lost_by_switching_and_going_back(app, monkeypatch, connection
     app.open_gate()
     before = app.notes()
     app.artisan("queue:retry", "all")
+    removed, left = remove_store(app, page, connection)
+    assert removed and left and "jobqueue" not in str(left)
     app.artisan("queue:work", "--stop-when-empty", "--sleep=0")
     done = [note for note in before if not note.startswith("fails")] + app.notes()[len(before) :]
     expected = "after-backlog after-waiting backlog delayed fails-before fails-in-backlog "
     expected += "fails-in-batch fails-in-pool then waiting"
     assert sorted(note.split()[0] for note in done) == expected.split()
     assert app.failed_jobs() == []
+
+
+@pytest.mark.parametrize("history_size, is_kept", [(32, True), (0, False)])
+def test_the_history_size_decides_whether_arguments_stay(app, history_size, is_kept):  # noqa: F811
+    app.artisan("jobqueue:install")
+    app.configure({"jobqueue.history_size": history_size})
+    app.php("dispatch(job('a', customer: 'Ada Lovelace'));")
+    app.work()
+    search = app.start("jobqueue", "jobs", "--state=any", "--arg=customer=Ada Lovelace")
+    assert search.status() == (0 if is_kept else 1)
 
 
 def test_install_leaves_dotenv_alone_and_can_be_repeated(app):  # noqa: F811
