@@ -8,9 +8,11 @@ import json
 import os
 import sqlite3
 import subprocess
+import tempfile
 import time
 import uuid
 from contextlib import closing, contextmanager
+from pathlib import Path
 
 import pytest
 
@@ -55,6 +57,18 @@ def wait_until(condition):
     while not condition():
         assert time.monotonic() < deadline, "timed out"
         time.sleep(0.05)
+
+
+@contextmanager
+def private_server(kind):
+    """Yields the DSN of a server that no other test uses."""
+    tool, directory = Path(__file__).resolve().parents[3] / "tools/server", tempfile.mkdtemp()
+    start = [tool, "start", kind, directory, "--owner", str(os.getpid())]
+    dsn = subprocess.check_output(start, text=True).strip()
+    try:
+        yield dsn
+    finally:
+        subprocess.run([tool, "remove", directory], check=True)
 
 
 def php_string(text):

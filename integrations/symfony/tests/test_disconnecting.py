@@ -1,25 +1,18 @@
 # SPDX-License-Identifier: MIT
 """A child that exits closes Doctrine's connections, as messenger:consume does (rule K7)."""
-import os
-import subprocess
-import tempfile
 from contextlib import contextmanager
-from pathlib import Path
 
 import pytest
-from symfony_app import POOL, STOCK, wait_until
+from symfony_app import POOL, STOCK, private_server, wait_until
 
-SERVER = Path(__file__).resolve().parents[3] / "tools/server"
 QUERY = "$this->note($this->db->fetchOne('SELECT 1'))"
 
 
 @pytest.fixture(scope="module", params=["mariadb"])
 def server(request):
     """The DSN of a private server, because other tests abort connections to the shared one."""
-    directory = tempfile.mkdtemp()
-    start = [SERVER, "start", request.param, directory, "--owner", str(os.getpid())]
-    yield subprocess.check_output(start, text=True).strip()
-    subprocess.run([SERVER, "remove", directory], check=True)
+    with private_server(request.param) as dsn:
+        yield dsn
 
 
 @pytest.fixture

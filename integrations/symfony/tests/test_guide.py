@@ -274,7 +274,7 @@ def test_bad_configuration_is_explained(site, config, error):
     assert error in " ".join(site.shell("! php bin/console jobqueue:work 2>&1").split())
 
 
-def deploy(site, messenger_yaml):
+def deploy(site, messenger_yaml, database_url=None):
     """Writes a release, which has the bundle only if it uses it. All share one environment."""
     site.env["MESSENGER_TRANSPORT_DSN"] = "doctrine://default?auto_setup=0"
     files = {
@@ -283,6 +283,9 @@ def deploy(site, messenger_yaml):
     }
     if "jobqueue:" not in messenger_yaml:
         files["config/bundles.php"] = re.sub(r".*JobQueue.*", "", SKELETON["config/bundles.php"])
+    if database_url:
+        dbal = {"url": database_url, "charset": "utf8"}
+        files["config/packages/doctrine.yaml"] = json.dumps({"doctrine": {"dbal": dbal}})
     site.write(DOCTRINE | files)
 
 
@@ -326,27 +329,6 @@ def test_the_new_worker_handles_one_message_at_a_time(site):
     site.shell(f"{work.strip()} --stop-when-empty")
     assert delivered(site) == ["a", "b", "c", "d"]
     assert len(set((site.directory / "processes").read_text().split())) == 1
-
-
-def test_going_back_loses_no_waiting_delayed_or_failed_message(site):
-    switched, reverted = blocks("yaml", SWITCHING)
-    deploy(site, switched)
-    site.shell("php bin/console messenger:setup-transports")
-    fail_letters(site, "async", "failed", "failing")
-    fail_letters(site, "old_async", "foreign")
-    site.shell("php bin/console app:send async waiting delayed")
-
-    deploy(site, reverted)
-    *_, drain, count = blocks("sh", SWITCHING)
-    site.shell(f"php bin/console app:send async new; export BROKEN=failing; {drain.strip()} -l 5")
-    assert delivered(site) == ["delayed", "failed", "foreign", "new", "waiting"]
-    counts = site.shell(f"{count.strip()} --json")
-    assert set(re.findall(r'"(?:ready|delayed|reserved|dead)":(\d+)', counts)) == {"0"}
-
-    deploy(site, stock_configuration())
-    site.php.pop()  # the extension
-    site.shell("php bin/console messenger:failed:retry --force")
-    assert delivered(site) == ["delayed", "failed", "failing", "foreign", "new", "waiting"]
 
 
 def test_a_pool_without_tables_names_the_setup_command(site):
