@@ -75,6 +75,9 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     /** The highest result of finalAttempt() that the extension accepts. */
     private const MAX_FINAL_ATTEMPT = 1_000_000;
 
+    /** How many payloads bulk() creates before it pushes them. All those of a large batch could exhaust the memory. */
+    private const BULK_CHUNK_SIZE = 5000;
+
     /** The tries of a job with steps that sets none. With Laravel's default of one, a crash would fail it. */
     private const STEP_TRIES = 3;
 
@@ -278,7 +281,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     private function shouldBuffer(mixed $job): bool
     {
         return $this->buffersDispatches &&
-            !isset($job->afterCommit) &&
+            !(is_object($job) && isset($job->afterCommit)) &&
             !($job instanceof ShouldQueueAfterCommit) &&
             $this->container->make(DispatchBuffer::class)->mustWait();
     }
@@ -538,18 +541,25 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             : $this->container->make(SharedDatabase::class)->connection($native, $this->database);
     }
 
-    /**
-     * Pushes the jobs in chunks.
-     *
-     * @param array<object|string> $jobs
-     */
+    /** @param array<object|string> $jobs */
     public function bulk($jobs, $data = '', $queue = null, mixed ...$arguments)
+    {
+        foreach (array_chunk((array) $jobs, self::BULK_CHUNK_SIZE) as $chunk) {
+            $this->enqueueChunk($chunk, $data, $queue);
+        }
+    }
+
+    /**
+     * @param list<object|string> $jobs
+     * @param string|null $queue
+     */
+    private function enqueueChunk(array $jobs, mixed $data, mixed $queue): void
     {
         // Before Laravel 13, bulk() of the database driver joins the transaction and ignores after_commit.
         // @phpstan-ignore function.impossibleType (since Laravel 13)
         $mayWaitForCommit = $this->database === null || method_exists($this, 'partitionJobsByAfterCommit');
         $immediate = $buffered = $afterCommit = [];
-        foreach ((array) $jobs as $job) {
+        foreach ($jobs as $job) {
             $dispatch = $this->prepare($job, $data, $queue, $this->delayOf($job));
             if ($this->shouldBuffer($job)) {
                 $buffered[] = $dispatch;

@@ -169,6 +169,16 @@ def test_a_large_transaction_sends_its_oldest_jobs_early(app):
     assert size(app) == 10_000
 
 
+def test_a_large_batch_needs_little_memory_besides_its_jobs(app):
+    app.on_boot("Event::forget('Illuminate\\Queue\\Events\\*');")
+    app.php(
+        """$jobs = array_map(fn () => job('a'), range(1, 25_000));
+        Bus::batch($jobs)->dispatch();
+        record((memory_get_peak_usage() - memory_get_usage()) >> 20);"""
+    )
+    assert app.notes()[0] < 20 and size(app) == 25_000
+
+
 # ---- failures ------------------------------------------------------------------------------------
 
 
