@@ -113,6 +113,7 @@ nav:
       - Switching from Messenger's transports: switching/messenger.md
       - Switching from Celery: switching/celery.md
       - Switching from other queues: switching/other.md
+      - Removing a store: switching/removing.md
   - Operations:
       - Installation: installation.md
       - Deployment: operations/deployment.md

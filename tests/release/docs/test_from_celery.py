@@ -75,7 +75,7 @@ def publish_backlog(broker):
 
 
 def test_the_switched_application_runs_the_moved_backlog(broker):
-    application, work, move, _ = SAMPLES
+    application, work, move, *_ = SAMPLES
     Path("shop.py").write_text(application)
     publish_backlog(broker)
     assert '5 in "celery"' in run(f"{work} --stop-when-empty")
@@ -125,7 +125,7 @@ def test_cron_mails_each_problem_and_nothing_else(broker, monkeypatch):
 
 
 def test_going_back_runs_the_waiting_delayed_and_failed_tasks(broker, monkeypatch):
-    application, work, _, steps = SAMPLES
+    application, work, _, steps, _ = SAMPLES
     drain, retry, stats, shutdown = steps.splitlines()
     monkeypatch.setenv("JOBQUEUE_DSN", broker)  # both releases have the same environment
     Path("previous.py").write_text(application.replace("jobqueue.celery", "celery"))
