@@ -10,6 +10,7 @@
 #include "payload/json_text.h"
 #include "payload/reader.h"
 #include "util/alloc.h"
+#include "util/base64.h"
 #include "util/error.h"
 
 /* How a container is printed: {...}, {"$map": [...]} or [...]. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Locale-independent parsing and formatting of JSON numbers, strings, RFC 3339 times and base64.
+ * Locale-independent parsing and formatting of JSON numbers, strings and RFC 3339 times.
  */
 #ifndef JOBQ_PAYLOAD_JSON_TEXT_H
 #define JOBQ_PAYLOAD_JSON_TEXT_H
@@ -60,12 +60,5 @@ void jobq__rfc3339_add(jobq__buf *out, const jobq_timestamp *time);
 /* MessagePack's own timestamp has no zone. A time that is not in UTC is therefore stored as the
  * text above, in an extension value of this type. */
 enum { JOBQ__EXT_ZONED_TIME = 1 };
-
-/* ---- base64 ---------------------------------------------------------------------------------- */
-
-/* Decodes padded base64 (RFC 4648 section 4), or returns false if it is invalid. The result has
- * *n_out bytes, at most `n`. `out` may be the same buffer as `p`. */
-bool jobq__base64_decode(char *out, const char *p, size_t n, size_t *n_out);
-void jobq__base64_add(jobq__buf *out, const void *p, size_t n);
 
 #endif

@@ -18,6 +18,7 @@
 #include "payload/json_text.h"
 #include "payload/unpack.h"
 #include "util/alloc.h"
+#include "util/base64.h"
 #include "util/error.h"
 #include "util/str.h"
 

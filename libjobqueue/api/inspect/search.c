@@ -15,8 +15,8 @@
 
 #include "core/record/info.h"
 #include "orchestration/flows/parent.h"
-#include "payload/json_text.h"
 #include "util/alloc.h"
+#include "util/base64.h"
 #include "util/error.h"
 #include "util/str.h"
 #include "util/words.h"

@@ -11,7 +11,7 @@
 #include "console/format/job.h"
 #include "console/format/print.h"
 #include "console/format/status.h"
-#include "payload/json_text.h"
+#include "util/base64.h"
 #include "util/str.h"
 
 static void put_raw_body(jobq__cli *cli, jobq__json *json, const jobq_info *info)

@@ -17,7 +17,7 @@
 #include <time.h>
 
 #include "harness/harness.h"
-#include "payload/json_text.h"
+#include "util/base64.h"
 
 typedef struct {
     jobq_reader *file;   /* reads the expected value */
