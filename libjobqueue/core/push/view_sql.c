@@ -49,14 +49,14 @@ void jobq__view_bind_text(jobq__view_op *op, jobq_slice text)
 
 void jobq__view_bind_bytes(jobq__view_op *op, jobq_slice bytes)
 {
-    bool out_of_memory = false;
+    const jobq_tx_encoder encode = op->connection->sql->encode_bytes;
+    jobq_param param = jobq__sql_blob(bytes);
 
-    if (op->connection->sql->sends_hex) /* MySQL and PostgreSQL take text such as \x00ff */
-        jobq__view_bind(op, jobq__tx_hex(&op->memory, bytes, &out_of_memory));
-    else
-        jobq__view_bind(
-            op, (jobq_param){.type = bytes.p ? JOBQ_PARAM_BYTES : JOBQ_PARAM_NULL, .bytes = bytes});
-    op->params.failed |= out_of_memory;
+    if (encode && bytes.p) {
+        param = jobq__sql_string(encode(&op->memory, bytes));
+        op->params.failed |= !param.bytes.p;
+    }
+    jobq__view_bind(op, param);
 }
 
 bool jobq__view_has_room(const jobq__view_op *op, size_t count)

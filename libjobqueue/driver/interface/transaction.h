@@ -24,12 +24,16 @@ typedef struct {
     bool has_push_function; /* MySQL: pushes can use its stored function */
 } jobq_database;
 
+/* Returns the text that stands for `bytes` in a parameter, allocated in `out`. Its pointer is NULL
+ * if memory ran out. */
+typedef jobq_slice (*jobq_tx_encoder)(jobq_batch *out, jobq_slice bytes);
+
 /* The comments give each statement's parameters in parentheses. A statement uses each of them once
  * and in that order, and must not lock a row that another producer or a worker needs. */
 typedef struct {
     int default_port;
-    bool sends_hex;           /* binary parameters are text of the form \x00ff */
-    bool sends_text_as_bytes; /* names and ids are binary parameters too */
+    jobq_tx_encoder encode_bytes; /* NULL if binary parameters are sent as they are */
+    bool sends_text_as_bytes;     /* names and ids are binary parameters too */
     /* How many pushes after a new connection use the simple statement (`is_simple`). */
     int64_t max_simple_pushes;
 

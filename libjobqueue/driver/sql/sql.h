@@ -141,11 +141,12 @@ static inline jobq_param jobq__tx_database_id(const jobq_tx_params *request)
                                             .bytes = jobq__slice_text(request->database->id)}
                              : (jobq_param){.type = JOBQ_PARAM_NULL};
 }
-/* Encodes bytes as "\x00ff", or SQL NULL if absent. Sets *out_of_memory on failure and never clears
- * it, so a caller can check once after several calls. */
-jobq_param jobq__tx_hex(jobq_batch *out, jobq_slice bytes, bool *out_of_memory);
-/* Copies the SQL and its parameters into request->statement. Returns 0 or JOBQ_ENOMEM. */
+/* The two jobq_tx_encoders. The first writes "\x00ff", and the second "AP8=". */
+jobq_slice jobq__tx_hex(jobq_batch *out, jobq_slice bytes);
+jobq_slice jobq__tx_base64(jobq_batch *out, jobq_slice bytes);
+/* Copies the SQL and its parameters into request->statement. If `encode` is set, it converts the
+ * binary parameters to text. Returns 0 or JOBQ_ENOMEM. */
 int jobq__tx_set_statement(jobq_tx_params *request, const char *text, const jobq_param *params,
-                           size_t count);
+                           size_t count, jobq_tx_encoder encode);
 
 #endif

@@ -6,28 +6,37 @@
 
 #include <string.h>
 
+#include "util/base64.h"
 #include "util/error.h"
 #include "util/str.h"
 
-jobq_param jobq__tx_hex(jobq_batch *out, jobq_slice bytes, bool *out_of_memory)
+jobq_slice jobq__tx_hex(jobq_batch *out, jobq_slice bytes)
 {
     static const char prefix[] = "\\x";
     const size_t length = strlen(prefix) + 2 * bytes.n;
+    char *text = jobq_batch_alloc(out, length + 1);
+
+    if (text)
+        jobq__put_hex(stpcpy(text, prefix), bytes.p, bytes.n);
+    return jobq__slice(text, length);
+}
+
+jobq_slice jobq__tx_base64(jobq_batch *out, jobq_slice bytes)
+{
+    const size_t length = jobq__base64_length(bytes.n);
     char *text;
 
-    if (!bytes.p)
-        return (jobq_param){.type = JOBQ_PARAM_NULL};
+    /* MariaDB's mode EMPTY_STRING_IS_NULL would turn "" into NULL. Decoding ignores a space. */
+    if (length == 0)
+        return jobq__slice_text(" ");
     text = jobq_batch_alloc(out, length + 1);
-    if (!text) {
-        *out_of_memory = true;
-        return (jobq_param){.type = JOBQ_PARAM_NULL};
-    }
-    jobq__put_hex(stpcpy(text, prefix), bytes.p, bytes.n);
-    return (jobq_param){.type = JOBQ_PARAM_TEXT, .bytes = {text, length}};
+    if (text)
+        jobq__base64_encode(text, bytes.p, bytes.n);
+    return jobq__slice(text, length);
 }
 
 int jobq__tx_set_statement(jobq_tx_params *request, const char *text, const jobq_param *params,
-                           size_t count)
+                           size_t count, jobq_tx_encoder encode)
 {
     jobq_param *copy = jobq_batch_alloc(request->out, (count + 1) * sizeof(*copy));
     const jobq_slice sql = jobq_batch_copy(request->out, text, strlen(text));
@@ -39,7 +48,10 @@ int jobq__tx_set_statement(jobq_tx_params *request, const char *text, const jobq
         copy[i] = params[i];
         if (!params[i].bytes.p)
             continue;
-        copy[i].bytes = jobq_batch_copy(request->out, params[i].bytes.p, params[i].bytes.n);
+        if (encode && params[i].type == JOBQ_PARAM_BYTES)
+            copy[i] = jobq__sql_string(encode(request->out, params[i].bytes));
+        else
+            copy[i].bytes = jobq_batch_copy(request->out, params[i].bytes.p, params[i].bytes.n);
         if (!copy[i].bytes.p)
             return jobq__error_nomem();
     }

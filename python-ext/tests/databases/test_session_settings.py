@@ -21,6 +21,7 @@ SETTINGS = [
     ("mariadb", "SET NAMES latin1"),
     ("mariadb", "SET NAMES gbk"),
     ("mariadb", "SET sql_mode = 'ANSI,NO_BACKSLASH_ESCAPES'"),
+    ("mariadb", "/*M! SET sql_mode = 'EMPTY_STRING_IS_NULL' */"),
     ("postgres", "SET bytea_output = escape"),
     ("postgres", "SET standard_conforming_strings = off"),
 ]

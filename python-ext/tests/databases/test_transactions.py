@@ -82,6 +82,26 @@ def test_rejected_push_leaves_the_transaction_usable(db: Database, queue: Queue)
     assert queue.stats("default").ready == 2 and queue.stats("small").ready == 1
 
 
+@pytest.mark.parametrize("dsn", ["mariadb"], indirect=True)
+@pytest.mark.parametrize("way", ["plain", "unique", "many", "flow", "result"])
+def test_11_mb_fit_into_the_default_packet_of_mariadb(db: Database, dsn: str, way: str) -> None:
+    """Rule B8."""
+    queue, large = Queue(dsn, max_payload=64 << 20), bytes(range(256)) * (11 << 12)
+    view = queue.using(db.connection)
+    if way == "result":
+        id = queue.push("a", track=True)
+        db.execute(*wait_for(queue.reserve, "the job").done_statement(result=large))
+    elif way == "many":
+        view.push_many([("a", large), ("a", large)])
+    elif way == "flow":
+        view.chain([("a", large), ("a", large)])
+    else:
+        view.push("a", large, unique="k" if way == "unique" else None)
+    db.connection.commit()
+    stored = queue.wait(id, 0) if way == "result" else wait_for(queue.reserve, "the job").payload
+    assert stored == large
+
+
 def test_a_commit_wakes_the_worker(db: Database, program: Program) -> None:
     """Rule B8: the worker runs the committed job, but not the one rolled back."""
     process = program.start(

@@ -70,7 +70,8 @@ static int build_statement(const mysql_store *store, jobq_tx_params *params, con
     }
     jobq__buf_adds(&sql, template);
     jobq__buf_addc(&sql, '\0');
-    rc = sql.failed ? jobq__error_nomem() : jobq__tx_set_statement(params, sql.p, values, count);
+    rc = sql.failed ? jobq__error_nomem()
+                    : jobq__tx_set_statement(params, sql.p, values, count, jobq__tx_base64);
     jobq__buf_free(&sql);
     return rc;
 }
@@ -85,69 +86,60 @@ static int build_push(const mysql_store *store, jobq_tx_params *params)
     const bool has_function =
         params->database ? params->database->has_push_function : store->use_push_function;
     const char *sql = has_function ? SQL_TX_PUSH_WITH_FUNCTION : SQL_TX_PUSH_WITH_PROCEDURE;
-    bool out_of_memory = false;
     const jobq_param values[] = {
-        jobq__tx_hex(params->out, item->id, &out_of_memory),
-        jobq__tx_hex(params->out, item->queue, &out_of_memory),
-        jobq__tx_hex(params->out, item->name, &out_of_memory),
+        jobq__sql_blob(item->id),
+        jobq__sql_blob(item->queue),
+        jobq__sql_blob(item->name),
         jobq__sql_integer(item->version),
         jobq__sql_integer(jobq__sql_rank(item->priority)),
         jobq__sql_integer(item->delay_ms > 0 ? item->delay_ms : 0),
         jobq__sql_integer(item->at_ms),
-        jobq__tx_hex(params->out, item->group, &out_of_memory),
+        jobq__sql_blob(item->group),
         jobq__sql_integer(item->journaled),
         jobq__sql_integer(item->tracked),
         jobq__sql_integer(item->dedup_ms),
-        jobq__tx_hex(params->out, item->header, &out_of_memory),
-        jobq__tx_hex(params->out, item->deferred.p ? item->deferred : item->body, &out_of_memory),
+        jobq__sql_blob(item->header),
+        jobq__sql_blob(item->deferred.p ? item->deferred : item->body),
         jobq__sql_integer(item->deferred.p != NULL),
         jobq__tx_database_id(params),
     };
 
-    if (out_of_memory)
-        return jobq__error_nomem();
     return build_statement(store, params, sql, values, JOBQ_ARRAY_LENGTH(values));
 }
 
 static int build_simple_push(const mysql_store *store, jobq_tx_params *params)
 {
     const jobq_push *item = params->push;
-    bool out_of_memory = false;
     const jobq_param values[] = {
-        jobq__tx_hex(params->out, item->id, &out_of_memory),
-        jobq__tx_hex(params->out, item->queue, &out_of_memory),
-        jobq__tx_hex(params->out, item->name, &out_of_memory),
+        jobq__sql_blob(item->id),
+        jobq__sql_blob(item->queue),
+        jobq__sql_blob(item->name),
         jobq__sql_integer(item->version),
         jobq__sql_integer(jobq__sql_rank(item->priority)),
         jobq__sql_integer(item->delay_ms > 0 ? item->delay_ms : 0),
         jobq__sql_integer(item->at_ms),
         jobq__sql_integer(item->tracked),
         jobq__sql_integer(item->dedup_ms),
-        jobq__tx_hex(params->out, item->header, &out_of_memory),
-        jobq__tx_hex(params->out, item->body, &out_of_memory),
+        jobq__sql_blob(item->header),
+        jobq__sql_blob(item->body),
         jobq__tx_database_id(params),
     };
 
-    if (out_of_memory)
-        return jobq__error_nomem();
     return build_statement(store, params, SQL_TX_PUSH_SIMPLE, values, JOBQ_ARRAY_LENGTH(values));
 }
 
 static int build_done(const mysql_store *store, jobq_tx_params *params)
 {
     const jobq_settlement *done = params->done;
-    bool out_of_memory = false;
     const jobq_param values[] = {
         jobq__sql_integer(jobq__sql_token_seq(done->token)),
         jobq__sql_integer(jobq__sql_token_nonce(done->token)),
         jobq__sql_integer(done->keep_ms),
-        jobq__tx_hex(params->out, done->stored_result, &out_of_memory),
-        jobq__tx_hex(params->out, done->history, &out_of_memory),
+        jobq__sql_blob(done->stored_result),
+        jobq__sql_blob(done->history),
         jobq__sql_integer(done->keep_tombstone),
     };
 
-    if (out_of_memory)
-        return jobq__error_nomem();
     return build_statement(store, params, SQL_TX_DONE, values, JOBQ_ARRAY_LENGTH(values));
 }
 
@@ -193,7 +185,7 @@ static int identify(void *store, jobq_database *database)
 const jobq_tx_dialect jobq__mysql_tx_dialect = {
     JOBQ__SQL_TX_QUERIES,
     .default_port = 3306,
-    .sends_hex = true,
+    .encode_bytes = jobq__tx_base64,
     .sends_text_as_bytes = true,
     .max_simple_pushes = INT64_MAX,
     .database_check = SQL_TX_DATABASE_CHECK,

@@ -25,8 +25,8 @@ static int build_statement(pgsql_store *store, jobq_tx_params *params, const cha
                            const jobq_param *values, size_t count)
 {
     char *expanded = jobq__pgsql_expand(store, sql);
-    int rc =
-        expanded ? jobq__tx_set_statement(params, expanded, values, count) : jobq__error_nomem();
+    int rc = expanded ? jobq__tx_set_statement(params, expanded, values, count, jobq__tx_hex)
+                      : jobq__error_nomem();
 
     jobq__free(expanded);
     return rc;
@@ -35,25 +35,16 @@ static int build_statement(pgsql_store *store, jobq_tx_params *params, const cha
 static int build_push(pgsql_store *store, jobq_tx_params *params)
 {
     const jobq_push *item = params->push;
-    bool out_of_memory = false;
     const jobq_param values[] = {
-        jobq__sql_string(item->id),
-        jobq__sql_string(item->queue),
-        jobq__sql_string(item->name),
-        jobq__sql_integer(item->version),
-        jobq__sql_integer(item->priority),
-        jobq__sql_integer(jobq__pgsql_encode_due(item)),
-        jobq__tx_hex(params->out, item->header, &out_of_memory),
-        jobq__tx_hex(params->out, item->body, &out_of_memory),
-        jobq__tx_hex(params->out, item->group, &out_of_memory),
-        jobq__sql_integer(item->journaled),
-        jobq__sql_integer(item->tracked),
-        jobq__sql_integer(item->dedup_ms),
+        jobq__sql_string(item->id),        jobq__sql_string(item->queue),
+        jobq__sql_string(item->name),      jobq__sql_integer(item->version),
+        jobq__sql_integer(item->priority), jobq__sql_integer(jobq__pgsql_encode_due(item)),
+        jobq__sql_blob(item->header),      jobq__sql_blob(item->body),
+        jobq__sql_blob(item->group),       jobq__sql_integer(item->journaled),
+        jobq__sql_integer(item->tracked),  jobq__sql_integer(item->dedup_ms),
         jobq__tx_database_id(params),
     };
 
-    if (out_of_memory)
-        return jobq__error_nomem();
     return build_statement(store, params, SQL_TX_PUSH, values, JOBQ_ARRAY_LENGTH(values));
 }
 
@@ -67,7 +58,6 @@ static int build_simple_push(pgsql_store *store, jobq_tx_params *params)
     enum { LEADING_VALUES = 9, MAX_VALUES = 13 };
     const jobq_push *item = params->push;
     const bool is_delayed = item->at_ms > 0 || item->delay_ms > 0;
-    bool out_of_memory = false;
     jobq_param values[MAX_VALUES] = {
         jobq__sql_string(item->id),
         jobq__sql_string(item->name),
@@ -75,14 +65,12 @@ static int build_simple_push(pgsql_store *store, jobq_tx_params *params)
         jobq__sql_integer(jobq__sql_rank(item->priority)),
         jobq__sql_string(jobq__slice_text(item->tracked ? "true" : "false")),
         positive_or_null(item->dedup_ms),
-        jobq__tx_hex(params->out, item->header, &out_of_memory),
-        jobq__tx_hex(params->out, item->body, &out_of_memory),
+        jobq__sql_blob(item->header),
+        jobq__sql_blob(item->body),
         jobq__sql_string(item->queue),
     };
     size_t count = LEADING_VALUES;
 
-    if (out_of_memory)
-        return jobq__error_nomem();
     if (is_delayed) {
         values[count++] = positive_or_null(item->at_ms);
         values[count++] = positive_or_null(item->delay_ms);
@@ -97,23 +85,19 @@ static int build_simple_push(pgsql_store *store, jobq_tx_params *params)
  * commit. This statement only stores the encoded push, from which a worker creates the job. */
 static int build_deferred_push(pgsql_store *store, jobq_tx_params *params)
 {
-    bool out_of_memory = false;
     const jobq_param values[] = {
         jobq__sql_string(params->push->queue),
         jobq__sql_string(params->push->id),
-        jobq__tx_hex(params->out, params->push->deferred, &out_of_memory),
+        jobq__sql_blob(params->push->deferred),
         jobq__tx_database_id(params),
     };
 
-    if (out_of_memory)
-        return jobq__error_nomem();
     return build_statement(store, params, SQL_TX_PUSH_DEFERRED, values, JOBQ_ARRAY_LENGTH(values));
 }
 
 static int build_done(pgsql_store *store, jobq_tx_params *params)
 {
     const jobq_settlement *done = params->done;
-    bool out_of_memory = false;
     const jobq_param values[] = {
         jobq__sql_string(done->id),
         jobq__sql_string(params->worker),
@@ -121,12 +105,10 @@ static int build_done(pgsql_store *store, jobq_tx_params *params)
         jobq__sql_integer(jobq__sql_token_nonce(done->token)),
         jobq__sql_integer(done->keep_ms > 0 ? done->keep_ms : 0),
         jobq__sql_integer(done->keep_tombstone),
-        jobq__tx_hex(params->out, done->stored_result, &out_of_memory),
-        jobq__tx_hex(params->out, done->history, &out_of_memory),
+        jobq__sql_blob(done->stored_result),
+        jobq__sql_blob(done->history),
     };
 
-    if (out_of_memory)
-        return jobq__error_nomem();
     return build_statement(store, params, SQL_TX_DONE, values, JOBQ_ARRAY_LENGTH(values));
 }
 
@@ -158,7 +140,7 @@ static int identify(void *store, jobq_database *database)
 const jobq_tx_dialect jobq__pgsql_tx_dialect = {
     JOBQ__SQL_TX_QUERIES,
     .default_port = 5432,
-    .sends_hex = true,
+    .encode_bytes = jobq__tx_hex,
     /* Planning the simple statement this often costs as much as compiling the stored functions,
      * whose plans the server keeps. */
     .max_simple_pushes = 10,

@@ -16,7 +16,7 @@ static int build_push(jobq_tx_params *params, const jobq_push *item)
              STRING(item->group), INTEGER(item->journaled), INTEGER(item->deferred.p != NULL),
              INTEGER(item->tracked), INTEGER(item->dedup_ms));
 
-    return jobq__tx_set_statement(params, SQL_TX_PUSH, args.values, (size_t)args.count);
+    return jobq__tx_set_statement(params, SQL_TX_PUSH, args.values, (size_t)args.count, NULL);
 }
 
 static int build_done(jobq_tx_params *params, const jobq_settlement *done)
@@ -26,7 +26,7 @@ static int build_done(jobq_tx_params *params, const jobq_settlement *done)
              INTEGER(done->keep_ms), BLOB(done->stored_result), BLOB(done->history),
              INTEGER(done->keep_tombstone));
 
-    return jobq__tx_set_statement(params, SQL_TX_DONE, args.values, (size_t)args.count);
+    return jobq__tx_set_statement(params, SQL_TX_DONE, args.values, (size_t)args.count, NULL);
 }
 
 /* Other drivers qualify the table names in params->sql. SQLite uses it as it is. */
@@ -34,6 +34,6 @@ int jobq__sqlite_tx_statement(void *store, jobq_tx_params *params)
 {
     (void)store;
     if (params->sql)
-        return jobq__tx_set_statement(params, params->sql, NULL, 0);
+        return jobq__tx_set_statement(params, params->sql, NULL, 0, NULL);
     return params->push ? build_push(params, params->push) : build_done(params, params->done);
 }

@@ -5,9 +5,9 @@
 -- database.
 
 -- fragment: bytes
--- A parameter with bytes or a name. It arrives as text of the form \x0a1b, because the server
--- converts strings between the session's character sets, and replaces what does not fit.
-UNHEX(SUBSTRING(?, 3))
+-- A parameter with bytes or a name. It arrives as base64, because the server converts strings
+-- between the session's character sets, and replaces what does not fit.
+FROM_BASE64(?)
 
 -- fragment: database_id
 -- A checksum that tells whether the application's connection leads to the store's database.
