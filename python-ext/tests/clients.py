@@ -47,6 +47,9 @@ class Database:
     def disable_snapshot_isolation(self) -> None:
         """Lets the session lock rows that changed after its snapshot, which MariaDB may refuse."""
 
+    def enable_snapshot_isolation(self) -> None:
+        """Sets the default of MariaDB 11.8, if the server has that setting."""
+
     def close(self) -> None:
         self.connection.close()
 
@@ -81,6 +84,10 @@ class Mariadb(Database):
     def disable_snapshot_isolation(self) -> None:
         if self.execute("SHOW VARIABLES LIKE 'innodb_snapshot_isolation'"):
             self.execute("SET innodb_snapshot_isolation = OFF")
+
+    def enable_snapshot_isolation(self) -> None:
+        if self.execute("SHOW VARIABLES LIKE 'innodb_snapshot_isolation'"):
+            self.execute("SET innodb_snapshot_isolation = ON")
 
 
 def open_database(dsn: str) -> Database:

@@ -44,6 +44,7 @@ struct mysql_store {
     bool schema_is_cached;
     bool has_routines;      /* the stored procedures for applications; false until checked */
     bool use_push_function; /* with has_routines: they can push with a function instead of CALL */
+    bool has_snapshot_isolation; /* with has_routines: the server has innodb_snapshot_isolation */
 
     /* What a failed connection leaves for the next one to do. */
     bool hit_snapshot_conflict; /* turn off innodb_snapshot_isolation, which failed a statement */

@@ -248,6 +248,42 @@ def test_a_rolled_back_statement_leaves_no_result(
     assert worker.run_next() and queue.wait("second", 0) is None
 
 
+@pytest.mark.parametrize("dsn", ["mariadb"], indirect=True)
+def test_completion_after_progress_under_snapshot_isolation(db: Database, queue: Queue) -> None:
+    """Rule O1: the progress changes the job's row after the transaction's snapshot."""
+    db.enable_snapshot_isolation()
+    queue.push("a", id="first")
+    job = wait_for(queue.reserve, "the job")
+    db.execute("SELECT * FROM app")
+    db.insert(1)
+    job.progress(50)
+    info = queue.find("first")
+    assert info and info.progress
+    db.execute(*job.done_statement())
+    db.connection.commit()
+    assert queue.find("first") is None and db.committed_values() == [1]
+    setting = db.execute("SHOW VARIABLES LIKE 'innodb_snapshot_isolation'")
+    assert setting in (None, ("innodb_snapshot_isolation", "ON"))
+
+
+@pytest.mark.parametrize("dsn", ["mariadb"], indirect=True)
+def test_completion_fails_if_the_lease_is_lost_after_the_snapshot(
+    db: Database, dsn: str, queue: Queue
+) -> None:
+    """Rules O1, C3: in the transaction's snapshot, the job is still this worker's."""
+    db.enable_snapshot_isolation()
+    queue.push("a")
+    job = queue.reserve(lease=1)
+    assert job is not None
+    statement = job.done_statement()
+    db.execute("SELECT * FROM app")
+    other = wait_for(lambda: Queue(dsn).reserve(lease=60), "the lease to expire")
+    with pytest.raises(Exception, match="the lease of the job is lost"):
+        db.execute(*statement)
+    db.connection.rollback()
+    other.done()
+
+
 def test_expired_lease_makes_the_transaction_fail(db: Database, dsn: str, queue: Queue) -> None:
     """Rules O1, C3: the application's writes cannot commit without the lease."""
     queue.push("a", id="first")

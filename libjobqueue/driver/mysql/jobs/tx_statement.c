@@ -22,12 +22,13 @@
 #include "driver/sql/sql.h"
 #include "util/str.h"
 
-/* Fails unless the stored procedures exist, and finds out whether pushes can use the function. With
+/* Fails unless the stored procedures exist, and finds out which statements suit the server. With
  * automatic migration it first creates missing ones, because the privilege may have been granted
  * after the tables were created. */
 static int ensure_routines(mysql_store *store, void *unused)
 {
-    int64_t function_usable = 0;
+    enum { PUSH_FUNCTION, SNAPSHOT_ISOLATION, FEATURES };
+    int64_t features[FEATURES] = {0};
     int found = jobq__mysql_has_procedures(store); /* 1, 0 or an error */
     int rc;
 
@@ -45,8 +46,9 @@ static int ensure_routines(mysql_store *store, void *unused)
         return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, "mysql", 0,
                                       "mysql: " PROCEDURES_MISSING ": " PROCEDURES_ADVICE);
 
-    rc = jobq__mysql_query_ints(store, SQL_PUSH_FUNCTION_IS_USABLE, &function_usable, 1);
-    store->use_push_function = function_usable > 0;
+    rc = jobq__mysql_query_ints(store, SQL_TX_FEATURES_GET, features, FEATURES);
+    store->use_push_function = features[PUSH_FUNCTION] > 0;
+    store->has_snapshot_isolation = features[SNAPSHOT_ISOLATION] > 0;
     store->has_routines = rc == 0;
     return rc;
 }
@@ -131,6 +133,7 @@ static int build_simple_push(const mysql_store *store, jobq_tx_params *params)
 static int build_done(const mysql_store *store, jobq_tx_params *params)
 {
     const jobq_settlement *done = params->done;
+    const char *sql = store->has_snapshot_isolation ? SQL_TX_DONE_WITHOUT_SNAPSHOT_ISOLATION : SQL_TX_DONE;
     const jobq_param values[] = {
         jobq__sql_integer(jobq__sql_token_seq(done->token)),
         jobq__sql_integer(jobq__sql_token_nonce(done->token)),
@@ -140,7 +143,7 @@ static int build_done(const mysql_store *store, jobq_tx_params *params)
         jobq__sql_integer(done->keep_tombstone),
     };
 
-    return build_statement(store, params, SQL_TX_DONE, values, JOBQ_ARRAY_LENGTH(values));
+    return build_statement(store, params, sql, values, JOBQ_ARRAY_LENGTH(values));
 }
 
 /* If params->database is set, the view has checked the routines, so no connection is needed. */

@@ -35,8 +35,11 @@ WHERE routine_schema = DATABASE()
     AND routine_name = 'jobqueue_push'
     AND (NOT @@log_bin OR @@global.binlog_format = 'ROW')
 
--- name: push_function_is_usable
-{count_usable_push_function};
+-- name: tx_features_get
+-- Only MariaDB executes the comment, and only its newer releases have that variable.
+SELECT ({count_usable_push_function}) AS has_push_function,
+    0 /*M! + (SELECT COUNT(*) FROM information_schema.global_variables
+              WHERE variable_name = 'INNODB_SNAPSHOT_ISOLATION') */ AS has_snapshot_isolation;
 
 -- name: tx_database_check
 SELECT ({count_usable_push_function}) AS has_push_function
@@ -76,8 +79,17 @@ CALL ~.jobqueue_push_simple_1(
     ?, ?, {bytes}, {bytes},       -- tracked, dedup_ms, header, body
     {is_expected_database});
 
+-- fragment: call_done
+CALL ~.jobqueue_done(?, ?, ?, {bytes}, {bytes}, ?)
+
 -- name: tx_done
-CALL ~.jobqueue_done(?, ?, ?, {bytes}, {bytes}, ?);
+{call_done};
+
+-- name: tx_done_without_snapshot_isolation
+-- With that setting, MariaDB refuses to lock a row that has changed since the transaction's first
+-- read, as the job's row does with a progress report. The procedure checks the lease itself, in the
+-- current version of the row.
+SET STATEMENT innodb_snapshot_isolation = OFF FOR {call_done};
 
 -- ---- flows and signals --------------------------------------------------------------------------
 
