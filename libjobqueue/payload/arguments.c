@@ -143,23 +143,49 @@ static inline bool starts_with(const char *p, const char *end, const char *word)
     return true;
 }
 
+/* Whether a word of `name` begins at `p`, as "code" does in "sms_code" and "smsCode". */
+static inline bool is_word_start(const char *name, const char *p)
+{
+    if (p == name || fold_case(p[-1]) < 'a' || fold_case(p[-1]) > 'z')
+        return true;
+    return p[-1] >= 'a' && *p < 'a';
+}
+
+/* An abbreviation also occurs by chance, as "otp" does in "footprint" and "dsn" in "dsName". */
+static inline bool starts_with_abbreviation(const char *name, const char *p, const char *end,
+                                            const char *abbreviation)
+{
+    if (!starts_with(p, end, abbreviation) || !is_word_start(name, p))
+        return false;
+    for (size_t i = 1; abbreviation[i]; i++)
+        if (is_word_start(name, p + i))
+            return false;
+    return true;
+}
+
 /* This runs for each letter of a name in every job, and a switch is much faster than a table. */
-static inline bool starts_with_credential_word(const char *p, const char *end, bool is_first)
+static inline bool starts_with_credential_word(const char *name, const char *p, const char *end)
 {
     switch (fold_case(*p)) {
     case 'a':
         return starts_with(p, end, "authorization");
     case 'c':
-        return starts_with(p, end, "cookie") || starts_with(p, end, "credential");
+        return starts_with(p, end, "cookie") || starts_with(p, end, "credential") ||
+               starts_with_abbreviation(name, p, end, "cvc") ||
+               starts_with_abbreviation(name, p, end, "cvv");
+    case 'd':
+        return starts_with_abbreviation(name, p, end, "dsn");
     case 'k': /* as in Rails, "api_key" is a credential, but "key" and "keyword" are not */
-        return !is_first && starts_with(p, end, "key");
+        return p != name && starts_with(p, end, "key");
+    case 'o':
+        return starts_with_abbreviation(name, p, end, "otp");
     case 'p':
         return starts_with(p, end, "passw") || starts_with(p, end, "passphrase") ||
                starts_with(p, end, "pwd");
     case 's':
-        return starts_with(p, end, "secret");
+        return starts_with(p, end, "secret") || starts_with(p, end, "signature");
     case 't':
-        return starts_with(p, end, "token");
+        return starts_with(p, end, "token") || starts_with_abbreviation(name, p, end, "totp");
     default:
         return false;
     }
@@ -171,7 +197,7 @@ bool jobq__argument_is_credential(jobq_slice name)
     const char *p = name.p;
 
     for (size_t at = 0; at + SHORTEST_WORD <= name.n; at++)
-        if (starts_with_credential_word(p + at, p + name.n, /* is_first */ at == 0))
+        if (starts_with_credential_word(p, p + at, p + name.n))
             return true;
     return false;
 }

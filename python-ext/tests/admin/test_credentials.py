@@ -52,7 +52,8 @@ def shown(payload: Any) -> Any:
 @pytest.mark.parametrize(
     "name",
     """password newPassword DB_PASSWD passphrase pwd client_secret accessToken api_key apiKey
-    X-API-KEY apikey privateKeyPem credentials Authorization cookie""".split(),
+    X-API-KEY apikey privateKeyPem credentials Authorization cookie signature webhookSignature
+    otp OTP otp_code smsOtp userOTP otpcode totp dsn SENTRY_DSN sentryDsn cvv cvv2 card-cvc""".split(),
 )
 def test_credential_is_masked(name: str) -> None:
     assert shown({name: VALUE}) == {name: HIDDEN}
@@ -61,6 +62,13 @@ def test_credential_is_masked(name: str) -> None:
 def test_other_arguments_are_shown() -> None:
     payload = {"author": "a", "passenger": "b", "key": "c", "max_tokens": 9, "password": None}
     assert shown(payload) == payload
+
+
+@pytest.mark.parametrize(
+    "name", "footprint HOTPOT screenshotPath fieldsNeeded dsName cvContent cvVersion".split()
+)
+def test_abbreviation_inside_or_across_words_is_shown(name: str) -> None:
+    assert shown({name: VALUE}) == {name: VALUE}
 
 
 def test_lists_and_nested_arguments_are_masked() -> None:

@@ -133,7 +133,8 @@ static int build_simple_push(const mysql_store *store, jobq_tx_params *params)
 static int build_done(const mysql_store *store, jobq_tx_params *params)
 {
     const jobq_settlement *done = params->done;
-    const char *sql = store->has_snapshot_isolation ? SQL_TX_DONE_WITHOUT_SNAPSHOT_ISOLATION : SQL_TX_DONE;
+    const char *sql =
+        store->has_snapshot_isolation ? SQL_TX_DONE_WITHOUT_SNAPSHOT_ISOLATION : SQL_TX_DONE;
     const jobq_param values[] = {
         jobq__sql_integer(jobq__sql_token_seq(done->token)),
         jobq__sql_integer(jobq__sql_token_nonce(done->token)),
