@@ -197,6 +197,9 @@ static void run_child(php_jobq_worker *worker)
     const bool interrupted = jobq_worker_begin_exit(worker->worker);
     fire_child_stopping(worker);
     php_jobq_process_shut_down(interrupted);
+    if (!interrupted) { /* a server logs a connection that ends with its process */
+        php_jobq_queues_disconnect();
+    }
 }
 
 /* An atexit() handler that reports the running job as crashed. PHP's exit() never gets here. The C

@@ -114,6 +114,7 @@ class Worker:
 
         # Set while the worker runs.
         self._is_child = False
+        self._inherited_connections: list[Any] = []  # Django's, which only the master may close
         self._pool_options: dict[str, Any] = {}  # of the pool that this process runs
         self._stop_was_called = False  # distinguishes stop() in this process from a Unix signal
 
@@ -466,7 +467,7 @@ class Worker:
         try:
             # begin_exit() is repeated, because an exception may have skipped _shut_down_child().
             was_interrupted = self._core.begin_exit()
-            process.exit_child(self._core.finish, interrupted=was_interrupted)
+            process.exit_child(self._finish_child, interrupted=was_interrupted)
         finally:
             os._exit(1)  # reached only if exit_child() failed to end the process
 
@@ -474,8 +475,16 @@ class Worker:
         if not self._core.is_spawned():
             gc.freeze()  # the collector would copy the memory pages shared with the master
             self._runner.forget_loop()
-            process.reset_after_fork(self._core.finish)
+            self._inherited_connections = process.open_django_connections()
+            process.reset_after_fork(self._finish_child)
         signals.enable_traces(self._core)
+
+    def _finish_child(self) -> None:
+        """Ends the process, without the interpreter's cleanup that would close its connections."""
+        was_interrupted = self._core.begin_exit()
+        if not was_interrupted:
+            process.close_django_connections(keep=self._inherited_connections)
+        self._core.finish()
 
     def _run_beside_master(self) -> int:
         """Does a child's work in the main process (rule G10). Returns the worker's exit code."""

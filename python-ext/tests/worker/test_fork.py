@@ -24,7 +24,7 @@ from urllib.parse import urlsplit
 import pytest
 
 from clients import open_database
-from conftest import WorkerRun, Program
+from conftest import WorkerRun, Program, wait_for
 from stores import fresh_store
 
 HERE = str(Path(__file__).parents[1])
@@ -282,6 +282,24 @@ def test_sentry_receives_each_event_once(program: Program) -> None:
             """
         run_jobs(program, 10, application, recycle_jobs=4, timeout_grace=30)
     assert len(events) == 20
+
+
+@pytest.mark.parametrize("database", ["postgres"], indirect=True)
+def test_child_exit_closes_the_queues_that_jobs_have_used(program: Program, database: str) -> None:
+    """Rule K7. PostgreSQL counts the sessions that ended without a goodbye for each database."""
+    psycopg = pytest.importorskip("psycopg")
+    server, _, name = database.partition("?schema=")
+    with psycopg.connect(server, autocommit=True) as admin:
+        admin.execute(f"CREATE DATABASE {name}")
+        application = f"""
+            other = Queue("{server.rpartition('/')[0]}/{name}")
+            worker.handle("a", lambda job, n: other.push("b"))
+            """
+        run_jobs(program, 2, application, recycle_jobs=1)
+        sessions = "SELECT FROM pg_stat_activity WHERE datname = %s"
+        wait_for(lambda: not admin.execute(sessions, [name]).rowcount, "the end of all sessions")
+        abandoned = "SELECT sessions_abandoned FROM pg_stat_database WHERE datname = %s"
+        assert admin.execute(abandoned, [name]).fetchone() == (0,)
 
 
 def test_child_that_hangs_at_exit_is_killed(program: Program) -> None:

@@ -612,6 +612,24 @@ def test_children_never_share_a_connection(project):
     )
 
 
+@on_postgresql
+@pytest.mark.parametrize("preload", ["true", "false"])
+def test_a_child_closes_its_connections_at_exit(project, preload):  # rule K7
+    project.database["CONN_MAX_AGE"] = None
+    project.run(
+        f"""
+        results = [select.enqueue(number) for number in range(3)]
+        work("--recycle-jobs=2", "--preload={preload}")
+        assert [refreshed(result).status for result in results] == [SUCCESSFUL] * 3
+        backend.queue.close()
+        here = "WHERE datname = current_database()"
+        while query(f"SELECT count(*) FROM pg_stat_activity {{here}} AND usename IS NOT NULL") > 1:
+            time.sleep(0.01)
+        assert query(f"SELECT sessions_abandoned FROM pg_stat_database {{here}}") == 0
+        """
+    )
+
+
 @on_sqlite
 def test_a_project_that_connects_while_loading_is_loaded_in_each_child(project):
     project.run("note.enqueue('a')")

@@ -284,6 +284,12 @@ PyObject *core_worker_finish(core_worker *self, PyObject *Py_UNUSED(args))
     int code = -1;
     clear_current_job(self);
     self->finishing = true;
+    /* A server logs a connection that ends with its process. After an interruption, which
+     * begin_exit reports, the connections are already cut off. */
+    const bool ends_process = self->is_child && !jobq_worker_has_master_thread(self->worker);
+    if (ends_process && !jobq_worker_begin_exit(self->worker)) {
+        core_queues_disconnect(self->state);
+    }
     WORKER_CALL(self, code, jobq_worker_finish(self->worker));
     return core_check(self->state, code) ? PyLong_FromLong(code) : NULL;
 }

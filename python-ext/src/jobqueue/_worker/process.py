@@ -12,7 +12,7 @@ import os
 import signal
 import sys
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Container
 from contextlib import suppress
 from typing import Any, NoReturn
 
@@ -46,8 +46,7 @@ def prepare_pool() -> str:
     Returns the name of a database library, such as "psycopg", that still has an open connection
     which the children would share, or "" if there is none.
     """
-    with logging_errors("closing Django's database connections"):
-        _close_django_connections()
+    close_django_connections()
     flush_buffers()  # or every child would write their contents again
     gc.collect()  # closes connections that are no longer reachable
 
@@ -61,10 +60,17 @@ def prepare_pool() -> str:
     return ""
 
 
-def _close_django_connections() -> None:
+def open_django_connections() -> list[Any]:
+    """Returns the database clients' connections that Django has open in this thread."""
+    return [each.connection for each in django_connections() if each.connection is not None]
+
+
+def close_django_connections(keep: Container[Any] = ()) -> None:
     """Closes the connections outside atomic() blocks. Django reconnects on the next query."""
-    for connection in django_connections():
-        if not connection.in_atomic_block:
+    with logging_errors("closing Django's database connections"):
+        for connection in django_connections():
+            if connection.in_atomic_block or connection.connection in keep:
+                continue
             connection.close()
             if hasattr(connection, "close_pool"):
                 connection.close_pool()
