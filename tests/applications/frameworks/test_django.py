@@ -732,9 +732,23 @@ def test_tests_share_no_jobs_in_a_sqlite_file(project):
 
 
 @on_sqlite
-def test_migrate_fails_if_another_store_is_unreachable(project):  # rule B12
-    project.options = {"DSN": "redis://127.0.0.1:1"}
+def test_migrate_fails_if_another_sql_store_is_unreachable(project):  # rule B12
+    project.options = {"DSN": "postgresql://127.0.0.1:1/jobs"}
     assert "StoreError" in project.manage("migrate", code=1)
+
+
+@on_sqlite
+def test_migrate_only_warns_if_redis_is_unreachable(project):  # rule B12
+    project.options = {"DSN": "redis://:hunter2@127.0.0.1:1"}
+    output = project.manage("migrate")
+    assert 'Warning: cannot check the store of TASKS["default"]' in output
+    assert "Connection refused" in output and "hunter2" not in output
+
+
+@on_sqlite
+def test_migrate_fails_if_redis_refuses_the_login(project):  # rule B12
+    project.options = {"DSN": os.environ["JOBQUEUE_TEST_REDIS"].replace("//", "//nobody:wrong@")}
+    assert "WRONGPASS" in project.manage("migrate", code=1)
 
 
 def test_creating_a_test_database_leaves_another_store_alone(project):

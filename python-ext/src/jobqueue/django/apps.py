@@ -73,7 +73,7 @@ def _use_immediate_transactions(backend: Any) -> None:
 
 
 def _migrate_stores(using: str, verbosity: int = 0, **kwargs: Any) -> None:
-    """Creates or upgrades the stores, and raises if enqueue() would."""
+    """Creates or upgrades the stores, and raises if enqueue() would (rule B12)."""
     for backend in own_backends().values():
         if backend.database != using:
             continue
@@ -94,6 +94,10 @@ def _migrate_store(backend: Any) -> None:
         with backend.queue as queue:  # an open connection would block DROP DATABASE
             queue.migrate()
     except QueueError as error:
-        # Only a push through Django's connection needs MySQL's stored routines (rule B12).
-        if error.error_code != "unsupported" or backend.in_transaction:
+        # An outage must not block a deployment, and Redis has no tables to create.
+        if backend.queue.driver == "redis" and error.is_retryable():
+            store = f'the store of TASKS["{backend.alias}"]'
+            print(f"Warning: cannot check {store}: {error}", file=sys.stderr)
+        # Only a push through Django's connection needs MySQL's stored routines.
+        elif error.error_code != "unsupported" or backend.in_transaction:
             raise
