@@ -75,7 +75,7 @@ def publish_backlog(broker):
 
 
 def test_the_switched_application_runs_the_moved_backlog(broker):
-    application, work, move, *_ = SAMPLES
+    application, work, _, move, *_ = SAMPLES
     Path("shop.py").write_text(application)
     publish_backlog(broker)
     assert '5 in "celery"' in run(f"{work} --stop-when-empty")
@@ -84,6 +84,18 @@ def test_the_switched_application_runs_the_moved_backlog(broker):
     output = run(f"{work} --stop-when-empty")
     assert sorted(re.findall(r"sent invoice (\d)", output)) == ["1", "3", "4", "6"], output
     assert "delayed" in run(f"python -m jobqueue show later --dsn={broker}")
+
+
+@pytest.mark.parametrize("keeps_history", [True, False])
+def test_the_store_keeps_no_argument_without_a_history(broker, keeps_history):
+    application, work, without_history, *_ = SAMPLES
+    Path("shop.py").write_text(application + ("" if keeps_history else without_history))
+    run("""python -c 'import shop; shop.send_invoice.delay("of_alice")'""")
+    assert "sent invoice of_alice" in run(f"{work} --stop-when-empty")
+    client = ["redis-cli", "-s", broker.removeprefix("redis+socket://")]
+    subprocess.run([*client, "config", "set", "rdbcompression", "no"], check=True)
+    subprocess.run([*client, "save"], check=True)
+    assert (b"of_alice" in Path("dump.rdb").read_bytes()) == keeps_history
 
 
 def cron_mail(options=""):
@@ -125,7 +137,7 @@ def test_cron_mails_each_problem_and_nothing_else(broker, monkeypatch):
 
 
 def test_going_back_runs_the_waiting_delayed_and_failed_tasks(broker, monkeypatch):
-    application, work, _, steps, _ = SAMPLES
+    application, work, _, _, steps, _ = SAMPLES
     drain, retry, stats, shutdown = steps.splitlines()
     monkeypatch.setenv("JOBQUEUE_DSN", broker)  # both releases have the same environment
     Path("previous.py").write_text(application.replace("jobqueue.celery", "celery"))
