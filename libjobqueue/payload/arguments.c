@@ -202,6 +202,25 @@ bool jobq__argument_is_credential(jobq_slice name)
     return false;
 }
 
+/* Numbers such as "max_tokens" and "otp_id" are no secrets, but these codes often are integers. */
+static inline bool ends_with_numeric_code(jobq_slice name)
+{
+    enum { LENGTH = 3 };
+    const char *end = (const char *)name.p + name.n;
+
+    return name.n >= LENGTH &&
+           (starts_with(end - LENGTH, end, "otp") || starts_with(end - LENGTH, end, "cvv") ||
+            starts_with(end - LENGTH, end, "cvc"));
+}
+
+bool jobq__argument_is_masked(jobq_slice name, const jobq_token *value)
+{
+    const bool is_integer = value->kind == JOBQ_INT || value->kind == JOBQ_UINT;
+
+    return (value->kind == JOBQ_STR || (is_integer && ends_with_numeric_code(name))) &&
+           jobq__argument_is_credential(name);
+}
+
 /* ---- copying them into a map ----------------------------------------------------------------- */
 
 /* A long string is cut at the first character boundary from JOBQ__ARGUMENT_MAX_BYTES on. With its
@@ -243,9 +262,10 @@ static void add_time(jobq__buf *out, const jobq_timestamp *time)
     jobq__buf_free(&text);
 }
 
-static void add_scalar(jobq__buf *out, const jobq__value *v, bool masks_strings)
+/* `name` decides whether the value is masked. An empty one masks nothing. */
+static void add_scalar(jobq__buf *out, const jobq__value *v, jobq_slice name)
 {
-    if (v->token.kind == JOBQ_STR && masks_strings)
+    if (jobq__argument_is_masked(name, &v->token))
         jobq__pack_string(out, HIDDEN, strlen(HIDDEN));
     else if (v->token.kind == JOBQ_STR)
         add_string(out, v->token.as.text.p, v->token.as.text.n);
@@ -255,7 +275,7 @@ static void add_scalar(jobq__buf *out, const jobq__value *v, bool masks_strings)
         jobq__buf_add(out, v->encoded.p, v->encoded.n);
 }
 
-static void add_list(jobq__buf *out, const jobq__value *list, size_t max_count, bool masks_strings)
+static void add_list(jobq__buf *out, const jobq__value *list, size_t max_count, jobq_slice name)
 {
     const bool is_cut = list->token.as.count > max_count;
     msgpack_packer packer = jobq__packer(out);
@@ -264,7 +284,7 @@ static void add_list(jobq__buf *out, const jobq__value *list, size_t max_count, 
 
     msgpack_pack_array(&packer, is_cut ? max_count + 1 : list->token.as.count);
     for (size_t i = 0; i < max_count && jobq__value_take_unwrapped(&elements, &element); i++)
-        add_scalar(out, &element, masks_strings);
+        add_scalar(out, &element, name);
     if (is_cut)
         jobq__pack_string(out, ELLIPSIS, strlen(ELLIPSIS));
 }
@@ -280,9 +300,7 @@ static bool add_argument(void *context, const jobq__argument *argument)
 {
     argument_copy *copy = context;
     const jobq_token *token = &argument->value->token;
-    const bool masks_strings = copy->masks_credentials &&
-                               (token->kind == JOBQ_STR || token->kind == JOBQ_LIST) &&
-                               jobq__argument_is_credential(argument->name);
+    const jobq_slice name = copy->masks_credentials ? argument->name : (jobq_slice){"", 0};
 
     if (copy->map.count == copy->max_count) {
         copy->omits_top_level = !argument->is_nested;
@@ -290,9 +308,9 @@ static bool add_argument(void *context, const jobq__argument *argument)
     }
     jobq__map_add_key(&copy->map, argument->name.p, argument->name.n);
     if (token->kind == JOBQ_LIST)
-        add_list(&copy->map.pairs, argument->value, copy->max_count, masks_strings);
+        add_list(&copy->map.pairs, argument->value, copy->max_count, name);
     else
-        add_scalar(&copy->map.pairs, argument->value, masks_strings);
+        add_scalar(&copy->map.pairs, argument->value, name);
     return true;
 }
 
@@ -318,8 +336,8 @@ static size_t measure_finished_map(jobq_slice encoded, size_t max_count, bool ma
             return 0;
         if (!jobq__msgpack_take(&rest, &value) || !is_copied_unchanged(&value))
             return 0;
-        if (masks_credentials && value.kind == JOBQ_STR &&
-            jobq__argument_is_credential((jobq_slice){key.as.text.p, key.as.text.n}))
+        if (masks_credentials &&
+            jobq__argument_is_masked((jobq_slice){key.as.text.p, key.as.text.n}, &value))
             return 0;
     }
     return encoded.n - rest.n;

@@ -60,10 +60,12 @@ int jobq__arguments_match(const jobq__header *header, jobq_slice body, jobq_slic
 
 /* Whether the name suggests a credential, like "newPassword" or "smtp.api_key" (rule P5). */
 bool jobq__argument_is_credential(jobq_slice name);
+/* Whether this value of an argument, or of an element of its list, is masked (rule P5). */
+bool jobq__argument_is_masked(jobq_slice name, const jobq_token *value);
 
 /* Appends up to `max_count` arguments, and as many elements of each list, as a MessagePack map. The
- * other functions accept it as a body. A string or list that is cut ends in "…". The strings of
- * credentials become "(hidden)". Returns false if a top-level argument was left out. */
+ * other functions accept it as a body. A string or list that is cut ends in "…". Masked values
+ * become "(hidden)". Returns false if a top-level argument was left out. */
 bool jobq__arguments_encode(const jobq__header *header, jobq_slice body, size_t max_count,
                             jobq__buf *out);
 /* Whether such a map is too incomplete to test `selector`, so that the caller needs the full

@@ -81,7 +81,9 @@ static bool count_argument(void *table, const jobq__argument *argument)
     char digits[JOBQ__INTEGER_TEXT_SIZE];
     char pair[JOBQ__ARGUMENT_MAX_BYTES + sizeof("=") + JOBQ__ARGUMENT_MAX_BYTES];
 
-    if (token->kind == JOBQ_STR && !jobq__argument_is_credential(name))
+    if (jobq__argument_is_masked(name, token))
+        return true;
+    if (token->kind == JOBQ_STR)
         value = jobq__slice(token->as.text.p, token->as.text.n);
     else if (token->kind == JOBQ_INT || token->kind == JOBQ_UINT)
         value = jobq__token_format_integer(token, digits);

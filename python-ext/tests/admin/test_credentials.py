@@ -59,6 +59,12 @@ def test_credential_is_masked(name: str) -> None:
     assert shown({name: VALUE}) == {name: HIDDEN}
 
 
+@pytest.mark.parametrize("name", ["otp", "smsOtp", "totp", "CVV", "card_cvc"])
+def test_numeric_code_is_masked(name: str) -> None:
+    assert shown({name: 123, "otp_id": 7}) == {name: HIDDEN, "otp_id": 7}
+    assert shown({name: [123]}) == {name: [HIDDEN]}
+
+
 def test_other_arguments_are_shown() -> None:
     payload = {"author": "a", "passenger": "b", "key": "c", "max_tokens": 9, "password": None}
     assert shown(payload) == payload
