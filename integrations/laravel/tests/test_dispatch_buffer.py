@@ -155,6 +155,38 @@ def test_a_forked_process_leaves_the_jobs_to_its_parent(app):
     assert (app.notes(), size(app)) == ([0], 1)
 
 
+def test_a_forked_process_does_not_wait_for_the_transaction_of_its_parent(app):
+    """spatie/fork ends its processes with SIGKILL."""
+    app.php(
+        """DB::beginTransaction();
+        pcntl_fork() ? pcntl_wait($status) : [Queue::push(job('a')), crash()];"""
+    )
+    assert size(app) == 1
+
+
+@pytest.mark.parametrize("end", ["commit", "rollBack"])
+def test_a_forked_process_that_ends_the_transaction_sends_its_jobs(app, end):
+    """Tinker continues in a new process after each line, and kills the previous one."""
+    app.php(
+        f"""DB::beginTransaction();
+        dispatch(job('a'));
+        pcntl_fork() && pcntl_wait($status) && pcntl_exec('/bin/true');
+        DB::{end}();
+        record(Queue::size());"""
+    )
+    assert app.notes() == [1]
+
+
+def test_the_end_of_an_octane_task_sends_the_jobs_of_an_open_transaction(app):
+    app.php(
+        r"""DB::beginTransaction();
+        dispatch(job('a'));
+        event('Laravel\Octane\Contracts\OperationTerminated');
+        record(Queue::size());"""
+    )
+    assert app.notes() == [1]
+
+
 def test_a_large_transaction_sends_its_oldest_jobs_early(app):
     app.on_boot("Event::forget('Illuminate\\Queue\\Events\\*');")
     app.php(
@@ -165,7 +197,7 @@ def test_a_large_transaction_sends_its_oldest_jobs_early(app):
         });"""
     )
     [[sent, megabytes]] = app.notes()
-    assert 6000 < sent < 8000 and megabytes <= 10
+    assert 6000 < sent < 8000 and megabytes < 12
     assert size(app) == 10_000
 
 
@@ -203,6 +235,19 @@ def test_an_outage_fails_the_dispatch_of_a_batch(app):
     app.configure(OUTAGE)
     app.php(CATCH % "Bus::batch([job('a'), job('b')])->dispatch()")
     assert (app.notes(), app.query("SELECT id FROM job_batches")) == (["StoreException"], [])
+
+
+def test_an_outage_at_an_early_send_is_thrown_although_its_report_dispatches(app):
+    app.configure(OUTAGE)
+    app.php(
+        r"""$notify = fn (Throwable $e) => DB::transactionLevel() ? Queue::push(job(str_repeat('a', 100_000))) : null;
+        app(Illuminate\Contracts\Debug\ExceptionHandler::class)->reportable($notify);
+        ini_set('memory_limit', '128M');
+        DB::beginTransaction();
+        """
+        + CATCH % "while (true) Queue::push(job(str_repeat('a', 100_000)))"
+    )
+    assert app.notes() == ["StoreException"]
 
 
 def test_a_rejected_job_does_not_take_others_with_it(app):

@@ -27,6 +27,9 @@ use JobQueue\StoreException;
  * events only make the buffer look at the connections. The next dispatch does that too, and the end of the request,
  * job or command sends whatever is left.
  *
+ * After a fork, the entries remain the parent's, unless the child ends the parent's transaction. Tinker does that,
+ * because it runs each line in a new process.
+ *
  * @internal
  * @phpstan-type Entry array{
  *     send: \Closure(): mixed,
@@ -44,6 +47,15 @@ final class DispatchBuffer
     /** About how much memory a buffered job needs besides its payload. */
     private const BYTES_PER_JOB = 2048;
 
+    /** These end a request, command or process. Octane raises Terminating before defer(), and not for tasks. */
+    private const FINAL_EVENTS = [
+        Terminating::class,
+        JobTimedOut::class,
+        WorkerStopping::class,
+        'Laravel\Octane\Contracts\OperationTerminated',
+        'Laravel\Octane\Events\WorkerErrorOccurred',
+    ];
+
     /** @var \SplQueue<Entry> in dispatch order, which is also the order in which they become due */
     private \SplQueue $entries;
 
@@ -54,7 +66,7 @@ final class DispatchBuffer
 
     private bool $isListening = false;
 
-    /** The process that has added the entries, and has a shutdown function to send them. */
+    /** The process that sends the entries. */
     private ?int $pid = null;
 
     public function __construct(private readonly Application $app, private readonly SharedDatabase $database)
@@ -81,6 +93,7 @@ final class DispatchBuffer
      */
     public function add(\Closure $send, string $queueConnection, array $names, int $payloadBytes): void
     {
+        self::throwIfSet($this->sendWhile(fn() => $this->bytes > self::MAX_BYTES));
         $transactions = $this->openTransactions();
         $this->watch($transactions);
         $bytes = $payloadBytes + count($names) * self::BYTES_PER_JOB;
@@ -92,21 +105,19 @@ final class DispatchBuffer
             'databases' => $transactions->map(fn($transaction) => $transaction->connection)->all(),
         ]);
         $this->bytes += $bytes;
-        if ($this->bytes > self::MAX_BYTES) {
-            self::throwIfSet($this->sendDue());
-        }
     }
 
     /**
-     * Laravel still counts a transaction that the server has ended, for example after DB::commit() has failed.
+     * Laravel still counts a transaction that the server has ended, for example after DB::commit() has failed. And a
+     * forked process would never learn when its parent ends one.
      *
      * @return Collection<int, DatabaseTransactionRecord>
      */
     private function openTransactions(): Collection
     {
         return $this->database->openTransactions(
-            static fn($db) => !($db->getRawPdo() instanceof \PDO) ||
-                TransactionGuard::isClientInTransaction($db->getRawPdo()),
+            fn($db) => !$this->database->hasInheritedTransaction($db) &&
+                (!($db->getRawPdo() instanceof \PDO) || TransactionGuard::isClientInTransaction($db->getRawPdo())),
         );
     }
 
@@ -119,8 +130,10 @@ final class DispatchBuffer
             $this->isListening = true;
             $this->listen();
         }
-        if ($this->pid === null) {
+        if ($this->pid !== getmypid()) {
             $this->pid = (int) getmypid();
+            $this->entries = new \SplQueue();
+            $this->bytes = 0;
             // For exit() and fatal errors. A test's application is gone by the time that PHPUnit exits.
             if (!$this->app->runningUnitTests()) {
                 register_shutdown_function($this->shutDown(...));
@@ -139,17 +152,30 @@ final class DispatchBuffer
     private function listen(): void
     {
         $events = $this->app->make('events');
+        $events->listen([TransactionCommitting::class, TransactionRolledBack::class], $this->takeOverFromParent(...));
         $events->listen(TransactionCommitting::class, $this->sendRightAfterCommit(...));
         $events->listen(TransactionRolledBack::class, function (): void {
             $this->sendDue();
         });
-        $events->listen([Terminating::class, JobTimedOut::class, WorkerStopping::class], $this->sendAll(...));
+        $events->listen(self::FINAL_EVENTS, $this->sendAll(...));
         $events->listen(JobAttempted::class, function (JobAttempted $event): void {
             // A job of the sync driver is only a part of the request.
             if (!($event->job instanceof SyncJob)) {
                 $this->sendAll();
             }
         });
+    }
+
+    private function takeOverFromParent(TransactionCommitting|TransactionRolledBack $event): void
+    {
+        $isOutermost = $event instanceof TransactionCommitting || $event->connection->transactionLevel() === 0;
+        if (
+            $isOutermost &&
+            !$this->entries->isEmpty() &&
+            $this->database->hasInheritedTransaction($event->connection)
+        ) {
+            $this->pid = (int) getmypid();
+        }
     }
 
     /**
@@ -190,8 +216,7 @@ final class DispatchBuffer
     private function sendDue(): ?\Throwable
     {
         return $this->sendWhile(
-            fn(array $databases) => $this->bytes > self::MAX_BYTES ||
-                $this->openTransactions()->whereIn('connection', $databases)->isEmpty(),
+            fn(array $databases) => $this->openTransactions()->whereIn('connection', $databases)->isEmpty(),
         );
     }
 
@@ -202,7 +227,9 @@ final class DispatchBuffer
      */
     private function sendWhile(\Closure $isDue): ?\Throwable
     {
-        $this->forgetParentProcess();
+        if ($this->pid !== getmypid()) {
+            return null;
+        }
         $firstError = null;
         $failedNames = $outages = [];
         while (!$this->entries->isEmpty() && $isDue($this->entries->bottom()['databases'])) {
@@ -225,16 +252,6 @@ final class DispatchBuffer
         }
 
         return $firstError;
-    }
-
-    /** After a fork, the entries are the parent's to send. */
-    private function forgetParentProcess(): void
-    {
-        if ($this->pid !== null && $this->pid !== getmypid()) {
-            $this->entries = new \SplQueue();
-            $this->bytes = 0;
-            $this->pid = null;
-        }
     }
 
     /** @param list<string> $names */

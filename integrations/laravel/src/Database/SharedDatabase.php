@@ -62,7 +62,12 @@ final class SharedDatabase
      */
     private array $undoable = [];
 
-    /** @var \WeakMap<Connection, true> those that have begun a transaction, which may outlive DB::purge() */
+    /**
+     * The process that has begun the latest transaction of each connection. Unlike Laravel's list of connections, this
+     * also has those that are still in use after DB::purge().
+     *
+     * @var \WeakMap<Connection, int>
+     */
     private \WeakMap $transacting;
 
     private bool $hasRunJob = false;
@@ -77,7 +82,9 @@ final class SharedDatabase
     {
         $this->app->make('events')->listen(TransactionBeginning::class, $this->beginImmediately(...));
         $this->app->make('events')->listen(function (TransactionBeginning $event): void {
-            $this->transacting[$event->connection] = true;
+            if ($event->connection->transactionLevel() === 1) {
+                $this->transacting[$event->connection] = (int) getmypid();
+            }
         });
         $this->app->make('events')->listen(TransactionCommitting::class, $this->putWritesFirst(...));
         $this->app->make('events')->listen(TransactionBeginning::class, $this->resetUndoableWrites(...));
@@ -180,6 +187,12 @@ final class SharedDatabase
         }
 
         return $listed->whereIn('connection', $names);
+    }
+
+    /** Whether the connection's latest transaction was begun before this process was forked. */
+    public function hasInheritedTransaction(Connection $db): bool
+    {
+        return isset($this->transacting[$db]) && $this->transacting[$db] !== getmypid();
     }
 
     /**
