@@ -12,6 +12,7 @@ use Illuminate\Contracts\Console\Kernel;
 use Illuminate\Contracts\Debug\ExceptionHandler;
 use Illuminate\Database\Console\WipeCommand as StockWipeCommand;
 use Illuminate\Foundation\Application;
+use Illuminate\Foundation\Http\Events\RequestHandled;
 use Illuminate\Queue\Console\RetryCommand as StockRetryCommand;
 use Illuminate\Queue\Events\JobExceptionOccurred;
 use Illuminate\Queue\Events\JobFailed;
@@ -201,6 +202,11 @@ final class ServiceProvider extends Base
             );
         }
         $this->addDashboardRoute();
+        $this->app->make('events')->listen(RequestHandled::class, static function (RequestHandled $event): void {
+            if ($event->request->routeIs('jobqueue')) {
+                DashboardController::restorePolicy($event);
+            }
+        });
 
         if ($this->app->runningInConsole()) {
             $this->commands([InstallCommand::class, StartCommand::class, WorkCommand::class, ConsoleCommand::class]);

@@ -6,6 +6,7 @@ import re
 import shutil
 import socket
 import subprocess
+import urllib.request
 from contextlib import closing
 from http.cookies import SimpleCookie
 
@@ -88,6 +89,25 @@ def test_install_keeps_the_default_queue_and_after_commit_of_the_old_connection(
     supervisor.terminate()
     assert supervisor.status() == 0
     assert "queue:work database-old" in output
+
+
+def test_the_dashboard_keeps_its_own_content_security_policy(app):
+    """A policy that demands a nonce would block the dashboard's script."""
+    app.artisan("jobqueue:install")
+    app.on_boot(
+        r"""class DemandNonce {
+            function handle($request, $next) {
+                return $next($request)->header('Content-Security-Policy', "script-src 'nonce-a'", false);
+            }
+        }
+        app(Illuminate\Contracts\Http\Kernel::class)->pushMiddleware(DemandNonce::class);"""
+    )
+    site = Site(app)
+    with urllib.request.urlopen(f"http://127.0.0.1:{site.port}/jobqueue/api/info") as dashboard:
+        [policy] = dashboard.headers.get_all("Content-Security-Policy")
+    assert "script-src 'self'" in policy
+    with urllib.request.urlopen(f"http://127.0.0.1:{site.port}/up") as other:
+        assert "nonce" in other.headers["Content-Security-Policy"]
 
 
 def test_the_dashboard_shows_batches(app):

@@ -8,6 +8,7 @@ namespace JobQueue\Laravel\Monitoring;
 use Illuminate\Contracts\Auth\Access\Gate;
 use Illuminate\Contracts\Auth\CanResetPassword;
 use Illuminate\Contracts\Foundation\Application;
+use Illuminate\Foundation\Http\Events\RequestHandled;
 use Illuminate\Http\Request;
 use Illuminate\Http\Response;
 use Illuminate\Routing\Route;
@@ -27,6 +28,8 @@ use JobQueue\Laravel\Queue;
 final class DashboardController
 {
     private const CSRF_HEADER = 'X-CSRF-TOKEN';
+    private const POLICY_HEADER = 'Content-Security-Policy';
+    private const POLICY_ATTRIBUTE = 'jobqueue.policy';
 
     public function __construct(
         private readonly Application $app,
@@ -89,7 +92,22 @@ final class DashboardController
             $this->logChange($request, $pathAndQuery, $status, $settings['log_channel'] ?? null);
         }
 
-        return new Response($body, $status, $headers);
+        $response = new Response($body, $status, $headers);
+        $request->attributes->set(self::POLICY_ATTRIBUTE, $response->headers->get(self::POLICY_HEADER));
+
+        return $response;
+    }
+
+    /**
+     * Undoes a middleware's change of the Content-Security-Policy. A policy that demands a nonce would block the
+     * dashboard's script. The dashboard's own policy allows nothing but its own files.
+     */
+    public static function restorePolicy(RequestHandled $event): void
+    {
+        $policy = $event->request->attributes->get(self::POLICY_ATTRIBUTE);
+        if (is_string($policy)) {
+            $event->response->headers->set(self::POLICY_HEADER, $policy);
+        }
     }
 
     private static function isChange(Request $request): bool
