@@ -161,7 +161,7 @@ def test_install_configures_one_process(app, monkeypatch, environment):  # noqa:
     assert json.loads(pools) == {"default": expected}
 
 
-def test_install_mentions_horizon_only_if_it_has_a_file(app):  # noqa: F811
+def test_install_mentions_horizon_only_if_it_is_used(app):  # noqa: F811
     app.configure({"horizon.silenced": ["set by another package"]})
     assert "horizon" not in app.artisan("jobqueue:install")
     (app.skeleton / "config/horizon.php").write_text("<?php return [];")

@@ -127,8 +127,9 @@ final class InstallCommand extends Command
     private function explainWorkers(): void
     {
         $this->components->warn('Keep your number of workers and their options, such as --queue and --tries.');
-        // Other packages set keys under "horizon" too, so only the file shows that Horizon is used.
-        $advice = is_file($this->laravel->configPath('horizon.php'))
+        // Other packages set keys under "horizon" too, so those do not show that Horizon is used.
+        $usesHorizon = is_file($this->laravel->configPath('horizon.php')) || class_exists('Laravel\Horizon\Horizon');
+        $advice = $usesHorizon
             ? 'Copy the supervisors of config/horizon.php'
             : 'Run "php artisan jobqueue:work" with the options of your queue:work. Or copy them';
         $this->components->info("$advice to \"pools\" in config/jobqueue.php, and run \"php artisan jobqueue:start\".");
