@@ -14,7 +14,7 @@ from collections import defaultdict
 from pathlib import Path
 
 import pytest
-from application import DRIVER, STOCK
+from application import DRIVER, STOCK, VERSION
 
 sys.path.append(str(Path(__file__).resolve().parents[3] / "python-ext/tests"))
 from seeds import get_seed  # noqa: E402
@@ -92,7 +92,8 @@ class Generator:
             (2, ["failQuery", on, error]),
             (4, ["failCommit", on, error]),
             (1, ["loseConnection", on]),
-            (1, ["reconnect", on]),
+            # Laravel 13 recurses endlessly if this rollback releases a lock in that database.
+            (1, ["reconnect", on if VERSION < 13 else "second"]),
             # Laravel's queue, cache and batches would go on using a purged default connection.
             (0.5, ["purge", "second"]),
         )
