@@ -65,7 +65,12 @@ function dispatch_job(string $name): void
         'batch' => Bus::batch($members)->then($callback)->dispatch(),
         'committed', 'rolledback' => in_transaction($name, DB::connection(), function () use ($name) {
             DB::table('orders')->insert(['name' => $name]);
-            Work::dispatch($name);
+            $job = new Work($name);
+            // On Redis, a rollback discards a job only if it asks for that.
+            if (kind_of($name) === 'rolledback' && config('queue.connections.tested.dsn')) {
+                $job->afterCommit();
+            }
+            dispatch($job);
         }),
         default => Work::dispatch($name),
     };
