@@ -76,7 +76,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     private const MAX_FINAL_ATTEMPT = 1_000_000;
 
     /** How many payloads bulk() creates before it pushes them. All those of a large batch could exhaust the memory. */
-    private const BULK_CHUNK_SIZE = 5000;
+    private const BULK_CHUNK_SIZE = 2000;
 
     /** The tries of a job with steps that sets none. With Laravel's default of one, a crash would fail it. */
     private const STEP_TRIES = 3;
