@@ -767,45 +767,120 @@ static bool receives_request(server *frozen, int client_port)
                          server_port(frozen), client_port);
 }
 
+/* A master that a client's next request finds frozen. It resumes once it has been replaced. */
+typedef struct {
+    const char *directory;
+    server *master, *replica;
+    int sentinel_port;
+    pid_t failover; /* the process that waits for the request */
+} frozen_master;
+
+/* Opens `store`, and stores the job "a" on both servers. */
+static frozen_master start_replicated_master(void)
+{
+    frozen_master frozen = {.directory = jobq_test_tmpdir(),
+                            .master = server_start("redis", /* shiftable_clock */ false)};
+    char text[300];
+
+    frozen.replica = start_replica(frozen.master);
+    frozen.sentinel_port = server_free_port();
+    jobq__store_free(store);
+    start_sentinel(frozen.directory, frozen.sentinel_port, server_port(frozen.master));
+    snprintf(text, sizeof(text), "redis-sentinel://127.0.0.1:%d/jobs/2?read_timeout=40",
+             frozen.sentinel_port);
+    store = contract_open(text);
+    wait_until(push_works("a"));
+    wait_until(is_replicated(frozen.replica, frozen.sentinel_port));
+    return frozen;
+}
+
+static void replace_during_next_request(frozen_master *frozen)
+{
+    const int client_port = driver_port(frozen->master);
+
+    server_freeze(frozen->master);
+    frozen->failover = fork();
+    if (frozen->failover == 0) {
+        const bool is_replaced =
+            receives_request(frozen->master, client_port) &&
+            start_failover(frozen->sentinel_port) &&
+            succeeds_soon("redis-cli -p %d sentinel get-master-addr-by-name jobs | grep -qx %d",
+                          frozen->sentinel_port, server_port(frozen->replica));
+
+        server_thaw(frozen->master);
+        _exit(!is_replaced);
+    }
+}
+
+static void remove_frozen_master(const frozen_master *frozen)
+{
+    int status;
+
+    assert_int_equal(waitpid(frozen->failover, &status, 0), frozen->failover);
+    assert_int_equal(status, 0);
+    kill_sentinel(frozen->directory);
+    server_remove(frozen->master);
+    server_remove(frozen->replica);
+}
+
 /* rule K2: a replaced master discards what it accepted, so its reply is not enough. */
 static void test_replaced_master_does_not_acknowledge_a_push(void **state)
 {
-    const char *directory = jobq_test_tmpdir();
-    server *first = server_start("redis", /* shiftable_clock */ false),
-           *second = start_replica(first);
+    frozen_master frozen = start_replicated_master();
     jobq_push item = job_item("b", "q");
-    int port = server_free_port(), client_port, status;
-    char text[300];
-    pid_t pid;
 
     (void)state;
-    jobq__store_free(store);
-    start_sentinel(directory, port, server_port(first));
-    snprintf(text, sizeof(text), "redis-sentinel://127.0.0.1:%d/jobs/2?read_timeout=40", port);
-    store = contract_open(text);
-    wait_until(push_works("a"));
-    wait_until(is_replicated(second, port));
-    client_port = driver_port(first);
-    server_freeze(first);
-    pid = fork();
-    if (pid == 0) {
-        const bool is_replaced =
-            receives_request(first, client_port) && start_failover(port) &&
-            succeeds_soon("redis-cli -p %d sentinel get-master-addr-by-name jobs | grep -qx %d",
-                          port, server_port(second));
-
-        server_thaw(first);
-        _exit(!is_replaced);
-    }
+    replace_during_next_request(&frozen);
     assert_code(jobq__store_push(store, &item, 1), JOBQ_EUNKNOWN);
     assert_error_contains("replaced the master");
-    assert_int_equal(waitpid(pid, &status, 0), pid);
-    assert_int_equal(status, 0);
     wait_until(push_works("b"));
     assert_non_null(find_job("b"));
-    kill_sentinel(directory);
-    server_remove(first);
-    server_remove(second);
+    remove_frozen_master(&frozen);
+}
+
+/* rule K2: the new master hands out the same job, with the same fence. */
+static void test_replaced_master_hands_out_no_job(void **state)
+{
+    frozen_master frozen = start_replicated_master();
+    const jobq_slice queue = TEXT("q");
+    jobq_batch batch = {0};
+    jobq_exchange exchange = {.worker = TEXT("w"),
+                              .lease_ms = 30000,
+                              .queues = &queue,
+                              .queue_count = 1,
+                              .want = 1,
+                              .out = &batch};
+
+    (void)state;
+    replace_during_next_request(&frozen);
+    assert_code(jobq__store_exchange(store, &exchange), JOBQ_ECONNECT);
+    assert_true(jobq_error_is_retryable(jobq_error_last()));
+    assert_error_contains("replaced the master");
+    assert_int_equal(batch.count, 0);
+    assert_int_equal(reserve_one("v", "q", "a")->fence, 1);
+    jobq__batch_free(&batch);
+    remove_frozen_master(&frozen);
+}
+
+/* rule K2 */
+static void test_replaced_master_does_not_acknowledge_a_settlement(void **state)
+{
+    frozen_master frozen = start_replicated_master();
+    jobq_settlement done = settlement(reserve_one("w", "q", "a"), JOBQ_OP_DONE);
+    jobq_exchange exchange = {
+        .worker = TEXT("w"), .lease_ms = 30000, .settle = &done, .settle_count = 1};
+
+    (void)state;
+    push_job("b", "other"); /* reaches the replica after the reservation */
+    wait_until(strcmp(store_admin(frozen.replica, STORE_REDIS, "-n 2 xlen '{jobqueue:other}:p0'"),
+                      "1\n") == 0);
+    replace_during_next_request(&frozen);
+    assert_code(jobq__store_exchange(store, &exchange), JOBQ_EUNKNOWN);
+    assert_int_equal(done.result, JOBQ__UNCONFIRMED);
+    assert_ok(jobq__store_exchange(store, &exchange));
+    assert_int_equal(done.result, 0);
+    assert_null(find_job("a"));
+    remove_frozen_master(&frozen);
 }
 
 /* ---- TLS ------------------------------------------------------------------------------------- */
@@ -2030,6 +2105,8 @@ int main(void)
         cmocka_unit_test(test_system_certificates_are_loaded_once),
         cmocka_unit_test(test_driver_follows_a_sentinel_failover),
         cmocka_unit_test(test_replaced_master_does_not_acknowledge_a_push),
+        cmocka_unit_test(test_replaced_master_hands_out_no_job),
+        cmocka_unit_test(test_replaced_master_does_not_acknowledge_a_settlement),
         cmocka_unit_test(test_connections_use_tls),
         cmocka_unit_test(test_sni_without_verification),
         cmocka_unit_test(test_grace_period_after_restart),

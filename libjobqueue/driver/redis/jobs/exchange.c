@@ -200,6 +200,21 @@ static int64_t next_due(const rds_fetch *fetch)
     return store->maintenance_overdue ? jobq__earliest(due_ms, fetch->now_ms) : due_ms;
 }
 
+/* A master that was frozen during a failover still answers when it resumes. The new master would
+ * hand out the same jobs with the same fences, and lacks the settlements. */
+static int confirm_master(rds_store *store, jobq_exchange *exchange)
+{
+    const int rc = jobq__redis_confirm_master(store);
+
+    if (rc == 0)
+        return 0;
+    exchange->settled = false;
+    if (exchange->settle_count > 0)
+        return rc;
+    return jobq__error_set_driver(JOBQ_ECONNECT, JOBQ__RETRYABLE, "redis", 0,
+                                  "redis: the sentinels replaced the master during the call");
+}
+
 int jobq__redis_exchange(void *handle, jobq_exchange *exchange)
 {
     rds_store *store = handle;
@@ -215,6 +230,7 @@ int jobq__redis_exchange(void *handle, jobq_exchange *exchange)
     rc = rc ? rc : run_pipeline(&fetch, scripts, batch);
     if (rc == 0 && (fetch.lease_started || fetch.joined_queue || fetch.count > 0))
         rc = sync_lease(&fetch);
+    rc = rc ? rc : confirm_master(store, exchange);
     if (rc < 0) {
         jobq__redis_requeue_all(&fetch);
         return rc;
