@@ -123,6 +123,12 @@ void jobq__retry_count_interrupted_step(jobq_counters *counters)
     counters->stalls = INTERRUPTED_STEP;
 }
 
+/* Without a suspension, `stalls` is taken as a count of lost leases, and not as the flag. */
+bool jobq__retry_has_interrupted_step(const jobq_counters *counters)
+{
+    return counters->stalls > 0 && counters->suspensions > 0;
+}
+
 int jobq__retry_exhausted_reason(const jobq__policy *policy, const jobq_counters *counters,
                                  jobq_outcome last, bool past_deadline)
 {
@@ -216,9 +222,7 @@ static void decide_done(decision *d)
  * the flag of an earlier run, as run 2 does at the top of this file. */
 static void decide_failure(decision *d)
 {
-    const jobq_counters before = d->out->counters;
-    /* Without a suspension, `stalls` is taken as a count of lost leases, and not as the flag. */
-    const bool had_interrupted_step = before.stalls > 0 && before.suspensions > 0;
+    const bool had_interrupted_step = jobq__retry_has_interrupted_step(&d->out->counters);
 
     reset_stalls_and_snoozes(d);
     if (d->end->in_step || had_interrupted_step)

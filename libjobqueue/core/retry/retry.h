@@ -38,6 +38,8 @@ bool jobq__outcome_interrupts_step(jobq_outcome outcome);
  * If the first try of "charge" times out, the store may have no record of that step yet. This
  * function therefore also sets counters->stalls to 1, which tells the next run to count the try. */
 void jobq__retry_count_interrupted_step(jobq_counters *counters);
+/* Whether the counters show such a run, whose try no step has counted yet. */
+bool jobq__retry_has_interrupted_step(const jobq_counters *counters);
 
 /* ---- after the handler has run --------------------------------------------------------------- */
 

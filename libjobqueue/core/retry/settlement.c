@@ -113,7 +113,8 @@ static jobq_slice encode_last_error(const jobq__ended_delivery *ended, const job
     return copy_to_arena(arena, scratch);
 }
 
-/* A job that is throttled, or snoozed for want of a handler, keeps its due time (rule N3). */
+/* A job keeps its due time if it is throttled, snoozed for want of a handler, or postponed before
+ * its start (rule N3). */
 static bool continues_waiting(const jobq__ended_delivery *ended,
                               const jobq__disposition *disposition)
 {
@@ -121,7 +122,8 @@ static bool continues_waiting(const jobq__ended_delivery *ended,
                             ended->outcome == JOBQ_OUTCOME_UNSUPPORTED_VERSION;
 
     return disposition->op == JOBQ_OP_RETRY &&
-           (is_snoozed || ended->outcome == JOBQ_OUTCOME_THROTTLED);
+           (is_snoozed || ended->outcome == JOBQ_OUTCOME_THROTTLED ||
+            ended->outcome == JOBQ_OUTCOME_UNSTARTED);
 }
 
 void jobq__settlement_build(const jobq__ended_delivery *ended, const jobq__disposition *disposition,

@@ -103,13 +103,18 @@ bool jobq__retry_frees_key(const jobq__policy *policy, const jobq_counters *coun
     return policy->until_started && !jobq__job_was_attempted(counters);
 }
 
-bool jobq__retry_must_record_start(const jobq__policy *policy, const jobq_counters *counters)
+bool jobq__retry_is_final_attempt(const jobq__policy *policy, const jobq_counters *counters)
 {
     const int64_t attempt = counters->failures + counters->crashes + 1;
     const int64_t run = attempt + counters->releases; /* a release ends a run, but uses no try */
 
-    return counters->stalls > 0 || jobq__policy_reached(policy->tries, attempt) ||
+    return jobq__policy_reached(policy->tries, attempt) ||
            jobq__policy_reached(policy->record_starts_from, run) ||
            jobq__policy_fail_on_crash(policy) == JOBQ__FAIL_ON_CRASH_ANY ||
            jobq__policy_reached(policy->max_crashes, counters->crashes + 1);
+}
+
+bool jobq__retry_must_record_start(const jobq__policy *policy, const jobq_counters *counters)
+{
+    return counters->stalls > 0 || jobq__retry_is_final_attempt(policy, counters);
 }

@@ -42,12 +42,15 @@ bool jobq__start_check(const jobq__policy *policy, const jobq_counters *counters
  * shutdown leaves no count, so the key may be released twice, which is harmless. */
 bool jobq__retry_frees_key(const jobq__policy *policy, const jobq_counters *counters);
 
+/* Whether a crash in the next run would make the job dead. That is so in two cases:
+ *  - This is the last attempt that `tries`, `max_crashes` or `fail_on_crash` allows.
+ *  - A framework counts the tries itself, and has named the last run in record_starts_from. */
+bool jobq__retry_is_final_attempt(const jobq__policy *policy, const jobq_counters *counters);
+
 /* Whether the start must be stored before the handler runs. If a whole worker dies, its jobs are
  * requeued without using a try, unless their start was stored. A job with one try could thus run
- * twice. The extra write is made in three cases:
- *  - This is the last attempt that `tries`, `max_crashes` or `fail_on_crash` allows.
- *  - A framework counts the tries itself, and has named the last run in record_starts_from.
- *  - A worker has already died while holding the job, which may be what kills workers. */
+ * twice. The extra write is made for a final attempt, and if a worker has already died while
+ * holding the job, which may be what kills workers. */
 bool jobq__retry_must_record_start(const jobq__policy *policy, const jobq_counters *counters);
 
 #endif

@@ -35,20 +35,24 @@ jobq_kv jobq__steps_progress_marker(const jobq_job *job,
                      jobq__slice(buffer, JOBQ__PROGRESS_MARKER_SIZE)};
 }
 
-static bool is_started_function(jobq_kv item)
-{
-    const char key_type = *(const char *)item.key.p;
-    jobq__step_record record;
-
-    return (key_type == JOBQ__KEY_STEP || key_type == JOBQ__KEY_UNDO) &&
-           jobq__step_record_decode(item.value, &record) && record.is_started;
-}
-
 /* What a job's attachments show about its earlier runs. */
 typedef struct {
     int64_t runs_since_progress; /* INT64_MAX if no progress is recorded */
     bool ended_in_function;      /* the function of a step or undo has started, but not ended */
+    int64_t function_crashes;    /* the most crashes that such a function has counted */
 } earlier_runs;
+
+static void add_if_started_function(earlier_runs *earlier, jobq_kv item)
+{
+    const char key_type = *(const char *)item.key.p;
+    jobq__step_record record;
+
+    if ((key_type == JOBQ__KEY_STEP || key_type == JOBQ__KEY_UNDO) &&
+        jobq__step_record_decode(item.value, &record) && record.is_started) {
+        earlier->ended_in_function = true;
+        earlier->function_crashes = jobq__max(earlier->function_crashes, record.crashes);
+    }
+}
 
 /* Treats a store error like a job without attachments. */
 static earlier_runs read_earlier_runs(jobq__store *store, const jobq_record *job)
@@ -67,7 +71,7 @@ static earlier_runs read_earlier_runs(jobq__store *store, const jobq_record *job
         if (jobq__slice_equal(call.items[i].key, jobq__slice_text(JOBQ__PROGRESS_KEY)))
             earlier.runs_since_progress = job->fence - jobq__decode_int_in(&in, 0, job->fence);
         else
-            earlier.ended_in_function |= is_started_function(call.items[i]);
+            add_if_started_function(&earlier, call.items[i]);
     }
     jobq__batch_free(&batch);
     return earlier;
@@ -104,4 +108,9 @@ void jobq__steps_correct_counters(jobq__store *store, const jobq_record *job,
         counters->crashes--;
         jobq__retry_count_interrupted_step(counters); /* makes the next run count that try */
     }
+}
+
+int64_t jobq__steps_read_earlier_crashes(jobq__store *store, const jobq_record *job)
+{
+    return read_earlier_runs(store, job).function_crashes;
 }

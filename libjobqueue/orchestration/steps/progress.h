@@ -25,4 +25,8 @@ jobq_kv jobq__steps_progress_marker(const jobq_job *job,
 void jobq__steps_correct_counters(jobq__store *store, const jobq_record *job,
                                   jobq_counters *counters);
 
+/* Returns how often the job's interrupted step had crashed before that interruption, which only
+ * the next run counts. Returns 0 after a store error. */
+int64_t jobq__steps_read_earlier_crashes(jobq__store *store, const jobq_record *job);
+
 #endif

@@ -54,6 +54,10 @@ typedef struct {
 
     uint16_t concurrency; /* how many jobs its child may run at once; 1 = only this one */
 
+    /* For an async job (engine/jobs/suspects.h). The crashes include those in a step. */
+    bool is_suspect;
+    int64_t past_crashes;
+
     /* Valid when POSTPONED: what the child has reported, kept for the next try to store it. */
     struct {
         jobq_outcome outcome;

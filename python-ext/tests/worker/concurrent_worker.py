@@ -6,6 +6,7 @@ It writes what happens to the file `ledger`. Code that waits does so until the f
 import asyncio
 import itertools
 import os
+import signal
 import sys
 
 from jobqueue import Job, Queue, Worker, console, task
@@ -47,6 +48,29 @@ async def holds_subprocess(job: Job):
 async def returns_text(job: Job):
     await holds(job)
     return "x" * 60_000
+
+
+async def holds_in_step(job: Job):
+    await job.astep("hold", holds, job)
+
+
+async def crashes(job: Job):
+    """Kills its process once the file `crash` exists."""
+    record(f"started {job.id}")
+    while not os.path.exists("crash"):
+        await asyncio.sleep(0.01)
+    os.remove("crash")
+    os.kill(os.getpid(), signal.SIGKILL)
+
+
+async def crashes_in_step(job: Job):
+    await job.astep("crash", crashes, job)
+
+
+async def crashes_twice(job: Job):
+    if job.crashes < 2:
+        os.kill(os.getpid(), signal.SIGKILL)
+    await holds(job)
 
 
 async def succeeds():
@@ -98,8 +122,9 @@ async def wait_if_asked(event):
 worker = Worker(
     Queue(), async_concurrency=10, tries=1, backoff=0, timeout=0, unknown_handler_timeout=0
 )
-HOLDING = holds, holds_thread, holds_subprocess, returns_text
-for function in *HOLDING, succeeds, synchronous, fails, catches, takes_steps:
+HOLDING = holds, holds_in_step, holds_thread, holds_subprocess, returns_text
+CRASHING = crashes, crashes_in_step, crashes_twice
+for function in *HOLDING, *CRASHING, succeeds, synchronous, fails, catches, takes_steps:
     worker.register(task(function.__name__)(function))
 for hook in waiting_hook, failing_hook, synchronous_hook:
     worker.register(task(f"has_{hook.__name__}", failed=hook)(fails))

@@ -2,8 +2,8 @@
 """Rule G12: whatever happens to other jobs, an async job does not wait beside a free place.
 
 Each test runs beside jobs that stay open until it ends, so the worker's only child is never empty.
-Anything that waits for an empty child therefore waits forever. The handlers are in
-concurrent_worker.py.
+Anything that waits for an empty child therefore waits forever. A crash ends those jobs, so the
+tests of crashes (rule C5) start their own. The handlers are in concurrent_worker.py.
 """
 import os
 import re
@@ -25,6 +25,7 @@ class BusyWorker:
         self.queue = queue
         self.ledger = directory / "ledger"
         self.ledger.touch()
+        self.directory = directory
 
     def has_recorded(self, line):
         return line in self.ledger.read_text().splitlines()
@@ -36,6 +37,24 @@ class BusyWorker:
         id = self.queue.push(name, **options)
         self.expect(f"started {id}")
         return id
+
+    def count_starts(self, ids):
+        lines = self.ledger.read_text().splitlines()
+        return sum(lines.count(f"started {id}") for id in ids)
+
+    def crash_after_starts(self, ids, starts):
+        wait_for(lambda: self.count_starts(ids) == starts, f"{starts} starts")
+        (self.directory / "crash").touch()
+        wait_for(lambda: not (self.directory / "crash").exists(), "the crash")
+
+    def expect_postponements(self, ids, running):
+        """Waits until all but `running` of the jobs have been fetched two more times."""
+        before = {id: self.queue.find(id).deliveries for id in ids}
+
+        def count_postponed():
+            return sum(self.queue.find(id).deliveries >= before[id] + 2 for id in ids)
+
+        wait_for(lambda: count_postponed() == len(ids) - running, "the postponements")
 
     def finish_further_jobs(self):
         for id in self.queue.push_many([("succeeds", None)] * FURTHER_JOBS):
@@ -50,23 +69,29 @@ def dsn(request, directory):
 
 
 @pytest.fixture
-def worker(request, queue, dsn, directory):
+def idle_worker(request, queue, dsn, directory):
     """The optional parameter is a list of options for the `work` command."""
     worker = BusyWorker(queue, directory)
     program = Path(__file__).with_name("concurrent_worker.py")
     command = [sys.executable, program, "work", *getattr(request, "param", [])]
     process = subprocess.Popen(command, cwd=directory, env=os.environ | {"JOBQUEUE_DSN": dsn})
     try:
-        held = [worker.start_job("holds") for _ in range(HELD_JOBS)]
         yield worker
         (directory / "gate").touch()
-        for id in held:  # each has only one try
-            worker.expect(f"job.processed {id}")
         process.terminate()
         assert process.wait(HANG_SECONDS) == 0
     finally:
         process.kill()
         process.wait()
+
+
+@pytest.fixture
+def worker(idle_worker, directory):
+    held = [idle_worker.start_job("holds") for _ in range(HELD_JOBS)]
+    yield idle_worker
+    (directory / "gate").touch()
+    for id in held:  # each has only one try
+        idle_worker.expect(f"job.processed {id}")
 
 
 @pytest.mark.parametrize(
@@ -173,7 +198,7 @@ def test_large_results_pass_an_outcome_that_awaits_the_exit(worker, queue, direc
     worker.expect(f"job.failed {timed_out}")
 
 
-@pytest.mark.parametrize("worker", [["--recycle-jobs=5"], ["--prefetch=50"]], indirect=True)
+@pytest.mark.parametrize("idle_worker", [["--recycle-jobs=5"], ["--prefetch=50"]], indirect=True)
 def test_many_dead_jobs(worker, queue):
     ids = queue.push_many([("fails", None)] * FURTHER_JOBS)
     worker.finish_further_jobs()
@@ -181,7 +206,7 @@ def test_many_dead_jobs(worker, queue):
         worker.expect(f"job.failed {id}")
 
 
-@pytest.mark.parametrize("worker", [["--processes=2"]], indirect=True)
+@pytest.mark.parametrize("idle_worker", [["--processes=2"]], indirect=True)
 def test_synchronous_hook_drains_only_one_child(worker, queue, directory):
     while len(set(re.findall(r"child \d+", worker.ledger.read_text()))) < 2:
         worker.start_job("holds")
@@ -191,3 +216,69 @@ def test_synchronous_hook_drains_only_one_child(worker, queue, directory):
     assert not worker.has_recorded("synchronous hook")
     (directory / "gate").touch()
     worker.expect("synchronous hook")
+
+
+@pytest.mark.parametrize(
+    "idle_worker, suffix",
+    [
+        (["--tries=3"], ""),
+        (["--tries=0"], ""),  # max_crashes is 3
+        (["--tries=3"], "_in_step"),
+    ],
+    indirect=["idle_worker"],
+)
+def test_crash_kills_only_its_culprit(idle_worker, queue, directory, suffix):
+    worker = idle_worker
+    healthy = [queue.push(f"holds{suffix}") for _ in range(HELD_JOBS)]
+    ids = [*healthy, culprit := queue.push(f"crashes{suffix}")]
+    for crashes in 1, 2:
+        worker.crash_after_starts(ids, crashes * len(ids))
+
+    wait_for(lambda: worker.count_starts(ids) > 2 * len(ids), "a last try")
+    worker.finish_further_jobs()
+    worker.expect_postponements(ids, running=1)
+    assert worker.count_starts(ids) == 2 * len(ids) + 1
+
+    (directory / "gate").touch()
+    worker.crash_after_starts([culprit], 3)
+    worker.expect(f"job.failed {culprit}")
+    for id in healthy:
+        worker.expect(f"job.processed {id}")
+    assert [info.id for info in queue.jobs(state="dead")] == [culprit]
+
+
+def test_job_with_fewer_tries_than_the_culprit_survives(idle_worker, queue, directory):
+    worker = idle_worker
+    ids = healthy, culprit = queue.push("holds", tries=2), queue.push("crashes", tries=3)
+    worker.crash_after_starts(ids, 2)
+    wait_for(lambda: worker.count_starts(ids) > 2, "a second try")
+    worker.expect_postponements(ids, running=1)
+
+    (directory / "gate").touch()
+    for starts in 2, 3:
+        worker.crash_after_starts([culprit], starts)
+    worker.expect(f"job.failed {culprit}")
+    worker.expect(f"job.processed {healthy}")
+
+
+def test_job_that_crashed_less_often_runs_beside_a_last_try(idle_worker, queue):
+    worker = idle_worker
+    long_job, culprit = queue.push("holds", tries=3), queue.push("crashes", tries=1)
+    worker.crash_after_starts([long_job, culprit], 2)
+    later_job, culprit = queue.push("holds", tries=3), queue.push("crashes", tries=1)
+    worker.crash_after_starts([long_job, later_job, culprit], 4)
+    wait_for(lambda: worker.count_starts([long_job, later_job]) == 5, "both jobs")
+
+
+@pytest.mark.parametrize("idle_worker", [["--processes=2"]], indirect=True)
+def test_each_child_runs_one_last_try(idle_worker, queue):
+    worker, ids = idle_worker, []
+    for _ in range(3):
+        ids.append(queue.push("crashes_twice", tries=3, backoff=[0, 3600]))
+        wait_for(lambda: queue.find(ids[-1]).crashes == 2, "two crashes")
+    queue.retry(ids)  # ends the backoff
+    wait_for(lambda: worker.count_starts(ids) >= 2, "a job in each child")
+    worker.expect_postponements(ids, running=2)
+    worker.finish_further_jobs()
+    assert len(set(re.findall(r"child \d+", worker.ledger.read_text()))) == 2
+    assert worker.count_starts(ids) == 2

@@ -20,6 +20,7 @@
 #include "worker/engine/children/demand.h"
 #include "worker/engine/children/encode.h"
 #include "worker/engine/jobs/job_table.h"
+#include "worker/engine/jobs/suspects.h"
 #include "worker/engine/jobs/write_ahead.h"
 
 static void wake_dispatcher_by(jobq__engine *engine, int64_t at_ms)
@@ -77,10 +78,21 @@ static jobq__child_state *choose_child(jobq__engine *engine, const jobq__infligh
 
         if (child->accepts_jobs && !child->buffers_full &&
             (!best || jobq__demand_load(child) < jobq__demand_load(best)) &&
-            jobq__demand_accepts(engine, child, inflight))
+            jobq__demand_accepts(engine, child, inflight) &&
+            !jobq__suspects_conflict_in_child(engine, child, inflight))
             best = child;
     }
     return best;
+}
+
+/* Whether a child could take the job, were it not for the crashes of this job and of another. */
+static bool is_kept_apart(const jobq__engine *engine, const jobq__inflight *inflight)
+{
+    for (size_t i = 0; inflight->delivery->past_crashes > 0 && i < engine->child_count; i++)
+        if (jobq__demand_accepts(engine, &engine->children[i], inflight) &&
+            jobq__suspects_conflict_in_child(engine, &engine->children[i], inflight))
+            return true;
+    return false;
 }
 
 /* Returns true if the job cannot be sent to any child, after requeuing or failing it. */
@@ -101,8 +113,10 @@ static bool end_if_undeliverable(jobq__engine *engine, jobq__inflight *inflight)
 }
 
 /* Counts the job in the child's load for the rest of this iteration, without sending it. */
-static void keep_room_in_child(jobq__child_state *child, const jobq__inflight *inflight)
+static void keep_room_in_child(jobq__child_state *child, jobq__inflight *inflight)
 {
+    inflight->has_room_in_child = true;
+    inflight->planned_child = child;
     if (child->planned == 0)
         child->planned_concurrency = inflight->delivery->concurrency;
     child->planned++;
@@ -131,7 +145,6 @@ static bool assign(jobq__engine *engine, jobq__inflight *inflight)
         const bool would_overtake_waiting_job = child->planned > 0;
 
         if (awaits_write_ahead || would_overtake_waiting_job) {
-            inflight->has_room_in_child = true;
             keep_room_in_child(child, inflight);
             return true;
         }
@@ -168,9 +181,9 @@ static void drain_one_child(jobq__engine *engine)
     engine->demand->draining_until_ms = engine->now_ms + DRAIN_MS;
 }
 
-/* Assigns the waiting jobs until the children have no more room. Jobs start in order. The only
- * exception is that async jobs continue in the other children while one child drains for an
- * exclusive job. */
+/* Assigns the waiting jobs until the children have no more room. Jobs start in order, with two
+ * exceptions: async jobs continue in the other children while one child drains for an exclusive
+ * job, and they pass a job that must wait because of its crashes. */
 static void assign_prefetched(jobq__engine *engine)
 {
     const bool has_async_handlers = engine->worker->shared.concurrency > 1;
@@ -193,6 +206,8 @@ static void assign_prefetched(jobq__engine *engine)
         if (assign(engine, inflight)) {
             if (exclusive)
                 engine->demand->draining = NULL;
+        } else if (is_kept_apart(engine, inflight)) {
+            jobq__suspects_postpone(engine, inflight);
         } else if (exclusive && has_async_handlers) {
             exclusive_waits = true;
             drain_one_child(engine);

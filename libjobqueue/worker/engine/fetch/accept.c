@@ -24,10 +24,10 @@
 #include "orchestration/flows/start_check.h"
 #include "orchestration/steps/progress.h"
 #include "util/alloc.h"
-#include "util/rng.h"
 #include "worker/application/handlers.h"
 #include "worker/engine/jobs/failure_hooks.h"
 #include "worker/engine/jobs/job_table.h"
+#include "worker/engine/jobs/suspects.h"
 #include "worker/engine/jobs/write_ahead.h"
 #include "worker/engine/periodic/coordination.h"
 
@@ -69,56 +69,6 @@ bool jobq__resolve_can_requeue(const jobq__inflight *inflight, jobq_outcome outc
 {
     return inflight->delivery->policy.unresolved && outcome == JOBQ_OUTCOME_UNSTARTED &&
            inflight->record && !inflight->lost && inflight->cancel == JOBQ_CANCEL_NONE;
-}
-
-/* ---- jobs that may have killed a worker ------------------------------------------------------ */
-
-/* Suppose that job A kills the whole worker while job B is running too. Both are rescued, and both
- * are charged with a crash. If they kept running together, B would reach max_crashes through no
- * fault of its own. Such "suspects" are therefore run apart. */
-
-static int64_t crashes_if_suspect(const jobq__inflight *inflight)
-{
-    const jobq_counters *counters = &inflight->delivery->counters;
-
-    return counters->stalls > 0 || inflight->delivery->was_rescued ? counters->crashes : 0;
-}
-
-/* Whether the job is a suspect, this worker already has another, and either has crashed twice. */
-static bool must_suspect_wait(const jobq__job_table *jobs, const jobq__inflight *inflight)
-{
-    const int64_t crashes = crashes_if_suspect(inflight);
-
-    if (crashes <= 0)
-        return false;
-    for (size_t i = 0; i < jobs->capacity; i++) {
-        const jobq__inflight *other = &jobs->entries[i];
-        const bool is_unfinished =
-            other->phase == JOBQ__INFLIGHT_PREFETCHED || other->phase == JOBQ__INFLIGHT_ASSIGNED;
-        int64_t other_crashes;
-
-        if (other == inflight || !is_unfinished)
-            continue;
-        other_crashes = crashes_if_suspect(other);
-        if (other_crashes > 0 && (crashes >= 2 || other_crashes >= 2))
-            return true;
-    }
-    return false;
-}
-
-/* Returns the job to the store for a short random time. The store then clears was_rescued, so this
- * records a stall to keep the job a suspect. */
-static void postpone_suspect(jobq__engine *engine, jobq__inflight *inflight)
-{
-    enum { MAX_DELAY_MS = 2000 };
-
-    inflight->decided = true;
-    inflight->disposition =
-        (jobq__disposition){.op = JOBQ_OP_RETRY,
-                            .delay_ms = (int64_t)(jobq__rng_unit() * MAX_DELAY_MS),
-                            .counters = inflight->delivery->counters};
-    inflight->disposition.counters.stalls = 1;
-    jobq__jobs_end(engine, inflight, JOBQ_OUTCOME_UNSTARTED);
 }
 
 /* ---- describing the job ---------------------------------------------------------------------- */
@@ -264,8 +214,8 @@ static void end_unless_startable(jobq__engine *engine, jobq__inflight *inflight,
                        jobq_worker_missing_handler_outcome(engine->worker, name_of(delivery)));
     else if (delivery->is_hook_job && !engine->worker->runs_failure_hooks)
         jobq__jobs_end(engine, inflight, JOBQ_OUTCOME_DONE); /* discards it */
-    else if (delivery->counters.crashes > 0 && must_suspect_wait(engine->jobs, inflight))
-        postpone_suspect(engine, inflight);
+    else if (delivery->counters.crashes > 0 && jobq__suspects_conflict_in_worker(engine, inflight))
+        jobq__suspects_postpone(engine, inflight);
     else if (jobq__coordination_must_block(engine, inflight->record))
         block_job(engine, inflight);
 }
@@ -334,6 +284,7 @@ static void apply_policy_and_check(jobq__engine *engine, jobq__inflight *infligh
     /* The write-ahead depends on the handler's options. */
     delivery->write_ahead =
         policy->unresolved ? 0 : jobq__write_ahead_flags(delivery, record->was_rescued);
+    jobq__suspects_classify(engine, inflight);
     end_unless_startable(engine, inflight, header_error);
 }
 

@@ -46,6 +46,7 @@ typedef struct jobq__inflight {
     /* ---- while PREFETCHED: store writes that must precede the start (write_ahead.h) ---- */
 
     bool has_room_in_child; /* a child keeps room for the job while it waits for such writes */
+    const struct jobq__child_state *planned_child; /* that child */
     /* Sets of JOBQ__WRITE_AHEAD_KEY (release the unique key) and _RATE (report the start to a rate
      * limit): the writes for the next store call, and those that the store has confirmed. */
     uint8_t writes_wanted, writes_done;

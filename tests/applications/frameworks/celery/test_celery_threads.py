@@ -102,6 +102,28 @@ def test_a_killed_dispatcher_is_replaced_while_a_task_runs(project):
     assert (worker.returncode, result.get(90)) == (0, worker.pid)
 
 
+def test_tasks_that_crashed_together_twice_run_one_at_a_time(project):
+    """Rule C5."""
+    project.settings["task_acks_late"] = True
+    command = *THREADS, "--concurrency=4"
+    results = [project.app.send_task("wait_for_file", ["gate"]) for _ in range(3)]
+    for starts in 3, 6:
+        worker = project.start(*command)
+        try:
+            wait_until(lambda: project.ledger().count("started") == starts)
+        finally:
+            worker.kill()
+            worker.communicate(timeout=90)
+    with running(project, *command):
+        project.app.send_task("note", ["new"]).get(90, interval=0.02)
+        wait_until(lambda: project.ledger().count("started") > 6)
+        project.app.send_task("note", ["newer"]).get(90, interval=0.02)
+        assert project.ledger().count("started") == 7
+        (project.directory / "gate").touch()
+        for result in results:
+            result.get(90, interval=0.02)
+
+
 @pytest.mark.parametrize("resists", [False, True])
 def test_the_timeout_of_a_native_task_ends_the_worker(project, resists):
     """Rule G10."""
