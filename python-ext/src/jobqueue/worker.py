@@ -461,6 +461,7 @@ class Worker:
         try:
             self._prepare_child_process()
             self._work_as_child()
+            self._shut_down_child()
         except BaseException as error:
             log_exception("the worker loop", error)
         streams.flush_output()
@@ -490,7 +491,9 @@ class Worker:
         """Does a child's work in the main process (rule G10). Returns the worker's exit code."""
         application_loop = current_loop()  # its shutdown code may need that again
         try:
-            self._work_as_child()
+            with _frozen_objects():
+                self._work_as_child()
+            self._shut_down_child()
         finally:
             asyncio.set_event_loop(application_loop)
             Transactions.active = None
@@ -513,7 +516,6 @@ class Worker:
             ConcurrentLoop(self).run()
         else:
             self._loop()
-        self._shut_down_child()
 
     def _shut_down_child(self) -> None:
         # An exit handler must not commit the transaction of a job that was interrupted. In that
@@ -575,6 +577,19 @@ def _repeat_sys_exit(status: int | None) -> None:
     """
     if status is not None:
         sys.exit(status or _core.EXIT_INTERRUPTED)
+
+
+@contextmanager
+def _frozen_objects() -> Iterator[None]:
+    """Keeps the garbage collector from copying the memory pages shared with the dispatcher.
+
+    The shutdown needs these objects back, to find SQLite connections and to run finalizers.
+    """
+    gc.freeze()
+    try:
+        yield
+    finally:
+        gc.unfreeze()
 
 
 @contextmanager

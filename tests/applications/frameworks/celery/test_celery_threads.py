@@ -68,6 +68,22 @@ def test_everything_happens_once_in_one_process(project, monkeypatch, redis_url,
     assert worker.returncode == 0
 
 
+def test_the_garbage_collector_does_not_copy_the_applications_memory(project):
+    """Rule G10."""
+    project.settings["include"] = ["large"]
+    with running(project, *THREADS):
+        copied, size = project.app.send_task("collect").get(90, interval=0.02)
+    assert copied < size / 4
+
+
+def test_the_application_gets_its_objects_back_from_the_garbage_collector(project):
+    """Rule G10."""
+    project.settings["include"] = ["large"]
+    with running(project, *THREADS):
+        project.app.send_task("collect").get(90, interval=0.02)
+    assert project.ledger() == ["finalized"]
+
+
 def test_the_worker_survives_a_task_that_exits(project, monkeypatch):
     monkeypatch.setenv("LIBRARY", "jobqueue.celery")
     with running(project, *LIFECYCLE, "--pool=threads", "-c2") as worker:
