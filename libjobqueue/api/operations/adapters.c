@@ -5,6 +5,7 @@
 #include <jobqueue/control.h>
 
 #include "api/actions/cancelled_batches.h"
+#include "api/client/complete.h"
 #include "api/operations/table.h"
 #include "core/queue.h"
 
@@ -40,6 +41,12 @@ static int stop_worker(operation_call *call)
     return jobq_queue_stop_worker(call->handle, call->worker.string);
 }
 
+/* For the markers of Celery's control.revoke(). */
+static int complete_ready_jobs(operation_call *call)
+{
+    return jobq__complete_ready_jobs(call->handle, jobq__slice(TEXT(call->queue)));
+}
+
 /* clang-format off */
 const jobq_operation jobq__adapter_operations[] = {
     {"advance_time", advance_time, ONE,
@@ -49,6 +56,7 @@ const jobq_operation jobq__adapter_operations[] = {
     {"refuse_batch_retries", refuse_batch_retries, ONE,
      {REQUIRED(id, STRING), NULLABLE(reason, STRING)}},
     {"stop_worker", stop_worker, ONE, {REQUIRED(worker, STRING)}},
+    {"complete_ready_jobs", complete_ready_jobs, ONE, {QUEUE}},
     {0},
 };
 /* clang-format on */
