@@ -65,14 +65,17 @@ def open_django_connections() -> list[Any]:
     return [each.connection for each in django_connections() if each.connection is not None]
 
 
-def close_django_connections(keep: Container[Any] = ()) -> None:
-    """Closes the connections outside atomic() blocks. Django reconnects on the next query."""
+def close_django_connections(keep: Container[Any] = (), closes_pools: bool = True) -> None:
+    """Closes the connections outside atomic() blocks. Django reconnects on the next query.
+
+    The connections are those of this thread, but all threads share their pools.
+    """
     with logging_errors("closing Django's database connections"):
         for connection in django_connections():
             if connection.in_atomic_block or connection.connection in keep:
                 continue
             connection.close()
-            if hasattr(connection, "close_pool"):
+            if closes_pools and hasattr(connection, "close_pool"):
                 connection.close_pool()
 
 

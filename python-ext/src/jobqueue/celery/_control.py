@@ -7,18 +7,22 @@ would have sent. Only the commands about events go to the workers, through a Red
 """
 from __future__ import annotations
 
+import threading
 from contextlib import suppress
 from functools import partial
 from signal import SIGTERM, Signals
 from typing import Any
 
-from celery import VERSION
+from celery import VERSION, states
 from celery.app import control
+from celery.backends.base import DisabledBackend
 from kombu.exceptions import OperationalError
 from kombu.matcher import match
 from kombu.pidbox import Mailbox
 from kombu.utils.functional import maybe_list
 
+from .._util.reporting import logging_errors
+from .._worker.process import close_django_connections
 from ..errors import NotFound, StoreError
 from . import _inspect, _revocation
 from ._broker_connection import broker_connection
@@ -27,6 +31,7 @@ from ._settings import EVENTS, has_redis_broker
 STORE_COMMANDS = "revoke", "terminate", "shutdown", *_inspect.COMMANDS
 # Every monitor asks for a "heartbeat" when it starts. Workers just send their next regular one.
 _EVENT_COMMANDS = "enable_events", "disable_events", "heartbeat"
+_MAX_AWAITED_STATES = 20
 
 
 def _signal_number(signal: Any) -> int:
@@ -101,12 +106,33 @@ class Control(control.Control):
         self, task_id: Any, terminate: bool, signal: Any = None, **_: Any
     ) -> None:
         number = _signal_number(signal or SIGTERM) if terminate else None
-        for id in maybe_list(task_id) or ():
-            _revocation.mark_revoked(self.app.queue, id, number)
-            # Older versions of Celery set this state only when a worker discards the task.
-            if VERSION >= (5, 6, 2):
-                self.app.backend.mark_as_revoked(str(id), "revoked")
-            self.app.queue._cancel_unless_ended(_revocation.job_ids(id), hard=bool(terminate))
+        ids = list(dict.fromkeys(map(str, maybe_list(task_id) or ())))
+        _revocation.mark_revoked(self.app.queue, ids, number)
+        # Older versions of Celery set this state only when a worker discards the task.
+        if VERSION >= (5, 6, 2) and not isinstance(self.app.backend, DisabledBackend):
+            _store_revoked_states(self.app, ids)
+        _revocation.cancel_jobs(self.app.queue, ids, hard=bool(terminate))
+
+
+def _store_revoked_states(app: Any, ids: list[str]) -> None:
+    """A backend stores one state at a time, so the caller does not wait for a long list.
+
+    Celery's caller does not wait either, because its workers store these states.
+    """
+    if len(ids) > _MAX_AWAITED_STATES:
+        threading.Thread(target=_store_states_later, args=(app, ids), daemon=False).start()
+        return
+    for id in ids:
+        app.backend.mark_as_revoked(id, "revoked")
+
+
+def _store_states_later(app: Any, ids: list[str]) -> None:
+    with logging_errors("storing the state REVOKED in the result backend"):
+        for id in ids:
+            # A worker may have stored it by now, with the task's name or the reason "terminated".
+            if app.backend.get_state(id) != states.REVOKED:
+                app.backend.mark_as_revoked(id, "revoked")
+    close_django_connections(closes_pools=False)
 
 
 def create_mailbox(app: Any, connection: Any) -> Any:

@@ -17,11 +17,12 @@ from signal import SIGTERM
 from typing import Any
 
 from ..errors import ActionIncomplete, StoreError
-from ..queue import Queue
+from ..queue import Message, Queue
 
 MARKERS = "celery.revoked"  # the job name and the queue of all markers
 RETRY_SUFFIX = ":retry"
 _MARKER_SECONDS = 3 * 3600  # as long as Celery's workers remember a revocation
+_MAX_REASONS = 1000  # ActionIncomplete says for this many jobs why they were skipped
 _USABLE_ID = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.:-]{0,99}")
 
 
@@ -52,10 +53,22 @@ def termination_signal(queue: Queue, task_id: Any) -> int:
     return SIGTERM
 
 
-def mark_revoked(queue: Queue, task_id: Any, signal: int | None) -> None:
-    _add_marker(queue, _marker_id(task_id))
+def mark_revoked(queue: Queue, task_ids: list[str], signal: int | None) -> None:
+    """Stores the tasks' markers, unless they exist."""
+    markers = [_marker(_marker_id(id)) for id in task_ids]
     if signal not in (None, SIGTERM):
-        _add_marker(queue, _marker_id(task_id, "signal"), signal)
+        markers += [_marker(_marker_id(id, "signal"), signal) for id in task_ids]
+    for result in queue.push_many(markers):
+        if isinstance(result, Exception):
+            raise result
+    # No worker serves this queue, so complete the markers here, with any that a crash has left.
+    queue._administer("complete_ready_jobs", MARKERS)
+
+
+def cancel_jobs(queue: Queue, task_ids: list[str], hard: bool) -> None:
+    ids = [job_id for task_id in task_ids for job_id in job_ids(task_id)]
+    for start in range(0, len(ids), _MAX_REASONS):
+        queue._cancel_unless_ended(ids[start : start + _MAX_REASONS], hard=hard)
 
 
 def end_revocation(queue: Queue, task_id: Any) -> None:
@@ -66,17 +79,7 @@ def end_revocation(queue: Queue, task_id: Any) -> None:
                 queue.delete(id)
 
 
-def _add_marker(queue: Queue, id: str, payload: int | None = None) -> None:
-    """Stores a marker, unless it exists. The push options keep it readable after it is done."""
-    queue.push(
-        MARKERS,
-        payload,
-        queue=MARKERS,
-        id=id,
-        idempotent=True,
-        idempotent_for=_MARKER_SECONDS,
-        track=True,
-    )
-    # No worker serves this queue, so complete the marker here, with any that a crash has left.
-    while marker := queue.reserve(MARKERS):
-        marker.done()
+def _marker(id: str, payload: int | None = None) -> Message:
+    """The push options keep it readable after it is done."""
+    options = {"idempotent": True, "idempotent_for": _MARKER_SECONDS, "track": True}
+    return MARKERS, payload, {"queue": MARKERS, "id": id, **options}

@@ -11,7 +11,7 @@ from celery.exceptions import SoftTimeLimitExceeded
 
 from application import app, history
 from common_tasks import add, block, record_error, total
-from harness import failure, note, notes, open_gate, program, worker
+from harness import failure, note, notes, open_gate, program, require_celery, worker
 from harness import wait_for_gate, wait_for_tasks_at_gate
 from programs.definitions import RecordingRequest
 
@@ -54,6 +54,30 @@ def revoke_a_group():
         result = group(add.s(1, 2), add.s(3, 4)).delay()
         result.revoke()
     return [(revocation(member), notes(member.id)) for member in result.results]
+
+
+@program
+def revoke_a_large_group_in_a_chord():
+    with busy_worker():
+        result = chord([add.s(1, number) for number in range(30)], total.s()).delay()
+        result.parent.revoke()
+    members = [(revocation(member), notes(member.id)) for member in result.parent.results]
+    return members, failure(result)[:2], notes(result.id)
+
+
+@program
+def terminate_a_long_list_of_all_kinds():
+    require_celery(5, 6)  # which stores the state REVOKED at once
+    finished, gate = add.delay(1, 2), uuid()
+    history(finished)
+    running = block.delay(gate)
+    wait_for_tasks_at_gate(gate)
+    delayed = [add.apply_async((1, 2), countdown=3600) for _ in range(10)]
+    unknown = [app.AsyncResult(uuid()) for _ in range(20)]
+    results = finished, running, *delayed, *unknown
+    app.control.revoke([result.id for result in results], terminate=True)
+    states = [failure(result)[:2] for result in results[1:]]
+    return finished.state, states, notes(f"revoked {running.id}", 1)[0]
 
 
 @program
