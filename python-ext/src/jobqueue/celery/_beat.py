@@ -13,8 +13,10 @@ from datetime import datetime
 from typing import Any
 
 from celery import beat, schedules
+from celery.exceptions import ImproperlyConfigured
 
 from .._core import Job
+from ._settings import is_broadcast, refuse_broadcast
 
 _MAX_NAME_BYTES = 128
 _HIGHEST_PRIORITY = 9
@@ -36,8 +38,11 @@ class Scheduler(beat.Scheduler):
         options = {"queue": getattr(task, "queue", None), **entry.options}
         route = self.app.amqp.router.route(options, entry.task, entry.args, entry.kwargs, task)
         # The trigger job uses the task's queue, the only one that is sure to have a worker.
-        queue = route.get("queue", self.app.amqp.default_queue).name
-        result = {"queue": queue, "priority": _HIGHEST_PRIORITY, **self._timing(entry.schedule)}
+        queue = route.get("queue", self.app.amqp.default_queue)
+        if is_broadcast(queue):
+            raise ImproperlyConfigured(refuse_broadcast(queue))
+        result = {"queue": queue.name, "priority": _HIGHEST_PRIORITY}
+        result |= self._timing(entry.schedule)
         expires = entry.options.get("expires", getattr(task, "expires", None))
         if expires and isinstance(expires, (int, float)):
             result |= {"expires": expires, "on_expire": "drop"}

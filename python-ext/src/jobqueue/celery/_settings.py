@@ -220,6 +220,14 @@ def worker_options(worker: Any, queue_count: int) -> dict[str, Any]:
     return {**options, **app.conf.get("jobqueue_worker", {})}
 
 
+def is_broadcast(queue: Any) -> bool:
+    return bool(queue.exchange and queue.exchange.type == "fanout")
+
+
+def refuse_broadcast(queue: Any) -> str:
+    return f'the broadcast queue "{queue.alias or queue.name}" is not supported'
+
+
 def _has_same_store(app: Any, other: Any) -> bool:
     uses_jobqueue = hasattr(other, "queue")
     return bool(uses_jobqueue and other.queue.dsn == app.queue.dsn)
@@ -240,9 +248,9 @@ def find_errors(app: Any, pool: str, runs_beat: bool) -> Iterator[str]:
     for key in "worker_consumer", "worker_autoscaler":
         if not str(app.conf[key]).startswith("celery.worker."):
             yield f"a custom {key} is not supported; remove it"
-    for name, queue in app.amqp.queues.items():
-        if queue.exchange.type == "fanout":
-            yield f'the broadcast queue "{queue.alias or name}" is not supported'
+    selected = app.amqp.queues.consume_from.values()
+    if all(map(is_broadcast, selected)):  # otherwise there is only a warning
+        yield from map(refuse_broadcast, selected)
     for name, task in app.tasks.items():
         if task.Strategy != celery.Task.Strategy:
             yield f'task "{name}": a custom Strategy, as in celery-batches, is not supported'

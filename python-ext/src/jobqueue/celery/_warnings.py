@@ -14,7 +14,7 @@ from typing import Any
 from celery import signals
 from celery.app.defaults import DEFAULTS
 
-from ._settings import EVENTS, asks_for_events, has_redis_broker
+from ._settings import EVENTS, asks_for_events, has_redis_broker, is_broadcast
 
 _RECONNECTS = "the worker reconnects to the store without a limit"
 _TIMEOUTS = "set connect_timeout and read_timeout in jobqueue_dsn"
@@ -86,6 +86,9 @@ def _ignored_by_store(app: Any) -> Iterator[tuple[str, str]]:
         yield "the socket timeouts in broker_transport_options", _TIMEOUTS
     if transport.get("queue_order_strategy") == "sorted":
         yield 'the queue_order_strategy "sorted"', 'use "priority", and list the queues in order'
+
+    for queue in filter(is_broadcast, app.amqp.queues.values()):
+        yield f'the broadcast queue "{queue.alias or queue.name}"', "sending a task to it fails"
 
     for queue in app.amqp.queues.consume_from.values():
         arguments = set(queue.queue_arguments or ()) - {"x-max-priority", "x-queue-type"}

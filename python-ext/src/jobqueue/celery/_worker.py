@@ -18,11 +18,13 @@ import sys
 from collections.abc import Callable
 from contextlib import ExitStack, nullcontext
 from functools import partial
+from itertools import filterfalse
 from types import SimpleNamespace
 from typing import Any
 
 from celery import signals
 from celery.app import trace
+from celery.exceptions import ImproperlyConfigured
 from celery.result import denied_join_result
 from celery.utils.nodenames import default_nodename, host_format
 from kombu.asynchronous.timer import Timer
@@ -124,7 +126,8 @@ class CeleryWorker(Worker):
 
     @property
     def task_consumer(self) -> Any:
-        return SimpleNamespace(queues=list(self.app.amqp.queues.consume_from.values()))
+        selected = self.app.amqp.queues.consume_from.values()
+        return SimpleNamespace(queues=list(filterfalse(_settings.is_broadcast, selected)))
 
     def _read_settings(self) -> None:
         app, options = self.app, self.options
@@ -361,6 +364,8 @@ def _register_schedules(worker: CeleryWorker) -> list[str]:
             worker._core.schedule((job_name(entry), None, {}), scheduler.options_of(entry))
         except ValueError as error:
             errors.append(f'beat_schedule["{key}"]: {error}; {_settings.KEEP_BEAT}')
+        except ImproperlyConfigured as error:  # beat could not publish this task either
+            errors.append(f'beat_schedule["{key}"]: {error}')
     return errors
 
 

@@ -555,6 +555,14 @@ def entry_with(timing):
         ({"task_protocol": 1}, "task_protocol"),
         ({"worker_direct": True}, "worker_direct"),
         ({"task_queues": [Broadcast("all")]}, 'broadcast queue "all"'),
+        (
+            {
+                "task_queues": [kombu.Queue("celery"), Broadcast("all")],
+                "task_routes": {"*": {"queue": "all"}},
+                **entry_with(60),
+            },
+            'entry.*broadcast queue "all" is not supported$',
+        ),
         ({"beat_scheduler": "redbeat.RedBeatScheduler"}, "RedBeat.*jobqueue_beat=False"),
         (entry_with(0.1), "entry.*every.*jobqueue_beat=False"),
         (entry_with(schedule(timedelta(hours=1), relative=True)), "entry.*plain interval"),
@@ -605,6 +613,26 @@ def test_the_worker_warns_that_it_sends_no_events(project):
 def test_a_task_that_no_worker_would_run_is_not_published(app, options, message):
     with pytest.raises(ImproperlyConfigured, match=message):
         app.send_task("note", **options)
+
+
+@pytest.mark.parametrize("queues", [(), ("--queue=celery,all,named",)], ids=len)
+def test_a_declared_broadcast_queue_causes_only_a_warning(project, queues):
+    project.settings["include"] = ["broadcasts"]
+    project.app.send_task("note", ["ran"])
+    output = project.work(*queues)
+    assert project.ledger() == ["ran"]
+    assert "watching celery (" in output
+    assert all(f'ignores the broadcast queue "{name}"' in output for name in ("all", "named"))
+
+
+@pytest.mark.parametrize("queue", ["all", "named"])
+def test_a_task_is_not_published_to_a_declared_broadcast_queue(app, queue):
+    queues = kombu.Queue("celery"), Broadcast("all"), Broadcast("named", "named")
+    app.conf.task_queues = queues
+    with pytest.raises(ImproperlyConfigured, match="broadcast"):
+        app.send_task("note", queue=queue)
+    app.send_task("note")
+    assert app.control.purge() == 1
 
 
 def test_remote_control_names_the_command(app):
