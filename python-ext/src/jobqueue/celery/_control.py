@@ -3,7 +3,8 @@
 """Celery's remote control (app.control).
 
 The calling process reads or writes the store, and composes the replies that Celery's workers
-would have sent. Only the commands about events go to the workers, through a Redis broker.
+would have sent. The commands about events and consumers, and the application's own, go to the
+workers through a Redis broker.
 """
 from __future__ import annotations
 
@@ -31,7 +32,15 @@ from ._settings import EVENTS, has_redis_broker
 STORE_COMMANDS = "revoke", "terminate", "shutdown", *_inspect.COMMANDS
 # Every monitor asks for a "heartbeat" when it starts. Workers just send their next regular one.
 _EVENT_COMMANDS = "enable_events", "disable_events", "heartbeat"
+CONSUMER_COMMANDS = "cancel_consumer", "add_consumer"
 _MAX_AWAITED_STATES = 20
+
+
+def is_celerys_own(command: str) -> bool:
+    """False for an application's command, even if only its workers have registered it."""
+    from celery.worker.control import Panel  # few producers need Celery's worker modules
+
+    return bool(getattr(Panel.data.get(command), "__module__", None) == Panel.__module__)
 
 
 def _signal_number(signal: Any) -> int:
@@ -46,7 +55,11 @@ def _signal_number(signal: Any) -> int:
 
 
 class Control(control.Control):
-    """app.control, with revoke(), terminate(), shutdown(), purge(), ping() and most of inspect()."""
+    """app.control, without the commands that change a pool or the settings of a task."""
+
+    def __init__(self, app: Any, *args: Any, **options: Any) -> None:
+        super().__init__(app, *args, **options)
+        self.mailbox = create_mailbox(app, None)  # Celery's would publish to the store
 
     def broadcast(
         self,
@@ -56,20 +69,16 @@ class Control(control.Control):
         *args: Any,
         **options: Any,
     ) -> Any:
-        """Runs a command in the calling process, and returns the nodes' replies if asked to.
+        """Runs a command, and returns the nodes' replies if asked to.
 
         A revocation applies to all workers, even if none is running. Raises kombu's
-        OperationalError if the store is unavailable, and NotImplementedError for other commands.
+        OperationalError if the store or broker is unavailable, and NotImplementedError for a
+        command that is not supported.
         """
         if fixture_app := self.app._fixture_app:
             return fixture_app.control.broadcast(command, arguments, destination, *args, **options)
-        if command in _EVENT_COMMANDS:
-            return self._send_to_workers(command, destination, options)
         if command not in STORE_COMMANDS:
-            raise NotImplementedError(
-                f'jobqueue does not support Celery\'s remote control command "{command}", only '
-                f"{', '.join(STORE_COMMANDS + _EVENT_COMMANDS)}; see `jobqueue help` for others"
-            )
+            return self._send_to_workers(command, arguments, destination, *args, **options)
         arguments = {**options, **(arguments or {})}
         try:
             if command in ("revoke", "terminate"):
@@ -92,15 +101,19 @@ class Control(control.Control):
                 callback(reply)
         return replies if options.get("reply") else None
 
-    def _send_to_workers(self, command: str, destination: Any, options: dict[str, Any]) -> Any:
-        if not has_redis_broker(self.app.conf):
-            raise NotImplementedError(EVENTS)
-        with broker_connection(self.app) as connection:
-            mailbox = create_mailbox(self.app, connection)
-            if not options.get("reply"):
-                return mailbox.cast(destination, command)
-            timeout, callback = options.get("timeout", 1), options.get("callback")
-            return mailbox.call(destination, command, timeout=timeout, callback=callback)
+    def _send_to_workers(
+        self,
+        command: str,
+        arguments: Any,
+        destination: Any,
+        connection: Any = None,  # one of the application's, which leads to the store
+        *args: Any,
+        **options: Any,
+    ) -> Any:
+        _check_reaches_workers(self.app.conf, command)
+        with broker_connection(self.app) as broker:
+            options.pop("channel", None)
+            return super().broadcast(command, arguments, destination, broker, *args, **options)
 
     def _revoke_and_cancel(
         self, task_id: Any, terminate: bool, signal: Any = None, **_: Any
@@ -112,6 +125,24 @@ class Control(control.Control):
         if VERSION >= (5, 6, 2) and not isinstance(self.app.backend, DisabledBackend):
             _store_revoked_states(self.app, ids)
         _revocation.cancel_jobs(self.app.queue, ids, hard=bool(terminate))
+
+
+def _check_reaches_workers(conf: Any, command: str) -> None:
+    supported = STORE_COMMANDS + _EVENT_COMMANDS + CONSUMER_COMMANDS
+    if command not in supported and is_celerys_own(command):
+        raise NotImplementedError(
+            f'jobqueue does not support Celery\'s remote control command "{command}", only '
+            f"{', '.join(supported)} and the application's own; see `jobqueue help` for others"
+        )
+    # Tests use memory://, where Celery also sends a command that no worker receives.
+    if has_redis_broker(conf) or str(conf.broker_read_url).startswith("memory:"):
+        return
+    if command in _EVENT_COMMANDS:
+        raise NotImplementedError(EVENTS)
+    remedy = "; see `jobqueue pause --worker`" if command in CONSUMER_COMMANDS else ""
+    raise NotImplementedError(
+        f'cannot send the remote control command "{command}": it needs Redis as broker_url{remedy}'
+    )
 
 
 def _store_revoked_states(app: Any, ids: list[str]) -> None:

@@ -30,7 +30,7 @@ from kombu.utils.functional import maybe_list
 
 from ..records import JobInfo
 from ._message import Message, read_envelope
-from ._revocation import MARKERS, job_ids
+from ._revocation import MARKERS, is_paused, job_ids
 from ._settings import node_name
 
 COMMANDS = (
@@ -130,7 +130,8 @@ class Inspection:
 
     def active_queues(self, node: str, **_: Any) -> Any:
         declared = self.app.amqp.queues
-        queues = [declared.get(name) or declared.new_missing(name) for name in self._queues(node)]
+        names = self._consumed_queues(node)
+        queues = [declared.get(name) or declared.new_missing(name) for name in names]
         return [queue.as_dict(recurse=True) for queue in queues]
 
     def conf(self, node: str, with_defaults: bool = False, **_: Any) -> Any:
@@ -171,6 +172,11 @@ class Inspection:
 
     def _queues(self, node: str) -> list[str]:
         return list(dict.fromkeys(name for worker in self.nodes[node] for name in worker["queues"]))
+
+    def _consumed_queues(self, node: str) -> list[str]:
+        """Omits those of cancel_consumer, after which scripts wait for reserved() to be empty."""
+        workers = (each for each in self.nodes[node] if not is_paused(self.app.queue, each["id"]))
+        return list(dict.fromkeys(name for worker in workers for name in worker["queues"]))
 
     def _first_node_serving(self, queue: str) -> str:
         return min(node for node in self.nodes if queue in self._queues(node))
@@ -229,7 +235,7 @@ class Inspection:
             tasks = [
                 job for w in workers for job in self._jobs_of(w).prefetched if _is_celery_task(job)
             ]
-            for queue in self._queues(node):
+            for queue in self._consumed_queues(node):
                 jobs = waiting.setdefault(queue, self._jobs(queue, "ready", "blocked"))
                 room = max(self._prefetch_count(node) - len(tasks), 0)
                 tasks += filter(_is_celery_task, islice(jobs, room))

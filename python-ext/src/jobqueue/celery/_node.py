@@ -3,7 +3,7 @@
 """What Celery's main process does besides running tasks: bootsteps, timers and lifecycle signals.
 
 Liveness and readiness probes depend on these. The worker's main process runs the timers in its own
-loop, so they stop if it is stuck, and no thread exists when it forks. A worker without child
+loop, so they stop if it is stuck, and none is running when it forks. A worker without child
 processes runs them in a thread, because tasks block its loop.
 """
 from __future__ import annotations
@@ -132,6 +132,7 @@ class Node:
         # Tasks in this process may still need what the receivers close, so they finish first.
         if self.worker._core.is_replaced():
             self.worker.embedded_beat.close()
+            self.worker.commands.end_pause()
             if not self.worker._core.has_master_thread():
                 self.stop()
         self.worker.shutdown.advance(announce=not self._stopped.is_set())

@@ -15,7 +15,13 @@ from kombu.exceptions import OperationalError
 
 from .._util.reporting import log, logging_errors
 from ._broker_connection import BestEffortConnection
-from ._control import STORE_COMMANDS, create_mailbox, select_nodes
+from ._control import (
+    CONSUMER_COMMANDS,
+    STORE_COMMANDS,
+    create_mailbox,
+    is_celerys_own,
+    select_nodes,
+)
 
 if TYPE_CHECKING:
     from ._worker import CeleryWorker
@@ -49,9 +55,12 @@ class Responder:
     def _receive(self, node: Any, body: dict[str, Any], message: Any) -> None:
         """Sends no reply after an error, because monitors would take it for the requested data."""
         reply, command = None, body["method"]
-        if select_nodes([node.hostname], **body):
-            with logging_errors(f'the remote control command "{command}"'):
-                reply = self._run(command, body.get("arguments"))
+        if not select_nodes([node.hostname], **body):
+            return
+        if command in CONSUMER_COMMANDS or not is_celerys_own(command):
+            return self.worker.commands.submit(body)
+        with logging_errors(f'the remote control command "{command}"'):
+            reply = self._run(command, body.get("arguments"))
         if reply is not None and body.get("reply_to"):
             node.reply({node.hostname: reply}, ticket=body["ticket"], **body["reply_to"])
 

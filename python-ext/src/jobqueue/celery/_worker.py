@@ -45,6 +45,7 @@ from ._old_broker import CHECK_SECONDS, BacklogCheck
 from ._shutdown import TERMINATE, Shutdown
 from ._threads import ThreadPool, ThreadTaskHandler
 from ._warnings import find_warnings
+from ._worker_commands import CommandThread
 
 # Without this room, a limit below the application's size would replace the child after each task.
 _MIN_GROWTH_KB = 32 * 1024
@@ -105,6 +106,7 @@ class CeleryWorker(Worker):
         self.before_start: Callable[[], None] = lambda: None
         self.embedded_beat = ExitStack()  # closing it stops the process of --beat
         self.shutdown = Shutdown(self)
+        self.commands = CommandThread(self)
         self._read_settings()
 
         # Set while the worker starts.
@@ -114,6 +116,7 @@ class CeleryWorker(Worker):
         self._process_queues: list[Any] = []  # of multiprocessing; a child could not find them
         self._has_registered_tasks = False
         self._has_custom_logging = False
+        self._is_unusable = False  # this child exits without running a task
         # The handlers of Unix signals from before worker_process_init, by signal number.
         self._inherited_handlers: dict[int, Any] = {}
 
@@ -167,6 +170,7 @@ class CeleryWorker(Worker):
                 code = super()._run_worker(served, overrides, output)
         finally:  # not reached in a child
             self._core.set_master_timer(None)
+            self.commands.close()
             self._node.stop()
             self._node.hub.close()
             self._node = None
@@ -274,6 +278,10 @@ class CeleryWorker(Worker):
     def _on_child_started(self, event: Event) -> None:
         """Prepares a process that runs tasks: a child, or a main process that has no children."""
         app = self.app
+        if self._is_child and self.commands.is_busy():
+            # The command may have held a lock, which nothing in this process would release.
+            self._is_unusable = True
+            return self._core.retire("it was forked during a remote control command")
         self._update_hostname()
         self._inherited_handlers = {n: signal.getsignal(n) for n in signal.valid_signals()}
         if self._is_child:
@@ -298,7 +306,7 @@ class CeleryWorker(Worker):
             self._node.start_timer_thread()
 
     def _on_child_stopping(self, event: Event) -> None:
-        if not self._core.has_master_thread():
+        if not self._core.has_master_thread() and not self._is_unusable:
             signals.worker_process_shutdown.send(None, pid=os.getpid(), exitcode=0)
 
 

@@ -1,0 +1,130 @@
+# SPDX-License-Identifier: MIT
+# mypy: disable-error-code="import"
+"""Runs an application's own remote control commands, and cancel_consumer and add_consumer.
+
+As in Celery, they run one after another in the worker's main process, whose state they may read or
+change. They get a thread, because the main loop of that process enforces timeouts (rule L8).
+"""
+from __future__ import annotations
+
+import os
+import signal
+import threading
+import time
+from queue import SimpleQueue
+from typing import TYPE_CHECKING, Any
+
+from celery.utils.collections import AttributeDict
+from celery.worker.control import Panel
+
+from .._util.reporting import log, log_exception, logging_errors
+from .._worker.process import close_django_connections
+from ._broker_connection import broker_connection, short_timeouts
+from ._control import create_mailbox
+from ._revocation import mark_paused
+
+if TYPE_CHECKING:
+    from ._worker import CeleryWorker
+
+_QUICK_SECONDS = 0.5  # a fork waits for a command that has run less than this
+_STUCK_SECONDS = 20  # a worker that has had no usable child for 30 seconds exits
+_PAUSE_SECONDS = 0.3  # a worker without children notices a pause only after its task
+
+
+class CommandThread:
+    """The thread starts with the first command, so that other workers fork without one."""
+
+    def __init__(self, worker: CeleryWorker) -> None:
+        self.worker = worker
+        self._messages: SimpleQueue[dict[str, Any]] = SimpleQueue()
+        self._thread: threading.Thread | None = None
+        self._started_at: float | None = None  # of the running command
+        self._is_closed = False
+        self._has_paused = False
+
+    def submit(self, message: dict[str, Any]) -> None:
+        self._messages.put(message)
+        if not self._thread:
+            os.register_at_fork(before=self._delay_fork)
+            self._thread = threading.Thread(target=self._run, name="Control", daemon=True)
+            self._thread.start()
+
+    def is_busy(self, seconds: float = _STUCK_SECONDS) -> bool:
+        """Whether a command has been running for less than `seconds`.
+
+        A child sees the command that was running at its fork.
+        """
+        started_at = self._started_at
+        return started_at is not None and time.monotonic() < started_at + seconds
+
+    def _delay_fork(self) -> None:
+        """A child that is forked during a command must be replaced, so try to avoid that."""
+        deadline = time.monotonic() + _QUICK_SECONDS  # further commands may follow
+        while self.is_busy(_QUICK_SECONDS) and time.monotonic() < deadline:
+            time.sleep(0.005)
+
+    def close(self) -> None:
+        """Lets the running command finish, except in a cold shutdown, and drops the others."""
+        self._is_closed = True
+        if self._started_at is not None:
+            log.warning("a remote control command is still running")
+        while self._started_at is not None and not self.worker.shutdown.is_cold():
+            time.sleep(0.05)
+
+    def end_pause(self) -> None:
+        """For a rolling restart, which would pass the pause on to the new worker."""
+        if self._has_paused:
+            self._set_paused(False)
+
+    def _set_paused(self, is_paused: bool) -> None:
+        self._has_paused = is_paused
+        os.kill(os.getpid(), signal.SIGUSR2 if is_paused else signal.SIGCONT)  # rule H2
+
+    def _run(self) -> None:
+        while (message := self._messages.get()) and not self._is_closed:
+            self._started_at = time.monotonic()
+            try:
+                self._dispatch(message)
+            except SystemExit:  # such as Celery's WorkerShutdown
+                self.worker.stop()
+            except BaseException as error:
+                log_exception(f'the remote control command "{message["method"]}"', error)
+            close_django_connections(closes_pools=False)  # later children must not inherit them
+            self._started_at = None
+
+    def _dispatch(self, message: dict[str, Any]) -> None:
+        """kombu sends the reply. It also logs an exception, and replies with {"error": ...}."""
+        app, hostname = self.worker.app, self.worker.hostname
+        state = AttributeDict(app=app, hostname=hostname, consumer=self.worker)
+        own = {"cancel_consumer": self._cancel_consumer, "add_consumer": self._add_consumer}
+        with broker_connection(app, **short_timeouts(app)) as connection:
+            node = create_mailbox(app, connection).Node(hostname, state, handlers=Panel.data | own)
+            node.dispatch(**message)
+
+    def _cancel_consumer(self, state: Any, queue: str, **_: Any) -> dict[str, str]:
+        if self.worker._served_queues() != [queue]:
+            return self._refuse(f'cancel_consumer of "{queue}"', "can only pause as a whole")
+        self._set_paused(True)
+        self._tell_store()
+        # The caller may be a task that relies on being this worker's last, so reply only now.
+        deadline = time.monotonic() + _PAUSE_SECONDS
+        while self.worker.ready() and time.monotonic() < deadline:
+            time.sleep(0.01)
+        return {"ok": f"no longer consuming from {queue}"}
+
+    def _add_consumer(self, state: Any, queue: str, **_: Any) -> dict[str, str]:
+        if queue not in self.worker._served_queues():
+            return self._refuse(f'add_consumer of "{queue}"', "needs a restart to add a queue")
+        self._set_paused(False)
+        self._tell_store()
+        return {"ok": f"add consumer {queue}"}
+
+    def _tell_store(self) -> None:
+        with logging_errors("recording the worker's pause for inspect()"):
+            mark_paused(self.worker.queue, self.worker.id(), self._has_paused)
+
+    def _refuse(self, command: str, reason: str) -> dict[str, str]:
+        queues = ", ".join(f'"{name}"' for name in self.worker._served_queues())
+        error = f"cannot run {command}: the worker serves {queues}, and {reason}"
+        log.warning("%s", error)  # the caller need not have asked for a reply
+        return {"error": error}
