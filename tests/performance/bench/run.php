@@ -81,6 +81,7 @@ const TARGETS = [
     'against_celery_early' => ['Celery, 5 ms tasks, against solo workers', '/s', 'peer_celery_early', null, null],
     'against_celery_late' => ['Celery, 5 ms tasks, with acks_late', '/s', 'peer_celery_late', '>= ratio', 1.7],
     'against_celery_events' => ['Celery, 5 ms tasks, both send events', '/s', 'peer_celery_events', null, null],
+    'against_celery_threads' => ['Celery, memory of a pool of threads', 'MB', 'peer_celery_threads', '<= ratio', 1.25],
     'against_bullmq' => ['empty jobs, against BullMQ', '/s', 'peer_bullmq', '>= ratio', 5],
     'against_graphile' => ['empty jobs, against graphile-worker', '/s', 'peer_graphile', '>= ratio', 1.5],
     'against_dbos' => ['steps of eight jobs at a time, against DBOS', '/s', 'peer_dbos', '>= ratio', 2],

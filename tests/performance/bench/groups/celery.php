@@ -20,5 +20,24 @@ final class Celery extends ApplicationBenchmark
                 $this->record("peer_celery_$mode", $this->scriptRate([...$celery, 'celery', $mode], self::PROCESSES));
             }
         }
+        for ($i = 0; $i < ($this->quick ? 1 : 3); $i++) {
+            $this->record('against_celery_threads', $this->memoryOfThreads([...$celery, 'jobqueue', 'threads']));
+            $this->record('peer_celery_threads', $this->memoryOfThreads([...$celery, 'celery', 'threads']));
+        }
+    }
+
+    private function memoryOfThreads(array $command): float
+    {
+        $command = ['env', "BENCH_LEDGER=$this->ledger", 'BENCH_DSN=' . $this->fresh(), ...$command];
+        $tasks = $this->scaled(1000);
+        $this->execute([...$command, 'push', (string) $tasks, (string) self::JOB_MICROSECONDS]);
+        $worker = new Subprocess([...$command, 'work', (string) self::PROCESSES], interactive: false);
+        try {
+            $this->awaitLedgerLines($tasks + 1, 60);
+            return Proc::totalMemory([$worker]);
+        } finally {
+            $worker->signal(15 /* SIGTERM */);
+            $worker->await();
+        }
     }
 }
