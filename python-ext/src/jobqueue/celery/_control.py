@@ -122,9 +122,13 @@ class Control(control.Control):
         ids = list(dict.fromkeys(map(str, maybe_list(task_id) or ())))
         _revocation.mark_revoked(self.app.queue, ids, number)
         # Older versions of Celery set this state only when a worker discards the task.
-        if VERSION >= (5, 6, 2) and not isinstance(self.app.backend, DisabledBackend):
-            _store_revoked_states(self.app, ids)
+        stores_states = VERSION >= (5, 6, 2) and not isinstance(self.app.backend, DisabledBackend)
+        if stores_states and len(ids) <= _MAX_AWAITED_STATES:
+            for id in ids:
+                self.app.backend.mark_as_revoked(id, "revoked")
         _revocation.cancel_jobs(self.app.queue, ids, hard=bool(terminate))
+        if stores_states and len(ids) > _MAX_AWAITED_STATES:
+            threading.Thread(target=_store_states_later, args=(self.app, ids), daemon=False).start()
 
 
 def _check_reaches_workers(conf: Any, command: str) -> None:
@@ -145,19 +149,11 @@ def _check_reaches_workers(conf: Any, command: str) -> None:
     )
 
 
-def _store_revoked_states(app: Any, ids: list[str]) -> None:
+def _store_states_later(app: Any, ids: list[str]) -> None:
     """A backend stores one state at a time, so the caller does not wait for a long list.
 
     Celery's caller does not wait either, because its workers store these states.
     """
-    if len(ids) > _MAX_AWAITED_STATES:
-        threading.Thread(target=_store_states_later, args=(app, ids), daemon=False).start()
-        return
-    for id in ids:
-        app.backend.mark_as_revoked(id, "revoked")
-
-
-def _store_states_later(app: Any, ids: list[str]) -> None:
     with logging_errors("storing the state REVOKED in the result backend"):
         for id in ids:
             # A worker may have stored it by now, with the task's name or the reason "terminated".
