@@ -121,6 +121,11 @@ void jobq_worker_stop(jobq_worker *worker)
     request_stop(worker, JOBQ__STOP_SIGNAL); /* logged like SIGTERM, as "shutdown requested" */
 }
 
+void jobq_worker_postpone_forks(jobq_worker *worker, bool is_postponed)
+{
+    worker->postpones_forks = is_postponed;
+}
+
 void jobq_worker_take_over_forced_stop(jobq_worker *worker)
 {
     worker->has_own_forced_stop = true;

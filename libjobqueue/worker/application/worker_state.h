@@ -87,7 +87,8 @@ struct jobq_worker {
 
     /* The worker as a whole. */
     jobq__shared shared;
-    pid_t master_pid; /* pool mode only */
+    pid_t master_pid;     /* pool mode only */
+    bool postpones_forks; /* see jobq_worker_postpone_forks */
     int64_t started_mono_ms;
     jobq_restart_mark restart_mark; /* lets it ignore restart requests from before its start */
     char *ready_file;               /* absolute path of the file for readiness probes, or NULL */

@@ -380,7 +380,8 @@ int jobq__master_fork_children(jobq__master *master)
 
     publish_retiring_children(master);
     for (uint32_t i = 0; i < master->control_block->slot_count && missing > 0; i++) {
-        if (atomic_load(&master->control_block->stop) != JOBQ__SHUTDOWN_NONE)
+        if (atomic_load(&master->control_block->stop) != JOBQ__SHUTDOWN_NONE ||
+            master->worker->postpones_forks)
             break;
         if (master->now_ms < master->backoff.until_ms) {
             jobq__master_wake_by(master, master->backoff.until_ms);

@@ -318,6 +318,11 @@ JOBQ_API int64_t jobq_worker_jobs_run(const jobq_worker *worker);
  * that is not a pool's master. @since 0.1 */
 JOBQ_API int64_t jobq_worker_jobs_running(const jobq_worker *worker);
 
+/* While this is set, the master starts no child, but continues all its other work. It is for a
+ * binding whose own thread may hold locks that a child would inherit. Call it only from the hook
+ * master_timer. @since 0.1 */
+JOBQ_API void jobq_worker_postpone_forks(jobq_worker *worker, bool is_postponed);
+
 /* Returns how often this Unix signal has asked the current or last run to stop. The master calls
  * the hook master_timer whenever a count has risen. @since 0.1 */
 JOBQ_API int jobq_worker_count_stop_signals(const jobq_worker *worker, int signal_number);

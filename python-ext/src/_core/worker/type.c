@@ -285,6 +285,12 @@ static PyObject *worker_set_argument(core_worker *Py_UNUSED(self), PyObject *arg
     Py_RETURN_NONE;
 }
 
+static PyObject *worker_postpone_forks(core_worker *self, PyObject *is_postponed)
+{
+    jobq_worker_postpone_forks(self->worker, is_postponed == Py_True);
+    Py_RETURN_NONE;
+}
+
 static PyObject *worker_take_over_forced_stop(core_worker *self, PyObject *Py_UNUSED(args))
 {
     jobq_worker_take_over_forced_stop(self->worker);
@@ -463,6 +469,7 @@ static PyMethodDef methods[] = {
     {"extend_grace", METHOD(worker_extend_grace), METH_NOARGS, NULL},
     {"set_argument", METHOD(worker_set_argument), METH_VARARGS, NULL},
     {"set_alarm", METHOD(worker_set_alarm), METH_VARARGS, NULL},
+    {"postpone_forks", METHOD(worker_postpone_forks), METH_O, NULL},
     {"take_over_forced_stop", METHOD(worker_take_over_forced_stop), METH_NOARGS, NULL},
     {"force_stop", METHOD(worker_force_stop), METH_NOARGS, NULL},
     {"begin_exit", METHOD(worker_begin_exit), METH_NOARGS, NULL},

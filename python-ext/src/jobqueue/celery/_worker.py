@@ -116,7 +116,6 @@ class CeleryWorker(Worker):
         self._process_queues: list[Any] = []  # of multiprocessing; a child could not find them
         self._has_registered_tasks = False
         self._has_custom_logging = False
-        self._is_unusable = False  # this child exits without running a task
         # The handlers of Unix signals from before worker_process_init, by signal number.
         self._inherited_handlers: dict[int, Any] = {}
 
@@ -265,7 +264,9 @@ class CeleryWorker(Worker):
             # Answering `celery inspect ping` connects to the broker. That waits for the second
             # call, or the check for open connections before the first fork would report it.
             self._node.answer_commands()
-        return self._node.run_timers()
+        seconds = self._node.run_timers()  # this may hand a command to the thread
+        self._core.postpone_forks(self.commands.must_postpone_forks())
+        return seconds
 
     def _should_redirect_stdouts(self) -> bool:
         runs_single_task = not self._node
@@ -278,10 +279,6 @@ class CeleryWorker(Worker):
     def _on_child_started(self, event: Event) -> None:
         """Prepares a process that runs tasks: a child, or a main process that has no children."""
         app = self.app
-        if self._is_child and self.commands.is_busy():
-            # The command may have held a lock, which nothing in this process would release.
-            self._is_unusable = True
-            return self._core.retire("it was forked during a remote control command")
         self._update_hostname()
         self._inherited_handlers = {n: signal.getsignal(n) for n in signal.valid_signals()}
         if self._is_child:
@@ -306,7 +303,7 @@ class CeleryWorker(Worker):
             self._node.start_timer_thread()
 
     def _on_child_stopping(self, event: Event) -> None:
-        if not self._core.has_master_thread() and not self._is_unusable:
+        if not self._core.has_master_thread():
             signals.worker_process_shutdown.send(None, pid=os.getpid(), exitcode=0)
 
 

@@ -26,8 +26,7 @@ from ._revocation import mark_paused
 if TYPE_CHECKING:
     from ._worker import CeleryWorker
 
-_QUICK_SECONDS = 0.5  # a fork waits for a command that has run less than this
-_STUCK_SECONDS = 20  # a worker that has had no usable child for 30 seconds exits
+_STUCK_SECONDS = 30  # after this long, a command no longer keeps children from being replaced
 _PAUSE_SECONDS = 0.3  # a worker without children notices a pause only after its task
 
 
@@ -39,29 +38,22 @@ class CommandThread:
         self._messages: SimpleQueue[dict[str, Any]] = SimpleQueue()
         self._thread: threading.Thread | None = None
         self._started_at: float | None = None  # of the running command
+        self._submitted = self._finished = 0  # each is written by only one thread
         self._is_closed = False
         self._has_paused = False
 
     def submit(self, message: dict[str, Any]) -> None:
+        self._submitted += 1
         self._messages.put(message)
         if not self._thread:
-            os.register_at_fork(before=self._delay_fork)
             self._thread = threading.Thread(target=self._run, name="Control", daemon=True)
             self._thread.start()
 
-    def is_busy(self, seconds: float = _STUCK_SECONDS) -> bool:
-        """Whether a command has been running for less than `seconds`.
-
-        A child sees the command that was running at its fork.
-        """
+    def must_postpone_forks(self) -> bool:
+        """A child would inherit the locks of a running command, which nothing there releases."""
         started_at = self._started_at
-        return started_at is not None and time.monotonic() < started_at + seconds
-
-    def _delay_fork(self) -> None:
-        """A child that is forked during a command must be replaced, so try to avoid that."""
-        deadline = time.monotonic() + _QUICK_SECONDS  # further commands may follow
-        while self.is_busy(_QUICK_SECONDS) and time.monotonic() < deadline:
-            time.sleep(0.005)
+        is_stuck = started_at is not None and time.monotonic() > started_at + _STUCK_SECONDS
+        return self._finished < self._submitted and not is_stuck
 
     def close(self) -> None:
         """Lets the running command finish, except in a cold shutdown, and drops the others."""
@@ -91,6 +83,7 @@ class CommandThread:
                 log_exception(f'the remote control command "{message["method"]}"', error)
             close_django_connections(closes_pools=False)  # later children must not inherit them
             self._started_at = None
+            self._finished += 1
 
     def _dispatch(self, message: dict[str, Any]) -> None:
         """kombu sends the reply. It also logs an exception, and replies with {"error": ...}."""

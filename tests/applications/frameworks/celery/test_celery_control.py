@@ -96,10 +96,11 @@ def test_a_slow_command_delays_no_timeout_and_leaves_no_child_locked(either):
         wait_until(lambda: either.app.queue.find(result.id).reason == "timed_out")
         assert plain_app(either).control.ping([NODE], timeout=90)
         next_task = either.app.send_task("note", ["next"])
-        wait_until(lambda: "forked during a remote control command" in read_log(either))
+        assert plain_app(either).control.ping([NODE], timeout=90)
         (either.directory / "gate").touch()
-        next_task.get(90, interval=0.02)
+        next_task.get(90, interval=0.02)  # it needs the lock
         assert type(result.get(90, propagate=False)).__name__ == "TimeLimitExceeded"
+    assert "failed at startup" not in read_log(either)
 
 
 @only_jobqueue
