@@ -345,6 +345,23 @@ static void find_problems(status_run *run)
 
 /* ---- the command ----------------------------------------------------------------------------- */
 
+static void print_stopping_workers(const status_run *run)
+{
+    const jobq_worker_info *worker;
+    long long count = 0, jobs = 0;
+
+    for (size_t i = 0; (worker = jobq_workers_get(run->workers, i)) != NULL; i++) {
+        if (worker->state == JOBQ_WORKER_STOPPING) {
+            count++;
+            jobs += worker->reserved;
+        }
+    }
+    jobq__json_int(run->cli->json, "workers_stopping", count);
+    if (count > 0 && jobq__cli_prints_text(run->cli))
+        printf("Not counted: %lld stopping worker%s with %lld running job%s.\n", count,
+               jobq__plural(count), jobs, jobq__plural(jobs));
+}
+
 static void print_queues(const status_run *run)
 {
     jobq__cli *cli = run->cli;
@@ -376,6 +393,7 @@ static void print_queues(const status_run *run)
     if (workers.in_maintenance > 0 && jobq__cli_prints_text(cli))
         printf("Workers in maintenance mode: %lld of %lld.\n", (long long)workers.in_maintenance,
                (long long)workers.total);
+    print_stopping_workers(run);
 }
 
 static int print_report(status_run *run)

@@ -9,6 +9,7 @@
  *     child         PID
  *     unresponsive  1
  *     maintenance   1
+ *     stopping      1
  */
 #ifndef JOBQ_CORE_CONTROL_WORKER_STATUS_H
 #define JOBQ_CORE_CONTROL_WORKER_STATUS_H
@@ -24,6 +25,7 @@ typedef struct {
     int64_t *child_pids; /* the caller provides room for child_capacity of them */
     size_t child_count, child_capacity;
     bool is_unresponsive, is_in_maintenance; /* see jobq_worker_info */
+    bool is_stopping;                        /* it only finishes its running jobs */
 } jobq__worker_status;
 
 /* Appends the status lines. If memory runs out, it appends nothing and `out` remains usable. */

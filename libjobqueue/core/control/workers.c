@@ -87,7 +87,7 @@ static int apply_pause_and_stop_requests(jobq_queue *queue, jobq_workers *worker
 
         if (requests.must_stop && !jobq__is_manual_consumer(row))
             row->state = JOBQ_WORKER_STOPPING;
-        else if (requests.paused_until_ms != JOBQ__NOT_PAUSED)
+        else if (requests.paused_until_ms != JOBQ__NOT_PAUSED && row->state == JOBQ_WORKER_RUNNING)
             row->state = JOBQ_WORKER_PAUSED;
     }
     return jobq__count_if_failed(queue, rc);
@@ -121,6 +121,7 @@ static int fill_rows(jobq_workers *workers)
             .child_count = status->child_count,
             .is_unresponsive = status->is_unresponsive,
             .is_in_maintenance = status->is_in_maintenance,
+            .state = status->is_stopping ? JOBQ_WORKER_STOPPING : JOBQ_WORKER_RUNNING,
             .jobs = status->jobs,
             /* The status is as old as the last heartbeat. If the worker holds no job now, the jobs
              * that it lists have ended. */

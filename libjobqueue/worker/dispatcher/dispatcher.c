@@ -336,13 +336,16 @@ static void dispatch_to_children(jobq__engine *engine)
     jobq__engine_update_input(engine);
 }
 
-/* Brings the next lease renewal forward, because it stores the running list. A stale list cannot
- * wait: it names a job that has not started after all, and that a crash would blame wrongly. */
-static void schedule_running_list_update(jobq__engine *engine)
+/* Brings the next lease renewal forward, because it stores the running list and the state of a pool
+ * that waits for its jobs. A stale list cannot wait: it names a job that has not started after all,
+ * and that a crash would blame wrongly. */
+static void schedule_early_heartbeat(jobq__engine *engine)
 {
+    const bool has_news = engine->jobs->running_list_changed ||
+                          (engine->input.jobs.assigned > 0 && jobq__heartbeat_is_outdated(engine));
+
     if (engine->jobs->running_list_is_stale ||
-        (engine->jobs->running_list_changed &&
-         engine->now_ms - engine->heartbeat->sent_ms >= RUNNING_LIST_INTERVAL_MS))
+        (has_news && engine->now_ms - engine->heartbeat->sent_ms >= RUNNING_LIST_INTERVAL_MS))
         engine->input.deadlines.renew_at_ms = engine->now_ms;
 }
 
@@ -394,7 +397,7 @@ static bool run_iteration(dispatcher_state *dispatcher)
     collect_changes(dispatcher);
     dispatch_to_children(engine);
     jobq__autoscale_tick(&dispatcher->autoscale, engine);
-    schedule_running_list_update(engine);
+    schedule_early_heartbeat(engine);
 
     jobq__policy_decide_actions(&engine->input, &actions);
     if (actions.requeue)

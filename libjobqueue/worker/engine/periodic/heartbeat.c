@@ -121,6 +121,29 @@ static bool is_master_unresponsive(const jobq__engine *engine)
            age_ms > engine->settings->lease_ms / RENEWALS_PER_LEASE;
 }
 
+static bool is_stopping_pool(const jobq__engine *engine)
+{
+    return engine->child_count > 0 && engine->input.control.stop != JOBQ__SHUTDOWN_NONE;
+}
+
+/* Returns how many children a stopping pool has left, or 0 for any other worker. The minimum is 1,
+ * because 0 processes stand for an inline worker. */
+static int64_t count_stopping_processes(const jobq__engine *engine)
+{
+    int64_t count = 0;
+
+    if (!is_stopping_pool(engine))
+        return 0;
+    for (size_t i = 0; i < engine->child_count; i++)
+        count += atomic_load(&engine->children[i].slot->state) == JOBQ__SLOT_LIVE;
+    return jobq__max(count, 1);
+}
+
+bool jobq__heartbeat_is_outdated(const jobq__engine *engine)
+{
+    return count_stopping_processes(engine) != engine->heartbeat->sent_stopping_processes;
+}
+
 /* Returns the encoded status, which is valid until the next call. */
 static jobq_slice encode_status(jobq__engine *engine, const jobq__inflight *current, int64_t pid)
 {
@@ -129,7 +152,8 @@ static jobq_slice encode_status(jobq__engine *engine, const jobq__inflight *curr
     jobq__worker_status status = {.memory_bytes = measure_memory(engine),
                                   .child_pids = child_pids,
                                   .child_capacity = MAX_CHILDREN,
-                                  .is_unresponsive = is_master_unresponsive(engine)};
+                                  .is_unresponsive = is_master_unresponsive(engine),
+                                  .is_stopping = is_stopping_pool(engine)};
 
     /* Laravel also refuses jobs because of queue:pause, which is reported as a pause. */
     status.is_in_maintenance = engine->input.fetch.vetoed && !engine->input.control.all_paused;
@@ -211,15 +235,17 @@ static void describe_worker(jobq__engine *engine, const jobq__inflight *current,
     renewal->handlers = slice_of(&engine->heartbeat->handlers);
     renewal->schedules = slice_of(&engine->heartbeat->schedules);
     renewal->label = jobq__slice_text(engine->settings->name);
-    renewal->processes = atomic_load(&engine->control_block->pool_size);
+    renewal->processes = is_stopping_pool(engine) ? count_stopping_processes(engine)
+                                                  : atomic_load(&engine->control_block->pool_size);
 }
 
-static void mark_as_sent(jobq__engine *engine)
+static void mark_as_sent(jobq__engine *engine, const jobq_renewal *renewal)
 {
     engine->registered = true;
     engine->jobs->running_list_changed = false;
     engine->jobs->running_list_is_stale = false;
     engine->heartbeat->sent_ms = engine->now_ms;
+    engine->heartbeat->sent_stopping_processes = is_stopping_pool(engine) ? renewal->processes : 0;
 }
 
 static void schedule_next_renewal(jobq__engine *engine)
@@ -245,7 +271,7 @@ int jobq__heartbeat_send(jobq__engine *engine, int64_t lease_ms, const jobq__inf
     }
 
     record_successful_renewal(engine, renewal.now_ms);
-    mark_as_sent(engine);
+    mark_as_sent(engine, &renewal);
     if (!current) /* an inline worker's renewal for a job does not postpone the periodic one */
         schedule_next_renewal(engine);
 

@@ -17,11 +17,15 @@ typedef struct jobq__heartbeat_state {
     jobq__buf status; /* encoded memory use, child processes and running jobs */
     /* The resident memory of the worker and its children, and when that was last measured. */
     int64_t memory_bytes, memory_measured_ms;
-    int64_t sent_ms; /* when a heartbeat last reached the store */
+    int64_t sent_ms;                 /* when a heartbeat last reached the store */
+    int64_t sent_stopping_processes; /* that heartbeat's `processes` if it said "stopping", or 0 */
 } jobq__heartbeat_state;
 
 void jobq__heartbeat_init(jobq__engine *engine);
 void jobq__heartbeat_free(jobq__engine *engine);
+
+/* Whether the pool has begun to stop, or has shrunk while it stops, since the last heartbeat. */
+bool jobq__heartbeat_is_outdated(const jobq__engine *engine);
 
 /* Sends a heartbeat that renews the lease for lease_ms. `current` is the job that an inline worker
  * runs or is about to run, and otherwise NULL.
