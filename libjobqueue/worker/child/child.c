@@ -170,7 +170,7 @@ static void complete_startup(jobq_worker *worker)
     if (!worker->master_thread) /* the handlers would outlive the worker */
         jobq__trace_install(worker);
     jobq__stdio_guard_init(&worker->stdio);
-    atomic_store(&child->slot->started, 1); /* an exit is no longer a failed startup */
+    atomic_store(&child->slot->started, 1);              /* an exit is no longer a failed startup */
     atomic_store(&worker->shared.control_block->child_started, 1); /* the pool may be ready */
     /* The dispatcher sends jobs only to LIVE slots. */
     atomic_compare_exchange_strong(&child->slot->state, &starting, JOBQ__SLOT_LIVE);
@@ -383,6 +383,8 @@ static int take_job_or_event(jobq_worker *worker, bool wait, jobq_job **job_out,
     for (;;) {
         /* A wakeup that arrives after this line changes the counter, and prevents the sleep. */
         const uint32_t seen_wakeups = atomic_load(&child->slot->wakeup);
+        /* Read before the ring, so that an event which was sent before the request is handled. */
+        const bool must_exit = should_exit(worker);
         int step;
 
         if (worker->interrupted)
@@ -395,7 +397,7 @@ static int take_job_or_event(jobq_worker *worker, bool wait, jobq_job **job_out,
         if (step != 0)
             return step;
 
-        if (should_exit(worker))
+        if (must_exit)
             return JOBQ_STEP_STOP;
         step = next_idle_event(worker, event_out);
         if (step != 0)

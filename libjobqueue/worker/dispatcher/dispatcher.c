@@ -17,6 +17,7 @@
 #include "util/os/platform.h"
 #include "util/os/process.h"
 #include "worker/dispatcher/autoscale.h"
+#include "worker/dispatcher/drain.h"
 #include "worker/dispatcher/results.h"
 #include "worker/engine/children/assign.h"
 #include "worker/engine/children/children.h"
@@ -60,6 +61,7 @@ enum {
 typedef struct {
     jobq__engine *engine;
     jobq__autoscale autoscale;
+    jobq__drain drain;
     master_monitor master;
     /* Readable on a wakeup or when the master dies. -1 if unsupported. */
     int wakeup_or_death_fd;
@@ -397,6 +399,7 @@ static bool run_iteration(dispatcher_state *dispatcher)
     collect_changes(dispatcher);
     dispatch_to_children(engine);
     jobq__autoscale_tick(&dispatcher->autoscale, engine);
+    jobq__drain_tick(&dispatcher->drain, engine);
     schedule_early_heartbeat(engine);
 
     jobq__policy_decide_actions(&engine->input, &actions);

@@ -372,7 +372,7 @@ static void decide_exit(const jobq__policy_input *input, jobq__actions *out)
     int64_t idle_ms =
         input->control.idle_since_ms > 0 ? input->now_ms - input->control.idle_since_ms : 0;
 
-    if (!is_stopping(input) || input->jobs.assigned > 0)
+    if (!is_stopping(input) || input->jobs.assigned > 0 || input->hooks.awaits_child)
         return;
 
     if (can_settle(input)) {
@@ -435,7 +435,7 @@ static void wake_for_exit(const jobq__policy_input *input, int64_t *wait)
 {
     const int64_t idle_since_ms = input->control.idle_since_ms;
 
-    if (!is_stopping(input) || can_settle(input) || idle_since_ms <= 0)
+    if (!is_stopping(input) || can_settle(input) || idle_since_ms <= 0 || input->hooks.awaits_child)
         return;
     if (input->jobs.unsaved_results == 0)
         wake_by(wait, input, idle_since_ms + REQUEUE_TIMEOUT_MS);
@@ -464,8 +464,9 @@ static void wake_for_stop_conditions(const jobq__policy_input *input, int64_t *w
 
 static void decide_wait(const jobq__policy_input *input, jobq__actions *out)
 {
-    int64_t wait = input->jobs.assigned > 0 || input->jobs.prefetched > 0 ? MAX_ACTIVE_WAIT_MS
-                                                                          : MAX_IDLE_WAIT_MS;
+    const bool is_active =
+        input->jobs.assigned > 0 || input->jobs.prefetched > 0 || input->hooks.awaits_child;
+    int64_t wait = is_active ? MAX_ACTIVE_WAIT_MS : MAX_IDLE_WAIT_MS;
     bool requeuing = out->requeue && input->jobs.prefetched > 0; /* needs an exchange next */
 
     out->wait_store = waits_on_store(input);

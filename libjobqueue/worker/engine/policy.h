@@ -79,6 +79,7 @@ typedef struct {
         bool expected;       /* settling one of the ended jobs will push a hook */
         bool is_fetching;    /* the current or last fetch is from the hook queues */
         bool events_pending; /* listeners have yet to be sent an event */
+        bool awaits_child;   /* a stopping pool is starting a child for such an event */
         int64_t unfinished;  /* hooks included in jobs.assigned and jobs.prefetched */
         int64_t poll_at_ms;  /* when to set should_fetch again, as for the retry of a hook */
     } hooks;

@@ -116,6 +116,8 @@ typedef struct {
     jobq__atomic_u32 pool_size;
     /* 1 asks the master for an extra child, to run event listeners while all others are busy. */
     jobq__atomic_u32 spare_children;
+    /* The same for a stopping pool (dispatcher/drain.h). The master clears it after one fork. */
+    jobq__atomic_u32 needs_event_child;
     jobq__atomic_u32 retiring_children; /* master: those that have not exited yet */
     jobq__atomic_i64 next_delivery; /* the serial number for the next job that goes to a child */
     jobq__atomic_i64 counters[JOBQ__COUNTERS]; /* statistics, indexed by JOBQ__COUNT_* */

@@ -374,6 +374,25 @@ static void publish_retiring_children(const jobq__master *master)
     atomic_store(&master->control_block->retiring_children, count);
 }
 
+/* A stopping pool gets a child only if the dispatcher asks for one. */
+static int fork_event_child_if_needed(jobq__master *master)
+{
+    jobq__control_block *control_block = master->control_block;
+
+    if (!atomic_load(&control_block->needs_event_child) ||
+        atomic_load(&control_block->dispatcher_done))
+        return JOBQ_ROLE_MASTER;
+    for (uint32_t i = 0; i < control_block->slot_count; i++) {
+        if (!is_slot_free(master, i))
+            continue;
+        if (fork_child(master, i) == JOBQ_ROLE_CHILD)
+            return JOBQ_ROLE_CHILD;
+        atomic_store(&control_block->needs_event_child, 0);
+        break;
+    }
+    return JOBQ_ROLE_MASTER;
+}
+
 int jobq__master_fork_children(jobq__master *master)
 {
     int64_t missing = master->worker->master_thread ? 0 : count_missing_children(master);
@@ -395,7 +414,7 @@ int jobq__master_fork_children(jobq__master *master)
             return JOBQ_ROLE_CHILD;
         missing--;
     }
-    return JOBQ_ROLE_MASTER;
+    return fork_event_child_if_needed(master);
 }
 
 void jobq__master_replace_if_old(jobq__master *master, uint32_t i)

@@ -4,6 +4,7 @@
 Each test deploys releases into releases/N and switches the symbolic link `current`. A job appends
 "RELEASE NAME" to a ledger. The job "long" then waits for the file "gate", and adds "RELEASE end".
 """
+import json
 import os
 import re
 import shutil
@@ -55,9 +56,11 @@ def wait_for(name):
     while not os.path.exists(f"{site}/{name}"):
         time.sleep(0.05)
 
-tasks = []
+tasks, listeners = [], {}
 @BOOT@
 worker = jobqueue.Worker(jobqueue.Queue(), tasks=tasks)
+for event, listener in listeners.items():
+    worker.on(event, listener)
 worker.handle("short", lambda job, _: record("short"))
 worker.handle("long", lambda job, _: (record("long"), wait_for("gate"), record("end")))
 worker.handle("restart", lambda job, _: worker.restart())
@@ -130,6 +133,10 @@ class Site:
         count = self.log().count("starting ")
         self.queue.restart_workers()
         self.wait_for_log("starting ", count + 1)
+
+    def command(self, name):
+        words = [os.environ["JOBQUEUE_BIN"], name, "--json", f"--dsn={self.dsn}"]
+        return json.loads(subprocess.run(words, stdout=subprocess.PIPE).stdout)
 
     def ledger(self):
         return (self.root / "ledger").read_text().splitlines()
@@ -336,6 +343,53 @@ def test_old_pool_does_not_restore_its_declared_schedules(site):
     site.open_gate()
     site.wait_for_log("Stopping: restart requested")
     assert [schedule["cron"] for schedule in site.queue.schedules()] == ["0 2 1 1 *"]
+
+
+# ---- the old pool --------------------------------------------------------------------------------
+
+
+def shrink_old_pool(site):
+    """Restarts the worker, and returns the old pool's record once its idle child has exited."""
+
+    def workers():
+        listed = site.command("workers")["workers"]
+        return sorted(listed, key=lambda worker: worker["pid"] != site.process.pid)
+
+    def has_shrunk():
+        states = [(worker["state"], worker["processes"]) for worker in workers()]
+        return states == [("stopping", 1), ("running", 2)] and workers()[0]["jobs"]
+
+    site.roll()
+    site.wait_until(has_shrunk)
+    return workers()[0]
+
+
+@pytest.mark.parametrize("language", ["c", "php", "python"])
+def test_old_pool_keeps_only_its_running_job_and_is_listed_as_stopping(site, language):
+    """Rules H1, N4 and N12."""
+    site.start("--lease=3600", command=COMMANDS[language])
+    old = shrink_old_pool(site)
+    assert old["children"] == [old["jobs"][0]["pid"]]
+    status = site.command("status")
+    assert (status["workers"], status["workers_stopping"], status["problems"]) == (1, 1, [])
+    site.finish()
+
+
+@pytest.mark.parametrize("preload", ["true", "false"])
+def test_old_code_reports_a_crash_after_its_idle_children_have_exited(site, preload):  # rule M1
+    site.deploy('listeners["job.crashed"] = lambda event: record("crashed")')
+    site.start(f"--preload={preload}")
+    os.kill(shrink_old_pool(site)["jobs"][0]["pid"], signal.SIGKILL)
+    assert site.process.wait(60) == 0 and site.ledger()[-1] == "2 crashed"
+
+
+@pytest.mark.parametrize("code", ["raise SystemExit(3)", "import time; time.sleep(3600)"])
+def test_old_pool_exits_if_no_child_can_start_for_an_event(site, code):  # rule M1
+    site.start("--preload=false", "--timeout-grace=1")
+    old = shrink_old_pool(site)
+    (site.root / "releases/1/app.py").write_text(code)
+    os.kill(old["jobs"][0]["pid"], signal.SIGKILL)
+    assert site.process.wait(60) == 0 and "Crashed: long" in site.log()
 
 
 # ---- finding the new release ---------------------------------------------------------------------
