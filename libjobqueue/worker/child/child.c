@@ -170,6 +170,7 @@ static void complete_startup(jobq_worker *worker)
     if (!worker->master_thread) /* the handlers would outlive the worker */
         jobq__trace_install(worker);
     jobq__stdio_guard_init(&worker->stdio);
+    child->slot->ports = jobq__connections_find_ports(); /* for the warning in a restart */
     atomic_store(&child->slot->started, 1);              /* an exit is no longer a failed startup */
     atomic_store(&worker->shared.control_block->child_started, 1); /* the pool may be ready */
     /* The dispatcher sends jobs only to LIVE slots. */

@@ -88,6 +88,13 @@ enum { JOBQ__VETO_REQUESTED = 1, JOBQ__VETO_FAILED };
  * pipe. */
 enum { JOBQ__AWAKE, JOBQ__ASLEEP, JOBQ__ASLEEP_ON_FD };
 
+/* The first few TCP ports on which a process listens. */
+enum { JOBQ__PORTS_MAX = 8 };
+typedef struct {
+    uint16_t numbers[JOBQ__PORTS_MAX];
+    uint16_t count;
+} jobq__ports;
+
 /* slot.c shows what follows this struct. */
 typedef struct {
     jobq__atomic_u32 state; /* JOBQ__SLOT_* */
@@ -107,6 +114,7 @@ typedef struct {
     jobq__atomic_u32 started;    /* child: the child.started listeners have finished */
     _Atomic int32_t pid;         /* master */
     _Atomic int32_t wait_status; /* master, before DEAD: as from waitpid */
+    jobq__ports ports;           /* child, before `started` */
 
     /* Waiting for work; see jobq__slot_sleep. */
     jobq__atomic_u32 wakeup;   /* futex, incremented by any process to wake the child */

@@ -76,10 +76,11 @@ typedef struct {
     int reported_flags;
     int64_t reported_ms;
 
-    /* Without a supervisor above it, the worker that takes the jobs in a rolling restart: */
+    /* The worker that takes the jobs in a rolling restart: */
     struct {
-        int64_t start_at_ms;          /* 0 = no restart was requested */
-        jobq__supervisor *supervisor; /* NULL until then */
+        int64_t start_at_ms; /* 0 = no restart was requested */
+        bool has_checked_ports;
+        jobq__supervisor *supervisor; /* NULL until then, and if there is one above this master */
         bool is_active;               /* it is running, or will be started again */
     } successor;
 

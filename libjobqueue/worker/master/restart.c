@@ -7,12 +7,15 @@
  * itself, but only once a job holds up its restart. A permanent one would cost every worker another
  * copy of the application.
  */
+#include <string.h>
 #include <unistd.h>
 
 #include "config/settings.h"
 #include "util/os/launch.h"
+#include "util/str.h"
 #include "worker/application/handlers.h"
 #include "worker/master/master.h"
+#include "worker/process/connections.h"
 #include "worker/supervisor/channel.h"
 #include "worker/supervisor/pools.h"
 
@@ -55,17 +58,58 @@ void jobq__master_stop_for_restart(jobq__master *master)
         master->worker->callbacks.master_timer(master->worker->callbacks.user_data);
 }
 
+/* Whether jobs have delayed a restart for so long that a new worker starts beside this one. */
+static bool is_successor_due(jobq__master *master)
+{
+    if (!is_restarting(master) || !may_overlap(master))
+        return false;
+    if (!master->successor.start_at_ms)
+        master->successor.start_at_ms = master->now_ms + JOBQ__ROLLING_RESTART_DELAY_MS;
+    return master->now_ms >= master->successor.start_at_ms && jobq__master_has_jobs(master);
+}
+
+static void append_new_ports(jobq__buf *list, jobq__ports ports)
+{
+    for (size_t i = 0; i < ports.count && i < JOBQ__PORTS_MAX; i++) {
+        char text[8];
+
+        jobq__format(text, sizeof(text), "%u", (unsigned)ports.numbers[i]);
+        if (!jobq__str_list_contains(jobq__buf_text(list), text, strlen(text)))
+            jobq__buf_addf(list, "%s%s", list->n ? ", " : "", text);
+    }
+}
+
+/* The new worker often ignores its failure to open a port, as Celery does in a signal's receiver.
+ * Nothing else would then tell that the port serves this worker's last figures. */
+static void warn_about_ports_once(jobq__master *master)
+{
+    jobq__buf list = {0};
+
+    if (master->successor.has_checked_ports)
+        return;
+    master->successor.has_checked_ports = true;
+    append_new_ports(&list, jobq__connections_find_ports());
+    for (uint32_t i = 0; i < master->control_block->slot_count; i++)
+        if (master->children[i].pid && atomic_load(&jobq__master_slot(master, i)->started))
+            append_new_ports(&list, jobq__master_slot(master, i)->ports);
+    if (list.n)
+        jobq__logger_warning(
+            master->logger,
+            "the new worker cannot open TCP port %s, on which the application listens in the old "
+            "one. Metrics there can be stale or missing for as long as any job runs. Restart this "
+            "worker through its process manager instead",
+            jobq__buf_text(&list));
+    jobq__buf_free(&list);
+}
+
 static void start_successor_if_due(jobq__master *master)
 {
     const bool paused = atomic_load(&master->control_block->paused) & JOBQ__PAUSED_BY_SIGNAL;
 
-    if (!is_restarting(master) || !may_overlap(master))
-        return;
-    if (!master->successor.start_at_ms)
-        master->successor.start_at_ms = master->now_ms + JOBQ__ROLLING_RESTART_DELAY_MS;
-    if (master->now_ms < master->successor.start_at_ms || !jobq__master_has_jobs(master))
+    if (!is_successor_due(master))
         return;
     jobq__master_stop_for_restart(master);
+    warn_about_ports_once(master);
     master->successor.supervisor = jobq__supervisor_new(master->logger, &master->release, paused);
 }
 
@@ -89,6 +133,8 @@ void jobq__master_sync_with_supervisor(jobq__master *master)
 
     if (is_restarting(master))
         jobq__master_stop_for_restart(master);
+    if (is_successor_due(master))
+        warn_about_ports_once(master);
     if (atomic_load(&control_block->handover_begun))
         flags |= JOBQ__REPORT_REPLACED | (may_overlap(master) ? JOBQ__REPORT_ROLLING : 0);
     if (atomic_load(&control_block->registered) && master->any_child_started)

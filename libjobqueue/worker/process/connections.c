@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "config/settings.h"
+#include "util/os/launch.h"
 #include "util/os/platform.h"
 #include "util/os/process.h"
 #include "util/str.h"
@@ -162,4 +163,54 @@ static int append_address(void *user_data, int fd)
 void jobq__connections_list(const jobq_worker *worker, jobq__buf *out)
 {
     jobq__process_each_fd(append_address, &(scan_context){.worker = worker, .addresses = out});
+}
+
+/* ---- listening ports ------------------------------------------------------------------------- */
+
+static bool is_listening(int fd)
+{
+    struct sockaddr_storage peer;
+    int value = 0;
+    socklen_t size = sizeof(value), peer_size = sizeof(peer);
+
+    if (getsockopt(fd, SOL_SOCKET, SO_ACCEPTCONN, &value, &size) == 0)
+        return value != 0;
+    /* macOS cannot read that option. A stream socket that has a port but no peer is a listener. */
+    return getsockopt(fd, SOL_SOCKET, SO_TYPE, &value, &size) == 0 && value == SOCK_STREAM &&
+           getpeername(fd, (struct sockaddr *)&peer, &peer_size) != 0 && errno == ENOTCONN;
+}
+
+/* Returns 0 unless `fd` is an IPv4 or IPv6 socket with a port. */
+static uint16_t read_port(int fd)
+{
+    union {
+        struct sockaddr any;
+        struct sockaddr_in v4;
+        struct sockaddr_in6 v6;
+    } address = {.v6 = {0}};
+    socklen_t size = sizeof(address);
+
+    if (getsockname(fd, &address.any, &size) != 0)
+        return 0;
+    if (address.any.sa_family == AF_INET)
+        return ntohs(address.v4.sin_port);
+    return address.any.sa_family == AF_INET6 ? ntohs(address.v6.sin6_port) : 0;
+}
+
+static int add_port(void *user_data, int fd)
+{
+    jobq__ports *ports = user_data;
+    const uint16_t port = read_port(fd);
+
+    if (port && is_listening(fd) && !jobq__launch_inherited(fd))
+        ports->numbers[ports->count++] = port;
+    return ports->count == JOBQ__PORTS_MAX;
+}
+
+jobq__ports jobq__connections_find_ports(void)
+{
+    jobq__ports ports = {0};
+
+    jobq__process_each_fd(add_port, &ports);
+    return ports;
 }

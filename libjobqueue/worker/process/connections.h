@@ -23,4 +23,8 @@ void jobq__connections_close_on_exec(const jobq_worker *worker);
 /* Appends the addresses of the connections for a message, as in "10.0.0.5:6379, /run/db.sock". */
 void jobq__connections_list(const jobq_worker *worker, jobq__buf *out);
 
+/* Returns the TCP ports on which this process listens. It omits the sockets that the process was
+ * started with, because a new worker inherits those too. */
+jobq__ports jobq__connections_find_ports(void);
+
 #endif

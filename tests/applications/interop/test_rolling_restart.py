@@ -56,7 +56,14 @@ def wait_for(name):
     while not os.path.exists(f"{site}/{name}"):
         time.sleep(0.05)
 
-tasks, listeners = [], {}
+def listen(host):
+    import socket
+    family = socket.AF_INET6 if ":" in host else socket.AF_INET
+    servers.append(socket.create_server((host, 0), family=family))
+    with open(f"{site}/port", "w") as file:
+        file.write(str(servers[-1].getsockname()[1]))
+
+tasks, servers, listeners = [], [], {}
 @BOOT@
 worker = jobqueue.Worker(jobqueue.Queue(), tasks=tasks)
 for event, listener in listeners.items():
@@ -390,6 +397,42 @@ def test_old_pool_exits_if_no_child_can_start_for_an_event(site, code):  # rule 
     (site.root / "releases/1/app.py").write_text(code)
     os.kill(old["jobs"][0]["pid"], signal.SIGKILL)
     assert site.process.wait(60) == 0 and "Crashed: long" in site.log()
+
+
+@pytest.mark.parametrize(
+    "boot",
+    [
+        'listen("127.0.0.1")',
+        'listen("::1")',
+        'listeners["child.started"] = lambda event: listen("127.0.0.1")',
+    ],
+    ids=["ipv4", "ipv6", "child"],
+)
+def test_restart_warns_about_the_applications_port(site, boot):
+    """The second warning comes from a worker that a supervisor has started."""
+    site.deploy(boot)
+    site.start("--processes=1", "--max-processes=2")
+    for count in 1, 2:
+        port = (site.root / "port").read_text()
+        site.deploy(boot)
+        site.restart()
+        site.run("long")
+        site.wait_for_log(f"warning: the new worker cannot open TCP port {port}, on which")
+        assert site.log().count("TCP port") == count
+    site.finish()
+
+
+def test_restart_does_not_warn_about_other_sockets(site):
+    with socket.create_server(("127.0.0.1", 0)) as inherited:
+        site.deploy(
+            f"""import socket
+client = socket.create_connection({inherited.getsockname()})
+udp = socket.socket(type=socket.SOCK_DGRAM)
+udp.bind(("127.0.0.1", 0))"""
+        )
+        site.start("--preload=true", pass_fds=[inherited.fileno()])
+        site.roll()
+    assert "TCP port" not in site.log()
 
 
 # ---- finding the new release ---------------------------------------------------------------------
