@@ -853,7 +853,7 @@ static void test_replaced_master_hands_out_no_job(void **state)
 
     (void)state;
     replace_during_next_request(&frozen);
-    assert_code(jobq__store_exchange(store, &exchange), JOBQ_ECONNECT);
+    assert_code(jobq__store_exchange(store, &exchange), JOBQ_EIO); /* the caller must reconcile */
     assert_true(jobq_error_is_retryable(jobq_error_last()));
     assert_error_contains("replaced the master");
     assert_int_equal(batch.count, 0);

@@ -211,7 +211,8 @@ static int confirm_master(rds_store *store, jobq_exchange *exchange)
     exchange->settled = false;
     if (exchange->settle_count > 0)
         return rc;
-    return jobq__error_set_driver(JOBQ_ECONNECT, JOBQ__RETRYABLE, "redis", 0,
+    /* As after a lost reply, the caller must look for jobs that were reserved all the same. */
+    return jobq__error_set_driver(JOBQ_EIO, JOBQ__RETRYABLE, "redis", 0,
                                   "redis: the sentinels replaced the master during the call");
 }
 
