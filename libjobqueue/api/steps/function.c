@@ -119,13 +119,12 @@ static step_failure read_interruption(jobq_job *job)
     const jobq_record *found = jobq__job_find_record(job);
     jobq__history_entry entry;
 
-    for (size_t i = 0; found && i < found->history_count; i++)
-        if (jobq__history_entry_read(found->history[i], &job->scratch.arena, &entry) &&
-            entry.outcome.p && strcmp(entry.outcome.p, "released") != 0)
-            failure.error = (jobq__job_error){
-                .class_name = entry.outcome, .message = entry.message, .trace = entry.trace};
-    if (has_class(&failure, "lease_lost")) /* the whole worker died */
-        failure.error.class_name = crashed;
+    if (found && jobq__history_read_last_attempt(found->history, found->history_count,
+                                                 &job->scratch.arena, &entry))
+        failure.error = (jobq__job_error){
+            .class_name = jobq__history_entry_is_crash(&entry) ? crashed : entry.outcome,
+            .message = entry.message,
+            .trace = entry.trace};
     return failure;
 }
 

@@ -311,3 +311,18 @@ bool jobq__history_entry_read(jobq_slice bytes, jobq__arena *arena, jobq__histor
     *out = ok ? entry : (jobq__history_entry){0};
     return ok;
 }
+
+bool jobq__history_read_last_attempt(const jobq_slice *history, size_t count, jobq__arena *arena,
+                                     jobq__history_entry *out)
+{
+    while (count-- > 0)
+        if (jobq__history_entry_read(history[count], arena, out) && out->outcome.p &&
+            strcmp(out->outcome.p, "released") != 0)
+            return true;
+    return false;
+}
+
+bool jobq__history_entry_is_crash(const jobq__history_entry *entry)
+{
+    return strcmp(entry->outcome.p, "crashed") == 0 || strcmp(entry->outcome.p, "lease_lost") == 0;
+}

@@ -78,6 +78,12 @@ typedef struct {
 void jobq__history_entry_write(jobq__buf *out, const jobq__history_entry *entry);
 /* Decodes in the same way as jobq__job_error_read. */
 bool jobq__history_entry_read(jobq_slice bytes, jobq__arena *arena, jobq__history_entry *out);
+/* Reads the last of a job's `count` entries that is not a release. Returns false if there is none,
+ * and otherwise decodes like jobq__history_entry_read. */
+bool jobq__history_read_last_attempt(const jobq_slice *history, size_t count, jobq__arena *arena,
+                                     jobq__history_entry *out);
+/* Whether the entry's child or whole worker has died. */
+bool jobq__history_entry_is_crash(const jobq__history_entry *entry);
 
 /* A worker that has died cannot write its history entries. The store writes them when it recovers
  * the worker's jobs. So that it need not know MessagePack, it is given this template, and joins:

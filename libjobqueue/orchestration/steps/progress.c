@@ -15,6 +15,7 @@
 
 #include <jobqueue/sys/array.h>
 
+#include "core/record/job_error.h"
 #include "orchestration/steps/record.h"
 #include "util/error.h"
 
@@ -39,7 +40,7 @@ jobq_kv jobq__steps_progress_marker(const jobq_job *job,
 typedef struct {
     int64_t runs_since_progress; /* INT64_MAX if no progress is recorded */
     bool ended_in_function;      /* the function of a step or undo has started, but not ended */
-    int64_t function_crashes;    /* the most crashes that such a function has counted */
+    jobq__step_tries function;   /* the most tries that such a function has counted */
 } earlier_runs;
 
 static void add_if_started_function(earlier_runs *earlier, jobq_kv item)
@@ -50,7 +51,8 @@ static void add_if_started_function(earlier_runs *earlier, jobq_kv item)
     if ((key_type == JOBQ__KEY_STEP || key_type == JOBQ__KEY_UNDO) &&
         jobq__step_record_decode(item.value, &record) && record.is_started) {
         earlier->ended_in_function = true;
-        earlier->function_crashes = jobq__max(earlier->function_crashes, record.crashes);
+        earlier->function.used = jobq__max(earlier->function.used, record.failures);
+        earlier->function.crashes = jobq__max(earlier->function.crashes, record.crashes);
     }
 }
 
@@ -110,7 +112,31 @@ void jobq__steps_correct_counters(jobq__store *store, const jobq_record *job,
     }
 }
 
-int64_t jobq__steps_read_earlier_crashes(jobq__store *store, const jobq_record *job)
+/* A worker that died may have left no entry in the history. */
+static bool has_just_crashed(jobq__store *store, const jobq_record *job)
 {
-    return read_earlier_runs(store, job).function_crashes;
+    jobq_batch found = {0};
+    jobq__history_entry last;
+    bool has_crashed = false;
+
+    if (jobq__store_find_brief(store, job->queue, job->id, &found) < 0)
+        jobq__error_clear();
+    else if (found.first)
+        has_crashed = !jobq__history_read_last_attempt(
+                          found.first->history, found.first->history_count, &found.arena, &last) ||
+                      jobq__history_entry_is_crash(&last);
+    jobq__batch_free(&found);
+    return has_crashed;
+}
+
+jobq__step_tries jobq__steps_read_crashed_step(jobq__store *store, const jobq_record *job)
+{
+    jobq__step_tries tries = {0};
+
+    if (has_just_crashed(store, job)) {
+        tries = read_earlier_runs(store, job).function;
+        tries.used++; /* only the next run stores the latest crash */
+        tries.crashes++;
+    }
+    return tries;
 }

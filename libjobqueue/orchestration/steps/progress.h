@@ -25,8 +25,13 @@ jobq_kv jobq__steps_progress_marker(const jobq_job *job,
 void jobq__steps_correct_counters(jobq__store *store, const jobq_record *job,
                                   jobq_counters *counters);
 
-/* Returns how often the job's interrupted step had crashed before that interruption, which only
- * the next run counts. Returns 0 after a store error. */
-int64_t jobq__steps_read_earlier_crashes(jobq__store *store, const jobq_record *job);
+typedef struct {
+    int64_t used;    /* the tries of a step that have failed */
+    int64_t crashes; /* how many of them were crashes */
+} jobq__step_tries;
+
+/* Returns the tries of the step in which a fetched job was interrupted. Both numbers are 0 if that
+ * was not by a crash, but for example by a timeout or a shutdown. Ignores store errors. */
+jobq__step_tries jobq__steps_read_crashed_step(jobq__store *store, const jobq_record *job);
 
 #endif

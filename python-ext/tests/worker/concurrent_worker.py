@@ -54,6 +54,16 @@ async def holds_in_step(job: Job):
     await job.astep("hold", holds, job)
 
 
+async def fails_then_holds_in_step(job: Job):
+    async def step():
+        if not os.path.exists("failed"):
+            open("failed", "w").close()
+            raise ValueError("refused")
+        await holds(job)
+
+    await job.astep("hold", step)
+
+
 async def crashes(job: Job):
     """Kills its process once the file `crash` exists."""
     record(f"started {job.id}")
@@ -122,9 +132,10 @@ async def wait_if_asked(event):
 worker = Worker(
     Queue(), async_concurrency=10, tries=1, backoff=0, timeout=0, unknown_handler_timeout=0
 )
-HOLDING = holds, holds_in_step, holds_thread, holds_subprocess, returns_text
+HOLDING = holds, holds_thread, holds_subprocess, returns_text
 CRASHING = crashes, crashes_in_step, crashes_twice
-for function in *HOLDING, *CRASHING, succeeds, synchronous, fails, catches, takes_steps:
+STEPS = holds_in_step, fails_then_holds_in_step, takes_steps
+for function in *HOLDING, *CRASHING, *STEPS, succeeds, synchronous, fails, catches:
     worker.register(task(function.__name__)(function))
 for hook in waiting_hook, failing_hook, synchronous_hook:
     worker.register(task(f"has_{hook.__name__}", failed=hook)(fails))

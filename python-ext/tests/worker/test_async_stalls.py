@@ -247,9 +247,12 @@ def test_crash_kills_only_its_culprit(idle_worker, queue, directory, suffix):
     assert [info.id for info in queue.jobs(state="dead")] == [culprit]
 
 
-def test_job_with_fewer_tries_than_the_culprit_survives(idle_worker, queue, directory):
+@pytest.mark.parametrize("name, tries", [("holds", 2), ("fails_then_holds_in_step", 3)])
+def test_job_with_fewer_tries_left_than_the_culprit_survives(
+    idle_worker, queue, directory, name, tries
+):
     worker = idle_worker
-    ids = healthy, culprit = queue.push("holds", tries=2), queue.push("crashes", tries=3)
+    ids = healthy, culprit = queue.push(name, tries=tries), queue.push("crashes", tries=3)
     worker.crash_after_starts(ids, 2)
     wait_for(lambda: worker.count_starts(ids) > 2, "a second try")
     worker.expect_postponements(ids, running=1)

@@ -7,35 +7,35 @@
 #include "util/rng.h"
 #include "worker/engine/jobs/job_table.h"
 
-/* Only the handler knows a step's tries, so the default of three is assumed. */
-enum { SUSPECT_STEP_CRASHES = 2 };
+/* Only the handler knows a step's tries, so the default is assumed. */
+enum { ASSUMED_STEP_TRIES = 3 };
 
 /* ---- jobs that may have killed a child ------------------------------------------------------- */
 
 /* A crash in a step uses a try of that step, and so is missing from the job's counters. */
-static int64_t count_step_crashes(jobq__engine *engine, const jobq__inflight *inflight)
+static jobq__step_tries read_crashed_step(jobq__engine *engine, const jobq__inflight *inflight)
 {
     if (!jobq__retry_has_interrupted_step(&inflight->delivery->counters))
-        return 0;
+        return (jobq__step_tries){0};
     jobq__engine_extend_watchdog(engine, /* wait_ms */ 0);
-    return 1 + jobq__steps_read_earlier_crashes(engine->store, inflight->record);
+    return jobq__steps_read_crashed_step(engine->store, inflight->record);
 }
 
 void jobq__suspects_classify(jobq__engine *engine, jobq__inflight *inflight)
 {
     jobq__delivery *delivery = inflight->delivery;
     const jobq_counters *counters = &delivery->counters;
-    int64_t step_crashes;
+    jobq__step_tries step;
 
     delivery->past_crashes = 0;
     delivery->is_suspect = false;
     if (delivery->concurrency <= 1)
         return;
 
-    step_crashes = count_step_crashes(engine, inflight);
-    delivery->past_crashes = counters->crashes + step_crashes;
+    step = read_crashed_step(engine, inflight);
+    delivery->past_crashes = counters->crashes + step.crashes;
     delivery->is_suspect =
-        step_crashes >= SUSPECT_STEP_CRASHES ||
+        step.used + 1 >= ASSUMED_STEP_TRIES ||
         (counters->crashes > 0 && jobq__retry_is_final_attempt(&delivery->policy, counters));
 }
 
