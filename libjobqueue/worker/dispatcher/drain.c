@@ -53,7 +53,8 @@ void jobq__drain_tick(jobq__drain *state, jobq__engine *engine)
     input->hooks.awaits_child = false;
     if (!engine->events->first) {
         state->requested_child_ms = 0;
-        if (input->jobs.assigned > 0) /* otherwise the whole pool is about to exit */
+        /* Without jobs, the whole pool is about to exit. */
+        if (input->jobs.assigned > 0 && !input->control.stop_requested)
             remove_idle_children(state, engine);
     } else if (state->has_removed_child && input->control.stop == JOBQ__SHUTDOWN_DRAIN) {
         input->hooks.awaits_child = await_child(state, engine);

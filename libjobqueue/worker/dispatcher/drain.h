@@ -3,7 +3,8 @@
  * Shrinks a stopping pool to the children that still run jobs (rule H1). A long job can keep the
  * pool for hours, and each idle child would hold its memory and connections for that long.
  *
- * Events such as job.crashed need a free child. If none is left, one comes back for them.
+ * Events such as job.crashed need a free child. If none is left, one comes back for them. Its start
+ * can be slow, so a pool keeps its children after a stop request, when someone waits for the exit.
  */
 #ifndef JOBQ_WORKER_DISPATCHER_DRAIN_H
 #define JOBQ_WORKER_DISPATCHER_DRAIN_H

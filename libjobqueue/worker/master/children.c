@@ -380,7 +380,7 @@ static int fork_event_child_if_needed(jobq__master *master)
     jobq__control_block *control_block = master->control_block;
 
     if (!atomic_load(&control_block->needs_event_child) ||
-        atomic_load(&control_block->dispatcher_done))
+        atomic_load(&control_block->dispatcher_done) || master->worker->postpones_forks)
         return JOBQ_ROLE_MASTER;
     for (uint32_t i = 0; i < control_block->slot_count; i++) {
         if (!is_slot_free(master, i))

@@ -2,8 +2,8 @@
  *
  * Enforces the time limits of a shutdown. It has these stages:
  *
- * - Drain: no new jobs start, and the running ones finish. The dispatcher tells idle children to
- *   exit (dispatcher/drain.h).
+ * - Drain: no new jobs start, and the running ones finish. The dispatcher may tell idle children
+ *   to exit (dispatcher/drain.h).
  * - Hard stop, only after a second signal or the shutdown timeout (the option `drain`), which runs
  *   from a stop request: the running jobs are interrupted.
  * - The dispatcher sets `dispatcher_done` once it has stored all outcomes. The master then asks the

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * A stopping pool keeps only the children that run jobs (rule H1), and says so (rule N4).
+ * A restarting pool keeps only the children that run jobs (rule H1), and says so (rule N4).
  */
 #include "harness/stores.h"
 #include "integration/pool.h"
@@ -29,6 +29,11 @@ static void wait_for_children(pool *p, size_t count, jobq_worker_state state)
                listed_processes(p, state) == (int64_t)count);
 }
 
+static void request_restart(pool *p)
+{
+    assert_ok(jobq_queue_restart_selected(p->queue, NULL, 0, NULL, 0));
+}
+
 /* Leaves a stopping pool whose only child runs the job. The long lease rules out a regular
  * heartbeat. */
 static void stop_beside_one_job(pool *p)
@@ -37,7 +42,7 @@ static void stop_beside_one_job(pool *p)
     pool_start(p, "processes=3 lease=3600 drain=0 timeout_grace=0.1");
     wait_until(pool_ledger_count(p, "begin") == 1);
     wait_for_children(p, 3, JOBQ_WORKER_RUNNING);
-    pool_signal(p, SIGTERM);
+    request_restart(p);
     wait_for_children(p, 1, JOBQ_WORKER_STOPPING);
 }
 
@@ -46,9 +51,9 @@ static void stop_beside_two_jobs(pool *p, const char *name)
 {
     pool_push(p, name, UNTIL_GATE, "backoff=300");
     pool_push(p, "unresponsive", NEVER_MS, NULL);
-    pool_start(p, "processes=3 lease=3600 drain=0 timeout_grace=0.1");
+    pool_start(p, "processes=3 lease=3600 drain=0.1 timeout_grace=0.1");
     wait_until(pool_ledger_count(p, "begin") == 2);
-    pool_signal(p, SIGTERM);
+    request_restart(p);
     wait_for_children(p, 2, JOBQ_WORKER_STOPPING);
 }
 
@@ -103,6 +108,23 @@ static void test_child_of_a_failed_job_stays_for_its_event(void **state)
     assert_int_equal(pool_wait(p), JOBQ_EXIT_INTERRUPTED);
 }
 
+/* The exit would otherwise wait for a new child to start. */
+static void test_idle_children_stay_after_a_stop_request(void **state)
+{
+    pool *p = *state;
+
+    p->mode = POOL_RECORD_EVENTS;
+    pool_push(p, "sleep", UNTIL_GATE, "backoff=300");
+    pool_start(p, "processes=3 lease=3600 drain=0");
+    wait_until(pool_ledger_count(p, "begin") == 1);
+    wait_for_children(p, 3, JOBQ_WORKER_RUNNING);
+    pool_signal(p, SIGTERM);
+    wait_for_children(p, 3, JOBQ_WORKER_STOPPING);
+    assert_true(pool_kill(pool_ledger_pid(p, "begin")));
+    assert_int_equal(pool_wait(p), 0);
+    assert_int_equal(pool_ledger_count(p, "event job.crashed"), 1);
+}
+
 int main(void)
 {
     static const store_test tests[] = {
@@ -110,6 +132,7 @@ int main(void)
         STORE_TEST(test_child_exits_when_its_job_ends),
         STORE_TEST(test_child_comes_back_for_the_events_of_a_crash),
         STORE_TEST(test_child_of_a_failed_job_stays_for_its_event),
+        STORE_TEST(test_idle_children_stay_after_a_stop_request),
     };
 
     return stores_run_on_all("integration/drain", tests, sizeof(tests) / sizeof(tests[0]),
