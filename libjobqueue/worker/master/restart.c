@@ -95,9 +95,9 @@ static void warn_about_ports_once(jobq__master *master)
     if (list.n)
         jobq__logger_warning(
             master->logger,
-            "the new worker cannot open TCP port %s, on which the application listens in the old "
-            "one. Metrics there can be stale or missing for as long as any job runs. Restart this "
-            "worker through its process manager instead",
+            "the application listens on TCP port %s, which the old worker can keep for as long as "
+            "any job runs. If the new worker needs that port, as for metrics, restart this worker "
+            "through its process manager instead",
             jobq__buf_text(&list));
     jobq__buf_free(&list);
 }

@@ -417,7 +417,7 @@ def test_restart_warns_about_the_applications_port(site, boot):
         site.deploy(boot)
         site.restart()
         site.run("long")
-        site.wait_for_log(f"warning: the new worker cannot open TCP port {port}, on which")
+        site.wait_for_log(f"warning: the application listens on TCP port {port}, which")
         assert site.log().count("TCP port") == count
     site.finish()
 
