@@ -57,5 +57,6 @@ int jobq__complete_ready_jobs(jobq_queue *queue, jobq_slice name)
         rc = jobq__spare_worker_ensure(queue, LEASE_MS);
         rc = rc < 0 ? rc : complete_batch(queue, name);
     } while (rc > 0);
+    jobq__queue_release_spare_worker(queue); /* or `status` would count the caller as a worker */
     return rc;
 }

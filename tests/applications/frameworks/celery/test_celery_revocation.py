@@ -52,6 +52,7 @@ def test_all_tasks_of_a_list_are_listed_and_stay_revoked(project, store):
         app.queue.pause()
         app.control.revoke(ids + ids[:5])
         app.control.revoke(ids[-5:])
+        assert app.queue.workers() == []
         app.queue.resume()
         for id in ids[0], ids[-1]:
             app.send_task("note", ["again"], task_id=id)
