@@ -36,6 +36,8 @@ void jobq__worker_status_write(const jobq__worker_status *status, jobq__buf *out
         jobq__buf_adds(out, "maintenance\t1\n");
     if (status->is_stopping)
         jobq__buf_adds(out, "stopping\t1\n");
+    if (status->is_paused)
+        jobq__buf_adds(out, "paused\t1\n");
     if (out->failed) /* out of memory: send the heartbeat without a status */
         out->n = length_before;
     out->failed = false;
@@ -77,6 +79,8 @@ void jobq__worker_status_read_line(jobq__worker_status *status, char *line)
         status->is_in_maintenance = true;
     else if (strcmp(fields[KIND], "stopping") == 0)
         status->is_stopping = true;
+    else if (strcmp(fields[KIND], "paused") == 0)
+        status->is_paused = true;
     else if (strcmp(fields[KIND], "child") == 0 && status->child_count < status->child_capacity)
         status->child_pids[status->child_count++] = number;
     else if (strcmp(fields[KIND], "step") == 0)

@@ -10,6 +10,7 @@
  *     unresponsive  1
  *     maintenance   1
  *     stopping      1
+ *     paused        1
  */
 #ifndef JOBQ_CORE_CONTROL_WORKER_STATUS_H
 #define JOBQ_CORE_CONTROL_WORKER_STATUS_H
@@ -26,6 +27,7 @@ typedef struct {
     size_t child_count, child_capacity;
     bool is_unresponsive, is_in_maintenance; /* see jobq_worker_info */
     bool is_stopping;                        /* it only finishes its running jobs */
+    bool is_paused;                          /* by SIGUSR2; the store has the other pauses */
 } jobq__worker_status;
 
 /* Appends the status lines. If memory runs out, it appends nothing and `out` remains usable. */

@@ -93,6 +93,13 @@ static int apply_pause_and_stop_requests(jobq_queue *queue, jobq_workers *worker
     return jobq__count_if_failed(queue, rc);
 }
 
+static jobq_worker_state reported_state(const jobq__worker_status *status)
+{
+    if (status->is_stopping)
+        return JOBQ_WORKER_STOPPING;
+    return status->is_paused ? JOBQ_WORKER_PAUSED : JOBQ_WORKER_RUNNING;
+}
+
 static int fill_rows(jobq_workers *workers)
 {
     workers->rows =
@@ -121,7 +128,7 @@ static int fill_rows(jobq_workers *workers)
             .child_count = status->child_count,
             .is_unresponsive = status->is_unresponsive,
             .is_in_maintenance = status->is_in_maintenance,
-            .state = status->is_stopping ? JOBQ_WORKER_STOPPING : JOBQ_WORKER_RUNNING,
+            .state = reported_state(status),
             .jobs = status->jobs,
             /* The status is as old as the last heartbeat. If the worker holds no job now, the jobs
              * that it lists have ended. */

@@ -322,8 +322,9 @@ typedef struct {
 /* A worker reports at most this many running jobs. */
 #define JOBQ_MAX_RUNNING_JOBS 32
 
-/* A worker is paused by jobq_queue_pause_worker. It is stopping after jobq_queue_stop_worker, and
- * while a pool only finishes its running jobs, as after a restart request or SIGTERM. */
+/* A worker is paused by jobq_queue_pause_worker or SIGUSR2. It is stopping after
+ * jobq_queue_stop_worker, and while a pool only finishes its running jobs, as after a restart
+ * request or SIGTERM. */
 typedef enum { JOBQ_WORKER_RUNNING, JOBQ_WORKER_PAUSED, JOBQ_WORKER_STOPPING } jobq_worker_state;
 
 /* A live worker. A process that calls jobq_queue_reserve is listed too, with the queues that it has

@@ -299,6 +299,7 @@ void jobq__engine_update_input(jobq__engine *engine)
     input->hooks.events_pending = jobq__event_queue_pending(engine);
     input->outage.in_doubt = engine->reconcile->needed;
     jobq__control_update_input(engine);
+    jobq__heartbeat_update_input(engine);
     jobq__rounds_update_input(engine);
     jobq__progress_set_deadline(engine);
     input->deadlines.metrics_at_ms = jobq__metrics_next_flush(engine->metrics, engine->now_ms);

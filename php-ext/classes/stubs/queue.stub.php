@@ -523,7 +523,8 @@ final class Queue implements QueueInterface
     public function restartWorkers(?string $queue = null, ?string $name = null): void {}
 
     /**
-     * Returns the store's live workers. lease is in seconds. state is "running", or "paused" or "stopping" at an operator's request.
+     * Returns the store's live workers. lease is in seconds. state is "running", "paused", or "stopping" if the worker
+     * only finishes its running jobs.
      *
      * Four keys date from the last heartbeat: responsive (false if the master process is stuck), maintenance (true if
      * the application refuses jobs), children (process ids) and jobs (up to 32 running jobs).

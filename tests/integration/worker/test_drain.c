@@ -125,6 +125,20 @@ static void test_idle_children_stay_after_a_stop_request(void **state)
     assert_int_equal(pool_ledger_count(p, "event job.crashed"), 1);
 }
 
+/* Rules H2 and N4. */
+static void test_pause_by_signal_is_listed(void **state)
+{
+    pool *p = *state;
+
+    pool_start(p, "processes=2 lease=3600");
+    wait_for_children(p, 2, JOBQ_WORKER_RUNNING);
+    pool_signal(p, SIGUSR2);
+    wait_for_children(p, 2, JOBQ_WORKER_PAUSED);
+    pool_signal(p, SIGCONT);
+    wait_for_children(p, 2, JOBQ_WORKER_RUNNING);
+    pool_stop(p);
+}
+
 int main(void)
 {
     static const store_test tests[] = {
@@ -133,6 +147,7 @@ int main(void)
         STORE_TEST(test_child_comes_back_for_the_events_of_a_crash),
         STORE_TEST(test_child_of_a_failed_job_stays_for_its_event),
         STORE_TEST(test_idle_children_stay_after_a_stop_request),
+        STORE_TEST(test_pause_by_signal_is_listed),
     };
 
     return stores_run_on_all("integration/drain", tests, sizeof(tests) / sizeof(tests[0]),

@@ -144,6 +144,16 @@ bool jobq__heartbeat_is_outdated(const jobq__engine *engine)
     return count_stopping_processes(engine) != engine->heartbeat->sent_stopping_processes;
 }
 
+void jobq__heartbeat_update_input(jobq__engine *engine)
+{
+    jobq__heartbeat_state *heartbeat = engine->heartbeat;
+    const bool is_paused = atomic_load(&engine->control_block->paused) & JOBQ__PAUSED_BY_SIGNAL;
+
+    if (is_paused != heartbeat->is_paused)
+        engine->input.deadlines.renew_at_ms = engine->now_ms;
+    heartbeat->is_paused = is_paused;
+}
+
 /* Returns the encoded status, which is valid until the next call. */
 static jobq_slice encode_status(jobq__engine *engine, const jobq__inflight *current, int64_t pid)
 {
@@ -153,7 +163,8 @@ static jobq_slice encode_status(jobq__engine *engine, const jobq__inflight *curr
                                   .child_pids = child_pids,
                                   .child_capacity = MAX_CHILDREN,
                                   .is_unresponsive = is_master_unresponsive(engine),
-                                  .is_stopping = is_stopping_pool(engine)};
+                                  .is_stopping = is_stopping_pool(engine),
+                                  .is_paused = engine->heartbeat->is_paused};
 
     /* Laravel also refuses jobs because of queue:pause, which is reported as a pause. */
     status.is_in_maintenance = engine->input.fetch.vetoed && !engine->input.control.all_paused;

@@ -19,11 +19,14 @@ typedef struct jobq__heartbeat_state {
     int64_t memory_bytes, memory_measured_ms;
     int64_t sent_ms;                 /* when a heartbeat last reached the store */
     int64_t sent_stopping_processes; /* that heartbeat's `processes` if it said "stopping", or 0 */
+    bool is_paused;                  /* by SIGUSR2 */
 } jobq__heartbeat_state;
 
 void jobq__heartbeat_init(jobq__engine *engine);
 void jobq__heartbeat_free(jobq__engine *engine);
 
+/* Makes a heartbeat due if a Unix signal has paused or resumed the worker. */
+void jobq__heartbeat_update_input(jobq__engine *engine);
 /* Whether the pool has begun to stop, or has shrunk while it stops, since the last heartbeat. */
 bool jobq__heartbeat_is_outdated(const jobq__engine *engine);
 

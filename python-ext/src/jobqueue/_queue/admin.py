@@ -67,7 +67,7 @@ class AdminMethods(_core.Queue):
 
         Its keys are id, host, pid, name, queues, handlers, processes, running and reserved (numbers
         of jobs), started_at and lease_expires_at (datetimes), lease (seconds), and state
-        ("running", or "paused" or "stopping" at an operator's request).
+        ("running", "paused", or "stopping" if it only finishes its running jobs).
 
         Four more keys describe the last heartbeat: maintenance (True if the application refuses
         jobs), responsive (False if the master process is stuck), children (process ids) and jobs
