@@ -30,7 +30,7 @@ from kombu.utils.functional import maybe_list
 
 from ..records import JobInfo
 from ._message import Message, read_envelope
-from ._revocation import MARKERS, is_paused, job_ids
+from ._revocation import MARKERS, job_ids
 from ._settings import node_name
 
 COMMANDS = (
@@ -175,7 +175,7 @@ class Inspection:
 
     def _consumed_queues(self, node: str) -> list[str]:
         """Omits those of cancel_consumer, after which scripts wait for reserved() to be empty."""
-        workers = (each for each in self.nodes[node] if not is_paused(self.app.queue, each["id"]))
+        workers = (each for each in self.nodes[node] if each["state"] != "paused")
         return list(dict.fromkeys(name for worker in workers for name in worker["queues"]))
 
     def _first_node_serving(self, queue: str) -> str:

@@ -7,7 +7,6 @@ key with an expiry: it is completed at once, and then kept for _MARKER_SECONDS.
 
     TASK_ID:revoked   The task is revoked.
     TASK_ID:signal    The payload is the Unix signal that terminates the task, if not SIGTERM.
-    WORKER_ID:paused  cancel_consumer has paused the worker, which its heartbeat does not say.
 """
 from __future__ import annotations
 
@@ -23,7 +22,6 @@ from ..queue import Message, Queue
 MARKERS = "celery.revoked"  # the job name and the queue of all markers
 RETRY_SUFFIX = ":retry"
 _MARKER_SECONDS = 3 * 3600  # as long as Celery's workers remember a revocation
-_PAUSE_MARKER_SECONDS = 7 * 86400
 _MAX_REASONS = 1000  # ActionIncomplete says for this many jobs why they were skipped
 _USABLE_ID = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.:-]{0,99}")
 
@@ -71,25 +69,15 @@ def cancel_jobs(queue: Queue, task_ids: list[str], hard: bool) -> None:
 
 def end_revocation(queue: Queue, task_id: Any) -> None:
     """Deletes the task's markers, so that it can run again."""
-    _delete_marker(queue, _marker_id(task_id))
-    _delete_marker(queue, _marker_id(task_id, "signal"))
+    for id in _marker_id(task_id), _marker_id(task_id, "signal"):
+        if queue.find(id):
+            with suppress(ActionIncomplete):  # the marker has just expired
+                queue.delete(id)
 
 
-def is_paused(queue: Queue, worker_id: str) -> bool:
-    return queue.find(_marker_id(worker_id, "paused")) is not None
-
-
-def mark_paused(queue: Queue, worker_id: str, is_paused: bool) -> None:
-    id = _marker_id(worker_id, "paused")
-    if is_paused:
-        _add_markers(queue, [_marker(id, seconds=_PAUSE_MARKER_SECONDS)])
-    else:
-        _delete_marker(queue, id)
-
-
-def _marker(id: str, payload: int | None = None, seconds: int = _MARKER_SECONDS) -> Message:
+def _marker(id: str, payload: int | None = None) -> Message:
     """The push options keep it readable after it is done."""
-    options = {"idempotent": True, "idempotent_for": seconds, "track": True}
+    options = {"idempotent": True, "idempotent_for": _MARKER_SECONDS, "track": True}
     return MARKERS, payload, {"queue": MARKERS, "id": id, **options}
 
 
@@ -99,9 +87,3 @@ def _add_markers(queue: Queue, markers: list[Message]) -> None:
             raise result
     # No worker serves this queue, so complete the markers here, with any that a crash has left.
     queue._administer("complete_ready_jobs", MARKERS)
-
-
-def _delete_marker(queue: Queue, id: str) -> None:
-    if queue.find(id):
-        with suppress(ActionIncomplete):  # the marker has just expired
-            queue.delete(id)

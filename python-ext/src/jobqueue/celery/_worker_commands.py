@@ -17,17 +17,16 @@ from typing import TYPE_CHECKING, Any
 from celery.utils.collections import AttributeDict
 from celery.worker.control import Panel
 
-from .._util.reporting import log, log_exception, logging_errors
+from .._util.reporting import log, log_exception
 from .._worker.process import close_django_connections
 from ._broker_connection import broker_connection, short_timeouts
 from ._control import create_mailbox
-from ._revocation import mark_paused
 
 if TYPE_CHECKING:
     from ._worker import CeleryWorker
 
 _STUCK_SECONDS = 30  # after this long, a command no longer keeps children from being replaced
-_PAUSE_SECONDS = 0.3  # a worker without children notices a pause only after its task
+_PAUSE_SECONDS = 10  # the longest that cancel_consumer waits for a pool to pause
 
 
 class CommandThread:
@@ -98,10 +97,12 @@ class CommandThread:
         if self.worker._served_queues() != [queue]:
             return self._refuse(f'cancel_consumer of "{queue}"', "can only pause as a whole")
         self._set_paused(True)
-        self._tell_store()
-        # The caller may be a task that relies on being this worker's last, so reply only now.
+        # The caller may be a task that relies on being this worker's last, so reply only once the
+        # pool has paused. An inline worker looks for a pause after its task.
         deadline = time.monotonic() + _PAUSE_SECONDS
-        while self.worker.ready() and time.monotonic() < deadline:
+        while self.worker.ready() and not self.worker._is_inline():
+            if time.monotonic() > deadline:
+                return self._refuse(f'cancel_consumer of "{queue}"', "has not reacted to SIGUSR2")
             time.sleep(0.01)
         return {"ok": f"no longer consuming from {queue}"}
 
@@ -109,12 +110,7 @@ class CommandThread:
         if queue not in self.worker._served_queues():
             return self._refuse(f'add_consumer of "{queue}"', "needs a restart to add a queue")
         self._set_paused(False)
-        self._tell_store()
         return {"ok": f"add consumer {queue}"}
-
-    def _tell_store(self) -> None:
-        with logging_errors("recording the worker's pause for inspect()"):
-            mark_paused(self.worker.queue, self.worker.id(), self._has_paused)
 
     def _refuse(self, command: str, reason: str) -> dict[str, str]:
         queues = ", ".join(f'"{name}"' for name in self.worker._served_queues())

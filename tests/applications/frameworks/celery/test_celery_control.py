@@ -165,6 +165,7 @@ def test_a_paused_worker_leaves_its_tasks_to_others_and_can_stop(either, pool):
         (either.directory / "gate").touch()
         assert "ok" in last.get(90)[0][NODE]
         wait_until(lambda: either.app.queue.stats(QUEUE).ready)
+        wait_until(lambda: [each["state"] for each in either.app.queue.workers()] == ["paused"])
         assert either.app.control.ping()
         worker.terminate()
         assert worker.wait(90) == 0
