@@ -20,7 +20,8 @@ from celery.worker.control import Panel
 from .._util.reporting import log, log_exception
 from .._worker.process import close_django_connections
 from ._broker_connection import broker_connection, short_timeouts
-from ._control import create_mailbox
+from ._control import CONSUMER_COMMANDS, create_mailbox
+from ._settings import as_names
 
 if TYPE_CHECKING:
     from ._worker import CeleryWorker
@@ -42,11 +43,20 @@ class CommandThread:
         self._has_paused = False
 
     def submit(self, message: dict[str, Any]) -> None:
+        if self._is_for_another_pool(message):
+            return
         self._submitted += 1
         self._messages.put(message)
         if not self._thread:
             self._thread = threading.Thread(target=self._run, name="Control", daemon=True)
             self._thread.start()
+
+    def _is_for_another_pool(self, message: dict[str, Any]) -> bool:
+        """Named pools answer as one node, so a caller could take this pool's refusal for theirs."""
+        queue = (message.get("arguments") or {}).get("queue")
+        if message["method"] not in CONSUMER_COMMANDS or queue in self.worker._served_queues():
+            return False
+        return any(queue in as_names(pool.get("queues")) for pool in self.worker._pools.values())
 
     def must_postpone_forks(self) -> bool:
         """A child would inherit the locks of a running command, which nothing there releases."""

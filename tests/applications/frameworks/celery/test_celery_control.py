@@ -200,3 +200,13 @@ def test_a_worker_refuses_to_change_its_queues(either, queues, command, queue):
         assert error.startswith(f'cannot run {command} of "{queue}": the worker serves "{QUEUE}"')
         run_task(either, "note", "ran")
     assert error in read_log(either)
+
+
+@only_jobqueue
+def test_only_the_named_pool_of_a_queue_answers_for_it(either):
+    control = either.app.control
+    with running(either, "jobqueue", "work", "--app=controlled_pools:worker"):
+        wait_until(lambda: len(control.broadcast("list_plugins", reply=True)) == 2)
+        for command in control.cancel_consumer, control.add_consumer:
+            replies = wait_until(lambda: command("builds", reply=True))
+            assert [list(answer) for reply in replies for answer in reply.values()] == [["ok"]]
