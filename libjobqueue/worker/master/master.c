@@ -254,6 +254,7 @@ static int start_pool(jobq__master *master)
     jobq__shared_mark_set(&master->control_block->restart_mark, worker->restart_mark);
     jobq__notify_begin(&master->notifier, master->now_ms);
     jobq__logger_starting(master->logger);
+    run_timer_hook(master); /* lets the binding open connections that the first job may rely on */
     /* A pause or stop that the supervisor sent during loading must apply before the first job. */
     if (master->supervised)
         jobq__master_handle_signals(master);

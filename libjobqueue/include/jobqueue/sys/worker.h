@@ -185,7 +185,8 @@ typedef struct {
     void (*list_sources)(void (*add)(void *list, const char *path), void *list);
     /* Runs the binding's periodic work in the master, whose loop waits for it. Returns the
      * milliseconds until the next call, or -1 for none. Unlike a thread, it can hold no lock while
-     * a child is forked. It is also called as soon as jobq_worker_is_replaced becomes true. */
+     * a child is forked. The first call comes after prepare_pool, and before any job is fetched. It
+     * is also called as soon as jobq_worker_is_replaced becomes true. */
     int64_t (*master_timer)(void *user_data);
 } jobq_worker_hooks;
 

@@ -110,6 +110,7 @@ class Node:
         conf = self.worker.app.conf
         if not self._responder and conf.worker_enable_remote_control and has_redis_broker(conf):
             self._responder = Responder(self.worker)
+            self._responder.poll()  # subscribes now, because the first task may send a command
             self.worker.timer.call_repeatedly(POLL_SECONDS, self._responder.poll)
 
     def _start_heartbeat_and_send_ready(self) -> None:

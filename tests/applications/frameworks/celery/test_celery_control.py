@@ -155,6 +155,13 @@ def test_a_task_can_make_itself_the_last_of_its_worker(either, pool):
         assert [queue["name"] for queue in inspect.active_queues()[NODE]] == [QUEUE]
 
 
+@pytest.mark.parametrize("pool", ["prefork", "threads"])
+def test_the_first_task_of_a_worker_can_send_it_a_command(either, pool):
+    first = either.app.send_task("be_only", [QUEUE], queue=QUEUE)
+    with working(either, f"--pool={pool}"):
+        assert first.get(90) == [{NODE: {"ok": f"no longer consuming from {QUEUE}"}}]
+
+
 @only_jobqueue
 @pytest.mark.parametrize("pool", POOLS)
 def test_a_paused_worker_leaves_its_tasks_to_others_and_can_stop(either, pool):

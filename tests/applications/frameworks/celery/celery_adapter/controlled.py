@@ -85,6 +85,11 @@ def wait(path):
     wait_for_file(path)
 
 
+@app.task(name="be_only", bind=True)
+def be_only(self, queue):
+    return app.control.cancel_consumer(queue, [self.request.hostname], reply=True, timeout=10)
+
+
 @app.task(name="be_last", bind=True)
 def be_last(self, queue):
     """Stops its worker from taking tasks, as before the machine is shut down."""
