@@ -517,6 +517,11 @@ void jobq__engine_wait_store(jobq__engine *engine, int64_t timeout_ms, int wake_
         rc = jobq__store_wait(engine->store, &params);
     }
 
+    /* The store also reports a delayed job that is due, and would do so again at once until
+     * maintenance has made it ready. */
+    if (rc == JOBQ_WAIT_JOBS && jobq__maintenance_is_delayed(engine))
+        jobq__fd_wait(wake_fd, jobq__min(timeout_ms, POLL_MIN_MS));
+
     if (rc == JOBQ_WAIT_JOBS)
         jobq__engine_request_fetch(engine);
     else if (rc == JOBQ_WAIT_CONTROL)

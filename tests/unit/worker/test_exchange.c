@@ -470,6 +470,30 @@ static void test_failure_suspends_rescue(void **state)
     assert_true(scripted_rescue_allowed());
 }
 
+/* Rule C7: after a run that found nothing, maintenance pauses even if a job becomes due. */
+static void test_wait_does_not_spin_while_maintenance_pauses(void **state)
+{
+    fixture *f = *state;
+    jobq_message *message = jobq_message_new();
+    int64_t started_ms;
+
+    assert_ok(jobq_message_set_name(message, "a", 1));
+    assert_ok(jobq_conf_set(jobq_message_options(message), "delay", "0.01", 4));
+    assert_ok(jobq_queue_push(f->queue, message));
+    jobq_message_free(message);
+    assert_int_equal(jobq__maintenance_run(f->engine), 0);
+    jobq__clock_shift(20, 20);
+    assert_ok(jobq__exchange_run(f->engine, /* want */ 1, /* want_rescued */ 0));
+    assert_null(f->engine->jobs->prefetched.first);
+
+    jobq__clock_freeze(false);
+    started_ms = jobq__clock_mono_ms();
+    jobq__engine_wait_store(f->engine, /* timeout_ms */ 1000, /* wake_fd */ -1);
+    jobq__clock_freeze(true);
+    assert_true(jobq__clock_mono_ms() - started_ms >= 5);
+    assert_true(f->engine->input.fetch.may_have_jobs);
+}
+
 /* Rule K1: the time spent in the failed call is subtracted from the backoff, so a call that took
  * 5 s is retried almost at once. The backoff is also at most a third of the lease. */
 static void test_failed_call_counts_towards_the_backoff(void **state)
@@ -812,6 +836,7 @@ int main(void)
         TEST(test_confirms_settlements_before_failed_fetch),
         TEST(test_rejected_batch_then_busy_store),
         TEST(test_failure_suspends_rescue),
+        TEST(test_wait_does_not_spin_while_maintenance_pauses),
         TEST(test_failed_call_counts_towards_the_backoff),
         TEST(test_any_failed_call_suspends_rescue),
         TEST(test_late_renewal_keeps_jobs),

@@ -27,7 +27,14 @@ static void schedule_next_run(jobq__engine *engine, int64_t next_due_ms)
 
     if (next_due_ms) /* convert it to the monotonic clock */
         at_ms = engine->now_ms + (next_due_ms - jobq__engine_store_now(engine));
+    engine->maintenance->wanted_at_ms = at_ms;
     engine->input.deadlines.maintain_at_ms = jobq__min(jobq__max(at_ms, earliest_ms), latest_ms);
+}
+
+bool jobq__maintenance_is_delayed(const jobq__engine *engine)
+{
+    return engine->maintenance->wanted_at_ms <= engine->now_ms &&
+           engine->now_ms < engine->maintenance->not_before_ms;
 }
 
 /* After a run that found nothing, another worker was probably faster, and will be so again. If all
@@ -51,14 +58,17 @@ static bool has_skipped_queues(const jobq__engine *engine, const jobq_exchange *
 void jobq__maintenance_reschedule(jobq__engine *engine, const jobq_exchange *exchange)
 {
     const int64_t planned_ms = engine->input.deadlines.maintain_at_ms;
+    const int64_t wanted_ms = engine->maintenance->wanted_at_ms;
     const bool is_incomplete =
         has_skipped_queues(engine, exchange) || engine->input.outage.rescue_deferred;
 
     if (exchange->settle_count > 0) /* the worker is not idle */
         engine->maintenance->yield_until_ms = 0;
     schedule_next_run(engine, due_time_for_idle_worker(engine, exchange->next_due_ms));
-    if (is_incomplete && planned_ms && planned_ms < engine->input.deadlines.maintain_at_ms)
+    if (is_incomplete && planned_ms && planned_ms < engine->input.deadlines.maintain_at_ms) {
         engine->input.deadlines.maintain_at_ms = planned_ms;
+        engine->maintenance->wanted_at_ms = wanted_ms;
+    }
 }
 
 /* Sets *allowed if this maintenance run may rescue jobs. The store's clock is read first, which
