@@ -26,7 +26,8 @@ RECIPES = {
     for name, commands in re.findall(r"^\*\*(\w+)\*\*\n\n```text\n(.*?)^```", PAGE, re.M | re.S)
 }
 MIGRATIONS = {
-    name.lower(): command for name, command in re.findall(r"^\| (\w+) \| `(.* .*)` \|$", PAGE, re.M)
+    name.lower(): command
+    for name, command in re.findall(r"^\| (\w+) \| `([^`]* [^`]*)`", PAGE, re.M)
 }
 PUSHES = {
     "laravel": "php artisan app:push {}",
