@@ -53,6 +53,8 @@ class RecipeSite(Site):
         self.framework, self.processes = framework, processes
         worker, self.restart_command = RECIPES[framework]
         worker = worker.replace("--processes=4", f"--processes={processes}")
+        if framework == "symfony":  # its recipe keeps the default of one process
+            worker += f" --processes={processes}"
         worker, drains = re.subn(r"--drain=\d+", "--drain=0.1", worker)
         assert drains == 1
 
