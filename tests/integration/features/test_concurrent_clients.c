@@ -161,7 +161,7 @@ static void test_capacity_limits_concurrent_pushes(void **state)
     wait_until(pool_ledger_count(p, "full") >= 20);
     assert_in_range(count_all(p), CAPACITY, max_jobs);
     wait_until(pool_ledger_count(p, "accepted") == count_all(p)); /* the ledger lags behind */
-    start_worker(p, "processes=2");
+    start_worker(p, "processes=2 max_crashes=0"); /* the kills may hit one job repeatedly */
     for (int i = 0; pool_ledger_count(p, "done") < 10 * CAPACITY; i++) {
         const int64_t current = count_all(p);
 
