@@ -121,7 +121,8 @@ static int fill_rows(jobq_workers *workers)
             .started_at_ms = record->started_at_ms,
             .lease_ms = record->lease_ms,
             .lease_expires_at_ms = record->lease_expires_at_ms,
-            .running = record->running,
+            /* The running list can still have jobs that were settled since it was stored. */
+            .running = jobq__min(record->running, record->reserved),
             .reserved = record->reserved,
             .memory_bytes = status->memory_bytes,
             .child_pids = status->child_pids,

@@ -312,7 +312,8 @@ typedef struct {
     int64_t occurrence, started_at_ms;
 } jobq_running_step;
 
-/* A job that a worker was running at its last heartbeat. */
+/* A job that a worker was running at its last heartbeat. A pool omits the jobs that had run for
+ * less than a second. */
 typedef struct {
     const char *id, *name, *queue;
     int64_t started_at_ms;

@@ -262,9 +262,11 @@ void jobq__jobs_drop(jobq__engine *engine, jobq__inflight *inflight)
         engine->jobs->postponed_count--;
     if (inflight->delivery->is_hook_job)
         engine->jobs->hook_count--;
-    if (inflight->is_in_running_list)
-        engine->jobs->running_list_changed = true; /* the store still lists it as running */
-    if (inflight->ran) {                           /* see jobq__jobs_count_run */
+    /* Operators would still see a long job as running. A short one can stay in the running list
+     * until the next heartbeat, because its token no longer matches any reservation. */
+    if (inflight->is_long_running)
+        engine->jobs->running_list_changed = true;
+    if (inflight->ran) { /* see jobq__jobs_count_run */
         engine->jobs->ran_count--;
         atomic_fetch_add_explicit(&engine->control_block->jobs_run, 1, memory_order_relaxed);
         if (inflight->delivery->counters.suspensions > 0)

@@ -92,8 +92,9 @@ static void add_running_job(const jobq__engine *engine, jobq__worker_status *sta
                            .started_at_ms = start_in_store_time(engine, delivery, started_ms)};
 }
 
-/* The jobs' steps are copied out of shared memory into `step_buffers`, which has an element for
- * each of status->jobs. */
+/* Adds only the long jobs, whose end causes another heartbeat. A short one would seem to run until
+ * the next. The jobs' steps are copied out of shared memory into `step_buffers`, which has an
+ * element for each of status->jobs. */
 static void add_jobs_of_child(const jobq__engine *engine, jobq__worker_status *status,
                               const jobq__child_state *child, jobq__step_report *step_buffers)
 {
@@ -102,7 +103,8 @@ static void add_jobs_of_child(const jobq__engine *engine, jobq__worker_status *s
         const uint64_t number = inflight->delivery->number;
         const jobq__run *run;
 
-        if (jobq__slot_delivery_state(child->slot, number) != JOBQ__RUNNING)
+        if (!inflight->is_long_running ||
+            jobq__slot_delivery_state(child->slot, number) != JOBQ__RUNNING)
             continue;
         run = jobq__slot_find(child->slot, number);
         if (run && status->job_count < JOBQ_MAX_RUNNING_JOBS)
