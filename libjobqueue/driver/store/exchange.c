@@ -36,6 +36,7 @@ static bool is_last_part(const jobq_exchange *exchange, const jobq_settlement *s
 static void copy_part_output(jobq_exchange *exchange, const jobq_exchange *part, int rc)
 {
     exchange->running_stored = rc == 0 && part->running_stored;
+    exchange->started_count = rc == 0 ? part->started_count : 0;
     exchange->now_ms = part->now_ms;
     exchange->next_due_ms = part->next_due_ms;
     exchange->control_version = part->control_version;
@@ -66,7 +67,8 @@ static int send_part(jobq__store *store, jobq_exchange *exchange, jobq_settlemen
     if (exchange->status)
         memset(exchange->status, 0, exchange->queue_count * sizeof(*exchange->status));
     part.running_count = is_last ? exchange->running_count : 0;
-    /* Clear the output flags that an earlier part may have set. */
+    /* Clear the output that an earlier part may have set. */
+    part.started_count = 0;
     part.exhausted = part.ready_jobs_locked = part.running_stored = part.found_lock = false;
 
     rc = store->driver->exchange(store->handle, &part);
@@ -140,7 +142,7 @@ static int send_part_isolating_failures(jobq__store *store, jobq_exchange *excha
     /* Another transaction has locked one of the jobs. Halve the part until that job stands alone.
      * Its outcome will not be stored, so the store must keep the old list of running jobs. */
     jobq__error_clear();
-    exchange->running_count = 0;
+    exchange->running_count = exchange->want_started = 0;
     if (n == 1) {
         settle->result = JOBQ_EBUSY;
         if (!is_last_part(exchange, settle, n))

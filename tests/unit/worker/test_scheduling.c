@@ -414,6 +414,92 @@ static void test_key_is_freed_only_for_a_free_slot(void **state)
     assert_rescue_counts(f, /* crashed */ 0, /* others */ 2);
 }
 
+/* ---- starts that a fetch records ------------------------------------------------------------- */
+
+/* Runs a final attempt in each child, and lets the first child finish its job. */
+static void free_one_child_after_final_attempts(fixture *f)
+{
+    start_final_attempts(f, CHILDREN);
+    start_job(f, 1);
+    finish_job(f, start_job(f, 0));
+    assign(f);
+}
+
+/* Returns how many of its jobs the next fetch may record as started. The memory store never does. */
+static size_t count_starts_offered_to_fetch(fixture *f)
+{
+    jobq_exchange fetch = {0};
+
+    jobq__write_ahead_attach(f->engine, &fetch);
+    return fetch.want_started;
+}
+
+/* Rule C5. */
+static void test_fetch_lists_one_job_per_idle_child(void **state)
+{
+    fixture *f = *state;
+    jobq_exchange fetch = {0};
+
+    free_one_child_after_final_attempts(f);
+    jobq__write_ahead_attach(f->engine, &fetch);
+    assert_int_equal(fetch.want_started, 1);
+    assert_int_equal(fetch.still_running_count, 1);
+}
+
+/* The next job could be exclusive, and would then wait for the async one. Rule C5. */
+static void test_fetch_lists_nothing_for_a_child_with_an_async_job(void **state)
+{
+    fixture *f = *state;
+
+    tear_down(state);
+    open_engine(f, "4");
+    f->worker->run_conf->s.record_starts_from = 1;
+    push(f, "async", CHILDREN, 0, NULL);
+    fetch_jobs(f, CHILDREN);
+    assign(f);
+    settle(f);
+    assign(f);
+    assert_int_equal(f->engine->input.fetch.children_with_room, CHILDREN);
+    assert_int_equal(count_starts_offered_to_fetch(f), 0);
+}
+
+/* The idle child is about to get the job that was fetched first. Rule C5. */
+static void test_fetch_lists_nothing_behind_a_prefetched_job(void **state)
+{
+    fixture *f = *state;
+
+    free_one_child_after_final_attempts(f);
+    push(f, "one_try", 1, 0, NULL);
+    fetch_jobs(f, 1);
+    assert_int_equal(count_starts_offered_to_fetch(f), 0);
+}
+
+/* The store may have listed a job that the worker knows nothing of. Rule C5. */
+static void test_lost_reply_of_a_listing_fetch_causes_a_heartbeat(void **state)
+{
+    fixture *f = *state;
+
+    free_one_child_after_final_attempts(f);
+    scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
+    assert_int_equal(jobq__exchange_run(f->engine, /* want */ 1, /* want_rescued */ 0),
+                     JOBQ_EUNKNOWN);
+    assert_true(f->engine->jobs->running_list_is_stale);
+}
+
+/* The lookup can take long, for example to import a module. Rule C5. */
+static void test_job_leaves_running_list_while_its_handler_is_looked_up(void **state)
+{
+    fixture *f = *state;
+
+    f->worker->has_resolver = true;
+    jobq_worker_expect_resolved_options(f->worker);
+    push(f, "unknown", 1, 0, NULL);
+    fetch_jobs(f, 1);
+    jobq__write_ahead_accept_listed(f->engine, f->engine->jobs->prefetched.first);
+    assert_false(f->engine->jobs->prefetched.first->is_in_running_list);
+    assert_true(f->engine->jobs->running_list_is_stale);
+}
+
 /* ---- order ----------------------------------------------------------------------------------- */
 
 /* Rule C1. */
@@ -688,6 +774,11 @@ int main(void)
         TEST(test_record_starts_covers_every_attempt),
         TEST(test_lists_one_job_per_async_slot),
         TEST(test_key_is_freed_only_for_a_free_slot),
+        TEST(test_fetch_lists_one_job_per_idle_child),
+        TEST(test_fetch_lists_nothing_for_a_child_with_an_async_job),
+        TEST(test_fetch_lists_nothing_behind_a_prefetched_job),
+        TEST(test_lost_reply_of_a_listing_fetch_causes_a_heartbeat),
+        TEST(test_job_leaves_running_list_while_its_handler_is_looked_up),
         TEST(test_nothing_overtakes_a_final_attempt),
         TEST(test_one_child_drains_for_an_exclusive_job),
         TEST(test_allowance_follows_recent_jobs),

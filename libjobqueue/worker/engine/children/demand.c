@@ -305,6 +305,7 @@ static void compute_demand(jobq__engine *engine)
     bool any_fast = false;
 
     input->fetch.demand = input->fetch.children_with_room = 0;
+    engine->demand->idle_children = 0;
     for (size_t i = 0; i < engine->child_count; i++) {
         const jobq__child_state *child = &engine->children[i];
 
@@ -313,6 +314,7 @@ static void compute_demand(jobq__engine *engine)
             continue;
         input->fetch.demand += (int64_t)jobs_wanted_by(child);
         input->fetch.children_with_room += jobs_wanted_by(child) > 0;
+        engine->demand->idle_children += child->assigned.count == 0;
         any_fast |= !jobq__demand_is_slow(engine, child);
     }
 

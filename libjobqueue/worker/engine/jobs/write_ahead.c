@@ -12,6 +12,7 @@
  */
 #include "worker/engine/jobs/write_ahead.h"
 
+#include "worker/engine/children/demand.h"
 #include "worker/engine/jobs/job_table.h"
 #include "worker/engine/outage.h"
 #include "worker/engine/settle/settlement.h"
@@ -57,6 +58,7 @@ uint8_t jobq__write_ahead_missing_key_or_rate(const jobq__inflight *inflight)
 
 bool jobq__write_ahead_request(jobq__engine *engine, jobq__inflight *inflight)
 {
+    engine->write_ahead->expects_start = inflight->delivery->write_ahead == JOBQ__WRITE_AHEAD_START;
     inflight->has_room_in_child = true;
     inflight->writes_wanted = jobq__write_ahead_missing_key_or_rate(inflight);
     if (inflight->writes_wanted || is_start_missing(inflight)) {
@@ -137,13 +139,9 @@ static bool is_start_requested(const jobq__inflight *inflight)
 }
 
 /* The store replaces the whole running list, so the jobs that are listed already are sent again. */
-void jobq__write_ahead_attach(jobq__engine *engine, jobq_exchange *exchange)
+static running_list list_for_exchange(jobq__engine *engine)
 {
     running_list list = {.tokens = engine->write_ahead->running_tokens};
-    bool has_new_job = false;
-
-    if (engine->write_ahead->waiting_jobs == 0)
-        return;
 
     add_unfinished_jobs(&list, engine);
     /* This exchange stores the outcomes of the ended jobs, so they can leave the list. The
@@ -152,15 +150,46 @@ void jobq__write_ahead_attach(jobq__engine *engine, jobq_exchange *exchange)
          inflight = inflight->next)
         if (stays_listed_after_end(inflight) && inflight->postponed)
             add_job(&list, inflight);
+    return list;
+}
+
+static void list_requested_jobs(jobq__engine *engine, jobq_exchange *exchange)
+{
+    running_list list = list_for_exchange(engine);
+    const size_t old_count = list.count;
 
     for (const jobq__inflight *inflight = engine->jobs->prefetched.first; inflight;
          inflight = inflight->next)
-        if (is_start_requested(inflight)) {
+        if (is_start_requested(inflight))
             add_job(&list, inflight);
-            has_new_job = true;
-        }
     exchange->running = list.tokens;
-    exchange->running_count = has_new_job ? list.count : 0; /* 0 leaves the stored list as it is */
+    exchange->running_count = list.count > old_count ? list.count : 0; /* 0 keeps the stored list */
+}
+
+/* An idle child accepts any job, and no other job is waiting for one. */
+static void list_fetched_jobs(jobq__engine *engine, jobq_exchange *exchange)
+{
+    const running_list list = list_for_exchange(engine);
+
+    exchange->want_started = engine->demand->idle_children;
+    exchange->still_running = list.tokens;
+    exchange->still_running_count = list.count;
+}
+
+void jobq__write_ahead_attach(jobq__engine *engine, jobq_exchange *exchange)
+{
+    if (engine->write_ahead->waiting_jobs > 0)
+        list_requested_jobs(engine, exchange);
+    else if (engine->write_ahead->expects_start && engine->jobs->prefetched.count == 0)
+        list_fetched_jobs(engine, exchange);
+}
+
+/* A job whose handler must first be looked up does not start yet, which a heartbeat reports. */
+void jobq__write_ahead_accept_listed(jobq__engine *engine, jobq__inflight *inflight)
+{
+    inflight->is_in_running_list = true;
+    if (inflight->delivery->policy.unresolved)
+        jobq__jobs_unmark_running(engine, inflight);
 }
 
 void jobq__write_ahead_complete(jobq__engine *engine, const jobq_exchange *exchange)
