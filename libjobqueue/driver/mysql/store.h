@@ -78,9 +78,8 @@ struct mysql_store {
     bool timed_out;    /* the deadline passed while waiting for the server */
 
     /* Left by the last exchange, for the next exchange or wait. */
-    size_t reserved_count;  /* a high count suggests a backlog */
-    bool contended;         /* it met jobs that others had locked */
-    int64_t last_active_us; /* when an exchange last settled or reserved a job */
+    size_t reserved_count; /* a high count suggests a backlog */
+    bool contended;        /* it met jobs that others had locked */
     struct {
         int64_t at_us;        /* 0 = jobs may be ready */
         uint64_t queues_hash; /* identifies the queues that were empty */

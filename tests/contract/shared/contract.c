@@ -1395,6 +1395,19 @@ static void test_wait(void **state)
     close(fds[1]);
 }
 
+/* Rule C7: a job's end is no reason to fetch again. */
+static void test_wait_after_a_job_reports_no_work(void **state)
+{
+    jobq_slice q = TEXT("q");
+    jobq_wait w = {.queues = &q, .queue_count = 1, .timeout_ms = 50, .poll_ms = 10, .wake_fd = -1};
+
+    (void)state;
+    push_job("a", "q");
+    assert_int_equal(settle_op("w", reserve_one("w", "q", "a"), JOBQ_OP_DONE), 0);
+    assert_int_equal(reserve_jobs("w", "q", 1), 0);
+    assert_int_equal(jobq__store_wait(store, &w), JOBQ_WAIT_TIMEOUT);
+}
+
 static void test_now(void **state)
 {
     int64_t now_ms = 0;
@@ -1579,6 +1592,7 @@ static const struct CMUnitTest common_tests[] = {
     cmocka_unit_test(test_find_with_a_queue),
     cmocka_unit_test(test_find_returns_each_existing_job_once),
     cmocka_unit_test(test_wait),
+    cmocka_unit_test(test_wait_after_a_job_reports_no_work),
     cmocka_unit_test(test_now),
     cmocka_unit_test(test_signal_interrupts_wait),
     TEST_ON_STORES(test_push_wakes_a_waiting_worker, .with = JOBQ_FEATURE_SHARED),

@@ -23,7 +23,6 @@ enum {
     MAX_WAIT_MS = 1000000000,
     CONTROL_POLL_MS = 750,        /* workers must notice a pause or restart within a second */
     EMPTY_RESULT_VALID_US = 5000, /* how long the result of an exchange can replace a poll */
-    RECENT_ACTIVITY_US = 100000,  /* for this long after a job, more jobs are likely */
     SPEEDUP_PER_EXCHANGE = 2,     /* divides the interval after an exchange that handled jobs */
     KEEP_WAITING = 100 /* a result that is distinct from JOBQ_WAIT_*, which all end the wait */
 };
@@ -109,22 +108,18 @@ static bool found_no_more_work(const jobq_exchange *exchange)
 void jobq__mysql_prepare_next_wait(mysql_store *store, const jobq_exchange *exchange, int rc,
                                    bool active)
 {
-    const int64_t now_us = jobq__clock_mono_us();
-
     /* Some exchanges check only the internal queues of failure hooks. Finding those empty must not
      * overwrite what is known about the ordinary queues. */
     if (rc == 0 && !active && exchange->queue_count > 0 &&
         jobq__queue_is_internal(exchange->queues[0]))
         return;
-    if (rc == 0 && active) {
-        store->last_active_us = now_us;
+    if (rc == 0 && active)
         store->poll_interval_ms /= SPEEDUP_PER_EXCHANGE;
-    }
 
     store->found_empty.at_us = 0;
     if (rc < 0 || !found_no_more_work(exchange))
         return;
-    store->found_empty.at_us = now_us;
+    store->found_empty.at_us = jobq__clock_mono_us();
     store->found_empty.queues_hash = (uint64_t)jobq__sql_hash_queues(
         exchange->queues, exchange->queue_count, /* include_internal */ false);
     store->found_empty.due_in_ms =
@@ -178,20 +173,6 @@ static int sleep_until_poll(mysql_store *store, const jobq_wait *wait, int64_t d
     return jobq__clock_mono_us() >= deadline_us ? JOBQ_WAIT_TIMEOUT : KEEP_WAITING;
 }
 
-/* Sleeps once. If this connection has handled a job very recently, more jobs are likely, so this
- * then reports jobs without polling. The caller tries to reserve them, which takes one round trip
- * instead of two if there are any. */
-static int sleep_after_empty_exchange(mysql_store *store, const jobq_wait *wait,
-                                      int64_t deadline_us)
-{
-    const int result = sleep_until_poll(store, wait, store->found_empty.due_in_ms, deadline_us);
-
-    if (result == KEEP_WAITING &&
-        jobq__clock_mono_us() - store->last_active_us < RECENT_ACTIVITY_US)
-        return JOBQ_WAIT_JOBS;
-    return result;
-}
-
 int jobq__mysql_wait(void *handle, const jobq_wait *wait)
 {
     mysql_store *store = handle;
@@ -203,7 +184,7 @@ int jobq__mysql_wait(void *handle, const jobq_wait *wait)
     if (store->contended && has_queues(wait))
         result = sleep_until_poll(store, wait, /* due_in_ms */ -1, deadline_us);
     else if (is_known_empty(store, wait))
-        result = sleep_after_empty_exchange(store, wait, deadline_us);
+        result = sleep_until_poll(store, wait, store->found_empty.due_in_ms, deadline_us);
 
     while (result == KEEP_WAITING) {
         poll_state state = {.wait = wait, .due_in_ms = -1, .result = KEEP_WAITING};
