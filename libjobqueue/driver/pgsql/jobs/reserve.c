@@ -151,10 +151,12 @@ static void prepare_next_scan(pgsql_marks *marks, queue_scan scan, int last_rank
                               bool may_have_hit_limit)
 {
     const bool found_jobs = last_rank != NO_RANK;
+    const bool has_jobs = found_jobs || scan.was_skipped;
 
     if (!scan.was_skipped)
         jobq__pgsql_save_scan_result(marks, scan.epoch, scan.full_cost_us);
-    marks->may_have_jobs = found_jobs || scan.was_skipped;
+    marks->has_backlog = marks->had_jobs && has_jobs;
+    marks->had_jobs = has_jobs;
 
     /* A push that commits late can land before a mark, where only a full scan finds it. If a full
      * scan had enough jobs at rank 3, it never looked at ranks 4 and up. The next scan must

@@ -85,13 +85,14 @@ static bool must_rescan(const pgsql_marks *marks, int64_t now_us)
            may_rescan(marks, now_us);
 }
 
-/* CHECK_EMPTY is for a queue that had no jobs last time. It takes one index lookup instead of one
- * per rank, but starts at the beginning, so it counts as a full scan. */
+/* Most jobs arrive alone, so a queue is expected to be empty unless two fetches in a row have found
+ * jobs. CHECK_EMPTY takes one index lookup instead of one per rank, but starts at the beginning, so
+ * it counts as a full scan. */
 static int scan_mode(const pgsql_marks *marks, int64_t now_us)
 {
     if (!may_rescan(marks, now_us))
         return PG_SCAN_FROM_MARKS;
-    return marks->may_have_jobs ? PG_SCAN_MAY_RESCAN : PG_SCAN_CHECK_EMPTY;
+    return marks->has_backlog ? PG_SCAN_MAY_RESCAN : PG_SCAN_CHECK_EMPTY;
 }
 
 static void add_positions(pgsql_params *args, const pgsql_marks *queue_marks, size_t count)

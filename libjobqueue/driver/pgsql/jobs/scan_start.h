@@ -20,7 +20,8 @@ typedef struct {
     size_t name_length;
     char name[PG_QUEUE_MAX];
     bool had_full_scan; /* until then, the marks are not used */
-    bool may_have_jobs; /* the last exchange reserved jobs here, or skipped the queue */
+    bool had_jobs;      /* the last exchange reserved jobs here, or skipped the queue */
+    bool has_backlog;   /* so did the one before it */
     int64_t epoch;
 
     int64_t full_scan_at_us;   /* monotonic time of the last full scan */

@@ -81,7 +81,7 @@ BEGIN
     FOREACH wakeup IN ARRAY wakeups LOOP
         PERFORM @.notify({NOTIFY_ACKNOWLEDGED} || wakeup);
         chosen_key := split_part(wakeup, ' ', 1);
-        IF chosen_key <> listener_key THEN
+        IF chosen_key NOT IN (0 /* nobody */, listener_key) THEN
             -- The chosen listener did not respond in time and may be dead. Prefer the others.
             UPDATE @.listener AS listener
             SET busy = true
