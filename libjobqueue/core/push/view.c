@@ -212,9 +212,9 @@ static int try_simple_push(jobq__view_connection *connection, jobq_push *item, b
     return jobq__view_end(&op);
 }
 
-static bool is_simple(const jobq_push *item)
+static bool is_simple(const jobq_tx_dialect *sql, const jobq_push *item)
 {
-    return !item->group.p && !item->journaled && !item->deferred.p;
+    return (!item->group.p || sql->has_simple_groups) && !item->journaled && !item->deferred.p;
 }
 
 /* Implements jobq_driver.push. `handle` is a jobq__view_connection. */
@@ -224,7 +224,7 @@ static int view_push(void *handle, jobq_push *items, size_t n)
     jobq__view_op op;
     int rc;
 
-    if (n == 1 && is_simple(items) && connection->sql->max_simple_pushes > 0) {
+    if (n == 1 && is_simple(connection->sql, items) && connection->sql->max_simple_pushes > 0) {
         bool is_stored = false;
 
         rc = try_simple_push(connection, items, &is_stored);

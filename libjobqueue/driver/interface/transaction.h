@@ -36,6 +36,7 @@ typedef struct {
     bool sends_text_as_bytes;     /* names and ids are binary parameters too */
     /* How many pushes after a new connection use the simple statement (`is_simple`). */
     int64_t max_simple_pushes;
+    bool has_simple_groups; /* the simple statement also takes a job with a group */
 
     /* --- checking that the application is connected to the store's database --- */
     /* Returns three columns: jobq_database's id and version, and the database's name for error
@@ -115,9 +116,10 @@ typedef struct {
      * connect. If the application runs a push statement on any other database, that must store
      * nothing and return no row. */
     const jobq_database *database;
-    /* Servers only, with `database` and a `push` that is not grouped, journaled or deferred. Asks
-     * for a statement that is cheap on a new connection. It returns a row if it has stored the job,
-     * and may decline for any reason by returning none. */
+    /* Servers only, with `database` and a `push` that is not journaled or deferred, and has no
+     * group unless has_simple_groups is set. Asks for a statement that is cheap on a new
+     * connection. It returns a row if it has stored the job, and may decline for any reason by
+     * returning none. */
     bool is_simple;
     jobq_batch *out;
     jobq_statement statement; /* output, allocated in `out` */

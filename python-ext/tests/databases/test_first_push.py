@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import closing
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
@@ -21,6 +21,7 @@ from stores import fresh_store
 on_servers = pytest.mark.parametrize("store", ["postgres", "mariadb"])
 on_postgres = pytest.mark.parametrize("store", ["postgres"])
 on_mariadb = pytest.mark.parametrize("store", ["mariadb"])
+ISOLATION_LEVELS = ["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"]
 
 
 @pytest.fixture
@@ -52,6 +53,7 @@ def db(dsn: str, queue: Queue) -> Iterator[Database]:
         {"at": datetime.now(UTC) + timedelta(days=1)},
         {"at": datetime(2020, 1, 1, tzinfo=UTC)},
         {"priority": 7, "version": 3, "track": True, "tries": 2},
+        {"group": "g", "delay": 60},
     ],
 )
 def test_stores_the_same_job_as_a_bulk_push(
@@ -91,21 +93,24 @@ def test_needs_no_general_routine(
 
 
 @on_servers
-@pytest.mark.parametrize("delay", [0, 60])
-def test_a_rejection_leaves_the_transaction_usable(db: Database, queue: Queue, delay: int) -> None:
+@pytest.mark.parametrize("options", [{}, {"delay": 60}, {"group": "g"}])
+def test_a_rejection_leaves_the_transaction_usable(
+    db: Database, queue: Queue, options: dict[str, Any]
+) -> None:
     queue.set_capacity("other", 1)
     queue.push("a", id="taken")
     db.insert(1)
     view = queue.using(db.connection)
-    pytest.raises(DuplicateJob, view.push, "a", id="taken", delay=delay)
-    pytest.raises(QueueFull, view.push, "a", queue="other", delay=delay)
+    pytest.raises(DuplicateJob, view.push, "a", id="taken", **options)
+    pytest.raises(QueueFull, view.push, "a", queue="other", **options)
     db.connection.commit()
     assert db.committed_values() == [1]
 
 
 @on_servers
+@pytest.mark.parametrize("group", [None, "g"])
 def test_creates_a_dropped_schema_inside_a_transaction(
-    db: Database, queue: Queue, store: str, schema: str
+    db: Database, queue: Queue, store: str, schema: str, group: str | None
 ) -> None:
     if store == "postgres":
         db.execute(f"DROP SCHEMA {schema} CASCADE")
@@ -115,7 +120,7 @@ def test_creates_a_dropped_schema_inside_a_transaction(
         db.execute("DROP TABLE jobqueue_job, jobqueue_control, jobqueue_capacity")
     db.connection.commit()
     db.insert(1)
-    id = queue.using(db.connection).push("a")
+    id = queue.using(db.connection).push("a", group=group)
     db.connection.commit()
     assert db.committed_values() == [1] and queue.find(id)
 
@@ -189,14 +194,15 @@ def test_an_open_transaction_blocks_nobody(db: Database, queue: Queue) -> None:
 
 
 @on_postgres
+@pytest.mark.parametrize("group", [None, "g"])
 @pytest.mark.parametrize(("delay", "pattern"), [(0, r"w0 \d+ default"), (60, "ddefault")])
 def test_notifies_the_listeners(
-    db: Database, queue: Queue, schema: str, delay: int, pattern: str
+    db: Database, queue: Queue, schema: str, delay: int, pattern: str, group: str | None
 ) -> None:
     payloads: list[str] = []
     db.connection.add_notify_handler(lambda notification: payloads.append(notification.payload))
     db.execute(f"LISTEN jobqueue_{schema}")
-    queue.using(db.connection).push("a", delay=delay)
+    queue.using(db.connection).push("a", delay=delay, group=group)
     db.connection.commit()
     wait_for(lambda: db.execute("SELECT 1") and payloads, "the notification")
     assert re.fullmatch(pattern, *payloads)
@@ -212,3 +218,146 @@ def test_serializable_transactions_do_not_block_each_other(
             each.execute("SET innodb_lock_wait_timeout = 1")
             queue.using(each.connection).push("a", id=id)
         pytest.raises(DuplicateJob, queue.using(other.connection).push, "a", id="n")
+
+
+# ---- grouped jobs on PostgreSQL ------------------------------------------------------------------
+
+
+def drain(queue: Queue) -> list[str]:
+    ids = []
+    while job := queue.reserve() or queue.reserve():  # a fetch may only admit the next job
+        ids.append(job.id)
+        job.done()
+    return ids
+
+
+def begin(db: Database, isolation: str) -> None:
+    db.execute(f"SET TRANSACTION ISOLATION LEVEL {isolation}")
+    db.execute("SELECT 1")  # takes the snapshot
+
+
+def set_clock_back(db: Database, schema: str) -> None:
+    """Has the same effect on the blocked jobs as a step of an hour."""
+    for table in "job", "blocked":
+        db.execute(
+            f"UPDATE {schema}.jobqueue_{table} SET available_at = available_at + 3600000 "
+            "WHERE group_name IS NOT NULL"
+        )
+    db.connection.commit()
+
+
+def rows_added_by(push: Callable[[], Any], db: Database, schema: str) -> dict[str, Any]:
+    """Returns the rows that a push adds to the queue "default", and rolls it back. Times are
+    relative to the push, unless they come from an earlier job."""
+
+    def read(table: str) -> Any:
+        rows = f"SELECT * FROM {schema}.jobqueue_{table} WHERE queue = 'default'"
+        return db.execute(f"SELECT coalesce(json_agg(t), '[]') FROM ({rows}) t")[0]
+
+    before = {table: read(table) for table in ("job", "ready", "delayed", "blocked", "journal")}
+    push()
+    added = {table: [r for r in read(table) if r not in rows] for table, rows in before.items()}
+    db.connection.rollback()
+
+    now = added["job"][0]["enqueued_at"]
+    times = {now: "now", now + 60000: "in a minute"}
+    for rows in added.values():
+        for row in rows:
+            row.update({name: times.get(value, value) for name, value in row.items()})
+            row.update(seq=None, txid=None)
+    return added
+
+
+@on_postgres
+@pytest.mark.parametrize("delay", [0, 60])
+@pytest.mark.parametrize("isolation", ISOLATION_LEVELS)
+def test_a_grouped_job_needs_no_general_routine(
+    db: Database, queue: Queue, schema: str, isolation: str, delay: int
+) -> None:
+    begin(db, isolation)
+    db.execute(f"DROP FUNCTION {schema}.jobqueue_push_single")
+    queue.using(db.connection).push("a", id="a", group="g", delay=delay)
+    db.connection.commit()
+    assert queue.find("a")
+
+
+@on_postgres
+@pytest.mark.parametrize("isolation", ISOLATION_LEVELS)
+@pytest.mark.parametrize("is_clock_set_back", [False, True])
+@pytest.mark.parametrize(
+    "options",
+    [
+        {},
+        {"delay": 60},
+        {"at": datetime(2020, 1, 1, tzinfo=UTC)},
+        {"priority": 7, "version": 3, "track": True, "tries": 2},
+    ],
+)
+def test_a_grouped_job_has_the_same_rows_as_in_a_bulk_push(
+    db: Database,
+    queue: Queue,
+    schema: str,
+    options: dict[str, Any],
+    is_clock_set_back: bool,
+    isolation: str,
+) -> None:
+    """Rules U2, C12."""
+    view, options = queue.using(db.connection), {**options, "group": "g'\\é"}
+    if is_clock_set_back:
+        queue.push("a", **options)
+        set_clock_back(db, schema)
+
+    begin(db, isolation)
+    single = rows_added_by(lambda: view.push("a", 1, id="a", **options), db, schema)
+    begin(db, isolation)
+    jobs = [("a", 1, {**options, "id": "a"}), ("a", 1, {"queue": "other"})]
+    assert single == rows_added_by(lambda: view.push_many(jobs), db, schema)
+
+
+@on_postgres
+@pytest.mark.parametrize("isolation", ["READ COMMITTED", "REPEATABLE READ"])
+def test_a_group_keeps_its_order_if_the_clock_is_set_back(
+    db: Database, queue: Queue, schema: str, isolation: str
+) -> None:
+    """Rules U2, C12."""
+    queue.limit("default", group="g", concurrency=1)
+    queue.push("a", id="first", group="g")
+    set_clock_back(db, schema)
+    begin(db, isolation)
+    view = queue.using(db.connection)
+    view.push("a", id="second", group="g")
+    view.push("a", id="urgent", group="g", priority=5)
+    view.push("a", id="third", group="g")
+    db.connection.commit()
+    assert drain(queue) == ["urgent", "first", "second", "third"]
+
+
+@on_postgres
+@pytest.mark.parametrize("isolation", ISOLATION_LEVELS)
+def test_concurrent_transactions_push_to_one_group(
+    db: Database, dsn: str, queue: Queue, isolation: str
+) -> None:
+    """Rule U2: they neither wait for each other nor fail, and the order is that of the pushes."""
+    queue.limit("default", group="g", concurrency=1)
+    with closing(open_database(dsn)) as other:
+        begin(db, isolation)
+        begin(other, isolation)
+        for id, each in zip("abcd", [db, other] * 2):
+            queue.using(each.connection).push("a", id=id, group="g")
+        other.connection.commit()
+        db.connection.commit()
+    assert drain(queue) == list("abcd")
+
+
+@on_postgres
+def test_a_rolled_back_grouped_job_leaves_the_others(db: Database, queue: Queue) -> None:
+    view = queue.using(db.connection)
+    db.insert(1)
+    view.push("a", id="kept", group="g")
+    db.execute("SAVEPOINT nested")
+    view.push("a", id="undone", group="g")
+    db.execute("ROLLBACK TO nested")
+    pytest.raises(DuplicateJob, view.push, "a", id="kept", group="g")
+    db.connection.commit()
+    assert queue.stats("default").blocked == 1
+    assert drain(queue) == ["kept"]

@@ -108,6 +108,7 @@ def test_pushes_commit_and_roll_back_with_the_transaction(
                 await view.apush("single", id="one")
             await greet.apush(view, name="Ada")
             await view.apush("later", delay=3600)
+            await view.apush("grouped", group="g", priority=1)
             assert len(await view.apush_many([("bulk", 1), ("bulk", 2)])) == 2
             await view.achain(["first", "second"], id="flow")
 
@@ -119,7 +120,8 @@ def test_pushes_commit_and_roll_back_with_the_transaction(
     assert info is not None and info.payload == b"\0\xff%s'"
     assert queue.stats("default").delayed == 1
     pushed.remove("later")
-    assert drain(queue) == sorted(pushed) == ["bulk", "bulk", "first", "greet", "second", "single"]
+    names = ["bulk", "bulk", "first", "greet", "grouped", "second", "single"]
+    assert drain(queue) == sorted(pushed) == names
 
 
 EVERY_CLIENT = [(store, client) for store in STORES for client in CLIENTS.get(store, [])]

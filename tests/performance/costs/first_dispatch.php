@@ -39,14 +39,14 @@ final class Connection extends PDO
     }
 }
 
-function measure(Queue $queue, string $dsn, int $delay = 0, bool $inTransaction = false): array
+function measure(Queue $queue, string $dsn, array $options = [], bool $inTransaction = false): array
 {
     $connection = new Connection($dsn);
     if ($inTransaction) {
         $connection->beginTransaction();
     }
     // Laravel chooses the id itself.
-    $queue->using($connection)->push('noop', id: uniqid(), delay: $delay);
+    $queue->using($connection)->push('noop', ...['id' => uniqid(), ...$options]);
 
     $counts = ['statements' => $connection->statements];
     $withoutPush = (new Connection($dsn))->serverWork();
@@ -61,6 +61,7 @@ $queue = new Queue(($dsn = $argv[1]));
 measure($queue, $dsn); // creates the schema
 echo json_encode([
     'first dispatch' => measure($queue, $dsn),
-    'first dispatch, delayed' => measure($queue, $dsn, delay: 60),
+    'first dispatch, delayed' => measure($queue, $dsn, ['delay' => 60]),
+    'first dispatch, grouped' => measure($queue, $dsn, ['group' => 'shop']),
     'first dispatch, in a transaction' => measure($queue, $dsn, inTransaction: true),
 ]);

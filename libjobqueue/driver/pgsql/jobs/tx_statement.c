@@ -55,19 +55,20 @@ static jobq_param positive_or_null(int64_t value)
 
 static int build_simple_push(pgsql_store *store, jobq_tx_params *params)
 {
-    enum { LEADING_VALUES = 9, MAX_VALUES = 13 };
+    enum { LEADING_VALUES = 10, MAX_VALUES = 14 };
     const jobq_push *item = params->push;
     const bool is_delayed = item->at_ms > 0 || item->delay_ms > 0;
     jobq_param values[MAX_VALUES] = {
         jobq__sql_string(item->id),
         jobq__sql_string(item->name),
         jobq__sql_integer(item->version),
-        jobq__sql_integer(jobq__sql_rank(item->priority)),
         jobq__sql_string(jobq__slice_text(item->tracked ? "true" : "false")),
         positive_or_null(item->dedup_ms),
         jobq__sql_blob(item->header),
         jobq__sql_blob(item->body),
         jobq__sql_string(item->queue),
+        jobq__sql_blob(item->group),
+        jobq__sql_integer(jobq__sql_rank(item->priority)),
     };
     size_t count = LEADING_VALUES;
 
@@ -76,6 +77,8 @@ static int build_simple_push(pgsql_store *store, jobq_tx_params *params)
         values[count++] = positive_or_null(item->delay_ms);
     }
     values[count++] = jobq__tx_database_id(params);
+    if (item->group.p && !is_delayed)
+        return build_statement(store, params, SQL_TX_PUSH_BLOCKED, values, count);
     values[count++] = jobq__sql_integer((int64_t)item->body.n);
     return build_statement(store, params, is_delayed ? SQL_TX_PUSH_DELAYED : SQL_TX_PUSH_READY,
                            values, count);
@@ -144,6 +147,7 @@ const jobq_tx_dialect jobq__pgsql_tx_dialect = {
     /* Planning the simple statement this often costs as much as compiling the stored functions,
      * whose plans the server keeps. */
     .max_simple_pushes = 10,
+    .has_simple_groups = true,
     .database_check = SQL_TX_DATABASE_CHECK,
     .identify = identify,
     .has_schema = SQL_TX_HAS_SCHEMA,

@@ -100,6 +100,25 @@ set_byte(' ', 0, {LANE_SEPARATOR})
 -- "/", both "acme/reports" and "acme" would give "acme".
 substr(j.group_name, 1, position({lane_separator} IN j.group_name || {lane_separator}) - 1)
 
+-- fragment: latest_future_time
+-- Detects that the server's clock has been set back. Suppose that a job was blocked at 10:05, and
+-- now_ms says 10:00. A new job with the same queue_name, job_group and job_rank would overtake it.
+-- The value is then 10:05, the latest time of such jobs. Normally it is NULL.
+(
+    SELECT blocked.available_at
+    FROM @.blocked AS blocked
+    WHERE blocked.queue = queue_name
+        AND blocked.group_name = job_group
+        AND blocked.place = job_rank
+        AND blocked.available_at > now_ms
+    ORDER BY blocked.available_at DESC
+    LIMIT 1
+)
+
+-- fragment: may_read_blocked
+-- In a serializable transaction, reading latest_future_time would make concurrent pushes fail.
+current_setting('transaction_isolation') <> 'serializable'
+
 -- fragment: try_notify_lock
 -- A transaction that has sent NOTIFY holds a server-wide lock until its commit is durable. A push
 -- therefore notifies only if it gets this lock, and otherwise leaves its job to be found by the

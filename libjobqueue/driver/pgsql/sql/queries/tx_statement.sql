@@ -84,55 +84,84 @@ SELECT 1 WHERE {has_compatible_schema};
 -- fragment: now_ms
 floor(date_part('epoch'::text, clock_timestamp()) * '1000')::bigint
 
+-- fragment: given
+-- The columns that a statement needs more than once, because it can use a parameter only once.
+SELECT :queue::text AS queue_name, :group::text::bytea AS job_group, :rank::smallint AS job_rank,
+    {now_ms} AS now_ms
+
 -- fragment: insert_job(available_at)
--- The statement continues with a subquery `new`, which has the queue and the times.
+-- The statement continues with a subquery that has the columns of `given`.
 INSERT INTO @.job (
-    id, name, version, rank, tracked, dedup_ms, header, body, queue, enqueued_at, available_at
+    id, name, version, tracked, dedup_ms, header, body, queue, group_name, rank, enqueued_at,
+    available_at
 )
-SELECT :id, :name, :version, :rank, :tracked::text::boolean, :dedup_ms, :header::text::bytea,
-    :body::text::bytea, new.queue, new.now_ms, {available_at}
+SELECT :id, :name, :version, :tracked::text::boolean, :dedup_ms, :header::text::bytea,
+    :body::text::bytea, queue_name, job_group, job_rank, now_ms, {available_at}
 
 -- fragment: may_insert
 :store_database_id::text = {connected_database_id}
     AND {has_compatible_schema}
-    AND (SELECT value > '0' FROM @.capacity WHERE queue = new.queue) IS NOT TRUE
+    AND (SELECT value > '0' FROM @.capacity WHERE queue = queue_name) IS NOT TRUE
 
 -- fragment: can_notify
 -- As in the stored functions notify() and notify_queue().
 {LISTEN} AND pg_notification_queue_usage() < '0.5' AND {try_notify_lock}
 
--- name: tx_push_ready
+-- fragment: wake_worker
 -- Its wakeup chooses no listener (wakeup.c), which would cost a quarter more.
--- params: id, name, version, rank, tracked, dedup_ms, header, body, queue, store_database_id, size
+CASE WHEN {can_notify} THEN
+    pg_notify('{CHANNEL}', concat({NOTIFY_WAKEUP}, '0 ', seq, ' ', queue))
+END IS NULL
+
+-- name: tx_push_ready
+-- params: id, name, version, tracked, dedup_ms, header, body, queue, group, rank
+-- params: store_database_id, size
 WITH job AS (
-    {insert_job(new.now_ms)}
-    FROM (SELECT :queue::text AS queue, {now_ms} AS now_ms) new
+    {insert_job(now_ms)}
+    FROM ({given}) given
     WHERE {may_insert}
     ON CONFLICT DO NOTHING
     RETURNING queue, rank, available_at, seq
 )
 INSERT INTO @.ready (queue, rank, available_at, seq, size)
 SELECT queue, rank, available_at, seq, :size FROM job
-RETURNING CASE WHEN {can_notify} THEN
-    pg_notify('{CHANNEL}', concat({NOTIFY_WAKEUP}, '0 ', seq, ' ', queue))
-END IS NULL;
+RETURNING {wake_worker};
+
+-- name: tx_push_blocked
+-- For a job with a group. It writes what the stored function block_jobs() would.
+-- params: id, name, version, tracked, dedup_ms, header, body, queue, group, rank
+-- params: store_database_id
+WITH job AS (
+    {insert_job(coalesce(future_ms, now_ms))}
+    FROM (
+        SELECT *, CASE WHEN {may_read_blocked} THEN {latest_future_time} END AS future_ms
+        FROM ({given}) given
+    ) timed
+    WHERE {may_insert}
+    ON CONFLICT DO NOTHING
+    RETURNING queue, group_name, rank, available_at, seq
+), arrival AS (
+    INSERT INTO @.journal (queue, kind, is_arrival, group_name, job_count, first_available_at)
+    SELECT queue, '{JOURNAL_ARRIVAL}', true, group_name, '1', available_at FROM job
+)
+INSERT INTO @.blocked (queue, group_name, place, available_at, seq)
+SELECT queue, group_name, rank, available_at, seq FROM job
+RETURNING {wake_worker};
 
 -- name: tx_push_delayed
 -- The job is due at :at or, if that is NULL, after :delay. It is declined if it is due already.
--- params: id, name, version, rank, tracked, dedup_ms, header, body, queue, at, delay
--- params: store_database_id, size
+-- params: id, name, version, tracked, dedup_ms, header, body, queue, group, rank
+-- params: at, delay, store_database_id, size
 WITH job AS (
-    {insert_job(new.due)}
-    FROM (
-        SELECT :queue::text AS queue, now_ms, coalesce(:at::bigint, now_ms + :delay::bigint) AS due
-        FROM (SELECT {now_ms} AS now_ms) clock
-    ) new
-    WHERE (new.due > new.now_ms) IS TRUE AND {may_insert}
+    {insert_job(due)}
+    FROM ({given}) given,
+        LATERAL (SELECT coalesce(:at::bigint, now_ms + :delay::bigint) AS due) timed
+    WHERE (due > now_ms) IS TRUE AND {may_insert}
     ON CONFLICT DO NOTHING
-    RETURNING queue, rank, available_at, seq
+    RETURNING queue, group_name, rank, available_at, seq
 )
-INSERT INTO @.delayed (queue, rank, due, seq, size)
-SELECT queue, rank, available_at, seq, :size FROM job
+INSERT INTO @.delayed (queue, rank, due, seq, size, has_group)
+SELECT queue, rank, available_at, seq, :size, group_name IS NOT NULL FROM job
 RETURNING CASE WHEN {can_notify} THEN
     pg_notify('{CHANNEL}', concat({NOTIFY_DELAYED}, queue))
 END IS NULL;

@@ -15,9 +15,8 @@ DECLARE
     previously_admitted bigint[];
 BEGIN
     -- If the clock has been set back, raise the jobs' times so that they do not overtake those that
-    -- were blocked earlier. In a serializable transaction this is skipped, because the read would
-    -- make concurrent pushes fail.
-    IF current_setting('transaction_isolation') <> 'serializable' THEN
+    -- were blocked earlier.
+    IF {may_read_blocked} THEN
         UPDATE @.job AS job
         SET available_at = @.latest_future_time(job.queue, job.group_name, job.rank, now_ms)
         WHERE job.seq = ANY (seqs)
@@ -67,23 +66,12 @@ BEGIN
     END IF;
 END $$;
 
--- Detects that the server's clock has been set back. Suppose that a job was blocked at 10:05, and
--- the clock now says 10:00. A new job of the same group and rank would overtake it. This function
--- then returns 10:05, the latest time of such jobs. Normally it returns NULL.
+-- queries/common.sql describes the result.
 CREATE OR REPLACE FUNCTION @.latest_future_time(
     queue_name text, job_group bytea, job_rank smallint, now_ms bigint
 ) RETURNS bigint LANGUAGE plpgsql STABLE AS $$
 BEGIN
-    RETURN (
-        SELECT blocked.available_at
-        FROM @.blocked AS blocked
-        WHERE blocked.queue = queue_name
-            AND blocked.group_name = job_group
-            AND blocked.place = job_rank
-            AND blocked.available_at > now_ms
-        ORDER BY blocked.available_at DESC
-        LIMIT 1
-    );
+    RETURN {latest_future_time};
 END $$;
 
 -- Replaces the arrivals that this transaction has written for a queue by one per group, so that
