@@ -151,6 +151,8 @@ const TARGETS = [
         0.8,
     ],
     'listening_started' => ['share of their jobs started by the last commit', '', 'polling_started', null, null],
+    'tenant_commits' => ['10 ms commits to 200 queues, against plain inserts', '/s', 'insert_commits', '>= ratio', 0.8],
+    'tenant_started' => ['200 queues: share started by the last commit', '', null, null, null],
     'listening_idle_statements' => [
         'idle worker, against listen=false: statements',
         '/s',

@@ -29,12 +29,18 @@ function jobs(int $n, array $options = []): Generator
 }
 
 /* Runs a worker with one handler. Each child calls $end before it exits. */
-function work(string $dsn, int $processes, callable $handler, callable $end, array $options = []): array
-{
+function work(
+    string $dsn,
+    int $processes,
+    callable $handler,
+    callable $end,
+    array $options = [],
+    array $queues = [QUEUE],
+): array {
     $worker = new Worker(new Queue($dsn), ...['processes' => $processes, 'output' => 'quiet'] + $options);
     $worker->handle('noop', $handler);
     $worker->on('child.stopping', $end);
-    return ['code' => $worker->run([QUEUE])];
+    return ['code' => $worker->run($queues)];
 }
 
 /* Pushes jobs one at a time. */

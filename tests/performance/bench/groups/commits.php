@@ -2,8 +2,8 @@
 
 /* SPDX-License-Identifier: MIT
  *
- * What notifications cost a PostgreSQL server whose commits are slow, compared with listen=false. NOTIFY holds a
- * server-wide lock until its commit is durable. doc/internals/performance.md has the method.
+ * What notifications cost a PostgreSQL server whose commits are slow, compared with listen=false and with plain
+ * inserts. NOTIFY holds a server-wide lock until its commit is durable. doc/internals/performance.md has the method.
  */
 final class Commits extends Benchmark
 {
@@ -12,6 +12,7 @@ final class Commits extends Benchmark
     private const WORKERS = 4;
     /* side => the option "listen" of its clients and workers */
     private const SIDES = ['polling' => 'false', 'listening' => 'true'];
+    private const TENANT_QUEUES = 200;
     private const TRAFFIC_SECONDS = 5;
     /* A whole period of the heartbeat. */
     private const IDLE_SECONDS = 10;
@@ -26,6 +27,7 @@ final class Commits extends Benchmark
         foreach ($this->repetitions(60) as $repetition) {
             $this->log("commits: repetition $repetition");
             $this->onEachSide($this->measureCommits(...));
+            $this->withWorkers($this->fresh(), self::TENANT_QUEUES, $this->measureTenants(...));
         }
         $this->store->setCommitDelay(0);
 
@@ -40,22 +42,48 @@ final class Commits extends Benchmark
     private function onEachSide(callable $measure): void
     {
         foreach (self::SIDES as $side => $listen) {
-            $dsn = $this->fresh() . "&listen=$listen";
-            $this->call('create_orders', $dsn);
-            $workers = array_map(fn() => $this->start('log_starts', $dsn, $this->ledger, 0), range(1, self::WORKERS));
-            try {
-                $this->call('await_workers', $dsn, self::WORKERS);
-                $measure($side, $dsn);
-            } finally {
-                array_walk($workers, fn(Subprocess $worker) => $worker->stop());
-            }
+            $this->withWorkers($this->fresh() . "&listen=$listen", 1, fn(string $dsn) => $measure($side, $dsn));
         }
     }
 
-    private function measureCommits(string $side, string $dsn): void
+    private function withWorkers(string $dsn, int $queues, callable $measure): void
+    {
+        $this->call('create_orders', $dsn);
+        $workers = array_map(
+            fn() => $this->start('serve_tenants', $dsn, $queues, $this->ledger),
+            range(1, self::WORKERS),
+        );
+        try {
+            $this->call('await_workers', $dsn, self::WORKERS);
+            $measure($dsn);
+        } finally {
+            array_walk($workers, fn(Subprocess $worker) => $worker->stop());
+        }
+    }
+
+    private function measureCommits(string $side, string $dsn, int $queues = 1): void
+    {
+        ['commits' => $commits, 'rate' => $rate, 'started' => $started] = $this->runClients($dsn, $queues, 'push');
+        $this->awaitLedgerLines($commits, 120);
+        $this->record("{$side}_commits", $rate);
+        /* Workers that fall behind would leave more of the server to the clients. */
+        $this->record("{$side}_started", $started / $commits);
+    }
+
+    private function measureTenants(string $dsn): void
+    {
+        $this->record('insert_commits', $this->runClients($dsn, self::TENANT_QUEUES, 'insert')['rate']);
+        $this->measureCommits('tenant', $dsn, self::TENANT_QUEUES);
+    }
+
+    /* Returns the number and the rate of the commits, and how many jobs had started by the last one. */
+    private function runClients(string $dsn, int $queues, string $method): array
     {
         $seconds = $this->quick ? self::QUICK_SECONDS : self::TRAFFIC_SECONDS;
-        $clients = array_map(fn() => $this->startInteractive('commit_orders', $dsn, $seconds), range(1, self::CLIENTS));
+        $clients = array_map(
+            fn() => $this->startInteractive('commit_orders', $dsn, $seconds, $queues, $method),
+            range(1, self::CLIENTS),
+        );
         array_walk($clients, fn(Subprocess $client) => $client->send('start'));
         $results = array_map(
             fn(Subprocess $client) => json_decode($client->line(), flags: JSON_THROW_ON_ERROR),
@@ -64,11 +92,11 @@ final class Commits extends Benchmark
         $started = count($this->ledger());
         array_walk($clients, fn(Subprocess $client) => $client->closeInput());
 
-        $commits = array_sum(array_column($results, 'commits'));
-        $this->awaitLedgerLines($commits, 120);
-        $this->record("{$side}_commits", array_sum(array_column($results, 'rate')));
-        /* Workers that fall behind would leave more of the server to the clients. */
-        $this->record("{$side}_started", $started / $commits);
+        return [
+            'commits' => array_sum(array_column($results, 'commits')),
+            'rate' => array_sum(array_column($results, 'rate')),
+            'started' => $started,
+        ];
     }
 
     private function measureIdle(string $side): void
