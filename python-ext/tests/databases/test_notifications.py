@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from contextlib import closing
+from contextlib import ExitStack, closing
 from pathlib import Path
 from typing import Any
 
@@ -88,12 +88,43 @@ def test_one_open_transaction_notifies_for_a_queue(
 
 @every_push
 @both_connections
-def test_a_push_to_another_queue_prevents_no_notification(
+def test_a_long_transaction_prevents_no_notification_for_another_queue(
     dsn: str, queue: Queue, listener: Listener, other: Database, kind: str, connection: str
 ) -> None:
-    queue.using(other.connection).push("first", queue="mail")
+    queue.using(other.connection).push_many(("a", 1, {"queue": f"q{n}"}) for n in range(20))
     push(dsn, kind, connection)
     assert listener.received()
+
+
+@pytest.fixture
+def requests(dsn: str, queue: Queue, listener: Listener) -> Iterator[list[Database]]:
+    """Twelve open transactions, each of which has pushed to the queue of its own tenant."""
+    with ExitStack() as stack:
+        databases = [stack.enter_context(closing(open_database(dsn))) for _ in range(12)]
+        for tenant, database in enumerate(databases):
+            queue.using(database.connection).push("a", queue=f"tenant-{tenant}")
+        yield databases
+
+
+@every_push
+@both_connections
+def test_three_open_transactions_notify_for_all_queues(
+    dsn: str, listener: Listener, requests: list[Database], kind: str, connection: str
+) -> None:
+    """Only the commits that carry a notification wait for each other."""
+    push(dsn, kind, connection)
+    for request in requests:
+        request.connection.commit()
+    queues = [payload.split()[-1] for payload in listener.received()]
+    assert queues == ["tenant-0", "tenant-1", "tenant-2"]
+
+
+def test_a_push_notifies_again_once_one_of_them_has_ended(
+    dsn: str, listener: Listener, requests: list[Database]
+) -> None:
+    requests[1].connection.rollback()
+    push(dsn, "plain", "application")
+    assert len(listener.received()) == 1
 
 
 @every_push
@@ -119,4 +150,4 @@ def test_a_released_job_is_announced_despite_an_open_push(
 def test_many_queues_do_not_fill_the_lock_table(queue: Queue, other: Database) -> None:
     queue.using(other.connection).push_many(("a", 1, {"queue": f"q{n}"}) for n in range(2000))
     locks = "SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND pid = pg_backend_pid()"
-    assert 0 < other.execute(locks)[0] <= 1024
+    assert 0 < other.execute(locks)[0] <= 1024 + 1

@@ -119,9 +119,20 @@ substr(j.group_name, 1, position({lane_separator} IN j.group_name || {lane_separ
 -- In a serializable transaction, reading latest_future_time would make concurrent pushes fail.
 current_setting('transaction_isolation') <> 'serializable'
 
--- fragment: try_notify_lock
+-- fragment: try_notify_locks
 -- A transaction that has sent NOTIFY holds a server-wide lock until its commit is durable. A push
--- therefore notifies only if it gets this lock, and otherwise leaves its job to be found by the
--- worker that the owner wakes, or by polling. Queues share 1,024 locks, so that a push to very many
--- cannot fill the server's lock table.
-pg_try_advisory_xact_lock(hashtext('{CHANNEL}'), hashtext(queue) & 1023)
+-- therefore notifies only if it gets two locks, and otherwise leaves its job to be found by a
+-- worker that another push wakes, or by polling:
+--
+-- - The queue's lock keeps the commits to one queue from waiting for each other. Queues share 1,024
+--   of these, so that a push to very many cannot fill the server's lock table.
+-- - Any of the store's three locks limits how many commits wait when there are many queues. If the
+--   queue's hash chose this one, a long transaction would silence a third of the other queues.
+(
+    pg_try_advisory_xact_lock(hashtext('{CHANNEL}'), hashtext(queue) & 1023)
+    AND (
+        pg_try_advisory_xact_lock(hashtext('{CHANNEL}'), -1)
+        OR pg_try_advisory_xact_lock(hashtext('{CHANNEL}'), -2)
+        OR pg_try_advisory_xact_lock(hashtext('{CHANNEL}'), -3)
+    )
+)

@@ -105,7 +105,7 @@ SELECT :id, :name, :version, :tracked::text::boolean, :dedup_ms, :header::text::
 
 -- fragment: can_notify
 -- As in the stored functions notify() and notify_queue().
-{LISTEN} AND pg_notification_queue_usage() < '0.5' AND {try_notify_lock}
+{LISTEN} AND pg_notification_queue_usage() < '0.5' AND {try_notify_locks}
 
 -- fragment: wake_worker
 -- Its wakeup chooses no listener (wakeup.c), which would cost a quarter more.

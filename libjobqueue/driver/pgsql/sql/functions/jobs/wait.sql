@@ -18,14 +18,14 @@ END $$;
 -- `always` also notifies if there is no listener. An application's transaction needs this, because
 -- a worker can become idle before the commit.
 --
--- With is_push, nothing is sent if another open transaction announces a push to this queue.
+-- With is_push, nothing is sent if other open transactions hold the locks of try_notify_locks.
 CREATE OR REPLACE FUNCTION @.notify_queue(
     queue_name text, due_at bigint, now_ms bigint, job_count bigint DEFAULT 1,
     always boolean DEFAULT false, is_push boolean DEFAULT false
 ) RETURNS void LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
     max_wakeups CONSTANT int := 12;
-    -- The name that try_notify_lock uses.
+    -- The name that try_notify_locks uses.
     queue ALIAS FOR queue_name;
     -- The keys of the queue's listeners, in the order in which to wake them. `busy` ones go last:
     -- their last fetch returned jobs, or they have missed a wakeup. The order is fixed, because
@@ -45,7 +45,7 @@ BEGIN
 
     IF listeners = '{}' AND NOT always THEN
         RETURN;
-    ELSIF is_push AND NOT {try_notify_lock} THEN
+    ELSIF is_push AND NOT {try_notify_locks} THEN
         RETURN;
     ELSIF due_at > now_ms THEN
         -- A delayed job needs a notification only if no other delayed job is due before it.
