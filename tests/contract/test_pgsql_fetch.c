@@ -100,33 +100,6 @@ static void test_running_job_stays_listed(void **state)
     assert_int_equal(crashes_of("next"), 1);
 }
 
-/* The new list would omit the finished job, which could then run again. */
-static void test_job_with_a_locked_outcome_stays_listed(void **state)
-{
-    PGconn *client = connect_client();
-    jobq_settlement done;
-    jobq_exchange fetch;
-
-    (void)state;
-    push_job("locked", "q");
-    assert_int_equal(fetch_and_start(1), 1);
-    done = (jobq_settlement){.token = got.first->token, .id = TEXT("locked"), .queue = TEXT("q")};
-    run_sql(client, "BEGIN; SELECT FROM jobqueue_job FOR UPDATE");
-    push_job("next", "q");
-    fetch = new_fetch(1);
-    fetch.settle = &done;
-    fetch.settle_count = 1;
-    fetch.skip_locked = true;
-    assert_ok(jobq__store_exchange(store, &fetch));
-    assert_int_equal(done.result, JOBQ_EBUSY);
-    assert_int_equal(fetch.started_count, 0);
-    run_sql(client, "COMMIT");
-    PQfinish(client);
-    let_worker_die();
-    assert_int_equal(crashes_of("locked"), 1);
-    assert_int_equal(crashes_of("next"), 0);
-}
-
 static void expect_no_start_with_queue_flags(uint8_t flags)
 {
     store_status(flags, /* wake_at_ms */ 0);
@@ -225,7 +198,6 @@ int main(void)
     static const struct CMUnitTest tests[] = {
         TEST(test_only_the_first_jobs_count_as_started),
         TEST(test_running_job_stays_listed),
-        TEST(test_job_with_a_locked_outcome_stays_listed),
         TEST(test_no_start_in_a_limited_queue),
         TEST(test_no_start_in_a_queue_with_selective_limits),
         TEST(test_no_start_with_a_used_admission),

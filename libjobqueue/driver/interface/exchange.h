@@ -83,11 +83,12 @@ typedef struct {
      * the worker died in between, their attempts would not be counted. */
     const jobq_lease_token *running;
     size_t running_count;
-    /* With a running_count of 0, a driver may save the caller the exchange that would list the new
-     * jobs. If it reserves any, it then replaces the running list with `still_running` and the
-     * first want_started of them, in the same transaction. It must not do so if one of them could
-     * be given back to wait: if it was rescued or has JOBQ_ADMISSION_STARTED, or if a queue from
-     * which jobs were reserved has JOBQ_QUEUE_LIMITED or JOBQ_QUEUE_SELECTIVE. */
+    /* Only with a running_count of 0, and no settlement that ends a reservation. A driver may then
+     * save the caller the exchange that would list the new jobs. If it reserves any, it replaces
+     * the running list with `still_running` and the first want_started of them, in the same
+     * transaction. It must not do so if one of them could be given back to wait: if it was rescued
+     * or has JOBQ_ADMISSION_STARTED, or if a queue from which jobs were reserved has
+     * JOBQ_QUEUE_LIMITED or JOBQ_QUEUE_SELECTIVE. */
     size_t want_started;
     const jobq_lease_token *still_running;
     size_t still_running_count;

@@ -142,7 +142,7 @@ static int send_part_isolating_failures(jobq__store *store, jobq_exchange *excha
     /* Another transaction has locked one of the jobs. Halve the part until that job stands alone.
      * Its outcome will not be stored, so the store must keep the old list of running jobs. */
     jobq__error_clear();
-    exchange->running_count = exchange->want_started = 0;
+    exchange->running_count = 0;
     if (n == 1) {
         settle->result = JOBQ_EBUSY;
         if (!is_last_part(exchange, settle, n))

@@ -416,6 +416,14 @@ static void test_key_is_freed_only_for_a_free_slot(void **state)
 
 /* ---- starts that a fetch records ------------------------------------------------------------- */
 
+/* Finds the queue empty, and is then told of a new job. */
+static void wake_up(fixture *f)
+{
+    assert_ok(jobq__exchange_run(f->engine, /* want */ 1, /* want_rescued */ 0));
+    assert_true(f->engine->input.fetch.store_empty);
+    jobq__engine_request_fetch(f->engine);
+}
+
 /* Runs a final attempt in each child, and lets the first child finish its job. */
 static void free_one_child_after_final_attempts(fixture *f)
 {
@@ -423,9 +431,10 @@ static void free_one_child_after_final_attempts(fixture *f)
     start_job(f, 1);
     finish_job(f, start_job(f, 0));
     assign(f);
+    wake_up(f);
 }
 
-/* Returns how many of its jobs the next fetch may record as started. The memory store never does. */
+/* Returns how many jobs the next fetch may record as started. The memory store never does so. */
 static size_t count_starts_offered_to_fetch(fixture *f)
 {
     jobq_exchange fetch = {0};
@@ -459,6 +468,7 @@ static void test_fetch_lists_nothing_for_a_child_with_an_async_job(void **state)
     assign(f);
     settle(f);
     assign(f);
+    wake_up(f);
     assert_int_equal(f->engine->input.fetch.children_with_room, CHILDREN);
     assert_int_equal(count_starts_offered_to_fetch(f), 0);
 }
@@ -470,7 +480,31 @@ static void test_fetch_lists_nothing_behind_a_prefetched_job(void **state)
 
     free_one_child_after_final_attempts(f);
     push(f, "one_try", 1, 0, NULL);
-    fetch_jobs(f, 1);
+    assert_ok(jobq__exchange_run(f->engine, /* want */ 2, /* want_rescued */ 0));
+    jobq__engine_request_fetch(f->engine);
+    assert_int_equal(count_starts_offered_to_fetch(f), 0);
+}
+
+/* The store may have begun to hang while the job ran. Rule C5. */
+static void test_fetch_that_settles_a_job_lists_nothing(void **state)
+{
+    fixture *f = *state;
+
+    free_one_child_after_final_attempts(f);
+    finish_job(f, f->engine->children[1].assigned.first);
+    assert_int_equal(count_starts_offered_to_fetch(f), 0);
+}
+
+/* Rule C5. */
+static void test_fetch_in_an_outage_lists_nothing(void **state)
+{
+    fixture *f = *state;
+
+    free_one_child_after_final_attempts(f);
+    scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_BEFORE, JOBQ_ETIMEOUT);
+    assert_int_equal(jobq__exchange_run(f->engine, /* want */ 1, /* want_rescued */ 0),
+                     JOBQ_ETIMEOUT);
+    jobq__engine_update_input(f->engine);
     assert_int_equal(count_starts_offered_to_fetch(f), 0);
 }
 
@@ -777,6 +811,8 @@ int main(void)
         TEST(test_fetch_lists_one_job_per_idle_child),
         TEST(test_fetch_lists_nothing_for_a_child_with_an_async_job),
         TEST(test_fetch_lists_nothing_behind_a_prefetched_job),
+        TEST(test_fetch_that_settles_a_job_lists_nothing),
+        TEST(test_fetch_in_an_outage_lists_nothing),
         TEST(test_lost_reply_of_a_listing_fetch_causes_a_heartbeat),
         TEST(test_job_leaves_running_list_while_its_handler_is_looked_up),
         TEST(test_nothing_overtakes_a_final_attempt),

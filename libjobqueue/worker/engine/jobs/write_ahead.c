@@ -139,9 +139,10 @@ static bool is_start_requested(const jobq__inflight *inflight)
 }
 
 /* The store replaces the whole running list, so the jobs that are listed already are sent again. */
-static running_list list_for_exchange(jobq__engine *engine)
+static void list_requested_jobs(jobq__engine *engine, jobq_exchange *exchange)
 {
     running_list list = {.tokens = engine->write_ahead->running_tokens};
+    bool has_new_job = false;
 
     add_unfinished_jobs(&list, engine);
     /* This exchange stores the outcomes of the ended jobs, so they can leave the list. The
@@ -150,37 +151,41 @@ static running_list list_for_exchange(jobq__engine *engine)
          inflight = inflight->next)
         if (stays_listed_after_end(inflight) && inflight->postponed)
             add_job(&list, inflight);
-    return list;
-}
-
-static void list_requested_jobs(jobq__engine *engine, jobq_exchange *exchange)
-{
-    running_list list = list_for_exchange(engine);
-    const size_t old_count = list.count;
 
     for (const jobq__inflight *inflight = engine->jobs->prefetched.first; inflight;
          inflight = inflight->next)
-        if (is_start_requested(inflight))
+        if (is_start_requested(inflight)) {
             add_job(&list, inflight);
+            has_new_job = true;
+        }
     exchange->running = list.tokens;
-    exchange->running_count = list.count > old_count ? list.count : 0; /* 0 keeps the stored list */
+    exchange->running_count = has_new_job ? list.count : 0; /* 0 leaves the stored list as it is */
 }
 
-/* An idle child accepts any job, and no other job is waiting for one. */
+/* Whether the queues were empty, and the store has just reported a job. Any other fetch may be sent
+ * to a store that hangs. That would list the jobs when it resumes, and if the worker had been
+ * stopped by then, they would die without having run. */
+static bool follows_wakeup(const jobq__engine *engine)
+{
+    const jobq__policy_input *input = &engine->input;
+
+    return input->fetch.store_empty && input->fetch.may_have_jobs && input->outage.failures == 0 &&
+           engine->jobs->prefetched.count == 0 && engine->jobs->ended.count == 0;
+}
+
+/* An idle child accepts any job, so the first jobs of the fetch will not wait. */
 static void list_fetched_jobs(jobq__engine *engine, jobq_exchange *exchange)
 {
-    const running_list list = list_for_exchange(engine);
-
     exchange->want_started = engine->demand->idle_children;
-    exchange->still_running = list.tokens;
-    exchange->still_running_count = list.count;
+    exchange->still_running = engine->write_ahead->running_tokens;
+    exchange->still_running_count = jobq__write_ahead_list_running(engine);
 }
 
 void jobq__write_ahead_attach(jobq__engine *engine, jobq_exchange *exchange)
 {
     if (engine->write_ahead->waiting_jobs > 0)
         list_requested_jobs(engine, exchange);
-    else if (engine->write_ahead->expects_start && engine->jobs->prefetched.count == 0)
+    else if (engine->write_ahead->expects_start && follows_wakeup(engine))
         list_fetched_jobs(engine, exchange);
 }
 

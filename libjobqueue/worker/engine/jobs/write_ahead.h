@@ -13,8 +13,8 @@
  * fail it although it never ran. So the writes are requested only once a child process has room for
  * the job. They are sent with the next exchange.
  *
- * That exchange can be saved. A job that is fetched for an idle child is about to start, so the
- * fetch itself can list it. The worker asks for that if its previous job needed START.
+ * That exchange can be saved for a job that arrives alone. It is about to start if a child is idle,
+ * so the fetch itself can list it. The worker asks for that if its previous job needed START.
  */
 #ifndef JOBQ_WORKER_ENGINE_JOBS_WRITE_AHEAD_H
 #define JOBQ_WORKER_ENGINE_JOBS_WRITE_AHEAD_H
