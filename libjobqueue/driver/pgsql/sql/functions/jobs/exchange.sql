@@ -82,7 +82,6 @@ DECLARE
     -- The queue that step 3 is scanning.
     i int;
     status record;
-    check_us bigint; -- How long it took to check whether it is empty, or NULL.
     from_start boolean;
     scan_started timestamptz;
     fetched record;
@@ -174,21 +173,18 @@ BEGIN
             round_at := least(round_at, status.round_at);
         END IF;
 
-        -- The 'epoch' of date_part() is unrelated: it converts the interval to seconds.
-        check_us := CASE WHEN status.is_empty IS NOT NULL THEN
-            greatest(date_part('epoch', status.check_ended - status.check_started) * 1e6, 0)
-        END;
         IF status.is_empty THEN
-            scans := scans || ARRAY[status.epoch, check_us];
+            -- The 'epoch' of date_part() is unrelated: it converts the interval to seconds.
+            scans := scans || ARRAY[status.epoch, greatest(
+                date_part('epoch', status.check_ended - status.check_started) * 1e6, 0)::bigint];
             CONTINUE;
         ELSIF batch_is_full OR max_jobs = 0 THEN
             scans := scans || ARRAY[-1, -1]::bigint[]; -- not scanned
             CONTINUE;
         END IF;
 
-        -- Scan from the marks, and again from the start if that finds too few jobs. After a check,
-        -- one scan from the start is cheaper. The check has measured what starting there costs.
-        from_start := epochs[i] IS DISTINCT FROM status.epoch OR check_us IS NOT NULL;
+        -- Scan from the marks, and again from the start if that finds too few jobs.
+        from_start := epochs[i] IS DISTINCT FROM status.epoch;
         LOOP
             scan_started := clock_timestamp();
             fetched := @.reserve(queues[i], worker_key, new_nonce,
@@ -209,8 +205,8 @@ BEGIN
             EXIT WHEN batch_is_full OR from_start OR scan_modes[i] = {SCAN_FROM_MARKS};
             from_start := true;
         END LOOP;
-        scans := scans || status.epoch || coalesce(
-            check_us, CASE WHEN from_start THEN @.microseconds_since(scan_started) ELSE -1 END);
+        scans := scans || status.epoch
+            || CASE WHEN from_start THEN @.microseconds_since(scan_started) ELSE -1 END;
     END LOOP;
 
     -- 4. A worker that has reserved jobs needs a valid lease.
