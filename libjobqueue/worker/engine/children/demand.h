@@ -11,7 +11,6 @@
 typedef struct jobq__demand {
     int64_t prefetch_count;  /* how many jobs may be prefetched now */
     size_t prefetched_bytes; /* the size of the fetched jobs that no child has yet */
-    size_t idle_children;    /* how many have no job, and would start one at once */
 
     /* Prefetched jobs that wait too long are returned to the store, for other workers to run. So as
      * not to take them again at once, this worker fetches only for idle children until this

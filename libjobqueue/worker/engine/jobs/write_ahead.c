@@ -12,7 +12,6 @@
  */
 #include "worker/engine/jobs/write_ahead.h"
 
-#include "worker/engine/children/demand.h"
 #include "worker/engine/jobs/job_table.h"
 #include "worker/engine/outage.h"
 #include "worker/engine/settle/settlement.h"
@@ -176,7 +175,7 @@ static bool follows_wakeup(const jobq__engine *engine)
 /* An idle child accepts any job, so the first jobs of the fetch will not wait. */
 static void list_fetched_jobs(jobq__engine *engine, jobq_exchange *exchange)
 {
-    exchange->want_started = engine->demand->idle_children;
+    exchange->want_started = (size_t)engine->input.fetch.idle_children;
     exchange->still_running = engine->write_ahead->running_tokens;
     exchange->still_running_count = jobq__write_ahead_list_running(engine);
 }
