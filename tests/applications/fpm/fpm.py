@@ -50,7 +50,9 @@ class Fpm:
             f"[pool]\nlisten={directory}/socket\npm=static\nclear_env=no\n"
             f"pm.max_children={self.children}\n"
         )
-        settings = [f"-dextension={os.environ['JOBQUEUE_EXTENSION']}", "-ddisplay_errors=1"]
+        settings = ["-ddisplay_errors=1"]
+        if extension := os.environ["JOBQUEUE_EXTENSION"]:  # empty for a benchmark's stock side
+            settings.append(f"-dextension={extension}")
         self.process = subprocess.Popen([find_binary(), "-FR", "-y", directory / "conf", *settings])
         while "ready to handle connections" not in log.read_text():
             assert self.process.poll() is None, log.read_text()

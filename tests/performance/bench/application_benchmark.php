@@ -41,7 +41,7 @@ abstract class ApplicationBenchmark extends Benchmark
             $this->scaled(self::JOBS),
             'new Fixtures\SleepingJob(' . self::JOB_MICROSECONDS . ')',
         );
-        $worker = $this->artisan($command, $connection, ...$options);
+        $worker = $this->artisan($connection, $command, $connection, ...$options);
         return $this->steadyRate(
             $connection === 'stock'
                 ? array_fill(0, self::PROCESSES, $worker)

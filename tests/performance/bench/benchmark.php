@@ -261,10 +261,14 @@ abstract class Benchmark
     /* ---- processes ------------------------------------------------------------------------------ */
 
     /* Returns the command that runs a PHP script with the extension. */
-    protected function php(string $path, bool $opcache = false): array
+    protected function php(string $path, bool $opcache = false, bool $extension = true): array
     {
-        $options = $opcache ? ['-dopcache.enable_cli=1', '-dopcache.file_update_protection=0'] : [];
-        return [PHP_BINARY, '-d', "extension=$this->binaries/jobqueue.so", ...$options, $path];
+        return [
+            PHP_BINARY,
+            ...$extension ? ['-d', "extension=$this->binaries/jobqueue.so"] : [],
+            ...$opcache ? ['-dopcache.enable_cli=1', '-dopcache.file_update_protection=0'] : [],
+            $path,
+        ];
     }
 
     /* Returns the command that runs a Python script of this directory. Bytecode is cached outside the source tree. */

@@ -4,20 +4,23 @@
  *
  * Installs and configures the Laravel skeleton of the integration's tests, and runs commands in it.
  * The queue connection "stock" uses Laravel's driver, and "bridge" uses jobqueue's Laravel integration.
+ * Each has its own copy of the skeleton, because "stock" must run without jobqueue's package and extension.
  */
 trait LaravelApplication
 {
-    private string $app;
+    /* queue connection => directory */
+    private array $apps;
     private string $storage;
 
     private function install(): void
     {
-        $this->app = $this->execute([dirname(__DIR__, 3) . '/integrations/laravel/tests/install-app', $this->build]);
+        $install = [dirname(__DIR__, 3) . '/integrations/laravel/tests/install-app', $this->build];
+        $this->apps = ['stock' => $this->execute([...$install, 'stock']), 'bridge' => $this->execute($install)];
         $this->storage = "$this->build/bench/laravel";
         @mkdir("$this->storage/logs", recursive: true);
         @mkdir("$this->storage/framework/views", recursive: true);
         array_map(unlink(...), glob("$this->storage/app.db-*")); /* the log of an earlier run */
-        copy("$this->app/database/database.sqlite", "$this->storage/app.db");
+        copy("{$this->apps['stock']}/database/database.sqlite", "$this->storage/app.db");
     }
 
     /* Creates the empty queue connections "stock" and "bridge". Two settings save queue:work round trips:
@@ -66,31 +69,36 @@ trait LaravelApplication
                 ],
             ),
         );
-        $this->execute($this->artisan('migrate:fresh'));
+        $this->execute($this->artisan('stock', 'migrate:fresh'));
     }
 
-    /* queue:work gets OPcache, because jobqueue:work has it by default. */
-    private function artisan(string ...$arguments): array
+    /* Runs in the skeleton of $connection. queue:work gets OPcache, because jobqueue:work has it by default. */
+    private function artisan(string $connection, string ...$arguments): array
     {
         return [
             'env',
             "LARAVEL_STORAGE_PATH=$this->storage",
             "DB_DATABASE=$this->storage/app.db",
-            ...$this->php("$this->app/artisan", opcache: $arguments[0] === 'queue:work'),
+            ...$this->php(
+                "{$this->apps[$connection]}/artisan",
+                opcache: $arguments[0] === 'queue:work',
+                extension: $connection !== 'stock',
+            ),
             ...$arguments,
         ];
     }
 
-    private function evaluate(string $code): string
+    private function evaluate(string $connection, string $code): string
     {
         file_put_contents("$this->storage/script.php", "<?php $code");
-        return $this->execute($this->artisan('script', "$this->storage/script.php"));
+        return $this->execute($this->artisan($connection, 'script', "$this->storage/script.php"));
     }
 
     /* $job is the PHP expression that creates a job. */
     private function pushInBulk(string $connection, int $count, string $job): void
     {
         $this->evaluate(
+            $connection,
             "for (\$i = 0; \$i < $count; \$i += 100) Queue::connection('$connection')->bulk(array_fill(0, 100, $job));",
         );
     }

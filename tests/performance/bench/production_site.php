@@ -38,7 +38,7 @@ final class ProductionSite extends Benchmark
             [
                 ...$this->environment($this->webProxy->port),
                 'TEST_PHP_EXECUTABLE=' . PHP_BINARY,
-                "JOBQUEUE_EXTENSION=$build/bench/lib/jobqueue.so",
+                'JOBQUEUE_EXTENSION=' . ($side === 'stock' ? '' : "$build/bench/lib/jobqueue.so"),
                 ...$this->python('fpm_requests.py'),
                 "$this->app/public/index.php",
             ],
@@ -212,7 +212,8 @@ final class ProductionSite extends Benchmark
     private function install(): void
     {
         $root = dirname(__DIR__, 3);
-        $this->app = $this->execute(["$root/integrations/laravel/tests/install-app", $this->build]);
+        $variant = $this->side === 'stock' ? ['stock'] : [];
+        $this->app = $this->execute(["$root/integrations/laravel/tests/install-app", $this->build, ...$variant]);
         $this->storage = "$this->build/bench/production-$this->side";
         $this->ledger = "$this->storage/ledger";
         $this->execute(['rm', '-rf', $this->storage]);
@@ -240,7 +241,7 @@ final class ProductionSite extends Benchmark
         return [
             ...$this->environment($this->workerProxy->port),
             ...$arguments[0] === 'jobqueue:work' ? ["BENCH_CACHE_PORT={$this->cacheProxy->port}"] : [],
-            ...$this->php("$this->app/artisan"),
+            ...$this->php("$this->app/artisan", extension: $this->side !== 'stock'),
             ...$arguments,
         ];
     }

@@ -35,10 +35,10 @@ final class Laravel extends Benchmark
                 $output = $this->execute([
                     'env',
                     "LARAVEL_STORAGE_PATH=$this->storage",
-                    "BENCH_APP=$this->app",
+                    "BENCH_APP={$this->apps[$connection]}",
                     "BENCH_CONNECTION=$connection",
                     'TEST_PHP_EXECUTABLE=' . PHP_BINARY,
-                    "JOBQUEUE_EXTENSION=$this->build/bench/lib/jobqueue.so",
+                    'JOBQUEUE_EXTENSION=' . ($connection === 'stock' ? '' : "$this->build/bench/lib/jobqueue.so"),
                     getenv('PYTHON') ?: 'python3',
                     dirname(__DIR__, 3) . '/applications/fpm/fpm.py',
                     dirname(__DIR__) . '/laravel_request.php',
@@ -63,10 +63,10 @@ final class Laravel extends Benchmark
         [$start, $cpu] = [hrtime(true), Proc::exitedCpu()];
         // queue:work sleeps before it stops at an empty queue, and in jobqueue:work --max-jobs only replaces a child.
         $limit = $command === 'queue:work' ? "--max-jobs=$jobs" : '--stop-when-empty';
-        $this->execute($this->artisan($command, $connection, $limit, '--quiet'));
+        $this->execute($this->artisan($connection, $command, $connection, $limit, '--quiet'));
         $this->record("laravel_{$connection}_rate", $jobs / ((hrtime(true) - $start) / 1e9));
         $this->record("laravel_{$connection}_cpu", ((Proc::exitedCpu() - $cpu) * 1000) / $jobs);
-        if ($this->evaluate("echo Queue::connection('$connection')->size();") !== '0') {
+        if ($this->evaluate($connection, "echo Queue::connection('$connection')->size();") !== '0') {
             throw new RuntimeException("$command left jobs in the queue");
         }
     }
@@ -80,6 +80,7 @@ final class Laravel extends Benchmark
         @unlink($this->ledger = "$this->storage/ledger");
         @unlink("$this->storage/gate");
         $this->evaluate(
+            $connection,
             "Queue::connection('$connection')->bulk(array_fill(0, " .
                 self::PROCESSES .
                 ", job('a', fn () => wait_for_gate())));",
@@ -87,7 +88,10 @@ final class Laravel extends Benchmark
         $workers = [];
         try {
             foreach ($commands as $command) {
-                $workers[] = new Subprocess($this->artisan(...[...$command, $connection]), interactive: false);
+                $workers[] = new Subprocess(
+                    $this->artisan($connection, ...[...$command, $connection]),
+                    interactive: false,
+                );
                 $this->awaitLedgerLines(count($workers), 60);
             }
             $this->awaitLedgerLines(self::PROCESSES, 60);

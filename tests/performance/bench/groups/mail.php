@@ -39,13 +39,13 @@ final class Mail extends Benchmark
                 'database.connections.sqlite.synchronous' => 'off',
             ],
         );
-        $this->produce('create_users()');
+        $this->produce($connection, 'create_users()');
         /* Workers that compile a view at the same time can read each other's incomplete file. */
-        $this->produce('dispatch_sync(new Fixtures\MailJob(1))');
+        $this->produce($connection, 'dispatch_sync(new Fixtures\MailJob(1))');
         $commands =
             $connection === 'stock'
-                ? array_fill(0, self::PROCESSES, $this->artisan('queue:work', 'stock', '--quiet', ...$options))
-                : [$this->artisan('jobqueue:work', 'bridge', '--quiet', '--processes=' . self::PROCESSES)];
+                ? array_fill(0, self::PROCESSES, $this->artisan('stock', 'queue:work', 'stock', '--quiet', ...$options))
+                : [$this->artisan('bridge', 'jobqueue:work', 'bridge', '--quiet', '--processes=' . self::PROCESSES)];
         $workers = array_map(fn(array $command) => new Subprocess($command, interactive: false), $commands);
         try {
             $this->warmUp($connection);
@@ -59,10 +59,11 @@ final class Mail extends Benchmark
     }
 
     /* Calls a function of applications/laravel_mail.php with an empty ledger. */
-    private function produce(string $call): void
+    private function produce(string $connection, string $call): void
     {
         @unlink($this->ledger);
         $this->evaluate(
+            $connection,
             'require ' . var_export(dirname(__DIR__) . '/applications/laravel_mail.php', true) . "; $call;",
         );
     }
@@ -74,7 +75,7 @@ final class Mail extends Benchmark
             if (++$round > 20) {
                 throw new RuntimeException("some processes of the $connection connection run no jobs");
             }
-            $this->produce("push_backlog('$connection', 40)");
+            $this->produce($connection, "push_backlog('$connection', 40)");
             $this->awaitLedgerLines(40, 120);
         }
     }
@@ -83,7 +84,7 @@ final class Mail extends Benchmark
     private function rate(string $connection): float
     {
         $jobs = $this->quick ? 500 : 1000;
-        $this->produce("push_backlog('$connection', $jobs)");
+        $this->produce($connection, "push_backlog('$connection', $jobs)");
         $this->store->vacuum(); /* gives the planner statistics, as in production */
         [$start, $before] = [microtime(true), count($this->ledger())];
         $this->awaitLedgerLines($jobs - 2 * self::PROCESSES, 120);
@@ -96,7 +97,7 @@ final class Mail extends Benchmark
     private function wait(string $connection): float
     {
         $jobs = $this->scaled(200);
-        $this->produce("push_mixed('$connection', $jobs)");
+        $this->produce($connection, "push_mixed('$connection', $jobs)");
         $this->awaitLedgerLines($jobs, 120);
         $waits = array_map(floatval(...), $this->ledger());
         sort($waits);
