@@ -671,6 +671,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
 
     public function pop($queue = null, mixed ...$arguments)
     {
+        $this->container->make(WorkerListeners::class)->workOn((string) $this->connectionName);
         // A transaction that is open already, such as a test's, must not be taken for one that the job left open.
         $this->container->make(TransactionGuard::class)->noteOuterTransactions();
         $queue = $this->getQueue($queue);

@@ -14,13 +14,8 @@ use Illuminate\Database\Console\WipeCommand as StockWipeCommand;
 use Illuminate\Foundation\Application;
 use Illuminate\Foundation\Http\Events\RequestHandled;
 use Illuminate\Queue\Console\RetryCommand as StockRetryCommand;
-use Illuminate\Queue\Events\JobExceptionOccurred;
 use Illuminate\Queue\Events\JobFailed;
-use Illuminate\Queue\Events\JobPopping;
-use Illuminate\Queue\Events\JobProcessed;
 use Illuminate\Queue\Events\JobTimedOut;
-use Illuminate\Queue\Events\Looping;
-use Illuminate\Queue\Events\WorkerStarting;
 use Illuminate\Queue\Failed\DatabaseUuidFailedJobProvider;
 use Illuminate\Queue\QueueManager as StockManager;
 use Illuminate\Routing\Router;
@@ -43,14 +38,12 @@ use JobQueue\Laravel\Database\SchemaCommands;
 use JobQueue\Laravel\Database\SharedDatabase;
 use JobQueue\Laravel\Database\TransactionGuard;
 use JobQueue\Laravel\Failure\Batches;
-use JobQueue\Laravel\Failure\DeadJobExpiry;
 use JobQueue\Laravel\Failure\FailedJobTable;
 use JobQueue\Laravel\Fallback\Fallback;
 use JobQueue\Laravel\Monitoring\DashboardController;
 use JobQueue\Laravel\Monitoring\JobLog;
 use JobQueue\Laravel\Monitoring\SentryListener;
 use JobQueue\Laravel\Pool\ControlForwarder;
-use JobQueue\Laravel\Steps\InPlaceSteps;
 use JobQueue\Secret;
 use JobQueue\StepFailed;
 use Laravel\Horizon\HorizonServiceProvider;
@@ -141,29 +134,8 @@ final class ServiceProvider extends Base
     private function listenToWorkers(): void
     {
         $this->app->singleton(TransactionGuard::class);
-        $this->app->make(TransactionGuard::class)->listen();
-        $this->app->make('events')->listen(Looping::class, (new DeadJobExpiry($this->app))(...));
-
-        // A job with steps can also run on another driver, such as sync.
-        $this->app->make('events')->listen(function (JobExceptionOccurred $event): void {
-            if ($event->job instanceof Job) {
-                $event->job->thrown = $event->exception; // release() stores it, but does not get it from Laravel.
-            }
-            InPlaceSteps::end($event->job, $event->exception);
-        });
-        $this->app->make('events')->listen(static fn(JobProcessed $event) => InPlaceSteps::end($event->job));
-
-        $this->app->make('events')->listen(function (JobTimedOut $event): void {
-            if ($event->job instanceof Job) {
-                $event->job->timedOut();
-            }
-        });
-        $this->app->make('events')->listen(WorkerStarting::class, function (WorkerStarting $event): void {
-            $driver = Queue::of($this->app, $event->connectionName);
-            if ($driver) {
-                $driver->workerBackoff = $event->workerOptions->backoff;
-            }
-        });
+        $this->app->singleton(WorkerListeners::class);
+        $this->app->make(WorkerListeners::class)->register();
 
         // A job with steps throws these as the result of an earlier exception, which has been reported.
         $this->callAfterResolving(ExceptionHandler::class, static function (object $handler): void {
@@ -186,14 +158,12 @@ final class ServiceProvider extends Base
                 }
             }
         });
-        // A developer's web server may lack the extension, and then leaves its jobs in a file for the worker to import.
-        if (extension_loaded('jobqueue') && $this->app->environment(QueueManager::DEVELOPMENT)) {
-            $this->app
-                ->make('events')
-                ->listen([WorkerStarting::class, Looping::class, JobPopping::class], [Fallback::class, 'moveJobs']);
-        }
         if (function_exists('Sentry\configureScope')) {
-            $this->app->booted(fn() => SentryListener::listen($this->app->make('events')));
+            $this->app->booted(
+                fn() => $this->app
+                    ->make('events')
+                    ->listen(JobTimedOut::class, [SentryListener::class, 'reportTimeout']),
+            );
         }
         // @phpstan-ignore class.notFound (Horizon is optional)
         if ($this->app->providerIsLoaded(HorizonServiceProvider::class)) {

@@ -181,3 +181,23 @@ def test_without_autocommit_only_an_explicit_transaction_fails_its_job(make_app,
             app.php("echo DB::table('entries')->pluck('value'), DB::table('failed_jobs')->count();")
             == '["kept","too"]1'
         )
+
+
+@both_workers
+def test_a_transaction_that_a_looping_listener_leaves_open_does_not_enclose_a_job(make_app, worker):
+    """Rule D7. The listener's result keeps Laravel from calling later ones."""
+    with make_app(worker) as app:
+        app.php("dispatch(job('a', fn () => insert('kept')));")
+        app.on_boot("Queue::looping(function () { DB::beginTransaction(); return true; });")
+        app.work()
+        assert (app.failed_jobs(), app.entries()) == ([], ["kept"])
+
+
+@pytest.mark.parametrize("options", [["--once"], ["--stop-when-empty"]], ids=["once", "loop"])
+def test_a_transaction_that_a_job_processed_listener_leaves_open_is_reported(make_app, options):
+    """Rule D7."""
+    with make_app(DRIVER) as app:
+        app.php("dispatch(job('a'));")
+        app.on_boot("Queue::after(function () { DB::beginTransaction(); });")
+        app.start_worker(*options).output()
+        assert app.log().count("ERROR: a transaction was left open") == 1

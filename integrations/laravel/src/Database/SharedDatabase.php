@@ -13,13 +13,12 @@ use Illuminate\Database\Events\TransactionCommitting;
 use Illuminate\Database\Events\TransactionRolledBack;
 use Illuminate\Database\SQLiteConnection;
 use Illuminate\Foundation\Testing\DatabaseTransactionsManager as TestTransactions;
-use Illuminate\Queue\Events\JobProcessing;
 use Illuminate\Support\Collection;
 use JobQueue\Internal\QueueInternals;
 use JobQueue\Laravel\Configuration\Store;
 use JobQueue\Laravel\Failure\DeletionListener;
-use JobQueue\Laravel\Job;
 use JobQueue\Laravel\Pool\PoolWorker;
+use JobQueue\Laravel\WorkerListeners;
 use JobQueue\Queue as Native;
 use PHPUnit\Framework\TestCase;
 
@@ -70,28 +69,27 @@ final class SharedDatabase
      */
     private \WeakMap $transacting;
 
-    private bool $hasRunJob = false;
-
-    public function __construct(private readonly Application $app, private readonly Store $store)
-    {
+    public function __construct(
+        private readonly Application $app,
+        private readonly Store $store,
+        private readonly WorkerListeners $worker,
+    ) {
         $this->deferred = new \WeakMap();
         $this->transacting = new \WeakMap();
     }
 
     public function listen(): void
     {
-        $this->app->make('events')->listen(TransactionBeginning::class, $this->beginImmediately(...));
-        $this->app->make('events')->listen(function (TransactionBeginning $event): void {
+        $events = $this->app->make('events');
+        $events->listen(TransactionBeginning::class, function (TransactionBeginning $event): void {
             if ($event->connection->transactionLevel() === 1) {
+                $this->beginImmediately($event->connection);
                 $this->transacting[$event->connection] = (int) getmypid();
             }
+            $this->resetUndoableWrites($event);
         });
-        $this->app->make('events')->listen(TransactionCommitting::class, $this->putWritesFirst(...));
-        $this->app->make('events')->listen(TransactionBeginning::class, $this->resetUndoableWrites(...));
-        $this->app->make('events')->listen(TransactionRolledBack::class, $this->undoWrites(...));
-        $this->app->make('events')->listen(JobProcessing::class, function (JobProcessing $event): void {
-            $this->hasRunJob = $this->hasRunJob || $event->job instanceof Job;
-        });
+        $events->listen(TransactionCommitting::class, $this->putWritesFirst(...));
+        $events->listen(TransactionRolledBack::class, $this->undoWrites(...));
     }
 
     // ---- Pushing through the application's connection ---------------------------------------------------------------
@@ -315,14 +313,9 @@ final class SharedDatabase
      * that reads first, like Laravel's update of a batch, fails with "database is locked" if another process writes in
      * between. Before PHP 8.4, PDO offers only deferred transactions.
      */
-    private function beginImmediately(TransactionBeginning $event): void
+    private function beginImmediately(Connection $connection): void
     {
-        $connection = $event->connection;
-        if (
-            $connection instanceof SQLiteConnection &&
-            $connection->transactionLevel() === 1 &&
-            $this->hasOtherWriters($connection)
-        ) {
+        if ($connection instanceof SQLiteConnection && $this->hasOtherWriters($connection)) {
             // This replaces the empty transaction that PDO has just begun.
             $connection->getPdo()->exec('COMMIT');
             try {
@@ -337,11 +330,15 @@ final class SharedDatabase
     /** Whether other jobqueue processes are likely to write to this SQLite database. */
     private function hasOtherWriters(SQLiteConnection $connection): bool
     {
-        $inPool = $this->app->resolved('queue.worker') && $this->app->make('queue.worker') instanceof PoolWorker;
+        $isWorker = $this->worker->hasWorked();
+        $inPool =
+            $isWorker && $this->app->resolved('queue.worker') && $this->app->make('queue.worker') instanceof PoolWorker;
         // Workers and deletions update Laravel's table of batches at the same time.
-        $updatesBatches = $inPool || $this->hasRunJob || $this->app->resolved(DeletionListener::class);
-        $batchDatabase = config('queue.batching.database') ?? config('database.default');
-        if ($updatesBatches && $connection->getName() === $batchDatabase) {
+        $updatesBatches = $isWorker || $this->app->resolved(DeletionListener::class);
+        if (
+            $updatesBatches &&
+            $connection->getName() === (config('queue.batching.database') ?? config('database.default'))
+        ) {
             return true;
         }
 

@@ -7,11 +7,7 @@ namespace JobQueue\Laravel\Database;
 
 use Illuminate\Contracts\Foundation\Application;
 use Illuminate\Database\Connection;
-use Illuminate\Queue\Events;
-use JobQueue\Laravel\Failure\DeadJob;
-use JobQueue\Laravel\Job;
 use JobQueue\Laravel\Pool\PoolWorker;
-use JobQueue\Laravel\Queue;
 use JobQueue\UncommittedTransaction;
 
 /**
@@ -32,10 +28,10 @@ use JobQueue\UncommittedTransaction;
  *     the middleware returns    1       Job calls rollBack(), and fails with the error that it returns
  *
  * The application's listeners and a job's failed() can leave a transaction open too, so the worker's events repeat the
- * check, but only report the error. Listeners run in the order in which they were added. For JobFailed, that is:
+ * check, but only report the error. For JobFailed, WorkerListeners arranges this order:
  *
  *     added by                   listener
- *     listen()                   rolls back what failed() has left open
+ *     register()                 rolls back what failed() has left open
  *     the application            its own listeners
  *     listenAfterApplication()   rolls back what those have left open
  *     listenAfterApplication()   with autocommit off, begins a transaction for the next listener
@@ -65,58 +61,15 @@ final class TransactionGuard
 
     public function __construct(private readonly Application $app) {}
 
-    public function listen(): void
-    {
-        $this->listenOnJobQueue([Events\WorkerStarting::class, Events\Looping::class], $this->workerStarted(...));
-        $this->listenOnJobQueue([Events\JobFailed::class], $this->rollBackAndReport(...));
-        $this->app->booted(fn() => $this->listenAfterApplication());
-        $this->app->make('events')->listen(Events\WorkerStopping::class, function (): void {
-            $this->inWorker = false;
-        });
-    }
-
-    /** Called once the application has booted, so that these listeners run after its own. */
-    private function listenAfterApplication(): void
-    {
-        // queue:work --once has no loop, so workerStarted() is not called before it takes its job. The outer
-        // transactions must be noted before the next listener, which would roll them back.
-        $this->listenOnJobQueue([Events\JobPopping::class], $this->noteOuterTransactions(...));
-        $this->listenOnJobQueue(
-            [
-                Events\JobPopping::class,
-                Events\JobPopped::class,
-                Events\JobProcessed::class,
-                Events\JobExceptionOccurred::class,
-                Events\JobFailed::class,
-                Events\JobAttempted::class,
-            ],
-            $this->rollBackAndReport(...),
-        );
-        $this->listenOnJobQueue([Events\JobFailed::class], $this->beginFailedJobsTransaction(...));
-    }
-
-    /**
-     * Adds a listener that ignores the jobs and workers of other queue drivers.
-     *
-     * @param list<string> $events
-     */
-    private function listenOnJobQueue(array $events, \Closure $listener): void
-    {
-        $this->app->make('events')->listen($events, function (object $event) use ($listener): void {
-            /** @var object{job?: object, connectionName: string} $event */
-            $usesJobQueue = isset($event->job)
-                ? $event->job instanceof Job || $event->job instanceof DeadJob
-                : Queue::of($this->app, $event->connectionName) !== null;
-            if ($usesJobQueue) {
-                $listener($event);
-            }
-        });
-    }
-
     public function workerStarted(): void
     {
         $this->noteOuterTransactions();
         $this->inWorker = true;
+    }
+
+    public function workerStopped(): void
+    {
+        $this->inWorker = false;
     }
 
     public function noteOuterTransactions(): void
@@ -196,7 +149,23 @@ final class TransactionGuard
         }
     }
 
-    /** Commits the transaction of beginFailedJobsTransaction(), if any. Call it after Laravel's fail(). */
+    /** With autocommit off, begins a transaction for Laravel's INSERT into failed_jobs. */
+    public function beforeRecordingFailure(): void
+    {
+        /** @var array{driver?: ?string, database?: ?string}|null $failed */
+        $failed = $this->app->make('config')->get('queue.failed');
+        if (str_starts_with($failed['driver'] ?? '', 'database')) {
+            $connection = $this->app->make('db')->connection($failed['database'] ?? null);
+            $connection->reconnectIfMissingConnection();
+            $pdo = $connection->getPdo();
+            if ($pdo instanceof \PDO && !self::autocommits($pdo)) {
+                $connection->beginTransaction();
+                $this->failedJobsConnection = $connection;
+            }
+        }
+    }
+
+    /** Commits the transaction of beforeRecordingFailure(), if any. Call it after Laravel's fail(). */
     public function afterRecordingFailure(): void
     {
         $connection = $this->failedJobsConnection;
@@ -222,21 +191,6 @@ final class TransactionGuard
             $pdo->inTransaction() &&
             ($pdo->getAttribute(\PDO::ATTR_DRIVER_NAME) !== 'pgsql' ||
                 $pdo->getAttribute(\PDO::ATTR_CONNECTION_STATUS) !== 'Bad connection.');
-    }
-
-    private function beginFailedJobsTransaction(): void
-    {
-        /** @var array{driver?: ?string, database?: ?string}|null $failed */
-        $failed = $this->app->make('config')->get('queue.failed');
-        if (str_starts_with($failed['driver'] ?? '', 'database')) {
-            $connection = $this->app->make('db')->connection($failed['database'] ?? null);
-            $connection->reconnectIfMissingConnection();
-            $pdo = $connection->getPdo();
-            if ($pdo instanceof \PDO && !self::autocommits($pdo)) {
-                $connection->beginTransaction();
-                $this->failedJobsConnection = $connection;
-            }
-        }
     }
 
     /** Rolls back all but the outer transactions. An explicit one is noted for rollBack() to report. */

@@ -6,7 +6,6 @@ declare(strict_types=1);
 namespace JobQueue\Laravel\Failure;
 
 use Illuminate\Contracts\Foundation\Application;
-use Illuminate\Queue\Events\Looping;
 use JobQueue\ActionIncomplete;
 use JobQueue\JobInfo;
 use JobQueue\Laravel\Configuration\Connector;
@@ -42,16 +41,16 @@ final class DeadJobExpiry
 
     public function __construct(private readonly Application $app) {}
 
-    public function __invoke(Looping $event): void
+    public function runIfDue(string $connection): void
     {
         if (time() < $this->nextPassAt) {
             return;
         }
         $this->nextPassAt = time() + self::PASS_INTERVAL_SECONDS;
 
-        $config = Settings::connection($this->app, $event->connectionName);
+        $config = Settings::connection($this->app, $connection);
         if ($this->appliesTo($config)) {
-            rescue(fn() => $this->runPassIfDue($config, "jobqueue:expiry:$event->connectionName"));
+            rescue(fn() => $this->runPassIfDue($config, "jobqueue:expiry:$connection"));
         }
     }
 

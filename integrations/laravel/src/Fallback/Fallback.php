@@ -8,9 +8,6 @@ namespace JobQueue\Laravel\Fallback;
 use Illuminate\Contracts\Foundation\Application;
 use Illuminate\Database\SQLiteConnection;
 use Illuminate\Queue\DatabaseQueue;
-use Illuminate\Queue\Events\JobPopping;
-use Illuminate\Queue\Events\Looping;
-use Illuminate\Queue\Events\WorkerStarting;
 use Illuminate\Queue\SyncQueue;
 use JobQueue\Laravel\Configuration\Settings;
 use JobQueue\Laravel\Configuration\Store;
@@ -98,13 +95,13 @@ final class Fallback
      * Moves the ready jobs from the file to the real queue. A worker with the extension does this, because the
      * developer's web server may use another PHP that lacks it.
      */
-    public function moveJobs(JobPopping|Looping|WorkerStarting $event): void
+    public function moveJobs(string $connection): void
     {
-        $driver = $this->hasFile() ? Queue::of($this->app, $event->connectionName) : null;
+        $driver = $this->hasFile() ? Queue::of($this->app, $connection) : null;
         if (!$driver) {
             return;
         }
-        $table = $this->ensureTable(Settings::connection($this->app, $event->connectionName));
+        $table = $this->ensureTable(Settings::connection($this->app, $connection));
         $moveNext = static function (SQLiteConnection $db) use ($driver, $table): bool {
             /** @var object{id: int, payload: string, queue: string}|null $row */
             $row = $db

@@ -5,7 +5,6 @@ declare(strict_types=1);
 
 namespace JobQueue\Laravel\Monitoring;
 
-use Illuminate\Contracts\Events\Dispatcher;
 use Illuminate\Queue\Events\JobProcessing;
 use Illuminate\Queue\Events\JobTimedOut;
 use Illuminate\Queue\TimeoutExceededException;
@@ -20,14 +19,8 @@ use Sentry\State\Scope;
  */
 final class SentryListener
 {
-    /** Call this after Sentry's provider has booted, because its own listener creates the job's scope. */
-    public static function listen(Dispatcher $events): void
-    {
-        $events->listen(JobProcessing::class, self::addTags(...));
-        $events->listen(JobTimedOut::class, self::reportTimeout(...));
-    }
-
-    private static function addTags(JobProcessing $event): void
+    /** This must run after Sentry's own listener, which creates the job's scope. */
+    public static function addTags(JobProcessing $event): void
     {
         $job = $event->job;
         if (!($job instanceof Job || $job instanceof DeadJob)) {
@@ -40,7 +33,7 @@ final class SentryListener
         \Sentry\configureScope(fn(Scope $scope) => $scope->setTags($sentryTags));
     }
 
-    private static function reportTimeout(JobTimedOut $event): void
+    public static function reportTimeout(JobTimedOut $event): void
     {
         $job = $event->job;
         if (!($job instanceof Job)) {

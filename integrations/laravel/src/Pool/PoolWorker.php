@@ -26,6 +26,7 @@ use JobQueue\Laravel\Failure\UniqueLocks;
 use JobQueue\Laravel\Job;
 use JobQueue\Laravel\Payload\Payload;
 use JobQueue\Laravel\Queue;
+use JobQueue\Laravel\WorkerListeners;
 use JobQueue\OpenTelemetry\WorkerTracing;
 use JobQueue\RecordedException;
 use JobQueue\State;
@@ -172,6 +173,7 @@ final class PoolWorker extends Worker
     private function startChild(): void
     {
         $this->app->make(TransactionGuard::class)->workerStarted();
+        $this->app->make(WorkerListeners::class)->workOn($this->connectionName);
         // The master does not read this timestamp, because its children would inherit the connection to the cache. A
         // queue:restart from before this line is not missed: it also reaches the master, through the store.
         $this->lastRestart = $this->getTimestampOfLastQueueRestart();

@@ -1,0 +1,29 @@
+# SPDX-License-Identifier: MIT
+"""What the integration adds to Laravel's work for each job. Times are measured by ./dev bench."""
+from application import STOCK
+
+RECORD_OUR_LISTENERS = r"""
+Queue::stopping(function () {
+    // Older versions of Laravel lack WorkerStarting, for which Looping has to stand in.
+    $looping = class_exists(Illuminate\Queue\Events\WorkerStarting::class) ? ['Looping'] : [];
+    foreach ([...$looping, 'JobPopping', 'JobPopped', 'JobProcessing', 'JobProcessed', 'JobAttempted'] as $event) {
+        foreach (Event::getRawListeners()["Illuminate\\Queue\\Events\\$event"] ?? [] as $listener) {
+            $class = $listener instanceof Closure
+                ? (new ReflectionFunction($listener))->getClosureScopeClass()?->name
+                : Arr::first((array) $listener);
+            if (Str::startsWith($class, 'JobQueue')) record($event);
+        }
+    }
+});
+"""
+
+
+def test_the_worker_of_another_driver_only_looks_for_undos(make_app):
+    """That holds even if its jobs dispatch to a jobqueue connection."""
+    with make_app(STOCK) as app:
+        ours = {"driver": "jobqueue", "dsn": f"sqlite:{app.storage}/queue.db"}
+        app.configure({"queue.connections.ours": ours})
+        app.php("dispatch(job('a', fn () => Queue::connection('ours')->push(job('b'))));")
+        app.on_boot(RECORD_OUR_LISTENERS)
+        app.work()
+        assert app.notes() == ["a 1", "JobProcessed"]
