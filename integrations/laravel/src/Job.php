@@ -110,7 +110,6 @@ final class Job extends Base implements JobContract
     // ---- Set once ---------------------------------------------------------------------------------------------------
 
     private readonly int $reservedAtNs;
-    private readonly TransactionGuard $transactions;
     /** @var Fields|null */
     private ?array $decodedPayload = null;
 
@@ -122,9 +121,9 @@ final class Job extends Base implements JobContract
         Container $container,
         private readonly Queue $driver,
         private readonly Native $native,
+        private readonly TransactionGuard $transactions,
         private readonly bool $inPool = false,
     ) {
-        $this->transactions = $container->make(TransactionGuard::class);
         $this->container = $container;
         $this->connectionName = Payload::connectionOf($native) ?? $driver->getConnectionName();
         $this->queue = $native->queue;
@@ -251,9 +250,11 @@ final class Job extends Base implements JobContract
     /** An application that binds its own CallQueuedHandler keeps it. */
     protected function resolve($class, mixed ...$arguments)
     {
-        return $class === CallQueuedHandler::class && !$this->container->bound($class)
-            ? $this->container->make(GuardedCallQueuedHandler::class, ['job' => $this])
-            : parent::resolve($class, ...$arguments);
+        $handler = parent::resolve($class, ...$arguments);
+
+        return $handler instanceof CallQueuedHandler && $handler::class === CallQueuedHandler::class
+            ? new GuardedCallQueuedHandler($handler, $this->transactions, $this)
+            : $handler;
     }
 
     // ---- Deleting, and storing the outcome --------------------------------------------------------------------------

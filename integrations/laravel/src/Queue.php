@@ -672,14 +672,15 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     public function pop($queue = null, mixed ...$arguments)
     {
         $this->container->make(WorkerListeners::class)->workOn((string) $this->connectionName);
+        $transactions = $this->container->make(TransactionGuard::class);
         // A transaction that is open already, such as a test's, must not be taken for one that the job left open.
-        $this->container->make(TransactionGuard::class)->noteOuterTransactions();
+        $transactions->noteOuterTransactions();
         $queue = $this->getQueue($queue);
         $this->declareLimits();
         $job = $this->native()->reserve($queue, $this->retryAfter);
         $job?->keepAlive();
 
-        return $job ? new Job($this->container, $this, $job) : null;
+        return $job ? new Job($this->container, $this, $job, $transactions) : null;
     }
 
     public function clear($queue = null, mixed ...$arguments): int

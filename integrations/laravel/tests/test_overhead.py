@@ -1,6 +1,12 @@
 # SPDX-License-Identifier: MIT
 """What the integration adds to Laravel's work for each job. Times are measured by ./dev bench."""
-from application import STOCK
+from application import POOL, STOCK
+
+COUNT_RESOLUTIONS = r"""
+$count = 0;
+app()->beforeResolving(function () use (&$count) { $count++; });
+Queue::before(function () use (&$count) { record($count); $count = 0; });
+"""
 
 RECORD_OUR_LISTENERS = r"""
 Queue::stopping(function () {
@@ -16,6 +22,19 @@ Queue::stopping(function () {
     }
 });
 """
+
+
+def test_a_job_in_the_pool_resolves_no_more_services_than_with_the_database_driver(make_app):
+    def resolutions(worker):
+        with make_app(worker) as app:
+            app.php("Queue::bulk(array_fill(0, 50, new Fixtures\\EmptyJob));")
+            app.on_boot(COUNT_RESOLUTIONS)
+            app.work("--quiet")
+            assert len(app.notes()) == 50
+            # Some jobs also pay for periodic work.
+            return min(app.notes())
+
+    assert resolutions(POOL) <= resolutions(STOCK)
 
 
 def test_the_worker_of_another_driver_only_looks_for_undos(make_app):

@@ -183,6 +183,39 @@ def test_without_autocommit_only_an_explicit_transaction_fails_its_job(make_app,
         )
 
 
+NEW_MANAGER = "new Illuminate\\Database\\DatabaseManager(app(), app('db.factory'))"
+REPLACEMENTS = {
+    "instance": f"app()->instance('db', {NEW_MANAGER})",
+    "singleton": f"app()->singleton('db', fn () => {NEW_MANAGER})",
+    "scoped": f"app()->scoped('db', fn () => {NEW_MANAGER})",
+    "extend": f"app()->extend('db', fn () => {NEW_MANAGER})",
+    "swap": f"DB::swap({NEW_MANAGER})",
+    "forgetInstance": "app()->forgetInstance('db')",
+}
+
+
+@both_workers
+@pytest.mark.parametrize("replacement", REPLACEMENTS)
+def test_a_transaction_is_found_after_the_application_has_replaced_db(
+    make_app, worker, replacement
+):
+    """Rule D7. The first job makes the worker look at the original service."""
+    with make_app(worker) as app:
+        app.php(
+            f"""
+            $open = fn () => [app('db')->beginTransaction(), insert('lost')];
+            dispatch(job('first', fn () => insert('first')));
+            dispatch(job('replaces', function () use ($open) {{ {REPLACEMENTS[replacement]}; $open(); }}));
+            dispatch(job('later', $open));
+            dispatch(job('last', fn () => insert('last')));
+            """
+        )
+        app.work()
+        assert app.log().count("ERROR: a transaction was left open") == 2
+        assert app.entries() == ["first", "last"]
+        assert app.php("echo DB::table('failed_jobs')->count();") == "2"
+
+
 @both_workers
 def test_a_transaction_that_a_looping_listener_leaves_open_does_not_enclose_a_job(make_app, worker):
     """Rule D7. The listener's result keeps Laravel from calling later ones."""

@@ -89,6 +89,21 @@ def test_maintenance_mode(app):
     assert app.notes() == ["a 1", "b 1"]
 
 
+@differential
+def test_maintenance_mode_that_a_job_enables_holds_back_the_next_job(app):
+    """The job is short, so that the pool still remembers its last check."""
+    app.php(
+        r"""
+        $down = fn () => Artisan::call('down');
+        dispatch(job('loads the command', fn () => [$down(), Artisan::call('up')]));
+        dispatch(job('down', $down));
+        dispatch(job('held back'));
+        """
+    )
+    app.work()
+    assert app.notes() == ["loads the command 1", "down 1"]
+
+
 @pytest.mark.smoke
 @differential
 def test_sigterm_lets_the_job_finish(app):
@@ -165,3 +180,32 @@ def test_a_paused_host_runs_no_job(make_app, worker):
         app.artisan("jobqueue", "resume", host)
         app.work()
         assert app.notes() == ["a 1", "b 1"]
+
+
+CUSTOM_BUS = r"""
+class RecordingBus extends Illuminate\Bus\Dispatcher {
+    function dispatchNow($command, $handler = null) { record('bus'); return parent::dispatchNow($command, $handler); }
+}
+class RecordingHandler extends Illuminate\Queue\CallQueuedHandler {
+    function call($job, array $data) { record('handler'); parent::call($job, $data); }
+}
+"""
+
+
+@differential
+def test_changes_to_the_container_apply_to_the_next_job(app):
+    app.on_boot(CUSTOM_BUS)
+    app.php(
+        r"""
+        $handler = Illuminate\Queue\CallQueuedHandler::class;
+        $bus = Illuminate\Contracts\Bus\Dispatcher::class;
+        dispatch(job('callback', fn () => app()->resolving($handler, fn () => record('resolving'))));
+        dispatch(job('rebinds', fn () => app()->instance($bus, new RecordingBus(app()))));
+        dispatch(job('restores', fn () => app()->instance($bus, new Illuminate\Bus\Dispatcher(app()))));
+        dispatch(job('contextual', fn () => app()->when($handler)->needs($bus)->give(RecordingBus::class)));
+        dispatch(job('extends', fn () => app()->extend($handler, fn () => new RecordingHandler(app($bus), app()))));
+        dispatch(job('last'));
+        """
+    )
+    app.work()
+    assert [app.notes().count(note) for note in ("resolving", "bus", "handler")] == [5, 2, 1]

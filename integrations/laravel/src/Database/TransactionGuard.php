@@ -7,6 +7,7 @@ namespace JobQueue\Laravel\Database;
 
 use Illuminate\Contracts\Foundation\Application;
 use Illuminate\Database\Connection;
+use Illuminate\Database\DatabaseManager;
 use JobQueue\Laravel\Pool\PoolWorker;
 use JobQueue\UncommittedTransaction;
 
@@ -58,6 +59,15 @@ final class TransactionGuard
 
     /** With autocommit off: the connection on which Laravel's INSERT into failed_jobs has yet to be committed. */
     private ?Connection $failedJobsConnection = null;
+
+    /**
+     * The service "db", until the application replaces it. A job causes a dozen checks, and the container is slow.
+     *
+     * @var DatabaseManager|null
+     */
+    private ?object $db = null;
+
+    private bool $watchesBinding = false;
 
     public function __construct(private readonly Application $app) {}
 
@@ -277,6 +287,24 @@ final class TransactionGuard
     /** @return array<string, Connection> */
     private function connections(): array
     {
-        return $this->app->resolved('db') ? $this->app->make('db')->getConnections() : [];
+        return ($this->db ??= $this->resolveDatabaseManager())?->getConnections() ?? [];
+    }
+
+    /** @return DatabaseManager|null or a decorator or mock of it */
+    private function resolveDatabaseManager(): ?object
+    {
+        if (!$this->app->resolved('db')) {
+            return null;
+        }
+        if (!$this->watchesBinding) {
+            $this->watchesBinding = true;
+            $forget = function (): void {
+                $this->db = null;
+            };
+            $this->app->rebinding('db', $forget);
+            $this->app->afterResolving('db', $forget); // forgetInstance() does not count as rebinding.
+        }
+
+        return $this->app->make('db');
     }
 }

@@ -6,7 +6,6 @@ declare(strict_types=1);
 namespace JobQueue\Laravel\Execution;
 
 use Illuminate\Contracts\Bus\Dispatcher;
-use Illuminate\Contracts\Container\Container;
 use Illuminate\Contracts\Queue\Job as JobContract;
 use Illuminate\Contracts\Queue\ShouldBeUniqueUntilProcessing;
 use Illuminate\Database\Eloquent\ModelNotFoundException;
@@ -34,14 +33,19 @@ use JobQueue\Laravel\Steps\ResumedJobPipeline;
  */
 final class GuardedCallQueuedHandler extends CallQueuedHandler
 {
-    /** @param Job $job the queue job. Laravel passes the same object to some methods, typed only as JobContract. */
+    private readonly Dispatcher $bus;
+
+    /**
+     * @param CallQueuedHandler $stock the handler that Laravel would use, whose dependencies this one shares
+     * @param Job $job the queue job. Laravel passes the same object to some methods, typed only as JobContract.
+     */
     public function __construct(
-        private readonly Dispatcher $bus,
-        Container $container,
+        CallQueuedHandler $stock,
         private readonly TransactionGuard $transactions,
         private readonly Job $job,
     ) {
-        parent::__construct($bus, $container);
+        parent::__construct($stock->dispatcher, $stock->container);
+        $this->bus = $stock->dispatcher;
     }
 
     /** @param array{commandName: class-string, command: string} $data */

@@ -30,6 +30,9 @@ final class Fallback
 
     private ?SQLiteConnection $database = null;
 
+    /** The result of file(), which a worker needs before every job. */
+    private ?string $file = null;
+
     public function __construct(private readonly Application $app) {}
 
     public static function isActive(Application $app): bool
@@ -147,7 +150,7 @@ final class Fallback
     {
         return class_exists(TestCase::class, autoload: false) && $this->app->runningUnitTests()
             ? null
-            : $this->app->storagePath("framework/cache/jobqueue-{$this->app->environment()}.sqlite");
+            : ($this->file ??= $this->app->storagePath("framework/cache/jobqueue-{$this->app->environment()}.sqlite"));
     }
 
     private function hasFile(): bool

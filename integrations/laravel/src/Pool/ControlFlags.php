@@ -7,10 +7,11 @@ namespace JobQueue\Laravel\Pool;
 
 use Illuminate\Cache\Events\KeyWritten;
 use Illuminate\Contracts\Events\Dispatcher;
+use Illuminate\Foundation\Events\MaintenanceModeEnabled;
 
 /**
- * Remembers the flags of queue:restart and queue:pause for 30 ms, because reading Laravel's cache costs more than a
- * short job. A flag that this process sets takes effect at once.
+ * Remembers the flags of queue:restart, queue:pause and `artisan down` for 30 ms, because reading them can cost more
+ * than a short job. If this process runs one of these commands, it takes effect at once.
  *
  * @internal
  */
@@ -28,6 +29,9 @@ final class ControlFlags
             if (str_starts_with((string) $event->key, 'illuminate:queue')) {
                 $this->values = [];
             }
+        });
+        $events->listen(MaintenanceModeEnabled::class, function (): void {
+            $this->values = [];
         });
     }
 

@@ -52,8 +52,8 @@ final class PoolWorker extends Worker
 {
     /**
      * How long the checks of prepareForJob() stay valid while a child waits: 30 ms. A job that arrives just after the
-     * child became idle then does not repeat them. ControlFlags caches Laravel's flags for another 30 ms, so a pause or
-     * restart applies within the documented 60 ms.
+     * child became idle then does not repeat them. ControlFlags caches Laravel's flags for another 30 ms, so a pause, a
+     * restart or maintenance mode applies within the documented 60 ms.
      */
     private const CHECKS_VALID_FOR_NS = 30_000_000;
 
@@ -63,6 +63,8 @@ final class PoolWorker extends Worker
     private NativeWorker $pool;
 
     private ControlFlags $flags;
+
+    private TransactionGuard $transactions;
 
     private string $connectionName;
 
@@ -107,11 +109,12 @@ final class PoolWorker extends Worker
             $laravelWorker->manager,
             $laravelWorker->events,
             $laravelWorker->exceptions,
-            $laravelWorker->isDownForMaintenance,
+            fn() => $this->flags->remember('down', ($laravelWorker->isDownForMaintenance)(...)),
             $laravelWorker->resetScope,
         );
         $this->connectionName = $driver->getConnectionName();
         $this->flags = new ControlFlags($this->events);
+        $this->transactions = $app->make(TransactionGuard::class);
         $this->jobsProcessed = 0;
         $this->startedAtNs = hrtime(true);
     }
@@ -172,7 +175,7 @@ final class PoolWorker extends Worker
 
     private function startChild(): void
     {
-        $this->app->make(TransactionGuard::class)->workerStarted();
+        $this->transactions->workerStarted();
         $this->app->make(WorkerListeners::class)->workOn($this->connectionName);
         // The master does not read this timestamp, because its children would inherit the connection to the cache. A
         // queue:restart from before this line is not missed: it also reaches the master, through the store.
@@ -219,7 +222,7 @@ final class PoolWorker extends Worker
         JobInternals::onInterrupt($native, $this->interruptJob(...));
         $this->isIdleEventDue = false;
         $this->checksValidUntilNs = 0;
-        $this->interruptibleJob = $job = new Job($this->app, $this->driver, $native, inPool: true);
+        $this->interruptibleJob = $job = new Job($this->app, $this->driver, $native, $this->transactions, inPool: true);
         $this->jobsProcessed++;
         try {
             $this->raiseAfterJobPopEvent($this->connectionName, $job);
@@ -287,7 +290,7 @@ final class PoolWorker extends Worker
 
             throw $e;
         } finally {
-            $this->app->make(TransactionGuard::class)->rollBackAndReport();
+            $this->transactions->rollBackAndReport();
         }
     }
 
