@@ -15,6 +15,7 @@ use Illuminate\Database\SQLiteConnection;
 use Illuminate\Foundation\Testing\DatabaseTransactionsManager as TestTransactions;
 use Illuminate\Support\Collection;
 use JobQueue\Internal\QueueInternals;
+use JobQueue\Laravel\Configuration\Settings;
 use JobQueue\Laravel\Configuration\Store;
 use JobQueue\Laravel\Failure\DeletionListener;
 use JobQueue\Laravel\Pool\PoolWorker;
@@ -40,6 +41,7 @@ use PHPUnit\Framework\TestCase;
  * The class also keeps the application's SQLite transactions from failing when workers write to the same file.
  *
  * @internal
+ * @phpstan-import-type ConnectionConfig from Settings
  * @phpstan-import-type DatabaseConfig from Store
  */
 final class SharedDatabase
@@ -345,8 +347,19 @@ final class SharedDatabase
         // If jobs are tied to this database, it can have two kinds of other writers:
         // - Under jobqueue:work, the jobs that run in parallel to this one.
         // - The workers, if a DSN has put the store into this very file instead of a separate one.
-        return collect($this->store->queueConnectionsOf($connection))->contains(
-            fn($config) => $inPool || !empty($config['dsn']),
-        );
+        if ($inPool) {
+            return $this->store->queueConnectionsOf($connection) !== [];
+        }
+
+        // The first condition spares most transactions the slow comparison of databases.
+        return array_filter(Settings::connections($this->app), self::hasSqliteDsn(...)) &&
+            array_filter($this->store->queueConnectionsOf($connection), self::hasSqliteDsn(...));
+    }
+
+    /** @param ConnectionConfig $config */
+    private static function hasSqliteDsn(#[\SensitiveParameter] mixed $config): bool
+    {
+        // Another driver's settings may have any form.
+        return is_string($config['dsn'] ?? null) && str_starts_with($config['dsn'], 'sqlite:');
     }
 }
