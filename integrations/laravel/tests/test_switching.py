@@ -37,8 +37,11 @@ def run_remaining_jobs(app, page):  # noqa: F811
 
     def is_empty():
         app.artisan(*work, "--sleep=0.1")
-        [queue] = json.loads(app.artisan(*stats, "--json"))["queues"]
-        return not any(queue[state] for state in ("ready", "delayed", "blocked", "reserved"))
+        # The worker's empty queues are listed too, if it happened to record their metrics.
+        queues = json.loads(app.artisan(*stats, "--json"))["queues"]
+        assert queues
+        states = "ready", "delayed", "blocked", "reserved"
+        return not any(queue[state] for queue in queues for state in states)
 
     wait_until(is_empty, "empty queues")
 
