@@ -219,6 +219,7 @@ final class ProductionSite extends Benchmark
         $this->execute(['rm', '-rf', $this->storage]);
         mkdir("$this->storage/framework/views", recursive: true);
         touch("$this->storage/app.db");
+        touch($this->ledger); /* PHP's stat cache may remember that of an earlier site */
         symlink(__DIR__ . '/applications/laravel_production.php', "$this->storage/boot.php");
         if ($this->side === 'jobqueue') {
             /* jobqueue:install would change the skeleton, which the tests share. */
