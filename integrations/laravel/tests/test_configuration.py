@@ -146,6 +146,19 @@ def test_a_dispatch_waits_for_sqlites_write_lock_as_long_as_a_query_does(pool):
     assert command.output() == "2"
 
 
+@pytest.mark.parametrize("prefix", ["sqlite:", "sqlite3:///", "pdo-sqlite:///"])
+def test_a_transaction_takes_the_write_lock_if_the_store_is_in_its_sqlite_file(pool, prefix):
+    """A transaction that reads first would fail as soon as a worker writes."""
+    pool.configure({"queue.connections.tested.dsn": f"{prefix}{pool.storage}/app.db"})
+    output = pool.php(
+        """DB::transaction(function () {
+            $worker = new PDO('sqlite:' . DB::getDatabaseName(), options: [PDO::ATTR_TIMEOUT => 0]);
+            rescue(fn () => $worker->exec('BEGIN IMMEDIATE'), fn () => print 'locked', report: false);
+        });"""
+    )
+    assert output == "locked"
+
+
 def test_the_applications_sqlite_file_is_not_changed(pool):
     use_file(pool)
     before = (pool.storage / "app.db").read_bytes()

@@ -352,14 +352,13 @@ final class SharedDatabase
         }
 
         // The first condition spares most transactions the slow comparison of databases.
-        return array_filter(Settings::connections($this->app), self::hasSqliteDsn(...)) &&
-            array_filter($this->store->queueConnectionsOf($connection), self::hasSqliteDsn(...));
+        return array_filter(Settings::connections($this->app), self::hasDsn(...)) &&
+            array_filter($this->store->queueConnectionsOf($connection), self::hasDsn(...));
     }
 
     /** @param ConnectionConfig $config */
-    private static function hasSqliteDsn(#[\SensitiveParameter] mixed $config): bool
+    private static function hasDsn(#[\SensitiveParameter] mixed $config): bool
     {
-        // Another driver's settings may have any form.
-        return is_string($config['dsn'] ?? null) && str_starts_with($config['dsn'], 'sqlite:');
+        return !empty($config['dsn']);
     }
 }
