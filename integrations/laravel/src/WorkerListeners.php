@@ -5,7 +5,6 @@ declare(strict_types=1);
 
 namespace JobQueue\Laravel;
 
-use Illuminate\Contracts\Events\Dispatcher;
 use Illuminate\Contracts\Foundation\Application;
 use Illuminate\Queue\Events;
 use JobQueue\Laravel\Database\TransactionGuard;
@@ -36,22 +35,18 @@ final class WorkerListeners
 
     private ?Fallback $fallback = null;
 
-    public function __construct(
-        private readonly Application $app,
-        private readonly Dispatcher $events,
-        private readonly TransactionGuard $transactions,
-    ) {}
+    public function __construct(private readonly Application $app, private readonly TransactionGuard $transactions) {}
 
     public function register(): void
     {
         // Older versions of Laravel lack WorkerStarting.
-        $this->events->listen(
+        $this->listen(
             class_exists(Events\WorkerStarting::class) ? Events\WorkerStarting::class : Events\Looping::class,
             $this->workerStarting(...),
         );
-        $this->events->listen(Events\WorkerStopping::class, $this->transactions->workerStopped(...));
+        $this->listen(Events\WorkerStopping::class, $this->transactions->workerStopped(...));
         $this->listenToOurJobs([Events\JobFailed::class], $this->transactions->rollBackAndReport(...));
-        $this->events->listen(Events\JobTimedOut::class, static function (Events\JobTimedOut $event): void {
+        $this->listen(Events\JobTimedOut::class, static function (Events\JobTimedOut $event): void {
             if ($event->job instanceof Job) {
                 $event->job->timedOut();
             }
@@ -59,13 +54,11 @@ final class WorkerListeners
 
         // A job with steps can also run on another driver, such as sync. Its undos have to run before the application's
         // listeners, which may end the job's tenancy, so the listener of JobProcessed cannot be added later.
-        $this->events->listen(
+        $this->listen(
             Events\JobProcessed::class,
             static fn(Events\JobProcessed $event) => InPlaceSteps::end($event->job),
         );
-        $this->events->listen(Events\JobExceptionOccurred::class, static function (
-            Events\JobExceptionOccurred $event,
-        ): void {
+        $this->listen(Events\JobExceptionOccurred::class, static function (Events\JobExceptionOccurred $event): void {
             if ($event->job instanceof Job) {
                 $event->job->thrown = $event->exception; // release() stores it, but does not get it from Laravel.
             }
@@ -125,13 +118,13 @@ final class WorkerListeners
         }
 
         // A worker that ran inside this one has raised WorkerStopping.
-        $this->events->listen(Events\Looping::class, function (Events\Looping $event): void {
+        $this->listen(Events\Looping::class, function (Events\Looping $event): void {
             if (isset($this->connections[$event->connectionName])) {
                 $this->transactions->workerStarted();
             }
         });
         // Looping would not do here, because it ends at the application's first listener that returns a value.
-        $this->events->listen(Events\JobPopping::class, function (Events\JobPopping $event) use ($expiry): void {
+        $this->listen(Events\JobPopping::class, function (Events\JobPopping $event) use ($expiry): void {
             if (isset($this->connections[$event->connectionName])) {
                 // queue:work --once has no loop, and so has not called workerStarted().
                 $this->transactions->noteOuterTransactions();
@@ -145,7 +138,7 @@ final class WorkerListeners
             $this->transactions->rollBackAndReport(...),
         );
         if (function_exists('Sentry\configureScope')) {
-            $this->events->listen(Events\JobProcessing::class, SentryListener::addTags(...));
+            $this->listen(Events\JobProcessing::class, SentryListener::addTags(...));
         }
     }
 
@@ -156,11 +149,21 @@ final class WorkerListeners
      */
     private function listenToOurJobs(array $events, \Closure $listener): void
     {
-        $this->events->listen($events, static function (object $event) use ($listener): void {
+        $this->listen($events, static function (object $event) use ($listener): void {
             /** @var object{job: ?object} $event */
             if ($event->job instanceof Job || $event->job instanceof DeadJob) {
                 $listener();
             }
         });
+    }
+
+    /**
+     * Looks the dispatcher up each time, because the application may replace it while it boots.
+     *
+     * @param string|list<string> $events
+     */
+    private function listen(string|array $events, \Closure $listener): void
+    {
+        $this->app->make('events')->listen($events, $listener);
     }
 }

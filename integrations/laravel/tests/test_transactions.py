@@ -183,6 +183,28 @@ def test_without_autocommit_only_an_explicit_transaction_fails_its_job(make_app,
         )
 
 
+@both_workers
+def test_a_listeners_transaction_is_found_after_the_application_has_replaced_events(
+    make_app, worker
+):
+    """Rule D7."""
+    with make_app(worker) as app:
+        app.on_boot(
+            """
+            Event::swap(new Illuminate\\Events\\Dispatcher(app()));
+            Queue::after(fn () => DB::beginTransaction());
+            """
+        )
+        app.php(
+            """
+            dispatch(job('a', fn () => insert('a')));
+            dispatch(job('b', fn () => insert('b')));
+            """
+        )
+        app.work()
+        assert app.entries() == ["a", "b"]
+
+
 NEW_MANAGER = "new Illuminate\\Database\\DatabaseManager(app(), app('db.factory'))"
 REPLACEMENTS = {
     "instance": f"app()->instance('db', {NEW_MANAGER})",
