@@ -212,6 +212,8 @@ REPLACEMENTS = {
     "scoped": f"app()->scoped('db', fn () => {NEW_MANAGER})",
     "extend": f"app()->extend('db', fn () => {NEW_MANAGER})",
     "swap": f"DB::swap({NEW_MANAGER})",
+    "unset": f"app()->offsetUnset('db'); app()->instance('db', {NEW_MANAGER})",
+    "alias": f"app()->instance('other', {NEW_MANAGER}); app()->alias('other', 'db')",
     "forgetInstance": "app()->forgetInstance('db')",
 }
 

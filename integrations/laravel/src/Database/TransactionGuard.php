@@ -110,6 +110,7 @@ final class TransactionGuard
         } finally {
             $this->outerDepths = $savedOuterDepths;
             $this->inWorker = $wasInWorker;
+            $this->db = null; // Laravel does not announce every way of replacing it, such as an alias.
             $this->rollBackAfterHandle($depthsBeforeHandle);
         }
     }
