@@ -128,6 +128,19 @@ def test_a_push_notifies_again_once_one_of_them_has_ended(
 
 
 @every_push
+def test_a_long_transaction_keeps_to_one_of_the_three_locks(
+    dsn: str, queue: Queue, listener: Listener, requests: list[Database], kind: str
+) -> None:
+    """It could otherwise take the others as they become free, and silence every queue."""
+    for ended in (requests[1], requests[0]):
+        ended.connection.rollback()
+        PUSHES[kind](queue.using(requests[2].connection))
+    queue.using(requests[0].connection).push("a", queue="mail")
+    requests[0].connection.commit()
+    assert [payload.split()[-1] for payload in listener.received()] == ["mail"]
+
+
+@every_push
 @both_connections
 def test_listen_false_sends_nothing(
     dsn: str, listener: Listener, kind: str, connection: str

@@ -127,12 +127,17 @@ current_setting('transaction_isolation') <> 'serializable'
 -- - The queue's lock keeps the commits to one queue from waiting for each other. Queues share 1,024
 --   of these, so that a push to very many cannot fill the server's lock table.
 -- - Any of the store's three locks limits how many commits wait when there are many queues. If the
---   queue's hash chose this one, a long transaction would silence a third of the other queues.
+--   queue's hash chose this one, a long transaction would silence a third of the other queues. A
+--   transaction notes that it has the second or third, or its later pushes would take the earlier
+--   ones too. The first needs no note, which would cost a new connection 0.1 ms.
 (
     pg_try_advisory_xact_lock(hashtext('{CHANNEL}'), hashtext(queue) & 1023)
-    AND (
-        pg_try_advisory_xact_lock(hashtext('{CHANNEL}'), -1)
-        OR pg_try_advisory_xact_lock(hashtext('{CHANNEL}'), -2)
-        OR pg_try_advisory_xact_lock(hashtext('{CHANNEL}'), -3)
-    )
+    AND CASE
+        WHEN current_setting('jobqueue.notifies', true) = '{CHANNEL}' THEN true
+        WHEN pg_try_advisory_xact_lock(hashtext('{CHANNEL}'), -1) THEN true
+        WHEN pg_try_advisory_xact_lock(hashtext('{CHANNEL}'), -2)
+            OR pg_try_advisory_xact_lock(hashtext('{CHANNEL}'), -3)
+            THEN set_config('jobqueue.notifies', '{CHANNEL}', true) IS NOT NULL
+        ELSE false
+    END
 )
