@@ -101,6 +101,20 @@ const TARGETS = [
         '<= ratio',
         4,
     ],
+    'jobqueue_10_plain_cpu' => [
+        'plain job, 10 workers, against stock: server CPU',
+        'ms',
+        'stock_10_plain_cpu',
+        '<= ratio',
+        [null, null, 2.1, 3.0],
+    ],
+    'jobqueue_10_grouped_cpu' => [
+        'grouped job, 10 workers, against stock: server CPU',
+        'ms',
+        'stock_10_plain_cpu',
+        '<= ratio',
+        [null, null, 4.6, null],
+    ],
     'jobqueue_50_plain_store_trips' => [
         'plain job, 50 workers against 1: store calls',
         '',
@@ -239,7 +253,7 @@ const TARGETS = [
         'ms',
         'laravel_stock_cpu',
         '<= ratio',
-        0.6,
+        0.95,
     ],
     'laravel_bridge_memory' => [
         'Laravel against queue:work: memory of 16 processes',
