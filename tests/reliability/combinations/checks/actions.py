@@ -45,6 +45,15 @@ def has_changed(action, job):
     return not after
 
 
+def may_be_purged(history, job):
+    """Whether the job may be kept for only a second once it is dead.
+
+    A child job that is cancelled with its parent is kept as long as that would be (rule F4).
+    """
+    name, *ancestors = (spec["name"] for spec in history.lineage(job["token"]))
+    return name == SHORT_LIVED or job["reason"] == "cancelled" and SHORT_LIVED in ancestors
+
+
 def may_have_left_state(history, action, job):
     """Whether workers may have started, ended or revived the job during the action."""
     spec, after = history.specs[job["token"]], job["after"] or {}
@@ -53,7 +62,7 @@ def may_have_left_state(history, action, job):
     if "parent" in spec and history.may_have(["retry"], spec["parent"], before=action["at"]):
         return True
     if job["state"] == "dead":
-        return spec["name"] == SHORT_LIVED
+        return may_be_purged(history, job)
     if job["state"] == "reserved" or after.get("state") == "reserved":
         return True
     # These end without a start in the ledger.
@@ -161,7 +170,7 @@ def may_have_ended_unstarted(history, action, job):
     ancestors = {run.id for spec in lineage[1:] for run in history.runs_by_token[spec["token"]]}
     hooks = [hook for id in {job["id"], *ancestors} for hook in history.hooks[id]]
     reasons = {hook["reason"] for hook in hooks if hook["at"] > action["began"]}
-    is_purged = lineage[0]["name"] == SHORT_LIVED and not job["after"]
+    is_purged = may_be_purged(history, job) and not job["after"]
     return is_purged or bool(reasons & {"expired", "timed_out", "crashed"})
 
 
