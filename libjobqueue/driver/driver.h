@@ -102,6 +102,8 @@ int jobq__store_diagnose(jobq__store *store, jobq_diagnose_params *params);
 /* Accepts any number of jobs. */
 int jobq__store_update_jobs(jobq__store *store, jobq_update_params *params);
 int jobq__store_change_queue(jobq__store *store, jobq_queue_change *params);
+/* Accepts any number of jobs. */
+int jobq__store_reschedule(jobq__store *store, jobq_reschedule_params *params);
 int jobq__store_control(jobq__store *store, jobq_control *params);
 int jobq__store_cancel(jobq__store *store, jobq_cancel_params *params);
 /* Cancels the jobs in chunks of the driver's max_batch (see jobq_driver.cancel). */

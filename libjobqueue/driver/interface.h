@@ -91,7 +91,8 @@ typedef struct jobq_driver {
     /* --- administration --- */
     int (*update_jobs)(void *store, jobq_update_params *params); /* changes nothing on error */
     int (*change_queue)(void *store, jobq_queue_change *params); /* may be JOBQ_EUNSUPPORTED */
-    int (*control)(void *store, jobq_control *params);           /* pauses and restart requests */
+    int (*reschedule)(void *store, jobq_reschedule_params *params);
+    int (*control)(void *store, jobq_control *params); /* pauses and restart requests */
     /* Takes 1 to max_batch distinct jobs, which differ only in id, keep_ms and failure_hook. */
     int (*cancel)(void *store, jobq_cancel_params *jobs, size_t n);
     int (*clear)(void *store, jobq_clear_params *params);

@@ -408,6 +408,7 @@ static const char *const operations[] = {
     "NULL, NULL, NULL, NULL)",
     "jobqueue_update_jobs('{later}', 2, 2, false, false, false, NULL, NULL, NULL, NULL)",
     "jobqueue_change_queue('q', 'r', false, false, '{later,reserved}', '{0,0}', '{0,0}')",
+    "jobqueue_reschedule('{later,reserved}', 1, 1)",
     "jobqueue_attachments('q', 'later', NULL, 0, 0, '{a,b}', '{x,NULL}', true, NULL, true)",
     "jobqueue_push_single('x', 'q', 'n', 1, 19, 0, 'k', NULL, '1', 0)",
     "jobqueue_clear('q', 100, false)",

@@ -89,6 +89,7 @@ static inline jobq_slice jobq__running_bytes(const jobq_exchange *exchange)
     X(driver, queues, void *store, jobq_batch *out)                                  \
     X(driver, update_jobs, void *store, jobq_update_params *params)                  \
     X(driver, change_queue, void *store, jobq_queue_change *change)                  \
+    X(driver, reschedule, void *store, jobq_reschedule_params *params)               \
     X(driver, control, void *store, jobq_control *control)                           \
     X(driver, cancel, void *store, jobq_cancel_params *jobs, size_t count)           \
     X(driver, clear, void *store, jobq_clear_params *params)                         \

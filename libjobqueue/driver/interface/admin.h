@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The parameters of `cancel`, `update_jobs`, `change_queue`, `clear`, `capacity`, `control`,
- * `restore` and `diagnose`.
+ * The parameters of `cancel`, `update_jobs`, `change_queue`, `reschedule`, `clear`, `capacity`,
+ * `control`, `restore` and `diagnose`.
  */
 #ifndef JOBQ_DRIVER_INTERFACE_ADMIN_H
 #define JOBQ_DRIVER_INTERFACE_ADMIN_H
@@ -104,6 +104,25 @@ typedef struct {
      *   JOBQ_EEXISTS    the job owns a unique key that has an owner in the target */
     int *results;
 } jobq_queue_change;
+
+/* Gives waiting jobs another priority or due time, each atomically. A job loses its admission, and
+ * becomes delayed, ready or blocked. doc/internals/driver-contract.md has the details. */
+typedef struct {
+    const jobq_slice *ids; /* distinct */
+    size_t count;          /* 1 to max_batch */
+    bool has_priority;     /* false: each job keeps its priority */
+    uint8_t priority;
+    /* 0: each job keeps its due time. A time that has passed means now, but a job that was already
+     * due keeps its earlier time. */
+    int64_t due_at_ms;
+
+    /* Output, one per id: 0, or the first of these that applies:
+     *   JOBQ_ENOTFOUND  there is no such waiting job
+     *   JOBQ_EEXISTS    the job is a successor
+     *   JOBQ_EPENDING   the job has the flag ORDERED, or is blocked ahead of the rest of its group
+     *   JOBQ_EINVAL     due_at_ms is set, and the job awaits an attachment */
+    int *results;
+} jobq_reschedule_params;
 
 /* Deletes the ready, delayed and blocked jobs of a queue, oldest first. */
 typedef struct {

@@ -49,6 +49,7 @@ static const char routines[] =
 #include "driver/pgsql/sql/functions/admin/cancel.sql.inc"
 #include "driver/pgsql/sql/functions/admin/clear.sql.inc"
 #include "driver/pgsql/sql/functions/admin/change_queue.sql.inc"
+#include "driver/pgsql/sql/functions/admin/reschedule.sql.inc"
 #include "driver/pgsql/sql/functions/admin/control.sql.inc"
 #include "driver/pgsql/sql/functions/admin/capacity.sql.inc"
 #include "driver/pgsql/sql/functions/jobs/watch.sql.inc"

@@ -25,6 +25,12 @@ static inline int jobq__sql_rank(int priority)
     return 2 * (JOBQ__TOP_PRIORITY - priority) + 1;
 }
 
+/* Returns -1 if the jobs keep their priority. */
+static inline int jobq__sql_new_rank(const jobq_reschedule_params *params)
+{
+    return params->has_priority ? jobq__sql_rank(params->priority) : -1;
+}
+
 static inline uint8_t jobq__sql_priority(int64_t rank)
 {
     return (uint8_t)(JOBQ__TOP_PRIORITY - rank / 2);

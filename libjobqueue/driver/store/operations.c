@@ -218,6 +218,24 @@ int jobq__store_change_queue(jobq__store *store, jobq_queue_change *params)
               : translate_write_error(store, store->driver->change_queue(store->handle, params));
 }
 
+int jobq__store_reschedule(jobq__store *store, jobq_reschedule_params *params)
+{
+    const size_t max = store->driver->max_batch;
+    int rc = jobq__store_ensure_ready(store);
+
+    for (size_t i = 0; i < params->count; i++)
+        params->results[i] = JOBQ_ENOTFOUND;
+    for (size_t done = 0; done < params->count && rc == 0; done += max) {
+        jobq_reschedule_params part = *params;
+
+        part.ids += done;
+        part.results += done;
+        part.count = params->count - done < max ? params->count - done : max;
+        rc = translate_write_error(store, store->driver->reschedule(store->handle, &part));
+    }
+    return rc;
+}
+
 int jobq__store_control(jobq__store *store, jobq_control *params)
 {
     int rc = params->queue.p ? check_length("queue", params->queue, 1, QUEUE_MAX_BYTES) : 0;

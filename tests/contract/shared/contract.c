@@ -1651,6 +1651,7 @@ int contract_main(const contract_driver *tested_driver, const struct CMUnitTest 
                                                      coordination_replay_tests,
                                                      attachment_tests,
                                                      update_tests,
+                                                     reschedule_race_tests,
                                                      restore_tests};
     static struct CMUnitTest all[MAX_TESTS];
     size_t count = 0;

@@ -9,11 +9,11 @@
 
 #include "contract/shared/contract.h"
 
-/* The test cases of each coordination*.c file, attachments.c, updates.c and restore.c. An element
- * whose name is NULL ends each array. */
+/* The test cases of each coordination*.c file, attachments.c, updates.c, reschedule_races.c and
+ * restore.c. An element whose name is NULL ends each array. */
 extern const struct CMUnitTest coordination_tests[], coordination_job_tests[],
     coordination_lane_tests[], coordination_process_tests[], coordination_replay_tests[],
-    attachment_tests[], update_tests[], restore_tests[];
+    attachment_tests[], update_tests[], reschedule_race_tests[], restore_tests[];
 
 enum {
     ADMITTED = JOBQ_ADMISSION_ADMITTED,

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * Tests that every driver must pass for deleting jobs and running them now by id (rule F4), for
- * changing their queue (rule F11), and for listings that continue while their jobs are changed.
+ * changing their queue (rule F11), for rescheduling them (rule F14), and for listings that continue
+ * while their jobs are changed.
  */
 #include "contract/shared/coordination.h"
 
@@ -553,6 +554,305 @@ static void test_change_queue_uses_capacity_and_keeps_the_id_in_use(void **state
     assert_int_equal(push_item(&same), JOBQ_EEXISTS);
 }
 
+/* ---- rescheduling ---------------------------------------------------------------------------- */
+
+enum { KEEP = -1, NOW = 1 /* a due time that has passed */ };
+
+static int reschedule(const char *id, int priority, int64_t due_at_ms)
+{
+    const jobq_slice ids[] = {TEXT("unknown"), TEXT(id)};
+    int results[2];
+    jobq_reschedule_params params = {.ids = ids,
+                                     .count = 2,
+                                     .has_priority = priority != KEEP,
+                                     .priority = (uint8_t)priority,
+                                     .due_at_ms = due_at_ms == KEEP ? 0 : due_at_ms,
+                                     .results = results};
+
+    assert_ok(jobq__store_reschedule(store, &params));
+    assert_int_equal(results[0], JOBQ_ENOTFOUND);
+    return results[1];
+}
+
+/* Each push needs the unique key and the capacity of the previous job. */
+static void test_reschedule_with_a_priority_keeps_the_rest_of_the_job(void **state)
+{
+    static const int states[] = {JOB_READY, JOB_DELAYED, JOB_BLOCKED, DUE};
+    jobq_push item = job_item("a", "q"), duplicate = job_item("b", "q");
+
+    (void)state;
+    item.unique = duplicate.unique = TEXT("key");
+    for (size_t i = 0; i < sizeof(states) / sizeof(states[0]); i++) {
+        const jobq_record *job;
+        jobq_record old;
+
+        store_in_state(item, states[i]);
+        old = *find_job("a");
+        pass_time(1000, 0);
+        assert_int_equal(reschedule("a", 7, KEEP), 0);
+        contract_check();
+        job = find_job("a");
+        assert_int_equal(job->priority, 7);
+        assert_int_equal(job->state, old.state);
+        assert_int_equal(job->available_at_ms, old.available_at_ms);
+        assert_int_equal(job->enqueued_at_ms, old.enqueued_at_ms);
+        assert_int_equal(job->deadline_base_ms, old.deadline_base_ms);
+        assert_string_equal(job->body.p, "body");
+        assert_int_equal(push_item(&duplicate), ITEM_CONFLICT);
+        assert_int_equal(count_all_jobs("q"), 1);
+        assert_int_equal(update(deletion, "a"), 0);
+    }
+}
+
+/* A store may remember where its last fetch of each priority ended. */
+static void test_reschedule_changes_the_order_of_ready_jobs(void **state)
+{
+    jobq_push urgent = job_item("urgent", "q");
+
+    (void)state;
+    urgent.priority = 9;
+    push_job("a", "q");
+    push_job("b", "q");
+    push_job("c", "q");
+    pass_time(HOUR_MS, 0);
+    assert_int_equal(push_item(&urgent), 0);
+    reserve_one("w", "q", "urgent");
+    assert_int_equal(reschedule("c", 9, KEEP), 0);
+    assert_int_equal(reschedule("b", 5, KEEP), 0);
+    assert_int_equal(reserve_jobs("w", "q", 9), 3);
+    expect_ids("c b a");
+}
+
+static void test_reschedule_changes_the_order_of_a_group(void **state)
+{
+    (void)state;
+    push_grouped("a", "g");
+    push_grouped("b", "g");
+    discard_journal();
+    assert_int_equal(reschedule("b", 1, KEEP), 0);
+    expect_journal("g:1", "", "");
+    admit("g", 1, ADMITTED);
+    assert_int_equal(reserve_one("w", "q", "b")->priority, 1);
+}
+
+static void test_reschedule_postpones_a_job_in_any_waiting_state(void **state)
+{
+    static const int states[] = {JOB_READY, JOB_DELAYED, JOB_BLOCKED, DUE};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof(states) / sizeof(states[0]); i++) {
+        jobq_push item = job_item("a", "q");
+        int64_t due_at_ms;
+
+        item.priority = 3;
+        store_in_state(item, states[i]);
+        due_at_ms = store_now() + 3 * (int64_t)HOUR_MS;
+        assert_int_equal(reschedule("a", KEEP, due_at_ms), 0);
+        contract_check();
+        pass_time(2 * (int64_t)HOUR_MS, 0);
+        maintain_all();
+        assert_int_equal(find_job("a")->state, JOB_DELAYED);
+        assert_int_equal(find_job("a")->available_at_ms, due_at_ms);
+
+        pass_time(HOUR_MS + 1000, 0);
+        maintain_all();
+        admit("g", 1, ADMITTED);
+        assert_int_equal(reserve_one("w", "q", "a")->priority, 3);
+        assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
+    }
+}
+
+static void test_reschedule_to_a_past_time_means_now_unless_the_job_is_due(void **state)
+{
+    int64_t pushed_at_ms;
+
+    (void)state;
+    store_in_state(job_item("delayed", "q"), JOB_DELAYED);
+    push_job("ready", "q");
+    pushed_at_ms = find_job("ready")->available_at_ms;
+    pass_time(60000, 0);
+    assert_int_equal(reschedule("ready", KEEP, NOW), 0);
+    assert_int_equal(reschedule("delayed", KEEP, NOW), 0);
+    assert_int_equal(find_job("ready")->available_at_ms, pushed_at_ms);
+    assert_in_range(find_job("delayed")->available_at_ms, pushed_at_ms + 60000, store_now());
+    assert_int_equal(reserve_jobs("w", "q", 9), 2);
+}
+
+static void test_reschedule_keeps_the_counters_and_the_listing_of_retries(void **state)
+{
+    (void)state;
+    store_in_state(job_item("a", "q"), JOB_RESERVED);
+    retry_later(got.first, /* awaited */ NULL);
+    assert_int_equal(reschedule("a", 2, store_now() + 60000), 0);
+    assert_int_equal(reschedule("a", 4, NOW), 0);
+    assert_int_equal(reschedule("a", 6, KEEP), 0);
+    contract_check();
+    assert_int_equal(count_jobs("q").retrying, 1);
+    assert_int_equal(reserve_one("w", "q", "a")->counters.failures, 2);
+    assert_int_equal(got.first->fence, 2);
+    assert_true(got.first->has_attachments);
+}
+
+static void test_reschedule_leaves_jobs_that_are_not_waiting(void **state)
+{
+    static const int states[] = {JOB_RESERVED, JOB_DONE, JOB_DEAD};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof(states) / sizeof(states[0]); i++) {
+        const char id[] = {(char)('a' + i), '\0'};
+
+        store_in_state(job_item(id, "q"), states[i]);
+        assert_int_equal(reschedule(id, 9, NOW), JOBQ_ENOTFOUND);
+        assert_int_equal(find_job(id)->state, states[i]);
+        assert_int_equal(find_job(id)->priority, 0);
+    }
+    contract_check();
+}
+
+static void test_reschedule_takes_a_job_that_its_worker_has_returned_or_lost(void **state)
+{
+    (void)state;
+    for (int rescues = 0; rescues < 2; rescues++) {
+        store_in_state(job_item("a", "q"), JOB_RESERVED);
+        assert_int_equal(cancel_job("a", 0), JOBQ_STILL_RESERVED);
+        if (rescues) {
+            pass_time(HOUR_MS, HOUR_MS);
+            maintain_all();
+        } else {
+            assert_int_equal(settle_op("w", got.first, JOBQ_OP_REQUEUE), 0);
+        }
+        assert_int_equal(reschedule("a", 9, KEEP), 0);
+        assert_int_equal(reserve_one("w", "q", "a")->fence, 2);
+        assert_int_equal(got.first->priority, 9);
+        assert_int_equal(got.first->counters.stalls, rescues);
+        assert_int_not_equal(got.first->cancel, 0);
+        assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
+        contract_check();
+    }
+}
+
+static void test_reschedule_ends_an_admission_and_restores_the_due_time(void **state)
+{
+    int64_t due_at_ms;
+
+    (void)state;
+    push_grouped("a", "g");
+    due_at_ms = find_job("a")->available_at_ms;
+    move_first("g", "g\2x", 0);
+    pass_time(60000, 0);
+    admit("g\2x", 1, ADMITTED);
+    discard_journal();
+    assert_int_equal(reschedule("a", 5, KEEP), 0);
+    expect_journal("g\2x:1", "g\2x:1>0", "");
+    assert_int_equal(peek_lane("g\2x", 1).jobs->available_at_ms, due_at_ms);
+    assert_false(peek_lane("g\2x", 1).jobs->goes_first);
+
+    admit("g\2x", 1, ADMITTED);
+    assert_int_equal(reschedule("a", KEEP, store_now() + HOUR_MS), 0);
+    expect_journal("", "g\2x:1>0", "");
+    assert_int_equal(find_job("a")->counters.due_since_ms, 0);
+    contract_check();
+}
+
+static void test_reschedule_reports_that_a_watched_job_has_left(void **state)
+{
+    jobq_push item = grouped_item("a", "g", /* journaled */ true);
+
+    (void)state;
+    assert_int_equal(push_item(&item), 0);
+    move_first("g", "g", WATCHED);
+    discard_journal();
+    assert_int_equal(reschedule("a", KEEP, store_now() + HOUR_MS), 0);
+    expect_journal("", "g:16>0", "");
+}
+
+/* The job is admitted, then waits for its retry, and then is back at the front of its group. */
+static void test_reschedule_refuses_a_job_that_holds_an_ordered_group(void **state)
+{
+    (void)state;
+    push_grouped("a", "g");
+    admit("g", 1, ADMITTED | ORDERED);
+    assert_int_equal(reschedule("a", 9, KEEP), JOBQ_EPENDING);
+    retry_later(reserve_one("w", "q", "a"), /* awaited */ NULL);
+    assert_int_equal(reschedule("a", KEEP, NOW), JOBQ_EPENDING);
+    pass_time(HOUR_MS + 1000, 0);
+    maintain_all();
+    discard_journal();
+    assert_int_equal(reschedule("a", 9, KEEP), JOBQ_EPENDING);
+    expect_journal("", "", "");
+    assert_true(peek_lane("g", 1).jobs->goes_first);
+    assert_int_equal(find_job("a")->priority, 0);
+}
+
+static void test_reschedule_gives_a_suspended_job_a_priority_but_no_time(void **state)
+{
+    jobq_batch out = {0};
+    jobq_attachments signal = {.queue = TEXT("q"),
+                               .id = TEXT("owner"),
+                               .writes = &(jobq_kv){TEXT("signal"), TEXT("v")},
+                               .write_count = 1,
+                               .out = &out};
+
+    (void)state;
+    store_owner_and_successor();
+    assert_int_equal(reschedule("successor", 9, KEEP), JOBQ_EEXISTS);
+    assert_int_equal(reschedule("owner", 8, NOW), JOBQ_EINVAL);
+    assert_int_equal(find_job("owner")->priority, 0);
+    assert_int_equal(reschedule("owner", 9, KEEP), 0);
+    assert_int_equal(find_job("owner")->state, JOB_DELAYED);
+    assert_int_equal(count_jobs("q").retrying, 0);
+
+    assert_ok(jobq__store_attachments(store, &signal));
+    jobq__batch_free(&out);
+    assert_int_equal(reserve_one("w", "q", "owner")->priority, 9);
+    assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
+    maintain_all();
+    assert_int_equal(reserve_one("w", "q", "successor")->priority, 0);
+}
+
+static void test_reschedule_is_overridden_by_a_replacement(void **state)
+{
+    jobq_push item = job_item("a", "q");
+
+    (void)state;
+    item.unique = TEXT("key");
+    item.on_duplicate = JOBQ_DUPLICATE_REPLACE;
+    assert_int_equal(push_item(&item), 0);
+    assert_int_equal(reschedule("a", 9, store_now() + HOUR_MS), 0);
+    item.id = TEXT("b");
+    assert_int_equal(push_item(&item), ITEM_REPLACED);
+    assert_int_equal(reserve_one("w", "q", "a")->priority, 0);
+}
+
+static void test_reschedule_invalidates_the_peek_of_a_postponed_job(void **state)
+{
+    jobq_move move;
+
+    (void)state;
+    push_grouped("a", "g");
+    move = move_to(peek_lane("g", 1).jobs, "g\2x", 0);
+    assert_int_equal(reschedule("a", KEEP, store_now() + HOUR_MS), 0);
+    commit_moves(&move, 1);
+    assert_int_equal(find_job("a")->state, JOB_DELAYED);
+    contract_check();
+}
+
+static void reschedule_in(int delay_ms)
+{
+    assert_int_equal(reschedule("a", KEEP, store_now() + delay_ms), 0);
+}
+
+static void test_reschedule_wakes_a_waiting_worker(void **state)
+{
+    const jobq_slice queue = TEXT("q");
+
+    (void)state;
+    store_in_state(job_item("a", "q"), JOB_DELAYED);
+    assert_int_equal(reserve_jobs("w", "q", 1), 0);
+    expect_wake_up((jobq_wait){.queues = &queue, .queue_count = 1, .poll_ms = 20, .wake_fd = -1},
+                   reschedule_in, 0);
+}
+
 const struct CMUnitTest update_tests[] = {
     cmocka_unit_test(test_update_deletes_only_in_the_given_states),
     cmocka_unit_test(test_update_deletes_a_reserved_job_only_after_its_return),
@@ -577,5 +877,20 @@ const struct CMUnitTest update_tests[] = {
     cmocka_unit_test(test_change_queue_keeps_the_attachments),
     cmocka_unit_test(test_change_queue_respects_unique_keys),
     cmocka_unit_test(test_change_queue_uses_capacity_and_keeps_the_id_in_use),
+    cmocka_unit_test(test_reschedule_with_a_priority_keeps_the_rest_of_the_job),
+    cmocka_unit_test(test_reschedule_changes_the_order_of_ready_jobs),
+    cmocka_unit_test(test_reschedule_changes_the_order_of_a_group),
+    cmocka_unit_test(test_reschedule_postpones_a_job_in_any_waiting_state),
+    cmocka_unit_test(test_reschedule_to_a_past_time_means_now_unless_the_job_is_due),
+    cmocka_unit_test(test_reschedule_keeps_the_counters_and_the_listing_of_retries),
+    cmocka_unit_test(test_reschedule_leaves_jobs_that_are_not_waiting),
+    cmocka_unit_test(test_reschedule_takes_a_job_that_its_worker_has_returned_or_lost),
+    cmocka_unit_test(test_reschedule_ends_an_admission_and_restores_the_due_time),
+    cmocka_unit_test(test_reschedule_reports_that_a_watched_job_has_left),
+    cmocka_unit_test(test_reschedule_refuses_a_job_that_holds_an_ordered_group),
+    cmocka_unit_test(test_reschedule_gives_a_suspended_job_a_priority_but_no_time),
+    cmocka_unit_test(test_reschedule_is_overridden_by_a_replacement),
+    cmocka_unit_test(test_reschedule_invalidates_the_peek_of_a_postponed_job),
+    TEST_ON_STORES(test_reschedule_wakes_a_waiting_worker, .with = JOBQ_FEATURE_SHARED),
     {0},
 };

@@ -432,6 +432,15 @@ static int op_update_jobs(jobq__store *s)
     return jobq__store_update_jobs(s, &m);
 }
 
+static int op_reschedule(jobq__store *s)
+{
+    jobq_slice id = SLICE("waiting");
+    int result = 0;
+    jobq_reschedule_params params = {.ids = &id, .count = 1, .due_at_ms = 1, .results = &result};
+
+    return jobq__store_reschedule(s, &params);
+}
+
 static int op_reserve_from_empty_queue(jobq__store *s)
 {
     jobq_slice q = SLICE("no such queue");
@@ -461,6 +470,7 @@ static const struct {
     {"workers", op_workers},
     {"deregister", op_deregister},
     {"update_jobs", op_update_jobs},
+    {"reschedule", op_reschedule},
     {"reserve", op_reserve_from_empty_queue},
 };
 enum { OPERATIONS = sizeof(operations) / sizeof(operations[0]) };

@@ -103,8 +103,8 @@ BEGIN
     INTO removed;
 END $$;
 
--- Prepares the cancellation of jobs whose rows in `job` the caller has locked. Deletes the entries
--- of the waiting ones (`removed`), and finds the reserved ones. Workers move entries without
+-- Prepares to cancel or reschedule jobs whose rows in `job` the caller has locked. Deletes the
+-- entries of the waiting ones (`removed`), and finds the reserved ones. Workers move entries without
 -- locking the job, so a job can be missed by both lookups. The loop then tries again.
 CREATE OR REPLACE FUNCTION @.remove_waiting_entries(
     seqs bigint[], OUT removed bigint[], OUT reserved bigint[]
@@ -121,7 +121,7 @@ BEGIN
         END IF;
     END LOOP;
     RAISE serialization_failure USING MESSAGE = format(
-        'jobqueue: cannot cancel job %s: its state keeps changing',
+        'jobqueue: cannot change job %s: its state keeps changing',
         (SELECT id FROM @.job WHERE seq = missing[1]));
 END $$;
 

@@ -19,6 +19,10 @@ SELECT * FROM @.update_jobs(
 -- params: source, target, dead, dry_run, ids, fences, times
 SELECT * FROM @.change_queue(:source, :target, :dead, :dry_run, :ids, :fences, :times);
 
+-- name: reschedule
+-- params: ids, rank, due_at
+SELECT * FROM @.reschedule(:ids, :rank, :due_at);
+
 -- name: set_control
 -- params: action, queue, ttl, attribution
 SELECT * FROM @.set_control(:action, :queue, :ttl, :attribution);

@@ -22,18 +22,14 @@
 --- @include "includes/attachments"
 --- @include "includes/base"
 --- @include "includes/delete_job"
---- @include "includes/delivery"
 --- @include "includes/detail"
 --- @include "includes/job"
---- @include "includes/journal"
---- @include "includes/locate"
 --- @include "includes/metadata"
---- @include "includes/notify"
 --- @include "includes/records"
 --- @include "includes/retrying"
 --- @include "includes/routes"
 --- @include "includes/store_ready"
---- @include "includes/streams"
+--- @include "includes/waiting_job"
 
 local FIRST_JOB_ARG = 3
 local ARGS_PER_JOB = 3
@@ -42,61 +38,6 @@ local source = KEYS[1]
 local target = KEYS[2]
 local moves_dead = ARGV[1] == '1'
 local dry_run = ARGV[2] == '1'
-
--- Reads a ready job from its stream, and returns it as a record with the extra fields `location`
--- and `progress`. Returns nil if the job is reserved or gone.
-local function read_entry_as_record(queue, id, location)
-    local stream_number, entry_id = split_location(location)
-    local stream = queue .. ':p' .. stream_number
-    local job, entry_meta = read_entry(stream, entry_id)
-    local consumer, delivery_count = read_pending(stream, entry_id)
-    if not job or worker_of(consumer) then
-        return nil
-    end
-
-    -- Merge in what is stored under the location, so that it moves too.
-    local stored_meta = redelivery_meta(queue, stream_number, entry_id, job, entry_meta)
-    local meta = decode_meta(stored_meta, entry_id, delivery_count)
-    local rescue_counters = call('HGET', queue .. ':rescued', location)
-    local progress = call('HGET', queue .. ':delivery', PROGRESS_PREFIX .. location)
-    if rescue_counters then
-        merge_rescue_counters(meta, rescue_counters)
-    end
-
-    -- The caller must put the progress into :detail.
-    if progress then
-        meta.has_detail = true
-    end
-    local was_delivered = meta.fence > 0
-    meta.has_attachments = was_delivered and job_has_attachments(queue, id)
-
-    -- The decoded `meta` lacks these two, so they are added when it is encoded again.
-    local cancel = cancel_request(queue, location, stored_meta)
-    local admission = admission_of(stored_meta)
-    return {
-        state = JOBQ_READY,
-        priority = stream_number % RDS_PRIORITIES,
-        job = job,
-        meta = with_admission(encode_meta(meta, cancel), admission),
-        location = location,
-        progress = progress,
-    }
-end
-
--- Returns the record of a job in the source, or a false value unless it is in the requested state.
--- The record of a ready job also has its `location` in the stream, and its `progress`.
-local function read_job(id)
-    local location = locate(source, id)
-    if moves_dead then
-        return read_dead_record(source, id)
-    elseif not location then
-        return nil
-    elseif location ~= IN_RECORDS then
-        return read_entry_as_record(source, id, location)
-    end
-    local record = read_record(source, id)
-    return is_waiting(record) and record
-end
 
 -- Returns JOBQ_OK unless the job's unique key prevents the move, and whether the job owns that key.
 local function check_unique_key(id, key)
@@ -178,21 +119,9 @@ local function store_waiting_in_target(id, record, due_at)
     end
 end
 
-local function delete_waiting_from_source(id, record)
-    journal_change(source, record.job, admission_of(record.meta), JOBQ_ADMISSION_NONE)
-    if record.location then -- it came from a stream
-        delete_entry(source, record.location)
-        call('HDEL', source .. ':ids', id)
-    else
-        delete_waiting_record(source, id, record)
-    end
-    if has_waiters(source) then -- clients that wait for the job's result must look for it again
-        notify_finished(source, record.location or IN_RECORDS, id)
-    end
-end
-
 local function move(id, fence_when_read, latest_due_at)
-    local record = read_job(id)
+    local read_job = moves_dead and read_dead_record or read_waiting_job
+    local record = read_job(source, id)
     if not record then
         return JOBQ_ENOTFOUND
     end
@@ -217,7 +146,7 @@ local function move(id, fence_when_read, latest_due_at)
         move_dead(id, record)
     else
         store_waiting_in_target(id, record, due_time_in_target(record, latest_due_at))
-        delete_waiting_from_source(id, record)
+        delete_waiting_job(source, id, record)
     end
     return JOBQ_OK
 end

@@ -123,12 +123,21 @@ local function with_available_time(encoded, time)
     return encoded:sub(1, 33) .. struct.pack('<i8', time) .. encoded:sub(42)
 end
 
--- Copies the available time to due_since_ms, in bytes 114 to 121, unless that is set.
+-- The counter due_since_ms is in bytes 114 to 121.
+local function due_since_of(encoded)
+    return (struct.unpack('<i8', encoded, 114))
+end
+
+local function with_due_since(encoded, time)
+    return encoded:sub(1, 113) .. struct.pack('<i8', time) .. encoded:sub(122)
+end
+
+-- Copies the available time to due_since_ms, unless that is set.
 local function with_due_time(encoded)
-    if struct.unpack('<i8', encoded, 114) ~= 0 then
+    if due_since_of(encoded) ~= 0 then
         return encoded
     end
-    return encoded:sub(1, 113) .. encoded:sub(34, 41) .. encoded:sub(122)
+    return with_due_since(encoded, available_time_of(encoded))
 end
 
 -- Gives a job a fresh set of attempts. The fence is kept, because it must never decrease.
