@@ -588,8 +588,11 @@ int jobq_conf_add_value(jobq_conf *conf, const char *name, const jobq_token *ele
 /* A positive duration is never rounded to 0, which would mean "off" or "forever". */
 int jobq_seconds_to_ms(double seconds, const char *name, int64_t *ms_out)
 {
-    if (isnan(seconds) || seconds < 0 || seconds > 1e12)
+    if (isnan(seconds) || seconds < 0)
         return jobq__error_set(JOBQ_EINVAL, "%s must be a number of seconds, 0 or more", name);
+    if (seconds > 1e12) /* probably a Unix time in milliseconds */
+        return jobq__error_set(JOBQ_EINVAL, "%s must be a number of seconds up to 1e12, got %.15g",
+                               name, seconds);
     *ms_out = (int64_t)(seconds * 1000.0 + 0.5);
     if (*ms_out == 0 && seconds > 0)
         *ms_out = 1;
