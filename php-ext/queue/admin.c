@@ -135,6 +135,11 @@ static zend_result read_argument(admin_call *call, const jobq_parameter *paramet
         return read_duration(parameter, position, value, out);
     case JOBQ_ARGUMENT_AGE:
         return read_age(parameter, position, value, out);
+    case JOBQ_ARGUMENT_TIME: /* like an age, but a DateInterval is no time */
+        return Z_TYPE_P(value) == IS_LONG || Z_TYPE_P(value) == IS_DOUBLE ||
+                       php_jobq_is_instance(value, php_date_get_interface_ce())
+                   ? read_age(parameter, position, value, out)
+                   : reject_type(position, "DateTimeInterface|int|float|null", value);
     default:
         return read_string(parameter, position, value, out);
     }

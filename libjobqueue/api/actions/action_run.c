@@ -25,7 +25,8 @@ static const struct {
 } verbs[] = {[JOBQ_ACTION_CANCEL] = {"cancel", "cancelled"},
              [JOBQ_ACTION_RETRY] = {"retry", "retried"},
              [JOBQ_ACTION_DELETE] = {"delete", "deleted"},
-             [JOBQ_ACTION_MOVE] = {"move", "moved"}};
+             [JOBQ_ACTION_MOVE] = {"move", "moved"},
+             [JOBQ_ACTION_RESCHEDULE] = {"reschedule", "rescheduled"}};
 
 /* ---- reporting ------------------------------------------------------------------------------- */
 
@@ -234,6 +235,15 @@ static int visit_summaries_of_targets(const id_scan *scan)
     return rc;
 }
 
+static const char *describe_missing(const id_scan *scan)
+{
+    if (scan->states & JOBQ__ONLY_DONE)
+        return "it does not exist";
+    if (scan->run->action->kind == JOBQ_ACTION_RESCHEDULE)
+        return "it does not exist, has completed, or is a member of a flow and in no queue yet";
+    return "it does not exist, or has completed";
+}
+
 static int scan_ids(const id_scan *scan)
 {
     jobq__action_run *run = scan->run;
@@ -250,8 +260,7 @@ static int scan_ids(const id_scan *scan)
     for (size_t i = 0; i < run->target_count; i++)
         if (is_missing(&run->targets[i]))
             jobq__action_skip(run, (jobq_action_job){.id = run->targets[i].id}, JOBQ_SKIP_NOT_FOUND,
-                              reads_history ? "it does not exist"
-                                            : "it does not exist, or has completed");
+                              describe_missing(scan));
     return 0;
 }
 

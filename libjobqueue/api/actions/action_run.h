@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * What the four actions share. Each visits the selected jobs with jobq__action_scan, whether ids or
+ * What the actions share. Each visits the selected jobs with jobq__action_scan, whether ids or
  * a filter select them, and reports each job once, as changed or as skipped.
  *
  * Functions that return an int return 0 or an error code.
@@ -43,6 +43,10 @@ int jobq__cancel_selected(jobq__action_run *run);
 int jobq__retry_selected(jobq__action_run *run);
 int jobq__delete_selected(jobq__action_run *run);
 int jobq__move_selected(jobq__action_run *run);
+int jobq__reschedule_selected(jobq__action_run *run);
+
+/* Validates the parameters of JOBQ_ACTION_RESCHEDULE. */
+int jobq__reschedule_check(const jobq_action *action);
 
 /* Like jobq_queue_apply, but adds to the action's counts, and returns 0 if it skips jobs. */
 int jobq__action_continue(jobq_queue *queue, const jobq_filter *filter, jobq_action *action);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Implements jobq_queue_apply: validates the request, decides which states it covers, and resolves
- * the ids of flows. cancel.c, retry.c, delete.c and move.c then change the jobs.
+ * the ids of flows. A file for each action, such as cancel.c, then changes the jobs.
  */
 #include <string.h>
 
@@ -29,6 +29,7 @@ static const struct {
     [JOBQ_ACTION_DELETE] = {jobq__delete_selected, JOBQ__ONLY_DEAD, JOBQ_ANY_STATE},
     [JOBQ_ACTION_MOVE] = {jobq__move_selected, JOBQ__ANY_WAITING,
                           JOBQ__ANY_WAITING | JOBQ__ONLY_DEAD},
+    [JOBQ_ACTION_RESCHEDULE] = {jobq__reschedule_selected, JOBQ__ANY_WAITING, JOBQ__ANY_WAITING},
 };
 
 static bool is_flow(const char *id)
@@ -83,6 +84,9 @@ static const char *find_state_error(const jobq_action *action, const jobq__selec
         if (states & (JOBQ__ONLY_RESERVED | JOBQ__ONLY_DONE))
             return "a move needs the state waiting, ready, delayed, blocked, retrying or dead";
         return NULL;
+    case JOBQ_ACTION_RESCHEDULE:
+        return states & ~(unsigned)JOBQ__ANY_WAITING ? "only waiting jobs can be rescheduled"
+                                                     : NULL;
     case JOBQ_ACTION_DELETE:
         if (states == JOBQ__ONLY_RESERVED)
             return "running jobs must be cancelled first; a deletion needs another state";
@@ -130,9 +134,10 @@ static void adjust_selection(const jobq_action *action, jobq__selection *selecti
 static int build_selection(const jobq_filter *filter, const jobq_action *action,
                            jobq__selection *out)
 {
-    const int rc = jobq__selection_parse(filter, default_states(action), out);
+    int rc = action->kind == JOBQ_ACTION_RESCHEDULE ? jobq__reschedule_check(action) : 0;
     const char *error;
 
+    rc = rc < 0 ? rc : jobq__selection_parse(filter, default_states(action), out);
     if (rc < 0)
         return rc;
     adjust_selection(action, out);
@@ -264,6 +269,11 @@ static int apply_to_flow(jobq__action_run *run, jobq_slice id)
                           "it expects its members in their queues");
         return 0;
     }
+    if (run->action->kind == JOBQ_ACTION_RESCHEDULE) {
+        jobq__action_skip(run, describe_flow(&flow), JOBQ_SKIP_REFUSED,
+                          "give the ids of its jobs instead");
+        return 0;
+    }
     return run->action->kind == JOBQ_ACTION_CANCEL ? cancel_flow(run, &flow)
                                                    : retry_or_delete_flow(run, &flow);
 }
@@ -326,6 +336,7 @@ int jobq_queue_apply(jobq_queue *queue, const jobq_filter *filter, jobq_action *
     int rc;
 
     action->affected = action->skipped = action->scan.scanned = 0;
+    action->children = action->skipped_children = 0;
     action->skip_reason[0] = '\0';
     rc = jobq__action_continue(queue, filter, action);
     return rc < 0 ? rc : jobq__action_result(action);

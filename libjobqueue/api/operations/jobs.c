@@ -128,7 +128,7 @@ static int wait_for_end(operation_call *call)
     return rc == JOBQ_ENOTFOUND ? fail_with_unknown_id(call) : rc;
 }
 
-/* In a filter, 0 means "not set" and would match every job, so a given bound is at least 1 ms. */
+/* In a filter or action, 0 means "not set", so a given bound is at least 1 ms. */
 static int64_t to_bound_ms(jobq_argument age)
 {
     return age.is_set && age.integer < 1 ? 1 : age.integer;
@@ -266,6 +266,19 @@ static int move_jobs(operation_call *call)
     return run_action(call, JOBQ_ACTION_MOVE);
 }
 
+static int reschedule_jobs(operation_call *call)
+{
+    action_call current;
+
+    begin_action(&current, call, JOBQ_ACTION_RESCHEDULE);
+    current.action.has_priority = call->priority.is_set;
+    current.action.priority = call->priority.integer;
+    current.action.has_delay = call->delay.is_set;
+    current.action.delay_ms = call->delay.integer;
+    current.action.at_ms = to_bound_ms(call->at);
+    return finish_action(&current, jobq_queue_apply(call->handle, NULL, &current.action));
+}
+
 static int clear_queue(operation_call *call)
 {
     action_call current;
@@ -295,6 +308,9 @@ const jobq_operation jobq__job_operations[] = {
      {NULLABLE(ids, IDS), BULK_PARAMETERS, FLAG(fresh), NULLABLE(step, STRING)}},
     {"delete", delete_jobs, ONE, {NULLABLE(ids, IDS), BULK_PARAMETERS, FLAG(without_undo)}},
     {"move", move_jobs, ONE, {NULLABLE(ids, IDS), BULK_PARAMETERS, NULLABLE(to, STRING)}},
+    {"reschedule", reschedule_jobs, ONE,
+     {REQUIRED(ids, IDS), NULLABLE(priority, EXACT_INT), NULLABLE(delay, DURATION),
+      NULLABLE(at, TIME)}},
     {0},
 };
 /* clang-format on */

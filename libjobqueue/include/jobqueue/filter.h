@@ -127,7 +127,9 @@ typedef enum {
     JOBQ_ACTION_CANCEL, /* waiting jobs */
     JOBQ_ACTION_RETRY,  /* dead jobs; "delayed" or "retrying" jobs are made due now */
     JOBQ_ACTION_DELETE, /* dead jobs, including cancelled ones; running jobs are always skipped */
-    JOBQ_ACTION_MOVE    /* waiting jobs, to the queue `to`; the state may also be "dead" */
+    JOBQ_ACTION_MOVE,   /* waiting jobs, to the queue `to`; the state may also be "dead" */
+    /* Waiting jobs, by id only, get another priority or due time (rule F14). */
+    JOBQ_ACTION_RESCHEDULE
 } jobq_action_kind;
 
 #define JOBQ_SKIP_REASON_SIZE 900
@@ -175,6 +177,12 @@ typedef struct {
     const struct jobq_edit *edit; /* a retry of one job changes its arguments (sys/rerun.h) */
     const char *to;               /* the target queue of a move */
 
+    /* Rescheduling needs a priority, a time or both. The time is a delay or at_ms. */
+    bool has_priority, has_delay;
+    int64_t priority; /* 0 to 9 */
+    int64_t delay_ms; /* from now on the store's clock, up to ten years */
+    int64_t at_ms;    /* since 1970; 0 = not set. A time that has passed means now */
+
     bool all;     /* allows an empty filter */
     bool dry_run; /* only report the jobs */
     bool fresh;   /* a retry discards the job's stored steps, so that they all run again */
@@ -198,6 +206,10 @@ typedef struct {
 
     /* Output, also after an error: */
     int64_t affected, skipped;
+    /* A new priority also goes to the waiting child jobs of a job, and to theirs. These count the
+     * ones that have taken it, and those that have refused, which is no error. A dry run counts
+     * none. */
+    int64_t children, skipped_children;
     /* The `reason` of one skipped job for each of the first four causes, or "". */
     char skip_reason[JOBQ_SKIP_REASON_SIZE];
     jobq_scan_result scan;
@@ -209,8 +221,8 @@ typedef struct {
  *
  * A cancellation, deletion or move by filter waits up to five seconds for a prefetched job to start
  * or to return to its queue. A move needs about 250 bytes of memory per job of a queue, and returns
- * JOBQ_EUNSUPPORTED on Redis Cluster. Rules F4, F7, F11 and L3 in doc/internals/rules/ have
- * the details.
+ * JOBQ_EUNSUPPORTED on Redis Cluster. Rules F4, F7, F11, F14 and L3 in doc/internals/rules/
+ * have the details.
  *
  * Returns 0, even if no job matches, or an error code. JOBQ_EINVAL is returned before any change.
  * JOBQ_EINCOMPLETE means that jobs were skipped, or in a dry run would be. @since 0.1 */

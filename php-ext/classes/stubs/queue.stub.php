@@ -333,6 +333,25 @@ final class Queue implements QueueInterface
     public function move(array|string|null $ids = null, ?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateTimeInterface|\DateInterval|int|float|null $olderThan = null, \DateTimeInterface|\DateInterval|int|float|null $newerThan = null, ?string $worker = null, ?int $largerThan = null, bool $all = false, bool $dryRun = false, ?string $to = null): int {}
 
     /**
+     * Gives waiting jobs another priority, another time or both, and returns their number. A job keeps everything
+     * else, such as its id, attempts, steps, unique key and group.
+     *
+     * A job that sleeps or waits in a step takes only a priority. That also goes to the child jobs for which it waits,
+     * except those that refuse it. They are not counted.
+     *
+     * @param array|string $ids one id or a non-empty list of ids
+     * @phpstan-param non-empty-list<string>|string $ids
+     * @param int|null $priority 0 to 9; higher runs first. A priority alone keeps the due time.
+     * @param \DateInterval|int|float|null $delay seconds from now; 0 makes the job due now
+     * @param \DateTimeInterface|int|float|null $at a date or Unix time, instead of $delay; a past time means now
+     * @throws \ValueError a value is out of range, or none is given
+     * @throws ActionIncomplete a job was left unchanged: it is not waiting, holds the slot of an ordered group, waits
+     *     for another job's unique key, or cannot take the time, as after its expires or retryUntil
+     * @implementation-alias jobqueue_administer
+     */
+    public function reschedule(array|string $ids, ?int $priority = null, \DateInterval|int|float|null $delay = null, \DateTimeInterface|int|float|null $at = null): int {}
+
+    /**
      * Sends a signal, which the job receives from Job::waitFor(). It is stored, so it may be sent before the job waits.
      *
      * @param mixed $value any value that a payload can contain

@@ -475,6 +475,7 @@ class Queue(AdminMethods):
     aretry = _async_variant(AdminMethods.retry)
     adelete = _async_variant(AdminMethods.delete)
     amove = _async_variant(AdminMethods.move)
+    areschedule = _async_variant(AdminMethods.reschedule)
     apause = _async_variant(AdminMethods.pause)
     aresume = _async_variant(AdminMethods.resume)
     arestart_workers = _async_variant(AdminMethods.restart_workers)

@@ -43,6 +43,7 @@ typedef enum {
     JOBQ_ARGUMENT_EXACT_INT, /* `integer`; never coerced: 0.9 would become 0 (unlimited) */
     JOBQ_ARGUMENT_DURATION,  /* `integer`: milliseconds; the methods take seconds */
     JOBQ_ARGUMENT_AGE,       /* a DURATION, or with `is_time` a Unix time in milliseconds */
+    JOBQ_ARGUMENT_TIME,      /* `integer`: Unix milliseconds; the methods take a date or seconds */
     JOBQ_ARGUMENT_OPTIONS    /* `options`, with the scope JOBQ_SCOPE_LIMIT */
 } jobq_argument_type;
 

@@ -53,6 +53,10 @@ static bool read_argument(core_state *state, operation_call *call, const jobq_pa
         return core_read_duration(value, parameter->name, &out->integer);
     case JOBQ_ARGUMENT_AGE:
         return read_age(state, value, parameter->name, out);
+    case JOBQ_ARGUMENT_TIME: /* like an age, but a timedelta is no time */
+        return PyLong_Check(value) || PyFloat_Check(value) || core_is_datetime(state, value)
+                   ? read_age(state, value, parameter->name, out)
+                   : core_reject_type(parameter->name, value, "a datetime or a Unix time");
     case JOBQ_ARGUMENT_OPTIONS: /* always those of a concurrency or rate limit */
         call->options = core_conf_make(state, JOBQ_SCOPE_LIMIT, value);
         out->options = call->options;

@@ -312,6 +312,30 @@ class AdminMethods(_core.Queue):
             "move", ids, queue, state, *_filter_values(filter), all, dry_run, to
         )
 
+    def reschedule(
+        self,
+        ids: str | Iterable[str],
+        *,
+        priority: int | None = None,
+        delay: Seconds | None = None,
+        at: datetime | float | None = None,
+    ) -> int:
+        """Gives waiting jobs another priority, another time or both, and returns their number.
+
+        priority is 0 to 9, and higher runs first; alone, it keeps the due time. delay counts from
+        now, so 0 makes the job due. at is an aware datetime or a Unix time, and a past one means
+        now. A job keeps everything else, such as its id, attempts, steps, unique key and group.
+
+        A job that sleeps or waits in a step takes only a priority. That also goes to the child jobs
+        for which it waits, except those that refuse it. They are not counted.
+
+        Raises ValueError if a value is out of range or none is given. Raises ActionIncomplete if a
+        job was left unchanged: it is not waiting, holds the slot of an ordered group, waits for
+        another job's unique key, or cannot take the time, as after its expires or retry_until.
+        """
+        ids = [ids] if isinstance(ids, str) else ids
+        return self._administer("reschedule", ids, priority, delay, at)
+
     # ---- limits ------------------------------------------------------------------------------
 
     def limit(
