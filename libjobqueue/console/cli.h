@@ -65,6 +65,8 @@ typedef struct {
     bool dry_run, force, fresh;
     bool hard;
     bool without_undo;
+    int64_t priority, delay_ms; /* reschedule; -1 if not given */
+    int64_t at_ms;
 
     /* Pauses, limits and schedules */
     jobq_selector selector; /* --name, --tag, --arg and --group */

@@ -177,6 +177,21 @@ static const jobq__command commands[] = {
         .run = jobq__cmd_move,
     },
     {
+        .name = "reschedule",
+        .topic = JOBQ__TOPIC_CHANGE,
+        .example = "reschedule invoice-42 --priority=9 --delay=0",
+        .arguments = "ID...",
+        .summary = "give waiting jobs another priority or time",
+        .details = "A priority alone keeps the due time. A job that sleeps or waits in a step "
+                   "takes only a priority, which also goes to the child jobs for which it waits. A "
+                   "job with a group still waits for its group's turn.",
+        .min_args = 1,
+        .max_args = JOBQ__ANY_NUMBER,
+        .if_missing = JOBQ__IF_MISSING_EMPTY,
+        .exit_codes = "0 success, 1 some jobs were skipped or not found",
+        .run = jobq__cmd_reschedule,
+    },
+    {
         .name = "cancel",
         .topic = JOBQ__TOPIC_CHANGE,
         .example = "cancel --arg customer=42",

@@ -79,6 +79,7 @@ int jobq__cmd_retry(jobq__cli *cli);
 int jobq__cmd_rerun(jobq__cli *cli);
 int jobq__cmd_delete(jobq__cli *cli);
 int jobq__cmd_move(jobq__cli *cli);
+int jobq__cmd_reschedule(jobq__cli *cli);
 int jobq__cmd_cancel(jobq__cli *cli);
 int jobq__cmd_signal(jobq__cli *cli);
 int jobq__cmd_clear(jobq__cli *cli);

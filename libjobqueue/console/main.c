@@ -319,7 +319,7 @@ int jobq_console_main(const jobq_console *console, int argc, char *const *argv)
     cli.program_file = argc > 0 ? argv[0] : NULL;
     cli.parsed.limit = DEFAULT_PAGE_SIZE;
     cli.parsed.filter.size = sizeof(jobq_filter);
-    cli.parsed.wait_ms = -1; /* not given */
+    cli.parsed.wait_ms = cli.parsed.priority = cli.parsed.delay_ms = -1; /* not given */
 
     /* The parser's errors need the terminal's settings before --no-color is known. */
     jobq__terminal_detect(&cli.terminal, /* no_color */ false);

@@ -205,6 +205,28 @@ static int set_newer_than(jobq__cli *cli, const jobq__cli_option *option, const 
     return code;
 }
 
+static int set_time(jobq__cli *cli, const jobq__cli_option *option, const char *value)
+{
+    int64_t *time_ms = option_field(cli, option);
+
+    if (jobq_time_parse(value, strlen(value), time_ms) || parse_local_time(cli, value, time_ms))
+        return 0;
+    return jobq__cli_usage(cli,
+                           "option \"--%s\" must be a local time such as \"2026-11-30 10:00\", "
+                           "or " JOBQ__TIME_FORMAT ", got \"%s\"",
+                           option->name, value);
+}
+
+static int set_priority(jobq__cli *cli, const jobq__cli_option *option, const char *value)
+{
+    int64_t *n = option_field(cli, option);
+
+    if (!jobq__str_int(value, strlen(value), n) || *n < 0 || *n > 9)
+        return jobq__cli_usage(cli, "option \"--%s\" must be an integer from 0 to 9, got \"%s\"",
+                               option->name, value);
+    return 0;
+}
+
 static int set_min_size(jobq__cli *cli, const jobq__cli_option *option, const char *value)
 {
     if (!jobq__str_size(value, option_field(cli, option)))
@@ -311,6 +333,13 @@ static const jobq__cli_option console_options[] = {
      "retry rerun", FIELD(assignments), add_pair},
     {"without-undo", NULL, "also delete jobs with pending undos, which then never run",
      "delete clear", FIELD(without_undo), set_flag},
+    {"priority", "N", "the new priority, 0 to 9; higher runs first", "reschedule", FIELD(priority),
+     set_priority},
+    {"delay", "DURATION", "make the jobs due after this time; 0 means now", "reschedule",
+     FIELD(delay_ms), set_seconds},
+    {"at", "TIME",
+     "make the jobs due at this time (2026-11-30T10:00 is local, 2026-11-30T10:00:00Z is UTC)",
+     "reschedule", FIELD(at_ms), set_time},
 
     /* Pauses and limits */
     {"all", NULL, "apply to all queues", "pause resume", FIELD(all), set_flag},

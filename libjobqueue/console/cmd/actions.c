@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The cancel, retry, delete and move commands. run_action asks for confirmation if needed, lets the
- * library apply the action, and prints totals such as "3 retried, 1 skipped".
+ * The cancel, retry, delete, move and reschedule commands. run_action asks for confirmation if
+ * needed, lets the library apply the action, and prints totals such as "3 retried, 1 skipped".
  */
 #include <jobqueue/sys/fields.h>
 #include <jobqueue/sys/rerun.h>
@@ -29,6 +29,7 @@ static const struct {
                             "only dead jobs are selected; add --state=any for the others"},
     [JOBQ_ACTION_MOVE] = {"moved", "moving", "Move",
                           "only waiting jobs are selected; use --state=dead for dead ones"},
+    [JOBQ_ACTION_RESCHEDULE] = {"rescheduled", "rescheduling", /* it takes no filter */ NULL, NULL},
 };
 
 typedef struct {
@@ -187,6 +188,10 @@ static void print_report(const action_command *command)
     printf("%lld %s%s", (long long)action->affected, tense, labels[action->kind].done);
     if (command->requested)
         printf(" (a worker must still stop or undo %lld)", (long long)command->requested);
+    if (action->children || action->skipped_children)
+        printf(" (%lld child job%s took the priority, %lld refused it)",
+               (long long)action->children, jobq__plural(action->children),
+               (long long)action->skipped_children);
     if (action->skipped)
         printf(", %lld %sskipped", (long long)action->skipped, tense);
     if (action->skipped && !action->ids) { /* each id has had its own error */
@@ -207,6 +212,10 @@ static void write_json_report(const action_command *command)
     jobq__json_int(json, "skipped", action->skipped);
     if (action->skipped)
         jobq__json_string(json, "skip_reason", action->skip_reason);
+    if (action->kind == JOBQ_ACTION_RESCHEDULE) {
+        jobq__json_int(json, "children", action->children);
+        jobq__json_int(json, "skipped_children", action->skipped_children);
+    }
     jobq__json_bool(json, "dry_run", action->dry_run);
     jobq__json_open(json, "jobs", '[');
     for (size_t i = 0; i < command->first_count; i++) {
@@ -290,6 +299,11 @@ static int run_action(jobq__cli *cli, jobq_action_kind kind)
                    .step = parsed->step,
                    .edit = edit.assignment_count ? &edit : NULL,
                    .to = parsed->to,
+                   .has_priority = parsed->priority >= 0,
+                   .priority = parsed->priority,
+                   .has_delay = parsed->delay_ms >= 0,
+                   .delay_ms = parsed->delay_ms,
+                   .at_ms = parsed->at_ms,
                    /* To the library, --older-than=0 looks like an empty filter. */
                    .all = parsed->all || parsed->has_filter,
                    .dry_run = parsed->dry_run,
@@ -360,6 +374,11 @@ int jobq__cmd_move(jobq__cli *cli)
     if (!cli->parsed.to)
         return jobq__cli_usage(cli, "move needs --to=QUEUE");
     return run_action(cli, JOBQ_ACTION_MOVE);
+}
+
+int jobq__cmd_reschedule(jobq__cli *cli)
+{
+    return run_action(cli, JOBQ_ACTION_RESCHEDULE);
 }
 
 int jobq__cmd_cancel(jobq__cli *cli)
