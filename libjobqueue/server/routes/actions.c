@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Cancels, retries, deletes or moves one job, or the jobs that match a filter.
+ * Cancels, retries, deletes or moves one job, or the jobs that match a filter. Reschedules one job.
  *
  * With a filter, a request works for a limited time and returns a cursor in `next`. The client
  * repeats it with that cursor as `after`, until the reply says `complete`. It copies `until` from
@@ -14,6 +14,7 @@
 
 #include "server/routes/api.h"
 #include "server/routes/scan.h"
+#include "util/duration.h"
 #include "util/error.h"
 #include "util/str.h"
 
@@ -69,19 +70,26 @@ static int apply_and_report(jobq__request *request, const jobq_filter *filter, j
                : rc;
 }
 
-int jobq__api_apply_to_id(jobq__request *request, jobq_action_kind kind,
-                          const struct jobq_edit *edit)
+/* Applies the action to the job or flow whose id is in the path. */
+static int apply_to_path(jobq__request *request, jobq_action *action)
 {
-    jobq_action action = {
-        .kind = kind, .ids = &request->path_parameter, .id_count = 1, .edit = edit};
-    const int rc = apply_and_report(request, /* filter */ NULL, &action);
+    int rc;
 
+    action->ids = &request->path_parameter;
+    action->id_count = 1;
+    rc = apply_and_report(request, /* filter */ NULL, action);
     if (rc != JOBQ_EINCOMPLETE)
         return rc;
     /* Some jobs of a flow may have been changed, which the library's message says. */
     return jobq__request_fail(request, 409, "conflict", "%s",
-                              action.affected ? jobq_error_message(jobq_error_last())
-                                              : action.skip_reason);
+                              action->affected ? jobq_error_message(jobq_error_last())
+                                               : action->skip_reason);
+}
+
+int jobq__api_apply_to_id(jobq__request *request, jobq_action_kind kind,
+                          const struct jobq_edit *edit)
+{
+    return apply_to_path(request, &(jobq_action){.kind = kind, .edit = edit});
 }
 
 /* Reads the filter, and removes the job name from the cursor action->after if it has one.
@@ -281,11 +289,34 @@ static int move_jobs(jobq__request *request)
     return apply(request, JOBQ_ACTION_MOVE);
 }
 
+static int reschedule_job(jobq__request *request)
+{
+    const char *at = jobq__request_string(request, "at");
+    jobq_action action = {.kind = JOBQ_ACTION_RESCHEDULE,
+                          .has_priority = jobq__request_string(request, "priority") != NULL,
+                          .has_delay = jobq__request_string(request, "delay") != NULL};
+    int rc;
+
+    if (jobq__request_int(request, "priority", 0, 9, &action.priority) < 0 ||
+        jobq__request_duration(request, "delay", /* min_ms */ 0, &action.delay_ms) < 0)
+        return JOBQ_EINVAL;
+    if (at && !jobq_time_parse(at, strlen(at), &action.at_ms))
+        return jobq__request_fail(request, 400, "invalid_argument",
+                                  "parameter \"at\" must be " JOBQ__TIME_FORMAT ", got \"%.64s\"",
+                                  at);
+    rc = apply_to_path(request, &action);
+    jobq__json_int(request->json, "children", action.children);
+    jobq__json_int(request->json, "skipped_children", action.skipped_children);
+    return rc;
+}
+
 const jobq__route jobq__api_action_routes[] = {
     {"POST", "/api/jobs/{id}/cancel", .handle = cancel_jobs, .parameters = "dry_run, hard"},
     {"POST", "/api/jobs/{id}/retry", .handle = retry_jobs, .parameters = "dry_run, fresh, step"},
     {"POST", "/api/jobs/{id}/delete", .handle = delete_jobs, .parameters = "dry_run, without_undo"},
     {"POST", "/api/jobs/{id}/move", .handle = move_jobs, .parameters = "dry_run, to"},
+    {"POST", "/api/jobs/{id}/reschedule", .handle = reschedule_job,
+     .parameters = "priority, delay, at"},
     {"POST", "/api/jobs/{id}/rerun", .handle = rerun_job},
     {"POST", "/api/bulk/cancel", .handle = cancel_jobs, .parameters = PARAMETERS ", hard"},
     {"POST", "/api/bulk/retry", .handle = retry_jobs, .parameters = PARAMETERS},
