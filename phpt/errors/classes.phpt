@@ -65,7 +65,7 @@ error code: "retry_after"
 retryable: false
 ValueError: seconds must be a number of seconds, 0 or more
 ValueError: seconds must be a number of seconds, 0 or more
-ValueError: seconds must be a number of seconds, 0 or more
+ValueError: seconds must be a number of seconds up to 1e12, got inf
 NotRetryable exists: true
 ready delayed blocked reserved done dead
 classes
