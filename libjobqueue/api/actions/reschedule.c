@@ -43,6 +43,8 @@ int jobq__reschedule_check(const jobq_action *action)
 
     if (!action->ids)
         return jobq__error_invalid("ids", "rescheduling needs the ids of the jobs, not a filter");
+    if (action->id_count == 0)
+        return jobq__error_invalid("ids", "ids: the list is empty");
     if (!action->has_priority && !action->has_delay && !action->at_ms)
         return jobq__error_set(JOBQ_EINVAL, "rescheduling needs priority, delay or at");
     if (action->has_delay && action->at_ms)
