@@ -414,6 +414,16 @@ static int retry_dead(void)
     return jobq__store_update_jobs(store, &params);
 }
 
+static int postpone(void)
+{
+    const jobq_slice ids[] = {TEXT(fixture.ids[READY]), TEXT(fixture.ids[GROUPED])};
+    int results[2];
+    jobq_reschedule_params params = {
+        .ids = ids, .count = 2, .due_at_ms = INT64_C(4102444800000), .results = results};
+
+    return jobq__store_reschedule(store, &params);
+}
+
 typedef struct {
     const char *name;
     int (*run)(void);
@@ -430,6 +440,7 @@ static const operation operations[] = {
     {"commit a round", commit_round, take_claim, .reports_unknown = true, .is_atomic = true},
     {"move a job", peek_move_and_admit, take_claim, .reports_unknown = true, .is_atomic = true},
     {"retry a dead job", retry_dead, .reports_unknown = true, .is_atomic = true},
+    {"postpone", postpone, .reports_unknown = true, .is_atomic = true},
     {"store steps", store_steps, .is_atomic = true},
     {"cancel", cancel, .is_atomic = true},
     {"rescue", rescue, .prepare = expire_lease},

@@ -307,10 +307,12 @@ static void test_deleting_reads_summaries_of_its_queue_once(void **state)
 static void test_unknown_id_is_skipped_by_every_action(void **state)
 {
     (void)state;
-    for (int kind = JOBQ_ACTION_CANCEL; kind <= JOBQ_ACTION_MOVE; kind++) {
+    for (int kind = JOBQ_ACTION_CANCEL; kind <= JOBQ_ACTION_RESCHEDULE; kind++) {
         for (int dry_run = 0; dry_run < 2; dry_run++) {
-            const jobq_action action = {
-                .kind = (jobq_action_kind)kind, .to = "other", .dry_run = dry_run};
+            const jobq_action action = {.kind = (jobq_action_kind)kind,
+                                        .to = "other",
+                                        .has_delay = true,
+                                        .dry_run = dry_run};
 
             assert_int_equal(jobq_test_apply(queue, "typo", action), JOBQ_SKIP_NOT_FOUND);
             assert_error_contains("job \"typo\": it does not exist");

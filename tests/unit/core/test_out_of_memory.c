@@ -15,7 +15,7 @@
 
 typedef struct {
     jobq_queue *queue;
-    char dead_id[JOBQ_ID_SIZE];
+    char dead_id[JOBQ_ID_SIZE], waiting_id[JOBQ_ID_SIZE];
 } fixture;
 
 static int64_t make_conf(fixture *f)
@@ -194,6 +194,19 @@ static int64_t retry_dead_jobs(fixture *f)
         f->queue, NULL, &(jobq_action){.kind = JOBQ_ACTION_RETRY, .all = true, .dry_run = true});
 }
 
+/* The job is postponed again each time, so that there is always something to write. */
+static int64_t postpone_job(fixture *f)
+{
+    const char *const ids[] = {f->waiting_id};
+
+    return jobq_queue_apply(f->queue, NULL,
+                            &(jobq_action){.kind = JOBQ_ACTION_RESCHEDULE,
+                                           .ids = ids,
+                                           .id_count = 1,
+                                           .has_delay = true,
+                                           .delay_ms = 3600000});
+}
+
 /* The rate changes with every call, so that there is always something to write. */
 static int64_t change_and_list_limits(fixture *f)
 {
@@ -221,6 +234,7 @@ static const struct {
     {"reserve", reserve_and_fail},
     {"inspect", inspect_jobs},
     {"retry_dead", retry_dead_jobs},
+    {"reschedule", postpone_job},
     {"guard", set_guard},
     {"capacity", push_with_capacity},
     {"limits", change_and_list_limits},
@@ -263,7 +277,7 @@ static void every_call_survives_allocation_failure(void **state)
                 assert_ok(jobq_job_fail(job));
                 jobq_job_free(job);
             }
-            push(f.queue, "n", "tries", "1", NULL);
+            push(f.queue, "n", "tries", "1", f.waiting_id);
             fail_each_allocation(&f, i, sticky);
         }
     }
