@@ -175,6 +175,14 @@ static jobq__loaded_groups load_distinct(jobq__txn *txn, const jobq__queue_state
     return groups;
 }
 
+static void mark_changed_limit(const jobq__loaded_groups *groups, jobq_slice name)
+{
+    jobq__group_state *group = name.n > 0 && groups->items ? jobq__groups_find(groups, name) : NULL;
+
+    if (group)
+        group->may_have_new_weight = true;
+}
+
 jobq__loaded_groups jobq__groups_load(const jobq__round *round, jobq__queue_state *queue,
                                       const jobq_kv_range *next_groups,
                                       const jobq_peek_range *overtaken)
@@ -200,6 +208,10 @@ jobq__loaded_groups jobq__groups_load(const jobq__round *round, jobq__queue_stat
 
     groups = load_distinct(round->txn, queue, (void *)names.p, names.n / sizeof(jobq_slice));
     jobq__buf_free(&names);
+    for (size_t i = 0; i < round->entry_count; i++)
+        mark_changed_limit(&groups, jobq__limits_announced_group(&round->entries[i]));
+    for (size_t i = 0; i < scanned.count; i++)
+        mark_changed_limit(&groups, jobq__key_group(scanned.items[i].key));
     return groups;
 }
 

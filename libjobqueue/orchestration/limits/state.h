@@ -80,9 +80,10 @@ typedef struct {
     int64_t arrived, taken;
     int64_t turn;
 
-    bool was_active;        /* the group had a GROUP key when it was loaded */
-    int64_t runnable_turn;  /* the turn in its stored RUNNABLE key, or 0 if it has none */
-    const char *unreadable; /* NULL, or which record could not be decoded, for error messages */
+    bool may_have_new_weight; /* this round has loaded it because a limit has changed */
+    bool was_active;          /* the group had a GROUP key when it was loaded */
+    int64_t runnable_turn;    /* the turn in its stored RUNNABLE key, or 0 if it has none */
+    const char *unreadable;   /* NULL, or which record could not be decoded, for error messages */
 } jobq__group_state;
 
 void jobq__group_state_prefetch(jobq__txn *txn, jobq_slice name);

@@ -50,8 +50,9 @@ void jobq__stride_charge(const jobq__stride_scheduler *self, const jobq__eligibl
 void jobq__stride_remove_next(jobq__stride_scheduler *self);
 
 /* A group that is new or could not run for a while has a turn far in the past, and would be served
- * alone until it had caught up. This moves its turn up to `clock`, the queue's virtual time. Call
- * it for each group that a round reads from the store. */
+ * alone until it had caught up. This moves its turn up to `clock`, the queue's virtual time. It
+ * also brings the turn forward if the group's weight was raised. Call it for each group that a
+ * round reads from the store. */
 void jobq__turn_catch_up(jobq__group_state *group, int64_t clock);
 
 /* Call when an admitted job is blocked again without having run. Moves its group's turn back by one

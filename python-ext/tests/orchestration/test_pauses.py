@@ -195,7 +195,8 @@ def test_groups_take_turns_under_the_limit_of_a_name(
     queue.limit("default", "*", ordered=ordered)
     queue.limit("default", name="mail", concurrency=1)
     queue.push_many(("mail", group, {"group": group}) for group in "abcd" for _ in range(3))
-    assert "".join(drain()) == "abcd" * 3
+    order = drain()
+    assert sorted(order[:4]) == list("abcd") and order == order[:4] * 3
 
 
 @pytest.mark.parametrize(

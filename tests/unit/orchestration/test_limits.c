@@ -94,15 +94,41 @@ static int64_t assert_blocked_by(jobq_queue *queue, const char *id, const char *
 
 /* ---- turns and weights ----------------------------------------------------------------------- */
 
+enum { CUSTOMERS = 200 };
+
+/* Gives the groups "customer:1" to "customer:200" a backlog, and starts a few of their jobs. */
+static void start_customers(jobq_queue *queue, int jobs_each)
+{
+    char group[32];
+
+    limit(queue, NULL, "concurrency=1"); /* no job is admitted in advance */
+    for (int i = 1; i <= CUSTOMERS; i++) {
+        snprintf(group, sizeof(group), "customer:%d", i);
+        push_jobs(queue, group, jobs_each);
+    }
+    run_jobs(queue, 20);
+}
+
+/* Runs jobs up to the first one whose name starts with `letter`. Returns how many came before. */
+static int count_jobs_before(jobq_queue *queue, char letter)
+{
+    int count = 0;
+
+    for (char next; (next = *run_jobs(queue, 1)) != letter; count++)
+        assert_int_not_equal(next, '\0');
+    return count;
+}
+
 /* Rule U2. */
 static void test_groups_take_turns(void **state)
 {
-    const char *id;
+    const char *id, *letters;
 
     push_jobs(*state, "a", 6);
     id = push_jobs(*state, "b", 2);
     assert_blocked_by(*state, id, "turn");
-    assert_string_equal(run_jobs(*state, 100), "ababaaaa");
+    letters = run_jobs(*state, 100);
+    assert_string_equal(letters, *letters == 'a' ? "ababaaaa" : "babaaaaa");
 }
 
 /* rule U2 */
@@ -151,6 +177,178 @@ static void test_new_groups_do_not_starve_a_backlog(void **state)
         backlog_runs += *run_jobs(*state, 1) == 'z';
     }
     assert_true(backlog_runs >= 5);
+}
+
+/* Ten groups wait at any time, and each is replaced when its only job has run. Ten lasting groups
+ * would leave the backlog 1 start in 11, and these leave it about 1 in 21. Rule U2. */
+static void test_ever_new_groups_get_about_twice_their_share(void **state)
+{
+    char group[16];
+    int backlog_runs = 0, pushed = 0;
+
+    limit(*state, NULL, "concurrency=1");
+    push_jobs(*state, "z", 250);
+    for (int runs = 0; runs < 2100; runs++) {
+        while (pushed - (runs - backlog_runs) < 10) {
+            snprintf(group, sizeof(group), "a%d", pushed++);
+            push_jobs(*state, group, 1);
+        }
+        backlog_runs += *run_jobs(*state, 1) == 'z';
+    }
+    assert_in_range(backlog_runs, 90, 110);
+}
+
+/* Rule U2. */
+static void test_new_group_waits_for_at_most_one_job_of_each_other_group(void **state)
+{
+    char group[16];
+
+    start_customers(*state, 12);
+    for (int i = 0; i < 10; i++) {
+        snprintf(group, sizeof(group), "paid:%d", i);
+        push_jobs(*state, group, 1);
+        assert_in_range(count_jobs_before(*state, 'p'), 0, CUSTOMERS);
+    }
+}
+
+/* 200 jobs start per cycle, so a group of weight 100 has a turn after every 2 on average. Similar
+ * names must not have their turns close together. Rule U2. */
+static void test_heavy_group_does_not_wait_for_the_end_of_the_cycle(void **state)
+{
+    start_customers(*state, 3);
+    limit(*state, "paid", "weight=100");
+    limit(*state, "vip", "weight=1000");
+    for (int i = 0; i < 30; i++) {
+        push_jobs(*state, "paid", 1);
+        assert_in_range(count_jobs_before(*state, 'p'), 0, 8);
+        push_jobs(*state, "vip", 1);
+        assert_in_range(count_jobs_before(*state, 'v'), 0, 3);
+        run_jobs(*state, 7);
+    }
+}
+
+/* Rules U2 and U6. */
+static void test_raised_weight_applies_to_a_waiting_group(void **state)
+{
+    static const char *const subjects[][2] = {{"paid", "paid"}, {"vip:1", "vip:*"}};
+
+    start_customers(*state, 6);
+    for (size_t i = 0; i < 2; i++) {
+        const char *group = subjects[i][0];
+
+        push_jobs(*state, group, 2);
+        count_jobs_before(*state, *group); /* its next turn is now a whole cycle away */
+        limit(*state, subjects[i][1], "weight=1000");
+        /* A prefix is applied to a page of groups per round. */
+        assert_in_range(count_jobs_before(*state, *group), 0, 5);
+    }
+}
+
+/* Rule U2. */
+static void test_changing_a_limit_gives_no_extra_turns(void **state)
+{
+    int runs = 0;
+
+    limit(*state, NULL, "concurrency=1");
+    push_jobs(*state, "a", 100);
+    push_jobs(*state, "b", 100);
+    for (int i = 0; i < 100; i++) {
+        limit(*state, "a", i % 2 ? "concurrency=5" : "concurrency=6");
+        runs += *run_jobs(*state, 1) == 'a';
+    }
+    assert_int_equal(runs, 50);
+}
+
+/* Rule U2. */
+static void test_group_that_was_held_back_makes_up_one_turn(void **state)
+{
+    limit(*state, NULL, "concurrency=1");
+    limit(*state, "a", "rate=1 per=60");
+    push_jobs(*state, "a", 50);
+    push_jobs(*state, "b", 50);
+    assert_int_equal(count_letter(run_jobs(*state, 20), 'a'), 1);
+    remove_limit(*state, "a");
+    assert_string_equal(run_jobs(*state, 1), "a");
+    assert_int_equal(count_letter(run_jobs(*state, 20), 'a'), 10);
+}
+
+/* Each released group makes up one turn at once. Their later turns must be spread out again, or
+ * they would delay a heavy group in every cycle. Rule U2. */
+static void test_turns_spread_out_again_after_groups_were_held_back(void **state)
+{
+    limit(*state, "customer:*", "rate=1 per=60");
+    start_customers(*state, 5);
+    push_jobs(*state, "other", 5);
+    run_jobs(*state, 1000);
+    remove_limit(*state, "customer:*");
+    run_jobs(*state, CUSTOMERS + 20);
+    limit(*state, "vip", "weight=1000");
+    for (int i = 0; i < 30; i++) {
+        push_jobs(*state, "vip", 1);
+        assert_in_range(count_jobs_before(*state, 'v'), 0, 3);
+        run_jobs(*state, 7);
+    }
+}
+
+/* The group has one job at a time, and is idle between them. "-" is the default group. Rule U2. */
+static void test_often_empty_group_keeps_its_share(void **state)
+{
+    static const struct {
+        const char *group;
+        char letter;
+        int weight;
+    } cases[] = {{"a", 'a', 1}, {"b", 'b', 3}, {"-", 'n', 1}};
+    enum { CYCLES = 3 };
+
+    start_customers(*state, 15);
+    limit(*state, "b", "weight=3");
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        int others = 0;
+
+        push_jobs(*state, cases[i].group, 1);
+        count_jobs_before(*state, cases[i].letter);
+        for (int turn = 0; turn < CYCLES * cases[i].weight; turn++) {
+            others += (int)strlen(run_jobs(*state, 1)); /* this round deletes the idle group */
+            push_jobs(*state, cases[i].group, 1);
+            others += count_jobs_before(*state, cases[i].letter);
+        }
+        assert_int_equal(others, CYCLES * CUSTOMERS);
+    }
+}
+
+/* These weights do not divide a cycle evenly. Rule U2. */
+static void test_largest_weights_set_the_shares(void **state)
+{
+    const char *letters;
+
+    limit(*state, "a", "weight=1000");
+    limit(*state, "b", "weight=997");
+    push_jobs(*state, "a", 1100);
+    push_jobs(*state, "b", 1100);
+    push_jobs(*state, "c", 5);
+    letters = run_jobs(*state, 1000 + 997 + 1);
+    assert_in_range(count_letter(letters, 'a'), 998, 1002);
+    assert_in_range(count_letter(letters, 'b'), 995, 999);
+    assert_int_equal(count_letter(letters, 'c'), 1);
+}
+
+/* Rule U2. */
+static void test_priority_orders_jobs_only_within_their_group(void **state)
+{
+    const char *letters;
+
+    limit(*state, NULL, "concurrency=1");
+    push_jobs(*state, "a", 3);
+    push_jobs(*state, "b", 1);
+    for (int i = 0; i < 3; i++) {
+        jobq_message *urgent = message("urgent", "group", "b");
+
+        assert_ok(jobq_conf_set(jobq_message_options(urgent), "priority", "9", 1));
+        assert_ok(jobq_queue_push(*state, urgent));
+        jobq_message_free(urgent);
+    }
+    letters = run_jobs(*state, 9);
+    assert_string_equal(letters, *letters == 'a' ? "auauaub" : "uauauab");
 }
 
 /* There are more groups than one round reads. Rule U2. */
@@ -257,6 +455,7 @@ static void test_cleared_groups_do_not_take_a_round_each(void **state)
 {
     static jobq_driver counting;
     jobq_queue *queue = *state;
+    const char *letters;
     jobq_job *job;
     char group[16];
 
@@ -276,7 +475,8 @@ static void test_cleared_groups_do_not_take_a_round_each(void **state)
     counting = *real_driver;
     counting.kv_commit = count_commit;
     queue->store->driver = &counting;
-    assert_string_equal(run_jobs(queue, 3), "bzb");
+    letters = run_jobs(queue, 3);
+    assert_string_equal(letters, *letters == 'b' ? "bzb" : "zbb");
     assert_in_range(commit_count, 3, 20);
 }
 
@@ -785,6 +985,16 @@ int main(void)
         on_memory(test_cleared_groups_do_not_take_a_round_each),
         on_memory(test_late_group_neither_waits_nor_catches_up),
         on_memory(test_new_groups_do_not_starve_a_backlog),
+        on_memory(test_ever_new_groups_get_about_twice_their_share),
+        on_memory(test_new_group_waits_for_at_most_one_job_of_each_other_group),
+        on_memory(test_heavy_group_does_not_wait_for_the_end_of_the_cycle),
+        on_memory(test_raised_weight_applies_to_a_waiting_group),
+        on_memory(test_changing_a_limit_gives_no_extra_turns),
+        on_memory(test_group_that_was_held_back_makes_up_one_turn),
+        on_memory(test_turns_spread_out_again_after_groups_were_held_back),
+        on_memory(test_often_empty_group_keeps_its_share),
+        on_memory(test_largest_weights_set_the_shares),
+        on_memory(test_priority_orders_jobs_only_within_their_group),
         on_memory(test_every_group_runs_before_any_runs_twice),
         on_memory(test_limits_each_group_of_a_prefix),
         on_memory(test_queue_limit_covers_jobs_without_a_group),
