@@ -274,7 +274,8 @@ const jobq__option jobq__options[] = {
      .description =
          "time at which the job becomes ready on the store clock; a past time means immediately"},
     {"priority", JOBQ__TYPE_INT, P | S, COMMON, FIELD(priority), RANGE(0, 9), .default_value = "0",
-     .description = "jobs with a higher priority run first within their queue"},
+     .description =
+         "jobs with a higher priority run first within their queue, but not between groups"},
     {"id", JOBQ__TYPE_TEXT, P | F, COMMON, FIELD(id), FORMAT(JOBQ__ID_FORMAT),
      .check = jobq__check_id,
      .description =

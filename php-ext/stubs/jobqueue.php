@@ -675,7 +675,7 @@ final class Job
      * @phpstan-param \DateInterval|int|float|non-empty-list<\DateInterval|int|float>|string|null $backoff
      * @param \DateInterval|int|float|null $delay delay before the job becomes ready, measured by the store (default 0)
      * @param ?\DateTimeInterface $at time at which the job becomes ready on the store clock; a past time means immediately
-     * @param ?int $priority jobs with a higher priority run first within their queue (default 0)
+     * @param ?int $priority jobs with a higher priority run first within their queue, but not between groups (default 0)
      * @param ?int $version version of the payload format, used to select the handler (default 1)
      * @param ?string $group tenant or resource that the job belongs to; groups take turns and can have limits
      * @param array|string|null $tags labels such as user:42, which the dashboard shows and searches
@@ -1407,7 +1407,7 @@ final class Queue implements QueueInterface
      * @param ?string $overlap whether a job is pushed while the previous one is waiting or running (default allow)
      * @phpstan-param 'allow'|'skip'|null $overlap
      * @param \DateInterval|int|float|null $delay delay before the job becomes ready, measured by the store (default 0)
-     * @param ?int $priority jobs with a higher priority run first within their queue (default 0)
+     * @param ?int $priority jobs with a higher priority run first within their queue, but not between groups (default 0)
      * @param ?int $version version of the payload format, used to select the handler (default 1)
      * @param ?string $group tenant or resource that the job belongs to; groups take turns and can have limits
      * @param array|string|null $tags labels such as user:42, which the dashboard shows and searches
