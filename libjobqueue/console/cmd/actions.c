@@ -174,8 +174,9 @@ static void note_unstarted_members(const action_command *command)
 
     if (ends_jobs && !action->ids && !selects_only_dead(action, &command->cli->parsed.filter))
         jobq__cli_notice(command->cli,
-                         "if you use chains or graphs: a filter does not reach their members that "
-                         "are in no queue yet; cancel the flow to stop those");
+                         "if you use flows: a filter does not reach their members and callbacks "
+                         "that are in no queue yet, and removing a member can start the callbacks; "
+                         "cancel the flow first to stop all but its finally callback");
 }
 
 static void print_report(const action_command *command)

@@ -24,11 +24,12 @@ load helpers
     assert_stdout_contains '30 cancelled'
 }
 
-@test "cancel and delete by filter say that they miss members of flows, also if nothing matches" {
+@test "cancel and delete by filter say that they miss members and callbacks of flows, also if nothing matches" {
     for command in 'cancel --state=any' 'cancel --dry-run' 'delete --state=any --force'; do
         push a
         run_jobqueue 0 $command --arg customer=7
-        assert_stderr_contains 'a filter does not reach their members'
+        assert_stderr_contains 'a filter does not reach their members and callbacks' \
+            'can start the callbacks'
     done
     run_jobqueue 0 cancel "$(jobqueue push a)"
     refute_stderr_contains flow

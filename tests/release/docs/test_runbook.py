@@ -219,6 +219,40 @@ def test_the_job_of_a_customer_explains_itself(site):
     assert "no address" in details and "sending to {'customer': 42}" in details
 
 
+def push_batch_with_callbacks(site):
+    payload = {"customer": 42}
+    callbacks = {"catch": ("apologize", payload), "finally_": ("report", payload)}
+    return site.queue.batch([("export", payload)] * 2, **callbacks)
+
+
+def test_deleting_a_customer_starts_callbacks_that_a_repetition_deletes(site):
+    """Rules F7 and V4."""
+    _, by_argument = commands_of("Delete a customer's jobs")
+    push_batch_with_callbacks(site)
+    site.queue.pause("default", name="apologize")
+    site.queue.pause("default", name="report")
+    site.run(by_argument)
+    site.start_worker()
+    wait_until(lambda: sorted(job.name for job in site.queue.jobs()) == ["apologize", "report"])
+    site.stop_worker()
+
+    assert site.run(by_argument).splitlines()[-1] == "2 deleted"
+
+
+def test_a_flow_that_is_cancelled_before_the_deletion_starts_no_callback(site):
+    """Rules V4 and V6."""
+    _, by_argument = commands_of("Delete a customer's jobs")
+    flow = push_batch_with_callbacks(site)
+    site.queue.pause("default", name="report")
+    site.queue.cancel(flow)
+    assert [job.name for job in site.queue.jobs()] == ["report"]
+
+    site.run(by_argument)
+    site.queue.resume("default", name="report")
+
+    assert site.queue.reserve() is None
+
+
 def test_the_jobs_of_one_customer_are_deleted(site):
     by_tag, by_argument = commands_of("Delete a customer's jobs")
     site.broken.touch()
