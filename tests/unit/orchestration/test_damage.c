@@ -167,9 +167,13 @@ static void damaged_group_returns_the_slots_of_its_queue(void **state)
 {
     jobq_job *running;
 
-    fill_groups(state);
+    queue = *state;
+    assert_ok(try_limit(queue, "q", "a", "concurrency=1"));
     assert_ok(try_limit(queue, "q", NULL, "concurrency=1"));
+    push_jobs("a", 3);
     running = reserve(queue);
+    push_jobs("b", 3);
+    run_round();
     flip_bit("ga");
     finish(running);
     assert_string_equal(run_jobs(), "b b b");
