@@ -309,6 +309,8 @@ static const jobq__cli_option console_options[] = {
      FILTER_COMMANDS, FIELD(filter.worker), set_once},
     {"larger-than", "SIZE", "only jobs whose payload is larger than this, such as 100kB",
      FILTER_COMMANDS, FIELD(filter.larger_than), set_min_size},
+    {"signal", "NAME", "only jobs that wait for the signal with exactly this name, or * for any",
+     "jobs", FIELD(filter.signal), set_once},
     {"search", "TEXT",
      "only jobs with these whole words in any field; text without a digit or @ may also be part of "
      "the name or an error",

@@ -827,6 +827,14 @@ final class JobInfo
     public readonly ?string $blockedBy;
     /** When the rate limit that blocks the job next lets a job start, if that is known. */
     public readonly ?\DateTimeImmutable $blockedUntil;
+    /**
+     * What a job that is suspended in a step waits for: a signal, a sleep, or the child jobs of a call, whose flow is
+     * "flowId". "name" is the signal's name, several joined by ", ", or the step's name, which may be null for a call.
+     * "dueAt" is null if the wait has no timeout.
+     *
+     * @var array{name: ?string, kind: 'signal'|'sleep'|'call', dueAt: ?\DateTimeImmutable, flowId: ?string}|null
+     */
+    public readonly ?array $waitingFor;
     /** The id of the flow of which the job is a member or callback, or null. */
     public readonly ?string $flowId;
     /**
@@ -1238,12 +1246,14 @@ final class Queue implements QueueInterface
      * @param \DateTimeInterface|\DateInterval|int|float|null $olderThan the job was pushed, or a dead job died, this many seconds ago or before this time; likewise $newerThan
      * @param string|null $worker a worker's id or a host: it has reserved the job, or made an attempt in the job's history
      * @param int|null $largerThan the payload has more bytes than this
+     * @param string|null $signal the job waits for the signal with exactly this name, alone or among others; "*" matches any
+     *     name. cancel() and the other actions do not take it.
      * @param int $limit 1 to 1000
      * @param string|null $after the cursor of the last job on the previous page
      * @return array
      * @phpstan-return list<JobInfo>
      */
-    public function jobs(?string $queue = null, State|string|null $state = null, int $limit = 50, ?string $after = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateTimeInterface|\DateInterval|int|float|null $olderThan = null, \DateTimeInterface|\DateInterval|int|float|null $newerThan = null, ?string $worker = null, ?int $largerThan = null): array {}
+    public function jobs(?string $queue = null, State|string|null $state = null, int $limit = 50, ?string $after = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateTimeInterface|\DateInterval|int|float|null $olderThan = null, \DateTimeInterface|\DateInterval|int|float|null $newerThan = null, ?string $worker = null, ?int $largerThan = null, ?string $signal = null): array {}
 
     /**
      * Requeues dead jobs and resets their counters, or makes delayed jobs due now. A filter (see jobs()) selects dead jobs unless $state

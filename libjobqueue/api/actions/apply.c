@@ -140,6 +140,10 @@ static int build_selection(const jobq_filter *filter, const jobq_action *action,
     rc = rc < 0 ? rc : jobq__selection_parse(filter, default_states(action), out);
     if (rc < 0)
         return rc;
+    /* A job can receive its signal and continue between the test and the change. */
+    if (out->filter.signal)
+        return jobq__error_invalid("signal", "the filter signal only lists jobs; to change the "
+                                             "listed jobs, pass their ids");
     adjust_selection(action, out);
 
     error = find_selection_error(action, &out->filter);

@@ -155,6 +155,20 @@ static void emit_progress(const jobq_field_visitor *v, const jobq_info *info)
     jobq__emit_marker(v, NULL, JOBQ_FIELD_MAP_END);
 }
 
+static void emit_waiting_for(const jobq_field_visitor *v, const jobq_info *info)
+{
+    const jobq_waiting_for *wait = jobq_info_waiting_for(info);
+
+    jobq__emit_marker(v, "waiting_for", wait ? JOBQ_FIELD_MAP : JOBQ_FIELD_NULL);
+    if (!wait)
+        return;
+    jobq__emit_string(v, "name", wait->name);
+    jobq__emit_string(v, "kind", wait->kind);
+    jobq__emit_time(v, "due_at", wait->due_at_ms);
+    jobq__emit_string(v, "flow_id", wait->flow_id);
+    jobq__emit_marker(v, NULL, JOBQ_FIELD_MAP_END);
+}
+
 static void emit_last_error(const jobq_field_visitor *v, const jobq_info *info)
 {
     const char *class_name, *message, *location, *trace;
@@ -228,6 +242,7 @@ void jobq_info_fields(const jobq_info *info, const jobq_field_visitor *v)
     emit_info_string(v, "group", info, JOBQ_INFO_GROUP, NULL);
     emit_info_string(v, "blocked_by", info, JOBQ_INFO_BLOCKED_BY, NULL);
     jobq__emit_time(v, "blocked_until", jobq_info_number(info, JOBQ_INFO_BLOCKED_UNTIL_MS));
+    emit_waiting_for(v, info);
     emit_info_string(v, "flow_id", info, JOBQ_INFO_FLOW_ID, NULL);
     emit_arguments(v, info);
     jobq__emit_marker(v, "options", JOBQ_FIELD_MAP);

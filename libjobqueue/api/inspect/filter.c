@@ -17,6 +17,7 @@
 #include "core/record/id.h"
 #include "core/record/info.h"
 #include "core/retry/retry.h"
+#include "orchestration/steps/record.h"
 #include "payload/arguments.h"
 #include "util/error.h"
 #include "util/hash.h"
@@ -161,6 +162,11 @@ static int check_strings(const jobq_filter *f)
         return JOBQ_EINVAL;
     if (f->arg && jobq__check_argument_selector(f->arg) < 0)
         return JOBQ_EINVAL;
+    if (f->signal && jobq__step_check_name("signal", f->signal) < 0)
+        return jobq__error_invalid("signal",
+                                   "signal must be \"*\" or a name of 1 to %d bytes of UTF-8 "
+                                   "without control characters, got \"%.200s\"",
+                                   JOBQ__STEP_NAME_MAX, f->signal);
     if (f->group && jobq__check_group(f->group, strlen(f->group)) < 0)
         return jobq__error_invalid("group", "group must be " JOBQ__GROUP_FORMAT ", got \"%.140s\"",
                                    f->group);
@@ -198,8 +204,10 @@ int jobq__selection_parse(const jobq_filter *filter, unsigned default_states, jo
     if (check_numbers(f) < 0 || check_strings(f) < 0 ||
         (f->state && parse_states(f->state, &out->states) < 0))
         return JOBQ_EINVAL;
-    if (f->reason || f->key || out->states == JOBQ__ONLY_DEAD)
-        return restrict_to_dead(out);
+    if ((f->reason || f->key || out->states == JOBQ__ONLY_DEAD) && restrict_to_dead(out) < 0)
+        return JOBQ_EINVAL;
+    if (f->signal) /* a suspended job is delayed */
+        out->states &= JOBQ__ONLY_DELAYED;
     return 0;
 }
 
@@ -214,12 +222,12 @@ bool jobq__filter_tests_jobs(const jobq_filter *f)
 {
     return f->name || f->tag || f->arg || f->group || f->key || f->search || f->older_than_ms ||
            f->newer_than_ms || f->before_ms || f->since_ms || f->worker || f->larger_than ||
-           jobq__filter_selects_retries(f);
+           f->signal || jobq__filter_selects_retries(f);
 }
 
 bool jobq__filter_tests_details(const jobq_filter *f)
 {
-    return f->tag || f->arg || f->key || f->search || f->worker || f->larger_than ||
+    return f->tag || f->arg || f->key || f->search || f->worker || f->larger_than || f->signal ||
            jobq__filter_selects_retries(f);
 }
 

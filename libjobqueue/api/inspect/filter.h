@@ -62,8 +62,8 @@ bool jobq__filter_tests_details(const jobq_filter *filter);
 /* ---- testing a job --------------------------------------------------------------------------- */
 
 /* Returns 1 if the job matches, 0 if not, or an error code. The queue, state and reason are not
- * tested, because the store has listed the job by them. `store` lets a text search read the job's
- * steps, and may otherwise be NULL. */
+ * tested, because the store has listed the job by them. Nor is `signal`, which the scan tests last.
+ * `store` lets a text search read the job's steps, and may otherwise be NULL. */
 int jobq__selection_matches(const jobq__selection *selection, const jobq_info *job,
                             jobq__store *store);
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "api/inspect/list.h"
 
+#include <jobqueue/sys/step_summary.h>
 #include <string.h>
 
 #include "api/inspect/blocked.h"
@@ -98,6 +99,8 @@ int jobq_queue_find(jobq_queue *queue, const char *id, size_t n, jobq_info **inf
     rc = jobq__info_find(queue, (jobq_slice){0}, id, n, &info);
     if (rc == 0)
         rc = jobq__explain_blocked_jobs(queue, &info, 1);
+    if (rc == 0)
+        rc = jobq_queue_explain_wait(queue, info);
     if (rc < 0) {
         jobq_info_free(info);
         return rc;
@@ -244,6 +247,7 @@ int jobq_queue_jobs(jobq_queue *queue, const char *name, size_t n, jobq_state st
                                 .reason = JOBQ_REASON_ANY_FAILURE,
                                 .limit = limit,
                                 .after = jobq__slice_text(after)};
+    jobq_list *list = NULL;
     int rc;
 
     jobq__error_clear();
@@ -252,7 +256,15 @@ int jobq_queue_jobs(jobq_queue *queue, const char *name, size_t n, jobq_state st
             "state", "state must be ready, delayed, blocked, reserved, done or dead, got %d",
             (int)state);
     rc = jobq__check_queue(name, n);
-    return rc < 0 ? rc : jobq__list_for_display(queue, &listing, list_out);
+    rc = rc < 0 ? rc : jobq__list_for_display(queue, &listing, &list);
+    for (size_t i = 0; rc == 0 && i < jobq_list_count(list); i++)
+        rc = jobq_queue_explain_wait(queue, list->infos[i]);
+    if (rc < 0) {
+        jobq_list_free(list);
+        return rc;
+    }
+    *list_out = list;
+    return 0;
 }
 
 size_t jobq_list_count(const jobq_list *list)

@@ -24,12 +24,14 @@
  */
 #include "api/inspect/scan.h"
 
+#include <jobqueue/sys/step_summary.h>
 #include <string.h>
 
 #include "api/inspect/blocked.h"
 #include "api/inspect/filter.h"
 #include "api/inspect/history.h"
 #include "api/inspect/list.h"
+#include "api/inspect/waiting.h"
 #include "driver/common/common.h"
 #include "util/alloc.h"
 #include "util/clock.h"
@@ -84,7 +86,7 @@ struct jobq_scan {
     jobq__selection selection;
     jobq_scan_options options;
     /* False for a listing, whose jobs get details for display: their arguments, their cursor, and
-     * what a blocked job waits for. */
+     * what a blocked or suspended job waits for. */
     bool is_for_action;
 
     /* The progress: */
@@ -483,6 +485,20 @@ static bool died_before_range(const jobq__selection *selection, const jobq_recor
            (f->newer_than_ms && job->died_at_ms <= selection->until_ms - f->newer_than_ms);
 }
 
+/* Tests the filter `signal` on the current job, and drops the job unless it matches. This comes
+ * after all other conditions, because it may read the job's steps. */
+static void test_signal(jobq_scan *scan)
+{
+    const int matches =
+        jobq__waits_for_signal(scan->handle, scan->job, scan->selection.filter.signal);
+
+    if (matches > 0)
+        return;
+    jobq_info_free(scan->job);
+    scan->job = NULL;
+    scan->error = matches;
+}
+
 const jobq_info *jobq_scan_next(jobq_scan *scan)
 {
     jobq_info_free(scan->job);
@@ -498,15 +514,29 @@ const jobq_info *jobq_scan_next(jobq_scan *scan)
             jobq_scan_skip_queue(scan);
         else
             consume_job(scan, job);
+        if (scan->job && scan->selection.filter.signal)
+            test_signal(scan);
     }
     if (scan->is_for_action)
         return scan->job;
 
     if (scan->position.source == SOURCE_SUMMARIES && !scan->options.prefers_summaries)
         scan->error = load_retained(scan);
+    else if (!scan->options.omits_waits)
+        scan->error = jobq_queue_explain_wait(scan->handle, scan->job);
     save_cursor(&scan->position, scan->cursor_after_job);
     scan->job->cursor = scan->cursor_after_job;
     return scan->error ? NULL : scan->job;
+}
+
+jobq_info *jobq_scan_take(jobq_scan *scan)
+{
+    jobq_info *job = scan->job;
+
+    scan->job = NULL;
+    if (job)
+        job->cursor = NULL; /* it points into the scan */
+    return job;
 }
 
 int jobq__scan_open(jobq_queue *queue, const jobq__selection *selection,

@@ -3,6 +3,8 @@
  * Lists and summarizes a job's steps from outside its handler. The list also has the undos that
  * have started, and the signals that no step has consumed.
  */
+#include "api/steps/inspect.h"
+
 #include "core/queue.h"
 #include "core/record/info.h"
 #include "orchestration/coordinator/catch_up.h"
@@ -22,7 +24,8 @@ typedef struct {
 } listed_step;
 
 typedef struct {
-    jobq_batch batch; /* the list's memory arena; batch.first is the job's record */
+    jobq_batch batch; /* the list's memory arena */
+    const jobq_record *job;
     jobq__undos undos;
     listed_step *steps; /* in the order in which they began */
     size_t count;
@@ -120,7 +123,7 @@ static jobq_slice find_attachment(const step_list *list, char key_kind, const jo
 
 static bool has_pending_undo(const step_list *list, const jobq_step_info *info)
 {
-    const jobq_record *job = list->batch.first;
+    const jobq_record *job = list->job;
     const jobq_slice undo = find_attachment(list, JOBQ__KEY_UNDO, info);
     jobq__step_record record;
 
@@ -131,7 +134,7 @@ static bool has_pending_undo(const step_list *list, const jobq_step_info *info)
 
 static void set_idempotency_key(const step_list *list, jobq_step_info *info)
 {
-    const jobq_record *job = list->batch.first;
+    const jobq_record *job = list->job;
     const jobq_slice generation = find_attachment(list, JOBQ__KEY_GENERATION, info);
 
     jobq__step_idempotency_key(job->id.p, job->enqueued_at_ms, info->name, info->occurrence,
@@ -161,6 +164,28 @@ static int read_job_and_attachments(jobq_queue *queue, const char *id, jobq_batc
     return jobq__count_if_failed(queue, rc);
 }
 
+/* Fills the list from the attachments of list->job. Returns 0 or JOBQ_ENOMEM. */
+static int decode_list(step_list *list, const jobq_attachments *stored)
+{
+    if (stored->item_count == 0)
+        return 0;
+
+    list->steps = jobq_batch_alloc(&list->batch, stored->item_count * sizeof(*list->steps));
+    if (!list->steps)
+        return jobq__error_nomem();
+    list->undos = jobq__undos_of(stored->items, stored->item_count);
+    for (size_t i = 0; i < stored->item_count; i++) {
+        listed_step *entry = &list->steps[list->count];
+
+        if (!decode_entry(stored->items[i], stored->now_ms, entry))
+            continue;
+        add_undo_and_key(list, &entry->info);
+        list->count++;
+    }
+    qsort(list->steps, list->count, sizeof(*list->steps), compare_steps);
+    return 0;
+}
+
 /* Reads the job `id` and its stored steps. Returns 0, JOBQ_ENOTFOUND or a store error. The caller
  * frees list->batch in every case. */
 static int read_list(jobq_queue *queue, const char *id, step_list *list)
@@ -174,23 +199,8 @@ static int read_list(jobq_queue *queue, const char *id, step_list *list)
         return jobq__error_set(JOBQ_EINVAL, "queue and id must not be NULL");
 
     rc = read_job_and_attachments(queue, id, &list->batch, &stored);
-    if (rc < 0 || stored.item_count == 0)
-        return rc;
-
-    list->steps = jobq_batch_alloc(&list->batch, stored.item_count * sizeof(*list->steps));
-    if (!list->steps)
-        return jobq__error_nomem();
-    list->undos = jobq__undos_of(stored.items, stored.item_count);
-    for (size_t i = 0; i < stored.item_count; i++) {
-        listed_step *entry = &list->steps[list->count];
-
-        if (!decode_entry(stored.items[i], stored.now_ms, entry))
-            continue;
-        add_undo_and_key(list, &entry->info);
-        list->count++;
-    }
-    qsort(list->steps, list->count, sizeof(*list->steps), compare_steps);
-    return 0;
+    list->job = list->batch.first;
+    return rc < 0 ? rc : decode_list(list, &stored);
 }
 
 int jobq_queue_steps(jobq_queue *queue, const char *id,
@@ -256,7 +266,7 @@ static int64_t last_run_before_retry(const jobq_record *job)
 
 static jobq_undo_state undo_state_of(const step_list *list)
 {
-    const jobq_record *job = list->batch.first;
+    const jobq_record *job = list->job;
     const jobq__undos *undos = &list->undos;
 
     if (job->state == JOBQ_DONE)
@@ -334,7 +344,7 @@ static void add_allowed_retries(jobq_step_summary *summary, const step_list *lis
  * JOBQ_ENOMEM. */
 static int add_undos(jobq_step_summary *summary, step_list *list)
 {
-    const jobq_record *job = list->batch.first;
+    const jobq_record *job = list->job;
 
     summary->undo_state = undo_state_of(list);
     if (summary->undo_state != JOBQ_UNDO_STATE_NONE) {
@@ -359,11 +369,6 @@ static int add_undos(jobq_step_summary *summary, step_list *list)
  * running step may have none. The summary therefore combines the records with the state of the job
  * and with its worker's last heartbeat. */
 
-static const jobq_record *job_of(const step_list *list)
-{
-    return list->batch.first;
-}
-
 static bool is_unused_signal(const jobq_step_info *info)
 {
     return info->kind == JOBQ_STEP_KIND_SIGNAL;
@@ -385,7 +390,7 @@ static jobq_running_step find_step_in_heartbeat(const jobq_workers *workers, con
 /* Adds the running step that the worker's last heartbeat names, unless it has been stored since. */
 static void add_step_from_heartbeat(owned_summary *owned)
 {
-    const jobq_running_step step = find_step_in_heartbeat(owned->workers, job_of(&owned->list));
+    const jobq_running_step step = find_step_in_heartbeat(owned->workers, owned->list.job);
     jobq_step_info info = {.name = step.name,
                            .occurrence = step.occurrence,
                            .kind = JOBQ_STEP_KIND_FUNCTION,
@@ -402,7 +407,7 @@ static void add_step_from_heartbeat(owned_summary *owned)
 /* For a step without an outcome: whether the job is in it now or will return to it. */
 static bool is_current(const step_list *list, const jobq_step_info *info)
 {
-    const jobq_record *job = job_of(list);
+    const jobq_record *job = list->job;
 
     if (job->state == JOBQ_DEAD || job->state == JOBQ_DONE)
         return false;
@@ -415,7 +420,7 @@ static bool is_current(const step_list *list, const jobq_step_info *info)
 
 static const char *status_of(const step_list *list, const jobq_step_info *info)
 {
-    const bool is_reserved = job_of(list)->state == JOBQ_RESERVED;
+    const bool is_reserved = list->job->state == JOBQ_RESERVED;
     const bool has_outcome =
         info->step.state != JOBQ_STEP_RUNNING && info->step.state != JOBQ_STEP_SUSPENDED;
     const bool runs_code =
@@ -466,7 +471,7 @@ static int describe_steps(jobq_step_summary *summary, step_list *list)
         if (strcmp(step->status, "waiting") == 0)
             summary->waiting = step;
     }
-    if (job_of(list)->state == JOBQ_RESERVED)
+    if (list->job->state == JOBQ_RESERVED)
         summary->running_since_ms =
             summary->running ? summary->running->info.started_at_ms : last_activity_ms(summary);
     return 0;
@@ -476,7 +481,7 @@ static int summarize(jobq_queue *queue, owned_summary *owned)
 {
     jobq_step_summary *summary = &owned->summary;
     step_list *list = &owned->list;
-    const jobq_record *job = job_of(list);
+    const jobq_record *job = list->job;
     int rc;
 
     if (job->state == JOBQ_RESERVED) {
@@ -525,6 +530,24 @@ void jobq_step_summary_free(jobq_step_summary *summary)
     jobq_workers_free(owned->workers);
     jobq__batch_free(&owned->list.batch);
     jobq__free(owned);
+}
+
+int jobq__visit_waiting_steps(jobq_queue *queue, const jobq_record *job,
+                              void (*visit)(const jobq_step_info *info, void *user_data),
+                              void *user_data)
+{
+    step_list list = {.job = job};
+    jobq_attachments stored = {
+        .queue = job->queue, .id = job->id, .read = true, .out = &list.batch};
+    int rc = jobq__count_if_failed(queue, jobq__store_attachments(queue->store, &stored));
+
+    if (rc >= 0)
+        rc = decode_list(&list, &stored);
+    for (size_t i = 0; i < list.count; i++)
+        if (strcmp(status_of(&list, &list.steps[i].info), "waiting") == 0)
+            visit(&list.steps[i].info, user_data);
+    jobq__batch_free(&list.batch);
+    return rc;
 }
 
 int jobq_queue_has_left_undos(jobq_queue *queue, const jobq_info *job)

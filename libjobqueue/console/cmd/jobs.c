@@ -47,7 +47,7 @@ typedef struct {
 static void begin_table(job_table *jobs, jobq__cli *cli, int listed_state)
 {
     *jobs = (job_table){.listed_state = listed_state};
-    jobq__table_begin(&jobs->table, cli, "ID", "QUEUE", "NAME", "?STATE",
+    jobq__table_begin(&jobs->table, cli, "ID", "QUEUE", "NAME", "?STATE", "?WAITING FOR",
                       listed_state == JOBQ_DEAD ? ">ATTEMPTS" : ">ATTEMPT", ">SIZE",
                       time_columns[listed_state].title, "?REASON", "?WORKER", "?PRIORITY", "?GROUP",
                       "?KEPT UNTIL", "?ARGUMENTS", "?TAGS", "?LAST ERROR", (char *)NULL);
@@ -81,6 +81,18 @@ static void add_state_cell(job_table *jobs, jobq__cli *cli, const jobq_info *inf
         text = jobq_state_name(state);
     }
     jobq__table_add(&jobs->table, text);
+}
+
+/* Returns "signal approved", "sleep cool-off", "child jobs" or "". */
+static const char *format_wait(jobq__cli *cli, const jobq_info *info)
+{
+    const jobq_waiting_for *wait = jobq_info_waiting_for(info);
+
+    if (!wait)
+        return "";
+    if (wait->flow_id)
+        return "child jobs";
+    return jobq__cli_format(cli, "%s %s", wait->kind, jobq__cli_sanitize(cli, wait->name));
 }
 
 /* Returns the first tags, such as "a,b,c,...". */
@@ -124,6 +136,7 @@ static void add_row(job_table *jobs, jobq__cli *cli, const jobq_info *info, bool
     jobq__table_add(table, jobq__job_string(cli, info, JOBQ_INFO_QUEUE));
     jobq__table_add(table, jobq__job_string(cli, info, JOBQ_INFO_NAME));
     add_state_cell(jobs, cli, info);
+    jobq__table_add(table, format_wait(cli, info));
     jobq__table_add_int(table, jobq_info_number(info, JOBQ_INFO_ATTEMPT));
     jobq__table_add(table, jobq__cli_size(cli, jobq_info_number(info, JOBQ_INFO_PAYLOAD_SIZE)));
     jobq__table_add(table, jobq__job_time(cli, info, time_columns[listed_state].field));
@@ -152,7 +165,7 @@ static void end_table(job_table *jobs, jobq__cli *cli)
  * one job more than it prints, so that the scan knows whether a next page exists. */
 static void print_page(jobq__cli *cli, jobq_scan *scan, const jobq_info *job)
 {
-    const char *state_name = cli->parsed.filter.state;
+    const char *state_name = cli->parsed.filter.signal ? "delayed" : cli->parsed.filter.state;
     jobq_state state;
     const int listed_state =
         state_name && jobq_state_parse(state_name, &state) == 0 ? (int)state : SEVERAL_STATES;
@@ -231,8 +244,10 @@ static void print_breakdown_table(jobq__cli *cli, const jobq_breakdown *breakdow
  * of jobs that it has counted, or an error code. */
 static int64_t print_breakdown(jobq__cli *cli)
 {
-    const jobq_scan_options options = {
-        .after = cli->parsed.after, .prefers_summaries = true, .omits_payloads = true};
+    const jobq_scan_options options = {.after = cli->parsed.after,
+                                       .prefers_summaries = true,
+                                       .omits_payloads = true,
+                                       .omits_waits = true};
     jobq_breakdown *breakdown;
     jobq_scan_result result;
     jobq_scan *scan;

@@ -26,7 +26,7 @@ const char *jobq__job_error_summary(jobq__cli *cli, const jobq_info *info);
 /* Writes the job's members into an open JSON object. */
 void jobq__job_json(jobq__json *json, const jobq_info *info);
 /* Prints the job in the format selected by --json and --quiet. */
-void jobq__job_print(jobq__cli *cli, const jobq_info *info);
+void jobq__job_print(jobq__cli *cli, jobq_info *info);
 
 /* Formats each argument as "NAME=VALUE", the form that --arg accepts. The strings are sanitized.
  * Returns their number. */

@@ -49,18 +49,15 @@ static jobq_step_summary *read_steps(jobq__cli *cli, const jobq_info *job)
     return summary;
 }
 
-/* Returns the step for which the job is waiting now, or NULL. Such a job is stored as delayed. */
-static const jobq_step_info *find_waiting(const jobq_info *job, const jobq_step_summary *summary)
+/* A lookup does not read the steps just for the name of a call, but this command has them. */
+static void add_name_of_call(jobq_info *job, const jobq_step_summary *summary)
 {
-    const bool is_delayed = jobq_info_number(job, JOBQ_INFO_STATE) == JOBQ_DELAYED;
+    jobq_waiting_for *wait = &job->waiting_for;
 
-    return is_delayed && summary->waiting ? &summary->waiting->info : NULL;
-}
-
-/* A wait for signals is shown by their names, such as "approved, rejected", not by the step's. */
-static const char *awaited_name(const jobq_step_info *info)
-{
-    return info->signals ? info->signals : info->name;
+    if (wait->flow_id && !wait->name && summary && summary->waiting &&
+        summary->waiting->info.kind == JOBQ_STEP_KIND_CALL)
+        wait->name = jobq__arena_copy(&job->arena, summary->waiting->info.name,
+                                      strlen(summary->waiting->info.name));
 }
 
 /* Returns -1 if the step has not ended. */
@@ -71,11 +68,10 @@ static int64_t duration_ms(const jobq_step_info *info)
     return info->ended_at_ms > info->started_at_ms ? info->ended_at_ms - info->started_at_ms : 0;
 }
 
-/* Writes the members `steps`, `running`, `undo` and `waiting_for` to cli->json. */
-static void write_steps_json(jobq__cli *cli, const jobq_info *job, const jobq_step_summary *summary)
+/* Writes the members `steps`, `running` and `undo` to cli->json. */
+static void write_steps_json(jobq__cli *cli, const jobq_step_summary *summary)
 {
     static const jobq_step_summary no_steps;
-    const jobq_step_info *waiting;
     jobq__json *j = cli->json;
 
     if (!summary)
@@ -88,18 +84,6 @@ static void write_steps_json(jobq__cli *cli, const jobq_info *job, const jobq_st
     }
     jobq__json_close(j, ']');
     jobq_step_summary_fields(summary, JOBQ__JSON_FIELDS(j));
-
-    waiting = find_waiting(job, summary);
-    if (!waiting) {
-        jobq__json_null(j, "waiting_for");
-        return;
-    }
-    jobq__json_open(j, "waiting_for", '{');
-    jobq__json_string(j, "name", awaited_name(waiting));
-    jobq__json_string(j, "kind", jobq_step_kind_name(waiting->kind));
-    jobq__json_time(j, "due_at", waiting->due_at_ms);
-    jobq__json_string(j, "flow_id", waiting->flow_id);
-    jobq__json_close(j, '}');
 }
 
 /* Returns the RESULT cell: the step's error, its value as shortened JSON, or "" if it has none
@@ -156,18 +140,18 @@ static void print_steps(jobq__cli *cli, const jobq_step_summary *summary)
     jobq__table_end(&table);
 }
 
-static void print_waiting(jobq__cli *cli, const jobq_step_info *info)
+static void print_waiting(jobq__cli *cli, const jobq_waiting_for *wait)
 {
-    const char *name = jobq__cli_sanitize(cli, awaited_name(info));
-    const char *due = jobq__cli_time(cli, info->due_at_ms);
+    const char *name = jobq__cli_sanitize(cli, wait->name);
+    const char *flow_id = jobq__cli_sanitize(cli, wait->flow_id);
+    const char *due = jobq__cli_time(cli, wait->due_at_ms);
 
-    if (info->kind == JOBQ_STEP_KIND_CALL)
-        printf("waiting    for the child jobs of \"%s\" (%s)\n", name,
-               jobq__cli_sanitize(cli, info->flow_id));
+    if (!wait->flow_id)
+        printf("waiting    for the %s \"%s\"%s%s\n", wait->kind, name, *due ? " until " : "", due);
+    else if (wait->name)
+        printf("waiting    for the child jobs of \"%s\" (%s)\n", name, flow_id);
     else
-        printf("waiting    for the %s \"%s\"%s%s\n",
-               info->kind == JOBQ_STEP_KIND_SLEEP ? "sleep" : "signal", name, *due ? " until " : "",
-               due);
+        printf("waiting    for child jobs (%s)\n", flow_id);
 }
 
 static void print_running(jobq__cli *cli, const jobq_step_summary *summary)
@@ -229,14 +213,13 @@ static void print_undo(jobq__cli *cli, const jobq_info *job, const jobq_step_sum
 static void print_step_status(jobq__cli *cli, const jobq_info *job,
                               const jobq_step_summary *summary)
 {
-    const jobq_step_info *waiting;
+    const jobq_waiting_for *waiting = jobq_info_waiting_for(job);
 
     if (!summary)
         return;
     print_undo(cli, job, summary);
     if (summary->running_since_ms > 0)
         print_running(cli, summary);
-    waiting = find_waiting(job, summary);
     if (waiting)
         print_waiting(cli, waiting);
 }
@@ -551,13 +534,14 @@ static void print_details(jobq__cli *cli, const jobq_info *info, const jobq_step
     print_logs(cli, info);
 }
 
-void jobq__job_print(jobq__cli *cli, const jobq_info *info)
+void jobq__job_print(jobq__cli *cli, jobq_info *info)
 {
     jobq_step_summary *steps = read_steps(cli, info);
 
+    add_name_of_call(info, steps);
     if (jobq__cli_prints_json(cli)) {
         jobq__job_json(cli->json, info);
-        write_steps_json(cli, info, steps);
+        write_steps_json(cli, steps);
     } else if (jobq__cli_prints_text(cli)) {
         print_details(cli, info, steps);
     }

@@ -38,6 +38,7 @@ struct jobq_info {
     const char *blocked_by;   /* why the job must wait: a static string such as "paused", or NULL */
     const char *cursor;       /* continues the listing after this job; NULL = use the record's */
     int64_t blocked_until_ms; /* when the wait of `blocked_by` ends; 0 = unknown */
+    jobq_waiting_for waiting_for; /* `kind` is NULL unless the job is suspended in a step */
 
     /* The cache. Each field is zero until its first use. */
     jobq__arena arena; /* owns what has been decoded */

@@ -45,6 +45,9 @@ typedef struct {
      * includes HOST:PID, or to its last six or more characters. */
     const char *worker;
     int64_t larger_than; /* the payload has more bytes than this */
+    /* The job waits for the signal with exactly this name, alone or among others. "*" matches any
+     * name. Only scans accept it, and jobq_queue_apply returns JOBQ_EINVAL. */
+    const char *signal;
     /* For users who may not see payloads: `search` covers only the job's id, name, group, tags,
      * unique key, workers and error class. */
     bool hide_payloads;
@@ -89,6 +92,8 @@ typedef struct {
     /* The jobs may lack payloads and results of more than 4 KiB, which are then not fetched. They
      * still have their arguments and JOBQ_INFO_PAYLOAD_SIZE, and the same jobs match. */
     bool omits_payloads;
+    /* The jobs may lack jobq_info_waiting_for, which can cost a store call per suspended job. */
+    bool omits_waits;
     /* Replaces the store's list of queues, so that a caller that has counted the jobs can skip the
      * empty queues. The callback receives the current queue's name in `queue`, and overwrites it
      * with the next one that may have jobs in `state`. It returns false after the last queue. When
@@ -112,6 +117,9 @@ JOBQ_API int jobq_scan_start(jobq_queue *queue, const jobq_filter *filter,
 /* Returns the next matching job, which is valid until the next call on the scan. Returns NULL at
  * the end, when the budget is used up, and after an error. @since 0.1 */
 JOBQ_API const jobq_info *jobq_scan_next(jobq_scan *scan);
+/* Gives the caller the job that jobq_scan_next has just returned, to free with jobq_info_free. It
+ * counts as read, and no longer has a JOBQ_INFO_CURSOR of this scan. @since 0.1 */
+JOBQ_API jobq_info *jobq_scan_take(jobq_scan *scan);
 /* Skips the remaining jobs that have the same queue and state as the job that was just returned.
  * That job must be neither done nor dead. @since 0.1 */
 JOBQ_API void jobq_scan_skip_queue(jobq_scan *scan);

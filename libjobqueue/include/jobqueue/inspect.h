@@ -133,6 +133,18 @@ typedef struct {
 /* Reads the i-th entry of the history, which keeps up to 10 attempts, oldest first. Returns false
  * if `i` is out of range. */
 JOBQ_API bool jobq_info_attempt(const jobq_info *info, size_t i, jobq_attempt *attempt_out);
+/* What a job that is suspended in a step waits for. Its strings belong to the jobq_info. */
+typedef struct {
+    const char *kind; /* "signal", "sleep" or "call" (child jobs) */
+    /* The name of the signal, or of several joined by ", ". Otherwise it is the step's name, which
+     * may be NULL for a call. */
+    const char *name;
+    const char *flow_id; /* the flow of a call's child jobs, or NULL */
+    int64_t due_at_ms;   /* when the job continues at the latest; 0 if the wait has no timeout */
+} jobq_waiting_for;
+/* Returns what a delayed job waits for, or NULL if it is not in a sleep, wait or call. Set by
+ * jobq_queue_find and in lists. @since 0.1 */
+JOBQ_API const jobq_waiting_for *jobq_info_waiting_for(const jobq_info *info);
 /* Returns the last log lines of a run that is in progress, was suspended or was lost with its
  * worker, or NULL. @since 0.1 */
 JOBQ_API const char *jobq_info_log(const jobq_info *info);

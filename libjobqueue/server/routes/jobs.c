@@ -7,7 +7,6 @@
 #include <jobqueue/sys/rerun.h>
 #include <jobqueue/sys/short_id.h>
 #include <jobqueue/sys/step_summary.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "server/routes/api.h"
@@ -18,18 +17,9 @@
 enum { JOBS_PER_STATE = 1000 };
 
 typedef struct {
-    int64_t enqueued_at_ms;
-    char id[JOBQ_ID_SIZE];
-    char *summary; /* JSON */
-    size_t length;
-} newest_entry;
-
-typedef struct {
-    newest_entry
-        entries[JOBQ__API_MAX_ITEMS + 1]; /* newest first; the extra one is about to be dropped */
+    /* Newest first. The extra one is about to be dropped. */
+    jobq_info *jobs[JOBQ__API_MAX_ITEMS + 1];
     size_t count, limit;
-    jobq_queue *queue;
-    const char *hidden_fields;
     bool is_complete; /* no job that could be newer was left unread */
 } newest_jobs;
 
@@ -90,7 +80,7 @@ static void visit_summary_field(void *user_data, const jobq_field *field)
 {
     static const char names[] = "id name queue state attempt priority group blocked_by flow_id "
                                 "enqueued_at available_at died_at reason reserved_by progress "
-                                "arguments";
+                                "arguments waiting_for";
     summary_filter *filter = user_data;
 
     if (filter->depth == 0)
@@ -222,82 +212,60 @@ static int get_job(jobq__request *request)
  * first jobs of each state and queue, and keeps the newest in a sorted array. The reply says
  * `complete: false` if a newer job may have been left unread. */
 
-static bool is_newer(const newest_entry *a, const newest_entry *b)
+/* Returns a positive number if `a` is newer than `b`, and 0 if they are the same job. */
+static int compare_ages(const jobq_info *a, const jobq_info *b)
 {
-    return a->enqueued_at_ms != b->enqueued_at_ms ? a->enqueued_at_ms > b->enqueued_at_ms
-                                                  : strcmp(a->id, b->id) > 0;
+    const int64_t a_ms = jobq_info_number(a, JOBQ_INFO_ENQUEUED_AT_MS);
+    const int64_t b_ms = jobq_info_number(b, JOBQ_INFO_ENQUEUED_AT_MS);
+
+    if (a_ms != b_ms)
+        return a_ms > b_ms ? 1 : -1;
+    return strcmp(jobq_info_text(a, JOBQ_INFO_ID, NULL), jobq_info_text(b, JOBQ_INFO_ID, NULL));
 }
 
-/* Stores the job's JSON in item->summary. This cannot wait until the reply is written, because
- * `job` is valid only until the next one is read. Returns false if out of memory. */
-static bool render_summary(newest_entry *item, const jobq_info *job, const newest_jobs *list)
+/* Takes `job`, which the scan has just returned, if it is among the newest. */
+static void add_job(newest_jobs *list, jobq_scan *scan, const jobq_info *job)
 {
-    jobq__json json = {.out = open_memstream(&item->summary, &item->length),
-                       .depth = 1, /* the text goes inside the reply's object */
-                       .hidden_fields = list->hidden_fields};
-    bool is_written;
-
-    if (!json.out)
-        return false;
-    write_summary(&json, list->queue, job);
-    is_written = !ferror(json.out);
-    return fclose(json.out) == 0 && is_written;
-}
-
-static int add_job(newest_jobs *list, const jobq_info *job)
-{
-    newest_entry added = {.enqueued_at_ms = jobq_info_number(job, JOBQ_INFO_ENQUEUED_AT_MS)};
     size_t position = 0;
 
-    snprintf(added.id, sizeof(added.id), "%s", jobq_info_text(job, JOBQ_INFO_ID, NULL));
-    while (position < list->count && !is_newer(&added, &list->entries[position])) {
-        if (strcmp(added.id, list->entries[position].id) == 0)
-            return 0; /* already added under the state that it had a moment ago */
+    while (position < list->count && compare_ages(job, list->jobs[position]) < 0)
         position++;
-    }
     if (position == list->limit)
-        return 0; /* older than every entry of a full list */
-    if (!render_summary(&added, job, list)) {
-        free(added.summary);
-        return JOBQ_ENOMEM;
-    }
+        return; /* older than every entry of a full list */
+    if (position < list->count && compare_ages(job, list->jobs[position]) == 0)
+        return; /* already added under the state that it had a moment ago */
 
-    memmove(list->entries + position + 1, list->entries + position,
-            (list->count - position) * sizeof(added));
-    list->entries[position] = added;
+    memmove(list->jobs + position + 1, list->jobs + position,
+            (list->count - position) * sizeof(jobq_info *));
+    list->jobs[position] = jobq_scan_take(scan);
     if (list->count == list->limit)
-        free(list->entries[list->count].summary);
+        jobq_info_free(list->jobs[list->count]);
     else
         list->count++;
-    return 0;
 }
 
 /* Adds done or dead jobs. The store lists these newest first and for all queues together, so only
  * the first `limit` are read. */
-static int add_finished(jobq_scan *scan, newest_jobs *list)
+static void add_finished(jobq_scan *scan, newest_jobs *list)
 {
-    int rc = 0;
-
-    for (size_t i = 0; i < list->limit && rc == 0; i++) {
+    for (size_t i = 0; i < list->limit; i++) {
         const jobq_info *job = jobq_scan_next(scan);
 
         if (!job)
             break;
-        rc = add_job(list, job);
+        add_job(list, scan, job);
     }
-    return rc;
 }
 
 /* Adds waiting or running jobs, which the scan returns queue by queue. Any of them could be the
  * newest, but the rest of a long queue is skipped so that time remains for the other queues. */
-static int add_unfinished(jobq_scan *scan, newest_jobs *list)
+static void add_unfinished(jobq_scan *scan, newest_jobs *list)
 {
     char previous_queue[JOBQ_SCAN_QUEUE_SIZE] = "";
     const jobq_info *job;
     size_t in_queue = 0, total = 0;
-    int rc = 0;
 
-    while (rc == 0 && (job = jobq_scan_next(scan)) != NULL) {
+    while ((job = jobq_scan_next(scan)) != NULL) {
         const char *queue = jobq_info_text(job, JOBQ_INFO_QUEUE, NULL);
 
         in_queue = strcmp(previous_queue, queue) == 0 ? in_queue + 1 : 1;
@@ -308,9 +276,8 @@ static int add_unfinished(jobq_scan *scan, newest_jobs *list)
             jobq_scan_skip_queue(scan);
             continue;
         }
-        rc = add_job(list, job);
+        add_job(list, scan, job);
     }
-    return rc;
 }
 
 /* For dead jobs, the reason "any" includes cancelled ones. */
@@ -326,96 +293,69 @@ static int add_state(jobq__request *request, newest_jobs *list, jobq_state state
     const bool skips_empty_queues = jobq__api_skip_empty_queues(request, &filter, &options) != 0;
     jobq_scan_result result;
     jobq_scan *scan;
-    int scan_rc, rc = jobq_scan_start(request->queue, &filter, &options, &scan);
+    int rc;
 
+    options.omits_waits = true; /* most of the jobs that are read will not be shown */
+    rc = jobq_scan_start(request->queue, &filter, &options, &scan);
     if (rc < 0)
         return rc;
-    rc = is_finished ? add_finished(scan, list) : add_unfinished(scan, list);
-    scan_rc = jobq_scan_finish(scan, &result);
+    if (is_finished)
+        add_finished(scan, list);
+    else
+        add_unfinished(scan, list);
+    rc = jobq_scan_finish(scan, &result);
     /* A newer job may be missing if the scan ran out of time (it then has a cursor), or if it
      * skipped queues that were empty when last counted. */
     if (!is_finished && (*result.next || skips_empty_queues))
         list->is_complete = false;
-    return rc < 0 ? rc : scan_rc;
+    return rc;
 }
 
 static int list_newest(jobq__request *request)
 {
     const int limit = jobq__api_limit(request);
-    newest_jobs *list;
+    newest_jobs list = {.limit = (size_t)limit, .is_complete = true};
     int rc = 0;
 
     if (limit < 0)
         return limit;
 
-    list = calloc(1, sizeof(*list));
-    if (!list)
-        return JOBQ_ENOMEM;
-
-    list->limit = (size_t)limit;
-    list->is_complete = true;
-    list->queue = request->queue;
-    list->hidden_fields = request->json->hidden_fields;
     for (int state = 0; state < JOBQ_STATES && rc >= 0; state++)
-        rc = add_state(request, list, (jobq_state)state);
+        rc = add_state(request, &list, (jobq_state)state);
 
     jobq__json_open(request->json, "jobs", '[');
-    for (size_t i = 0; i < list->count; i++) {
-        jobq__json_raw(request->json, NULL, list->entries[i].summary, list->entries[i].length);
-        free(list->entries[i].summary);
+    for (size_t i = 0; i < list.count; i++) {
+        if (rc >= 0)
+            rc = jobq_queue_explain_wait(request->queue, list.jobs[i]);
+        if (rc >= 0)
+            write_summary(request->json, request->queue, list.jobs[i]);
+        jobq_info_free(list.jobs[i]);
     }
     jobq__json_close(request->json, ']');
-    jobq__json_bool(request->json, "complete", list->is_complete);
-    free(list);
+    jobq__json_bool(request->json, "complete", list.is_complete);
     return rc;
 }
 
 /* ---- lists ----------------------------------------------------------------------------------- */
 
-/* Whether the job waits for a signal whose name contains `text` ("*" for any). A store error fails
- * the request and sets *error_out. */
-static bool waits_for_signal(jobq__request *request, const jobq_info *job, const char *text,
-                             int *error_out)
-{
-    jobq_step_summary *summary = NULL;
-    bool matches = false;
-    int rc;
-
-    if (jobq_info_number(job, JOBQ_INFO_STATE) != JOBQ_DELAYED ||
-        jobq_info_number(job, JOBQ_INFO_SUSPENSIONS) == 0)
-        return false;
-    rc = jobq_queue_step_summary(request->queue, jobq_info_text(job, JOBQ_INFO_ID, NULL), &summary);
-    if (rc < 0 && rc != JOBQ_ENOTFOUND)
-        *error_out = jobq__request_fail_library(request, rc);
-    if (summary && summary->waiting && summary->waiting->info.signals)
-        matches = strcmp(text, "*") == 0 || strstr(summary->waiting->info.signals, text);
-    jobq_step_summary_free(summary);
-    return matches;
-}
-
 /* Writes up to `limit` jobs and the cursor, and frees the scan. It reads one more match to learn
  * whether there is another page. The cursor then points to that job. */
 static int write_matching_jobs(jobq__request *request, jobq_scan *scan, int limit)
 {
-    const char *signal = jobq__request_string(request, "signal");
     const jobq_info *job;
     jobq_scan_result result;
-    int written = 0, rc = 0, scan_rc;
+    int written = 0, rc;
 
     jobq__json_open(request->json, "jobs", '[');
-    while (rc == 0 && (job = jobq_scan_next(scan)) != NULL) {
-        if (signal && !waits_for_signal(request, job, signal, &rc))
-            continue;
-        if (written == limit)
-            break;
+    while ((job = jobq_scan_next(scan)) != NULL && written < limit) {
         write_summary(request->json, request->queue, job);
         written++;
     }
 
     jobq__json_close(request->json, ']');
-    scan_rc = jobq_scan_finish(scan, &result);
+    rc = jobq_scan_finish(scan, &result);
     jobq__api_write_scan_progress(request->json, &result);
-    return rc < 0 ? rc : scan_rc;
+    return rc;
 }
 
 /* Whether the filter looks for particular jobs. A plain list may skip the queues that are empty
@@ -424,12 +364,11 @@ static int write_matching_jobs(jobq__request *request, jobq_scan *scan, int limi
 static bool is_search(const jobq_filter *filter)
 {
     return filter->search || filter->name || filter->tag || filter->arg || filter->group ||
-           filter->key || filter->worker || filter->larger_than;
+           filter->key || filter->worker || filter->larger_than || filter->signal;
 }
 
 static int list_jobs(jobq__request *request)
 {
-    const char *signal = jobq__request_string(request, "signal");
     const int limit = jobq__api_limit(request);
     jobq_scan_options options = jobq__api_scan_options(request, /* job count */ (size_t)limit + 1);
     jobq_filter filter;
@@ -439,9 +378,7 @@ static int list_jobs(jobq__request *request)
     if (limit < 0 || jobq__api_parse_and_resolve_filter(request, &filter) < 0)
         return JOBQ_EINVAL;
 
-    if (signal && !filter.state)
-        filter.state = "delayed";
-    if (!signal && !is_search(&filter)) {
+    if (!is_search(&filter)) {
         const int64_t sampled_at_ms = jobq__api_skip_empty_queues(request, &filter, &options);
 
         if (sampled_at_ms != 0)
@@ -469,6 +406,7 @@ static int get_breakdown(jobq__request *request)
     if (limit < 0 || jobq__api_parse_and_resolve_filter(request, &filter) < 0)
         return JOBQ_EINVAL;
 
+    options.omits_waits = true;
     if (!is_search(&filter)) {
         options.expected = MAX_JOBS + 1; /* ask for enough jobs to be representative */
         jobq__api_skip_empty_queues(request, &filter, &options);

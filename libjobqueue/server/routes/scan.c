@@ -72,6 +72,7 @@ int jobq__api_parse_filter(jobq__request *request, jobq_filter *filter_out)
                                 .key = jobq__request_string(request, "key"),
                                 .search = jobq__request_string(request, "search"),
                                 .worker = jobq__request_string(request, "worker"),
+                                .signal = jobq__request_string(request, "signal"),
                                 .older_than_ms = older_than_ms,
                                 .newer_than_ms = newer_than_ms,
                                 .before_ms = before_ms,

@@ -11,7 +11,7 @@
 
 /* ---- the filter ------------------------------------------------------------------------------ */
 
-/* The query parameters of a filter, for the list of parameters that a route accepts. */
+/* The query parameters of a filter that an action accepts. `signal` is only for lists. */
 #define JOBQ__FILTER_PARAMETERS                                                          \
     "queue, state, name, tag, arg, group, reason, key, search, older_than, newer_than, " \
     "worker, larger_than, exact_name"

@@ -48,6 +48,14 @@ final class JobInfo
     public readonly ?string $blockedBy;
     /** When the rate limit that blocks the job next lets a job start, if that is known. */
     public readonly ?\DateTimeImmutable $blockedUntil;
+    /**
+     * What a job that is suspended in a step waits for: a signal, a sleep, or the child jobs of a call, whose flow is
+     * "flowId". "name" is the signal's name, several joined by ", ", or the step's name, which may be null for a call.
+     * "dueAt" is null if the wait has no timeout.
+     *
+     * @var array{name: ?string, kind: 'signal'|'sleep'|'call', dueAt: ?\DateTimeImmutable, flowId: ?string}|null
+     */
+    public readonly ?array $waitingFor;
     /** The id of the flow of which the job is a member or callback, or null. */
     public readonly ?string $flowId;
     /**

@@ -267,13 +267,15 @@ final class Queue implements QueueInterface
      * @param \DateTimeInterface|\DateInterval|int|float|null $olderThan the job was pushed, or a dead job died, this many seconds ago or before this time; likewise $newerThan
      * @param string|null $worker a worker's id or a host: it has reserved the job, or made an attempt in the job's history
      * @param int|null $largerThan the payload has more bytes than this
+     * @param string|null $signal the job waits for the signal with exactly this name, alone or among others; "*" matches any
+     *     name. cancel() and the other actions do not take it.
      * @param int $limit 1 to 1000
      * @param string|null $after the cursor of the last job on the previous page
      * @return array
      * @phpstan-return list<JobInfo>
      * @implementation-alias jobqueue_administer
      */
-    public function jobs(?string $queue = null, State|string|null $state = null, int $limit = 50, ?string $after = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateTimeInterface|\DateInterval|int|float|null $olderThan = null, \DateTimeInterface|\DateInterval|int|float|null $newerThan = null, ?string $worker = null, ?int $largerThan = null): array {}
+    public function jobs(?string $queue = null, State|string|null $state = null, int $limit = 50, ?string $after = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateTimeInterface|\DateInterval|int|float|null $olderThan = null, \DateTimeInterface|\DateInterval|int|float|null $newerThan = null, ?string $worker = null, ?int $largerThan = null, ?string $signal = null): array {}
 
     /**
      * Requeues dead jobs and resets their counters, or makes delayed jobs due now. A filter (see jobs()) selects dead jobs unless $state

@@ -68,6 +68,10 @@ class JobInfo:
     # turns).
     blocked_by: str | None = None
     blocked_until: datetime | None = None  # when that rate limit next lets a job start, if known
+    # What a job that is suspended in a step waits for. kind is "signal", "sleep" or "call" (child
+    # jobs). name is the signal's name, several joined by ", ", or the step's name, which may be
+    # None for a call. due_at is None without a timeout. flow_id is the flow of the child jobs.
+    waiting_for: dict[str, Any] | None = None
     flow_id: str | None = None  # the flow of which the job is a member or callback
     # The named arguments, without the hidden ones. A long string or list is cut, and ends in "…".
     arguments: dict[str, Any] = field(default_factory=dict)

@@ -97,7 +97,7 @@ static void test_show_lists_steps_and_signal_ends_the_wait(void **state)
     assert_output("s  [42]");
     run(0, "show j --json");
     assert_output("\"value\":[42]");
-    assert_output("\"waiting_for\":{\"name\":\"approved\",\"kind\":\"wait\",\"due_at\":\"2");
+    assert_output("\"waiting_for\":{\"name\":\"approved\",\"kind\":\"signal\",\"due_at\":\"2");
     run(2, "signal j approved {");
     run(1, "signal nobody approved");
     assert_output("job \"nobody\" does not exist");

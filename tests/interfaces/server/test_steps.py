@@ -56,6 +56,55 @@ def test_jobs_are_found_by_the_signal_they_await(
         assert [job["id"] for job in Api(server).get("jobs", signal=signal)["jobs"]] == expected
 
 
+def test_the_filter_signal_matches_whole_names(server: Server, waiting: str) -> None:
+    """Rule F7."""
+    assert Api(server).job_ids(signal="approve") == []
+    assert Api(server).request("GET", "jobs", signal="a\n").status == 400
+
+
+def test_a_breakdown_counts_only_the_jobs_that_await_the_signal(
+    server: Server, queue: Queue, waiting: str
+) -> None:
+    """Rule F7."""
+    queue.push("later", delay=3600)
+    assert Api(server).get("breakdown", signal="approved")["jobs"] == 1
+
+
+@pytest.mark.parametrize("action", ["cancel", "delete", "retry", "move"])
+def test_actions_refuse_the_filter_signal(
+    server: Server, queue: Queue, waiting: str, action: str
+) -> None:
+    """Rule F7."""
+    reply = Api(server).request("POST", f"bulk/{action}", state="delayed", signal="other")
+    assert reply.status == 400 and "signal" in reply.text
+    assert Api(server).job_ids(state="delayed") == [waiting]
+
+
+@pytest.mark.parametrize("options", [(), ("--hide-payloads",)])
+def test_every_view_of_a_job_says_what_it_waits_for(
+    serve: Callable[..., Server], queue: Queue, waiting: str, options: tuple[str, ...]
+) -> None:
+    """Rule F7."""
+    sleeping = queue.push("remind")
+    job = queue.reserve()
+    assert job is not None
+    with pytest.raises(Suspended):
+        job.sleep("cool-off", 3600)
+    job.release()
+    plain = queue.push("later", delay=3600)
+
+    api = Api(serve(*options))
+    due_at = api.get("jobs/{id}", sleeping)["available_at"]
+    expected = {
+        waiting: {"kind": "signal", "name": "approved", "due_at": None, "flow_id": None},
+        sleeping: {"kind": "sleep", "name": "cool-off", "due_at": due_at, "flow_id": None},
+        plain: None,
+    }
+    shown = [api.get("jobs/{id}", job_id) for job_id in expected]
+    for jobs in (shown, api.get("jobs")["jobs"], api.get("newest")["jobs"]):
+        assert {job["id"]: job["waiting_for"] for job in jobs} == expected
+
+
 def test_a_keyed_signal_reports_an_ended_job(server: Server, waiting: str) -> None:
     assert Api(server).post(SIGNAL, waiting, name="a", key="event")["ok"] is True
     assert Api(server).post(SIGNAL, "gone", name="a", key="event")["ok"] is False

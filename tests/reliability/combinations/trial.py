@@ -116,6 +116,7 @@ class Trial(Operator):
         for job in self.jobs("delayed", "waiting", "dead"):
             fields = {field.name: getattr(job, field.name) for field in dataclasses.fields(job)}
             fields.update(state=job.state == "dead", cursor=0, blocked_by=0, blocked_until=0)
+            fields.update(waiting_for=0)
             found[job.id] = {**fields, "steps": self.queue.steps(job.id)}
         for queue in QUEUES:
             found[queue] = {

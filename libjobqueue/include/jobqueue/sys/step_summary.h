@@ -60,6 +60,11 @@ JOBQ_API void jobq_step_summary_free(jobq_step_summary *summary);
  * with steps costs a store call. @since 0.1 */
 JOBQ_API int jobq_queue_has_left_undos(jobq_queue *queue, const jobq_info *job);
 
+/* Sets jobq_info_waiting_for of a job from a scan with `omits_waits`. Only a job that sleeps, waits
+ * for several signals or retries a step costs a store call. Returns 0 or an error code.
+ * @since 0.1 */
+JOBQ_API int jobq_queue_explain_wait(jobq_queue *queue, jobq_info *job);
+
 /* Passes a step's fields to `visitor`, for JSON output: those of jobq_step_fields, and also
  * `status` and `duration`. @since 0.1 */
 JOBQ_API void jobq_step_entry_fields(const jobq_step_entry *step,

@@ -33,6 +33,8 @@ class Filter(TypedDict, total=False):
 def _filter_values(filter: Filter) -> list[object]:
     """Returns the filter's values in the order of Filter's fields, which the library expects."""
     keys = Filter.__annotations__
+    if "signal" in filter:
+        raise TypeError("signal only lists jobs; pass the ids of the jobs that jobs() returns")
     if unknown := filter.keys() - keys:
         key = next(iter(unknown))
         raise TypeError(f"unexpected keyword argument {key!r}; a filter has {', '.join(keys)}")
@@ -179,6 +181,8 @@ class AdminMethods(_core.Queue):
         state: State | str | None = None,
         limit: int = 50,
         after: str | None = None,
+        *,
+        signal: str | None = None,
         **filter: Unpack[Filter],
     ) -> list[JobInfo]:
         """Returns up to `limit` (1 to 1000) jobs that match every argument that is not None.
@@ -194,11 +198,14 @@ class AdminMethods(_core.Queue):
         worker is the id or host of a worker that has reserved the job or made an attempt in its
         history. larger_than selects the payloads with more bytes than that.
 
+        signal selects the jobs that wait for the signal with exactly that name, alone or among
+        others, or for any signal if it is "*". cancel() and the other actions do not take it.
+
         Jobs are listed by state, dead and done ones newest first, and waiting ones in run order.
         For the next page, pass the last job's cursor as `after`. The call may read all jobs of the
         selected queues and states.
         """
-        return self._administer("jobs", queue, state, limit, after, *_filter_values(filter))
+        return self._administer("jobs", queue, state, limit, after, *_filter_values(filter), signal)
 
     def cancel(
         self,

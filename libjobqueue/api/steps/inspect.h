@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Reads the steps of a job whose record the caller has already.
+ */
+#ifndef JOBQ_API_STEPS_INSPECT_H
+#define JOBQ_API_STEPS_INSPECT_H
+
+#include <jobqueue/steps.h>
+
+#include "driver/driver.h"
+
+/* Visits the sleeps, waits and calls that have the status "waiting", oldest first. It takes one
+ * store call. Returns 0, also if the job is gone, or an error code. */
+int jobq__visit_waiting_steps(jobq_queue *queue, const jobq_record *job,
+                              void (*visit)(const jobq_step_info *info, void *user_data),
+                              void *user_data);
+
+#endif
