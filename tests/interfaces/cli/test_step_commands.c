@@ -116,6 +116,42 @@ static void test_show_lists_steps_and_signal_ends_the_wait(void **state)
     settle(jobq_job_done);
 }
 
+/* Rule F7. */
+static void test_jobs_names_the_signals_and_filters_by_one(void **state)
+{
+    const char *const names[] = {"approved", "declined"};
+
+    (void)state;
+    assert_ok(jobq_job_wait_for_any(job, names, 2, -1, &step, NULL));
+    settle(jobq_job_done);
+    run(0, "push other --delay=1h");
+    run(0, "jobs default --signal=declined");
+    assert_output("WAITING FOR");
+    assert_output("signal approved, declined");
+    assert_null(strstr(output, "other"));
+    run(0, "jobs --signal=* --json");
+    assert_output("\"waiting_for\":{\"name\":\"approved, declined\",\"kind\":\"signal\","
+                  "\"due_at\":null,\"flow_id\":null}");
+    run(1, "jobs --signal=approve");
+    run(0, "jobs --name=other");
+    assert_null(strstr(output, "WAITING FOR"));
+}
+
+/* Rule F7. */
+static void test_actions_refuse_the_filter_signal(void **state)
+{
+    static const char *const commands[] = {"cancel --all --signal=a", "delete --all --signal=a",
+                                           "retry --all --signal=a",
+                                           "move --all --signal=a --to=other"};
+
+    (void)state;
+    settle(jobq_job_fail);
+    for (size_t i = 0; i < sizeof(commands) / sizeof(*commands); i++) {
+        run(2, commands[i]);
+        assert_output("--signal");
+    }
+}
+
 static void test_job_with_steps_is_not_exported(void **state)
 {
     (void)state;
@@ -138,6 +174,10 @@ static void test_show_names_the_flow_of_a_call(void **state)
     run(0, "show j");
     assert_output("waiting    for the child jobs of \"print\" (flow");
     assert_null(strstr(output, "available"));
+    run(0, "show j --json");
+    assert_output("\"waiting_for\":{\"name\":\"print\",\"kind\":\"call\"");
+    run(0, "jobs --state=delayed");
+    assert_output("child jobs");
     run(0, "flows --json"); /* rule S11 */
     assert_output("\"name\":\"order\"");
 }
@@ -271,6 +311,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_show_lists_steps_and_signal_ends_the_wait),
+        TEST(test_jobs_names_the_signals_and_filters_by_one),
+        TEST(test_actions_refuse_the_filter_signal),
         TEST(test_job_with_steps_is_not_exported),
         TEST(test_show_names_the_flow_of_a_call),
         TEST(test_retry_keeps_steps_unless_it_is_fresh),

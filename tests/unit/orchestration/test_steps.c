@@ -8,6 +8,7 @@
  */
 #include "unit/core/store.h"
 
+#include <jobqueue/filter.h>
 #include <jobqueue/jobqueue.h>
 #include <jobqueue/steps.h>
 #include <jobqueue/sys/worker.h>
@@ -1152,6 +1153,75 @@ static void test_steps_are_listed_in_order(void **state)
                    "go#0 signal done; ");
 }
 
+/* ---- lists of suspended jobs (rule F7) ------------------------------------------------------- */
+
+static void start_waiting(size_t name_count)
+{
+    const char *const names[] = {"approved", "declined"};
+
+    start(NULL, NULL);
+    assert_ok(jobq_job_wait_for_any(job, names, name_count, -1, &step, NULL));
+    end_suspended();
+}
+
+/* Lists the jobs, and returns how often that has read a job's steps, or an error code. */
+static int count_step_reads(const char *signal, bool omits_waits)
+{
+    const jobq_filter filter = {.size = sizeof(filter), .signal = signal};
+    const int before = scripted_count(SCRIPTED_ATTACHMENTS);
+    jobq_scan *scan;
+    int rc;
+
+    assert_ok(
+        jobq_scan_start(queue, &filter, &(jobq_scan_options){.omits_waits = omits_waits}, &scan));
+    while (jobq_scan_next(scan))
+        continue;
+    rc = jobq_scan_finish(scan, NULL);
+    return rc < 0 ? rc : scripted_count(SCRIPTED_ATTACHMENTS) - before;
+}
+
+static void test_list_reads_steps_only_for_an_ambiguous_key(void **state)
+{
+    (void)state;
+    push(queue, "a", "delay", "3600", id);
+    start_waiting(1);
+    assert_int_equal(count_step_reads(NULL, /* omits_waits */ false), 0);
+
+    start(NULL, NULL);
+    assert_ok(jobq_job_sleep(job, "later", HOUR_MS, &step));
+    end_suspended();
+    assert_int_equal(count_step_reads(NULL, /* omits_waits */ false), 1);
+    assert_int_equal(count_step_reads("approved", /* omits_waits */ false), 0);
+
+    start_waiting(2);
+    assert_int_equal(count_step_reads("approved", /* omits_waits */ false), 1);
+    assert_int_equal(count_step_reads(NULL, /* omits_waits */ true), 0);
+}
+
+static void test_list_fails_if_the_steps_cannot_be_read(void **state)
+{
+    (void)state;
+    start_waiting(2);
+    scripted_fail(SCRIPTED_ATTACHMENTS, 1, SCRIPTED_BEFORE, JOBQ_EIO);
+    assert_int_equal(count_step_reads("approved", /* omits_waits */ false), JOBQ_EIO);
+    scripted_fail(SCRIPTED_ATTACHMENTS, 1, SCRIPTED_BEFORE, JOBQ_EIO);
+    assert_int_equal(count_step_reads(NULL, /* omits_waits */ false), JOBQ_EIO);
+}
+
+static void test_actions_refuse_the_filter_signal(void **state)
+{
+    const jobq_filter filter = {.size = sizeof(filter), .state = "delayed", .signal = "other"};
+
+    (void)state;
+    start_waiting(1);
+    for (int kind = JOBQ_ACTION_CANCEL; kind <= JOBQ_ACTION_MOVE; kind++) {
+        jobq_action action = {.kind = (jobq_action_kind)kind, .to = "slow"};
+
+        assert_int_equal(jobq_queue_apply(queue, &filter, &action), JOBQ_EINVAL);
+        assert_non_null(strstr(jobq_error_message(jobq_error_last()), "signal only lists"));
+    }
+}
+
 #define STEP_TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
 
 int main(void)
@@ -1204,6 +1274,9 @@ int main(void)
         STEP_TEST(test_size_of_steps_is_bounded),
         STEP_TEST(test_fresh_retry_recovers_from_a_damaged_record),
         STEP_TEST(test_steps_are_listed_in_order),
+        STEP_TEST(test_list_reads_steps_only_for_an_ambiguous_key),
+        STEP_TEST(test_list_fails_if_the_steps_cannot_be_read),
+        STEP_TEST(test_actions_refuse_the_filter_signal),
     };
 
     jobq__clock_freeze(true);
