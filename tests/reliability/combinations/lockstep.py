@@ -37,6 +37,8 @@ class Lockstep(Trial):
     def perform(self, op, arguments):
         await_next_millisecond()
         result = super().perform(op, arguments)
+        if op in ("work", "signal"):
+            self.compare_waits()
         jobs = self.jobs("waiting", "dead") if op.startswith(LISTED_AFTER) else ()
         cancelling = {token_of(job) for job in jobs if describe(job)["cancel"]}
         jobs = Counter((token_of(job), job.reason, job.attempt) for job in jobs)

@@ -210,6 +210,7 @@ CONTROLS = [  # the check that must fail, the scenario, the defect
     ("unique_key_is_held", "unique", WITHOUT_KEY),
     ("unique_runs_alone", "unique", WITHOUT_KEY),
     ("stored_fields", "replace", overriding("push", group="shop:1")),
+    ("listed_waits", "failed_undo", overriding("jobs", "signal", signal=None)),
     ("transactions", "rollback", replacing("using", lambda queue, connection: queue)),
     ("tries", "due_retry", overriding("push", tries=1)),
     ("timeouts", "timeout", overriding("push", tries=3)),

@@ -10,7 +10,7 @@ import stores
 from application import Application
 from jobqueue import NotFound, Queue, QueueError
 from ledger import Ledger
-from operations import Operator, token_of, waits_for_signal
+from operations import Operator, token_of
 from workload import KEYS, QUEUES, SCHEDULES
 
 
@@ -116,7 +116,8 @@ class Trial(Operator):
         for job in self.jobs("delayed", "waiting", "dead"):
             fields = {field.name: getattr(job, field.name) for field in dataclasses.fields(job)}
             fields.update(state=job.state == "dead", cursor=0, blocked_by=0, blocked_until=0)
-            fields.update(waiting_for=0)
+            if job.available_at and job.available_at.timestamp() < time.time() + 60:
+                fields.update(waiting_for=0)
             found[job.id] = {**fields, "steps": self.queue.steps(job.id)}
         for queue in QUEUES:
             found[queue] = {
@@ -142,9 +143,20 @@ class Trial(Operator):
                 text = f"queue {queue} counts {counted} (backlog, dead), but lists {listed}"
                 self.ledger.report("statistics", text)
 
+    def compare_waits(self):
+        """Checks the filter `signal` (rule F7), while no worker runs."""
+        for job in self.jobs("any", signal="go"):
+            steps = [(step.kind, step.state) for step in self.queue.steps(job.id)]
+            has_signal = any(kind == "signal" for kind, _ in steps)
+            name = job.waiting_for and job.waiting_for["name"]
+            if name != "go" or has_signal or ("wait", "suspended") not in steps:
+                text = f"{token_of(job)} is listed with {job.waiting_for}, and has steps {steps}"
+                self.ledger.report("listed_waits", text)
+
     def do_copy(self):
         self.stop_workers()
         self.compare_counts()
+        self.compare_waits()
         before, rescued = self.snapshot(), {job.id for job in self.jobs("reserved")}
         self.close()
         self.wait_for("the leases of stopped workers to end", lambda: not self.queue.workers())
@@ -158,6 +170,7 @@ class Trial(Operator):
             for key in (before.keys() | after.keys()) - rescued:
                 self.compare_copy(key, before.get(key, {}), after.get(key, {}))
             self.compare_counts()
+            self.compare_waits()
         elif "it is empty" not in copy.stderr:
             self.ledger.report("copy", copy.stderr.strip())
         self.start_workers()
@@ -170,12 +183,11 @@ class Trial(Operator):
     # ---- the end
 
     def signal_waiting_jobs(self):
-        for job in filter(waits_for_signal, self.jobs("delayed")):
+        """The trial gets stuck if the filter misses a job (rule F7)."""
+        for job in self.jobs("any", signal="go"):
             with contextlib.suppress(NotFound):
-                steps = self.queue.steps(job.id)
-                if any(step.kind == "wait" and step.state == "suspended" for step in steps):
-                    self.queue.signal(job.id, "go", "go")
-                    time.sleep(0.001)  # gives the next job a later due time
+                self.queue.signal(job.id, "go", "go")
+                time.sleep(0.001)  # gives the next job a later due time
 
     def is_empty(self):
         return not any(self.queue.stats(queue, 0).backlog for queue in QUEUES)
