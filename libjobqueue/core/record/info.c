@@ -255,13 +255,13 @@ bool jobq_info_progress(const jobq_info *info, double *percent_out, const char *
     return stored->has_percent;
 }
 
-/* Returns the log of an unfinished run, which is stored with its progress. The logs of finished
- * attempts are in the history. */
 const jobq_waiting_for *jobq_info_waiting_for(const jobq_info *info)
 {
     return info && info->waiting_for.kind ? &info->waiting_for : NULL;
 }
 
+/* Returns the log of an unfinished run, which is stored with its progress. The logs of finished
+ * attempts are in the history. */
 const char *jobq_info_log(const jobq_info *info)
 {
     return info->record->state == JOBQ_DONE ? NULL : decode_result(info)->log.p;
