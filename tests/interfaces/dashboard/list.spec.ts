@@ -20,6 +20,7 @@ test("tabs count the jobs, and rows say why they are there", async ({ ui, site }
     }
     await expect(ui.row("convert")).toContainText(/Running For \d+ s/);
     await ui.tab("Retrying").click();
+    await expect(ui.jobRows()).toHaveCount(1);
     await expect(ui.jobRows()).toContainText([/customer=7.*Due in.*declined.*\d+ B/]);
 
     await ui.link("customer=7").click();
