@@ -33,6 +33,7 @@ const FIXED_VALUES = [
     ...knownValues("newer_than", ["15m", "1h", "1d"]),
     ...knownValues("older_than", ["1h", "1d", "7d"]),
     ...knownValues("larger_than", ["10kB", "100kB", "1MB"]),
+    ...knownValues("signal", ["*"]),
     ...knownValues("reason", ["attempts_exhausted", "timed_out", "crashed", "undo_failed"]),
 ];
 

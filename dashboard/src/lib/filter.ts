@@ -17,7 +17,7 @@ export const TERMS = {
     newer_than: { prefix: "newer:", hint: "1h, or 2026-11-30T10:00:00Z" },
     older_than: { prefix: "older:", hint: "2d, or 2026-11-30T10:00:00Z" },
     larger_than: { prefix: "larger:", hint: "payload size, such as 100kB" },
-    signal: { prefix: "signal:", hint: "awaited signal, or *" },
+    signal: { prefix: "signal:", hint: "whole name of the awaited signal, or *" },
     reason: { prefix: "reason:", hint: "why the job is dead, such as timed_out" },
     state: { prefix: "state:", hint: "state, such as running" },
     search: { prefix: "text:", hint: "words, an error or an id; needs no prefix" },

@@ -56,8 +56,7 @@ interface BreakdownOptions {
 
 function useBreakdown(filter: Filter, { enabled, countAll }: BreakdownOptions) {
     async function load(stopped: AbortSignal, showPartial: (total: Breakdown) => void) {
-        // The API's breakdown cannot select jobs by the signal that they wait for.
-        if (!enabled || filter.signal) return undefined;
+        if (!enabled) return undefined;
         // Without a search every job matches, so one request gives a large enough sample.
         const timeLimitMs = isSearch(filter) ? COUNT_TIME_LIMIT_MS : 0;
         return loadBreakdown(filter, countAll ? Infinity : timeLimitMs, stopped, showPartial);

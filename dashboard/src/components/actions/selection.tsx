@@ -34,8 +34,7 @@ const LABELS: Partial<Record<Verb, string>> = { Run: "Run now", Rerun: "Run agai
 /** Whether the action can change the job, as far as its row in a list tells. */
 export function canApply(verb: Verb, job: JobSummary): boolean {
     const { state, flow_id, reason } = job;
-    const isSuspended = job.suspensions > 0 && !job.retrying;
-    if (isSuspended && verb === "Run") return false;
+    if (job.waiting_for && verb === "Run") return false;
     if (flow_id && (verb === "Move" || verb === "Rerun")) return false;
     if (reason === "undo_failed" && verb === "Delete") return false;
     return storeSupports(verb) && STATES[verb].includes(state);

@@ -1,11 +1,12 @@
 // Describes the state of a job, in a list and on its own screen.
 import type { ComponentChildren } from "preact";
-import { serverNow } from "../../lib/api";
+import { filterLink } from "../../lib/filter";
 import { duration, label, NO_VALUE, number, roughDuration } from "../../lib/format";
+import { flowLink } from "../../lib/router";
 import type { JobSummary, Queue } from "../../lib/types";
 import { StateBadge } from "../ui/badge";
 import { Progress } from "../ui/progress";
-import { Time } from "../ui/time";
+import { Time, UpcomingTime } from "../ui/time";
 
 /** These texts follow "Waiting for". */
 const BLOCKED_BY = {
@@ -44,12 +45,6 @@ export function oldestDue({
     return { value: roughDuration(age), note: `waits for ${WAITING_FOR[cause]}` };
 }
 
-/** A job that is suspended without a timeout is stored as delayed by ten years. */
-const NO_TIMEOUT_MS = 5 * 365 * 86_400_000;
-
-const waitsWithoutTimeout = (job: JobSummary) =>
-    job.suspensions > 0 && Date.parse(job.available_at ?? "") - serverNow() > NO_TIMEOUT_MS;
-
 /** Returns the tab of the job list that describes the job best. */
 export function shownState({ state, reason, retrying }: JobSummary): string {
     if (reason === "cancelled") return reason; // It is stored as dead, but it has not failed.
@@ -61,10 +56,41 @@ export function shownState({ state, reason, retrying }: JobSummary): string {
 export const reasonLabel = (reason: string) =>
     reason === "not_retryable" ? "No automatic retry" : label(reason);
 
+/** `names` are those that one wait accepts, joined as in "approved, rejected". */
+const signalLinks = (names: string) =>
+    names.split(", ").map((signal, index) => [
+        index > 0 && " or ",
+        <a href={filterLink({ signal })} title="Show only the jobs that wait for this signal">
+            {signal}
+        </a>,
+    ]);
+
+function Wait({ kind, name, due_at, flow_id }: NonNullable<JobSummary["waiting_for"]>) {
+    if (kind === "sleep") {
+        return (
+            <>
+                Sleeping in {name}, ends <UpcomingTime at={due_at} />
+            </>
+        );
+    }
+    const subject =
+        kind === "signal" ? (
+            ["the signal ", signalLinks(name ?? "")]
+        ) : (
+            <a href={flow_id ? flowLink(flow_id) : undefined}>child jobs</a>
+        );
+    return (
+        <>
+            Waiting for {subject}
+            {due_at && [", times out ", <UpcomingTime at={due_at} />]}
+        </>
+    );
+}
+
 export function explainState(job: JobSummary): ComponentChildren {
     switch (job.state) {
         case "delayed":
-            if (waitsWithoutTimeout(job)) return "Waiting for a signal or child jobs";
+            if (job.waiting_for) return <Wait {...job.waiting_for} />;
             return (
                 <>
                     Due <Time at={job.available_at} />
