@@ -10,7 +10,7 @@ const failAll = (site: Site) => site.run(["work", "--exec=false", "--stop-when-e
 test("a job without steps takes no signal", async ({ ui, site }) => {
     const [id] = site.push({ name: "send" });
     await ui.open(`jobs/${id}`);
-    await expect(headerButtons(ui)).toHaveText(["Cancel job", "Move", "Delete"]);
+    await expect(headerButtons(ui)).toHaveText(["Reschedule", "Cancel job", "Move", "Delete"]);
 });
 
 test("a job whose arguments are hidden cannot be edited", async ({ ui, site }) => {

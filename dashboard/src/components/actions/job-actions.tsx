@@ -8,6 +8,7 @@
 //     failed    An undo has failed for good. The job is dead.
 import {
     Ban,
+    CalendarClock,
     OctagonX,
     Pencil,
     Play,
@@ -28,6 +29,7 @@ import { ActionButton, DialogButton } from "../ui/action";
 import { Dialog } from "../ui/dialog";
 import { Field } from "../ui/form";
 import { SideEffects } from "./bulk-actions";
+import { RescheduleDialog } from "./reschedule";
 import { SelectionButton } from "./selection";
 import { BeginAgainDialog, PendingSteps, UndoDialog, WILL_BE_UNDONE } from "./undo";
 
@@ -200,6 +202,13 @@ function UnfinishedActions({ job, steps }: JobProps) {
     const runNow = canRunNow && (
         <ActionButton label="Run now" icon={Play} run={retryJob(job, "The job is due now.")} />
     );
+    const reschedule = job.state !== "reserved" && (
+        <DialogButton
+            label="Reschedule"
+            icon={CalendarClock}
+            dialog={<RescheduleDialog job={job} />}
+        />
+    );
     const stopNow = job.state === "reserved" && (
         <DialogButton
             label="Stop now"
@@ -215,6 +224,7 @@ function UnfinishedActions({ job, steps }: JobProps) {
         return (
             <>
                 {runNow}
+                {reschedule}
                 {job.cancel_requested && stopNow}
             </>
         );
@@ -223,6 +233,7 @@ function UnfinishedActions({ job, steps }: JobProps) {
     return (
         <>
             {runNow}
+            {reschedule}
             {canEdit && <EditButton job={job} />}
             {steps && (
                 <DialogButton
