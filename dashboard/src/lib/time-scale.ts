@@ -6,7 +6,7 @@
 export interface Span {
     start: number;
     end: number;
-    /** True if code was running, and false if the job was only waiting. */
+    /** True if a step or child jobs were in progress, and false if the job was only waiting. */
     isBusy: boolean;
 }
 
@@ -48,10 +48,8 @@ export function timeScale(spans: Span[]): TimeScale {
     const busyMs = Math.max(sum(periods.filter(({ isBusy }) => isBusy).map(lengthOf)), MIN_BUSY_MS);
     const isBreak = (period: Span) => !period.isBusy && lengthOf(period) > busyMs;
 
-    // Widths are in milliseconds. One break gets a third of busyMs, two get a quarter each, and so
-    // on, so their sum stays below busyMs.
-    const breakWidth = busyMs / (periods.filter(isBreak).length + 2);
-    const widthOf = (period: Span) => (isBreak(period) ? breakWidth : lengthOf(period));
+    // Widths are in milliseconds. A narrower break could look shorter than a step that took less time.
+    const widthOf = (period: Span) => (isBreak(period) ? busyMs : lengthOf(period));
     const totalWidth = sum(periods.map(widthOf));
 
     let offset = 0;

@@ -86,8 +86,8 @@ function spanOf(step: Step, now: number): Span | null {
     if (!step.started_at) return null;
     const start = Date.parse(step.started_at);
     const end = isInProgress(step) ? now : Date.parse(step.ended_at ?? step.started_at);
-    // The axis shortens long periods in which no code ran.
-    const isBusy = ["function", "undo"].includes(step.kind) && step.status !== "retrying";
+    // The axis shortens only sleeps, waits for signals, backoffs and the gaps between steps.
+    const isBusy = ["function", "undo", "call"].includes(step.kind) && step.status !== "retrying";
     return { start, end: Math.max(start, end), isBusy };
 }
 
