@@ -39,32 +39,46 @@ const COLUMNS: Column<Flow>[] = [
 
 const PAGE_SIZE = 50;
 
+/** How long a page keeps looking for flows among those of single child jobs, which are not listed. */
+const TIME_LIMIT_MS = 1000;
+
 /**
- * Loads the flows that are older than the one with the id `after`. With many queues, one request
- * reads only some of them, so this continues at each reply's `next_queue` and merges the replies.
+ * Loads some flows that are older than the id `after`. With many queues, one request reads only
+ * some of them, so this continues at each reply's `next_queue` and merges the replies.
  */
-async function loadPage(queue?: string, after?: string): Promise<Page<Flow>> {
+async function loadPart(queue?: string, after?: string | null): Promise<Page<Flow>> {
     const found: Flow[] = [];
-    let hasMore = false;
+    // Ids begin with the time of creation. Older flows than this may be missing from some reply.
+    let next = "";
     let from_queue: string | null = null;
     do {
-        const part: FlowList = await get("flows", { queue, after, from_queue, limit: PAGE_SIZE });
-        found.push(...part.flows);
-        hasMore ||= part.next !== null;
-        from_queue = part.next_queue;
+        const reply: FlowList = await get("flows", { queue, after, from_queue, limit: PAGE_SIZE });
+        found.push(...reply.flows);
+        if (reply.next && reply.next > next) next = reply.next;
+        from_queue = reply.next_queue;
     } while (from_queue);
 
-    // Ids begin with the time of creation, so this puts the newest flows first.
-    const rows = found.toSorted((a, b) => (a.id < b.id ? 1 : -1)).slice(0, PAGE_SIZE);
-    const hasNextPage = hasMore || found.length > PAGE_SIZE;
-    const lastId = rows.at(-1)?.id ?? null;
-    return { rows, next: hasNextPage ? lastId : null };
+    const rows = found.filter(({ id }) => id >= next).sort((a, b) => (a.id < b.id ? 1 : -1));
+    return { rows, next: next || null };
+}
+
+async function loadPage(queue?: string, after?: string): Promise<Page<Flow>> {
+    const deadline = performance.now() + TIME_LIMIT_MS;
+    let { rows, next } = await loadPart(queue, after);
+    while (next && rows.length < PAGE_SIZE && performance.now() < deadline) {
+        const part = await loadPart(queue, next);
+        rows = [...rows, ...part.rows];
+        next = part.next;
+    }
+    if (rows.length <= PAGE_SIZE) return { rows, next };
+    return { rows: rows.slice(0, PAGE_SIZE), next: rows[PAGE_SIZE - 1]!.id };
 }
 
 export function FlowsScreen() {
     const empty = (
         <Empty icon={Workflow} title="No flows">
-            Chains, batches and graphs of jobs appear here.
+            Chains, batches and graphs of jobs appear here. A single child job is on its parent's
+            page.
         </Empty>
     );
     return (

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "server/routes/api.h"
+#include "util/str.h"
 
 /* The library retries all dead jobs of a flow in one call, which cannot stop at a deadline. */
 enum { MAX_RETRIED_JOBS = 5000 };
@@ -17,6 +18,9 @@ enum { MAX_RETRIED_JOBS = 5000 };
 /* The newest flows of the queues that were read so far. */
 typedef struct {
     size_t count, max_kept;
+    int64_t deadline_ms;
+    /* The list may lack flows that are older than this id, because time ran out. Otherwise "". */
+    char read_until[JOBQ_FLOW_ID_SIZE];
     jobq_flow_status items[]; /* room for `max_kept` flows, and as many newly read ones */
 } flow_list;
 
@@ -28,20 +32,54 @@ static int compare_newest_first(const void *a, const void *b)
     return strcmp(y->id, x->id);
 }
 
-/* Merges one queue's newest flows into the list, and keeps the newest `max_kept` of them all. */
-static int merge_flows_of_queue(jobq__request *request, const char *queue_name, flow_list *list)
+/* Such a flow is only how a call is stored. To the user, it is a step of the parent. */
+static bool is_single_child_job(const jobq_flow_status *flow)
 {
-    const int added =
-        jobq_queue_flows(request->queue, queue_name, jobq__request_string(request, "after"),
-                         list->max_kept, list->items + list->count);
+    return *flow->parent_id && flow->total == 1;
+}
 
-    if (added <= 0)
-        return added;
-    list->count += (size_t)added;
+/* Merges the `read` flows behind the list into it, and keeps the newest `max_kept` of them all. */
+static void merge_read_flows(flow_list *list, size_t read)
+{
+    const size_t end = list->count + read;
+
+    for (size_t i = list->count; i < end; i++)
+        if (!is_single_child_job(&list->items[i]))
+            list->items[list->count++] = list->items[i];
     qsort(list->items, list->count, sizeof(list->items[0]), compare_newest_first);
     if (list->count > list->max_kept)
         list->count = list->max_kept;
-    return 0;
+}
+
+/* Whether a flow that is older than `id` could still get onto the page. */
+static bool needs_older_flows(const flow_list *list, const char *id)
+{
+    const bool is_full = list->count == list->max_kept;
+
+    return strcmp(id, is_full ? list->items[list->count - 1].id : "") > 0 &&
+           strcmp(id, list->read_until) > 0;
+}
+
+static int merge_flows_of_queue(jobq__request *request, const char *queue_name, flow_list *list)
+{
+    const char *after = jobq__request_string(request, "after");
+    char last_id[JOBQ_FLOW_ID_SIZE];
+
+    for (;; after = last_id) {
+        jobq_flow_status *flows = list->items + list->count;
+        const int read = jobq_queue_flows(request->queue, queue_name, after, list->max_kept, flows);
+
+        if (read <= 0)
+            return read;
+        jobq__format(last_id, sizeof(last_id), "%s", flows[read - 1].id);
+        merge_read_flows(list, (size_t)read);
+        if ((size_t)read < list->max_kept || !needs_older_flows(list, last_id))
+            return 0;
+        if (jobq__api_is_past(list->deadline_ms)) {
+            memcpy(list->read_until, last_id, sizeof(last_id));
+            return 0;
+        }
+    }
 }
 
 /* The store keeps flows by queue. If time runs out, the reply's `next_queue` names the first queue
@@ -49,7 +87,6 @@ static int merge_flows_of_queue(jobq__request *request, const char *queue_name, 
 static int merge_flows_of_all_queues(jobq__request *request, flow_list *list)
 {
     const char *from = jobq__request_string(request, "from_queue");
-    const int64_t deadline_ms = jobq__api_deadline();
     char **names;
     size_t count, i = 0;
     int rc = jobq_queue_names_using(request->queue, JOBQ_USES_FLOWS, &names, &count);
@@ -61,7 +98,7 @@ static int merge_flows_of_all_queues(jobq__request *request, flow_list *list)
         i++;
     while (i < count && rc == 0) {
         rc = merge_flows_of_queue(request, names[i++], list);
-        if (jobq__api_is_past(deadline_ms))
+        if (jobq__api_is_past(list->deadline_ms))
             break;
     }
     jobq__json_string(request->json, "next_queue", i < count ? names[i] : NULL);
@@ -69,11 +106,28 @@ static int merge_flows_of_all_queues(jobq__request *request, flow_list *list)
     return rc;
 }
 
+static void write_page(jobq__json *json, const flow_list *list, size_t limit)
+{
+    const char *next = *list->read_until ? list->read_until : NULL;
+
+    if (list->count > limit && strcmp(list->items[limit - 1].id, list->read_until) > 0)
+        next = list->items[limit - 1].id;
+
+    jobq__json_open(json, "flows", '[');
+    for (size_t i = 0; i < list->count && (!next || strcmp(list->items[i].id, next) >= 0); i++) {
+        jobq__json_open(json, NULL, '{');
+        jobq_flow_fields(&list->items[i], JOBQ__JSON_FIELDS(json));
+        jobq__json_close(json, '}');
+    }
+    jobq__json_close(json, ']');
+    jobq__json_string(json, "next", next);
+}
+
 /* Lists flows, newest first. There are two cursors:
  *
  * - `next_queue` means that this page lacks the flows of some queues. The client sends it back as
  *   `from_queue` and merges the replies.
- * - `next` is the id of the page's last flow. Sent as `after`, it selects the older flows. */
+ * - `next` is the id at which the page ends. Sent as `after`, it selects the older flows. */
 static int list_flows(jobq__request *request)
 {
     const char *queue_name = jobq__request_string(request, "queue");
@@ -81,7 +135,6 @@ static int list_flows(jobq__request *request)
     const int limit_or_error = jobq__api_limit(request);
     const size_t limit = (size_t)limit_or_error;
     const size_t max_kept = limit + 1; /* the extra flow shows whether there is another page */
-    jobq__json *json = request->json;
     flow_list *list;
     int rc;
 
@@ -94,21 +147,15 @@ static int list_flows(jobq__request *request)
     if (!list)
         return JOBQ_ENOMEM;
     list->max_kept = max_kept;
+    list->deadline_ms = jobq__api_deadline();
     if (queue_name) {
-        jobq__json_null(json, "next_queue");
+        jobq__json_null(request->json, "next_queue");
         rc = merge_flows_of_queue(request, queue_name, list);
     } else {
         rc = merge_flows_of_all_queues(request, list);
     }
 
-    jobq__json_open(json, "flows", '[');
-    for (size_t i = 0; i < list->count && i < limit; i++) {
-        jobq__json_open(json, NULL, '{');
-        jobq_flow_fields(&list->items[i], JOBQ__JSON_FIELDS(json));
-        jobq__json_close(json, '}');
-    }
-    jobq__json_close(json, ']');
-    jobq__json_string(json, "next", list->count > limit ? list->items[limit - 1].id : NULL);
+    write_page(request->json, list, limit);
     free(list);
     return rc;
 }

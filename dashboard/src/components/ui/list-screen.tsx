@@ -1,12 +1,18 @@
 // A screen with one paged table that can be filtered by queue.
+import { SearchX } from "lucide-preact";
 import { useResource } from "../../lib/poll";
 import { route } from "../../lib/router";
 import { Filters, useQueueFilter } from "./form";
 import { PageHeader } from "./page";
-import { LoadedCard } from "./states";
+import { Empty, LoadedCard } from "./states";
 import { Pager, Table, type TableProps } from "./table";
 
 const INTERVAL_MS = 5000;
+const NONE_SO_FAR = (
+    <Empty icon={SearchX} title="None so far">
+        The next page continues the search.
+    </Empty>
+);
 
 export interface Page<Row> {
     rows: Row[];
@@ -28,7 +34,7 @@ export function ListScreen<Row>({ loadPage, ...table }: ListScreenProps<Row>) {
             <LoadedCard resource={page}>
                 {({ rows, next }) => (
                     <>
-                        <Table {...table} rows={rows} />
+                        <Table {...table} rows={rows} empty={next ? NONE_SO_FAR : table.empty} />
                         <Pager next={next} />
                     </>
                 )}
