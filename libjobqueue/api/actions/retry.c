@@ -99,11 +99,14 @@ static int compare_push_order(const void *left, const void *right)
 static int append_item(retry_list *list, const jobq_record *job, retry_item item)
 {
     const char *reason = item.job.reason, *ancestor = item.required_ancestor;
+    const char *to_retry = item.job.ancestor_to_retry;
 
     if (jobq__action_job_copy(job, &list->strings, &item.job) < 0)
         return JOBQ_ENOMEM;
     if (reason)
         item.job.reason = jobq__arena_copy(&list->strings, reason, strlen(reason));
+    if (to_retry)
+        item.job.ancestor_to_retry = jobq__arena_copy(&list->strings, to_retry, strlen(to_retry));
     if (ancestor)
         item.required_ancestor = jobq__arena_copy(&list->strings, ancestor, strlen(ancestor));
     if (item.unique.p) {
@@ -112,7 +115,8 @@ static int append_item(retry_list *list, const jobq_record *job, retry_item item
             return jobq__error_nomem();
     }
     jobq__buf_add(&list->items, &item, sizeof(item));
-    if ((reason && !item.job.reason) || (ancestor && !item.required_ancestor) || list->items.failed)
+    if ((reason && !item.job.reason) || (ancestor && !item.required_ancestor) ||
+        (to_retry && !item.job.ancestor_to_retry) || list->items.failed)
         return jobq__error_nomem();
     list->count++;
     return 0;
@@ -291,7 +295,7 @@ static int retry_ungrouped(retry_call *call)
 
 /* Whether this action also retries `job`, the dead parent of a selected child job. The parent does
  * not come from the scan, which would have tested its state, queue and reason. */
-static bool selects_parent(const void *context, const jobq_info *job)
+static bool selects_parent(void *context, const jobq_info *job)
 {
     const jobq__action_run *run = context;
     const jobq__selection *selection = &run->selection;
@@ -328,6 +332,8 @@ static int check_job(retry_call *call, const jobq_info *job, retry_item *out)
     rc = rc < 0 ? rc : jobq__retry_check(checker, job);
     if (rc == JOBQ_EINVAL || rc == JOBQ_EUNSUPPORTED) {
         out->job.reason = jobq_error_message(jobq_error_last());
+        if (rc == JOBQ_EINVAL && *checker->ancestor_to_retry)
+            out->job.ancestor_to_retry = checker->ancestor_to_retry;
         return 0;
     }
     out->discards_steps = checker->discards_steps;

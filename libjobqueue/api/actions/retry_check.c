@@ -303,6 +303,34 @@ static int will_wait_again(jobq__retry_checker *checker, const jobq_info *parent
                                   children->generation);
 }
 
+/* A cancelled job is left out, because somebody has decided that it should not run. */
+static bool has_failed(const jobq_record *job)
+{
+    return job->state == JOBQ_DEAD && job->reason != JOBQ_REASON_CANCELLED;
+}
+
+/* The checker asks for one ancestor after the other, so `id_out` ends up with the topmost. */
+static bool select_failed_ancestor(void *id_out, const jobq_info *ancestor)
+{
+    jobq__format(id_out, JOBQ_ID_SIZE, "%s", (const char *)ancestor->record->id.p);
+    return has_failed(ancestor->record);
+}
+
+/* Sets checker->ancestor_to_retry if the refused child jobs would be accepted together with their
+ * failed ancestors. Returns 0 or an error code. */
+static int find_ancestor_to_retry(jobq__retry_checker *checker, const jobq_info *parent,
+                                  const jobq__flow_summary *children)
+{
+    char id[JOBQ_ID_SIZE] = "";
+    jobq__retry_checker with_ancestors = {
+        .queue = checker->queue, .is_selected = select_failed_ancestor, .context = id};
+    const int waits = will_wait_again(&with_ancestors, parent, children);
+
+    if (waits > 0)
+        memcpy(checker->ancestor_to_retry, id, sizeof(id));
+    return waits < 0 ? waits : 0;
+}
+
 /* A child job runs only if its parent waits for it, or is about to do so again. `home` is the queue
  * in which the children's flow is stored. */
 static int check_parent(jobq__retry_checker *checker, const jobq_record *job, jobq_slice home,
@@ -320,6 +348,8 @@ static int check_parent(jobq__retry_checker *checker, const jobq_record *job, jo
             jobq__info_find(checker->queue, home, children->parent.p, children->parent.n, &parent);
 
         waits = rc < 0 ? rc : will_wait_again(checker, parent, children);
+        if (waits == 0 && checker->depth == 0 && !checker->is_fresh && has_failed(job))
+            waits = find_ancestor_to_retry(checker, parent, children);
         jobq_info_free(parent);
     }
 
@@ -327,6 +357,12 @@ static int check_parent(jobq__retry_checker *checker, const jobq_record *job, jo
         return 0;
     if (waits < 0 && waits != JOBQ_ENOTFOUND)
         return waits;
+    if (*checker->ancestor_to_retry)
+        return jobq__error_set(JOBQ_EINVAL,
+                               "cannot retry job \"%s\": its parent \"%.*s\" has failed; retry job "
+                               "\"%s\", which then retries this one",
+                               (const char *)job->id.p, (int)children->parent.n,
+                               (const char *)children->parent.p, checker->ancestor_to_retry);
     return jobq__error_set(JOBQ_EINVAL,
                            "cannot retry job \"%s\": its parent \"%.*s\" no longer waits for it; "
                            "retry the parent if that is dead, or else delete this job",
@@ -403,6 +439,7 @@ int jobq__retry_check(jobq__retry_checker *checker, const jobq_info *job)
     int rc = jobq__undos_read(store, job->record, &batch, &undos);
 
     checker->ancestor_with_unique_key[0] = '\0';
+    checker->ancestor_to_retry[0] = '\0';
     if (rc == 0 && !is_undoing(&undos)) {
         rc = check_start(checker, job);
         if (rc == 0 && !checker->is_fresh && !checker->step) /* would it replay a failure? */

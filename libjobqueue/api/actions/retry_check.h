@@ -20,8 +20,8 @@ typedef struct {
     const char *step;
     /* A child job runs only while its parent waits for it. If the parent is dead, the checker calls
      * this to ask whether the same command retries the parent too. NULL means that it does not. */
-    bool (*is_selected)(const void *context, const jobq_info *parent);
-    const void *context;
+    bool (*is_selected)(void *context, const jobq_info *parent);
+    void *context;
 
     /* The checker's own state. */
 
@@ -40,6 +40,9 @@ typedef struct {
     /* The caller must use jobq__steps_discard, because some of the job's attachments have to stay:
      * the steps before `step`, or the records of undos in a fresh retry. */
     bool discards_steps;
+
+    /* Output of a check that returned JOBQ_EINVAL: as in jobq_action_job, or "". */
+    char ancestor_to_retry[JOBQ_ID_SIZE];
 } jobq__retry_checker;
 
 /* Returns 0 if the job would run. Returns JOBQ_EINVAL, with an error that names the reason and the

@@ -163,6 +163,10 @@ typedef struct {
     jobq_action_outcome outcome;
     bool is_skipped;    /* the outcome is a JOBQ_SKIP_* */
     const char *reason; /* explains any outcome but JOBQ_JOB_CHANGED, for which it is NULL */
+    /* A retry skips a child job whose failure has ended its parent. This is the id of the job to
+     * retry instead: that parent or, if its own parent has failed in turn, the topmost such
+     * ancestor. It is NULL for any other job, also if no retry would run the child job again. */
+    const char *ancestor_to_retry;
 } jobq_action_job;
 
 /* How many jobs the command line and the HTTP API name in their reports. */

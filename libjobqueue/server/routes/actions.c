@@ -14,6 +14,7 @@
 
 #include "server/routes/api.h"
 #include "server/routes/scan.h"
+#include "util/buf.h"
 #include "util/duration.h"
 #include "util/error.h"
 #include "util/str.h"
@@ -24,6 +25,7 @@ typedef struct {
     jobq__json *json;
     size_t count;
     bool has_unknown_id;
+    jobq__buf ancestors; /* each job's ancestor_to_retry, with its NUL */
 } job_report;
 
 static const char hidden_message[] = "this dashboard hides payloads; use `jobqueue retry ID --set`";
@@ -35,11 +37,22 @@ static void write_job(void *user_data, const jobq_action_job *job)
     job_report *report = user_data;
 
     report->has_unknown_id |= job->outcome == JOBQ_SKIP_NOT_FOUND;
+    if (job->ancestor_to_retry)
+        jobq__buf_add(&report->ancestors, job->ancestor_to_retry,
+                      strlen(job->ancestor_to_retry) + 1);
     if (report->count++ >= JOBQ_REPORTED_JOBS)
         return;
     jobq__json_open(report->json, NULL, '{');
     jobq_action_job_fields(job, JOBQ__JSON_FIELDS(report->json));
     jobq__json_close(report->json, '}');
+}
+
+static void write_ancestors(jobq__json *json, const jobq__buf *ids)
+{
+    jobq__json_open(json, "ancestors_to_retry", '[');
+    for (size_t i = 0; i < ids->n; i += strlen(ids->p + i) + 1)
+        jobq__json_string(json, NULL, ids->p + i);
+    jobq__json_close(json, ']');
 }
 
 /* The router has rejected the parameters that do not belong to this action. */
@@ -65,6 +78,11 @@ static int apply_and_report(jobq__request *request, const jobq_filter *filter, j
     jobq__json_int(request->json, "affected", action->affected);
     jobq__json_int(request->json, "skipped", action->skipped);
     jobq__json_string(request->json, "skip_reason", action->skipped ? action->skip_reason : NULL);
+    if (!action->ids)
+        write_ancestors(request->json, &report.ancestors);
+    if (report.ancestors.failed)
+        rc = jobq__error_nomem();
+    jobq__buf_free(&report.ancestors);
     return report.has_unknown_id
                ? jobq__request_fail(request, 404, "not_found", "%s", action->skip_reason)
                : rc;
