@@ -4,6 +4,8 @@
 // 2. The user confirms that count.
 // 3. The action runs with the same `until`, so it spares the jobs that have arrived since.
 //
+// A retry skips the child jobs whose parents have failed, so the dialog retries those parents.
+//
 // One request handles only some of the jobs, so both runs follow a cursor until they are complete.
 import type { ComponentChildren } from "preact";
 import { useEffect, useId, useState } from "preact/hooks";
@@ -12,7 +14,7 @@ import type { Filter } from "../../lib/filter";
 import { describeFilter, number, plural } from "../../lib/format";
 import { ONCE, usePoll } from "../../lib/poll";
 import type { BulkResult, QueueList } from "../../lib/types";
-import type { Params } from "../../lib/url";
+import { path, type Params } from "../../lib/url";
 import { DialogButton } from "../ui/action";
 import { Dialog } from "../ui/dialog";
 import { InputField } from "../ui/form";
@@ -192,7 +194,30 @@ const sum = (results: BulkResult[]) => ({
     affected: results.reduce((total, { affected }) => total + affected, 0),
     skipped: results.reduce((total, { skipped }) => total + skipped, 0),
     skip_reason: results.find(({ skip_reason }) => skip_reason)?.skip_reason ?? null,
+    ancestors_to_retry: results.flatMap(({ ancestors_to_retry }) => ancestors_to_retry),
 });
+
+/** Retries each job by its id. Returns how many were retried, and why the others were not. */
+async function retryEach(ids: Set<string>, stopped: AbortSignal) {
+    let retried = 0;
+    let error: string | undefined;
+    for (const id of ids) {
+        if (stopped.aborted) break;
+        try {
+            await post(path`jobs/${id}/retry`);
+            retried++;
+        } catch (failure) {
+            error ??= (failure as Error).message;
+        }
+    }
+    return { retried, error: error ?? "stopped" };
+}
+
+/** "3 jobs", "2 parent jobs" or "3 jobs and 2 parent jobs". */
+function describeCounts(jobs: number, parents: number) {
+    if (parents === 0) return plural(jobs, "job");
+    return `${jobs > 0 ? `${plural(jobs, "job")} and ` : ""}${plural(parents, "parent job")}`;
+}
 
 function BulkDialog({ label, verb, filter, before, children }: BulkProps) {
     const { resultVerb, effect } = ACTIONS[verb];
@@ -229,22 +254,35 @@ function BulkDialog({ label, verb, filter, before, children }: BulkProps) {
             until: counted[i]?.until,
         }));
         const totals = await runRequests(verb, requests, closed, setApplied);
-        const { affected, skipped, skip_reason } = sum(totals);
+        const { affected, skipped, skip_reason, ancestors_to_retry } = sum(totals);
+        // A parent that has failed since the count was not confirmed.
+        const handled = ancestors_to_retry.filter((id) => parents.has(id));
+        const toRetry = new Set(handled);
+        const { retried, error } = await retryEach(toRetry, closed);
+
+        const problems = [
+            skipped > handled.length &&
+                `Skipped ${number(skipped - handled.length)}: ${skip_reason}.`,
+            retried < toRetry.size &&
+                `Skipped ${plural(toRetry.size - retried, "parent job")}: ${error}.`,
+        ].filter(Boolean);
         const stopNote = isComplete(totals) ? "" : " Stopped before the end.";
-        const result = `${resultVerb} ${plural(affected, "job")}.${stopNote}`;
-        if (skipped > 0) throw new Error(`${result} Skipped ${number(skipped)}: ${skip_reason}.`);
+        const result = `${resultVerb} ${describeCounts(affected, retried)}.${stopNote}`;
+        if (problems.length > 0) throw new Error([result, ...problems].join(" "));
         return result;
     }
 
-    const { affected: count, skipped, skip_reason } = sum(counted);
-    const summary = `${before ? label : verb} ${plural(count, "job")}`;
+    const { affected: count, skipped, skip_reason, ancestors_to_retry } = sum(counted);
+    const childJobs = ancestors_to_retry.length;
+    const parents = new Set(ancestors_to_retry);
+    const summary = `${before ? label : verb} ${describeCounts(count, parents.size)}`;
     const titleWhileCounting =
         counted.length > 0 ? `Counting jobs: ${number(count)} so far…` : `${verb} jobs`;
     return (
         <Dialog
             title={isComplete(counted) ? `${summary}?` : titleWhileCounting}
             submitLabel={isComplete(counted) ? summary : verb}
-            disabled={!isComplete(counted) || (count === 0 && !before)}
+            disabled={!isComplete(counted) || (count + parents.size === 0 && !before)}
             {...dialogStyle(verb)}
             onSubmit={submit}
         >
@@ -262,9 +300,17 @@ function BulkDialog({ label, verb, filter, before, children }: BulkProps) {
                 of chains and graphs that are in no queue yet.
             </p>
             <SideEffects verb={verb} />
-            {skipped > 0 && (
+            {childJobs > 0 && (
                 <p>
-                    {plural(skipped, "matching job")} will be skipped: {skip_reason}
+                    A child job whose failure has ended its parent runs again only through that
+                    parent. For {plural(childJobs, "such job")}, this retries{" "}
+                    <strong>{plural(parents.size, "parent job")}</strong>. Finished steps do not run
+                    again.
+                </p>
+            )}
+            {skipped > childJobs && (
+                <p>
+                    {plural(skipped - childJobs, "matching job")} will be skipped: {skip_reason}
                 </p>
             )}
             {filters[0]?.search && (
