@@ -1,5 +1,6 @@
 // A job's steps on the time axis, and what its page says and offers about undos.
 import { expect, test, type Dashboard } from "./support/dashboard";
+import { copies } from "./support/site";
 
 const DAY_MS = 86_400_000;
 
@@ -134,5 +135,66 @@ test("a parent whose child job has failed does not seem beyond retrying", async 
     await expect(ui.card("Timeline")).toContainText("No automatic retry");
     site.repair();
     await ui.button("Retry").click();
+    await site.expectQueue("default", { backlog: 0, dead: 0 });
+});
+
+for (const [title, payload] of Object.entries({
+    label: { child: {}, child_queue: "printers" },
+    approved: { order: "wait" },
+})) {
+    test(`35 s in ${title} look longer than a step of 20 ms`, async ({ ui, site, page }) => {
+        const [id] = site.push({ name: "ship", payload });
+        site.startWorker("default");
+        await site.expectState(id, "delayed");
+        await page.route("**/steps?*", async (route) => {
+            const json = await (await route.fetch()).json();
+            const start = Date.now() - 35_000;
+            for (const [index, step] of json.steps.entries()) {
+                step.started_at = new Date(start + index * 20);
+                step.ended_at &&= new Date(start + index * 20 + 20);
+            }
+            await route.fulfill({ json });
+        });
+        await ui.open(`jobs/${id}`);
+
+        const isCall = title === "label";
+        const short = await barOf(ui, isCall ? "prepare" : "charge");
+        const long = await barOf(ui, title);
+        // Child jobs are drawn to scale, and only the wait is shortened.
+        expect(long.width / short.width).toBeGreaterThan(isCall ? 50 : 1.5);
+        await expect(page.locator(".time-break").first()).toBeVisible({ visible: !isCall });
+        await page.unrouteAll({ behavior: "ignoreErrors" });
+    });
+}
+
+test("a single child job adds no row to Flows", async ({ ui, site }) => {
+    site.flow("batch", { name: "resize" });
+    site.push({ name: "pack", payload: { children: [{}, {}] } });
+    site.push(...copies(60, { name: "ship", payload: { child: {} } }));
+    site.startWorker("default");
+    await site.expectQueue("default", { backlog: 0, delayed: 0, reserved: 0 });
+    await ui.open("flows");
+    await expect(ui.main.locator("tbody tr")).toHaveText([/pack/, /resize/]);
+    await expect(ui.link("Next page")).toBeHidden();
+});
+
+// Rule S12.
+test("Retry now offers the parents of failed child jobs", async ({ ui, site }) => {
+    const child = { fail: "out of paper", unless: site.repairFile };
+    const parents = site.push(
+        { name: "pack", payload: { children: [child, child] }, track: true },
+        { name: "ship", payload: { child }, track: true },
+    );
+    site.push({ name: "print", payload: child });
+    site.startWorker("default");
+    await site.expectQueue("default", { dead: 6 });
+    site.repair();
+
+    await ui.open("");
+    await ui.button("Retry now", ui.card("Failing now").getByRole("row", { name: /^print/ })).click();
+    await expect(ui.dialog).toContainText("For 3 such jobs, this retries 2 parent jobs.");
+    await expect(ui.dialog).not.toContainText("skipped");
+    await ui.confirm("Retry 1 job and 2 parent jobs");
+    for (const id of parents) await site.expectState(id, "done");
     await site.expectQueue("default", { backlog: 0, dead: 0 });
 });

@@ -9,7 +9,7 @@ import pytest
 from openapi import Api
 from serving import Server
 
-from jobqueue import Dashboard, Queue, Suspended
+from jobqueue import ChildFailed, Dashboard, Job, Queue, Suspended, Worker
 
 STEPS, SIGNAL = "jobs/{id}/steps", "jobs/{id}/signal"
 
@@ -243,3 +243,81 @@ def test_no_retry_is_offered_that_would_repeat_a_call_with_an_undo(
     for query in ({"fresh": "true"}, {"step": "print"}):
         assert "has not been undone" in api.request("POST", "jobs/{id}/retry", job_id, **query).text
     api.post("jobs/{id}/retry", job_id, step="pack")
+
+
+def run_family(queue: Queue, handlers: dict[str, Callable[[Job, object], object]]) -> str:
+    """Pushes a job for the first handler, and runs it and its child jobs. Returns its id."""
+    worker = Worker(queue, processes=0, tries=1, output="quiet")
+    for name, handler in handlers.items():
+        worker.handle(name, handler)
+    job_id = queue.push(next(iter(handlers)))
+    worker.run(stop_when_empty=True)
+    return job_id
+
+
+def fail(job: Job, payload: object) -> None:
+    raise RuntimeError("out of paper")
+
+
+def ancestors_to_retry(server: Server, name: str) -> list[str]:
+    reply = Api(server).post("bulk/retry", name=name, dry_run="true")
+    assert reply["skipped"] > 0
+    return list(reply["ancestors_to_retry"])
+
+
+def test_a_retry_names_the_topmost_failed_ancestor_of_each_child_job(
+    server: Server, queue: Queue
+) -> None:
+    """Rule S12."""
+    order = run_family(
+        queue,
+        {
+            "order": lambda job, _: job.call("ship", "ship"),
+            "ship": lambda job, _: job.call_all("labels", [("print", None)] * 2),
+            "print": fail,
+        },
+    )
+    assert ancestors_to_retry(server, "print") == [order] * 2
+    assert ancestors_to_retry(server, "ship") == [order]
+    child = queue.jobs(state="dead", name="print")[0]
+    assert f'retry job "{order}"' in Api(server).get("jobs/{id}", child.id)["retry_refusal"]
+
+
+@pytest.mark.parametrize("fails_later", [False, True])
+def test_a_retry_names_no_parent_that_has_caught_the_failure(
+    server: Server, queue: Queue, fails_later: bool
+) -> None:
+    """Rule S12."""
+
+    def ship(job: Job, payload: object) -> None:
+        with pytest.raises(ChildFailed):
+            job.call("label", "print")
+        job.step("write by hand", lambda: None)
+        if fails_later:
+            fail(job, payload)
+
+    run_family(queue, {"ship": ship, "print": fail})
+    assert ancestors_to_retry(server, "print") == []
+
+
+def test_a_retry_names_no_cancelled_parent(server: Server, queue: Queue) -> None:
+    """Rule S12."""
+    children = [("print", None), ("print", None, {"queue": "unserved"})]
+    parent = run_family(
+        queue, {"ship": lambda job, _: job.call_all("labels", children), "print": fail}
+    )
+    assert queue.cancel(parent)
+    assert ancestors_to_retry(server, "print") == []
+
+
+def test_pages_of_flows_leave_out_single_child_jobs(server: Server, queue: Queue) -> None:
+    worker = Worker(queue, processes=0, output="quiet")
+    worker.handle("ship", lambda job, _: job.call("label", "print", queue="unserved"))
+    listed = []
+    for queue_name in ("default", "other") * 3:
+        listed.append(queue.batch([("resize", None, {"queue": queue_name, "delay": 3600})]))
+        queue.push_many([("ship", None, {"queue": queue_name})] * 7)
+        worker.run([queue_name], stop_when_empty=True)
+    assert len(queue.flows()) == 48
+    found = [flow["id"] for flow in Api(server).items("flows", limit=2)]
+    assert found == sorted(listed, reverse=True)

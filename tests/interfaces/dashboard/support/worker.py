@@ -9,7 +9,11 @@
     allocate   use this many MiB for a second
     crash      kill the process
     steps      run a step and a child job, and return the value of the signal "approved"
-    child      call a child job with this payload
+    child      call a child job with this payload, in `child_queue` if that is given
+    children   call a child job for each of these payloads
+    signal     wait a day for this signal
+    sleep      sleep for this many seconds in a step
+    record     append the job's id to this file
     items      run this many steps, and then one that lasts until the job is cancelled
     order      run two steps with undos, and then "wait", "give up" or hit a "bug"; one undo fails
                until the file named by `unless` exists
@@ -71,7 +75,19 @@ def handle(job: Job, payload):
         job.call("label", "print", {"result": "label.pdf"})
         return job.wait_for("approved")
     if "child" in payload:
-        return job.call("label", "print", payload["child"])
+        job.step("prepare", lambda: time.sleep(0.02))
+        return job.call(
+            "label", "print", payload["child"], queue=payload.get("child_queue", job.queue)
+        )
+    if "children" in payload:
+        return job.call_all("labels", [("print", child) for child in payload["children"]])
+    if "signal" in payload:
+        return job.wait_for(payload["signal"], timeout=86400)
+    if "sleep" in payload:
+        return job.sleep("cooldown", payload["sleep"])
+    if "record" in payload:
+        with open(payload["record"], "a") as file:
+            print(job.id, file=file)
     if "items" in payload:
         return export(job, payload)
     if "order" in payload:
