@@ -178,7 +178,7 @@ static int add_job(void *context, const jobq_info *info)
 {
     rescheduling *r = context;
     const jobq_record *job = info->record;
-    const int result = predict_result(r, job);
+    const int result = is_as_requested(r, job) ? 0 : predict_result(r, job);
     const char *cause = NULL;
     int rc = result == 0 && r->due_at_ms ? check_deadlines(r, job, &cause) : 0;
 

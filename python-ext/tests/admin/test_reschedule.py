@@ -221,6 +221,15 @@ def test_a_job_that_holds_an_ordered_slot_refuses(queue: Queue, app: Application
     expect_refusal(queue, id, "refused", "would reorder the group", priority=1)
 
 
+def test_a_job_that_holds_an_ordered_slot_accepts_what_it_already_has(
+    queue: Queue, app: Application
+) -> None:
+    queue.limit("default", "shop", ordered=True)
+    id = queue.push("fail", group="shop", tries=2, priority=3)
+    app.drain()
+    assert queue.reschedule(id, priority=3) == 1
+
+
 def test_a_successor_refuses(queue: Queue) -> None:
     queue.push("note", unique="key")
     owner = reserve(queue)
