@@ -47,6 +47,17 @@ class Rule:
         return f"{self.subject} {self.options}"
 
 
+@dataclass(eq=False)
+class Change:
+    """Rescheduling has stored a job again, between `began` and `at`."""
+
+    began: float
+    at: float
+    priority: int | None  # the job's priority since then; None if it ended before it was read
+    delay: float | None  # None if the job has kept its due time
+    was_ready: bool
+
+
 def find_specs(value):
     """Yields the specs anywhere in the arguments of an operation."""
     if isinstance(value, dict):
@@ -90,6 +101,7 @@ class History:
         self.runs_by_token = index_by(lambda run: run.token, self.runs)
         self.runs_by_id = index_by(lambda run: run.id, self.runs)
         self.pauses, self.limits = self.collect_rules("pause"), self.collect_rules("limit")
+        self.changes = self.collect_changes()  # by id and token
         self.bound_fetches()
 
     def collect_runs(self):
@@ -115,6 +127,23 @@ class History:
                 runs = [run for run in self.runs if matches(run.spec, subject)]
                 rules.append(Rule(subject, options, began, change["at"], last, runs))
         return rules
+
+    def collect_changes(self):
+        changes = defaultdict(list)
+        for call in self.events["reschedule"]:
+            for job in call["jobs"]:
+                before, after = job["before"] or {}, job["after"] or {}
+                is_accepted = job["is_named"] and not job["skipped"]
+                priority, delay = after.get("priority"), call["delay"] if is_accepted else None
+                if is_accepted and call["priority"] is not None:
+                    priority = call["priority"]
+                if delay == 0 and before.get("is_due"):
+                    delay = None
+                if delay is not None or priority not in (None, before.get("priority")):
+                    was_ready = before.get("state") == "ready"
+                    change = Change(call["began"], call["at"], priority, delay, was_ready)
+                    changes[job["id"], job["token"]].append(change)
+        return changes
 
     def bound_fetches(self):
         """A job is fetched after its push, its previous run, and a listing in which it waited."""
@@ -168,6 +197,11 @@ class History:
             if any(job["token"] == token and was_moved(job) for job in move["jobs"])
             or (self.is_live and matches(self.specs[token], {**move["filter"], "queue": None}))
         )
+
+    def changes_of(self, run, after=0):
+        """Returns how the job was rescheduled before this run."""
+        changes = self.changes[run.id, run.token]
+        return [change for change in changes if after < change.began < run.started]
 
     def may_match(self, spec, filter):
         """Whether the filter selects the job in a queue in which it may have been."""

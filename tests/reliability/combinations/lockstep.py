@@ -12,7 +12,7 @@ from trial import Trial
 from workload import HOUR, QUEUES, group_of, is_ordered
 
 # The operations after which the stores' lists of jobs are compared.
-LISTED_AFTER = ("work", "cancel", "retry", "delete", "clear", "move", "transaction")
+LISTED_AFTER = ("work", "cancel", "retry", "delete", "clear", "move", "transaction", "reschedule")
 
 
 def await_next_millisecond():
@@ -41,7 +41,7 @@ class Lockstep(Trial):
             self.compare_waits()
         jobs = self.jobs("waiting", "dead") if op.startswith(LISTED_AFTER) else ()
         cancelling = {token_of(job) for job in jobs if describe(job)["cancel"]}
-        jobs = Counter((token_of(job), job.reason, job.attempt) for job in jobs)
+        jobs = Counter((token_of(job), job.reason, job.attempt, job.priority) for job in jobs)
         entry = {"op": op, "result": result, "jobs": jobs, "cancelling": cancelling}
         self.trace.append({**entry, "at": time.monotonic()})
         await_next_millisecond()
@@ -135,7 +135,7 @@ def first_timed_action(history):
 
 def have_fetched_different_jobs(x, y):
     """A waiting job with a cancel request becomes dead in place of its start."""
-    differing = {token for token, _, _ in (x["jobs"] - y["jobs"]) + (y["jobs"] - x["jobs"])}
+    differing = {token for token, *_ in (x["jobs"] - y["jobs"]) + (y["jobs"] - x["jobs"])}
     return bool(differing & (x["cancelling"] ^ y["cancelling"]))
 
 
@@ -152,7 +152,7 @@ def may_be_enqueued_late(history, token):
 def have_enqueued_different_jobs(history, x, y):
     """run_next() may leave a job of a flow to the next worker that examines its queue, and some
     drivers examine more queues in a fetch than others."""
-    missing = {token for token, _, _ in x["jobs"]} ^ {token for token, _, _ in y["jobs"]}
+    missing = {token for token, *_ in x["jobs"]} ^ {token for token, *_ in y["jobs"]}
     return bool(missing) and all(may_be_enqueued_late(history, token) for token in missing)
 
 

@@ -5,16 +5,22 @@ Each method `do_NAME` returns a value that is equal on every store in lockstep, 
 its token and not by its id. Conclusions are left to checks/.
 """
 import contextlib
+import dataclasses
 import json
 import os
 import subprocess
 import time
+from collections import defaultdict
 from functools import partial
 
+from history import find_specs
 from jobqueue import ActionIncomplete, DuplicateJob, NotFound, QueueError, QueueFull
 from workload import QUEUES, has_undos, in_queue, matches, message, with_new_tokens
 
 PAGE = 200
+# The fields of a JobInfo that rescheduling may change. A heartbeat changes the last one.
+SCHEDULING_FIELDS = """priority available_at state blocked_by blocked_until waiting_for
+    reserved_until""".split()
 
 
 class CommandFailed(ValueError):
@@ -31,6 +37,17 @@ def describe(job):
     fields = ("id", "state", "reason", "cancel", "attempt", "deliveries", "died_at", "blocked_by")
     fields += ("queue", "available_at")
     return {"token": token_of(job), **{field: getattr(job, field) for field in fields}}
+
+
+def describe_schedule(job, now):
+    """`now` and the result's `available_at` are Unix times."""
+    at = job.available_at and job.available_at.timestamp()
+    fields = ("state", "deliveries", "priority", "waiting_for", "flow_id")
+    return {
+        **{field: getattr(job, field) for field in fields},
+        "available_at": at,
+        "is_due": job.state in ("ready", "blocked") or bool(at) and at <= now,
+    }
 
 
 def is_selected(job, filter):
@@ -63,6 +80,8 @@ class Operator:
         self.singles = {}  # the current spec of each id that a push has returned
         self.flows = {}  # ids by token
         self.pauses, self.limits = [], []  # their subjects
+        self.priorities = {}  # of rescheduled jobs, by id and token
+        self.passed_on = defaultdict(set)  # priorities that child jobs may have got, by token
 
     def perform(self, op, arguments):
         """Returns the operation's result, or the name of its exception."""
@@ -94,10 +113,13 @@ class Operator:
         return sorted(found.values(), key=lambda job: (token_of(job), job.enqueued_at))
 
     def compare_with_spec(self, job):
-        """Checks rule B6: a job has the fields of its last push, whatever rule holds it."""
+        """Checks rules B6, F14: a job has the fields of its last push or rescheduling."""
         spec, options = job.payload, job.payload["options"]
+        priority = self.priorities.get((job.id, spec["token"]), options.get("priority"))
+        if priority is None or job.priority in self.passed_on[spec["token"]]:
+            priority = job.priority
         stored = job.name, job.group, job.priority
-        pushed = (spec["name"], options.get("group"), options.get("priority", job.priority))
+        pushed = spec["name"], options.get("group"), priority
         if stored != pushed:
             self.ledger.report("stored_fields", f"{token_of(job)} has {stored}, not {pushed}")
 
@@ -373,6 +395,7 @@ class Operator:
         spec = with_new_tokens(job.payload, f"r{self.ledger.count('reruns')}")
         spec = in_queue(spec, job.queue)
         spec["options"].update(delay=0, id=None, idempotent=False, on_duplicate="error")
+        spec["options"]["priority"] = job.priority
         changes = {key: value for key, value in spec.items() if value != job.payload[key]}
         began = time.monotonic()
         try:
@@ -405,6 +428,7 @@ class Operator:
             return token_of(job), edit()
 
     def do_run_now(self, filter):
+        self.ledger.write("run_now", filter=filter)
         try:
             return self.queue.retry(state="delayed", all=not filter, **filter)
         except ActionIncomplete as incomplete:  # rule F4: suspended jobs are refused
@@ -428,6 +452,74 @@ class Operator:
     def do_clear(self, queue):
         call = partial(self.queue.clear, queue)
         return self.act_on_filter("delete", {"queue": queue}, "waiting", call)
+
+    # ---- rescheduling
+
+    def choose_ids(self, among, pick, count):
+        """Falls back on any waiting job. The members of a flow may be in no queue, or done."""
+        if among == "flow" and self.flows:
+            members = self.queue.flow_members(pick_from(list(self.flows.values())[-2:], pick))
+            if ids := [member["job_id"] for member in members if member["job_id"]]:
+                return ids
+        waiting = self.jobs("waiting")
+        if among == "any":
+            jobs = self.jobs("reserved", "dead") + waiting[:2]
+        elif among == "parents":
+            jobs = [job for job in waiting if job.waiting_for]
+            jobs = [job for job in jobs if job.waiting_for["kind"] == "call"] or jobs
+        else:
+            jobs = [job for job in waiting if among == "delayed" and job.state == "delayed"]
+        return list(dict.fromkeys(pick_from(jobs or waiting, pick + n).id for n in range(count)))
+
+    def read_job(self, id):
+        """Returns the job or None, and what rescheduling must keep of it."""
+        if not (job := self.queue.find(id)) or not job.payload:
+            return job, {}
+        kept = {k: v for k, v in dataclasses.asdict(job).items() if k not in SCHEDULING_FIELDS}
+        if not self.is_live:  # a sleep or a call could end; check_steps_run_once() notices a loss
+            kept["steps"] = self.queue.steps(id)
+        return job, kept
+
+    def read_families(self, named):
+        """Reads the jobs, and then their waiting child jobs at any depth."""
+        ids, others = list(named), self.jobs("waiting")
+        for id in ids:
+            ids += [job.id for job in others if job.payload.get("parent_id") == id]
+        ids = dict.fromkeys(reversed(ids))  # a named child job also comes after its parent
+        return {id: self.read_job(id) for id in reversed(ids)}
+
+    def do_reschedule(self, among, pick, count, priority, delay, uses_at):
+        named = self.choose_ids(among, pick, count)
+        in_turn = {(job.queue, job.group): job.id for job in self.jobs("ready", "reserved")}
+        before = self.read_families(named)
+        began, earliest = time.monotonic(), time.time() + (delay or 0)
+        when = {"delay": delay}
+        if uses_at and delay is not None:
+            when = {"at": earliest if delay else earliest - 60}
+        try:
+            count, reasons = self.queue.reschedule(named, priority=priority, **when), {}
+        except ActionIncomplete as incomplete:
+            count, reasons = incomplete.affected, incomplete.reasons
+        latest = earliest if "at" in when else time.time() + (delay or 0)
+        after = {id: self.read_job(id) for id in before}
+        now, jobs = time.time(), []
+        for id, (old, kept) in before.items():
+            new, still_kept = after[id]
+            payload = (old and old.payload) or (new and new.payload) or {}
+            job = dict(id=id, token=payload.get("token"), is_named=id in named)
+            job["skipped"] = reasons.get(id)
+            job["is_behind_another"] = old and in_turn.get((old.queue, old.group), id) != id
+            job["before"], job["after"] = (j and describe_schedule(j, now) for j in (old, new))
+            job["other_changes"] = [key for key in kept if kept[key] != still_kept.get(key)]
+            jobs.append(job)
+            if new and priority is not None:
+                self.priorities[id, job["token"]] = new.priority
+            if self.is_live and priority is not None:  # a listing can miss a child job
+                for child in find_specs(payload.get("steps")):
+                    self.passed_on[child["token"]].add(priority)
+        request = dict(priority=priority, delay=delay, due_between=(earliest, latest))
+        self.ledger.write("reschedule", **request, began=began, read_at=now, count=count, jobs=jobs)
+        return count, [(job["before"] and job["token"], job["skipped"]) for job in jobs]
 
     # ---- moving
 

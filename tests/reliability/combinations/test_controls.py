@@ -3,6 +3,7 @@
 import dataclasses
 import itertools
 import time
+from datetime import datetime, timedelta, timezone
 
 import pytest
 import stores
@@ -38,6 +39,12 @@ def pause(**subject):
 
 def work(count=None):
     return "work", {"count": count}
+
+
+def reschedule(pick, priority=None, delay=None, among="waiting", count=1):
+    """`pick` is the position of the first job in the order of tokens."""
+    jobs = dict(among=among, pick=pick, count=count)
+    return "reschedule", dict(jobs, priority=priority, delay=delay, uses_at=False)
 
 
 def chain():
@@ -82,6 +89,25 @@ SCENARIOS = {
         work(2),
         MOVE,
         work(),
+    ],
+    "raise_priority": [*map(push, "xyz"), reschedule(2, priority=5), COPY, work()],
+    "postpone": [push("x", **SHOP), reschedule(0, delay=HOUR), COPY, work()],
+    "hurry": [push("x", delay=HOUR), push("y"), reschedule(0, delay=0), push("z"), work()],
+    "reschedule_ordered": [
+        order_groups("a"),
+        *(push(token, **ACCOUNT) for token in "vwxyz"),
+        *(reschedule(1, delay=HOUR), reschedule(4, priority=5), work()),
+    ],
+    "reschedule_parent": [
+        push("x", does={"steps": [CALL]}),
+        *(work(), reschedule(0, priority=5), reschedule(0, priority=9, delay=0), COPY),
+    ],
+    "reschedule_refused": [
+        order_groups("a"),
+        push("w", does=RAISES, tries=2, backoff=HOUR, **ACCOUNT),
+        *(work(), push("x", **KEY), RESERVE, push("y", **KEY, on_duplicate="replace")),
+        reschedule(0, priority=5, among="any", count=3),
+        *(chain(), reschedule(0, delay=HOUR, among="flow")),
     ],
     "revise": [push("x", does={"plan": ["revise", "revise"]}, **SHOP), work(1), COPY, work()],
     "cancel": [push("x"), CANCEL, work()],
@@ -196,6 +222,46 @@ def push_again_under_one_id(queue, /, *arguments, **options):
     return "id"
 
 
+def push_again(queue, ids):
+    jobs = list(map(queue.find, ids))
+    queue.delete(ids, state="waiting")
+    for each in jobs:
+        queue.push(each.name, each.payload, id=each.id, queue="b", priority=each.priority)
+
+
+def after_rescheduling(defect):
+    """Calls defect(queue, ids) after a correct change."""
+
+    def call(queue, ids, **options):
+        count = Queue.reschedule(queue, ids, **options)
+        defect(queue, ids)
+        return count
+
+    return replacing("reschedule", call)
+
+
+def reset_children(queue, ids):
+    children = [job.id for job in queue.jobs(state="waiting") if "parent" in job.payload]
+    Queue.reschedule(queue, children, priority=0)
+
+
+class PretendingQueue(Queue):
+    """Does not reschedule a job, but then shows it with the new values."""
+
+    shown = {}
+
+    def reschedule(self, ids, priority, delay):
+        changes = {} if priority is None else {"priority": priority}
+        if delay is not None:
+            changes["available_at"] = datetime.now(timezone.utc) + timedelta(seconds=delay)
+        self.shown = self.shown | dict.fromkeys(ids, changes)
+        return len(ids)
+
+    def find(self, id):
+        found = super().find(id)
+        return found and dataclasses.replace(found, **self.shown.get(id, {}))
+
+
 WITHOUT_KEY = overriding("push", unique=None, unique_scope=None, on_duplicate=None)
 
 
@@ -246,6 +312,20 @@ CONTROLS = [  # the check that must fail, the scenario, the defect
     ("due_order", "due_retry", overriding("push", "tags", priority=1)),
     ("ordered_groups", "ordered", overriding("limit", ordered=None, concurrency=1)),
     ("ordered_groups", "ordered_retry", replacing("retry", retry_newest_first)),
+    ("reschedule_changes_jobs", "raise_priority", ignoring("reschedule", 1)),
+    ("reschedule_changes_jobs", "postpone", overriding("reschedule", delay=HOUR / 2)),
+    ("reschedule_changes_jobs", "hurry", overriding("reschedule", priority=1)),
+    ("reschedule_changes_jobs", "raise_priority", overriding("reschedule", delay=HOUR)),
+    ("reschedule_changes_jobs", "raise_priority", after_rescheduling(push_again)),
+    ("reschedule_refusals", "reschedule_refused", ignoring("reschedule", 3)),
+    ("reschedule_refusals", "reschedule_parent", overriding("reschedule", delay=None)),
+    ("reschedule_refusals", "hurry", following("reschedule", lambda queue, count: 0)),
+    ("reschedule_reaches_children", "reschedule_parent", after_rescheduling(reset_children)),
+    ("postponed_job_is_not_early", "postpone", PretendingQueue),
+    ("only_held_jobs_wait", "hurry", PretendingQueue),
+    ("priority", "raise_priority", PretendingQueue),
+    ("due_order", "hurry", PretendingQueue),
+    ("ordered_groups", "reschedule_ordered", PretendingQueue),
     ("flow_order", "chain", replacing("chain", Queue.batch)),
     ("flow_end", "chain", overriding("chain", then=None)),
     ("steps_run_once", "steps", overriding("retry", "reason", fresh=True)),
@@ -309,13 +389,6 @@ def test_check_notices_repeated_run(check, tmp_path):
     again = {**start, "run": "again", "at": time.monotonic(), **REPEATED_RUNS[check]}
     history = History(ledger.read() + [again], is_live=False)
     assert not all(holds for holds, _ in CHECKS[check](history))
-
-
-def push_again(queue, ids):
-    jobs = list(map(queue.find, ids))
-    queue.delete(ids, state="waiting")
-    for each in jobs:
-        queue.push(each.name, each.payload, id=each.id, queue="b")
 
 
 # Each follows a correct move, and gets the ids of the ready jobs.

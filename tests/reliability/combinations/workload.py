@@ -42,7 +42,8 @@ HOUR = 3600
 # The chance that a seed uses each feature. Without some features, the others meet more often.
 COMMON_FEATURES = """priority delay groups ordered tags unique idempotent expiry failures crashes
     timeouts throttle keep_dead keep_done steps calls flows schedules transactions limits rates
-    pauses cancel bulk_cancel retry delete restart arguments undos reruns edits""".split()
+    pauses cancel bulk_cancel retry delete restart arguments undos reruns edits
+    reschedule""".split()
 RARE_FEATURES = {"kill": 0.15, "clear": 0.3, "capacity": 0.3, "copy": 0.5, "move": 0.5}
 FEATURES = dict.fromkeys(COMMON_FEATURES, 0.75) | RARE_FEATURES
 # These need child processes, or their result depends on the time.
@@ -182,11 +183,14 @@ class Workload:
             inherit_tags(spec, [])
         return spec
 
+    def call(self, parent, depth):
+        count = self.one_of(1, 2, 3)
+        children = [self.spec(depth + 1, parent=parent["token"]) for _ in range(count)]
+        return {"kind": "call", "children": children, "catches": self.chance(0.5)}
+
     def step(self, parent, depth):
         if depth < 2 and self.maybe("calls", 0.35):
-            count = self.one_of(1, 2, 3)
-            children = [self.spec(depth + 1, parent=parent["token"]) for _ in range(count)]
-            return {"kind": "call", "children": children, "catches": self.chance(0.5)}
+            return self.call(parent, depth)
         kind = self.one_of("function", "function", "wait", "sleep" if self.is_live else "function")
         failures = self.one_of(1, 2) if self.maybe("failures", 0.5) else 0
         return {"kind": kind, "failures": failures}
@@ -240,6 +244,17 @@ class Workload:
             if dies:
                 spec["plan"] = ["fail"]
         return dict(specs=specs)
+
+    def family(self):
+        """A job that stays suspended for a while, because its child jobs are delayed."""
+        spec = self.spec(2)
+        if "hangs" not in spec:
+            spec["steps"] = [self.call(spec, 0)]
+            spec["options"].update(backoff=0, delay=0)
+            for child in spec["steps"][0]["children"]:
+                child["options"]["delay"] = self.one_of(0, 0.7 if self.is_live else HOUR)
+            inherit_tags(spec, [])
+        return dict(spec=spec)
 
     def transaction(self):
         specs, commits = [self.spec() for _ in range(self.one_of(1, 2, 3))], self.chance(0.6)
@@ -310,6 +325,14 @@ class Workload:
         source = filter.get("queue") or self.queue()
         return dict(filter=filter, state=state, to=next(q for q in QUEUES if q != source))
 
+    def reschedule(self):
+        later = self.duration(0.7) if self.is_live else HOUR
+        delay = self.one_of(None, None, None, 0, 0, later, later)
+        priority = self.one_of(0, 1, 5, 9) if delay is None or self.chance(0.4) else None
+        among = self.one_of("waiting", "waiting", "delayed", "parents", "parents", "flow", "any")
+        jobs = dict(among=among, pick=self.random.randrange(1000), count=self.one_of(1, 1, 3))
+        return dict(jobs, priority=priority, delay=delay, uses_at=self.chance(0.3))
+
     def work(self):
         meanwhile = [self.operation(in_handler=True) for _ in range(self.one_of(0, 1, 3))]
         return dict(count=self.one_of(1, 1, 2, None, None), meanwhile=meanwhile)
@@ -333,6 +356,7 @@ class Workload:
             ("push", None, 18, lambda: dict(spec=self.single())),
             ("push_many", None, 3, self.bulk),
             ("push_many", "groups", 3, self.burst),
+            ("push", "calls", 3, self.family),
             ("transaction", "transactions", 3, self.transaction),
             ("flow", "flows", 3, self.flow),
             ("cancel_flow", "flows", 1, pick()),
@@ -360,6 +384,7 @@ class Workload:
             ("delete", "delete", 2, pick()),
             ("delete_all", "delete", 1, filtered(state=(None, "dead", "waiting", "any"))),
             ("move", "move", 4, self.move),
+            ("reschedule", "reschedule", 10, self.reschedule),
             ("clear", "clear", 0.5, choose(queue=QUEUES)),
             ("schedule", "schedules", 1, self.schedule),
             ("control_schedule", "schedules", 1, choose(name=SCHEDULES, action=controls)),

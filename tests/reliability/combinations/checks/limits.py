@@ -52,6 +52,16 @@ def check_rate(history):
             yield not early, f"{len(early)} starts were too early for {limit}"
 
 
+def new_delay(history, job, at):
+    """Returns the delay that rescheduling has given the job since its last run, or None."""
+    starts = [run.started for run in history.runs_by_id[job["id"]] if run.started < at]
+    changes = history.changes[job["id"], job["token"]]
+    delays = [
+        c.delay for c in changes if max(starts, default=0) < c.at < at and c.delay is not None
+    ]
+    return delays[-1] if delays else None
+
+
 def is_due(history, job, at):
     """Whether the job waits for nothing but a worker, a pause or a limit."""
     spec = history.specs[job["token"]]
@@ -62,6 +72,8 @@ def is_due(history, job, at):
         return False
     if job["state"] != "delayed":
         return True
+    if (delay := new_delay(history, job, at)) is not None:
+        return delay == 0
     has_run = bool(runs) or job["attempt"] > 1
     return not (has_run or spec["options"].get("delay") or "unique" in spec["options"])
 
@@ -75,7 +87,7 @@ def check_only_held_jobs_wait(history):
             spec = history.spec_of(job)
             if is_due(history, job, at) and not history.may_be_held(spec, at):
                 free.append((job, spec))
-            else:
+            elif not (job["state"] == "delayed" and new_delay(history, job, at)):
                 stopped.add(group_of(spec))
         left = [job for job, spec in free if not (is_ordered(spec) and group_of(spec) in stopped)]
         yield not left, f"at {at}: {left[:2]}"
@@ -92,7 +104,7 @@ def check_held_job_costs_nothing(history):
     """A held job has no timer, and is not fetched again until something changes (rule U8)."""
     changes = [
         entry["at"]
-        for event in ("rule", "action", "move", "store")
+        for event in ("rule", "action", "move", "reschedule", "store")
         for entry in history.events[event]
     ]
     first_seen = {}

@@ -56,5 +56,6 @@ def check_moved_job_is_not_early(history):
         if runs and history.moves_of(token, before=runs[0].started):
             pushed, started = history.created_after[token], runs[0].started
             is_asked = any(pushed < op["began"] < started for op in history.ops("run_now"))
+            is_asked |= any(change.delay is not None for change in history.changes_of(runs[0]))
             if not is_asked and not history.may_have(["retry"], token, before=started):
                 yield started > pushed + runs[0].spec["options"].get("delay", 0) - 0.002, token

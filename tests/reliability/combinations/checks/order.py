@@ -1,11 +1,23 @@
 # SPDX-License-Identifier: MIT
 """Jobs start in the promised order."""
 import itertools
+from collections import defaultdict
+from dataclasses import dataclass
 
 from history import was_revived
 from workload import group_of, is_ordered
 
 ADMITTED_AHEAD = 2  # a worker that fetches one job at a time admits up to two
+
+
+@dataclass
+class Turn:
+    """The consecutive runs of one job of an ordered group."""
+
+    token: str
+    position: tuple
+    began_after: float
+    ended: float
 
 
 def plain_pushes(history):
@@ -15,6 +27,11 @@ def plain_pushes(history):
         for number, push in enumerate(history.events["push"])
         if push["verdict"] == "stored" and "unique" not in history.specs[push["token"]]["options"]
     }
+
+
+def priority(history, run):
+    changed = [change.priority for change in history.changes_of(run) if change.priority is not None]
+    return changed[-1] if changed else run.spec["options"].get("priority", 0)
 
 
 def joined_at(history, push, before):
@@ -30,24 +47,54 @@ def joined_at(history, push, before):
     return joined
 
 
+def position_in_group(history, run, number, push):
+    """Returns a key for the order of rule U2, or None if the ledger does not show it."""
+    if not (joined := joined_at(history, push, run.started)):
+        return None
+    if timed := [change for change in history.changes_of(run, joined) if change.delay is not None]:
+        if timed[-1].delay:
+            return None  # it has joined when its delay ended
+        joined, number = timed[-1].began, 0  # jobs that are hurried together have no order
+    return -priority(history, run), joined, number
+
+
+def is_out_of_turn(history, run, position, earlier):
+    """Whether the job should have run before an earlier turn, or has been interrupted."""
+    if position >= earlier.position:
+        return (run.token, position) == (earlier.token, earlier.position)
+    changes = [change.at for change in history.changes_of(run)]
+    if position[0] == earlier.position[0] and not changes:
+        return True
+    has_joined_by = next(op["at"] for op in history.events["op"] if op["at"] > position[1])
+    return max([has_joined_by, *changes]) < earlier.began_after
+
+
 def check_ordered_groups(history):
     """An ordered group runs in push order. Retried jobs join at the back, in push order.
 
     No pause, limit or copy changes that (rules U5, F4, K13). Jobs that have moved together keep
-    their order (rule F11).
+    their order (rule F11). A new priority or time applies from the group's next turn (rule F14).
     """
-    pushes, latest = plain_pushes(history), {}
+    pushes, groups = plain_pushes(history), defaultdict(list)
     for run in history.runs:
         if is_ordered(run.spec) and run.token in pushes:
-            number, push = pushes[run.token]
             moves = history.moves_of(run.token, before=run.started)
             if history.is_live and len(moves) > 1:
                 continue  # the ledger does not show with which jobs it has moved
-            if joined := joined_at(history, push, run.started):
-                position = joined, number, run.token
-                group = group_of(run.spec), group_of(history.specs[run.token]), moves
-                latest[group] = max(latest.get(group, position), position)
-                yield position == latest[group], f"{run.token} after {latest[group][2]} in {group}"
+            if position := position_in_group(history, run, *pushes[run.token]):
+                turns = groups[group_of(run.spec), group_of(history.specs[run.token]), moves]
+                if not turns or (turns[-1].token, turns[-1].position) != (run.token, position):
+                    early = [t.token for t in turns if is_out_of_turn(history, run, position, t)]
+                    yield not early, f"{run.token} after {early} in {group_of(run.spec)}"
+                    turns.append(Turn(run.token, position, turns[-1].ended if turns else 0, 0))
+                turns[-1].ended = run.ended
+
+
+def goes_to_the_back(history, run, change):
+    """Redis can only append a ready job without a group (rule F14)."""
+    store = [store for store in history.events["store"] if store["at"] < change.began][-1]
+    is_appended = change.was_ready and "group" not in run.spec["options"]
+    return is_appended and store["dsn"].startswith("redis")
 
 
 def due_times(history):
@@ -56,21 +103,28 @@ def due_times(history):
     for token, (number, push) in plain_pushes(history).items():
         spec = history.specs[token]
         since = None if spec["options"].get("delay") else push["at"]
+        previous = 0
         for run in history.runs_by_token[token]:
+            order = number
+            for change in history.changes_of(run, after=previous):
+                if change.delay is not None:  # jobs that are hurried together have no order
+                    since, order = None if change.delay else change.at, 0
             reviving = ["retry", "cancel"] if run.is_undoing else ["retry"]  # rule S19
             if since and not history.may_have(reviving, token, since, run.started):
                 # Rule F11: if it was admitted again, it has the time of its push.
                 is_unknown = since != push["at"] and history.moves_of(token, since, run.started)
                 if not is_ordered(spec) and not spec.get("hangs") and not is_unknown:
-                    due[run] = since, number
+                    due[run] = since, order
             is_retried = run.outcome in ("raise", "revise") and not spec["options"]["backoff"]
             since = run.ended if is_retried or run.outcome == "release" else None
+            previous = run.started
     return due
 
 
 def arrived_at(history, run, since):
-    """Returns from when a job that was due at `since` waited in the queue of its run."""
-    return max([since, *history.moves_of(run.token, before=run.started)])
+    """Returns from when a job that was due at `since` waited with the queue and priority of its run."""
+    changes = [change.at for change in history.changes_of(run)]
+    return max([since, *changes, *history.moves_of(run.token, before=run.started)])
 
 
 def admitted_with(history, run, runs):
@@ -90,7 +144,8 @@ def overtakers(history, waiting, since):
     def may_take_slot(other):
         """A less urgent job may take the slot only in the turn of another group (rule U10)."""
         own, others = (run.spec["options"].get("group") for run in (waiting, other))
-        return priority(other) >= priority(waiting) or (own and others and own != others)
+        is_as_urgent = priority(history, other) >= priority(history, waiting)
+        return is_as_urgent or (own and others and own != others)
 
     def had_no_slot(run):
         others = [other for other in admitted_with(history, run, runs) if other is not waiting]
@@ -126,17 +181,13 @@ def judge_overtakers(history, waiting, runs):
     return len(runs) <= (0 if is_exact else ADMITTED_AHEAD), text
 
 
-def priority(run):
-    return run.spec["options"].get("priority", 0)
-
-
 def count_revocations(history, ready):
     """Returns how many of the admissions that followed these runs may have been revoked.
 
     A changed limit does that (rule U6), and so does a more urgent ready job (rule U10).
     """
     return sum(
-        priority(later) > priority(run)
+        priority(history, later) > priority(history, run)
         or any(
             run.started < limit.first < later.started
             for limit in history.limits
@@ -147,7 +198,7 @@ def count_revocations(history, ready):
 
 
 def count_removed_admissions(history, waiting, since):
-    """Returns how many jobs took their group's turn meanwhile, but were removed before they ran."""
+    """Returns how many jobs took their group's turn meanwhile, but lost it before they ran."""
     started = {run.token for run in overtakers(history, waiting, since)}
     admitted = {
         job["token"]
@@ -158,7 +209,13 @@ def count_removed_admissions(history, waiting, since):
         and job["token"] in history.specs
         and "group" in history.spec_of(job)["options"]
     }
-    return len(admitted - started - {waiting.token})
+    readmitted = sum(
+        change.was_ready and since < change.at < waiting.started
+        for (_, token), changes in history.changes.items()
+        if token in history.specs and "group" in history.specs[token]["options"]
+        for change in changes
+    )
+    return len(admitted - started - {waiting.token}) + readmitted
 
 
 def check_priority(history):
@@ -171,7 +228,7 @@ def check_priority(history):
         return
     for waiting, (since, _) in due_times(history).items():
         runs, group = overtakers(history, waiting, since), group_of(waiting.spec)
-        less_urgent = [run for run in runs if priority(run) < priority(waiting)]
+        less_urgent = [run for run in runs if priority(history, run) < priority(history, waiting)]
         if "group" not in waiting.spec["options"]:
             yield judge_overtakers(history, waiting, less_urgent)
             continue
@@ -198,8 +255,12 @@ def check_due_order(history):
     admission = {run: needs_admission(history, run, due[run][0]) for run in due}
     due = {run: due[run] for run in due if admission[run] is not None}
     moves = {run: history.moves_of(run.token, due[run][0], run.started) for run in due}
-    kind = {run: (group_of(run.spec), priority(run), admission[run], moves[run]) for run in due}
+    kind = {
+        run: (group_of(run.spec), priority(history, run), admission[run], moves[run]) for run in due
+    }
     for waiting, (since, _) in due.items():
+        if any(goes_to_the_back(history, waiting, c) for c in history.changes_of(waiting, since)):
+            continue
         runs = [
             run for run in overtakers(history, waiting, since) if kind.get(run) == kind[waiting]
         ]
