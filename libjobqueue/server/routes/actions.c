@@ -25,7 +25,8 @@ typedef struct {
     jobq__json *json;
     size_t count;
     bool has_unknown_id;
-    jobq__buf ancestors; /* each job's ancestor_to_retry, with its NUL */
+    jobq__buf ancestors;                           /* each job's ancestor_to_retry, with its NUL */
+    char other_skip_reason[JOBQ_SKIP_REASON_SIZE]; /* of the first skipped job without one */
 } job_report;
 
 static const char hidden_message[] = "this dashboard hides payloads; use `jobqueue retry ID --set`";
@@ -40,6 +41,8 @@ static void write_job(void *user_data, const jobq_action_job *job)
     if (job->ancestor_to_retry)
         jobq__buf_add(&report->ancestors, job->ancestor_to_retry,
                       strlen(job->ancestor_to_retry) + 1);
+    else if (job->is_skipped && !*report->other_skip_reason)
+        jobq__format(report->other_skip_reason, JOBQ_SKIP_REASON_SIZE, "%s", job->reason);
     if (report->count++ >= JOBQ_REPORTED_JOBS)
         return;
     jobq__json_open(report->json, NULL, '{');
@@ -47,8 +50,12 @@ static void write_job(void *user_data, const jobq_action_job *job)
     jobq__json_close(report->json, '}');
 }
 
-static void write_ancestors(jobq__json *json, const jobq__buf *ids)
+static void write_ancestors(jobq__json *json, const job_report *report)
 {
+    const jobq__buf *ids = &report->ancestors;
+
+    jobq__json_string(json, "other_skip_reason",
+                      *report->other_skip_reason ? report->other_skip_reason : NULL);
     jobq__json_open(json, "ancestors_to_retry", '[');
     for (size_t i = 0; i < ids->n; i += strlen(ids->p + i) + 1)
         jobq__json_string(json, NULL, ids->p + i);
@@ -79,7 +86,7 @@ static int apply_and_report(jobq__request *request, const jobq_filter *filter, j
     jobq__json_int(request->json, "skipped", action->skipped);
     jobq__json_string(request->json, "skip_reason", action->skipped ? action->skip_reason : NULL);
     if (!action->ids)
-        write_ancestors(request->json, &report.ancestors);
+        write_ancestors(request->json, &report);
     if (report.ancestors.failed)
         rc = jobq__error_nomem();
     jobq__buf_free(&report.ancestors);

@@ -300,6 +300,22 @@ def test_a_retry_names_no_parent_that_has_caught_the_failure(
     assert ancestors_to_retry(server, "print") == []
 
 
+def test_a_retry_gives_the_reason_of_a_child_job_that_no_ancestor_would_retry(
+    server: Server, queue: Queue
+) -> None:
+    """Rule S12."""
+
+    def ship_anyway(job: Job, payload: object) -> None:
+        with pytest.raises(ChildFailed):
+            job.call("label", "print")
+
+    run_family(queue, {"ship": lambda job, _: job.call("label", "print"), "print": fail})
+    done = run_family(queue, {"ship": ship_anyway, "print": fail})
+    reply = Api(server).post("bulk/retry", name="print", dry_run="true")
+    assert (reply["skipped"], len(reply["ancestors_to_retry"])) == (2, 1)
+    assert f'its parent "{done}" no longer waits' in reply["other_skip_reason"]
+
+
 def test_a_retry_names_no_cancelled_parent(server: Server, queue: Queue) -> None:
     """Rule S12."""
     children = [("print", None), ("print", None, {"queue": "unserved"})]

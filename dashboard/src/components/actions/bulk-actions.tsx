@@ -194,8 +194,15 @@ const sum = (results: BulkResult[]) => ({
     affected: results.reduce((total, { affected }) => total + affected, 0),
     skipped: results.reduce((total, { skipped }) => total + skipped, 0),
     skip_reason: results.find(({ skip_reason }) => skip_reason)?.skip_reason ?? null,
+    other_skip_reason: results.find((each) => each.other_skip_reason)?.other_skip_reason ?? null,
     ancestors_to_retry: results.flatMap(({ ancestors_to_retry }) => ancestors_to_retry),
 });
+
+/** Says why jobs were skipped, without naming a child job that is retried through its parent. */
+function explainSkipped(results: BulkResult[]) {
+    const { skip_reason, other_skip_reason, ancestors_to_retry } = sum(results);
+    return ancestors_to_retry.length > 0 ? (other_skip_reason ?? skip_reason) : skip_reason;
+}
 
 /** Retries each job by its id. Returns how many were retried, and why the others were not. */
 async function retryEach(ids: Set<string>, stopped: AbortSignal) {
@@ -254,7 +261,7 @@ function BulkDialog({ label, verb, filter, before, children }: BulkProps) {
             until: counted[i]?.until,
         }));
         const totals = await runRequests(verb, requests, closed, setApplied);
-        const { affected, skipped, skip_reason, ancestors_to_retry } = sum(totals);
+        const { affected, skipped, ancestors_to_retry } = sum(totals);
         // A parent that has failed since the count was not confirmed.
         const handled = ancestors_to_retry.filter((id) => parents.has(id));
         const toRetry = new Set(handled);
@@ -262,7 +269,7 @@ function BulkDialog({ label, verb, filter, before, children }: BulkProps) {
 
         const problems = [
             skipped > handled.length &&
-                `Skipped ${number(skipped - handled.length)}: ${skip_reason}.`,
+                `Skipped ${number(skipped - handled.length)}: ${explainSkipped(totals)}.`,
             retried < toRetry.size &&
                 `Skipped ${plural(toRetry.size - retried, "parent job")}: ${error}.`,
         ].filter(Boolean);
@@ -272,7 +279,7 @@ function BulkDialog({ label, verb, filter, before, children }: BulkProps) {
         return result;
     }
 
-    const { affected: count, skipped, skip_reason, ancestors_to_retry } = sum(counted);
+    const { affected: count, skipped, ancestors_to_retry } = sum(counted);
     const childJobs = ancestors_to_retry.length;
     const parents = new Set(ancestors_to_retry);
     const summary = `${before ? label : verb} ${describeCounts(count, parents.size)}`;
@@ -310,7 +317,7 @@ function BulkDialog({ label, verb, filter, before, children }: BulkProps) {
             )}
             {skipped > childJobs && (
                 <p>
-                    {plural(skipped - childJobs, "matching job")} will be skipped: {skip_reason}
+                    {plural(skipped - childJobs, "matching job")} will be skipped: {explainSkipped(counted)}
                 </p>
             )}
             {filters[0]?.search && (
