@@ -112,8 +112,9 @@ static const jobq__command commands[] = {
         .arguments = "[QUEUE]",
         .summary = "list flows and their progress, newest first",
         .details =
-            "A flow is listed under the queue of its first job. The commands show, jobs, wait, "
-            "cancel, retry and delete accept the id of a flow.",
+            "A flow is listed under the queue of its first job. A call with a single child job is "
+            "not listed. The commands show, jobs, wait, cancel, retry and delete accept the id of "
+            "a flow.",
         .max_args = 1,
         .if_missing = JOBQ__IF_MISSING_EMPTY,
         .run = jobq__cmd_flows,

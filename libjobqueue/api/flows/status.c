@@ -61,6 +61,7 @@ static jobq_flow_status status_from_summary(const jobq__flow_summary *summary, j
     copy_string(status.queue, sizeof(status.queue), home);
     copy_string(status.name, sizeof(status.name), summary->name);
     copy_string(status.parent_id, sizeof(status.parent_id), summary->parent);
+    status.is_single_child_job = *status.parent_id && status.total == 1;
     if (summary->has_failure) {
         copy_string(status.failed_job_id, sizeof(status.failed_job_id), summary->failure.job_id);
         copy_string(status.failed_key, sizeof(status.failed_key), summary->failure.key);

@@ -14,6 +14,8 @@
 #include "console/format/table.h"
 #include "util/str.h"
 
+enum { FLOWS_PER_READ = 200 };
+
 /* ---- flows ----------------------------------------------------------------------------------- */
 
 static void print_flows(jobq__cli *cli, const jobq_flow_status *list, size_t count)
@@ -50,22 +52,44 @@ static void write_flows_json(jobq__cli *cli, const jobq_flow_status *list, size_
     jobq__json_string(cli->json, "next", next);
 }
 
-int jobq__cmd_flows(jobq__cli *cli)
+/* Fills `list` with up to `limit` flows, without those of single child jobs. Returns their number or
+ * an error code. `page` has room for FLOWS_PER_READ flows. */
+static int read_flows(jobq__cli *cli, jobq_flow_status *page, jobq_flow_status *list, size_t limit)
 {
     const jobq__cli_args *parsed = &cli->parsed;
-    const size_t limit = (size_t)parsed->limit;
+    const char *queue_name = parsed->args.count ? parsed->args.items[0] : NULL;
+    char last_id[JOBQ_FLOW_ID_SIZE];
+    size_t count = 0;
+
+    for (const char *after = parsed->after;; after = last_id) {
+        const int read = jobq_queue_flows(cli->queue, queue_name, after, FLOWS_PER_READ, page);
+
+        if (read < 0)
+            return read;
+        for (int i = 0; i < read && count < limit; i++)
+            if (!page[i].is_single_child_job)
+                list[count++] = page[i];
+        if (count == limit || read < FLOWS_PER_READ)
+            return (int)count;
+        memcpy(last_id, page[read - 1].id, sizeof(last_id));
+    }
+}
+
+int jobq__cmd_flows(jobq__cli *cli)
+{
+    const size_t limit = (size_t)cli->parsed.limit;
     jobq_flow_status *list = jobq__arena_alloc(&cli->arena, limit * sizeof(*list));
+    jobq_flow_status *page = jobq__arena_alloc(&cli->arena, FLOWS_PER_READ * sizeof(*page));
     const char *next;
     int count;
     const int code = jobq__cli_open(cli);
 
     if (code)
         return code;
-    if (!list)
+    if (!list || !page)
         return jobq__cli_out_of_memory(cli);
 
-    count = jobq_queue_flows(cli->queue, parsed->args.count ? parsed->args.items[0] : NULL,
-                             parsed->after, limit, list);
+    count = read_flows(cli, page, list, limit);
     if (count < 0)
         return jobq__cli_fail(cli);
     next = (size_t)count == limit ? list[count - 1].id : NULL;

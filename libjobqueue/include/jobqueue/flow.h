@@ -120,6 +120,9 @@ typedef struct {
     /* If a handler created this flow with jobq_job_call (steps.h), the id of its job. Otherwise
      * "". */
     char parent_id[129];
+    /* The flow has a parent and one member. To an operator, it is only a step of that parent, so
+     * the dashboard and the command `flows` do not list it. */
+    bool is_single_child_job;
 } jobq_flow_status;
 
 /* These return a static string, such as "batch" or "running". */

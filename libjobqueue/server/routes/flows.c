@@ -32,19 +32,13 @@ static int compare_newest_first(const void *a, const void *b)
     return strcmp(y->id, x->id);
 }
 
-/* Such a flow is only how a call is stored. To the user, it is a step of the parent. */
-static bool is_single_child_job(const jobq_flow_status *flow)
-{
-    return *flow->parent_id && flow->total == 1;
-}
-
 /* Merges the `read` flows behind the list into it, and keeps the newest `max_kept` of them all. */
 static void merge_read_flows(flow_list *list, size_t read)
 {
     const size_t end = list->count + read;
 
     for (size_t i = list->count; i < end; i++)
-        if (!is_single_child_job(&list->items[i]))
+        if (!list->items[i].is_single_child_job)
             list->items[list->count++] = list->items[i];
     qsort(list->items, list->count, sizeof(list->items[0]), compare_newest_first);
     if (list->count > list->max_kept)

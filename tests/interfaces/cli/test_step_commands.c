@@ -179,6 +179,24 @@ static void test_show_names_the_flow_of_a_call(void **state)
     run(0, "jobs --state=delayed");
     assert_output("child jobs");
     run(0, "flows --json"); /* rule S11 */
+    assert_output("\"flows\":[]");
+}
+
+/* Rule S11. */
+static void test_call_with_several_child_jobs_is_listed_as_a_flow(void **state)
+{
+    jobq_message *m[] = {jobq_message_new(), jobq_message_new()};
+    jobq_step children[2];
+
+    (void)state;
+    for (size_t i = 0; i < 2; i++)
+        assert_ok(jobq_message_set_name(m[i], "label", strlen("label")));
+    assert_ok(jobq_job_call(job, "print", &(jobq_call){.messages = m, .count = 2, .timeout_ms = -1},
+                            &step, children));
+    for (size_t i = 0; i < 2; i++)
+        jobq_message_free(m[i]);
+    settle(jobq_job_done);
+    run(0, "flows --json");
     assert_output("\"name\":\"order\"");
 }
 
@@ -315,6 +333,7 @@ int main(void)
         TEST(test_actions_refuse_the_filter_signal),
         TEST(test_job_with_steps_is_not_exported),
         TEST(test_show_names_the_flow_of_a_call),
+        TEST(test_call_with_several_child_jobs_is_listed_as_a_flow),
         TEST(test_retry_keeps_steps_unless_it_is_fresh),
         TEST(test_show_names_the_running_step_and_its_key),
         TEST(test_dead_job_with_pending_undos_is_undone_by_cancel),
