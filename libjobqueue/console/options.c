@@ -463,7 +463,7 @@ enum { OPTION_COUNT = JOBQ_ARRAY_LENGTH(console_options) };
 
 /* The binding provides its name, placeholder and description. */
 static const jobq__cli_option source_option = {
-    "", "", "", "work " ACTION_COMMANDS, FIELD(source), set_string};
+    "", "", "", "work reschedule " ACTION_COMMANDS, FIELD(source), set_string};
 
 /* ---- lookup ---------------------------------------------------------------------------------- */
 
