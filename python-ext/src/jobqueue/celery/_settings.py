@@ -27,6 +27,7 @@ EVENTS = "Celery's events are not sent, so Flower shows nothing; they need Redis
 KEEP_BEAT = "set jobqueue_beat=False and keep running `celery beat`"
 
 _MAX_PRIORITY = 9
+_REDIS_PRIORITY_STEPS = (0, 3, 6, 9)  # the default of Celery's Redis transport
 # Celery does not limit the size of a message, so allow 64 MiB. It does not keep failed tasks in its
 # broker, so delete them after a week.
 _STORE_DEFAULTS = {"max_payload": 64 << 20, "keep_dead": 7 * 86400}
@@ -150,9 +151,11 @@ def pool_name(pool: Any) -> str:
 def job_priority(app: Any, queue_name: str, priority: Any) -> int:
     """Converts a Celery priority to jobqueue's, which is from 0 to 9 with 9 running first.
 
-    The order stays that of the former broker. On Redis, 0 runs first, so the scale is reversed. On
-    RabbitMQ, the queue's maximum runs first, so the priority is scaled to that maximum. Any other
-    broker counts as RabbitMQ if the queue declares a maximum, and otherwise as Redis.
+    The order stays that of the former broker. On Redis, 0 runs first, and only the priority_steps
+    are distinct levels. These get the lowest priorities, so that `reschedule` can put a task ahead
+    of those without a priority. On RabbitMQ, the queue's maximum runs first, so the priority is
+    scaled to that maximum. Any other broker counts as RabbitMQ if the queue declares a maximum, and
+    otherwise as Redis.
     """
     given = max(int(priority or 0), 0)
     scheme = str(app.conf.broker_write_url).partition(":")[0]
@@ -163,7 +166,8 @@ def job_priority(app: Any, queue_name: str, priority: Any) -> int:
         return min(math.ceil(given * _MAX_PRIORITY / int(maximum)), _MAX_PRIORITY)
     if "amqp" in scheme:
         return min(given, _MAX_PRIORITY)
-    return max(_MAX_PRIORITY - given, 0)
+    steps = app.conf.broker_transport_options.get("priority_steps", _REDIS_PRIORITY_STEPS)
+    return sum(given < step <= _MAX_PRIORITY for step in set(steps))
 
 
 def _declared_max_priority(app: Any, queue_name: str) -> Any:

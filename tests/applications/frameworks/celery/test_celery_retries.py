@@ -81,7 +81,7 @@ def test_a_retry_can_change_the_options_of_its_job(app):
     id = app.invoice.delay(1, priority=6, time_limit=77, headers={"jobqueue_group": "slow"}).id
     work(app)
     job = app.queue.find(id)
-    assert (job.priority, job.options["timeout"], job.group) == (3, 77, "slow")
+    assert (job.priority, job.options["timeout"], job.group) == (1, 77, "slow")
 
 
 def test_a_retry_keeps_its_turn_in_an_ordered_group(app):
