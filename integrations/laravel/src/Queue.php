@@ -374,6 +374,9 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         }
         $timeout = $fields['timeout'] ?? null;
         $options = $fields['jobqueue'] ?? []; // the priority, group, unique key and so on, from JobOptions
+        if (!empty($fields['retryUntil'])) {
+            $options['context']['$deadline'] = (string) (int) $fields['retryUntil'];
+        }
 
         $message = [
             'job' => self::jobName($fields['displayName'] ?? null),

@@ -98,6 +98,18 @@ def test_a_retry_renews_retry_until(app, retry):
     assert succeed(app) == ["a 1"]
 
 
+def test_a_job_cannot_be_postponed_past_its_retry_until(app):
+    """Rule F14."""
+    use_own_store(app)
+    id = app.php("echo Queue::push(job('a', retryUntil: time() + 3600));")
+    refusal = app.start("jobqueue", "reschedule", id, "--delay=2h").output(1)
+    assert "past its deadline in the framework" in refusal
+    assert "1 rescheduled" in app.artisan("jobqueue", "reschedule", id, "--delay=30m")
+
+    app.php(f"{STORE}->reschedule('{id}', at: now()->subMinute());")
+    assert succeed(app) == ["a 1"]
+
+
 def test_a_job_that_was_cancelled_before_its_first_run_gets_a_new_retry_until(app):
     app.on_boot(TIMED)
     app.php(f"{STORE}->cancel($id = Queue::push(job('a', class: 'Timed'))); {STORE}->retry($id);")

@@ -6,14 +6,17 @@
  * they wait, to the child jobs of those, and so on. Child jobs are only counted, not reported.
  */
 #include "api/actions/action_run.h"
+#include "api/actions/retry_check.h"
 #include "api/flows/flows.h"
 #include "api/inspect/list.h"
+#include "core/record/info.h"
 #include "core/retry/start_check.h"
 #include "core/string_set.h"
 #include "driver/common/common.h"
 #include "orchestration/steps/record.h"
 #include "util/alloc.h"
 #include "util/error.h"
+#include "util/str.h"
 
 /* The due time for "now". It has passed on every node of a Redis Cluster, whose clocks differ. */
 enum { LONG_AGO_MS = 1 };
@@ -128,9 +131,22 @@ static int flush(rescheduling *r)
     return rc;
 }
 
-/* Sets *cause_out if one of the job's deadlines is not after its new time. */
-static int check_deadlines(const rescheduling *r, const jobq_record *job, const char **cause_out)
+/* The adapters renew or remove that deadline when an operator retries or reruns the job. */
+static bool is_past_framework_deadline(const jobq_info *job, int64_t time_ms)
 {
+    const jobq_slice text = jobq__info_context(job, JOBQ__CONTEXT_DEADLINE);
+    int64_t seconds;
+
+    if (jobq__was_retried_manually(job->record) ||
+        jobq__info_context(job, JOBQ__CONTEXT_RERUN_OF).p)
+        return false;
+    return text.p && jobq__str_int(text.p, text.n, &seconds) && time_ms / 1000 >= seconds;
+}
+
+/* Sets *cause_out if one of the job's deadlines is not after its new time. */
+static int check_deadlines(const rescheduling *r, const jobq_info *info, const char **cause_out)
+{
+    const jobq_record *job = info->record;
     const int64_t due_at_ms = jobq__max(r->due_at_ms, r->now_ms);
     jobq__header header = {0};
     jobq__policy policy = {0};
@@ -149,6 +165,9 @@ static int check_deadlines(const rescheduling *r, const jobq_record *job, const 
     else if (jobq__policy_is_past(policy.retry_until_at_ms, due_at_ms))
         *cause_out = "the new time is past its option retry_until; choose an earlier one, or push "
                      "a new job";
+    else if (is_past_framework_deadline(info, due_at_ms))
+        *cause_out = "the new time is past its deadline in the framework, such as retryUntil() or "
+                     "expires; choose an earlier one, or push a new job";
     /* An unreadable header is accepted, because a later version may understand it. */
     return rc == JOBQ_ENOMEM ? jobq__error_nomem() : 0;
 }
@@ -180,7 +199,7 @@ static int add_job(void *context, const jobq_info *info)
     const jobq_record *job = info->record;
     const int result = is_as_requested(r, job) ? 0 : predict_result(r, job);
     const char *cause = NULL;
-    int rc = result == 0 && r->due_at_ms ? check_deadlines(r, job, &cause) : 0;
+    int rc = result == 0 && r->due_at_ms ? check_deadlines(r, info, &cause) : 0;
 
     if (rc < 0)
         return rc;

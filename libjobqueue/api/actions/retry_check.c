@@ -275,12 +275,6 @@ static int will_resume_dead_parent(jobq__retry_checker *checker, const jobq_info
     return rc < 0 ? rc : 1;
 }
 
-/* deadline_base_ms, from which deadlines count, is the push time until a manual retry resets it. */
-static bool was_retried_manually(const jobq_record *job)
-{
-    return job->deadline_base_ms != job->enqueued_at_ms;
-}
-
 /* For a parent that is not waiting now: returns 1 if it will wait for these children again, 0 if
  * not, or an error code. */
 static int will_wait_again(jobq__retry_checker *checker, const jobq_info *parent,
@@ -295,7 +289,7 @@ static int will_wait_again(jobq__retry_checker *checker, const jobq_info *parent
 
         if (resumes <= 0)
             return resumes;
-    } else if (!was_retried_manually(record)) {
+    } else if (!jobq__was_retried_manually(record)) {
         return 0; /* it has stopped waiting, and only a retry would take it back to that wait */
     }
     /* The parent runs again. Its stored steps show whether it is already past this wait. */

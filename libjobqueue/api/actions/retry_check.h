@@ -45,6 +45,12 @@ typedef struct {
     char ancestor_to_retry[JOBQ_ID_SIZE];
 } jobq__retry_checker;
 
+/* deadline_base_ms, from which deadlines count, is the push time until a manual retry resets it. */
+static inline bool jobq__was_retried_manually(const jobq_record *job)
+{
+    return job->deadline_base_ms != job->enqueued_at_ms;
+}
+
 /* Returns 0 if the job would run. Returns JOBQ_EINVAL, with an error that names the reason and the
  * remedy, if it would not. Any other code means that the check itself has failed.
  *

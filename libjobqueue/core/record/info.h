@@ -72,6 +72,7 @@ jobq_info *jobq__info_from_push(const jobq_push *push, jobq_state state);
 jobq_slice jobq__info_context(const jobq_info *info, const char *key);
 
 /* "Reserved context entries" in doc/reference/payload.md describes these keys. */
+#define JOBQ__CONTEXT_DEADLINE "$deadline"
 #define JOBQ__CONTEXT_NO_RERUN "$no_rerun"
 #define JOBQ__CONTEXT_RERUN_OF "$rerun_of"
 

@@ -56,6 +56,10 @@ def push(
 
     if _carries_other_tasks(call, body, headers):
         options["context"] = {**options.get("context", {}), "$no_rerun": "1"}
+    if headers.get("expires"):
+        with suppress(ValueError):  # the worker decides what an unusual format means
+            deadline = str(int(_parse_time(app, headers["expires"]).timestamp()))
+            options["context"] = {**options.get("context", {}), "$deadline": deadline}
 
     # Revocations expire. A task that is already revoked is therefore delivered at once, so that a
     # worker discards it while the revocation still exists.
@@ -81,8 +85,13 @@ def _build_options(
     if hard_limit := (headers.get("timelimit") or [None])[0]:  # the header is [hard, soft]
         options["timeout"] = float(hard_limit)
     if headers.get("eta"):
-        options["at"] = maybe_make_aware(datetime.fromisoformat(headers["eta"]), app.conf.timezone)
+        options["at"] = _parse_time(app, headers["eta"])
     return options
+
+
+def _parse_time(app: Any, text: str) -> datetime:
+    time: datetime = maybe_make_aware(datetime.fromisoformat(text), app.conf.timezone)
+    return time
 
 
 def job_group(headers: dict[str, Any], rate_limited: bool) -> str | None:
