@@ -20,7 +20,7 @@ from celery import bootsteps
 from celery.contrib.testing.worker import start_worker
 from celery.exceptions import ImproperlyConfigured, WorkerLostError
 from celery.schedules import crontab, schedule
-from jobqueue import Secret
+from jobqueue import ActionIncomplete, Secret
 from jobqueue.celery import Celery, CeleryMixin
 from kombu.common import Broadcast
 from kombu.exceptions import OperationalError
@@ -249,6 +249,49 @@ def test_priorities_keep_the_order_of_the_former_broker(settings, order):
     for priority in 5, 9, 1:
         app.send_task(str(priority), priority=priority)
     assert "".join(app.queue.reserve().name for _ in order) == order
+
+
+@pytest.mark.parametrize(
+    "options, order",
+    [
+        ({}, "21039"),
+        ({"priority_steps": [0, 1]}, "09321"),
+        ({"priority_steps": list(range(11))}, "01239"),
+    ],
+)
+def test_priorities_have_the_levels_of_the_redis_transport(options, order):
+    app = Celery(jobqueue_dsn="memory:", broker="redis://host", broker_transport_options=options)
+    for priority in 9, 3, 2, 1, 0:
+        app.send_task(str(priority), priority=priority)
+    assert "".join(app.queue.reserve().name for _ in order) == order
+
+
+@pytest.mark.parametrize("broker", ["redis://host", "amqp://"])
+def test_a_task_can_be_put_ahead_of_those_without_a_priority(broker):
+    """Rule F14."""
+    app = Celery(jobqueue_dsn="memory:", broker=broker)
+    *_, last = [app.send_task("export").id for _ in range(3)]
+    app.queue.reschedule(last, priority=9)
+    assert app.queue.reserve().id == last
+
+
+def test_reschedule_takes_the_store_of_the_application(project):
+    id = project.app.send_task("note", countdown=3600).id
+    project.run("jobqueue", "reschedule", "--app=application:app", id, "--delay=0")
+    assert project.app.queue.find(id).state == "ready"
+
+
+def test_a_task_cannot_be_postponed_past_its_expiry():
+    """Rule F14."""
+    app = Celery(jobqueue_dsn="memory:")
+    id = app.send_task("export", expires=3600).id
+    with pytest.raises(ActionIncomplete, match="past its deadline in the framework"):
+        app.queue.reschedule(id, delay=7200)
+    assert app.queue.reschedule(id, delay=1800) == 1
+
+    app.queue.cancel(id)
+    app.queue.retry(id)  # this ends the expiry
+    assert app.queue.reschedule(id, delay=7200) == 1
 
 
 def test_the_worker_of_celerys_test_helpers_runs_the_jobs():
