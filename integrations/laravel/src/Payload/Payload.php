@@ -27,8 +27,9 @@ use JobQueue\Laravel\Job;
  *     uuid: string,
  *     data: array{commandName?: string, command: string, ...},
  *     createdAt?: int,
+ *     retryUntil?: int|float|string|null,
  *     tags?: list<string>,
- *     jobqueue?: array{delay?: int|float, ...<string, mixed>},
+ *     jobqueue?: array{delay?: int|float, context?: array<string, string>, ...<string, mixed>},
  *     jobqueueDeadId?: string,
  *     'illuminate:log:context'?: array{hidden?: array<string, string>},
  *     ...<string, mixed>
