@@ -191,8 +191,9 @@ def test_a_large_transaction_sends_its_oldest_jobs_early(app):
     app.on_boot("Event::forget('Illuminate\\Queue\\Events\\*');")
     app.php(
         """DB::transaction(function () {
+            dispatch(job('a')); // The classes that this loads take more memory if OPcache lacks them.
             $before = memory_get_usage();
-            for ($i = 0; $i < 10_000; $i++) dispatch(job('a'));
+            for ($i = 1; $i < 10_000; $i++) dispatch(job('a'));
             record([Queue::size(), (memory_get_usage() - $before) >> 20]);
         });"""
     )
