@@ -133,7 +133,7 @@ test("a job shows its steps, takes a signal and can be retried fresh", async ({ 
     await ui.open("jobs?signal=rejected");
     await ui.expectLoaded("No jobs match");
     await ui.search("signal:approved");
-    await expect(ui.row("ship")).toContainText("Waiting for a signal or child jobs");
+    await expect(ui.row("ship")).toContainText("Waiting for the signal approved");
 
     site.run(["cancel", id]);
     await ui.open(`jobs/${id}`);
