@@ -52,8 +52,8 @@ static void write_flows_json(jobq__cli *cli, const jobq_flow_status *list, size_
     jobq__json_string(cli->json, "next", next);
 }
 
-/* Fills `list` with up to `limit` flows, without those of single child jobs. Returns their number or
- * an error code. `page` has room for FLOWS_PER_READ flows. */
+/* Fills `list` with up to `limit` flows, without those of single child jobs. Returns their number
+ * or an error code. `page` has room for FLOWS_PER_READ flows. */
 static int read_flows(jobq__cli *cli, jobq_flow_status *page, jobq_flow_status *list, size_t limit)
 {
     const jobq__cli_args *parsed = &cli->parsed;
