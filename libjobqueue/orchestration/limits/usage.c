@@ -12,49 +12,27 @@
  * The last row applies only to a group that runs in order, where a failed job keeps its slot.
  *
  * A permit returns one period (rule.per_ms) after the start, whether or not the job has ended.
- * `start_log` is the sliding window log behind `started`: pairs of time and count, oldest first.
- * At 5 jobs a minute, with the log (12:00:00, 3), (12:00:20, 2), no permit is free until 12:01:00.
+ * `start_log` is the log behind `started` (sliding_log.h). At 5 jobs a minute, with the log
+ * (12:00:00, 3), (12:00:20, 2), no permit is free until 12:01:00.
  */
 #include "orchestration/limits/usage.h"
 
 #include "orchestration/coordinator/txn/timers.h"
+#include "orchestration/limits/sliding_log.h"
 
 enum {
     /* A handler begins slightly after its start is reported, and the limit must hold for the times
      * at which handlers really begin. A start is therefore logged with a time in the future. This
      * safety margin is 1/50 of the period, up to a maximum. */
     MARGIN_DIVISOR = 50,
-    MAX_MARGIN_MS = 100,
-    /* Starts within the same hundredth of a period are stored as one pair with the latest of their
-     * times. That bounds the list at about 100 pairs, whatever the rate. */
-    BUCKETS_PER_PERIOD = 100,
-    PAIR_SIZE = 16 /* bytes: a time and a count */
+    MAX_MARGIN_MS = 100
 };
 
 /* ---- the stored form ------------------------------------------------------------------------- */
 
-/* Reads the rest of `in`, and sets `start_log` and `started` to the part of the log that is in
- * the last period. The log has no expiry times, so a changed period applies at once. */
-static void decode_start_log(jobq__decoder *in, jobq__usage *usage, int64_t now_ms)
-{
-    bool is_in_window = false;
-
-    while (!in->failed && in->n > 0) {
-        const jobq_slice from_this_pair = jobq__slice(in->p, in->n);
-        const int64_t at_ms = jobq__decode_int_in(in, 0, JOBQ__RECORD_NUMBER_MAX);
-        const int64_t count = jobq__decode_int_in(in, 0, INT32_MAX);
-
-        if (usage->rule.rate && !is_in_window && at_ms + usage->rule.per_ms > now_ms) {
-            is_in_window = true;
-            usage->start_log = from_this_pair;
-        }
-        if (is_in_window)
-            usage->started += count;
-    }
-}
-
 jobq__usage jobq__usage_decode(jobq__decoder *in, const jobq__rule *rule, int64_t now_ms)
 {
+    const int64_t period_start_ms = rule->rate ? now_ms - rule->per_ms : INT64_MAX;
     jobq__usage usage = {.rule = *rule};
 
     usage.admitted = jobq__decode_int_in(in, -INT32_MAX, INT32_MAX);
@@ -62,7 +40,7 @@ jobq__usage jobq__usage_decode(jobq__decoder *in, const jobq__rule *rule, int64_
     usage.unstarted = jobq__decode_int_in(in, -INT32_MAX, INT32_MAX);
     usage.timer_at_ms = jobq__decode_int_in(in, 0, JOBQ__RECORD_NUMBER_MAX);
     usage.may_undercount = jobq__decode_byte(in);
-    decode_start_log(in, &usage, now_ms);
+    usage.start_log = jobq__sliding_log_decode(in, period_start_ms, &usage.started);
     return usage;
 }
 
@@ -79,33 +57,11 @@ void jobq__usage_encode(jobq__buf *out, const jobq__usage *usage)
 
 /* ---- the times of starts --------------------------------------------------------------------- */
 
-/* Encodes a log of starts, oldest first, and merges those in the same bucket of time. */
 typedef struct {
-    jobq__buf *out;
-    int64_t bucket_ms, now_ms;
-    int64_t ended_jobs;   /* how many of the starts still to be added are of jobs that have ended */
-    int64_t at_ms, count; /* the last pair, which is not written yet */
+    jobq__log_writer log;
+    int64_t now_ms;
+    int64_t ended_jobs; /* how many of the starts still to be added are of jobs that have ended */
 } start_writer;
-
-static void flush_pair(start_writer *writer)
-{
-    if (writer->count == 0)
-        return;
-    jobq__encode_int(writer->out, writer->at_ms);
-    jobq__encode_int(writer->out, writer->count);
-    writer->count = 0;
-}
-
-static void add_to_bucket(start_writer *writer, int64_t at_ms, int64_t count)
-{
-    if (count == 0)
-        return;
-    if (at_ms / writer->bucket_ms > writer->at_ms / writer->bucket_ms)
-        flush_pair(writer);
-    if (at_ms > writer->at_ms)
-        writer->at_ms = at_ms;
-    writer->count += count;
-}
 
 /* Logs `count` starts at `at_ms`, which includes the safety margin. A job that has ended has
  * certainly begun and needs no margin, so its start is dated no later than now. */
@@ -114,8 +70,8 @@ static void add_starts(start_writer *writer, int64_t at_ms, int64_t count)
     const int64_t ended = jobq__min(writer->ended_jobs, count);
     const int64_t now_rounded_up_ms = writer->now_ms + 1;
 
-    add_to_bucket(writer, jobq__min(at_ms, now_rounded_up_ms), ended);
-    add_to_bucket(writer, at_ms, count - ended);
+    jobq__log_writer_add(&writer->log, jobq__min(at_ms, now_rounded_up_ms), ended);
+    jobq__log_writer_add(&writer->log, at_ms, count - ended);
     writer->ended_jobs -= ended;
 }
 
@@ -132,24 +88,17 @@ static void rewrite_start_log(jobq__txn *txn, jobq__usage *usage)
      * has learnt of. That start's permit would then return too soon. */
     const int64_t now_ms = txn->last_read_ms;
     const int64_t running = usage->admitted - usage->unstarted;
-    start_writer writer = {.out = jobq__txn_encoder(txn),
-                           .bucket_ms = 1 + usage->rule.per_ms / BUCKETS_PER_PERIOD,
+    start_writer writer = {.log = jobq__log_writer_start(txn, usage->rule.per_ms),
                            .now_ms = now_ms,
                            .ended_jobs = jobq__max(usage->started - running, 0)};
-    jobq__decoder in = jobq__decoder_of(usage->start_log);
 
-    while (in.n >= PAIR_SIZE) {
-        const int64_t at_ms = jobq__decode_int(&in);
-        const int64_t count = jobq__decode_int(&in);
-
-        add_starts(&writer, at_ms, count);
-    }
+    for (jobq__log_pair pair; jobq__sliding_log_next(&usage->start_log, &pair);)
+        add_starts(&writer, pair.at_ms, pair.amount);
     if (usage->unlogged_starts > 0) {
         add_starts(&writer, now_ms + margin_ms, usage->unlogged_starts);
         usage->unlogged_starts = 0;
     }
-    flush_pair(&writer);
-    usage->start_log = jobq__txn_encoded(txn);
+    usage->start_log = jobq__log_writer_finish(&writer.log);
 }
 
 /* ---- counting -------------------------------------------------------------------------------- */
@@ -217,14 +166,7 @@ bool jobq__usage_is_zero(const jobq__usage *usage)
 /* Returns when `count` of the started jobs' permits will have returned. */
 static int64_t permits_returned_at(const jobq__usage *usage, int64_t count)
 {
-    jobq__decoder in = jobq__decoder_of(usage->start_log);
-    int64_t at_ms = 0;
-
-    while (count > 0 && in.n >= PAIR_SIZE) {
-        at_ms = jobq__decode_int(&in);
-        count -= jobq__decode_int(&in);
-    }
-    return at_ms + usage->rule.per_ms;
+    return jobq__sliding_log_time_of(usage->start_log, count) + usage->rule.per_ms;
 }
 
 int64_t jobq__usage_next_permit_at(const jobq__usage *usage)

@@ -22,7 +22,7 @@ typedef struct {
     int64_t unstarted; /* admitted jobs that have a permit and have not started */
     int64_t started;   /* jobs that have started within the last period */
 
-    /* When the `started` jobs started, as encoded pairs of time and count, oldest first. */
+    /* When the `started` jobs started, as a log of sliding_log.h. */
     jobq_slice start_log;
     int64_t unlogged_starts; /* starts that this round has counted, but not logged yet */
 
