@@ -51,7 +51,7 @@ struct jobq__settings {
     int missed, overlap; /* JOBQ__MISSED_*, JOBQ__OVERLAP_* */
 
     /* push */
-    int64_t delay_ms, at_ms, priority, version;
+    int64_t delay_ms, at_ms, priority, version, cost;
     char *id, *unique, *group;
     jobq__names tags, sensitive;
     jobq__deadline_option retry_until, expires;
@@ -62,7 +62,7 @@ struct jobq__settings {
     bool idempotent, track;
 
     /* limit */
-    int64_t concurrency, rate, per_ms, weight;
+    int64_t concurrency, rate, quota, per_ms, weight;
     bool ordered;
 
     /* flow */

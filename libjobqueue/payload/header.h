@@ -41,6 +41,7 @@ typedef struct {
 #define JOBQ__HEADER_INTEGERS(X) \
     X("t", tries, tries)         \
     X("o", timeout, timeout_ms)  \
+    X("k", cost, cost)           \
     X("w", record_starts_from, record_starts_from)
 /* These turn a row into two fields of jobq__header, such as has_timeout and timeout_ms. */
 #define JOBQ__HEADER_FLAG(key, option, member) bool has_##option;

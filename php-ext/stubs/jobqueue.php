@@ -678,6 +678,7 @@ final class Job
      * @param ?int $priority jobs with a higher priority run first within their queue, but not between groups (default 0)
      * @param ?int $version version of the payload format, used to select the handler (default 1)
      * @param ?string $group tenant or resource that the job belongs to; groups take turns and can have limits
+     * @param ?int $cost how much of its queue's quota each run of the job uses, such as tokens (default 0)
      * @param array|string|null $tags labels such as user:42, which the dashboard shows and searches
      * @phpstan-param list<string>|string|null $tags
      * @param array|string|null $sensitive top-level keys of the payload whose values are never shown or searched
@@ -691,7 +692,7 @@ final class Job
      * @phpstan-param array<string, string> $context
      * @throws ChildFailed
      */
-    public function call(string $name, string|object $job, mixed $payload = null, \DateInterval|int|float|null $within = null, ?callable $undo = null, ?string $queue = null, ?int $tries = null, \DateInterval|int|float|null $timeout = null, \DateInterval|int|float|array|string|null $backoff = null, \DateInterval|int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?int $version = null, ?string $group = null, array|string|null $tags = null, array|string|null $sensitive = null, ?bool $track = null, \DateTimeInterface|\DateInterval|int|float|string|null $retryUntil = null, \DateTimeInterface|\DateInterval|int|float|string|null $expires = null, ?string $onExpire = null, array $context = []): mixed {}
+    public function call(string $name, string|object $job, mixed $payload = null, \DateInterval|int|float|null $within = null, ?callable $undo = null, ?string $queue = null, ?int $tries = null, \DateInterval|int|float|null $timeout = null, \DateInterval|int|float|array|string|null $backoff = null, \DateInterval|int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?int $version = null, ?string $group = null, ?int $cost = null, array|string|null $tags = null, array|string|null $sensitive = null, ?bool $track = null, \DateTimeInterface|\DateInterval|int|float|string|null $retryUntil = null, \DateTimeInterface|\DateInterval|int|float|string|null $expires = null, ?string $onExpire = null, array $context = []): mixed {}
 
     /**
      * Like call(), for child jobs that run at the same time. Waits until all have ended, and returns their results under the
@@ -821,8 +822,8 @@ final class JobInfo
     public readonly ?string $group;
     /**
      * What a blocked job waits for: group_concurrency or group_rate, and likewise with name, tag, arg or
-     * queue; paused; throttled; ordered_retry or ordered_held (an earlier job of its ordered group waits for a
-     * retry, or for a pause or limit); or turn.
+     * queue; queue_quota; paused; throttled; ordered_retry or ordered_held (an earlier job of its ordered group
+     * waits for a retry, or for a pause or limit); or turn.
      */
     public readonly ?string $blockedBy;
     /** When the rate limit that blocks the job next lets a job start, if that is known. */
@@ -1022,6 +1023,7 @@ final class Queue implements QueueInterface
      * @phpstan-param array<string, string> $context
      * @phpstan-param \DateInterval|int|float|non-empty-list<\DateInterval|int|float>|string|null $backoff
      * @param ?string $group tenant or resource that the job belongs to; groups take turns and can have limits
+     * @param ?int $cost how much of its queue's quota each run of the job uses, such as tokens (default 0)
      * @param array|string|null $tags labels such as user:42, which the dashboard shows and searches
      * @phpstan-param list<string>|string|null $tags
      * @param array|string|null $sensitive top-level keys of the payload whose values are never shown or searched
@@ -1046,7 +1048,7 @@ final class Queue implements QueueInterface
      * @throws GuardFailed the guard condition was not met
      * @throws OutcomeUnknown the store's reply was lost; the job may have been stored under the exception's id
      */
-    public function push(string|object $job, mixed $payload = null, ?string $queue = null, \DateInterval|int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?string $id = null, ?int $version = null, ?string $unique = null, ?int $tries = null, \DateInterval|int|float|null $timeout = null, \DateInterval|int|float|array|string|null $backoff = null, array $context = [], ?string $group = null, array|string|null $tags = null, array|string|null $sensitive = null, ?string $uniqueScope = null, ?string $onDuplicate = null, \DateInterval|int|float|null $maxWait = null, ?bool $idempotent = null, \DateInterval|int|float|null $idempotentFor = null, ?bool $track = null, \DateTimeInterface|\DateInterval|int|float|string|null $retryUntil = null, \DateTimeInterface|\DateInterval|int|float|string|null $expires = null, ?string $onExpire = null, array|string|null $guard = null): string {}
+    public function push(string|object $job, mixed $payload = null, ?string $queue = null, \DateInterval|int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?string $id = null, ?int $version = null, ?string $unique = null, ?int $tries = null, \DateInterval|int|float|null $timeout = null, \DateInterval|int|float|array|string|null $backoff = null, array $context = [], ?string $group = null, ?int $cost = null, array|string|null $tags = null, array|string|null $sensitive = null, ?string $uniqueScope = null, ?string $onDuplicate = null, \DateInterval|int|float|null $maxWait = null, ?bool $idempotent = null, \DateInterval|int|float|null $idempotentFor = null, ?bool $track = null, \DateTimeInterface|\DateInterval|int|float|string|null $retryUntil = null, \DateTimeInterface|\DateInterval|int|float|string|null $expires = null, ?string $onExpire = null, array|string|null $guard = null): string {}
 
     /**
      * Returns a view of this Queue that pushes through your database connection, so that its jobs
@@ -1083,7 +1085,7 @@ final class Queue implements QueueInterface
      * TypeError. If $onChunk is given, it receives the results of each chunk and the method returns
      * [], so that pushing from a generator uses constant memory.
      *
-     * @phpstan-param iterable<array{0: string, 1?: mixed, queue?: ?string, tries?: ?int, timeout?: \DateInterval|int|float|null, backoff?: \DateInterval|int|float|non-empty-list<\DateInterval|int|float>|string|null, delay?: \DateInterval|int|float|null, at?: ?\DateTimeInterface, priority?: ?int, id?: ?string, version?: ?int, group?: ?string, tags?: list<string>|string|null, sensitive?: list<string>|string|null, unique?: ?string, uniqueScope?: 'until_done'|'until_started'|null, onDuplicate?: 'keep'|'replace'|'error'|null, maxWait?: \DateInterval|int|float|null, idempotent?: ?bool, idempotentFor?: \DateInterval|int|float|null, track?: ?bool, retryUntil?: \DateTimeInterface|\DateInterval|int|float|string|null, expires?: \DateTimeInterface|\DateInterval|int|float|string|null, onExpire?: 'dead'|'drop'|null, context?: array<string, string>, guard?: array{0: string, 1?: list<int|float|string|bool|null>}|string|null}|object> $jobs
+     * @phpstan-param iterable<array{0: string, 1?: mixed, queue?: ?string, tries?: ?int, timeout?: \DateInterval|int|float|null, backoff?: \DateInterval|int|float|non-empty-list<\DateInterval|int|float>|string|null, delay?: \DateInterval|int|float|null, at?: ?\DateTimeInterface, priority?: ?int, id?: ?string, version?: ?int, group?: ?string, cost?: ?int, tags?: list<string>|string|null, sensitive?: list<string>|string|null, unique?: ?string, uniqueScope?: 'until_done'|'until_started'|null, onDuplicate?: 'keep'|'replace'|'error'|null, maxWait?: \DateInterval|int|float|null, idempotent?: ?bool, idempotentFor?: \DateInterval|int|float|null, track?: ?bool, retryUntil?: \DateTimeInterface|\DateInterval|int|float|string|null, expires?: \DateTimeInterface|\DateInterval|int|float|string|null, onExpire?: 'dead'|'drop'|null, context?: array<string, string>, guard?: array{0: string, 1?: list<int|float|string|bool|null>}|string|null}|object> $jobs
      * @phpstan-param (callable(list<string|\Throwable>): mixed)|null $onChunk
      * @phpstan-return list<string|\Throwable> the id or exception of each job, in input order
      */
@@ -1374,12 +1376,13 @@ final class Queue implements QueueInterface
      * @param string|null $note the reason, in up to 255 bytes; it is shown with who set it and when
      * @param ?int $concurrency maximum number of jobs that run at the same time, across all workers
      * @param ?int $rate maximum number of jobs that start in any period, including retries
-     * @param \DateInterval|int|float|null $per length of the period for the rate (default 1)
+     * @param ?int $quota maximum total cost of the jobs that a queue admits in any period, including retries
+     * @param \DateInterval|int|float|null $per length of the period for the rate and the quota (default 1)
      * @param ?int $weight a group's share of the job starts, relative to the other groups that have waiting jobs (default 1)
      * @param ?bool $ordered run a group's jobs one at a time, and let no job overtake one that waits for a retry (default false)
      * @throws \ValueError no option is given, or the options contradict each other
      */
-    public function limit(string $queue, ?string $group = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $note = null, ?int $concurrency = null, ?int $rate = null, \DateInterval|int|float|null $per = null, ?int $weight = null, ?bool $ordered = null): void {}
+    public function limit(string $queue, ?string $group = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $note = null, ?int $concurrency = null, ?int $rate = null, ?int $quota = null, \DateInterval|int|float|null $per = null, ?int $weight = null, ?bool $ordered = null): void {}
 
     /**
      * Removes the limit that was set for these jobs. Returns false if there was none.
@@ -1389,10 +1392,10 @@ final class Queue implements QueueInterface
     /**
      * Returns the limits of one queue or of all queues. Options that a limit does not set are null.
      * concurrencyUsed and rateUsed are null for a prefix, whose groups are counted separately.
-     * unreadable is true if the limit is damaged or was written by a later version.
+     * quotaUsed is null without a quota. unreadable is true if the limit is damaged or was written by a later version.
      *
      * @return array
-     * @phpstan-return list<array{queue: string, group: ?string, name: ?string, tag: ?string, arg: ?string, concurrency: ?int, rate: ?int, per: ?float, weight: ?int, ordered: ?bool, concurrencyUsed: ?int, rateUsed: ?int, unreadable: bool, setBy: ?string, setAt: ?\DateTimeImmutable, note: ?string}>
+     * @phpstan-return list<array{queue: string, group: ?string, name: ?string, tag: ?string, arg: ?string, concurrency: ?int, rate: ?int, quota: ?int, per: ?float, weight: ?int, ordered: ?bool, concurrencyUsed: ?int, rateUsed: ?int, quotaUsed: ?int, unreadable: bool, setBy: ?string, setAt: ?\DateTimeImmutable, note: ?string}>
      */
     public function limits(?string $queue = null): array {}
 
@@ -1420,6 +1423,7 @@ final class Queue implements QueueInterface
      * @param ?int $priority jobs with a higher priority run first within their queue, but not between groups (default 0)
      * @param ?int $version version of the payload format, used to select the handler (default 1)
      * @param ?string $group tenant or resource that the job belongs to; groups take turns and can have limits
+     * @param ?int $cost how much of its queue's quota each run of the job uses, such as tokens (default 0)
      * @param array|string|null $tags labels such as user:42, which the dashboard shows and searches
      * @phpstan-param list<string>|string|null $tags
      * @param array|string|null $sensitive top-level keys of the payload whose values are never shown or searched
@@ -1437,7 +1441,7 @@ final class Queue implements QueueInterface
      * @return bool false if the schedule already existed with this definition
      * @throws \ValueError the cron expression is invalid or the time zone is unknown
      */
-    public function schedule(string $name, string|object $job, mixed $payload = null, ?string $queue = null, ?int $tries = null, \DateInterval|int|float|null $timeout = null, \DateInterval|int|float|array|string|null $backoff = null, ?string $cron = null, \DateInterval|int|float|null $every = null, ?string $timezone = null, ?string $missed = null, ?string $overlap = null, \DateInterval|int|float|null $delay = null, ?int $priority = null, ?int $version = null, ?string $group = null, array|string|null $tags = null, array|string|null $sensitive = null, ?string $unique = null, ?string $uniqueScope = null, ?bool $track = null, \DateTimeInterface|\DateInterval|int|float|string|null $retryUntil = null, \DateTimeInterface|\DateInterval|int|float|string|null $expires = null, ?string $onExpire = null, array $context = []): bool {}
+    public function schedule(string $name, string|object $job, mixed $payload = null, ?string $queue = null, ?int $tries = null, \DateInterval|int|float|null $timeout = null, \DateInterval|int|float|array|string|null $backoff = null, ?string $cron = null, \DateInterval|int|float|null $every = null, ?string $timezone = null, ?string $missed = null, ?string $overlap = null, \DateInterval|int|float|null $delay = null, ?int $priority = null, ?int $version = null, ?string $group = null, ?int $cost = null, array|string|null $tags = null, array|string|null $sensitive = null, ?string $unique = null, ?string $uniqueScope = null, ?bool $track = null, \DateTimeInterface|\DateInterval|int|float|string|null $retryUntil = null, \DateTimeInterface|\DateInterval|int|float|string|null $expires = null, ?string $onExpire = null, array $context = []): bool {}
 
     /**
      * Stops a schedule from pushing jobs. The runs that fall into the pause are not made up.
@@ -1595,6 +1599,7 @@ interface QueueInterface
      * @phpstan-param array<string, string> $context
      * @phpstan-param \DateInterval|int|float|non-empty-list<\DateInterval|int|float>|string|null $backoff
      * @param ?string $group tenant or resource that the job belongs to; groups take turns and can have limits
+     * @param ?int $cost how much of its queue's quota each run of the job uses, such as tokens (default 0)
      * @param array|string|null $tags labels such as user:42, which the dashboard shows and searches
      * @phpstan-param list<string>|string|null $tags
      * @param array|string|null $sensitive top-level keys of the payload whose values are never shown or searched
@@ -1619,7 +1624,7 @@ interface QueueInterface
      * @throws GuardFailed the guard condition was not met
      * @throws OutcomeUnknown the store's reply was lost; the job may have been stored under the exception's id
      */
-    public function push(string|object $job, mixed $payload = null, ?string $queue = null, \DateInterval|int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?string $id = null, ?int $version = null, ?string $unique = null, ?int $tries = null, \DateInterval|int|float|null $timeout = null, \DateInterval|int|float|array|string|null $backoff = null, array $context = [], ?string $group = null, array|string|null $tags = null, array|string|null $sensitive = null, ?string $uniqueScope = null, ?string $onDuplicate = null, \DateInterval|int|float|null $maxWait = null, ?bool $idempotent = null, \DateInterval|int|float|null $idempotentFor = null, ?bool $track = null, \DateTimeInterface|\DateInterval|int|float|string|null $retryUntil = null, \DateTimeInterface|\DateInterval|int|float|string|null $expires = null, ?string $onExpire = null, array|string|null $guard = null): string;
+    public function push(string|object $job, mixed $payload = null, ?string $queue = null, \DateInterval|int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?string $id = null, ?int $version = null, ?string $unique = null, ?int $tries = null, \DateInterval|int|float|null $timeout = null, \DateInterval|int|float|array|string|null $backoff = null, array $context = [], ?string $group = null, ?int $cost = null, array|string|null $tags = null, array|string|null $sensitive = null, ?string $uniqueScope = null, ?string $onDuplicate = null, \DateInterval|int|float|null $maxWait = null, ?bool $idempotent = null, \DateInterval|int|float|null $idempotentFor = null, ?bool $track = null, \DateTimeInterface|\DateInterval|int|float|string|null $retryUntil = null, \DateTimeInterface|\DateInterval|int|float|string|null $expires = null, ?string $onExpire = null, array|string|null $guard = null): string;
 
     /**
      * Returns a view of this Queue that pushes through your database connection, so that its jobs
@@ -1656,7 +1661,7 @@ interface QueueInterface
      * TypeError. If $onChunk is given, it receives the results of each chunk and the method returns
      * [], so that pushing from a generator uses constant memory.
      *
-     * @phpstan-param iterable<array{0: string, 1?: mixed, queue?: ?string, tries?: ?int, timeout?: \DateInterval|int|float|null, backoff?: \DateInterval|int|float|non-empty-list<\DateInterval|int|float>|string|null, delay?: \DateInterval|int|float|null, at?: ?\DateTimeInterface, priority?: ?int, id?: ?string, version?: ?int, group?: ?string, tags?: list<string>|string|null, sensitive?: list<string>|string|null, unique?: ?string, uniqueScope?: 'until_done'|'until_started'|null, onDuplicate?: 'keep'|'replace'|'error'|null, maxWait?: \DateInterval|int|float|null, idempotent?: ?bool, idempotentFor?: \DateInterval|int|float|null, track?: ?bool, retryUntil?: \DateTimeInterface|\DateInterval|int|float|string|null, expires?: \DateTimeInterface|\DateInterval|int|float|string|null, onExpire?: 'dead'|'drop'|null, context?: array<string, string>, guard?: array{0: string, 1?: list<int|float|string|bool|null>}|string|null}|object> $jobs
+     * @phpstan-param iterable<array{0: string, 1?: mixed, queue?: ?string, tries?: ?int, timeout?: \DateInterval|int|float|null, backoff?: \DateInterval|int|float|non-empty-list<\DateInterval|int|float>|string|null, delay?: \DateInterval|int|float|null, at?: ?\DateTimeInterface, priority?: ?int, id?: ?string, version?: ?int, group?: ?string, cost?: ?int, tags?: list<string>|string|null, sensitive?: list<string>|string|null, unique?: ?string, uniqueScope?: 'until_done'|'until_started'|null, onDuplicate?: 'keep'|'replace'|'error'|null, maxWait?: \DateInterval|int|float|null, idempotent?: ?bool, idempotentFor?: \DateInterval|int|float|null, track?: ?bool, retryUntil?: \DateTimeInterface|\DateInterval|int|float|string|null, expires?: \DateTimeInterface|\DateInterval|int|float|string|null, onExpire?: 'dead'|'drop'|null, context?: array<string, string>, guard?: array{0: string, 1?: list<int|float|string|bool|null>}|string|null}|object> $jobs
      * @phpstan-param (callable(list<string|\Throwable>): mixed)|null $onChunk
      * @phpstan-return list<string|\Throwable> the id or exception of each job, in input order
      */
@@ -2042,12 +2047,13 @@ final class Worker
      *
      * @param ?int $concurrency maximum number of jobs that run at the same time, across all workers
      * @param ?int $rate maximum number of jobs that start in any period, including retries
-     * @param \DateInterval|int|float|null $per length of the period for the rate (default 1)
+     * @param ?int $quota maximum total cost of the jobs that a queue admits in any period, including retries
+     * @param \DateInterval|int|float|null $per length of the period for the rate and the quota (default 1)
      * @param ?int $weight a group's share of the job starts, relative to the other groups that have waiting jobs (default 1)
      * @param ?bool $ordered run a group's jobs one at a time, and let no job overtake one that waits for a retry (default false)
      * @throws \ValueError the limit is invalid, these jobs have a declared limit already, or the worker is running
      */
-    public function limit(string $queue, ?string $group = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $note = null, ?int $concurrency = null, ?int $rate = null, \DateInterval|int|float|null $per = null, ?int $weight = null, ?bool $ordered = null): static {}
+    public function limit(string $queue, ?string $group = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $note = null, ?int $concurrency = null, ?int $rate = null, ?int $quota = null, \DateInterval|int|float|null $per = null, ?int $weight = null, ?bool $ordered = null): static {}
 
     /**
      * Sets the resolver, a PSR-11 container or a callable. It supplies instances of handler classes,
@@ -2268,11 +2274,12 @@ final class QueueInternals
      *
      * @param ?int $concurrency maximum number of jobs that run at the same time, across all workers
      * @param ?int $rate maximum number of jobs that start in any period, including retries
-     * @param \DateInterval|int|float|null $per length of the period for the rate (default 1)
+     * @param ?int $quota maximum total cost of the jobs that a queue admits in any period, including retries
+     * @param \DateInterval|int|float|null $per length of the period for the rate and the quota (default 1)
      * @param ?int $weight a group's share of the job starts, relative to the other groups that have waiting jobs (default 1)
      * @param ?bool $ordered run a group's jobs one at a time, and let no job overtake one that waits for a retry (default false)
      */
-    public static function declareLimit(\JobQueue\Queue $store, string $queue, ?string $group = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $note = null, ?int $concurrency = null, ?int $rate = null, \DateInterval|int|float|null $per = null, ?int $weight = null, ?bool $ordered = null): void {}
+    public static function declareLimit(\JobQueue\Queue $store, string $queue, ?string $group = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $note = null, ?int $concurrency = null, ?int $rate = null, ?int $quota = null, \DateInterval|int|float|null $per = null, ?int $weight = null, ?bool $ordered = null): void {}
 
     /**
      * For tests: moves the clock of a memory: store forward, so that delays, backoffs, deadlines and

@@ -8,6 +8,7 @@
 
 #include <string.h>
 
+#include "core/retry/start_check.h"
 #include "orchestration/limits/state.h"
 #include "util/error.h"
 
@@ -72,6 +73,25 @@ static void explain_limit(jobq_info *info, jobq__usage usage, cause_names names)
     }
 }
 
+/* The job waits for the quota if it does not fit, or if the queue's next job does not. */
+static void explain_quota(jobq__txn *txn, const jobq__quota *quota, jobq_info *info)
+{
+    const jobq_record *record = info->record;
+    const jobq_peeked_job job = {.header = record->header,
+                                 .was_attempted = jobq__job_was_attempted(&record->counters),
+                                 .due_since_ms = record->counters.due_since_ms,
+                                 .available_at_ms = record->available_at_ms};
+    int64_t cost;
+
+    if (info->blocked_by || quota->limit == 0)
+        return;
+    cost = jobq__max(jobq__quota_cost_of(txn, &job), quota->needed);
+    if (!jobq__quota_fits(quota, cost)) {
+        info->blocked_by = "queue_quota";
+        info->blocked_until_ms = jobq__quota_fits_at(quota, cost);
+    }
+}
+
 static void explain_selectors(jobq_info *info, jobq__queue_lanes *selector_limits,
                               jobq_slice selectors)
 {
@@ -113,6 +133,7 @@ static void explain_job(jobq__txn *txn, jobq__queue_state *queue_state, jobq__gr
     if (!info->blocked_by && waits_for_earlier_jobs_limit(selector_limits, lane))
         info->blocked_by = "ordered_held";
     explain_limit(info, queue_state->usage, (cause_names){"queue_concurrency", "queue_rate"});
+    explain_quota(txn, &queue_state->quota, info);
     if (!info->blocked_by)
         info->blocked_by = "turn";
 }
@@ -205,8 +226,11 @@ static void keep_blocked_if_older(jobq__txn *txn, jobq__queue_state *queue_state
 {
     const int64_t age_ms =
         txn->now_ms - (job->due_since_ms ? job->due_since_ms : job->available_at_ms);
-    jobq_record record = {
-        .name = job->name, .header = job->header, .body = job->body, .group = job->lane};
+    jobq_record record = {.name = job->name,
+                          .header = job->header,
+                          .body = job->body,
+                          .group = job->lane,
+                          .available_at_ms = job->available_at_ms};
     jobq_info info = {.record = &record};
     jobq__group_state group;
     const jobq__lane *lane;

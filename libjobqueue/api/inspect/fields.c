@@ -484,12 +484,14 @@ void jobq_limit_fields(const jobq_limit *limit, const jobq_field_visitor *v)
     emit_selector(limit, v);
     emit_positive_or_null(v, "concurrency", limit->concurrency);
     emit_positive_or_null(v, "rate", limit->rate);
-    jobq__emit_seconds(v, "per", limit->rate ? limit->per_ms : NO_DURATION);
+    emit_positive_or_null(v, "quota", limit->quota);
+    jobq__emit_seconds(v, "per", limit->per_ms ? limit->per_ms : NO_DURATION);
     emit_positive_or_null(v, "weight", limit->weight);
     JOBQ__EMIT(v, .name = "ordered", .type = limit->ordered < 0 ? JOBQ_FIELD_NULL : JOBQ_FIELD_BOOL,
                .integer = limit->ordered);
     emit_count_or_null(v, "concurrency_used", limit->concurrency_used);
     emit_count_or_null(v, "rate_used", limit->rate_used);
+    emit_count_or_null(v, "quota_used", limit->quota_used);
     jobq__emit_bool(v, "unreadable", limit->unreadable);
     emit_attribution(limit, v);
 }

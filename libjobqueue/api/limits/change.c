@@ -56,8 +56,8 @@ static int compare_with_change(const jobq__shared_rule *item, const jobq__rule_c
 
 bool jobq__limits_are_equal(const jobq__rule *a, const jobq__rule *b)
 {
-    return a->concurrency == b->concurrency && a->rate == b->rate && a->per_ms == b->per_ms &&
-           a->weight == b->weight && a->ordered == b->ordered;
+    return a->concurrency == b->concurrency && a->rate == b->rate && a->quota == b->quota &&
+           a->per_ms == b->per_ms && a->weight == b->weight && a->ordered == b->ordered;
 }
 
 /* Returns the rule that replaces `old`, which is empty if there was none. If the same limit is set

@@ -55,14 +55,16 @@ static void add_unreadable(jobq_limits *list, jobq__txn *txn, const char *group)
                               .ordered = -1,
                               .concurrency_used = -1,
                               .rate_used = -1,
+                              .quota_used = -1,
                               .unreadable = 1};
 
     jobq__buf_add(&list->items, &limit, sizeof(limit));
 }
 
-/* `usage` is NULL for a prefix or a pause, which have no counters. */
+/* `usage` is NULL for a prefix or a pause, which have no counters. `quota` is NULL unless the rule
+ * is that of the whole queue. */
 static void add_rule(jobq_limits *list, jobq__txn *txn, const jobq__shared_rule *item,
-                     const jobq__usage *usage)
+                     const jobq__usage *usage, const jobq__quota *quota)
 {
     const jobq__rule *rule = &item->rule;
     const char *suffix = item->kind == JOBQ__BY_PREFIX ? "*" : "";
@@ -78,11 +80,13 @@ static void add_rule(jobq_limits *list, jobq__txn *txn, const jobq__shared_rule 
         .attribution = copy_attribution(list, txn, rule->attribution),
         .concurrency = rule->concurrency,
         .rate = rule->rate,
+        .quota = rule->quota,
         .per_ms = rule->per_ms,
         .weight = rule->weight,
         .ordered = rule->ordered == JOBQ__ORDERED_UNSET ? -1 : rule->ordered == JOBQ__ORDERED_YES,
         .concurrency_used = usage ? usage->admitted + usage->retrying : -1,
-        .rate_used = usage ? usage->unstarted + usage->started : -1};
+        .rate_used = usage ? usage->unstarted + usage->started : -1,
+        .quota_used = rule->quota && quota ? quota->used : -1};
 
     jobq__buf_add(&list->items, &limit, sizeof(limit));
 }
@@ -94,19 +98,20 @@ static void add_shared_rules(jobq_limits *list, jobq__txn *txn, jobq__queue_stat
     if (!jobq__shared_rules_load(txn, &rules))
         add_unreadable(list, txn, NULL);
     if (!jobq__rule_is_empty(&rules.queue))
-        add_rule(list, txn, &(jobq__shared_rule){.rule = rules.queue}, &state->usage);
+        add_rule(list, txn, &(jobq__shared_rule){.rule = rules.queue}, &state->usage,
+                 &state->quota);
     for (const jobq__shared_rule *item = rules.items; item < rules.items + rules.count; item++) {
         const bool is_pause = item->rule.paused_until_ms != 0;
 
         if (is_pause)
             continue;
         if (item->kind == JOBQ__BY_PREFIX) { /* each matching group is counted separately */
-            add_rule(list, txn, item, NULL);
+            add_rule(list, txn, item, NULL, NULL);
         } else { /* a selector; state->lanes has the counters of all selectors */
             const jobq__usage usage =
                 jobq__selector_usage_get(&state->lanes, jobq__selector_id(txn, item));
 
-            add_rule(list, txn, item, &usage);
+            add_rule(list, txn, item, &usage, NULL);
         }
     }
 }
@@ -118,7 +123,7 @@ static void add_pauses(jobq_limits *list, jobq__txn *txn)
     jobq__shared_rules_load(txn, &rules);
     for (size_t i = 0; i < rules.count; i++)
         if (rules.items[i].rule.paused_until_ms > txn->now_ms)
-            add_rule(list, txn, &rules.items[i], NULL);
+            add_rule(list, txn, &rules.items[i], NULL, NULL);
 }
 
 /* Adds the limits of one page of groups, starting after the group `after`. That is NULL for the
@@ -147,7 +152,8 @@ static const char *add_page_of_limits(jobq_limits *list, jobq__txn *txn, const c
 
         last_group = copy_name(list, txn, name, "");
         if (jobq__rule_decode(page.items[i].value, &rule))
-            add_rule(list, txn, &(jobq__shared_rule){JOBQ__BY_GROUP, name, rule}, &group.usage);
+            add_rule(list, txn, &(jobq__shared_rule){JOBQ__BY_GROUP, name, rule}, &group.usage,
+                     NULL);
         else
             add_unreadable(list, txn, last_group);
     }

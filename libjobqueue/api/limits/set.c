@@ -120,11 +120,15 @@ static int check_rule(const jobq_conf *options, const jobq__shared_rule *item, c
 {
     const jobq__rule *rule = &item->rule;
 
-    if (jobq__conf_is_set(options, per_ms) && !rule->rate)
-        return reject_option(options, "per", "requires a rate");
+    if (jobq__conf_is_set(options, per_ms) && !rule->rate && !rule->quota)
+        return reject_option(options, "per", "requires a rate or a quota");
+    if (rule->quota && item->subject.p)
+        return reject_option(options, "quota",
+                             "applies only to a whole queue, and not to a group, job name, tag or "
+                             "argument; give these jobs a queue of their own");
     if (jobq__rule_is_empty(rule))
         return jobq__error_invalid("options", "a limit must set at least one of concurrency, rate, "
-                                              "weight and ordered");
+                                              "quota, weight and ordered");
     if (!group && (rule->weight || rule->ordered == JOBQ__ORDERED_YES))
         return reject_option(options, rule->weight ? "weight" : "ordered",
                              "applies to groups, so it requires a group or a prefix such as \"*\"");
@@ -139,7 +143,8 @@ static jobq__rule rule_from_options(const jobq_conf *options, const char *group)
     const jobq__settings *settings = &options->s;
     jobq__rule rule = {.concurrency = settings->concurrency,
                        .rate = settings->rate,
-                       .per_ms = settings->rate ? settings->per_ms : 0,
+                       .quota = settings->quota,
+                       .per_ms = settings->rate || settings->quota ? settings->per_ms : 0,
                        .weight = jobq__conf_is_set(options, weight) ? settings->weight : 0};
 
     /* An explicit false is stored only for groups. It exempts "tenant-7" from an ordered "*". */

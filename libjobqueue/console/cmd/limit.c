@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The limit command, which sets, removes or lists concurrency and rate limits.
+ * The limit command, which sets, removes or lists limits.
  */
 #include <jobqueue/limits.h>
 #include <string.h>
@@ -93,8 +93,8 @@ static void print_table(jobq__cli *cli, const jobq_limits *limits)
     const jobq_limit *limit;
     jobq__table t;
 
-    jobq__table_begin(&t, cli, "QUEUE", "JOBS", ">CONCURRENCY", ">RATE", ">PER", ">WEIGHT",
-                      "ORDERED", "SET BY", (char *)NULL);
+    jobq__table_begin(&t, cli, "QUEUE", "JOBS", ">CONCURRENCY", ">RATE", ">QUOTA", ">PER",
+                      ">WEIGHT", "ORDERED", "SET BY", (char *)NULL);
     for (size_t i = 0; (limit = jobq_limits_get(limits, i)) != NULL; i++) {
         const char *jobs = jobq__selector_label(
             cli, (jobq_selector){limit->group, limit->name, limit->tag, limit->arg});
@@ -105,8 +105,10 @@ static void print_table(jobq__cli *cli, const jobq_limits *limits)
                                 ? "unreadable"
                                 : format_usage(cli, limit->concurrency_used, limit->concurrency));
         jobq__table_add(&t, format_usage(cli, limit->rate_used, limit->rate));
-        jobq__table_add(
-            &t, limit->rate ? jobq__cli_format(cli, "%.12g s", (double)limit->per_ms / 1000) : "-");
+        jobq__table_add(&t, format_usage(cli, limit->quota_used, limit->quota));
+        jobq__table_add(&t, limit->per_ms
+                                ? jobq__cli_format(cli, "%.12g s", (double)limit->per_ms / 1000)
+                                : "-");
         jobq__table_add(&t, jobq__cli_limit(cli, limit->weight));
         jobq__table_add(&t, format_ordered(limit));
         jobq__table_add(&t, jobq__attribution_label(cli, limit->attribution));

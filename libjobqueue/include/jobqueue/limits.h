@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Concurrency limits, rate limits, ordering and weights, for a queue or for groups of its jobs. A
- * job belongs to the group that its push option `group` names. Limits are saved in the store and
- * apply to all workers together. A job that waits for a limit is blocked, which uses no attempt.
+ * Concurrency limits, rate limits, quotas, ordering and weights, for a queue or for groups of its
+ * jobs. A job belongs to the group that its push option `group` names. Limits are saved in the
+ * store and apply to all workers together. A job that waits for a limit is blocked, which uses no
+ * attempt.
  *
  * Jobs can also be limited by name, tag or argument, and be paused. In these functions, `name` is
  * the queue (`n` bytes).
@@ -38,7 +39,8 @@ typedef struct {
 
 /* Sets a limit, and replaces all options of an earlier limit with the same `name` and `jobs`.
  * `options` has the scope JOBQ_SCOPE_LIMIT and must set at least one option. `weight` and
- * `ordered` require a group. Jobs that are already running are not affected.
+ * `ordered` require a group, and `quota` the whole queue. Jobs that are already running are not
+ * affected.
  *
  * An unchanged limit costs one read and no write, so an application may set its limits whenever it
  * starts. Returns 0, JOBQ_EINVAL or a store error. Limiting more than 100 prefixes, names, tags or
@@ -85,12 +87,15 @@ typedef struct {
     int64_t until_ms;     /* the end of a pause, or 0 if it lasts until it is resumed */
     int64_t concurrency;  /* how many jobs may run at once */
     int64_t rate, per_ms; /* at most `rate` jobs start in `per_ms` */
+    int64_t quota;        /* the push options `cost` of those jobs add up to at most this */
     int64_t weight;       /* a group's share of the job starts, relative to other groups */
     int ordered; /* 1 if a group's jobs run one at a time in order, 0 if not, -1 if not set */
     /* How much is in use, as last recorded by a worker. Both are -1 for a prefix, because each
      * matching group is counted separately. */
     int64_t concurrency_used; /* jobs that are running or about to */
     int64_t rate_used;        /* starts in the last `per_ms`, and jobs that are about to start */
+    /* The costs that count now, or -1 without a quota. Each counts for 5% longer than `per_ms`. */
+    int64_t quota_used;
     /* 1 if the record is damaged or from a later version. No option is then set, and the usage is
      * -1. The limits of prefixes, names, tags and arguments, and the pauses, share one record with
      * the queue's own limit. If that is unreadable, only the queue's limit is listed. */

@@ -96,7 +96,7 @@ static int attempt(runner *self, size_t count, const jobq__input *set_aside_reas
     const size_t warning_size = sizeof(params->warning);
     jobq__round *round = &self->round;
 
-    params->warning[0] = '\0';
+    params->warning[0] = round->cost_warning[0] = '\0';
     jobq__txn_fetch(&self->txn); /* after a rollback, reads the prefetched keys again */
     jobq__txn_delete(&self->txn, failure_key(&self->txn));
     jobq__inputs_begin(&self->inputs, count, set_aside_reason, round);
@@ -299,6 +299,7 @@ static void report_outcome(runner *self)
     }
     params->has_skipped_jobs = params->committed && self->round.has_skipped_jobs;
     params->admitted_priority = params->committed ? self->round.admitted_priority : 0;
+    strcpy(params->cost_warning, params->committed ? self->round.cost_warning : "");
     params->unreplicated = txn->commit.unreplicated;
     params->unfinished = self->round.has_backlog || params->unreplicated || is_due_again;
 }

@@ -6,6 +6,7 @@
 #define JOBQ_ORCHESTRATION_COORDINATOR_ROUND_H
 
 #include "driver/driver.h"
+#include "orchestration/coordinator/txn/round_data.h"
 #include "orchestration/schedules/fire.h"
 
 /* The arguments and results of a round. Only `queue` is required; the rest may start as zero. */
@@ -43,6 +44,8 @@ typedef struct jobq__round_params {
     /* The highest priority among the admitted jobs, or 0. A worker gives back less urgent jobs that
      * it has prefetched. Jobs of a group do not count, because groups take turns. */
     uint8_t admitted_priority;
+    /* A message about an admitted job that costs more than the whole quota, or "". */
+    char cost_warning[JOBQ__COST_WARNING_SIZE];
 
     /* ---- output about obstacles and errors ---- */
 

@@ -155,7 +155,7 @@ static jobq__place last_known_place(const jobq__queue_state *queue,
 static uint8_t remaining_work_flags(jobq__queue_state *queue, const jobq_peek_range *overtaken,
                                     uint8_t min_priority)
 {
-    const bool has_room = jobq__usage_room(&queue->usage) > 0;
+    const bool has_room = jobq__usage_room(&queue->usage) > 0 && queue->quota.needed == 0;
     const bool may_revoke_more = overtaken->count >= overtaken->limit;
     uint8_t flags = queue->usage.admitted > 0 ? JOBQ_QUEUE_HAS_ADMITTED : 0;
 
@@ -205,6 +205,7 @@ void jobq__limits_run(jobq__round *round, const jobq_kv_range *prefetched)
     for (size_t i = 0; i < groups.count; i++)
         jobq__turn_catch_up(&groups.items[i], queue.last_served_turn);
 
+    queue.quota.needed = 0;
     jobq__admit_fairly(round, &queue, groups.items, groups.count,
                        last_known_place(&queue, &groups, &next_groups));
     for (size_t i = 0; i < groups.count; i++)

@@ -6,12 +6,13 @@
  * beta, the store is told to admit the first 4 jobs of acme and the first 2 of beta. No job is
  * read.
  *
- * It serves by peeking if the choice depends on the jobs' priorities or selectors. The first jobs
- * of each group are then read as candidates (candidates.h).
+ * It serves by peeking if the choice depends on the jobs' priorities, selectors or costs. The first
+ * jobs of each group are then read as candidates (candidates.h).
  */
 #include "orchestration/limits/fairness.h"
 
 #include "orchestration/limits/candidates.h"
+#include "util/str.h"
 
 typedef struct {
     jobq__round *round;
@@ -27,7 +28,8 @@ static uint8_t admission_flags(const admitter *self, const jobq__group_state *gr
                                const jobq__lane *lane)
 {
     const jobq__rule *rule = &group->usage.rule;
-    const bool has_rate = rule->rate || self->queue->usage.rule.rate ||
+    /* Like a rate, a quota allows one start per admission. A rescued job thus pays again. */
+    const bool has_rate = rule->rate || self->queue->usage.rule.rate || self->queue->quota.limit ||
                           jobq__selectors_have_rate(&self->queue->lanes, lane->selectors);
 
     return JOBQ_ADMISSION_ADMITTED |
@@ -78,11 +80,11 @@ static void add_admissions_to_commit(const admitter *self, const jobq__group_sta
 static bool must_peek(const admitter *self)
 {
     /* Jobs below min_priority must stay blocked, because more urgent jobs are already ready. Also,
-     * an urgent job of the default group may overtake other groups (admit_more_urgent_job). */
+     * an urgent job of the default group may overtake other groups (find_more_urgent_job). */
     const bool priorities_matter =
         self->round->min_priority > 0 || (self->default_group && self->order.count > 1);
 
-    if (priorities_matter || self->queue->lookahead > 0 ||
+    if (priorities_matter || self->queue->lookahead > 0 || self->queue->quota.limit > 0 ||
         jobq__rules_have_selectors(&self->queue->rules))
         return true;
     for (size_t i = 0; i < self->order.count; i++)
@@ -153,26 +155,68 @@ static void admit_candidate(admitter *self, jobq__eligible_group *group, jobq__c
         self->round->admitted_priority = candidate->job.priority;
 }
 
-/* Admits the default group's next job out of turn, if it is more urgent than `priority`. Its
- * priorities then work as in a queue without limits. Returns whether a job was admitted. */
-static bool admit_more_urgent_job(admitter *self, uint8_t priority)
+/* Returns the default group's next job if it is more urgent than `priority`, or else NULL. It is
+ * admitted out of turn, so that the priorities of that group work as in a queue without limits. */
+static jobq__candidate *find_more_urgent_job(const admitter *self, uint8_t priority)
 {
-    jobq__eligible_group *group = self->default_group;
+    const jobq__eligible_group *group = self->default_group;
     bool may_be_unread;
     jobq__candidate *urgent =
         group ? jobq__candidates_next(candidates_of(self, group), &may_be_unread) : NULL;
 
-    if (!urgent || urgent->job.priority <= priority)
+    return urgent && urgent->job.priority > priority ? urgent : NULL;
+}
+
+/* The wait must end if the job is cancelled, which the store reports only for a job with a flag.
+ * One round therefore stores WATCHED, and only a later one, which finds it stored, lets workers
+ * rest. */
+static void wait_for_quota(jobq__quota *quota, jobq__candidate *candidate, int64_t cost)
+{
+    if (candidate->stored->admission == JOBQ_ADMISSION_WATCHED)
+        quota->needed = cost;
+    candidate->job.admission = JOBQ_ADMISSION_WATCHED;
+}
+
+static void warn_about_cost(const admitter *self, const jobq_peeked_job *job, int64_t cost)
+{
+    jobq__round *round = self->round;
+
+    jobq__format(round->cost_warning, sizeof(round->cost_warning),
+                 "job %.*s costs %lld, but the whole quota of queue \"%.*s\" is %lld; it has been "
+                 "admitted alone in its period",
+                 (int)job->id.n, (const char *)job->id.p, (long long)cost, (int)round->txn->queue.n,
+                 (const char *)round->txn->queue.p, (long long)self->queue->quota.limit);
+}
+
+/* Charges the job's cost if the queue has a quota. Returns false if it does not fit. No other job
+ * may then be admitted, because small jobs would keep a large one waiting for ever. */
+static bool charge_quota(const admitter *self, jobq__candidate *candidate)
+{
+    jobq__quota *quota = &self->queue->quota;
+    int64_t cost;
+
+    if (quota->limit == 0)
+        return true;
+    cost = jobq__quota_cost_of(self->round->txn, candidate->stored);
+    if (!jobq__quota_fits(quota, cost)) {
+        wait_for_quota(quota, candidate, cost);
         return false;
-    admit_candidate(self, group, urgent);
+    }
+    if (cost > quota->limit)
+        warn_about_cost(self, candidate->stored, cost);
+    jobq__quota_charge(quota, cost);
+    /* The store admits the first jobs of the lane. Without this flag, a job that arrives before the
+     * commit could be admitted in place of the one that was charged. */
+    candidate->job.goes_first = true;
     return true;
 }
 
 /* Serves the group whose turn is next, or drops it from the round if none of its candidates can
- * start. Returns false if the round must stop, because it has not read the group's next job. */
+ * start. Returns false if the round must stop, because it has not read the group's next job, or
+ * because the quota is used up. */
 static bool serve_by_peeking(admitter *self, jobq__eligible_group *group)
 {
-    jobq__candidate *next;
+    jobq__candidate *next, *urgent;
     bool may_be_unread;
 
     if (!candidates_of(self, group))
@@ -188,7 +232,12 @@ static bool serve_by_peeking(admitter *self, jobq__eligible_group *group)
         return true;
     }
 
-    if (!admit_more_urgent_job(self, next->job.priority)) {
+    urgent = find_more_urgent_job(self, next->job.priority);
+    if (!charge_quota(self, urgent ? urgent : next))
+        return false;
+    if (urgent) {
+        admit_candidate(self, self->default_group, urgent);
+    } else {
         jobq__stride_charge(&self->order, group);
         admit_candidate(self, group, next);
     }

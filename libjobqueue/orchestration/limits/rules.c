@@ -12,7 +12,7 @@ enum { MAX_WEIGHT = 1000 };
 
 bool jobq__rule_is_empty(const jobq__rule *rule)
 {
-    return !rule->concurrency && !rule->rate && !rule->weight && !rule->ordered &&
+    return !rule->concurrency && !rule->rate && !rule->quota && !rule->weight && !rule->ordered &&
            !rule->paused_until_ms;
 }
 
@@ -32,6 +32,7 @@ void jobq__rule_write(jobq__buf *out, const jobq__rule *rule)
 {
     jobq__encode_int(out, rule->concurrency);
     jobq__encode_int(out, rule->rate);
+    jobq__encode_int(out, rule->quota);
     jobq__encode_int(out, rule->per_ms);
     jobq__encode_int(out, rule->weight);
     jobq__buf_addc(out, (char)rule->ordered);
@@ -44,7 +45,8 @@ jobq__rule jobq__rule_read(jobq__decoder *in)
 
     rule.concurrency = jobq__decode_int_in(in, 0, INT32_MAX);
     rule.rate = jobq__decode_int_in(in, 0, INT32_MAX);
-    rule.per_ms = jobq__decode_int_in(in, rule.rate > 0 ? 1 : 0, JOBQ__TEN_YEARS_MS);
+    rule.quota = jobq__decode_int_in(in, 0, JOBQ__MAX_COST);
+    rule.per_ms = jobq__decode_int_in(in, rule.rate || rule.quota ? 1 : 0, JOBQ__TEN_YEARS_MS);
     rule.weight = jobq__decode_int_in(in, 0, MAX_WEIGHT);
     rule.ordered = (jobq__ordered)jobq__decode_byte(in);
     rule.attribution = jobq__decode_bytes(in);

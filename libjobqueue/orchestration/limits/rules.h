@@ -9,15 +9,18 @@
 #include "orchestration/coordinator/txn/txn.h"
 
 enum { JOBQ__MAX_SHARED_LIMITS = 100, JOBQ__MAX_PAUSES = 200 }; /* per queue */
+/* The upper end of the options `cost` and `quota`. */
+#define JOBQ__MAX_COST INT64_C(1000000000000)
 /* The paused_until_ms of a pause without an end. */
 #define JOBQ__UNTIL_RESUMED JOBQ__RECORD_NUMBER_MAX
 
 typedef enum { JOBQ__ORDERED_UNSET, JOBQ__ORDERED_NO, JOBQ__ORDERED_YES } jobq__ordered;
 
-/* An option that the rule does not set is 0. `rate` and `per_ms` are set together. */
+/* An option that the rule does not set is 0. `per_ms` is set with `rate` or `quota`. */
 typedef struct {
     int64_t concurrency;
     int64_t rate, per_ms;    /* at most `rate` starts in any period of per_ms */
+    int64_t quota;           /* the most that they may cost together; only for a whole queue */
     int64_t weight;          /* a group's share of the queue, relative to other groups */
     jobq__ordered ordered;   /* whether a group's jobs run strictly one after another */
     int64_t paused_until_ms; /* a stored rule has either this or the options above */

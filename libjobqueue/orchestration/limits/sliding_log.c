@@ -48,9 +48,8 @@ int64_t jobq__sliding_log_time_of(jobq_slice log, int64_t amount)
 
 jobq__log_writer jobq__log_writer_start(jobq__txn *txn, int64_t period_ms)
 {
-    return (jobq__log_writer){.txn = txn,
-                              .out = jobq__txn_encoder(txn),
-                              .bucket_ms = 1 + period_ms / BUCKETS_PER_PERIOD};
+    return (jobq__log_writer){
+        .txn = txn, .out = jobq__txn_encoder(txn), .bucket_ms = 1 + period_ms / BUCKETS_PER_PERIOD};
 }
 
 static void flush_pair(jobq__log_writer *writer)

@@ -29,6 +29,7 @@ bool jobq__queue_state_decode(jobq__txn *txn, jobq_slice value, jobq__queue_stat
     out->has_damaged_index = jobq__decode_byte(&in);
     out->has_default_group = jobq__decode_byte(&in);
     out->lookahead = jobq__decode_int_in(&in, 0, JOBQ_KV_MAX_ITEMS);
+    out->quota = jobq__quota_decode(&in, &out->rules.queue, txn->now_ms);
     out->lanes = (jobq__queue_lanes){.txn = txn, .rules = &out->rules};
     jobq__queue_lanes_decode(&out->lanes, &in);
     out->usage = jobq__usage_decode(&in, &out->rules.queue, txn->now_ms);
@@ -55,6 +56,7 @@ void jobq__queue_state_put(jobq__txn *txn, const jobq__queue_state *queue)
     jobq__buf_addc(value, (char)queue->has_damaged_index);
     jobq__buf_addc(value, (char)queue->has_default_group);
     jobq__encode_int(value, queue->lookahead);
+    jobq__quota_encode(value, &queue->quota);
     jobq__buf_add(value, lanes.p, lanes.n);
     jobq__usage_encode(value, &queue->usage);
     jobq__txn_update(txn, jobq__queue_state_key(txn), jobq__txn_sealed(txn));
@@ -69,7 +71,9 @@ void jobq__queue_state_save(jobq__txn *txn, jobq__queue_state *queue)
     uses_selectors = jobq__queue_lanes_end_round(&queue->lanes);
     jobq__usage_end_round(txn, &queue->usage, /* no group */ jobq__slice_text(""),
                           jobq__queue_has_runnable(queue, /* min_priority */ 0));
-    if (queue->active_groups <= 0 && jobq__usage_is_zero(&queue->usage) && !uses_selectors)
+    jobq__quota_end_round(txn, &queue->quota);
+    if (queue->active_groups <= 0 && jobq__usage_is_zero(&queue->usage) && !uses_selectors &&
+        queue->quota.used == 0)
         jobq__txn_delete(txn, jobq__queue_state_key(txn));
     else
         jobq__queue_state_put(txn, queue);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The stored counters behind a queue's concurrency and rate limits.
+ * The stored counters behind a queue's limits.
  *
  * Suppose that each customer's jobs are a group with a concurrency of 2, and that "acme" has one
  * running job and five blocked ones. The queue then has these keys:
@@ -15,12 +15,14 @@
 #define JOBQ_ORCHESTRATION_LIMITS_STATE_H
 
 #include "orchestration/limits/lanes.h"
+#include "orchestration/limits/quota.h"
 
 /* ---- the queue ------------------------------------------------------------------------------- */
 
 typedef struct {
     jobq__shared_rules rules;
-    jobq__usage usage;        /* how much of the queue's limit all groups use together */
+    jobq__usage usage; /* how much of the queue's limit all groups use together */
+    jobq__quota quota;
     int64_t last_served_turn; /* the clock of stride.c */
 
     /* The numbers of GROUP and of RUNNABLE keys. A group is active, and so has a GROUP key, while

@@ -195,7 +195,8 @@ static int set_capacity(jobq__request *request)
 
 static int set_limit(jobq__request *request)
 {
-    static const char *const option_names[] = {"concurrency", "rate", "per", "weight", "ordered"};
+    static const char *const option_names[] = {"concurrency", "rate",   "quota",
+                                               "per",         "weight", "ordered"};
     const char *name = request->path_parameter;
     jobq_conf *options = jobq_conf_new(JOBQ_SCOPE_LIMIT, JOBQ_STYLE_SNAKE);
     jobq_selector selector;
@@ -240,7 +241,7 @@ const jobq__route jobq__api_queue_routes[] = {
     {"POST", "/api/queues/{name}/capacity", .handle = set_capacity, .parameters = "value"},
     {"POST", "/api/queues/{name}/limit", .handle = set_limit,
      .parameters =
-         "group, name, exact_name, tag, arg, concurrency, rate, per, weight, ordered, note"},
+         "group, name, exact_name, tag, arg, concurrency, rate, quota, per, weight, ordered, note"},
     {"POST", "/api/queues/{name}/remove-limit", .handle = remove_limit,
      .parameters = "group, name, exact_name, tag, arg"},
     {0},

@@ -42,8 +42,8 @@ final class JobInfo
     public readonly ?string $group;
     /**
      * What a blocked job waits for: group_concurrency or group_rate, and likewise with name, tag, arg or
-     * queue; paused; throttled; ordered_retry or ordered_held (an earlier job of its ordered group waits for a
-     * retry, or for a pause or limit); or turn.
+     * queue; queue_quota; paused; throttled; ordered_retry or ordered_held (an earlier job of its ordered group
+     * waits for a retry, or for a pause or limit); or turn.
      */
     public readonly ?string $blockedBy;
     /** When the rate limit that blocks the job next lets a job start, if that is known. */

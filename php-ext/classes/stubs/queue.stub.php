@@ -402,8 +402,8 @@ final class Queue implements QueueInterface
      * @param string|null $tag likewise for a tag
      * @param string|null $arg likewise for the value of an argument, as in "customer=42"
      * @param string|null $note the reason, in up to 255 bytes; it is shown with who set it and when
-     * @param mixed $options concurrency, rate, per (seconds, default 1), and for groups weight and
-     *     ordered; see doc/reference/configuration.md
+     * @param mixed $options concurrency, rate, per (seconds, default 1), for a whole queue quota, and
+     *     for groups weight and ordered; see doc/reference/configuration.md
      * @throws \ValueError no option is given, or the options contradict each other
      * @implementation-alias jobqueue_administer
      */
@@ -418,10 +418,10 @@ final class Queue implements QueueInterface
     /**
      * Returns the limits of one queue or of all queues. Options that a limit does not set are null.
      * concurrencyUsed and rateUsed are null for a prefix, whose groups are counted separately.
-     * unreadable is true if the limit is damaged or was written by a later version.
+     * quotaUsed is null without a quota. unreadable is true if the limit is damaged or was written by a later version.
      *
      * @return array
-     * @phpstan-return list<array{queue: string, group: ?string, name: ?string, tag: ?string, arg: ?string, concurrency: ?int, rate: ?int, per: ?float, weight: ?int, ordered: ?bool, concurrencyUsed: ?int, rateUsed: ?int, unreadable: bool, setBy: ?string, setAt: ?\DateTimeImmutable, note: ?string}>
+     * @phpstan-return list<array{queue: string, group: ?string, name: ?string, tag: ?string, arg: ?string, concurrency: ?int, rate: ?int, quota: ?int, per: ?float, weight: ?int, ordered: ?bool, concurrencyUsed: ?int, rateUsed: ?int, quotaUsed: ?int, unreadable: bool, setBy: ?string, setAt: ?\DateTimeImmutable, note: ?string}>
      * @implementation-alias jobqueue_administer
      */
     public function limits(?string $queue = null): array {}

@@ -74,6 +74,7 @@ class Queue:
         id: str | None = None,
         version: int | None = None,
         group: str | None = None,
+        cost: int | None = None,
         tags: list[str] | tuple[str, ...] | str | None = None,
         sensitive: list[str] | tuple[str, ...] | str | None = None,
         unique: str | None = None,

@@ -14,6 +14,7 @@ FIXED_OPTIONS = (
     "queue",
     "delay",
     "priority",
+    "cost",
     "sensitive",
     "unique_scope",
     "on_duplicate",
@@ -110,6 +111,7 @@ class CommonTaskOptions(_Handler, total=False):
     """For @task and @jobqueue.django.task."""
 
     delay: Seconds | None
+    cost: int | None
     sensitive: Sequence[str] | None
     unique_scope: Literal["until_done", "until_started"] | None
     on_duplicate: Literal["keep", "replace", "error"] | None
@@ -151,6 +153,7 @@ class UsingOptions(TypedDict, total=False):
     id: str | None
     version: int | None
     group: str | None
+    cost: int | None
     tags: Sequence[str] | None
     sensitive: Sequence[str] | None
     unique: str | None

@@ -63,9 +63,9 @@ class JobInfo:
     unique: str | None = None  # the unique key
     group: str | None = None
     # What a blocked job waits for: "group_concurrency" or "group_rate", and likewise with "name",
-    # "tag", "arg" or "queue"; "paused"; "throttled"; "ordered_retry" or "ordered_held" (an earlier
-    # job of its ordered group waits for a retry, or for a pause or limit); or "turn" (groups take
-    # turns).
+    # "tag", "arg" or "queue"; "queue_quota"; "paused"; "throttled"; "ordered_retry" or
+    # "ordered_held" (an earlier job of its ordered group waits for a retry, or for a pause or
+    # limit); or "turn" (groups take turns).
     blocked_by: str | None = None
     blocked_until: datetime | None = None  # when that rate limit next lets a job start, if known
     # What a job that is suspended in a step waits for. kind is "signal", "sleep" or "call" (child

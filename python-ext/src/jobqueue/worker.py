@@ -185,6 +185,7 @@ class Worker:
         arg: str | None = None,
         concurrency: int | None = None,
         rate: int | None = None,
+        quota: int | None = None,
         per: Seconds | None = None,
         weight: int | None = None,
         ordered: bool | None = None,
@@ -199,7 +200,9 @@ class Worker:
 
         Raises ValueError if the limit is invalid, or these jobs have a declared limit already.
         """
-        options = dict(concurrency=concurrency, rate=rate, per=per, weight=weight, ordered=ordered)
+        options = dict(
+            concurrency=concurrency, rate=rate, quota=quota, per=per, weight=weight, ordered=ordered
+        )
         self._core.limit(queue, group, name, tag, arg, note, options)
         return self
 

@@ -14,6 +14,8 @@
 /* When to try again what a round could not do because another transaction has locked a job. */
 enum { JOBQ__LOCK_RETRY_MS = 100 };
 
+enum { JOBQ__COST_WARNING_SIZE = 512 };
+
 /* One input in its stored form, which is needed to set it aside. It is a timer if timer.key.p is
  * not NULL, and otherwise a journal entry. */
 typedef struct {
@@ -43,6 +45,7 @@ typedef struct {
     /* Output: */
     uint8_t admitted_priority;
     bool has_skipped_jobs;
+    char cost_warning[JOBQ__COST_WARNING_SIZE];
 } jobq__round;
 
 #endif

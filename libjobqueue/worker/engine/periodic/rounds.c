@@ -321,6 +321,8 @@ static bool run_round(jobq__engine *engine, size_t i, size_t demand)
     if (round.warning[0] && (rc == 0 || !is_outage) &&
         jobq__engine_should_log(engine, "round", round.queue))
         jobq__logger_error(engine->logger, "%s", round.warning);
+    if (round.cost_warning[0])
+        jobq__logger_warning(engine->logger, "%s", round.cost_warning);
     if (rc < 0) {
         back_off(engine, queue, &round);
         return false;

@@ -355,6 +355,7 @@ class AdminMethods(_core.Queue):
         arg: str | None = None,
         concurrency: int | None = None,
         rate: int | None = None,
+        quota: int | None = None,
         per: Seconds | None = None,
         weight: int | None = None,
         ordered: bool | None = None,
@@ -368,15 +369,19 @@ class AdminMethods(_core.Queue):
         in all groups.
 
         concurrency is the number of jobs that may run at once, and rate the number that may start
-        in any `per` seconds (default 1). weight is a group's share of the starts (default 1). An
-        ordered group runs one job at a time, and no job overtakes a retry. note is as in pause().
+        in any `per` seconds (default 1). quota is what the jobs that a whole queue admits in that
+        time may cost together (see the push option cost). weight is a group's share of the starts
+        (default 1). An ordered group runs one job at a time, and no job overtakes a retry. note is
+        as in pause().
 
         The call replaces all options of an earlier limit for the same jobs, and writes
         nothing if they are unchanged. Raises ValueError if no option is given or the options
         contradict each other. For a limit that belongs to the application's code, use
         Worker.limit(), which leaves an operator's change alone.
         """
-        options = dict(concurrency=concurrency, rate=rate, per=per, weight=weight, ordered=ordered)
+        options = dict(
+            concurrency=concurrency, rate=rate, quota=quota, per=per, weight=weight, ordered=ordered
+        )
         self._administer("limit", queue, group, name, tag, arg, note, options)
 
     def remove_limit(
@@ -394,11 +399,11 @@ class AdminMethods(_core.Queue):
     def limits(self, queue: str | None = None) -> list[dict[str, Any]]:
         """Returns a dict for each limit of one queue or of all queues.
 
-        The keys queue, group, name, tag, arg, concurrency, rate, per, weight and ordered are the
-        arguments of limit(), or None. concurrency_used and rate_used are the current usage, or None
-        for a prefix, whose groups are counted separately. unreadable is True if the limit is
-        damaged or was written by a later version. set_by, set_at and note say who set it, when and
-        why.
+        The keys queue, group, name, tag, arg, concurrency, rate, quota, per, weight and ordered are
+        the arguments of limit(), or None. concurrency_used and rate_used are the current usage, or
+        None for a prefix, whose groups are counted separately. quota_used is None without a quota.
+        unreadable is True if the limit is damaged or was written by a later version. set_by, set_at
+        and note say who set it, when and why.
         """
         return self._administer("limits", queue)
 
