@@ -111,7 +111,7 @@ class Lockstep(Trial):
         self.do_release()
         limits = [rule for rule in self.ledger.read("rule") if rule["kind"] == "limit"]
         for limit in {str(limit["subject"]): limit for limit in limits}.values():
-            if "rate" in (limit["options"] or {}):  # its period would not end
+            if "per" in (limit["options"] or {}):  # its period would not end
                 self.perform("limit", {"subject": limit["subject"], "options": {"concurrency": 1}})
         super().finish()
 

@@ -144,7 +144,13 @@ class Operator:
 
     def record_waiting_jobs(self, event="waiting"):
         began = time.monotonic()
-        self.ledger.write(event, began=began, jobs=list(map(describe, self.jobs("waiting"))))
+        jobs = list(map(describe, self.jobs("waiting")))
+        quotas = [
+            {key: limit[key] for key in ("queue", "quota", "quota_used")}
+            for limit in self.queue.limits()
+            if limit["quota"]
+        ]
+        self.ledger.write(event, began=began, jobs=jobs, quotas=quotas)
 
     # ---- pushes
 

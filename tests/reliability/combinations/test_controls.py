@@ -160,6 +160,10 @@ SCENARIOS = {
         limit({"rate": 1, "per": HOUR}, name="mail"),
         *(push("x", **SHOP), push("y"), work()),
     ],
+    "quota": [
+        limit({"quota": 100, "per": HOUR}),
+        *(push("x", **SHOP, cost=50), push("y", cost=50), push("z", cost=50), work()),
+    ],
     "urgent": [
         limit({"concurrency": 1}, group="shop:*"),
         *(push(f"other{n}", priority=5) for n in range(6)),
@@ -308,6 +312,9 @@ CONTROLS = [  # the check that must fail, the scenario, the defect
     ("held_job_costs_nothing", "pause", overriding("push", delay=HOUR)),
     ("concurrency", "limits", overriding("limit", "tag", concurrency=2)),
     ("rate", "rate", overriding("limit", "rate", rate=2)),
+    ("quota", "quota", overriding("limit", "quota", quota=150)),
+    ("quota", "quota", overriding("push", "group", cost=0)),
+    ("only_held_jobs_wait", "quota", overriding("limit", "quota", rate=1)),
     ("priority", "urgent", overriding("push", "group", priority=0)),
     ("due_order", "due_retry", overriding("push", "tags", priority=1)),
     ("ordered_groups", "ordered", overriding("limit", ordered=None, concurrency=1)),

@@ -119,9 +119,10 @@ class Trial(Operator):
             if job.available_at and job.available_at.timestamp() < time.time() + 60:
                 fields.update(waiting_for=0)
             found[job.id] = {**fields, "steps": self.queue.steps(job.id)}
+        expiring = {"rate_used": 0, "quota_used": 0} if self.is_live else {"rate_used": 0}
         for queue in QUEUES:
             found[queue] = {
-                "limits": [{**limit, "rate_used": 0} for limit in self.queue.limits(queue)],
+                "limits": [{**limit, **expiring} for limit in self.queue.limits(queue)],
                 "capacity": self.queue.stats(queue, 0).capacity,
                 "pauses": [pause for pause in self.queue.pauses(queue) if self.is_lasting(pause)],
                 "schedules": [{**schedule, "held": 0} for schedule in self.queue.schedules(queue)],

@@ -37,13 +37,15 @@ TAGS = ("red", "blue")
 CUSTOMERS = (4, 42)
 KEYS = ("k1", "k2", "k3")
 SCHEDULES = ("s0", "s1")
+COSTS = (40, 50, 60, 90)
+QUOTAS = (300, 900)
 HOUR = 3600
 
 # The chance that a seed uses each feature. Without some features, the others meet more often.
 COMMON_FEATURES = """priority delay groups ordered tags unique idempotent expiry failures crashes
     timeouts throttle keep_dead keep_done steps calls flows schedules transactions limits rates
     pauses cancel bulk_cancel retry delete restart arguments undos reruns edits
-    reschedule""".split()
+    reschedule quotas""".split()
 RARE_FEATURES = {"kill": 0.15, "clear": 0.3, "capacity": 0.3, "copy": 0.5, "move": 0.5}
 FEATURES = dict.fromkeys(COMMON_FEATURES, 0.75) | RARE_FEATURES
 # These need child processes, or their result depends on the time.
@@ -100,6 +102,10 @@ def group_of(spec):
     return spec["options"]["queue"], spec["options"].get("group")
 
 
+def cost_of(spec):
+    return spec["options"].get("cost", 0)
+
+
 def has_undos(spec):
     return any("undo" in step for step in spec.get("steps", ()))
 
@@ -153,7 +159,13 @@ class Workload:
             options["tags"] = self.random.sample(TAGS, self.one_of(1, 1, 2))
         if self.maybe("expiry", 0.05):
             options["expires"] = 1
-        return options
+        return options | self.cost()
+
+    def cost(self):
+        """Returns the option `cost`, which may exceed a quota, if the seed uses quotas."""
+        if "quotas" not in self.features:
+            return {}
+        return {"cost": QUOTAS[0] + 1 if self.chance(0.02) else self.one_of(*COSTS)}
 
     def spec(self, depth=0, **fields):
         options = self.options(may_be_ordered="parent" not in fields)  # rule S11
@@ -281,6 +293,7 @@ class Workload:
         for role in ("then", "catch", "finally_"):
             options = {"queue": self.queue()}
             callbacks[role] = {"token": f"{token}.{role}", "name": "callback", "options": options}
+            options.update(self.cost())
             inherit_tags(callbacks[role], members)
         policy = self.one_of("continue", "continue", "cancel")
         return dict(token=token, kind=kind, members=members, callbacks=callbacks, on_failure=policy)
@@ -301,11 +314,15 @@ class Workload:
 
     def limit(self):
         subject = self.subject(GROUPS + ("shop:*",) * 2)
-        is_whole_queue = len(subject) == 1
+        if has_quota := self.maybe("quotas", 0.25):
+            subject = {"queue": subject["queue"]}
+        is_whole_queue, per = len(subject) == 1, 0.3 if self.is_live else HOUR
         options = {"concurrency": self.one_of(1, 2, 3 if is_whole_queue else 1)}
         if self.maybe("rates", 0.3):
             rate = self.one_of(2, 4) * (3 if is_whole_queue else 1)
-            options = dict(self.one_of({}, options), rate=rate, per=0.3 if self.is_live else HOUR)
+            options = dict(self.one_of({}, options), rate=rate, per=per)
+        if has_quota:
+            options = dict(self.one_of({}, options), quota=self.one_of(*QUOTAS), per=per)
         if "group" in subject and self.chance(0.3):
             options["weight"] = 3
         return dict(subject=subject, options=options)
@@ -316,7 +333,7 @@ class Workload:
     def schedule(self):
         part = self.one_of({}, {"group": self.one_of(*GROUPS)}, {"tags": [TAGS[0]]})
         spec = {"token": f"t{next(self.serial)}", "name": "tick", "repeats": True}
-        spec["options"] = {"queue": self.queue(), **part}
+        spec["options"] = {"queue": self.queue(), **part, **self.cost()}
         name, every = self.one_of(*SCHEDULES), 1 if self.is_live else HOUR
         return dict(name=name, spec=spec, every=every, overlap=self.one_of("allow", "skip"))
 

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
 """Every pause and limit holds the jobs that it matches, and no others."""
 from history import index_by
-from workload import group_of, is_ordered
+from workload import cost_of, group_of, is_ordered
 
 
 def check_pause(history):
@@ -52,6 +52,35 @@ def check_rate(history):
             yield not early, f"{len(early)} starts were too early for {limit}"
 
 
+def check_quota(history):
+    """N periods contain the admissions and starts of jobs that cost at most N quotas (rule U12).
+
+    While workers run, a job may be charged the cost of one that is removed at the same moment.
+    """
+    least = min(map(cost_of, history.specs.values()), default=0)
+    for limit, runs in limited_runs(history, "quota"):
+        quota, window = limit.options["quota"], limit.options["per"] * 1.05 - 0.002
+        for since in {run.admitted_after for run in runs}:
+            total, early = 0, []
+            for run in (run for run in runs if run.admitted_after >= since):
+                total += min(least if history.is_live else cost_of(run.spec), quota)
+                if total > quota * (1 + (run.started - since) // window):
+                    early.append(run.token)
+            yield not early, f"{early} started too early for {limit}"
+
+
+def waits_for_quota(idle, specs):
+    """Returns the queues in which one of these jobs, which could be next, does not fit."""
+    return {
+        limit["queue"]
+        for limit in idle["quotas"]
+        for spec in specs
+        if spec["options"]["queue"] == limit["queue"]
+        and limit["quota_used"]
+        and limit["quota_used"] + cost_of(spec) > limit["quota"]
+    }
+
+
 def new_delay(history, job, at):
     """Returns the delay that rescheduling has given the job since its last run, or None."""
     starts = [run.started for run in history.runs_by_id[job["id"]] if run.started < at]
@@ -79,7 +108,8 @@ def is_due(history, job, at):
 
 
 def check_only_held_jobs_wait(history):
-    """If a worker finds no job, a rule holds each due job or its ordered group (rules U5, U8)."""
+    """If a worker finds no job, a rule holds each due job or its ordered group (rules U5, U8),
+    or its queue waits for the quota (rule U12)."""
     for idle in history.events["idle"]:
         at, free = idle["began"], []
         stopped = {group_of(run.spec) for run in history.runs if run.started < at < run.ended}
@@ -90,6 +120,8 @@ def check_only_held_jobs_wait(history):
             elif not (job["state"] == "delayed" and new_delay(history, job, at)):
                 stopped.add(group_of(spec))
         left = [job for job, spec in free if not (is_ordered(spec) and group_of(spec) in stopped)]
+        full = waits_for_quota(idle, [history.spec_of(job) for job in idle["jobs"]])
+        left = [job for job in left if job["queue"] not in full]
         yield not left, f"at {at}: {left[:2]}"
 
 
