@@ -255,7 +255,7 @@ static const jobq__command commands[] = {
         .topic = JOBQ__TOPIC_LIMIT,
         .example = "limit mail --rate=100 --per=1m",
         .arguments = "[QUEUE [GROUP]]",
-        .summary = "list, set or remove concurrency and rate limits",
+        .summary = "list, set or remove concurrency limits, rate limits and quotas",
         .details = "Without options, lists the limits and their current usage. "
                    "By default, a limit applies to the total of the queue's jobs. A GROUP that "
                    "ends with * applies separately to each group with that prefix. The options "

@@ -34,8 +34,8 @@ foreach ([['sync'], ['sync', null, null, null, null, null, 2], ['sync', 'concure
 }
 ?>
 --EXPECT--
-{"queue":"sync","group":null,"name":null,"tag":null,"arg":null,"concurrency":5,"rate":null,"per":null,"weight":null,"ordered":null,"concurrencyUsed":1,"rateUsed":0,"unreadable":false,"setBy":"the application","setAt":"DateTimeImmutable","note":"slow"}
-{"queue":"sync","group":"shop:*","name":null,"tag":null,"arg":null,"concurrency":null,"rate":1,"per":60,"weight":null,"ordered":true,"concurrencyUsed":null,"rateUsed":null,"unreadable":false,"setBy":"the application","setAt":"DateTimeImmutable","note":null}
+{"queue":"sync","group":null,"name":null,"tag":null,"arg":null,"concurrency":5,"rate":null,"quota":null,"per":null,"weight":null,"ordered":null,"concurrencyUsed":1,"rateUsed":0,"quotaUsed":null,"unreadable":false,"setBy":"the application","setAt":"DateTimeImmutable","note":"slow"}
+{"queue":"sync","group":"shop:*","name":null,"tag":null,"arg":null,"concurrency":null,"rate":1,"quota":null,"per":60,"weight":null,"ordered":true,"concurrencyUsed":null,"rateUsed":null,"quotaUsed":null,"unreadable":false,"setBy":"the application","setAt":"DateTimeImmutable","note":null}
 group_concurrency
 group_rate DateTimeImmutable
 limit removed: true

@@ -65,7 +65,7 @@ const char *jobq__describe_wait(const char *cause)
                   {"arg_rate", "the rate limit of one of its arguments is reached"},
                   {"queue_concurrency", "the queue's concurrency limit is reached"},
                   {"queue_rate", "the queue's rate limit is reached"},
-                  {"queue_quota", "the queue's quota has no room for its next job"},
+                  {"queue_quota", "the queue's quota is used up"},
                   {"ordered_retry", "an earlier job of its ordered group waits for a retry"},
                   {"ordered_held", "a pause or limit holds an earlier job of its ordered group"},
                   {"paused", "its name, tag, argument or group is paused"},

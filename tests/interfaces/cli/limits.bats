@@ -11,13 +11,13 @@ load helpers
     run_jobqueue 0 limit sync 'shop:*' --rate=100 --per=0.5 --ordered --json
     assert_stdout '{"queue":"sync","group":"shop:*","name":null,"tag":null,"arg":null,"result":"set"}'
     run_jobqueue 0 limit
-    assert_stdout_contains '0 of 5' '100  0.5 s' 'yes'
+    assert_stdout_contains '0 of 5' '100      -  0.5 s' 'yes'
     run_jobqueue 0 limit sync --remove
     run_jobqueue 1 limit sync --remove
     assert_stdout 'sync: limit not found'
     run_jobqueue 0 limit sync --json
     assert_stdout_contains '{"limits":[{"queue":"sync","group":"shop:*","name":null,"tag":null,"arg":null,"concurrency":null,"rate":100,' \
-        '"weight":null,"ordered":true,"concurrency_used":null,"rate_used":null,"unreadable":false,"set_by":"' \
+        '"weight":null,"ordered":true,"concurrency_used":null,"rate_used":null,"quota_used":null,"unreadable":false,"set_by":"' \
         '"note":null}],'
     run_jobqueue 0 limit other --json
     assert_stdout '{"limits":[],"pauses":[]}'
@@ -47,6 +47,20 @@ load helpers
     assert_stdout_contains '"blocked_by":"group_rate","blocked_until":"2'
 }
 
+@test "a quota holds jobs, and limit, show and the worker say so (rule U12)" {
+    assert_error 2 '"--cost" must be an integer from 0' push a --cost=-1
+    assert_error 2 '"--quota" applies only to a whole queue' limit --force default 'shop:*' --quota=100
+    run_jobqueue 0 limit --force default --quota=100 --per=1h
+    run_jobqueue 0 push a --cost=130 --id=first
+    run_jobqueue 0 push a --cost=5 --id=second
+    run_jobqueue 0 work --exec=true --stop-when-empty
+    grep -q 'warning: job first costs 130, but the whole quota of queue "default" is 100' stdout.txt stderr.txt
+    run_jobqueue 0 limit
+    assert_stdout_contains '130 of 100  3600 s'
+    run_jobqueue 0 show second
+    assert_stdout_contains "blocked: the queue's quota is used up; the next job can start at 2"
+}
+
 # Rule K11.
 @test "limit lists a damaged limit as unreadable" {
     require_command sqlite3
@@ -60,7 +74,7 @@ load helpers
     grep -Eq '^sync +a +unreadable ' stdout.txt
     grep -Eq '^sync +b +0 of 4 ' stdout.txt
     run_jobqueue 0 limit --json
-    assert_stdout_contains '"rate_used":null,"unreadable":true,"set_by":null,"set_at":null,"note":null}'
+    assert_stdout_contains '"rate_used":null,"quota_used":null,"unreadable":true,"set_by":null,"set_at":null,"note":null}'
 }
 
 # Rule U8.

@@ -154,3 +154,18 @@ def test_throttling_is_the_cause_if_it_ends_most_attempts(dsn, queue, refused, c
     let_jobs_wait()
     assert queue.reserve() is None
     assert oldest_due(dsn)[1] == cause
+
+
+def test_quota_is_the_cause_for_the_jobs_behind_a_large_one(dsn, queue, server):
+    """Rule U12."""
+    queue.limit("default", quota=100, per=3600)
+    queue.push("ask", cost=60, priority=2)
+    queue.push("ask", cost=1)  # the oldest waiting job, which would fit
+    queue.push("ask", cost=60, priority=1)
+    eventually(queue.reserve).done()
+    assert queue.reserve() is None
+    let_jobs_wait()
+    assert oldest_due(dsn)[1] == "queue_quota"
+    status = command(dsn, "status", "--max-age=0.1")
+    assert status.returncode == 3 and "quota is used up" in status.stdout + status.stderr
+    assert 'oldest_due_info{queue="default",waiting_for="queue_quota"}' in await_sample(server)
