@@ -88,6 +88,7 @@ test("only the limit of a group has a weight and an order", async ({ ui, site })
     await ui.button("Limit job type").click();
     await expect(ui.dialog.getByLabel("Rate")).toBeVisible();
     await expect(groupFields).toHaveCount(0);
+    await expect(ui.dialog.getByLabel("Quota")).toHaveCount(0);
 });
 
 test("a deletion takes the listed jobs, and says what else it means", async ({ ui, site }) => {

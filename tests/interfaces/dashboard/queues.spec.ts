@@ -113,6 +113,23 @@ test("a forgotten limit and recent deaths show on the overview and the queue", a
     await ui.expectLoaded("1 in the last 15 min");
 });
 
+test("a quota can be set, and is named as the cause of a wait (rule U12)", async ({ ui, site }) => {
+    const ids = site.push(...copies(2, { name: "send", queue: "llm", cost: 600 }));
+    await ui.open("queues/llm");
+    await ui.button("Add limit").click();
+    await ui.dialog.getByLabel("Quota").fill("1000");
+    await ui.dialog.getByLabel("Period").fill("3600");
+    await ui.confirm("Save limit");
+    await site.expectOnly("limits", { queue: "llm", quota: 1000, per: 3600 });
+
+    site.startWorker("llm");
+    await site.expectJob(ids[1], { blocked_by: "queue_quota" });
+    await expect(ui.row("the whole queue")).toContainText(/1,000 per 1 h.*600 in use/);
+    await expect(ui.main).toContainText("waits for the queue's quota");
+    await ui.open(`jobs/${ids[1]}`);
+    await ui.expectLoaded("Waiting for the queue's quota");
+});
+
 test("failures that left no dead job show on the overview (rule N13)", async ({ ui, site }) => {
     site.push({ name: "send", queue: "mail" });
     // Only PHP can hand a job over. See jobq__metrics_counter for the counter's position.

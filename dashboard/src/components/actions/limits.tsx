@@ -1,5 +1,5 @@
-// The table of a queue's concurrency and rate limits, and the dialogs that limit or pause some of
-// its jobs. doc/guides/limits.md explains the options.
+// The table of a queue's limits, and the dialogs that limit or pause some of its jobs.
+// doc/guides/limits.md explains the options.
 import { Plus, SlidersHorizontal } from "lucide-preact";
 import { useState } from "preact/hooks";
 import { post, serverInfo } from "../../lib/api";
@@ -93,6 +93,7 @@ const GroupFields = ({ limit }: { limit?: Partial<Limit> }) => (
 /** Edits `limit` or, without one, adds a limit for a group or for the whole queue. */
 export function LimitDialog({ queues, limit }: { queues: string[]; limit?: Partial<Limit> }) {
     const [group, setGroup] = useState(limit?.group);
+    const isWholeQueue = !group && !describeFilter(targetOf(limit ?? {}));
 
     async function save(values: Record<string, string>) {
         await postToQueues(queues, "limit", { ...targetOf(limit ?? {}), ...values });
@@ -134,6 +135,14 @@ export function LimitDialog({ queues, limit }: { queues: string[]; limit?: Parti
                 />
                 {group && <GroupFields limit={limit} />}
             </div>
+            {isWholeQueue && (
+                <NumberField
+                    name="quota"
+                    label="Quota"
+                    hint="What the jobs of one period may cost together."
+                    value={limit?.quota}
+                />
+            )}
             <NoteField value={limit?.note} />
         </Dialog>
     );
@@ -192,6 +201,11 @@ const COLUMNS: Column<Limit>[] = [
         title: "Rate",
         cell: ({ rate, per, rate_used }) =>
             rate ? usage(`${number(rate)} per ${duration(per)}`, rate_used) : NO_VALUE,
+    },
+    {
+        title: "Quota",
+        cell: ({ quota, per, quota_used }) =>
+            quota ? usage(`${number(quota)} per ${duration(per)}`, quota_used) : NO_VALUE,
     },
     { title: "Weight", cell: ({ weight }) => weight ?? NO_VALUE },
     { title: "Ordered", cell: ({ ordered }) => yesOrNo(ordered) },

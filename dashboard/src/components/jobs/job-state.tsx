@@ -20,6 +20,7 @@ const BLOCKED_BY = {
     arg_rate: "an argument's rate limit",
     queue_concurrency: "the queue's concurrency limit",
     queue_rate: "the queue's rate limit",
+    queue_quota: "the queue's quota",
     ordered_retry: "the retry of an earlier job in its group",
     ordered_held: "a paused or limited job ahead of it in its group",
     paused: "a pause to end",
