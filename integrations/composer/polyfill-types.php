@@ -29,6 +29,7 @@ interface QueueInterface
     public function signal(string $id, string $name, mixed $value = null, ?string $key = null): bool;
     public function cancel(array|string|null $ids = null, ?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateTimeInterface|\DateInterval|int|float|null $olderThan = null, \DateTimeInterface|\DateInterval|int|float|null $newerThan = null, ?string $worker = null, ?int $largerThan = null, bool $all = false, bool $dryRun = false, bool $hard = false): int;
     public function find(string $id): ?JobInfo;
+    public function preview(string $id): mixed;
     public function wait(string $id, \DateInterval|int|float $timeout): mixed;
     public function findFlow(string $id): ?FlowInfo;
     public function flowResult(string $id, string|int|null $key = null): mixed;
@@ -437,6 +438,7 @@ final class Queue implements QueueInterface
     public function reschedule(array|string $ids, ?int $priority = null, \DateInterval|int|float|null $delay = null, \DateTimeInterface|int|float|null $at = null): int { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function signal(string $id, string $name, mixed $value = null, ?string $key = null): bool { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function steps(string $id): array { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
+    public function preview(string $id): mixed { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function clear(string $queue, bool $withoutUndo = false): int { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function setCapacity(string $queue, int $n): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function limit(string $queue, ?string $group = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $note = null, mixed ...$options): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
@@ -584,6 +586,8 @@ class Step
     {
         $this->cursor = $cursor;
     }
+
+    public function preview(mixed $value): void {}
 }
 
 final class Worker
@@ -666,6 +670,7 @@ final class JobInternals
 final class StepInternals
 {
     public static function setTries(\JobQueue\Step $step, int $tries): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
+    public static function previewLazily(\JobQueue\Step $step, callable $value): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
     public static function encode(mixed $value): string { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }
     public static function decode(string $bytes): mixed { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }
 }

@@ -136,6 +136,8 @@ class Step
     {
         $this->cursor = $cursor;
     }
+
+    public function preview(mixed $value): void {}
 }
 
 /**

@@ -48,4 +48,9 @@ final class UndoStep extends Step
         $this->stored->checkpoint($cursor);
         parent::checkpoint($cursor);
     }
+
+    public function preview(mixed $value): void
+    {
+        $this->stored->preview($value);
+    }
 }

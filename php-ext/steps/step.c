@@ -31,6 +31,7 @@ typedef struct {
     php_jobq_job *job;  /* NULL once the step's function has ended */
     jobq_conf *options; /* borrowed while `job` is set */
     bool is_standalone; /* created with `new`, as in a unit test; it stores nothing */
+    bool has_logged_dropped_preview;
     zend_object std;
 } step_object;
 
@@ -269,6 +270,76 @@ ZEND_METHOD(JobQueue_Step, checkpoint)
         ZVAL_LONG(OBJ_PROP_NUM(&self->std, P_FAILURES), (zend_long)self->step.failures);
         zval_ptr_dtor(&stored);
     }
+}
+
+static bool is_preview_due(const step_object *self)
+{
+    return self->job && jobq_job_is_preview_due(self->job->job);
+}
+
+/* Catches the exception that says why a preview was dropped, and logs the step's first one. Leaves
+ * a timeout, exit() and the like pending. */
+static void catch_preview_error(step_object *self)
+{
+    if (!EG(exception) || !php_jobq_is_catchable()) {
+        return;
+    }
+    php_jobq_error_text text;
+    const jobq_exception described = php_jobq_describe_exception(EG(exception), NULL, &text);
+    if (jobq_exception_fails_step(&described, self->job ? self->job->job : NULL)) {
+        if (!self->has_logged_dropped_preview) {
+            php_jobq_log("jobqueue: dropped a preview of step \"%s\": %s",
+                         Z_STRVAL_P(OBJ_PROP_NUM(&self->std, P_NAME)),
+                         php_jobq_exception_text(EG(exception), ZEND_STR_MESSAGE));
+        }
+        self->has_logged_dropped_preview = true;
+        zend_clear_exception();
+    }
+    php_jobq_error_text_free(&text);
+}
+
+/* A preview is encoded like a job's result, because its reader has no declared type either. */
+static void store_preview(step_object *self, zval *value)
+{
+    zend_string *encoded = php_jobq_encode_string(value, "preview");
+    if (encoded && self->job) { /* encoding can run user code */
+        php_jobq_check(
+            jobq_job_step_preview(self->job->job, &self->step, php_jobq_step_value(encoded)));
+    }
+    zend_tmp_string_release(encoded);
+}
+
+ZEND_METHOD(JobQueue_Step, preview)
+{
+    zval *value;
+    ZEND_PARSE_PARAMETERS_START(1, 1)
+        Z_PARAM_ZVAL(value)
+    ZEND_PARSE_PARAMETERS_END();
+    step_object *self = PHP_JOBQ_FROM(step_object, Z_OBJ_P(ZEND_THIS));
+    if (is_preview_due(self)) {
+        store_preview(self, value);
+        catch_preview_error(self);
+    }
+}
+
+ZEND_METHOD(JobQueue_Internal_StepInternals, previewLazily)
+{
+    zval *object, value;
+    php_jobq_step_function function;
+    ZEND_PARSE_PARAMETERS_START(2, 2)
+        Z_PARAM_OBJECT_OF_CLASS(object, step_ce)
+        Z_PARAM_FUNC(function.fci, function.fcc)
+    ZEND_PARSE_PARAMETERS_END();
+    step_object *self = PHP_JOBQ_FROM(step_object, Z_OBJ_P(object));
+    if (!is_preview_due(self)) {
+        return;
+    }
+    ZVAL_UNDEF(&value);
+    if (php_jobq_call(&function.fci.function_name, 0, NULL, &value) == SUCCESS) {
+        store_preview(self, &value);
+    }
+    zval_ptr_dtor(&value);
+    catch_preview_error(self);
 }
 
 ZEND_METHOD(JobQueue_Internal_StepInternals, setTries)

@@ -1351,6 +1351,14 @@ final class Queue implements QueueInterface
     public function steps(string $id): array {}
 
     /**
+     * Returns the newest value that a running step of the job has passed to Step::preview(). While the job waits for a
+     * single child job, it is the preview of that one. Returns null if there is none, as after the step's end or for an
+     * unknown job.
+     *
+     */
+    public function preview(string $id): mixed {}
+
+    /**
      * Deletes all ready, delayed and blocked jobs of the queue and returns their number.
      * @param bool $withoutUndo also delete jobs with pending undos, which then never run
      * @throws ActionIncomplete if jobs remain that have pending undos, or that stay locked for five seconds
@@ -1751,6 +1759,14 @@ interface QueueInterface
     public function find(string $id): ?JobInfo;
 
     /**
+     * Returns the newest value that a running step of the job has passed to Step::preview(). While the job waits for a
+     * single child job, it is the preview of that one. Returns null if there is none, as after the step's end or for an
+     * unknown job.
+     *
+     */
+    public function preview(string $id): mixed;
+
+    /**
      * Waits for a job that was pushed with track: true to finish, and returns its result. Uses
      * notifications if the store supports them.
      *
@@ -1924,6 +1940,17 @@ class Step
      * @throws \LogicException the step has ended
      */
     public function checkpoint(mixed $cursor): void {}
+
+    /**
+     * Publishes the whole partial result so far, which Queue::preview() returns until this try of the step ends. It
+     * renews neither the tries nor the timeout, and does not suspend the job if the worker is stopping.
+     *
+     * A preview that comes within 100 ms of the last one is dropped. So is one that cannot be stored, for example because
+     * it exceeds max_payload. That throws nothing, but is logged once per try.
+     *
+     * @param mixed $value any value that a payload can contain
+     */
+    public function preview(mixed $value): void {}
 }
 
 /**
@@ -2422,6 +2449,9 @@ final class StepInternals
 {
     /** Replaces `tries` for the exception that the function is about to throw, as a framework's rules require. */
     public static function setTries(\JobQueue\Step $step, int $tries): void {}
+
+    /** Like Step::preview(), but calls $value for the value only if a preview is due. Its exceptions drop the preview. */
+    public static function previewLazily(\JobQueue\Step $step, callable $value): void {}
 
     /** Returns the bytes of a result, cursor or signal, for an adapter that encrypts them. */
     public static function encode(mixed $value): string {}

@@ -59,6 +59,21 @@ static int list_steps(operation_call *call)
     return rc == JOBQ_ENOTFOUND ? fail_with_unknown_id(call) : rc;
 }
 
+static void emit_preview(jobq_step_value value, void *user_data)
+{
+    const operation_call *call = user_data;
+
+    JOBQ__EMIT(call->out, .type = JOBQ_FIELD_VALUE, .string = value.body, .length = value.n,
+               .integer = value.format);
+}
+
+static int read_preview(operation_call *call)
+{
+    const int rc = jobq_queue_preview(call->handle, call->id.string, emit_preview, call);
+
+    return rc < 0 && rc != JOBQ_ENOTFOUND ? rc : 0; /* a job that is polled may end at any time */
+}
+
 /* Adds `reason` and the job to the last error, which says that an awaited job or flow has failed.
  * `job` is NULL for a flow. Returns that error's code. */
 static int fail_dead(operation_call *call, const char *reason, const jobq_info *job)
@@ -301,6 +316,7 @@ const jobq_operation jobq__job_operations[] = {
     {"clear", clear_queue, ONE, {QUEUE, FLAG(without_undo)}},
     {"find", find_job, ONE, {ID}},
     {"steps", list_steps, MANY, {REQUIRED(id, STRING)}},
+    {"preview", read_preview, ONE, {REQUIRED(id, STRING)}},
     {"wait", wait_for_end, ONE,
      {ID, PARAMETER(duration, "timeout", DURATION, /* nullable */ false, /* default */ 0)}},
     {"jobs", list_jobs, MANY, {STATE_FILTER, PAGE, JOB_FILTER, NULLABLE(signal, STRING)}},

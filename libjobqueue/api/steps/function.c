@@ -276,8 +276,7 @@ static bool is_undo(const jobq__begun_step *begun)
     return begun->record.kind == JOBQ_STEP_KIND_UNDO;
 }
 
-/* Returns NULL with the error set to JOBQ_EINVAL if the step is not running. */
-static jobq__begun_step *find_running(const jobq_job *job, const jobq_step *step)
+jobq__begun_step *jobq__function_find_running(const jobq_job *job, const jobq_step *step)
 {
     jobq__begun_step *begun = step ? jobq__steps_find(job, step->handle) : NULL;
 
@@ -321,7 +320,7 @@ static int store_result(jobq_job *job, jobq_step *step, jobq_step_value result,
 
     if (report_if_suspended(job, step))
         return 0;
-    begun = find_running(job, step);
+    begun = jobq__function_find_running(job, step);
     if (!begun)
         return JOBQ_EINVAL;
     job->steps->enclosing = NULL;
@@ -423,7 +422,7 @@ int jobq_job_step_failed(jobq_job *job, jobq_step *step, const jobq_exception *e
         return jobq__error_set(JOBQ_EINVAL, "exception must not be NULL");
     if (report_if_suspended(job, step))
         return 0;
-    begun = find_running(job, step);
+    begun = jobq__function_find_running(job, step);
     if (!begun)
         return JOBQ_EINVAL;
     job->steps->enclosing = NULL;
@@ -464,7 +463,7 @@ static int keep_checkpoint(jobq_job *job, jobq__begun_step *begun, jobq__step_re
 
 int jobq_job_step_checkpoint(jobq_job *job, jobq_step *step, jobq_step_value cursor)
 {
-    jobq__begun_step *begun = find_running(job, step);
+    jobq__begun_step *begun = jobq__function_find_running(job, step);
     jobq__step_record record;
     jobq__step_write write = {.record = &record};
     int rc;
@@ -502,7 +501,7 @@ int jobq_job_step_checkpoint(jobq_job *job, jobq_step *step, jobq_step_value cur
 
 int jobq_job_step_key(const jobq_job *job, const jobq_step *step, char key_out[JOBQ_STEP_KEY_SIZE])
 {
-    const jobq__begun_step *begun = find_running(job, step);
+    const jobq__begun_step *begun = jobq__function_find_running(job, step);
     jobq__step_key key;
 
     if (!begun)

@@ -25,6 +25,9 @@ int jobq__function_start(jobq_job *job, jobq__begun_step *begun, const jobq_conf
 int jobq__undo_start(jobq_job *job, jobq__begun_step *begun, const jobq_conf *options,
                      jobq_step *step_out);
 
+/* Returns NULL with the error set to JOBQ_EINVAL unless the step's function or undo is running. */
+jobq__begun_step *jobq__function_find_running(const jobq_job *job, const jobq_step *step);
+
 void jobq__step_to_public(const jobq__begun_step *begun, jobq_step *step_out);
 
 /* Converts a step's failure to an error of the job, with a location such as `step "charge" at

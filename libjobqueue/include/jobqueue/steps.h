@@ -106,6 +106,17 @@ JOBQ_API int jobq_job_step_key(const jobq_job *job, const jobq_step *step,
 /* Stores the position from which a RUNNING step continues in a later run, such as the last row that
  * it has exported. The step becomes SUSPENDED if the worker is stopping. @since 0.1 */
 JOBQ_API int jobq_job_step_checkpoint(jobq_job *job, jobq_step *step, jobq_step_value cursor);
+/* Publishes the whole partial result of a RUNNING or UNDO step, for jobq_queue_preview. It replaces
+ * the job's previous preview, and changes nothing else: no try, timeout, cursor or state.
+ *
+ * It makes at most one store call. Returns 1 if the preview is stored, 0 if it is dropped because
+ * it is not due, or an error code that says why it is dropped, such as JOBQ_ELIMIT for more than
+ * `max_payload` bytes. The step can go on after any of these. @since 0.1 */
+JOBQ_API int jobq_job_step_preview(jobq_job *job, const jobq_step *step, jobq_step_value value);
+/* Returns false if a preview would be dropped now, so that it need not be encoded. One is due
+ * 100 ms after the last attempt, or later if that was slow and failed (rule S22). Makes no store
+ * call, and may overlap with other calls once a step has begun. @since 0.1 */
+JOBQ_API bool jobq_job_is_preview_due(const jobq_job *job);
 /* Stores the result of a RUNNING step, which becomes DONE with a copy of it. @since 0.1 */
 JOBQ_API int jobq_job_step_done(jobq_job *job, jobq_step *step, jobq_step_value result);
 /* Stores that the function has succeeded, although its result cannot be stored. The step becomes
@@ -239,6 +250,12 @@ typedef struct {
 JOBQ_API int jobq_queue_steps(jobq_queue *queue, const char *id,
                               void (*visit)(const jobq_step_info *info, void *user_data),
                               void *user_data);
+/* Calls `visit` with the newest preview of the job's running steps, and returns 1. The value is
+ * borrowed during the call. While the job waits for a single child job, this reads the preview of
+ * that one. Returns 0 if there is no preview, JOBQ_ENOTFOUND or a store error. @since 0.1 */
+JOBQ_API int jobq_queue_preview(jobq_queue *queue, const char *id,
+                                void (*visit)(jobq_step_value value, void *user_data),
+                                void *user_data);
 /* These return static names, such as "timed_out" and "sleep". @since 0.1 */
 JOBQ_API const char *jobq_step_state_name(jobq_step_state state);
 JOBQ_API const char *jobq_step_kind_name(jobq_step_kind kind);

@@ -138,6 +138,9 @@ jobq_slice jobq__step_attachment_find(const jobq_kv *items, size_t count, char k
 /* Holds the fence of the last run that made progress (progress.h). */
 #define JOBQ__PROGRESS_KEY "p"
 
+/* Holds the job's newest preview (api/steps/preview.c). */
+#define JOBQ__PREVIEW_KEY "v"
+
 /* ---- signals --------------------------------------------------------------------------------- */
 
 /* Replaces the record of a signal that a wait has taken, so that its number is not used again. */

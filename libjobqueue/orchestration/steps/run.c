@@ -103,10 +103,13 @@ static int read_attachments(jobq_job *job, struct jobq__steps *steps)
 
     if (rc < 0)
         return rc;
-    for (size_t i = 0; i < call.item_count; i++)
-        if (!jobq__step_cache_has(&steps->cache, call.items[i].key) &&
-            !jobq__step_cache_put(&steps->cache, call.items[i]))
+    for (size_t i = 0; i < call.item_count; i++) {
+        if (jobq__slice_equal(call.items[i].key, jobq__slice_text(JOBQ__PREVIEW_KEY)))
+            steps->preview.may_be_stored = true;
+        else if (!jobq__step_cache_has(&steps->cache, call.items[i].key) &&
+                 !jobq__step_cache_put(&steps->cache, call.items[i]))
             return jobq__error_nomem();
+    }
     if (!steps->may_have_unreached_undo) /* see jobq__steps_find_unreached */
         steps->may_have_unreached_undo = has_any_undo(call.items, call.item_count);
     steps->signal_count = jobq__signal_count(call.items, call.item_count);
@@ -321,6 +324,28 @@ static int cache_write(jobq_job *job, jobq__begun_step *step, jobq__step_write *
     return 0;
 }
 
+/* Returns the key that the job must await after a write that asks for `wanted`.
+ *
+ * Each write replaces the job's awaited key. Suppose that one branch of an async handler has
+ * suspended the job to wait for a signal, and a step in another branch then ends. That step's write
+ * must repeat the signal's key, or the signal would not wake the job. */
+static jobq_slice choose_awaited_key(const jobq_job *job, jobq_slice wanted)
+{
+    const jobq__step_key *awaited = &job->steps->awaited;
+
+    return job->suspended && awaited->n > 0 ? jobq__slice(awaited->bytes, awaited->n) : wanted;
+}
+
+/* Whether the write must delete the job's preview, because it ends the try that has stored that, or
+ * because an interrupted run has left it behind. */
+static bool ends_preview(const jobq__preview_state *preview, const jobq__begun_step *step,
+                         const jobq__step_record *record)
+{
+    const bool ends_try = record && (record->state != JOBQ_STEP_RUNNING || !record->is_started);
+
+    return preview->may_be_stored && (!preview->step || (preview->step == step && ends_try));
+}
+
 /* Stores `write` atomically, and updates the cache. `encoded` is write->record in its stored form.
  * `undo` is a further attachment to store, unless its key is NULL. */
 static int send_write(jobq_job *job, jobq__begun_step *step, jobq__step_write *write,
@@ -330,8 +355,9 @@ static int send_write(jobq_job *job, jobq__begun_step *step, jobq__step_write *w
     const bool is_progress = write->record && !write->makes_no_progress;
     unsigned char buffer[JOBQ__PROGRESS_MARKER_SIZE];
     const jobq_kv marker = jobq__steps_progress_marker(job, buffer);
-    jobq_kv writes[4];
-    jobq_attachments call = {.writes = writes, .awaited = write->awaited};
+    const bool deletes_preview = ends_preview(&steps->preview, step, write->record);
+    jobq_kv writes[5];
+    jobq_attachments call = {.writes = writes, .awaited = choose_awaited_key(job, write->awaited)};
     int rc;
 
     if (write->record)
@@ -343,15 +369,16 @@ static int send_write(jobq_job *job, jobq__begun_step *step, jobq__step_write *w
     /* The marker preserves the reset of the tries if this process crashes (progress.h). */
     if (is_progress && marker.key.p)
         writes[call.write_count++] = marker;
+    if (deletes_preview)
+        writes[call.write_count++] = (jobq_kv){.key = jobq__slice_text(JOBQ__PREVIEW_KEY)};
 
-    /* Each write replaces the job's awaited key. Suppose that one branch of an async handler has
-     * suspended the job to wait for a signal, and a step in another branch then ends. That step's
-     * write must repeat the signal's key, or the signal would not wake the job. */
-    if (job->suspended && steps->awaited.n > 0)
-        call.awaited = jobq__slice(steps->awaited.bytes, steps->awaited.n);
     rc = call_store(job, &steps->clock, &call);
     if (rc < 0)
         return rc;
+    if (deletes_preview) {
+        steps->preview.may_be_stored = false;
+        steps->preview.due_mono_ms = 0; /* the next step may have only one preview, at its start */
+    }
     if (is_progress)
         jobq__job_reset_tries_and_timeout(job);
     if (!job->suspended) { /* remember the key for such later writes */
@@ -415,6 +442,19 @@ int jobq__steps_write_uncached(jobq_job *job, const jobq_kv *writes, size_t coun
         count -= call.write_count;
     }
     return rc;
+}
+
+int jobq__steps_write_preview(jobq_job *job, const jobq__begun_step *step, jobq_slice encoded)
+{
+    const jobq_kv write = {jobq__slice_text(JOBQ__PREVIEW_KEY), encoded};
+    jobq_attachments call = {.writes = &write,
+                             .write_count = 1,
+                             .awaited = choose_awaited_key(job, jobq__slice(NULL, 0))};
+    int64_t unused_lease_ms;
+
+    job->steps->preview.may_be_stored = true;
+    job->steps->preview.step = step;
+    return call_once(job, &job->steps->clock, &call, &unused_lease_ms);
 }
 
 /* ---- timeouts and tries ---------------------------------------------------------------------- */

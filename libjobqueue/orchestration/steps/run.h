@@ -47,10 +47,19 @@ typedef struct jobq__begun_step {
     struct jobq__begun_step *next_failed, *next_running;
 } jobq__begun_step;
 
+/* What a run knows about the job's preview. The value is not cached, so it does not count towards
+ * the size limit of the job's steps. */
+typedef struct {
+    bool may_be_stored;           /* a failed write may have been applied too */
+    const jobq__begun_step *step; /* the step that wrote it, or NULL if an earlier run did */
+    _Atomic int64_t due_mono_ms;  /* previews are dropped until then; any thread may read it */
+} jobq__preview_state;
+
 /* job->steps. Its memory belongs to the job's arena. */
 struct jobq__steps {
     jobq__step_cache cache;
     jobq__step_clock clock;
+    jobq__preview_state preview;
     jobq__begun_step **begun; /* this run's steps in order */
     size_t begun_count;
     jobq__begun_step *failed;  /* failed steps that run again if the dead job is retried */
@@ -126,6 +135,8 @@ int jobq__steps_write(jobq_job *job, jobq__begun_step *step, jobq__step_write *w
 /* Writes any number of attachments in order. The cache is not updated, so call jobq__steps_load
  * afterwards. */
 int jobq__steps_write_uncached(jobq_job *job, const jobq_kv *writes, size_t count);
+/* Makes one attempt to replace the job's preview. The write that ends the step's try deletes it. */
+int jobq__steps_write_preview(jobq_job *job, const jobq__begun_step *step, jobq_slice encoded);
 
 /* ---- timeouts and tries ---------------------------------------------------------------------- */
 

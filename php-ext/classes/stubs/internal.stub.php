@@ -212,6 +212,9 @@ final class StepInternals
     /** Replaces `tries` for the exception that the function is about to throw, as a framework's rules require. */
     public static function setTries(\JobQueue\Step $step, int $tries): void {}
 
+    /** Like Step::preview(), but calls $value for the value only if a preview is due. Its exceptions drop the preview. */
+    public static function previewLazily(\JobQueue\Step $step, callable $value): void {}
+
     /** Returns the bytes of a result, cursor or signal, for an adapter that encrypts them. */
     public static function encode(mixed $value): string {}
 

@@ -377,6 +377,15 @@ final class Queue implements QueueInterface
     public function steps(string $id): array {}
 
     /**
+     * Returns the newest value that a running step of the job has passed to Step::preview(). While the job waits for a
+     * single child job, it is the preview of that one. Returns null if there is none, as after the step's end or for an
+     * unknown job.
+     *
+     * @implementation-alias jobqueue_administer
+     */
+    public function preview(string $id): mixed {}
+
+    /**
      * Deletes all ready, delayed and blocked jobs of the queue and returns their number.
      * @param bool $withoutUndo also delete jobs with pending undos, which then never run
      * @throws ActionIncomplete if jobs remain that have pending undos, or that stay locked for five seconds

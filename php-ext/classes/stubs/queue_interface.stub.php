@@ -30,6 +30,8 @@ interface QueueInterface
 
     public function find(string $id): ?JobInfo;
 
+    public function preview(string $id): mixed;
+
     public function wait(string $id, \DateInterval|int|float $timeout): mixed;
 
     public function findFlow(string $id): ?FlowInfo;

@@ -39,4 +39,15 @@ class Step
      * @throws \LogicException the step has ended
      */
     public function checkpoint(mixed $cursor): void {}
+
+    /**
+     * Publishes the whole partial result so far, which Queue::preview() returns until this try of the step ends. It
+     * renews neither the tries nor the timeout, and does not suspend the job if the worker is stopping.
+     *
+     * A preview that comes within 100 ms of the last one is dropped. So is one that cannot be stored, for example because
+     * it exceeds max_payload. That throws nothing, but is logged once per try.
+     *
+     * @param mixed $value any value that a payload can contain
+     */
+    public function preview(mixed $value): void {}
 }

@@ -57,6 +57,14 @@ class JobHandle(str, Generic[R]):
         """Returns the job's state, progress and errors, or None if it is no longer stored."""
         return self._queue.find(self.id)
 
+    def preview(self) -> Any:
+        """Returns the partial result of the job's running step, or None; see Queue.preview()."""
+        return self._queue.preview(self.id)
+
+    async def apreview(self) -> Any:
+        """preview() for asyncio."""
+        return await self._queue.apreview(self.id)
+
     def cancel(self, hard: bool = False) -> bool:
         """Cancels the job, or returns False if it has ended; see Queue.cancel().
 

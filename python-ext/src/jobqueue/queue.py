@@ -469,6 +469,7 @@ class Queue(AdminMethods):
     aflow_result = _async_variant(AdminMethods.flow_result)
     asignal = _async_variant(signal)
     asteps = _async_variant(AdminMethods.steps)
+    apreview = _async_variant(AdminMethods.preview)
     aqueues = _async_variant(AdminMethods.queues)
     afind = _async_variant(AdminMethods.find)
     ajobs = _async_variant(AdminMethods.jobs)

@@ -955,6 +955,59 @@ static void test_deleting_the_parent_cancels_its_children(void **state)
     assert_int_equal(backlog("a"), 0);
 }
 
+/* ---- previews (rule S22) --------------------------------------------------------------------- */
+
+static void expect_seven(jobq_step_value value, void *unused)
+{
+    (void)unused;
+    assert_int_equal(value.n, 1);
+    assert_memory_equal(value.body, "7", 1);
+}
+
+static int read_parent_preview(void)
+{
+    return jobq_queue_preview(queue, "p", expect_seven, NULL);
+}
+
+static jobq_job *reserve_and_preview(const char *name)
+{
+    jobq_job *job = reserve(name);
+
+    assert_ok(jobq_job_step_begin(job, "reply", NULL, &step));
+    assert_int_equal(jobq_job_step_preview(job, &step, (jobq_step_value){"7", 1, JOBQ_FORMAT_JSON}),
+                     1);
+    return job;
+}
+
+static void test_parent_has_the_preview_of_its_single_descendant(void **state)
+{
+    jobq_job *grandchild;
+
+    (void)state;
+    add("child@middle", 1);
+    suspend(push_parent());
+    assert_int_equal(read_parent_preview(), 0);
+    jobq_message_free(messages[--child_count]);
+    add("grandchild@llm", 1);
+    suspend(reserve("middle"));
+    grandchild = reserve_and_preview("llm");
+    assert_int_equal(read_parent_preview(), 1);
+    done(grandchild);
+    assert_int_equal(read_parent_preview(), 0);
+}
+
+static void test_parent_of_several_children_has_no_preview(void **state)
+{
+    jobq_job *child;
+
+    (void)state;
+    add("child@llm", 2);
+    suspend(push_parent());
+    child = reserve_and_preview("llm");
+    assert_int_equal(read_parent_preview(), 0);
+    done(child);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -987,6 +1040,8 @@ int main(void)
         TEST(test_children_do_not_start_without_their_parent),
         TEST(test_deleting_the_parent_cancels_its_children),
         TEST(test_flow_of_a_deleted_parent_goes_away_with_its_dead_children),
+        TEST(test_parent_has_the_preview_of_its_single_descendant),
+        TEST(test_parent_of_several_children_has_no_preview),
     };
 
     return cmocka_run_group_tests_name("orchestration/calls", tests, NULL, NULL);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Durable steps in jobs from jobq_queue_reserve, on the memory store (rules S1-S10). Child jobs
- * have their own suite, and tests/integration/features/test_steps.c covers workers.
+ * Durable steps in jobs from jobq_queue_reserve, on the memory store (rules S1-S10, S22). Child
+ * jobs have their own suite, and tests/integration/features/test_steps.c covers workers.
  *
  * "Reported:" marks a failure that users of another system have reported. Progress that is stored
  * inside an application's transaction (rails#55174) is tested in the bindings, which can see one.
@@ -1222,6 +1222,236 @@ static void test_actions_refuse_the_filter_signal(void **state)
     }
 }
 
+/* ---- previews (rule S22) --------------------------------------------------------------------- */
+
+static void copy_preview(jobq_step_value value, void *text)
+{
+    jobq__buf_add(text, value.body, value.n);
+}
+
+/* `expected` is NULL for no preview. */
+static void assert_preview(const char *expected)
+{
+    jobq__buf text = {0};
+
+    assert_int_equal(jobq_queue_preview(queue, id, copy_preview, &text), expected != NULL);
+    if (expected)
+        assert_string_equal(jobq__buf_text(&text), expected);
+    jobq__buf_free(&text);
+}
+
+static int try_preview_after(int64_t ms, const char *value)
+{
+    jobq__clock_shift(ms, ms);
+    return jobq_job_step_preview(job, &step, json(value));
+}
+
+static void preview(const char *value)
+{
+    assert_int_equal(try_preview_after(100, value), 1);
+}
+
+static bool is_preview_stored(void)
+{
+    jobq_batch memory = {0};
+    jobq_attachments all = {
+        .queue = jobq__slice_text("q"), .id = jobq__slice_text(id), .read = true, .out = &memory};
+    bool is_stored = false;
+
+    assert_ok(jobq__store_attachments(queue->store, &all));
+    for (size_t i = 0; i < all.item_count; i++)
+        is_stored |= jobq__slice_equal(all.items[i].key, jobq__slice_text(JOBQ__PREVIEW_KEY));
+    jobq__batch_free(&memory);
+    return is_stored;
+}
+
+static void test_preview_lasts_until_its_step_ends(void **state)
+{
+    (void)state;
+    start(NULL, NULL);
+    begin("reply");
+    assert_preview(NULL);
+    preview("1");
+    preview("12");
+    assert_listing("");
+    assert_ok(jobq_job_step_checkpoint(job, &step, json("7")));
+    assert_preview("12");
+    assert_ok(jobq_job_step_done(job, &step, json("123")));
+    assert_false(is_preview_stored());
+    assert_code(try_preview_after(100, "1234"), JOBQ_EINVAL);
+    assert_ok(jobq_job_done(job));
+    assert_code(jobq_queue_preview(queue, id, copy_preview, NULL), JOBQ_ENOTFOUND);
+}
+
+static void test_preview_renews_no_try_and_is_no_cursor(void **state)
+{
+    int tries = 0;
+
+    (void)state;
+    start("tries", "3");
+    while (begin("reply") == JOBQ_STEP_RUNNING && ++tries < 10) {
+        assert_null(step.value.body);
+        preview(tries % 2 ? "1" : "2");
+        throw_error(NULL);
+        assert_false(is_preview_stored());
+        assert_ok(jobq_job_done(job));
+        advance(HOUR_MS);
+        assert_true(run());
+    }
+    assert_int_equal(tries, 3);
+}
+
+static void test_preview_within_100_ms_is_dropped(void **state)
+{
+    int calls;
+
+    (void)state;
+    start(NULL, NULL);
+    begin("search");
+    assert_int_equal(try_preview_after(0, "1"), 1);
+    calls = scripted_count(SCRIPTED_ATTACHMENTS);
+    assert_int_equal(try_preview_after(99, "2"), 0);
+    assert_false(jobq_job_is_preview_due(job));
+    assert_int_equal(scripted_count(SCRIPTED_ATTACHMENTS), calls);
+    assert_preview("1");
+    assert_int_equal(try_preview_after(1, "3"), 1);
+
+    assert_ok(jobq_job_step_done(job, &step, json("0")));
+    begin("reply");
+    assert_int_equal(try_preview_after(0, "4"), 1);
+}
+
+static void test_preview_with_a_lost_reply_is_not_repeated_but_deleted(void **state)
+{
+    int calls;
+
+    (void)state;
+    start(NULL, NULL);
+    begin("reply");
+    scripted_fail(SCRIPTED_ATTACHMENTS, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
+    calls = scripted_count(SCRIPTED_ATTACHMENTS);
+    assert_code(try_preview_after(0, "1"), JOBQ_EUNKNOWN);
+    assert_int_equal(scripted_count(SCRIPTED_ATTACHMENTS), calls + 1);
+    assert_true(is_preview_stored());
+    assert_ok(jobq_job_step_done(job, &step, json("12")));
+    assert_false(is_preview_stored());
+}
+
+static int time_out_after_a_second(void *store, jobq_attachments *call)
+{
+    (void)store, (void)call;
+    jobq__clock_shift(1000, 1000);
+    return jobq__error_set(JOBQ_ECONNECT, "no reply");
+}
+
+static void test_slow_failure_pauses_previews_ten_times_as_long(void **state)
+{
+    const jobq_driver *working = queue->store->driver;
+    jobq_driver stopped = *working;
+
+    (void)state;
+    start(NULL, NULL);
+    begin("reply");
+    stopped.attachments = time_out_after_a_second;
+    queue->store->driver = &stopped;
+    assert_code(try_preview_after(0, "1"), JOBQ_ECONNECT);
+    queue->store->driver = working;
+    assert_int_equal(try_preview_after(9999, "2"), 0);
+    assert_int_equal(try_preview_after(1, "3"), 1);
+}
+
+static void test_preview_of_a_crashed_run_is_hidden_and_then_deleted(void **state)
+{
+    (void)state;
+    start(NULL, NULL);
+    begin("reply");
+    preview("1");
+    run_after_rescue();
+    assert_preview(NULL);
+    assert_int_equal(begin("reply"), JOBQ_STEP_RUNNING);
+    assert_int_equal(step.failures, 1);
+    assert_null(step.value.body);
+    assert_false(is_preview_stored());
+}
+
+static void test_job_that_is_not_running_has_no_preview(void **state)
+{
+    (void)state;
+    start(NULL, NULL);
+    begin("reply");
+    preview("1");
+    assert_ok(jobq_job_fail(job));
+    assert_preview(NULL);
+    retry_dead(/* fresh */ false);
+    assert_preview(NULL);
+}
+
+static void test_run_that_has_lost_its_job_cannot_store_a_preview(void **state)
+{
+    jobq_job *stale;
+
+    (void)state;
+    start(NULL, NULL);
+    begin("reply");
+    stale = job;
+    job = NULL;
+    run_after_rescue();
+    assert_code(jobq_job_step_preview(stale, &step, json("1")), JOBQ_ELEASE);
+    jobq_job_free(stale);
+    assert_false(is_preview_stored());
+}
+
+static void test_preview_does_not_count_towards_the_size_of_steps(void **state)
+{
+    enum { SIZE = 1 << 20 };
+    static char text[SIZE + 2];
+
+    (void)state;
+    memset(text, ' ', SIZE);
+    text[SIZE] = '1';
+    start(NULL, NULL);
+    for (int i = 0; i < 6; i++)
+        assert_runs("a", text + 1);
+    begin("reply");
+    assert_code(try_preview_after(0, text), JOBQ_ELIMIT);
+    preview(text + 1);
+    run_again();
+    assert_runs("reply", text + 1);
+}
+
+static void test_concurrent_step_deletes_only_its_own_preview(void **state)
+{
+    jobq_step first;
+
+    (void)state;
+    start(NULL, NULL);
+    jobq_job_allow_overlapping_steps(job);
+    begin("first");
+    preview("1");
+    first = step;
+    begin("second");
+    preview("2");
+    assert_ok(jobq_job_step_done(job, &first, json("0")));
+    assert_preview("2");
+}
+
+static void test_preview_after_the_suspension_keeps_the_wait(void **state)
+{
+    jobq_step running;
+
+    (void)state;
+    start(NULL, NULL);
+    jobq_job_allow_overlapping_steps(job);
+    begin("slow");
+    running = step;
+    wait_for(-1);
+    assert_int_equal(jobq_job_step_preview(job, &running, json("1")), 1);
+    end_suspended();
+    assert_false(run());
+    send_signal("2");
+    assert_true(run());
+}
+
 #define STEP_TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
 
 int main(void)
@@ -1277,6 +1507,17 @@ int main(void)
         STEP_TEST(test_list_reads_steps_only_for_an_ambiguous_key),
         STEP_TEST(test_list_fails_if_the_steps_cannot_be_read),
         STEP_TEST(test_actions_refuse_the_filter_signal),
+        STEP_TEST(test_preview_lasts_until_its_step_ends),
+        STEP_TEST(test_preview_renews_no_try_and_is_no_cursor),
+        STEP_TEST(test_preview_within_100_ms_is_dropped),
+        STEP_TEST(test_preview_with_a_lost_reply_is_not_repeated_but_deleted),
+        STEP_TEST(test_slow_failure_pauses_previews_ten_times_as_long),
+        STEP_TEST(test_preview_of_a_crashed_run_is_hidden_and_then_deleted),
+        STEP_TEST(test_job_that_is_not_running_has_no_preview),
+        STEP_TEST(test_run_that_has_lost_its_job_cannot_store_a_preview),
+        STEP_TEST(test_preview_does_not_count_towards_the_size_of_steps),
+        STEP_TEST(test_concurrent_step_deletes_only_its_own_preview),
+        STEP_TEST(test_preview_after_the_suspension_keeps_the_wait),
     };
 
     jobq__clock_freeze(true);

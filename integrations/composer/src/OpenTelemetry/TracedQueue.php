@@ -163,6 +163,11 @@ final class TracedQueue implements QueueInterface
         return $this->target->find($id);
     }
 
+    public function preview(string $id): mixed
+    {
+        return $this->target->preview($id);
+    }
+
     public function wait(string $id, \DateInterval|int|float $timeout): mixed
     {
         return $this->target->wait($id, $timeout);

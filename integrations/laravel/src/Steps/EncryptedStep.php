@@ -42,6 +42,11 @@ final class EncryptedStep extends Step
         parent::checkpoint($cursor); // updates $this->cursor
     }
 
+    public function preview(mixed $value): void
+    {
+        StepInternals::previewLazily($this->native, static fn() => self::encrypt($value));
+    }
+
     /**
      * Returns the ciphertext in an array whose only key marks it as encrypted. Null stays null.
      *

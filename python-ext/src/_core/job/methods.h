@@ -67,6 +67,8 @@ PyObject *core_job_done_statement(core_job *self, PyObject *args);
 /* steps.c */
 PyObject *core_job_step_begin(core_job *self, PyObject *args);
 PyObject *core_job_step_checkpoint(core_job *self, PyObject *args);
+PyObject *core_job_is_preview_due(core_job *self, PyObject *unused);
+PyObject *core_job_step_preview(core_job *self, PyObject *args);
 PyObject *core_job_step_done(core_job *self, PyObject *args);
 PyObject *core_job_step_done_without_result(core_job *self, PyObject *args);
 PyObject *core_job_step_failed(core_job *self, PyObject *args);

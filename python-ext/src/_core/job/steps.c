@@ -140,6 +140,33 @@ PyObject *core_job_step_checkpoint(core_job *self, PyObject *args)
     return store_value(self, args, "cursor", jobq_job_step_checkpoint);
 }
 
+/* _is_preview_due() takes no lock, so the event loop can call it while a thread stores a step. */
+PyObject *core_job_is_preview_due(core_job *self, PyObject *Py_UNUSED(unused))
+{
+    return PyBool_FromLong(jobq_job_is_preview_due(self->job));
+}
+
+/* _step_preview(handle, value) raises if the preview cannot be stored. */
+PyObject *core_job_step_preview(core_job *self, PyObject *args)
+{
+    Py_ssize_t handle;
+    PyObject *object, *result = NULL;
+    if (!PyArg_ParseTuple(args, "nO", &handle, &object)) {
+        return NULL;
+    }
+    PyObject *bytes = core_encode_bytes(self->state, object, "preview");
+    if (bytes && lock_job(self)) {
+        const jobq_step step = {.state = JOBQ_STEP_RUNNING, .handle = (size_t)handle};
+        const jobq_step_value value = borrow_value(bytes);
+        int rc;
+        WITHOUT_GIL(rc = jobq_job_step_preview(self->job, &step, value));
+        core_lock_release(self->lock);
+        result = core_none_or_raise(self->state, rc);
+    }
+    Py_XDECREF(bytes);
+    return result;
+}
+
 /* _step_done(handle, result) */
 PyObject *core_job_step_done(core_job *self, PyObject *args)
 {

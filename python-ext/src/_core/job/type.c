@@ -459,6 +459,8 @@ static PyMethodDef methods[] = {
     /* Steps */
     {"_step_begin", METHOD(core_job_step_begin), METH_VARARGS, NULL},
     {"_step_checkpoint", METHOD(core_job_step_checkpoint), METH_VARARGS, NULL},
+    {"_is_preview_due", METHOD(core_job_is_preview_due), METH_NOARGS, NULL},
+    {"_step_preview", METHOD(core_job_step_preview), METH_VARARGS, NULL},
     {"_step_done", METHOD(core_job_step_done), METH_VARARGS, NULL},
     {"_step_done_without_result", METHOD(core_job_step_done_without_result), METH_VARARGS, NULL},
     {"_step_failed", METHOD(core_job_step_failed), METH_VARARGS, NULL},

@@ -8,6 +8,7 @@ from datetime import datetime
 from typing import TYPE_CHECKING, Any, TypedDict, Unpack
 
 from .. import _core
+from .._arguments.converters.untyped import ANY
 from ..errors import ActionIncomplete
 from ..records import FlowInfo, JobInfo, State, Stats, StepInfo
 
@@ -172,6 +173,14 @@ class AdminMethods(_core.Queue):
         Raises NotFound if the job does not exist.
         """
         return self._administer("steps", id)
+
+    def preview(self, id: str) -> Any:
+        """Returns the newest value that a running step of the job has passed to Step.preview().
+
+        While the job waits for a single child job, it is the preview of that one. Returns None if
+        there is none, as after the step's end or for an unknown job.
+        """
+        return ANY.decode(self._administer("preview", id))
 
     # ---- sets of jobs ------------------------------------------------------------------------
 

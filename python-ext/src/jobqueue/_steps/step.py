@@ -21,12 +21,12 @@ from datetime import timedelta
 from typing import Any, Generic, TypeVar, cast
 
 from .._arguments.conversion import Conversion
-from .._arguments.converters.untyped import keeps_types
+from .._arguments.converters.untyped import ANY, keeps_types
 from .._core import EXCEPTION_RETRY_AFTER, Job, check_step_caller
 from .._database.transactions import Transactions
 from .._util.callbacks import await_result, check_result, is_awaitable, is_loop_running
 from .._util.exceptions import Description, describe, effects
-from .._util.reporting import log_exception, log_failed_attempt
+from .._util.reporting import log, log_exception, log_failed_attempt
 from ..errors import InvalidStepValue, JobStop, JobTimeout, LeaseLost, PayloadError, StepFailed
 from .branches import current_branch
 from .outcome import Outcome, c_string, outcome_or_suspend
@@ -83,6 +83,7 @@ class Step(Generic[C]):
         self.key, self.result, self.cursor, self._handle = "", None, None, -1
         self._function = function
         self._is_undoing = False
+        self._has_logged_dropped_preview = False
         self._result_conversion: Any = function and function.result_conversion()
         self._decode_result: Callable[[Any], Any] = (
             decode_children or self._result_conversion.decode
@@ -110,6 +111,39 @@ class Step(Generic[C]):
     async def acheckpoint(self, cursor: C) -> None:
         """checkpoint() for asyncio."""
         await Run.of(self._job).in_thread(self._prepare_checkpoint(cursor))
+
+    def preview(self, value: Any) -> None:
+        """Publishes the whole partial result so far, which Queue.preview() returns until this try
+        of the step ends. `value` is anything that a payload can contain.
+
+        It renews neither the tries nor the timeout, and does not suspend the job if the worker is
+        stopping. A preview that comes within 100 ms of the last one is dropped. So is one that
+        cannot be stored, for example because it exceeds max_payload. That raises nothing, but is
+        logged once per try.
+        """
+        if self._job._is_preview_due():
+            with self._dropping_failed_preview():
+                self._prepare_preview(value)()
+
+    async def apreview(self, value: Any) -> None:
+        """preview() for asyncio. If the preview is not due, it does not yield to other tasks."""
+        if self._job._is_preview_due():
+            with self._dropping_failed_preview():
+                await Run.of(self._job).in_thread(self._prepare_preview(value))
+
+    def _prepare_preview(self, value: Any) -> Callable[[], None]:
+        return functools.partial(self._job._step_preview, self._handle, ANY.encode(value))
+
+    @contextmanager
+    def _dropping_failed_preview(self) -> Iterator[None]:
+        try:
+            yield
+        except (JobStop, JobTimeout):
+            raise
+        except Exception as error:  # a class's own conversion may raise anything
+            if not self._has_logged_dropped_preview:
+                log.warning('dropped a preview of the step "%s": %s', self.name, error)
+            self._has_logged_dropped_preview = True
 
     def _function_or_undo(self) -> StepFunction:
         return cast(StepFunction, self._undo if self._is_undoing else self._function)

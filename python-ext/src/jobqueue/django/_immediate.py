@@ -128,6 +128,9 @@ class ImmediateJob(StepMethods):
     def _step_checkpoint(self, handle: int, value: Any) -> Outcome:
         return _done_with(value)
 
+    def _is_preview_due(self) -> bool:
+        return False  # nobody could read it
+
     def _step_done_without_result(self, handle: int, reason: bytes) -> Outcome:
         return Outcome("done", error_message=reason.decode())
 
