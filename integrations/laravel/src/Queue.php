@@ -37,6 +37,7 @@ use JobQueue\Laravel\Payload\JobArguments;
 use JobQueue\Laravel\Payload\JobOptions;
 use JobQueue\Laravel\Payload\Payload;
 use JobQueue\Laravel\Payload\SerializedJob;
+use JobQueue\Laravel\Steps\EncryptedStep;
 use JobQueue\Laravel\Steps\SignalPreparer;
 use JobQueue\NotFound;
 use JobQueue\OpenTelemetry\TracedQueue;
@@ -851,6 +852,17 @@ final class Queue extends Base implements QueueContract, ClearableQueue
 
         // The signal waits for the transaction, so the result is a prediction.
         return $isJobActive;
+    }
+
+    /**
+     * Returns the newest value that a running step of the job, or of its single child job, has passed to
+     * Step::preview(), or null. The preview of an encrypted job is decrypted.
+     *
+     * @param string $id the result of the job's jobId()
+     */
+    public function preview(string $id): mixed
+    {
+        return EncryptedStep::decrypt($this->native()->preview($id));
     }
 
     /**

@@ -33,6 +33,12 @@ final class QueueFake extends Base
         return true;
     }
 
+    /** Returns null, because a faked job does not run. */
+    public function preview(string $id): mixed
+    {
+        return null;
+    }
+
     /** @param (callable(mixed): bool)|null $accepts must return true for the signal's value */
     public function assertSignalled(string $id, string $name, ?callable $accepts = null): void
     {

@@ -69,6 +69,14 @@ class QueueManager extends Base
         return $driver && !QueueInternals::isPaused($driver->native(), Queue::nameOf($queue));
     }
 
+    /** See Queue::preview(). Jobs on other connections, such as sync, have no preview. */
+    public function preview(string $id): mixed
+    {
+        $connection = $this->connection();
+
+        return is_callable([$connection, 'preview']) ? $connection->preview($id) : null;
+    }
+
     /** See Queue::signal(). */
     public function signal(string $id, string $name, mixed $value = null, ?string $key = null): bool
     {

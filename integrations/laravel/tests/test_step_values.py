@@ -78,6 +78,26 @@ def test_encrypted_job_stores_no_plain_values(app, database):
     assert b"secret" not in stored_bytes(app)
 
 
+def test_preview_of_an_encrypted_job_is_encrypted_in_the_store(app):  # rule S22
+    app.php("Fixtures\\EncryptedPreviewJob::dispatch();")
+    app.start_worker()
+    app.wait_for("finished")
+    assert app.notes() == ["secret preview", None, "finished"]
+    assert b"laravel:encrypted" in stored_bytes(app) and b"secret" not in stored_bytes(app)
+
+
+def test_jobs_that_no_worker_runs_have_no_preview(app):
+    app.php(
+        r"""
+        config(['queue.default' => 'sync']);
+        Fixtures\EncryptedPreviewJob::dispatch();
+        Queue::fake();
+        record(Queue::preview('id'));
+        """
+    )
+    assert app.notes() == [None, None, "finished", None]
+
+
 def test_encrypted_job_continues_after_a_key_rotation(app):
     app.configure({"app.key": "1" * 32})
     app.php(

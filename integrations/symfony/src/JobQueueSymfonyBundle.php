@@ -123,6 +123,7 @@ final class JobQueueSymfonyBundle extends AbstractBundle
                     service('jobqueue.store_connections'),
                     $isDevelopment,
                 ]),
+                service('jobqueue.transports'),
                 $isDevelopment,
             ])
             ->set('jobqueue.current_message', CurrentMessage::class)

@@ -16,12 +16,14 @@ use JobQueue\Symfony\Steps\ChildDispatcher;
 use JobQueue\Symfony\Steps\CurrentMessage;
 use JobQueue\Symfony\Steps\SignalSender;
 use JobQueue\Symfony\Steps\StepRetries;
+use JobQueue\Symfony\Transport\Transports;
 use Symfony\Component\Messenger\Envelope;
 use Symfony\Component\Messenger\Exception\LogicException;
 use Symfony\Component\Messenger\Exception\UnrecoverableMessageHandlingException;
+use Symfony\Component\Messenger\Stamp\TransportMessageIdStamp;
 
 /**
- * Durable steps for message handlers, and signals for any code. Inject this service by its class name.
+ * Durable steps for message handlers, and signals and previews for any code. Inject this service by its class name.
  *
  * A step is a named part of a handler whose outcome is stored. Every run calls the handler from the top, and a step
  * that has finished returns its stored outcome. A step that has to wait suspends the message, which frees the worker.
@@ -32,8 +34,8 @@ use Symfony\Component\Messenger\Exception\UnrecoverableMessageHandlingException;
  *
  * The "undo" reverses its step if the handler later gives up or the message is cancelled.
  *
- * All methods except signal() act on the message that a worker is handling, and throw LogicException if it did not come
- * from a jobqueue transport. JobQueue\Job documents the methods of the same names.
+ * All methods except signal() and preview() act on the message that a worker is handling, and throw LogicException if
+ * it did not come from a jobqueue transport. JobQueue\Job documents the methods of the same names.
  *
  * Without a worker, as on sync://, steps run "in place": nothing is stored, functions and children are called
  * directly, sleeps return and waits time out. In the environments dev and test, the same applies to the workers of
@@ -50,6 +52,7 @@ final class Steps
         private readonly StepRetries $retries,
         private readonly ChildDispatcher $children,
         private readonly SignalSender $signals,
+        private readonly Transports $transports,
         private readonly bool $isDevelopment,
         private readonly \WeakMap $inPlaceJobs = new \WeakMap(),
     ) {}
@@ -265,6 +268,31 @@ final class Steps
     public function signal(string|Envelope $message, string $name, mixed $value = null, ?string $key = null): bool
     {
         return $this->signals->send($message, $name, $value, $key);
+    }
+
+    /**
+     * Returns the newest value that a running step of the message, or of its single child, has passed to
+     * Step::preview(). Returns null if there is none, as for a message that no jobqueue transport has.
+     *
+     * @param string|Envelope $message the message's id, or the envelope that dispatch() returned
+     */
+    public function preview(string|Envelope $message): mixed
+    {
+        $id = $message instanceof Envelope ? $message->last(TransportMessageIdStamp::class)?->getId() : $message;
+        if (!is_string($id)) {
+            return null;
+        }
+
+        // An id does not tell its store, so each one is asked.
+        $transports = array_filter(array_map($this->transports->find(...), $this->transports->names()));
+        foreach (array_column($transports, 'store', 'storeKey') as $store) {
+            $preview = $store->preview($id);
+            if ($preview !== null) {
+                return $preview;
+            }
+        }
+
+        return null;
     }
 
     private static function withOptionalStepArgument(callable $function): \Closure

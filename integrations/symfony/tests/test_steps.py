@@ -201,6 +201,14 @@ def test_a_saga_continues_after_its_process_is_killed(app):
     assert app.notes() == SAGA
 
 
+def test_a_preview_is_read_by_the_id_of_its_message(app):  # rule S22
+    note = "$this->note($this->steps->preview($this->steps->job()->id))"
+    body = f"function ($step) {{ $step->preview(['Hel']); {note}; }}"
+    app.send(f"$this->steps->step('a', {body}); {note}")
+    app.work_until_empty("async")
+    assert app.notes() == [["Hel"], None]
+
+
 def test_a_checkpoint_renews_the_retries_of_its_step(make_app):
     body = f"$this->note($step->failures); $step->failures === 2 && $step->checkpoint(1); {DECLINE}"
     handler = f"$this->steps->step('a', function ($step) {{ {body}; }})"
