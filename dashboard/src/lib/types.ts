@@ -32,6 +32,7 @@ export type NameSeries = Schemas["NameSeries"];
 export type NewestJobs = Schemas["NewestJobs"];
 export type Overview = Schemas["Overview"];
 export type Pause = Schemas["Pause"];
+export type Preview = Schemas["Preview"];
 export type Queue = Schemas["Queue"];
 export type QueueList = Schemas["QueueList"];
 export type QueueSummary = Schemas["QueueSummary"];

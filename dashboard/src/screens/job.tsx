@@ -16,7 +16,7 @@ import {
 } from "../components/jobs/steps";
 import { Timeline } from "../components/jobs/timeline";
 import { StateBadge } from "../components/ui/badge";
-import { Json } from "../components/ui/code";
+import { Code, Json, maskSecrets } from "../components/ui/code";
 import { Name } from "../components/ui/name";
 import { Card, PageHeader, Properties } from "../components/ui/page";
 import { FlowProgress } from "../components/ui/progress";
@@ -27,10 +27,11 @@ import { size } from "../lib/format";
 import { phpProperties } from "../lib/php";
 import { ONCE, usePoll } from "../lib/poll";
 import { flowLink, jobLink, link, queueLink, route } from "../lib/router";
-import type { Job, StepList } from "../lib/types";
+import type { Job, Preview, StepList } from "../lib/types";
 import { path } from "../lib/url";
 
 const INTERVAL_MS = 2000;
+const PREVIEW_INTERVAL_MS = 1000;
 
 function ResultCard({ job }: { job: Job }) {
     return (
@@ -73,6 +74,25 @@ function ArgumentsCard({ job }: { job: Job }) {
     );
 }
 
+/** A job that waits for a single child job has the preview of that one. */
+const mayHavePreview = ({ state, waiting_for }: Job) =>
+    state === "reserved" || waiting_for?.kind === "call";
+
+/** The partial result of a running step. Text is shown as it is, with its line breaks. */
+function PreviewCard({ id }: { id: string }) {
+    const value = usePoll<Preview>(path`jobs/${id}/preview`, {}, PREVIEW_INTERVAL_MS).data?.value;
+    if (value === undefined || value === null) return null;
+    return (
+        <Card title="Preview">
+            {typeof value === "string" ? (
+                <Code label="Preview">{maskSecrets(value)}</Code>
+            ) : (
+                <Json label="Preview" value={value} />
+            )}
+        </Card>
+    );
+}
+
 function PayloadAndResult({ job }: { job: Job }) {
     if (job.payload_hidden) {
         return (
@@ -86,6 +106,7 @@ function PayloadAndResult({ job }: { job: Job }) {
     return (
         <>
             <ArgumentsCard job={job} />
+            {mayHavePreview(job) && <PreviewCard id={job.id} />}
             {(job.result !== null || job.result_error) && <ResultCard job={job} />}
         </>
     );

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Lists a job's steps, and sends it signals.
+ * Lists a job's steps, reads its preview, and sends it signals.
  */
 #include <jobqueue/sys/step_summary.h>
 
@@ -61,6 +61,27 @@ static int list_steps(jobq__request *request)
     return 0;
 }
 
+static void write_preview(jobq_step_value value, void *json)
+{
+    /* This honours the option hide_payloads. */
+    jobq__json_field(json, &(jobq_field){.name = "value",
+                                         .type = JOBQ_FIELD_VALUE,
+                                         .string = value.body,
+                                         .length = value.n,
+                                         .integer = value.format,
+                                         .error_name = "value_error"});
+}
+
+static int get_preview(jobq__request *request)
+{
+    const int rc =
+        jobq_queue_preview(request->queue, request->path_parameter, write_preview, request->json);
+
+    if (rc == 0)
+        write_preview((jobq_step_value){0}, request->json);
+    return rc < 0 ? rc : 0;
+}
+
 static int send_signal(jobq__request *request)
 {
     jobq_step_value value = {"null", strlen("null"), JOBQ_FORMAT_JSON};
@@ -85,6 +106,7 @@ static int send_signal(jobq__request *request)
 
 const jobq__route jobq__api_step_routes[] = {
     {"GET", "/api/jobs/{id}/steps", .handle = list_steps},
+    {"GET", "/api/jobs/{id}/preview", .handle = get_preview},
     {"POST", "/api/jobs/{id}/signal", .handle = send_signal, .parameters = "name, key"},
     {0},
 };

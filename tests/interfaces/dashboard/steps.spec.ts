@@ -1,4 +1,5 @@
 // A job's steps on the time axis, and what its page says and offers about undos.
+import { rmSync, writeFileSync } from "node:fs";
 import { expect, test, type Dashboard } from "./support/dashboard";
 import { copies } from "./support/site";
 
@@ -56,6 +57,35 @@ test("the running step is shown after thousands of others", async ({ ui, site })
     await expect(ui.step("upload")).toContainText("Running");
     await ui.link("Previous page").click();
     await ui.expectLoaded("1,951–2,000 of 2,011");
+});
+
+// Rule S22.
+test("a job's page shows its child's preview as it grows", async ({ ui, site }) => {
+    const file = `${site.directory}/answer`;
+    writeFileSync(file, "Once upon");
+    const [id] = site.push({ name: "chat", payload: { child: { preview: file } } });
+    site.startWorker("default");
+    await ui.open(`jobs/${id}`);
+    await expect(ui.card("Preview")).toContainText("Once upon");
+    writeFileSync(file, "Once upon a time");
+    await expect(ui.card("Preview")).toContainText("Once upon a time");
+    await ui.expectAccessible("a preview");
+    rmSync(file);
+    await expect(ui.card("Preview")).toHaveCount(0);
+});
+
+test("a preview is hidden with the payloads", async ({ ui, site }) => {
+    const file = `${site.directory}/answer`;
+    writeFileSync(file, "swordfish");
+    const [id] = site.push({ name: "chat", payload: { preview: file } });
+    site.startWorker("default");
+    await ui.open(`jobs/${id}`);
+    await expect(ui.card("Preview")).toContainText("swordfish");
+    await site.serve("--hide-payloads");
+    await ui.open(`jobs/${id}`);
+    await ui.expectLoaded("Payloads are hidden");
+    await expect(ui.main).not.toContainText("swordfish");
+    rmSync(file);
 });
 
 test("a cancelled job is undone, and can only begin again", async ({ ui, site }) => {

@@ -9,9 +9,9 @@ import pytest
 from openapi import Api
 from serving import Server
 
-from jobqueue import ChildFailed, Dashboard, Job, Queue, Suspended, Worker
+from jobqueue import ChildFailed, Dashboard, Job, Queue, Step, Suspended, Worker
 
-STEPS, SIGNAL = "jobs/{id}/steps", "jobs/{id}/signal"
+STEPS, SIGNAL, PREVIEW = "jobs/{id}/steps", "jobs/{id}/signal", "jobs/{id}/preview"
 
 
 @pytest.fixture
@@ -156,6 +156,24 @@ def test_hidden_payloads_include_the_values_of_steps_and_signals(
     reply = Api(serve("--hide-payloads")).request("GET", STEPS, waiting)
     assert reply.json["total"] == 4
     assert "secret" not in reply.text
+
+
+@pytest.mark.parametrize("options, shown", [([], {"text": "Hel"}), (["--hide-payloads"], None)])
+def test_a_preview_is_shown_while_its_step_runs_unless_payloads_are_hidden(
+    serve: Callable[..., Server], queue: Queue, options: list[str], shown: object
+) -> None:
+    """Rule S22."""
+    api, job_id = Api(serve(*options)), queue.push("reply")
+    job = queue.reserve()
+    assert job is not None
+
+    def stream(step: Step[None]) -> object:
+        step.preview({"text": "Hel"})
+        return api.get(PREVIEW, job_id)
+
+    assert job.step("stream", stream) == {"value": shown, "value_error": None}
+    assert api.get(PREVIEW, job_id)["value"] is None
+    assert api.request("GET", PREVIEW, "unknown").error == (404, "not_found")
 
 
 @pytest.mark.parametrize("read_only, status, total", [(True, 403, 3), (False, 200, 4)])

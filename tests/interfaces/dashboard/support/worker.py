@@ -15,6 +15,7 @@
     sleep      sleep for this many seconds in a step
     record     append the job's id to this file
     items      run this many steps, and then one that lasts until the job is cancelled
+    preview    publish the text of this file as a preview, until the file is deleted
     order      run two steps with undos, and then "wait", "give up" or hit a "bug"; one undo fails
                until the file named by `unless` exists
     result     return this value
@@ -24,6 +25,8 @@ import os
 import signal
 import sys
 import time
+from contextlib import suppress
+from pathlib import Path
 
 from jobqueue import Job, Queue, Worker
 
@@ -41,6 +44,13 @@ def export(job, payload):
     for _ in range(payload["items"]):
         job.step("item", lambda: None)
     job.step("upload", lambda: hold(job))
+
+
+def stream(step, path):
+    with suppress(FileNotFoundError):
+        while True:
+            step.preview(Path(path).read_text())
+            time.sleep(0.05)
 
 
 def place_order(job, payload):
@@ -90,6 +100,8 @@ def handle(job: Job, payload):
             print(job.id, file=file)
     if "items" in payload:
         return export(job, payload)
+    if "preview" in payload:
+        return job.step("stream", stream, payload["preview"])
     if "order" in payload:
         return place_order(job, payload)
     if "fail" in payload and not os.path.exists(payload.get("unless", "")):
