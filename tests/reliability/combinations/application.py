@@ -114,6 +114,7 @@ class Application:
         fields = {"id": job.id, "token": token, "name": name}
 
         def apply(running: Step):
+            running.preview(name)  # which must change no outcome (rule S22)
             self.request("applied", step["faults"], key=running.key, **fields)
             return name
 

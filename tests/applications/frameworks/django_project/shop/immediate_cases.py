@@ -21,10 +21,15 @@ def invert(n: int) -> float:
     return 1 / n
 
 
+def stream_one(step: jobqueue.Step) -> int:
+    step.preview(0)
+    return 1
+
+
 @jobqueue.task(track=True)
 def with_steps(job: jobqueue.Job) -> float:
     job.sleep("nap", 3600)
-    return job.step("one", lambda: 1) + job.call_all("children", [invert.message(2)])[0]
+    return job.step("one", stream_one) + job.call_all("children", [invert.message(2)])[0]
 
 
 @jobqueue.task(debounce=60, unique=True)
