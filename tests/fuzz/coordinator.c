@@ -753,7 +753,8 @@ static void add_late_work(void)
 /* A queue that always needs another round would keep a worker busy. */
 static void run_rounds_until_rest(const char *queue)
 {
-    jobq__round_params round = {.queue = jobq__slice_text(queue), .demand = 10};
+    jobq__round_params round = {
+        .queue = jobq__slice_text(queue), .demand = 10, .immediate_demand = 10};
     int rounds = 0;
 
     do {

@@ -41,7 +41,8 @@ static bool may_have_more_groups(const jobq__round_params *round)
 void jobq__coordinator_drop_empty_groups(jobq__store *store, jobq_slice queue)
 {
     const int64_t until_ms = jobq__clock_mono_ms() + DROP_GROUPS_TIMEOUT_MS;
-    jobq__round_params round = {.queue = queue, .demand = JOBQ_KV_MAX_ITEMS};
+    jobq__round_params round = {
+        .queue = queue, .demand = JOBQ_KV_MAX_ITEMS, .immediate_demand = JOBQ_KV_MAX_ITEMS};
     jobq_counts counts;
 
     jobq__coordinator_catch_up(store, queue, JOBQ__CATCH_UP_MS);

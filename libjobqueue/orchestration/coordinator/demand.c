@@ -54,6 +54,7 @@ void jobq__demand_measure(const jobq_exchange *exchange, jobq__queue_demand *out
 
         if (total_fetched < exchange->want) {
             out[i].demand = 2 * exchange->want;
+            out[i].immediate_demand = exchange->want - total_fetched;
         } else {
             out[i].demand = demand_for_fairness(out[i].unadmitted, exchange->status[i].flags);
             out[i].min_priority = min_priority_to_admit(last);

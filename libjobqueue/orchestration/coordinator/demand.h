@@ -18,6 +18,9 @@ typedef struct {
      * - The whole queue has a limit: 0.
      * - Otherwise `unadmitted`, so that blocked jobs take turns with jobs that have no limit. */
     size_t demand;
+    /* How many jobs the fetch has wanted in vain, and so could start at once. A queue with a quota
+     * admits no more than these. */
+    size_t immediate_demand;
     /* The lowest priority that is worth admitting; 0 means any. Suppose that a full fetch ends with
      * a job of priority 5 that has no group. More like it may be ready, so an admitted job of
      * priority 4 would only occupy a place in its limit while it waits behind them. */

@@ -331,6 +331,7 @@ void jobq__inputs_begin(const jobq__inputs *inputs, size_t count,
 
     *round = (jobq__round){.txn = txn,
                            .demand = round->demand,
+                           .immediate_demand = round->immediate_demand,
                            .min_priority = round->min_priority,
                            .has_backlog = inputs->has_backlog || count < inputs->count,
                            .inputs = jobq__txn_alloc(txn, count * sizeof(*round->inputs)),

@@ -84,6 +84,7 @@ int jobq__coordinate_after_fetch(jobq_queue *queue, const jobq_exchange *fetch)
     for (size_t i = 0; i < fetch->queue_count; i++) {
         jobq__round_params round = {.queue = fetch->queues[i],
                                     .demand = demands[i].demand,
+                                    .immediate_demand = demands[i].immediate_demand,
                                     .min_priority = demands[i].min_priority};
         const bool is_claimed = fetch->status[i].claimed_until_ms > fetch->now_ms;
 

@@ -310,6 +310,7 @@ int jobq__coordinator_run_round(jobq__store *store, jobq__round_params *params)
     runner self = {.params = params,
                    .round = {.txn = &self.txn,
                              .demand = params->demand,
+                             .immediate_demand = params->immediate_demand,
                              .min_priority = params->min_priority}};
     jobq__txn *txn = &self.txn;
     int claimed, rc;

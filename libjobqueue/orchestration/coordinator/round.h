@@ -14,7 +14,8 @@ typedef struct jobq__round_params {
     /* ---- input ---- */
 
     jobq_slice queue;
-    size_t demand; /* how many jobs the caller wants, and so the most that are admitted */
+    size_t demand;           /* how many jobs the caller wants, and so the most that are admitted */
+    size_t immediate_demand; /* how many of those it could start now (demand.h) */
     /* Jobs below this priority are not admitted, and their admissions are revoked (demand.h). */
     uint8_t min_priority;
     jobq__skip_listener on_skip; /* called when a schedule skips a run; may be NULL */

@@ -181,6 +181,9 @@ void jobq__limits_run(jobq__round *round, const jobq_kv_range *prefetched)
 
     jobq__queue_state_load(txn, &queue);
     jobq__limits_expire_pauses(txn, &queue.rules);
+    /* A quota charges at admission, so a job that was admitted in advance would start too late. */
+    if (queue.quota.limit > 0 && round->demand > round->immediate_demand)
+        round->demand = round->immediate_demand;
     if (!queue.unreadable) {
         update_queue(round, &queue);
         jobq__next_groups_read(round, &queue, &next_groups);

@@ -80,7 +80,8 @@ static int64_t assert_blocked_by(jobq_queue *queue, const char *id, const char *
 
 static jobq__round_params run_round(jobq_queue *queue, size_t demand)
 {
-    jobq__round_params round = {.queue = jobq__slice_text("q"), .demand = demand};
+    jobq__round_params round = {
+        .queue = jobq__slice_text("q"), .demand = demand, .immediate_demand = demand};
 
     assert_ok(jobq__coordinator_run_round(queue->store, &round));
     assert_true(round.committed);
@@ -142,6 +143,20 @@ static void test_each_run_is_charged(void **state)
     }
     assert_string_equal(run_jobs(*state), "");
     assert_int_equal(quota_used(*state), 80);
+}
+
+/* A job that is admitted in advance could start much later than it is charged. Rule U12. */
+static void test_no_job_is_admitted_before_a_worker_is_free(void **state)
+{
+    jobq_job *job;
+
+    limit(*state, "quota=100 per=60");
+    for (int i = 0; i < 5; i++)
+        push_job(*state, "a", "cost=10 group=g");
+    job = reserve(*state);
+    assert_non_null(job);
+    assert_int_equal(quota_used(*state), 10);
+    jobq_job_free(job);
 }
 
 /* Rule U12. */
@@ -392,6 +407,7 @@ int main(void)
         on_memory(test_charge_outlasts_an_empty_queue),
         on_memory(test_idle_queue_needs_no_round_after_its_last_charge),
         on_memory(test_each_run_is_charged),
+        on_memory(test_no_job_is_admitted_before_a_worker_is_free),
         on_memory(test_job_without_a_cost_is_free),
         on_memory(test_expired_jobs_are_free),
         on_memory(test_expired_job_pays_when_it_is_retried),

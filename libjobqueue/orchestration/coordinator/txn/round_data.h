@@ -40,7 +40,7 @@ typedef struct {
 
     /* For limits/. jobq__round_params describes the fields of the same names. */
 
-    size_t demand;
+    size_t demand, immediate_demand;
     uint8_t min_priority;
     /* Output: */
     uint8_t admitted_priority;

@@ -170,6 +170,7 @@ static void record_queue(jobq__engine *engine, const jobq_exchange *exchange, si
         return;
     if (exchange->want > 0) {
         queue->demand = measured->demand;
+        queue->immediate_demand = measured->immediate_demand;
         queue->min_priority = measured->min_priority;
     }
     if (report->reported || exchange->want == 0)

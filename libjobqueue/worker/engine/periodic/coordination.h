@@ -24,8 +24,9 @@ typedef struct {
     int64_t reported_ms;      /* when the status was last read */
 
     /* What the next round should admit, according to the last fetch. */
-    size_t demand;        /* the number of jobs that this worker could use */
-    uint8_t min_priority; /* a less urgent job would only wait behind the ready ones */
+    size_t demand;           /* the number of jobs that this worker could use */
+    size_t immediate_demand; /* how many of them it could start now */
+    uint8_t min_priority;    /* a less urgent job would only wait behind the ready ones */
 
     /* The last round, by which a busy worker limits the time that it spends on rounds. */
     int64_t round_duration_ms, round_ended_mono_ms;

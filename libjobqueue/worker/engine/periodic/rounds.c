@@ -308,6 +308,7 @@ static bool run_round(jobq__engine *engine, size_t i, size_t demand)
     const bool is_outage = engine->input.outage.failures > 0;
     jobq__round_params round = {.queue = engine->queues[i],
                                 .demand = demand,
+                                .immediate_demand = queue->immediate_demand,
                                 .min_priority = queue->min_priority,
                                 .duration_ms = queue->round_duration_ms,
                                 .failures = is_outage ? 0 : queue->failures,
