@@ -11,7 +11,7 @@
 #include "core/retry/revision.h"
 
 /* Encodes the header for the retry into `out`. It is the job's header, with the format, timeout,
- * tags and sensitive arguments of the new message `revised`. */
+ * cost, tags and sensitive arguments of the new message `revised`. */
 static int merge_headers(jobq_job *job, const jobq_push *revised, jobq__buf *out)
 {
     jobq__header header = job->header, changes;
@@ -23,6 +23,10 @@ static int merge_headers(jobq_job *job, const jobq_push *revised, jobq__buf *out
     if (changes.has_timeout) {
         header.has_timeout = true;
         header.timeout_ms = changes.timeout_ms;
+    }
+    if (changes.has_cost) {
+        header.has_cost = true;
+        header.cost = changes.cost;
     }
     if (changes.tags.p)
         header.tags = changes.tags;

@@ -80,3 +80,15 @@ def test_a_revision_must_not_exceed_max_payload(queue: Queue) -> None:
     queue.push("mail")
     with pytest.raises(PayloadError, match="max_payload"):
         queue.reserve()._revise(("mail", "x" * 2**20, {}))
+
+
+@pytest.mark.parametrize(("options", "cost"), [({}, 5), ({"cost": 8}, 8), ({"cost": 0}, 0)])
+def test_a_retry_keeps_its_cost_unless_it_gives_another(
+    queue: Queue, options: dict[str, int], cost: int
+) -> None:
+    """Rules E4 and U12."""
+    id = queue.push("ask", cost=5)
+    job = queue.reserve()
+    job._revise(("ask", None, options))
+    job.retry(0)
+    assert queue.find(id).options["cost"] == cost
