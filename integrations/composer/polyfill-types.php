@@ -61,7 +61,11 @@ final class AsJob
     public readonly ?string $timezone;
     public readonly ?string $missed;
     public readonly ?string $overlap;
-    public function __construct(string $name, ?string $queue = null, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, ?int $priority = null, int|float|null $delay = null, int|float|string|null $expires = null, int $version = 1, ?string $unique = null, ?string $group = null, ?string $cron = null, int|float|null $every = null, ?string $timezone = null, ?string $missed = null, ?string $overlap = null) { $this->name = $name; $this->queue = $queue; $this->tries = $tries; $this->timeout = $timeout; $this->backoff = $backoff; $this->priority = $priority; $this->delay = $delay; $this->expires = $expires; $this->version = $version; $this->unique = $unique; $this->group = $group; $this->cron = $cron; $this->every = $every; $this->timezone = $timezone; $this->missed = $missed; $this->overlap = $overlap; }
+    public readonly ?bool $track;
+    public readonly int|float|null $debounce;
+    public readonly ?array $tags;
+    public readonly int|float|string|null $cost;
+    public function __construct(string $name, ?string $queue = null, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, ?int $priority = null, int|float|null $delay = null, int|float|string|null $expires = null, int $version = 1, ?string $unique = null, ?string $group = null, ?string $cron = null, int|float|null $every = null, ?string $timezone = null, ?string $missed = null, ?string $overlap = null, ?bool $track = null, int|float|null $debounce = null, ?array $tags = null, int|float|string|null $cost = null) { $this->name = $name; $this->queue = $queue; $this->tries = $tries; $this->timeout = $timeout; $this->backoff = $backoff; $this->priority = $priority; $this->delay = $delay; $this->expires = $expires; $this->version = $version; $this->unique = $unique; $this->group = $group; $this->cron = $cron; $this->every = $every; $this->timezone = $timezone; $this->missed = $missed; $this->overlap = $overlap; $this->track = $track; $this->debounce = $debounce; $this->tags = $tags; $this->cost = $cost; }
 }
 
 final class BigInt implements \Stringable

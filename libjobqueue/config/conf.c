@@ -558,6 +558,9 @@ int jobq_conf_set_value(jobq_conf *conf, const char *name, const jobq_token *val
     case JOBQ_TIME:
         return set_time(conf, name, value);
     default: /* a list, whose elements follow through jobq_conf_add_value */
+        /* Like a string, a list replaces earlier tags, such as those of PHP's #[AsJob]. */
+        if (conf->s.tags.count > 0 && strcmp(name, "tags") == 0)
+            return jobq_conf_set(conf, name, "", 0);
         /* Only the lists `tags` and `sensitive` may be empty. */
         if (value->as.count > 0 || strcmp(name, "tags") == 0 || strcmp(name, "sensitive") == 0)
             return 0;

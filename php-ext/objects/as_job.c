@@ -7,8 +7,11 @@
  */
 #include "php_jobqueue.h"
 
+#include <ext/hash/php_hash.h>
+#include <ext/hash/php_hash_sha.h>
 #include <jobqueue/sys/array.h>
 #include <zend_attributes.h>
+#include <zend_smart_str.h>
 
 #include "classes/arginfo/as_job_arginfo.h"
 
@@ -17,13 +20,30 @@ static zend_class_entry *as_job_ce;
 /* The attribute's parameters, in order. The constants PHP_JOBQ_AS_* index both this array and the
  * properties of an AsJob object. */
 static const char *const field_names[PHP_JOBQ_AS_FIELD_COUNT] = {
-    "name",    "queue",  "tries", "timeout", "backoff", "priority", "delay",  "expires",
-    "version", "unique", "group", "cron",    "every",   "timezone", "missed", "overlap"};
+    "name",    "queue",   "tries",  "timeout",  "backoff", "priority", "delay",
+    "expires", "version", "unique", "group",    "cron",    "every",    "timezone",
+    "missed",  "overlap", "track",  "debounce", "tags",    "cost"};
 
 /* These options are copied to the job when it is pushed. The worker reads tries, timeout and
  * backoff from its own copy of the class. */
-static const int push_fields[] = {PHP_JOBQ_AS_QUEUE, PHP_JOBQ_AS_DELAY, PHP_JOBQ_AS_PRIORITY,
-                                  PHP_JOBQ_AS_EXPIRES, PHP_JOBQ_AS_VERSION};
+static const int push_fields[] = {PHP_JOBQ_AS_QUEUE,   PHP_JOBQ_AS_DELAY,   PHP_JOBQ_AS_PRIORITY,
+                                  PHP_JOBQ_AS_EXPIRES, PHP_JOBQ_AS_VERSION, PHP_JOBQ_AS_TRACK};
+
+static bool is_set(php_jobq_as_job *attribute, int field)
+{
+    return Z_TYPE_P(OBJ_PROP_NUM(attribute, field)) > IS_NULL; /* neither undefined nor null */
+}
+
+/* The library knows only the options that `debounce` sets, so its errors would name those. */
+static zend_result check_debounce(php_jobq_as_job *attribute)
+{
+    int64_t ms;
+    if (is_set(attribute, PHP_JOBQ_AS_DELAY)) {
+        return php_jobq_throw_usage("debounce: cannot be combined with delay, which it sets");
+    }
+    return php_jobq_seconds_to_ms(zval_get_double(PHP_JOBQ_AS(attribute, DEBOUNCE)), "debounce",
+                                  &ms);
+}
 
 /* The arguments are type-checked when they are assigned to the typed properties. */
 ZEND_METHOD(JobQueue_AsJob, __construct)
@@ -43,6 +63,9 @@ ZEND_METHOD(JobQueue_AsJob, __construct)
         zval *value = i < n ? arguments + i : &default_value;
         zend_update_property(as_job_ce, Z_OBJ_P(ZEND_THIS), field_names[i], strlen(field_names[i]),
                              value);
+    }
+    if (!EG(exception) && is_set(Z_OBJ_P(ZEND_THIS), PHP_JOBQ_AS_DEBOUNCE)) {
+        check_debounce(Z_OBJ_P(ZEND_THIS));
     }
 }
 
@@ -129,6 +152,24 @@ jobq_conf *php_jobq_as_job_options(php_jobq_as_job *attribute)
 
 /* ---- from the object to a message ------------------------------------------------------------ */
 
+/* Returns the constructor argument that the option `field` refers to. Throws and returns NULL
+ * unless it is an int or, except for the cost, a string. */
+static zval *require_argument(const zend_class_entry *ce, int field, const zval *payload,
+                              const char *name, size_t n)
+{
+    const bool accepts_string = field != PHP_JOBQ_AS_COST;
+    zval *value =
+        Z_TYPE_P(payload) == IS_ARRAY ? zend_hash_str_find(Z_ARRVAL_P(payload), name, n) : NULL;
+    if (value && (Z_TYPE_P(value) == IS_LONG || (accepts_string && Z_TYPE_P(value) == IS_STRING))) {
+        return value;
+    }
+    php_jobq_throw_usage(
+        "#[AsJob] of class %s: %s: $%.*s must be a constructor parameter that holds %s",
+        ZSTR_VAL(ce->name), field_names[field], (int)n, name,
+        accepts_string ? "a string or an int" : "an int");
+    return NULL;
+}
+
 /* Sets the option `unique` or `group` from the constructor argument that the attribute names. For
  * the job "mail.send" with $userId = 7, `unique: 'userId'` gives the key "mail.send:7", so that
  * different job types do not collide. `group: 'userId'` gives "userId:7", so that all jobs of that
@@ -142,14 +183,10 @@ static zend_result set_from_argument(jobq_message *message, const zend_class_ent
         return SUCCESS;
     }
 
-    zval *value = Z_TYPE_P(payload) == IS_ARRAY
-                      ? zend_hash_find(Z_ARRVAL_P(payload), Z_STR_P(parameter))
-                      : NULL;
-    if (!value || (Z_TYPE_P(value) != IS_STRING && Z_TYPE_P(value) != IS_LONG)) {
-        return php_jobq_throw_usage(
-            "#[AsJob] of class %s: %s: $%s must be a constructor parameter that holds "
-            "a string or an int",
-            ZSTR_VAL(ce->name), field_names[field], Z_STRVAL_P(parameter));
+    zval *value =
+        require_argument(ce, field, payload, Z_STRVAL_P(parameter), Z_STRLEN_P(parameter));
+    if (!value) {
+        return FAILURE;
     }
 
     zend_string *string = zval_get_string(value);
@@ -162,6 +199,137 @@ static zend_result set_from_argument(jobq_message *message, const zend_class_ent
     return php_jobq_check(rc);
 }
 
+static zend_result set_cost(jobq_message *message, const zend_class_entry *ce,
+                            php_jobq_as_job *attribute, const zval *payload)
+{
+    zval *cost = PHP_JOBQ_AS(attribute, COST);
+    if (Z_TYPE_P(cost) == IS_NULL) {
+        return SUCCESS;
+    }
+    if (Z_TYPE_P(cost) == IS_STRING) {
+        cost = require_argument(ce, PHP_JOBQ_AS_COST, payload, Z_STRVAL_P(cost), Z_STRLEN_P(cost));
+    }
+    return cost ? php_jobq_conf_set(jobq_message_options(message), "cost", cost) : FAILURE;
+}
+
+/* Appends the tag to `out`, with each "{name}" replaced by that constructor argument. */
+static zend_result expand_tag(smart_str *out, const char *tag, const zend_class_entry *ce,
+                              const zval *payload)
+{
+    const char *open, *close;
+    while ((open = strchr(tag, '{')) && (close = strchr(open, '}'))) {
+        zval *value =
+            require_argument(ce, PHP_JOBQ_AS_TAGS, payload, open + 1, (size_t)(close - open - 1));
+        if (!value) {
+            return FAILURE;
+        }
+        zend_string *text = zval_get_string(value);
+        smart_str_appendl(out, tag, (size_t)(open - tag));
+        smart_str_append(out, text);
+        zend_string_release(text);
+        tag = close + 1;
+    }
+    smart_str_appends(out, tag);
+    smart_str_0(out);
+    return SUCCESS;
+}
+
+static zend_result set_tags(jobq_message *message, const zend_class_entry *ce,
+                            php_jobq_as_job *attribute, const zval *payload)
+{
+    zval *tag;
+    if (!is_set(attribute, PHP_JOBQ_AS_TAGS)) {
+        return SUCCESS;
+    }
+    ZEND_HASH_FOREACH_VAL (Z_ARRVAL_P(PHP_JOBQ_AS(attribute, TAGS)), tag) {
+        smart_str text = {0};
+        if (Z_TYPE_P(tag) != IS_STRING) {
+            return php_jobq_throw_type("#[AsJob] of class %s: tags: expected strings, got %s",
+                                       ZSTR_VAL(ce->name), zend_zval_type_name(tag));
+        }
+        if (expand_tag(&text, Z_STRVAL_P(tag), ce, payload) == SUCCESS) {
+            php_jobq_check(jobq_conf_add(jobq_message_options(message), "tags", ZSTR_VAL(text.s),
+                                         ZSTR_LEN(text.s)));
+        }
+        smart_str_free(&text);
+        if (EG(exception)) {
+            return FAILURE;
+        }
+    }
+    ZEND_HASH_FOREACH_END();
+    return SUCCESS;
+}
+
+/* `value` has been encoded, so it has no cycle. */
+static bool contains_secret(zval *value)
+{
+    zval *element;
+    ZVAL_DEREF(value);
+    if (php_jobq_is_instance(value, php_jobq_ce_secret)) {
+        return true;
+    }
+    const bool is_std_class = php_jobq_is_instance(value, zend_standard_class_def);
+    if (Z_TYPE_P(value) != IS_ARRAY && !is_std_class) {
+        return false;
+    }
+    ZEND_HASH_FOREACH_VAL_IND (HASH_OF(value), element) {
+        if (contains_secret(element)) {
+            return true;
+        }
+    }
+    ZEND_HASH_FOREACH_END();
+    return false;
+}
+
+/* Sets `unique` to the job's name and a hash of the payload, which the message has already. */
+static zend_result set_key_from_payload(jobq_message *message, const zend_class_entry *ce,
+                                        php_jobq_as_job *attribute, zval *payload)
+{
+    enum { SHA256_SIZE = 32, HEX_DIGITS = 32 };
+    unsigned char digest[SHA256_SIZE];
+    char hex[HEX_DIGITS];
+    PHP_SHA256_CTX hash;
+    const void *body;
+    size_t n;
+    if (contains_secret(payload)) {
+        return php_jobq_throw_usage(
+            "#[AsJob] of class %s: debounce: cannot derive the key from a Secret, whose ciphertext "
+            "differs each time; name another parameter in unique",
+            ZSTR_VAL(ce->name));
+    }
+    if (jobq_writer_finish(jobq_message_payload(message), &body, &n) < 0) {
+        return php_jobq_throw_last();
+    }
+    PHP_SHA256Init(&hash);
+    PHP_SHA256Update(&hash, body, n);
+    PHP_SHA256Final(digest, &hash);
+    php_hash_bin2hex(hex, digest, HEX_DIGITS / 2);
+
+    const zval *name = PHP_JOBQ_AS(attribute, NAME);
+    zend_string *key =
+        zend_string_concat3(Z_STRVAL_P(name), Z_STRLEN_P(name), ":", 1, hex, HEX_DIGITS);
+    int rc = jobq_conf_set(jobq_message_options(message), "unique", ZSTR_VAL(key), ZSTR_LEN(key));
+    zend_string_release(key);
+    return php_jobq_check(rc);
+}
+
+/* A debounced job is a delayed unique job that each further push replaces. */
+static zend_result set_debounce(jobq_message *message, const zend_class_entry *ce,
+                                php_jobq_as_job *attribute, zval *payload)
+{
+    jobq_conf *options = jobq_message_options(message);
+    if (!is_set(attribute, PHP_JOBQ_AS_DEBOUNCE)) {
+        return SUCCESS;
+    }
+    if (php_jobq_conf_set(options, "delay", PHP_JOBQ_AS(attribute, DEBOUNCE)) == FAILURE ||
+        php_jobq_check(jobq_conf_set(options, "onDuplicate", ZEND_STRL("replace"))) == FAILURE) {
+        return FAILURE;
+    }
+    return is_set(attribute, PHP_JOBQ_AS_UNIQUE)
+               ? SUCCESS
+               : set_key_from_payload(message, ce, attribute, payload);
+}
+
 static zend_result fill_message(jobq_message *message, const zend_class_entry *ce,
                                 php_jobq_as_job *attribute, zval *payload)
 {
@@ -172,10 +340,13 @@ static zend_result fill_message(jobq_message *message, const zend_class_entry *c
     if (set_options(jobq_message_options(message), attribute, push_fields,
                     JOBQ_ARRAY_LENGTH(push_fields)) == FAILURE ||
         set_from_argument(message, ce, attribute, PHP_JOBQ_AS_UNIQUE, payload) == FAILURE ||
-        set_from_argument(message, ce, attribute, PHP_JOBQ_AS_GROUP, payload) == FAILURE) {
+        set_from_argument(message, ce, attribute, PHP_JOBQ_AS_GROUP, payload) == FAILURE ||
+        set_cost(message, ce, attribute, payload) == FAILURE ||
+        set_tags(message, ce, attribute, payload) == FAILURE ||
+        php_jobq_encode(jobq_message_payload(message), payload) == FAILURE) {
         return FAILURE;
     }
-    return php_jobq_encode(jobq_message_payload(message), payload);
+    return set_debounce(message, ce, attribute, payload);
 }
 
 /* Lists the arguments that have or contain a #[\SensitiveParameter] in the option `sensitive`,
@@ -220,11 +391,6 @@ static const int schedule_fields[] = {PHP_JOBQ_AS_CRON, PHP_JOBQ_AS_EVERY, PHP_J
                                       PHP_JOBQ_AS_MISSED, PHP_JOBQ_AS_OVERLAP};
 enum { SCHEDULE_FIELD_COUNT = JOBQ_ARRAY_LENGTH(schedule_fields) };
 
-static bool is_set(php_jobq_as_job *attribute, int field)
-{
-    return Z_TYPE_P(OBJ_PROP_NUM(attribute, field)) > IS_NULL; /* neither undefined nor null */
-}
-
 static bool has_schedule(php_jobq_as_job *attribute)
 {
     for (int i = 0; i < SCHEDULE_FIELD_COUNT; i++) {
@@ -235,6 +401,22 @@ static bool has_schedule(php_jobq_as_job *attribute)
     return false;
 }
 
+static bool refers_to_arguments(php_jobq_as_job *attribute)
+{
+    zval *tag;
+    if (is_set(attribute, PHP_JOBQ_AS_TAGS)) {
+        ZEND_HASH_FOREACH_VAL (Z_ARRVAL_P(PHP_JOBQ_AS(attribute, TAGS)), tag) {
+            if (Z_TYPE_P(tag) == IS_STRING && strchr(Z_STRVAL_P(tag), '{')) {
+                return true;
+            }
+        }
+        ZEND_HASH_FOREACH_END();
+    }
+    return is_set(attribute, PHP_JOBQ_AS_UNIQUE) || is_set(attribute, PHP_JOBQ_AS_GROUP) ||
+           is_set(attribute, PHP_JOBQ_AS_DEBOUNCE) ||
+           Z_TYPE_P(PHP_JOBQ_AS(attribute, COST)) == IS_STRING;
+}
+
 /* The payload is empty, so that the constructor's defaults are evaluated for each job. */
 static zend_result fill_scheduled_message(jobq_message *message, const zend_class_entry *ce,
                                           php_jobq_as_job *attribute)
@@ -242,12 +424,11 @@ static zend_result fill_scheduled_message(jobq_message *message, const zend_clas
     zval payload;
     const bool requires_arguments =
         ce->constructor && ce->constructor->common.required_num_args > 0;
-    const bool refers_to_argument =
-        is_set(attribute, PHP_JOBQ_AS_UNIQUE) || is_set(attribute, PHP_JOBQ_AS_GROUP);
-    if (requires_arguments || refers_to_argument) {
+    if (requires_arguments || refers_to_arguments(attribute)) {
         return php_jobq_throw_usage(
             "#[AsJob] of class %s: a declared schedule passes no arguments, so the class cannot "
-            "have required constructor parameters, unique or group; use Queue::schedule() instead",
+            "have required constructor parameters, debounce or an option that names a parameter; "
+            "use Queue::schedule() instead",
             ZSTR_VAL(ce->name));
     }
     object_init(&payload);

@@ -19,6 +19,12 @@ final class SyncRecordedShop
     public function handle(): void {}
 }
 
+#[AsJob('page.index', track: true, debounce: 5, tags: ['search', 'page:{page}'], cost: 'words')]
+final class IndexRecordedPage
+{
+    public function __construct(private int $page, private int $words) {}
+}
+
 final class RecordedPushesTest extends TestCase
 {
     use InteractsWithJobs;
@@ -34,6 +40,16 @@ final class RecordedPushesTest extends TestCase
             ['shops', 3, State::Delayed, 'shop.sync:7', 'shop:7', ['shop' => 7, 'state' => 'done']],
             [$job->queue, $job->priority, $job->state, $job->unique, $job->group, $job->payload],
         );
+    }
+
+    public function testAJobObjectHasItsTagsCostAndDebounce(): void
+    {
+        $this->jobQueue()->pushMany([new IndexRecordedPage(3, 200), new IndexRecordedPage(4, 200)]);
+        [$first, $second] = $this->pushedJobs();
+
+        $this->assertEquals(['track' => true, 'tags' => ['search', 'page:3'], 'cost' => 200], $first->options);
+        $this->assertSame(State::Delayed, $first->state);
+        $this->assertNotSame($first->unique, $second->unique);
     }
 
     public function testNamedJobsAndMembersOfFlows(): void

@@ -223,6 +223,18 @@ final class PushRecorder
 
             return is_scalar($value) ? "$prefix:$value" : null;
         };
+        $unique = $prefixedValue(prefix: $attribute->name, argument: $attribute->unique);
+        if ($attribute->debounce !== null) {
+            // The extension's hash is a different one, but it is equal for the same jobs.
+            $unique ??= "$attribute->name:" . md5(serialize($payload));
+        }
+        $expandTag = static fn(string $tag) => preg_replace_callback(
+            '/\{([^}]*)\}/',
+            static fn(array $match) => is_scalar($payload[$match[1]] ?? null)
+                ? (string) $payload[$match[1]]
+                : $match[0],
+            $tag,
+        );
 
         return [
             'name' => $attribute->name,
@@ -230,9 +242,12 @@ final class PushRecorder
             'queue' => $attribute->queue,
             'version' => $attribute->version,
             'priority' => $attribute->priority,
-            'delay' => $attribute->delay,
+            'delay' => $attribute->debounce ?? $attribute->delay,
             'expires' => $attribute->expires,
-            'unique' => $prefixedValue(prefix: $attribute->name, argument: $attribute->unique),
+            'track' => $attribute->track,
+            'tags' => array_map($expandTag, $attribute->tags ?? []) ?: null,
+            'cost' => is_string($attribute->cost) ? $payload[$attribute->cost] ?? null : $attribute->cost,
+            'unique' => $unique,
             'group' => $prefixedValue(prefix: $attribute->group, argument: $attribute->group),
         ];
     }
