@@ -14,7 +14,6 @@ FIXED_OPTIONS = (
     "queue",
     "delay",
     "priority",
-    "cost",
     "sensitive",
     "unique_scope",
     "on_duplicate",
@@ -111,7 +110,6 @@ class CommonTaskOptions(_Handler, total=False):
     """For @task and @jobqueue.django.task."""
 
     delay: Seconds | None
-    cost: int | None
     sensitive: Sequence[str] | None
     unique_scope: Literal["until_done", "until_started"] | None
     on_duplicate: Literal["keep", "replace", "error"] | None
@@ -126,6 +124,7 @@ class CommonTaskOptions(_Handler, total=False):
     overlap: Literal["allow", "skip"] | None
     unique: str | bool | None
     group: str | None
+    cost: int | str | None
     tags: Sequence[str] | None
     debounce: Seconds | None
 

@@ -222,7 +222,8 @@ class Task(Generic[P, R]):
         if self._required or self._declared.uses_arguments:
             raise ValueError(
                 f'a declared schedule passes no arguments, so the task "{self.name}" cannot have '
-                "required parameters, unique or group; use Queue.schedule() instead"
+                "required parameters or an option that names a parameter; use Queue.schedule() "
+                "instead"
             )
 
     def __call__(self, *args: Any, **kwargs: Any) -> R:
@@ -391,6 +392,7 @@ def task(name: str | None = None, **options: Unpack[TaskOptions]) -> _Decorator:
     - `unique` names the parameter whose value forms the unique key. True means all arguments.
     - `debounce` delays the job by that time, and a push with the same unique key replaces it.
     - `group` names the parameter that puts the job into the group PARAMETER:VALUE ("shop:42").
+    - `cost` is a number, or names the parameter that holds it (see the quota of Queue.limit()).
     - `tags` can contain parameters in braces: ["billing", "shop:{shop}"].
 
     `cron` or `every` declares a schedule with the task's name; `timezone`, `missed` and `overlap`

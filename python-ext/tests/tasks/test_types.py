@@ -30,7 +30,7 @@ async def trim(days: int) -> None:
 async def count(job: Job, word: str) -> int:
     return len(word)
 
-@task(retry_on=[OSError, "shop.Busy"], unique=True, track=True)
+@task(retry_on=[OSError, "shop.Busy"], unique=True, track=True, cost="n")
 def double(n: int) -> int:
     return 2 * n
 
@@ -38,7 +38,7 @@ def plain(job: Job, payload: object) -> None: ...
 
 queue = Queue("memory:", read_timeout=1)
 a: str = send_invoice.push(queue, invoice=7)
-b: str = send_invoice.using(delay=10).push(queue, 7, to="grace")
+b: str = send_invoice.using(delay=10, cost=5).push(queue, 7, to="grace")
 c: str = trim.delay(days=3)
 worker: Worker = Worker(queue, tasks=[send_invoice, trim], processes=4).handle("x", plain)
 code: int = worker.run(["high", "default"], stop_when_empty=True)
@@ -81,6 +81,8 @@ BAD = {
     'text: str = count.delay("a").wait()': "assignment",
     'task("a", trys=3)': "call-arg",
     'task("a", tries="3")': "arg-type",
+    'task("a", cost=1.5)': "arg-type",
+    'double.using(cost="n")': "arg-type",
     "double.using(dely=3)": "call-arg",
     'double.using(on_duplicate="drop")': "arg-type",
     "Worker(queue, procesess=3)": "call-arg",

@@ -381,6 +381,26 @@ def test_mariadb_needs_no_dsn(project):
 
 
 @on_sqlite
+def test_the_quota_is_charged_for_children_and_retries(project):
+    """rule U12"""
+    project.options["LIMITS"] = [{"queue": "default", "quota": 300, "per": 3600}]
+    project.run(
+        """
+        ask_twice.enqueue(cost=9.99)
+        ask.enqueue(100, fails=True)
+        work()
+        assert backend.queue.limits()[0]["quota_used"] == 10 + 20 + 2 * 100, backend.queue.limits()
+        held = ask.enqueue(100)
+        work()
+        assert backend.queue.find(held.id).blocked_by == "queue_quota"
+        with pytest.raises(ValueError, match='cost: the argument "tokens"'):
+            ask.enqueue(1.5)
+        """
+    )
+    assert "230 of 300" in project.manage("jobqueue", "limit")
+
+
+@on_sqlite
 def test_a_limit_that_leaves_the_settings_is_removed(project):
     project.options["LIMITS"] = [
         {"queue": "default", "tag": "kept", "rate": 1},
@@ -861,6 +881,7 @@ def test_command_line(project):
         ({"IMPORTS": "shop.jobs"}, "IMPORTS must be a list of strings, got 'shop.jobs'"),
         ({"POOLS": {"a": {"processes": -1}}}, 'POOLS: pool "a": option "processes"'),
         ({"LIMITS": [{"queue": "mail", "rate": 0}]}, 'LIMITS[0]: option "rate"'),
+        ({"LIMITS": [{"queue": "mail", "tag": "a", "quota": 1}]}, "only to a whole queue"),
         ({"LIMITS": [{"queue": "mail", "name": "note", "rate": 1}]}, 'write "shop.tasks.note"'),
         ({"TASK_OPTIONS": {"shop.tasks.note": {"max_retries": 1}}}, 'note"]: unknown option'),
         ({"WORKER": {"proceses": 2}}, "processes"),

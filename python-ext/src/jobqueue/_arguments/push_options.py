@@ -5,8 +5,8 @@
     def ship(order, shop, user): ...
 
 For ship.delay(1, 2, 3), the unique key is the task's name followed by ":1", the group is "shop:2"
-and the tag is "user:3". With unique=True, the key has a hash of all arguments. The other options
-are the same for every call.
+and the tag is "user:3". With unique=True, the key has a hash of all arguments. `cost` is a number,
+or names the parameter that holds it. The other options are the same for every call.
 """
 from __future__ import annotations
 
@@ -39,6 +39,10 @@ class DeclaredPush:
         self._unique: str | bool | None = options.pop("unique", None)  # a parameter, or True
         self.group: str | None = options.pop("group", None)  # a parameter
         tags = options.pop("tags", None)
+        cost = options.pop("cost", None)
+        self._cost_parameter = cost if isinstance(cost, str) else None
+        if cost is not None and self._cost_parameter is None:
+            self.fixed["cost"] = cost
         if (debounce := options.pop("debounce", None)) is not None:
             self._debounce(debounce)
 
@@ -50,7 +54,7 @@ class DeclaredPush:
         self._tags: list[str] = tags.split(",") if isinstance(tags, str) else list(tags or ())
 
         # Pairs of an option and the parameter that it names.
-        used = [("unique", unique_parameter), ("group", self.group)]
+        used = [("unique", unique_parameter), ("group", self.group), ("cost", self._cost_parameter)]
         used += [("tags", name) for tag in self._tags for name in _PLACEHOLDER.findall(tag)]
         self.uses_arguments = any(name is not None for _, name in used)
         for option, name in used:
@@ -108,6 +112,8 @@ class DeclaredPush:
         if self.group is not None and "group" not in options:
             key = self._key_text("group", self.group, value_of(self.group))
             options["group"] = f"{self.group}:{key}"
+        if self._cost_parameter is not None and "cost" not in options:
+            options["cost"] = self._checked_cost(value_of(self._cost_parameter))
         if self._tags and "tags" not in options:
             options["tags"] = self._fill_in_tags(value_of)
         return options
@@ -120,6 +126,14 @@ class DeclaredPush:
                 f"a string or an integer, got {value!r:.100}"
             )
         return f"{value}"
+
+    def _checked_cost(self, value: Any) -> int:
+        if isinstance(value, bool) or not isinstance(value, int) or value < 0:
+            raise ValueError(
+                f'cost: the argument "{self._cost_parameter}" of the task "{self._task}" must be '
+                f"an integer of at least 0, got {value!r:.100}"
+            )
+        return value
 
     def _fill_in_tags(self, value_of: Callable[[str], Any]) -> list[str]:
         def replacement(placeholder: re.Match[str]) -> str:

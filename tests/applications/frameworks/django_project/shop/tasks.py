@@ -247,6 +247,18 @@ def bill(shop):
     raise KeyError(shop)
 
 
+@jobqueue.django.task(cost="tokens", tries=2, backoff=0)
+def ask(tokens, fails=False):
+    if fails:
+        raise KeyError(tokens)
+
+
+@task(takes_context=True)
+def ask_twice(context, cost):
+    context.job.call("first", ask, 10)
+    context.job.call_all("second", [jobqueue.django.message(ask, tokens=20)])
+
+
 @jobqueue.django.task(takes_context=True, unique="page", debounce=0.2)
 def index(context, page, text):
     return text
