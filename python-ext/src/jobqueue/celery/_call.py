@@ -4,6 +4,7 @@
 
 - The arguments by parameter name: charge.delay(7) is listed and searched as invoice=7.
 - The tags: those of the call and of @app.task.
+- The cost: that of the call, or else of @app.task.
 - Whether the arguments are hidden. A caller that sets Celery's argsrepr or kwargsrepr wants to keep
   them out of logs, so jobqueue does not show them either.
 
@@ -32,6 +33,7 @@ from .._core import register_secret
 from ._retry import current_run
 
 TAGS = "jobqueue_tags"  # the name of a message header, and of an option of @app.task
+COST = "jobqueue_cost"  # likewise
 HIDDEN = "jobqueue_hidden"  # a header: the task has its own argsrepr or kwargsrepr
 REPRS = "argsrepr", "kwargsrepr"
 # kombu's own serializers. A custom one may encrypt the arguments, so these are then not shown.
@@ -68,14 +70,18 @@ class Call:
         return named_arguments(names, self.args, self.kwargs)
 
     def add_headers(self, headers: dict[str, Any]) -> None:
-        """Sets the headers TAGS and HIDDEN. Raises ValueError for an invalid tag."""
+        """Sets the headers TAGS, COST and HIDDEN. Raises ValueError for an invalid tag."""
         if self._were_reprs_replaced(headers):
             headers[HIDDEN] = True
 
         tags = self._own_tags(headers)
+        cost = getattr(self.task, COST, None)
         run = current_run.get()
         if run and run.is_retry(headers):  # retry(headers=...) replaces the task's headers
             tags += _as_list(run.headers.get(TAGS))
+            cost = run.headers.get(COST, cost)
+        if cost is not None and headers.get(COST) is None:
+            headers[COST] = cost
         if tags:
             headers[TAGS] = list(dict.fromkeys(tags))  # each retry would otherwise repeat them
 

@@ -17,7 +17,7 @@ from celery.exceptions import ImproperlyConfigured
 from celery.utils.time import maybe_make_aware
 
 from ..errors import DuplicateJob
-from ._call import TAGS, Call, has_hidden_arguments
+from ._call import COST, TAGS, Call, has_hidden_arguments
 from ._message import build_payload, with_queue
 from ._retry import TaskRun, current_run
 from ._revocation import is_revoked, job_ids
@@ -80,6 +80,8 @@ def _build_options(
     }
     if TAGS in headers:
         options["tags"] = headers[TAGS]
+    if COST in headers:
+        options["cost"] = headers[COST]
     if has_hidden_arguments(body, headers):
         options["sensitive"] = ["body", "envelope"]  # operators do not see these keys
     if hard_limit := (headers.get("timelimit") or [None])[0]:  # the header is [hard, soft]

@@ -1,0 +1,83 @@
+# SPDX-License-Identifier: MIT
+"""The header and task option jobqueue_cost (rule U12)."""
+import pytest
+from celery import chain, chord
+from jobqueue.celery import Celery
+
+
+@pytest.fixture
+def app(tmp_path):
+    app = Celery(
+        jobqueue_dsn=f"sqlite:{tmp_path}/queue.db",
+        backend="cache+memory://",
+        worker_hijack_root_logger=False,
+    )
+    app.costs = []
+
+    def ask(self, *results, retries=(), cost=None):
+        """Records the cost of its job, and calls retry() with each of the options in `retries`."""
+        [job] = app.queue.jobs(state="reserved")
+        app.costs.append(job.options.get("cost", 0))
+        if self.request.retries < len(retries):
+            self.retry(countdown=0, **retries[self.request.retries])
+
+    app.ask = app.task(name="ask", bind=True, shared=False)(ask)
+    app.classify = app.task(name="classify", bind=True, shared=False, jobqueue_cost=500)(ask)
+    return app
+
+
+def costing(cost):
+    return {"headers": {"jobqueue_cost": cost}}
+
+
+def work(app):
+    worker = app.create_worker()
+    while worker.run_next(["celery", "slow"]):
+        pass
+    return app.costs
+
+
+def test_the_header_replaces_the_cost_of_the_task(app):
+    app.classify.delay()
+    app.classify.apply_async(**costing(0))
+    app.send_task("ask", **costing(30))
+    assert work(app) == [500, 0, 30]
+
+
+def test_an_argument_or_header_named_cost_is_not_the_cost(app):
+    app.ask.apply_async(kwargs={"cost": 12}, headers={"cost": 9.99})
+    assert work(app) == [0]
+
+
+@pytest.mark.parametrize(
+    "retries, costs",
+    [
+        ([{}, {}], [30, 30, 30]),
+        ([costing(40), {}], [30, 40, 40]),
+        ([{"headers": {"other": 1}}, {"queue": "slow"}], [30, 30, 30]),
+    ],
+)
+def test_a_retry_keeps_the_cost_unless_it_gives_another(app, retries, costs):
+    app.classify.apply_async(kwargs={"retries": retries}, **costing(30))
+    assert work(app) == costs
+
+
+def test_each_signature_of_a_canvas_has_its_own_cost(app):
+    def ask(cost):
+        return app.ask.s().set(**costing(cost))
+
+    chain(ask(1), app.ask.s(), app.classify.s(), chord([ask(2), ask(3)], ask(4))).delay()
+    assert work(app) == [1, 0, 500, 2, 3, 4]
+
+
+def test_the_quota_holds_back_a_task(app):
+    app.queue.limit("celery", quota=600, per=3600)
+    app.classify.delay()
+    held = app.classify.delay().id
+    assert (work(app), app.queue.find(held).blocked_by) == ([500], "queue_quota")
+
+
+@pytest.mark.parametrize("cost", [-1, 1.5, "30", True])
+def test_an_invalid_cost_is_an_error(app, cost):
+    with pytest.raises((TypeError, ValueError), match="cost"):
+        app.ask.apply_async(**costing(cost))
