@@ -11,6 +11,7 @@ use Illuminate\Queue\InteractsWithQueue;
 
 final class UsesTraits
 {
+    use HasCost;
     use HasPriority;
     use HasSteps;
     use InteractsWithQueue;

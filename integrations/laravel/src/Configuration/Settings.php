@@ -83,6 +83,7 @@ final class Settings
         'arg' => 'a string',
         'concurrency' => 'a number',
         'rate' => 'a number',
+        'quota' => 'a number',
         'per' => 'a number',
         'weight' => 'a number',
         'ordered' => 'a boolean',

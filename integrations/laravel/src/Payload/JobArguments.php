@@ -42,6 +42,7 @@ final class JobArguments
         'failOnTimeout',
         'maxExceptions',
         'queue',
+        'queueCost',
         'queuePriority',
         'retryUntil',
         'shouldBeEncrypted',

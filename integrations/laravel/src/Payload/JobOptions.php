@@ -17,6 +17,7 @@ use Illuminate\Queue\CallQueuedClosure;
 use Illuminate\Support\Str;
 use JobQueue\JobStop;
 use JobQueue\JobTimeout;
+use JobQueue\Laravel\Attributes\Cost;
 use JobQueue\Laravel\Attributes\Debounce;
 use JobQueue\Laravel\Attributes\Priority;
 use JobQueue\Laravel\Attributes\Unique;
@@ -26,8 +27,8 @@ use JobQueue\Laravel\Queue;
 
 /**
  * Reads the options that an application declares on a job, listener, mailable, notification or broadcast event: its
- * priority, group (such as a tenant, from `messageGroup`), tags, and the attributes Unique and Debounce. A job with
- * #[Priority(5)] that holds the model of user 42 gets these payload fields:
+ * priority, cost, group (such as a tenant, from `messageGroup`), tags, and the attributes Unique and Debounce. A job
+ * with #[Priority(5)] that holds the model of user 42 gets these payload fields:
  *
  *     ['tags' => ['App\Models\User:42'], 'jobqueue' => ['priority' => 5]]
  *
@@ -35,6 +36,9 @@ use JobQueue\Laravel\Queue;
  */
 final class JobOptions
 {
+    /** The highest cost that the store accepts. */
+    private const MAX_COST = 10 ** 12;
+
     /** @var array<string, array<string, object|false>> the results of findAttribute(), by class and attribute */
     private static array $attributes = [];
 
@@ -71,6 +75,7 @@ final class JobOptions
         $options = [
             'group' => $group === '' ? null : $group,
             'priority' => $this->priority(),
+            'cost' => $this->cost(),
             'context' => $this->canBeRerun() ? null : ['$no_rerun' => '1'],
             ...$this->deduplication($group),
         ];
@@ -98,6 +103,22 @@ final class JobOptions
         }
 
         return $priority;
+    }
+
+    /** A property or method named `cost` is not read, because it is likely to be a price. */
+    private function cost(): ?int
+    {
+        $cost = $this->declared('queueCost') ?? $this->attribute(Cost::class)?->cost;
+        if ($cost === null) {
+            return null;
+        }
+        // A whole float is accepted, because ceil() and round() return one.
+        $isWhole = is_int($cost) || (is_float($cost) && $cost === floor($cost));
+        if (!$isWhole || $cost < 0 || $cost > self::MAX_COST) {
+            throw Settings::invalid('the cost of ' . $this->subject::class, $cost, 'an integer from 0 to 10^12');
+        }
+
+        return (int) $cost;
     }
 
     /**

@@ -1,0 +1,118 @@
+# SPDX-License-Identifier: MIT
+"""The cost of a job, and the quota of its queue (rule U12)."""
+import json
+
+import pytest
+from application import DRIVER, POOL
+
+CLASSES = r"""
+use JobQueue\Laravel\{Attributes\Cost, HasCost};
+
+#[Cost(500)] class Ask extends Fixtures\TestJob { use HasCost; }
+class Estimated extends Fixtures\TestJob { function queueCost() { return ceil(10 / 4); } }
+class Priced extends Fixtures\TestJob { public $cost = 9.99; function cost() { return 12; } }
+class Asked { function __construct(public $tokens) {} }
+class Listener implements Illuminate\Contracts\Queue\ShouldQueue {
+    function handle($event) {}
+    function queueCost($event) { return $event->tokens; }
+}
+function store() { return Queue::connection()->native(); }
+"""
+
+
+@pytest.fixture
+def app(pool):
+    pool.on_boot(CLASSES)
+    return pool
+
+
+@pytest.fixture(params=[DRIVER, POOL])
+def limited(make_app, request):
+    with make_app(request.param) as app:
+        app.on_boot(CLASSES)
+        limit = {"queue": app.queue, "quota": 1000, "per": 3600}
+        app.configure({"queue.connections.tested.limits": [limit]})
+        yield app
+
+
+def quota_used(app):
+    return int(app.php("echo store()->limits()[0]['quotaUsed'];"))
+
+
+def test_a_job_declares_its_cost_or_gets_it_at_the_dispatch(app):
+    jobs = app.php(
+        """
+        dispatch(job('attribute', class: 'Ask'));
+        dispatch(job('fluent', class: 'Ask'))->withCost(30);
+        dispatch(job('free', class: 'Ask'))->withCost(0);
+        Queue::bulk([job('method', class: 'Estimated'), job('price', class: 'Priced')]);
+        Event::listen(Asked::class, Listener::class);
+        event(new Asked(40));
+        echo json_encode(store()->jobs(Queue::getQueue(), JobQueue\\State::Ready));
+        """
+    )
+    assert [dict(job["options"]).get("cost") for job in json.loads(jobs)] == [
+        500,
+        30,
+        0,
+        3,
+        None,
+        40,
+    ]
+
+
+def test_an_invalid_cost_fails_the_dispatch(app):
+    app.php(
+        """
+        $jobs = [job('a', class: 'Ask')->withCost(-1), job('b', class: 'Ask')->withCost(1.5), job('c', queueCost: 'high')];
+        foreach ($jobs as $job) {
+            try { Queue::push($job); } catch (InvalidArgumentException $e) { record($e->getMessage()); }
+        }
+        """
+    )
+    errors = [note.partition("must be an integer from 0 to 10^12, got ")[2] for note in app.notes()]
+    assert errors == ["-1", "1.5", '"high"']
+
+
+def test_the_configured_quota_holds_back_a_job(limited):
+    limited.php("foreach (['a', 'b', 'c'] as $name) dispatch(job($name, class: 'Ask'));")
+    limited.work()
+    assert limited.notes() == ["a 1", "b 1"]
+    assert "1000 of 1000" in limited.artisan("jobqueue", "limit")
+
+
+def test_a_release_a_retry_and_queue_retry_are_charged(limited):
+    limited.php(
+        """
+        $body = fn ($job) => $job->attempts() === 1 ? $job->release() : throw new DomainException;
+        dispatch(job('a', $body, 'Ask', tries: 3))->withCost(10);
+        """
+    )
+    limited.work()
+    assert quota_used(limited) == 30
+    limited.artisan("queue:retry", "all")
+    limited.work()
+    assert quota_used(limited) == 60
+
+
+def test_a_job_that_only_failed_jobs_has_keeps_its_cost(limited):
+    limited.php("dispatch(job('a', fn () => throw new DomainException, 'Ask'))->withCost(10);")
+    limited.work()
+    limited.configure({"queue.connections.tested.dsn": f"sqlite:{limited.storage}/empty.db"})
+    limited.artisan("queue:retry", "all")
+    limited.work()
+    assert quota_used(limited) == 10
+
+
+def test_members_of_chains_and_batches_and_children_have_their_own_costs(limited):
+    limited.php(
+        """
+        $ask = fn ($cost) => job('ask', class: 'Ask')->withCost($cost);
+        Bus::chain([$ask(1), job('free'), $ask(2)])->dispatch();
+        Bus::batch([$ask(4), $ask(8)])->dispatch();
+        $children = [$ask(16), job('free')];
+        dispatch(durable('parent', function ($job) use ($children) { $job->callAll('ask', $children); record('done'); }));
+        """
+    )
+    limited.supervise()
+    assert ("done" in limited.notes(), quota_used(limited)) == (True, 31)
