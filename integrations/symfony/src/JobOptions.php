@@ -35,6 +35,8 @@ final class JobOptions implements StampInterface
      *     waits again.
      * @param float|null $maxWait with $debounce: the longest wait in seconds since the first of the messages
      * @param list<string> $tags shown and searchable in the dashboard
+     * @param int|float|string|null $cost how much of its transport's quota each attempt uses: a whole number from 0
+     *     (the default) to 10^12, or in the attribute a property such as "{tokens}". The dispatch rejects a fraction.
      */
     public function __construct(
         public readonly ?int $priority = null,
@@ -43,6 +45,7 @@ final class JobOptions implements StampInterface
         public readonly ?float $debounce = null,
         public readonly ?float $maxWait = null,
         public readonly array $tags = [],
+        public readonly int|float|string|null $cost = null,
     ) {
         if ($priority < 0 || $priority > 9) {
             throw new InvalidArgumentException("JobOptions: priority must be 0 to 9, got $priority.");
@@ -115,7 +118,19 @@ final class JobOptions implements StampInterface
             $other->debounce ?? $this->debounce,
             $other->maxWait ?? $this->maxWait,
             array_values(array_unique([...$this->tags, ...array_map($expand, $other->tags)])),
+            // The property is uninitialized in a stamp that was serialized before it existed.
+            isset($other->cost) ? self::parseCost($expand((string) $other->cost)) : $this->cost,
         );
+    }
+
+    private static function parseCost(string $text): int
+    {
+        $cost = filter_var($text, FILTER_VALIDATE_INT, ['options' => ['min_range' => 0, 'max_range' => 10 ** 12]]);
+        if ($cost === false) {
+            throw new InvalidArgumentException("JobOptions: cost must be an integer from 0 to 10^12, got \"$text\".");
+        }
+
+        return $cost;
     }
 
     /** @param class-string $class the class with the attribute, whose properties may be private */

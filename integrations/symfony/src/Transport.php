@@ -136,7 +136,7 @@ final class Transport implements
         $isFailureCopy = $envelope->last(SentToFailureTransportStamp::class) !== null;
         $declared = JobOptions::of($envelope);
         $options += $isFailureCopy
-            ? ['delay' => $delay, 'tags' => $declared->tags]
+            ? ['delay' => $delay, 'tags' => $declared->tags, 'cost' => $declared->cost]
             : self::pushOptions($declared, $class, $delay);
         // On the Doctrine transport, a negative delay puts a message ahead.
         $hasNegativeDelay = ($envelope->last(DelayStamp::class)?->getDelay() ?? 0) < 0;
@@ -167,6 +167,7 @@ final class Transport implements
             'delay' => $delay,
             'priority' => $declared->priority,
             'group' => $declared->group,
+            'cost' => $declared->cost,
             'tags' => $declared->tags,
         ];
         $options['unique'] = $declared->key($class);

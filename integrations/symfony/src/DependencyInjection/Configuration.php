@@ -90,7 +90,8 @@ final class Configuration
         foreach (['concurrency', 'rate', 'weight'] as $name) {
             $limit->integerNode($name)->min(1);
         }
-        $limit->floatNode('per')->info('The period of the rate, in seconds');
+        $limit->integerNode('quota')->info('What the messages that start in a period may cost together')->min(1);
+        $limit->floatNode('per')->info('The period of the rate and the quota, in seconds');
         $limit->booleanNode('ordered');
     }
 

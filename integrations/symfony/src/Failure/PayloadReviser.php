@@ -61,6 +61,7 @@ final class PayloadReviser
         $new = JobOptions::of($envelope);
         $options = PayloadBuilder::options($envelope) + [
             'priority' => $new->priority,
+            'cost' => $new->cost,
             // Null keeps the group. Setting it again would cost the job its place among messages that run in order.
             'group' => $new->group === $old->group ? null : $new->group,
             'tags' => [...$job->tags, ...$new->tags],

@@ -24,8 +24,8 @@ final class Limits
 
     /**
      * @param list<array{
-     *     transport: string, group?: string, concurrency?: int, rate?: int, per?: float, weight?: int, ordered?: bool,
-     *     name?: string, tag?: string, arg?: string
+     *     transport: string, group?: string, concurrency?: int, rate?: int, quota?: int, per?: float, weight?: int,
+     *     ordered?: bool, name?: string, tag?: string, arg?: string
      * }> $limits
      */
     public function __construct(private readonly Transports $transports, private readonly array $limits) {}

@@ -5,7 +5,7 @@ parameters:
 services:
     App\:
         resource: ../src/
-        exclude: ../src/{Kernel,Run,Batched,Entry,Misbehaving,Sync,PlaceOrder,CheckOrder}.php
+        exclude: ../src/{Kernel,Ask,Run,Batched,Entry,Misbehaving,Sync,PlaceOrder,CheckOrder}.php
         autowire: true
         autoconfigure: true
     json_serializer:
@@ -65,12 +65,18 @@ framework:
             doctrine: 'doctrine://messages?queue_name=other'
             sync: 'sync://'
         routing:
+            App\Ask: async
             App\Run: async
             App\Sync: async
             App\Batched: async
             App\Misbehaving: async
             App\PlaceOrder: plain
             App\CheckOrder: plain
+
+# For test_cost.py.
+when@quota:
+    jobqueue:
+        limits: [{ transport: async, quota: 1000, per: 3600 }]
 
 # For tests/applications/frameworks/signals/cases.py.
 when@signals:

@@ -37,7 +37,7 @@ final class Script implements ResetInterface
     ) {}
 
     #[AsMessageHandler]
-    public function handle(Run|Sync $message): mixed
+    public function handle(Ask|Run|Sync $message): mixed
     {
         return $this->run($message->code);
     }
@@ -54,7 +54,7 @@ final class Script implements ResetInterface
     public function run(string $code): mixed
     {
         return eval(
-            'use App\\{Batched, Run, Sync}; use JobQueue\\Symfony\\JobOptions; ' .
+            'use App\\{Ask, Batched, Run, Sync}; use JobQueue\\Symfony\\JobOptions; ' .
                 "use Symfony\\Component\\Messenger\\{Event, Exception, Stamp}; $code;"
         );
     }
