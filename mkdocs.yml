@@ -88,6 +88,7 @@ nav:
       - Limits and fairness: guides/limits.md
       - Chains, batches and graphs: guides/flows.md
       - Durable steps: guides/steps.md
+      - Calling a language model: guides/language-models.md
       - Pools, weights and autoscaling: guides/scaling.md
       - The dashboard: guides/dashboard.md
       - The command line: guides/command-line.md

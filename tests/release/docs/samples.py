@@ -34,7 +34,11 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[3]
 TEMPLATES = ROOT / "tests/release/docs/templates"
-TUTORIAL = ROOT / "doc/getting-started/tutorial.md"  # test_tutorial.py follows it
+# The pages that test_tutorial.py follows, and the examples that they build.
+TUTORIALS = {
+    ROOT / "doc/getting-started/tutorial.md": ROOT / "examples/documents",
+    ROOT / "doc/guides/language-models.md": ROOT / "examples/assistant",
+}
 FENCE = re.compile(r"^( *)```(\w+)([^\n]*)\n(.*?)^\1```", re.S | re.M)
 OPTIONS = {"in", "file", "stop", "exit", "output", "among", "install", "terminal", "repeat"}
 # language: (file extension, command)

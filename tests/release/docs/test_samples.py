@@ -8,7 +8,7 @@ import sys
 
 import pytest
 
-from samples import FENCE, PACKAGES, ROOT, TUTORIAL, PageRun, pages, samples_of
+from samples import FENCE, PACKAGES, ROOT, TUTORIALS, PageRun, pages, samples_of
 from samples import write_development_commands
 
 PAGES = [
@@ -20,7 +20,7 @@ SAMPLES = [
     sample
     for page in PAGES
     for sample in samples_of(page)
-    if not sample.skip_reason and page != TUTORIAL
+    if not sample.skip_reason and page not in TUTORIALS
 ]
 INDENTED_COMMAND = re.compile(
     r"^ {4,}(?:\./dev|jobqueue|php|python3?|pip3?|pecl|composer|make|cc|apt\S*) \S.*", re.M

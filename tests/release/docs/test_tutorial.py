@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""Follows doc/getting-started/tutorial.md, which must lead to the files of examples/documents/.
+"""Follows the pages that build an application, which must lead to the files of their examples.
 
-The page has these annotations in addition to those of samples.py:
+The pages have these annotations in addition to those of samples.py:
 
     diff file=NAME       Changes that file.
     sh terminal=NAME     Starts a server in a terminal of its own, after Ctrl-C for the previous one.
@@ -24,7 +24,7 @@ import pytest
 from samples import (
     ROOT,
     TIMEOUT_SECONDS,
-    TUTORIAL,
+    TUTORIALS,
     compare_output,
     run_command,
     samples_of,
@@ -34,7 +34,6 @@ from samples import (
 sys.path.append(str(ROOT / "python-ext" / "tests"))
 from stores import fresh_store
 
-EXAMPLE = ROOT / "examples/documents"
 STOP = re.compile(r"<!-- stop: (.*) -->")
 # Passes a sample's variables and working directory on to the next sample.
 SAVE_STATE = "set -a; trap 'env -0 >\"$HOME/environment\"' EXIT\n"
@@ -156,10 +155,9 @@ def reader(request, tmp_path):
             reader.stop(name, signal.SIGKILL)
 
 
-@pytest.mark.smoke
-def test_the_tutorial_builds_the_example(reader):
-    lines = TUTORIAL.read_text().split("\n")
-    samples = [sample for sample in samples_of(TUTORIAL) if not sample.skip_reason]
+def follow_page(reader, page):
+    lines = page.read_text().split("\n")
+    samples = [sample for sample in samples_of(page) if not sample.skip_reason]
     previous_line = 0
     for sample, following in zip(samples, [*samples[1:], None]):
         print(sample.name)  # the last one locates a failure
@@ -171,5 +169,14 @@ def test_the_tutorial_builds_the_example(reader):
         reader.follow(sample, following if shows_output else None)
 
     for name in {sample.options["file"] for sample in samples if "file" in sample.options}:
-        example = re.sub(r"(?m)^(#|//) SPDX.*\n\n?", "", (EXAMPLE / name).read_text())
+        example = re.sub(r"(?m)^(#|//) SPDX.*\n\n?", "", (TUTORIALS[page] / name).read_text())
         assert reader.path_of(name).read_text() == reader.localize(example), name
+
+
+@pytest.mark.smoke
+def test_the_tutorial_builds_the_example(reader):
+    follow_page(reader, ROOT / "doc/getting-started/tutorial.md")
+
+
+def test_the_guide_to_language_models_builds_the_example(reader):
+    follow_page(reader, ROOT / "doc/guides/language-models.md")

@@ -1,5 +1,5 @@
 // A "site" is one installation under test: an empty store, and the workers and servers that use it.
-import { execFileSync, spawn, type ChildProcess } from "node:child_process";
+import { execFileSync, spawn, type ChildProcess, type SpawnOptions } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -9,7 +9,7 @@ import { fileURLToPath } from "node:url";
 import { expect } from "@playwright/test";
 
 const PROGRAM = process.env.JOBQUEUE_BIN ?? "jobqueue";
-const PYTHON = process.env.PYTHON ?? "/usr/bin/python3";
+export const PYTHON = process.env.PYTHON ?? "/usr/bin/python3";
 const WORKER = fileURLToPath(new URL("worker.py", import.meta.url));
 const CREATE_FLOW = fileURLToPath(new URL("create_flow.py", import.meta.url));
 const DJANGO_PYTHON = join(process.env.JOBQ_SRCDIR ?? "../../..", "build/frameworks/bin/python");
@@ -93,8 +93,13 @@ export class Site {
         return this.expectJob(id, { state });
     }
 
-    private start(command: string, args: string[]) {
-        const child = spawn(command, args, { env: this.env, stdio: ["ignore", "pipe", "inherit"] });
+    /** Starts a process that uses the store, and is stopped after the test. */
+    start(command: string, args: string[], options: SpawnOptions = {}) {
+        const child = spawn(command, args, {
+            ...options,
+            env: { ...this.env, ...options.env },
+            stdio: ["ignore", "pipe", "inherit"],
+        });
         this.processes.push(child);
         return child;
     }

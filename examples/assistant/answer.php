@@ -1,0 +1,35 @@
+<?php
+// SPDX-License-Identifier: MIT
+
+use JobQueue\{Job, Queue, Step, Worker};
+
+const MAX_TOKENS = 2000;
+
+function streamAnswer(string $prompt): iterable // stands for your client of the API
+{
+    return ['Because', ' it', ' is.'];
+}
+
+$queue = new Queue('memory:');
+$worker = new Worker($queue, processes: 0, output: 'quiet');
+$worker->limit('llm', rate: 500, quota: 200_000, per: 60);
+
+$worker->handle('llm.complete', function (Job $job, array $request): string {
+    return $job->step('stream', function (Step $step) use ($request): string {
+        $text = '';
+        foreach (streamAnswer($request['prompt']) as $chunk) {
+            $text .= $chunk;
+            $step->preview($text);
+        }
+        return $text;
+    });
+});
+$worker->handle('question.answer', function (Job $job, array $asked): string {
+    $tokens = intdiv(strlen($asked['question']), 4) + MAX_TOKENS;
+    $request = ['prompt' => $asked['question']];
+    return $job->call('reply', 'llm.complete', $request, queue: 'llm', cost: $tokens, group: $asked['customer']);
+});
+
+$id = $queue->push('question.answer', ['customer' => 'free:ada', 'question' => 'Why?'], track: true);
+$worker->run(['default', 'llm'], stopWhenEmpty: true);
+echo $queue->find($id)->result, "\n"; // while the job runs: $queue->preview($id)

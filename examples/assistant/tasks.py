@@ -1,0 +1,37 @@
+# SPDX-License-Identifier: MIT
+import os
+
+import httpx
+
+from jobqueue import Job, Step, task
+
+MAX_TOKENS = 2000  # the longest answer
+APPROVAL_ABOVE = 3000  # tokens
+
+api = httpx.AsyncClient(base_url=os.environ.get("API_URL", "http://127.0.0.1:8001"), timeout=30)
+
+
+@task("llm.complete", queue="llm", tries=3, timeout=300)
+async def complete(job: Job, prompt: str) -> str:
+    async def stream(step: Step) -> str:
+        text = ""
+        request = {"prompt": prompt, "max_tokens": MAX_TOKENS}
+        async with api.stream("POST", "/completions", json=request) as response:
+            if response.status_code == 429:
+                job.throttle(float(response.headers["Retry-After"]))
+                return ""
+            response.raise_for_status()
+            async for chunk in response.aiter_text():
+                text += chunk
+                await step.apreview(text)
+        return text
+
+    return await job.astep("stream", stream)
+
+
+@task("question.answer", track=True)
+async def answer(job: Job, customer: str, question: str) -> str:
+    tokens = len(question) // 4 + MAX_TOKENS
+    if tokens > APPROVAL_ABOVE:
+        await job.await_for("approved", timeout=86400)
+    return await job.acall("reply", complete.using(cost=tokens, group=customer), question)
