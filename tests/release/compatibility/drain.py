@@ -22,7 +22,7 @@ JOB_FIELDS = """name state version priority group unique context options failure
 STEP_FIELDS = "occurrence kind state value error_class error_message due_at"
 FLOW_FIELDS = "kind state total pending done failed skipped dead failed_key failed_error"
 SCHEDULE_FIELDS = "job cron every timezone missed overlap paused next_run_at skipped_runs"
-LIMIT_FIELDS = "concurrency rate per weight ordered"
+LIMIT_FIELDS = "concurrency rate quota quota_used per weight ordered"
 
 
 def show(title: str, item: Any, names: str) -> None:
@@ -50,6 +50,8 @@ def show_job(queue: Queue, id: str) -> None:
         show("    history", entry, "outcome")
     for step in queue.steps(id):
         show(f"    step {step.name}", step, STEP_FIELDS)
+    if preview := queue.preview(id):
+        print("    preview:", preview)
 
 
 def show_store(queue: Queue) -> None:

@@ -179,11 +179,12 @@ def add_started_work(queue: Queue) -> None:
     }
     queue.graph(graph, id="graph", **callbacks("graph"))
 
-    queue.limit("limited", concurrency=5)
+    queue.limit("limited", concurrency=5, quota=100, per=4 * HOUR)
     queue.limit("limited", "api:*", rate=2, per=4 * HOUR, weight=3)
     queue.limit("limited", "account:7", ordered=True)
     for n in 1, 2, 3:
-        queue.push("note", f"request {n}", id=f"request-{n}", queue="limited", group="api:1")
+        options = {"queue": "limited", "group": "api:1", "cost": 30}
+        queue.push("note", f"request {n}", id=f"request-{n}", **options)
 
     queue.schedule("hourly", "periodic", cron="0 * * * *", missed="all", queue="periodic")
     queue.schedule("interval", "periodic", {"n": 1}, every=2 * HOUR, queue="periodic", priority=3)
@@ -233,6 +234,7 @@ def reserve_jobs_and_crash(queue: Queue) -> None:
 
     def crash(step: Step[int]) -> None:
         step.checkpoint(200)
+        step.preview("row 201")
         os._exit(0)
 
     jobs[1].progress(40, "page 4")
