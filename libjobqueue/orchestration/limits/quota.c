@@ -36,7 +36,7 @@ void jobq__quota_encode(jobq__buf *out, const jobq__quota *quota)
 /* ---- charging -------------------------------------------------------------------------------- */
 
 /* Whether a worker will certainly discard the job as expired. A peek does not return the time from
- * which a relative deadline counts, but a job that has never run became due no earlier than that. */
+ * which a relative deadline counts, but a job that has never run became due no earlier. */
 static bool has_expired(const jobq_peeked_job *job, const jobq__header *header, int64_t now_ms)
 {
     jobq__policy policy = {0};
