@@ -45,6 +45,7 @@ typedef struct {
     uint8_t is_hook_job;
     uint8_t write_ahead; /* JOBQ__WRITE_AHEAD_* */
     uint8_t admission;   /* JOBQ_ADMISSION_*: how it counts against rate and concurrency limits */
+    bool is_charged;     /* its admission may have been charged to a quota */
     bool was_rescued;
     bool is_coordinated; /* its outcome may affect a limit, a chain or a batch */
 

@@ -8,6 +8,7 @@ import itertools
 import os
 import signal
 import sys
+import time
 
 from jobqueue import Job, Queue, Worker, console, task
 
@@ -62,6 +63,10 @@ async def fails_then_holds_in_step(job: Job):
         await holds(job)
 
     await job.astep("hold", step)
+
+
+async def blocks_event_loop(job: Job):
+    time.sleep(0.3)
 
 
 async def crashes(job: Job):
@@ -135,7 +140,7 @@ worker = Worker(
 HOLDING = holds, holds_thread, holds_subprocess, returns_text
 CRASHING = crashes, crashes_in_step, crashes_twice
 STEPS = holds_in_step, fails_then_holds_in_step, takes_steps
-for function in *HOLDING, *CRASHING, *STEPS, succeeds, synchronous, fails, catches:
+for function in *HOLDING, *CRASHING, *STEPS, succeeds, synchronous, fails, catches, blocks_event_loop:
     worker.register(task(function.__name__)(function))
 for hook in waiting_hook, failing_hook, synchronous_hook:
     worker.register(task(f"has_{hook.__name__}", failed=hook)(fails))

@@ -285,3 +285,12 @@ def test_each_child_runs_one_last_try(idle_worker, queue):
     worker.finish_further_jobs()
     assert len(set(re.findall(r"child \d+", worker.ledger.read_text()))) == 2
     assert worker.count_starts(ids) == 2
+
+
+@pytest.mark.parametrize("idle_worker", [["--async-concurrency=100"]], indirect=True)
+def test_briefly_blocked_event_loop_wastes_no_quota(idle_worker, queue):
+    """Rule U12. A job that is taken back from the child after its start was stored pays again."""
+    queue.limit("default", quota=1000, per=3600)
+    ids = queue.push_many([("blocks_event_loop", None)] + [("holds", None, {"cost": 1})] * 90)
+    wait_for(lambda: idle_worker.count_starts(ids) == 90, "all starts")
+    assert queue.limits()[0]["quota_used"] == 90

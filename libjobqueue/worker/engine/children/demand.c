@@ -21,6 +21,9 @@
 
 /* A child that leaves a message unread for this long, with room for a job, counts as stuck. */
 enum { STUCK_MS = 100 };
+/* The same if the child's newest job has been charged to a quota. A job that is taken back pays
+ * again, so an event loop that blocks briefly would waste the cost of dozens of jobs. */
+enum { STUCK_WITH_CHARGED_JOB_MS = 1000 };
 
 /* ---- the load of a child --------------------------------------------------------------------- */
 
@@ -177,6 +180,8 @@ static bool track_stuck(const jobq__engine *engine, jobq__child_state *child)
 {
     const jobq__slot *slot = child->slot;
     const uint64_t read_position = atomic_load(&slot->jobs.tail);
+    const bool has_charged_job = child->assigned.last && child->assigned.last->delivery->is_charged;
+    const int64_t limit_ms = has_charged_job ? STUCK_WITH_CHARGED_JOB_MS : STUCK_MS;
 
     /* The clock restarts if the child has read a message, is full, or has nothing to read. */
     if (read_position != child->job_read_position ||
@@ -187,7 +192,7 @@ static bool track_stuck(const jobq__engine *engine, jobq__child_state *child)
         child->job_read_position = read_position;
         child->unread_since_ms = engine->now_ms;
     }
-    return engine->now_ms - child->unread_since_ms >= STUCK_MS + 2 * child->last_stuck_for_ms;
+    return engine->now_ms - child->unread_since_ms >= limit_ms + 2 * child->last_stuck_for_ms;
 }
 
 static void refresh_child(jobq__engine *engine, jobq__child_state *child)

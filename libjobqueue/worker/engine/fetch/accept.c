@@ -276,6 +276,7 @@ static void apply_policy_and_check(jobq__engine *engine, jobq__inflight *infligh
     jobq__policy_apply_header(&delivery->policy, header_error ? NULL : &header,
                               record->deadline_base_ms);
     jobq__policy_apply_retention(&delivery->policy, record);
+    delivery->is_charged = header.cost > 0 && (record->admission & JOBQ_ADMISSION_RATE_LIMITED);
     if (delivery->is_hook_job)
         jobq__hooks_set_policy(engine, &delivery->policy);
     else if (delivery->handler >= 0)
