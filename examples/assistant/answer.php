@@ -5,8 +5,9 @@ use JobQueue\{Job, Queue, Step, Worker};
 
 const MAX_TOKENS = 2000;
 
-function streamAnswer(string $prompt): iterable // stands for your client of the API
+function streamAnswer(string $prompt): iterable
 {
+    // stands for your client of the API
     return ['Because', ' it', ' is.'];
 }
 

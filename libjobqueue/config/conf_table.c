@@ -335,7 +335,8 @@ const jobq__option jobq__options[] = {
      .description =
          "maximum total cost of the jobs that a queue admits in any period, including retries"},
     {"per", JOBQ__TYPE_SECONDS, L, COMMON, FIELD(per_ms), RANGE(0.01, 31622400),
-     .default_value = "1", .description = "length of the period for the rate and the quota"},
+     .default_value = "1",
+     .description = "length of the period for the rate and the quota; required with a quota"},
     {"weight", JOBQ__TYPE_INT, L, COMMON, FIELD(weight), RANGE(1, 1000), .default_value = "1",
      .description =
          "a group's share of the job starts, relative to the other groups that have waiting jobs"},

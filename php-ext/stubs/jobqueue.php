@@ -1396,7 +1396,7 @@ final class Queue implements QueueInterface
      * @param ?int $concurrency maximum number of jobs that run at the same time, across all workers
      * @param ?int $rate maximum number of jobs that start in any period, including retries
      * @param ?int $quota maximum total cost of the jobs that a queue admits in any period, including retries
-     * @param \DateInterval|int|float|null $per length of the period for the rate and the quota (default 1)
+     * @param \DateInterval|int|float|null $per length of the period for the rate and the quota; required with a quota (default 1)
      * @param ?int $weight a group's share of the job starts, relative to the other groups that have waiting jobs (default 1)
      * @param ?bool $ordered run a group's jobs one at a time, and let no job overtake one that waits for a retry (default false)
      * @throws \ValueError no option is given, or the options contradict each other
@@ -2086,7 +2086,7 @@ final class Worker
      * @param ?int $concurrency maximum number of jobs that run at the same time, across all workers
      * @param ?int $rate maximum number of jobs that start in any period, including retries
      * @param ?int $quota maximum total cost of the jobs that a queue admits in any period, including retries
-     * @param \DateInterval|int|float|null $per length of the period for the rate and the quota (default 1)
+     * @param \DateInterval|int|float|null $per length of the period for the rate and the quota; required with a quota (default 1)
      * @param ?int $weight a group's share of the job starts, relative to the other groups that have waiting jobs (default 1)
      * @param ?bool $ordered run a group's jobs one at a time, and let no job overtake one that waits for a retry (default false)
      * @throws \ValueError the limit is invalid, these jobs have a declared limit already, or the worker is running
@@ -2313,7 +2313,7 @@ final class QueueInternals
      * @param ?int $concurrency maximum number of jobs that run at the same time, across all workers
      * @param ?int $rate maximum number of jobs that start in any period, including retries
      * @param ?int $quota maximum total cost of the jobs that a queue admits in any period, including retries
-     * @param \DateInterval|int|float|null $per length of the period for the rate and the quota (default 1)
+     * @param \DateInterval|int|float|null $per length of the period for the rate and the quota; required with a quota (default 1)
      * @param ?int $weight a group's share of the job starts, relative to the other groups that have waiting jobs (default 1)
      * @param ?bool $ordered run a group's jobs one at a time, and let no job overtake one that waits for a retry (default false)
      */

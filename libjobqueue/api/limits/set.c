@@ -126,6 +126,9 @@ static int check_rule(const jobq_conf *options, const jobq__shared_rule *item, c
         return reject_option(options, "quota",
                              "applies only to a whole queue, and not to a group, job name, tag or "
                              "argument; give these jobs a queue of their own");
+    /* Most quotas are per minute, so the default of a rate would allow 60 times too much. */
+    if (rule->quota && !jobq__conf_is_set(options, per_ms))
+        return reject_option(options, "per", "is required with a quota, such as 60 for a minute");
     if (jobq__rule_is_empty(rule))
         return jobq__error_invalid("options", "a limit must set at least one of concurrency, rate, "
                                               "quota, weight and ordered");

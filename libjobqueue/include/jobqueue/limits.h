@@ -39,8 +39,8 @@ typedef struct {
 
 /* Sets a limit, and replaces all options of an earlier limit with the same `name` and `jobs`.
  * `options` has the scope JOBQ_SCOPE_LIMIT and must set at least one option. `weight` and
- * `ordered` require a group, and `quota` the whole queue. Jobs that are already running are not
- * affected.
+ * `ordered` require a group, and `quota` the whole queue and `per`. Jobs that are already running
+ * are not affected.
  *
  * An unchanged limit costs one read and no write, so an application may set its limits whenever it
  * starts. Returns 0, JOBQ_EINVAL or a store error. Limiting more than 100 prefixes, names, tags or

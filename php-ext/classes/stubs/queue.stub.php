@@ -411,8 +411,8 @@ final class Queue implements QueueInterface
      * @param string|null $tag likewise for a tag
      * @param string|null $arg likewise for the value of an argument, as in "customer=42"
      * @param string|null $note the reason, in up to 255 bytes; it is shown with who set it and when
-     * @param mixed $options concurrency, rate, per (seconds, default 1), for a whole queue quota, and
-     *     for groups weight and ordered; see doc/reference/configuration.md
+     * @param mixed $options concurrency, rate, per (seconds, default 1), for a whole queue quota (which
+     *     requires per), and for groups weight and ordered; see doc/reference/configuration.md
      * @throws \ValueError no option is given, or the options contradict each other
      * @implementation-alias jobqueue_administer
      */

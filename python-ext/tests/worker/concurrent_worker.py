@@ -140,7 +140,16 @@ worker = Worker(
 HOLDING = holds, holds_thread, holds_subprocess, returns_text
 CRASHING = crashes, crashes_in_step, crashes_twice
 STEPS = holds_in_step, fails_then_holds_in_step, takes_steps
-for function in *HOLDING, *CRASHING, *STEPS, succeeds, synchronous, fails, catches, blocks_event_loop:
+for function in (
+    *HOLDING,
+    *CRASHING,
+    *STEPS,
+    succeeds,
+    synchronous,
+    fails,
+    catches,
+    blocks_event_loop,
+):
     worker.register(task(function.__name__)(function))
 for hook in waiting_hook, failing_hook, synchronous_hook:
     worker.register(task(f"has_{hook.__name__}", failed=hook)(fails))

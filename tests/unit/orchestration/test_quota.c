@@ -391,6 +391,13 @@ static void test_only_a_whole_queue_has_a_quota(void **state)
 }
 
 /* Rule U12. */
+static void test_a_quota_requires_a_period(void **state)
+{
+    assert_invalid(try_limit_jobs(*state, "q", (jobq_selector){0}, "quota=5"),
+                   "option \"per\" is required with a quota");
+}
+
+/* Rule U12. */
 static void test_rejects_a_negative_cost(void **state)
 {
     jobq_message *m = message("a", NULL, NULL);
@@ -423,6 +430,7 @@ int main(void)
         on_memory(test_waiting_queue_needs_no_round_until_the_job_fits),
         on_memory(test_job_above_the_quota_has_a_period_to_itself),
         on_memory(test_only_a_whole_queue_has_a_quota),
+        on_memory(test_a_quota_requires_a_period),
         on_memory(test_rejects_a_negative_cost),
     };
 
