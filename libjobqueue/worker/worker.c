@@ -181,13 +181,14 @@ int jobq_worker_handle(jobq_worker *worker, const char *name, size_t n, int64_t 
 }
 
 void jobq_worker_describe_handler(jobq_worker *worker, const char *queue, const char *group,
-                                  bool track)
+                                  bool track, bool has_cost)
 {
     jobq__handler *handler = &worker->handlers[worker->handler_count - 1];
 
     handler->queue = queue ? jobq__strdup(queue) : NULL;
     handler->group = group ? jobq__strdup(group) : NULL;
     handler->track = track;
+    handler->has_cost = has_cost;
 }
 
 int jobq_worker_limit(jobq_worker *worker, const char *source, const char *queue, size_t n,

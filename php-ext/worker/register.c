@@ -146,7 +146,8 @@ static zend_result add_class_handler(php_jobq_worker *worker, zend_class_entry *
     const zval *queue = PHP_JOBQ_AS(attribute, QUEUE);
     const zval *group = PHP_JOBQ_AS(attribute, GROUP);
     jobq_worker_describe_handler(worker->worker, text_or_null(queue), text_or_null(group),
-                                 Z_TYPE_P(PHP_JOBQ_AS(attribute, TRACK)) == IS_TRUE);
+                                 Z_TYPE_P(PHP_JOBQ_AS(attribute, TRACK)) == IS_TRUE,
+                                 Z_TYPE_P(PHP_JOBQ_AS(attribute, COST)) != IS_NULL);
     return php_jobq_as_job_declare_schedule(worker->worker, ce, attribute);
 }
 

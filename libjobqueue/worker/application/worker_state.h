@@ -24,8 +24,9 @@ typedef struct {
 
     /* From jobq_worker_describe_handler, for notes in the log. The strings may be NULL. */
     char *queue, *group;
-    bool track;
-    bool has_noted_group, has_noted_track; /* a job that lacks it has had its note */
+    bool track, has_cost;
+    /* A job that lacks the option has had its note. */
+    bool has_noted_group, has_noted_track, has_noted_cost;
 } jobq__handler;
 
 /* A log destination that was set through the API. With NONE, the `output` option applies. */

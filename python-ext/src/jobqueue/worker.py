@@ -149,8 +149,9 @@ class Worker:
         library_options["async_handler"] = is_async(function)
         self._core.handle(name, version, library_options)
         if task is not None:
-            fixed, group = task._declared.fixed, task._declared.group
-            self._core.describe_handler(fixed.get("queue"), group, fixed.get("track", False))
+            declared = task._declared
+            queue, track = declared.fixed.get("queue"), declared.fixed.get("track", False)
+            self._core.describe_handler(queue, declared.group, track, declared.has_cost)
         self._handlers.append(
             _Handler(name, call, failed, is_async(function), has_async_hook, task)
         )

@@ -46,6 +46,19 @@ def test_a_missing_group_or_track_is_noted_once(program: Program, processes: int
     assert '"tenant:VALUE"' in err
 
 
+def test_a_missing_cost_is_noted_once(program: Program) -> None:
+    tasks = """
+@task("ask", cost="tokens")
+def ask(tokens: int) -> None: ...
+
+worker.register(ask)
+"""
+    program.queue.push("ask", {"tokens": 7}, cost=0)
+    assert "note:" not in program.run(tasks).err
+    program.queue.push_many([("ask", {"tokens": 7})] * 2)
+    assert program.run(tasks).err.count('note: a job "ask" was pushed without the cost') == 1
+
+
 def test_a_limit_of_the_queue_does_not_hide_a_missing_group(program: Program) -> None:
     program.queue.limit("default", concurrency=1)
     program.queue.push("summarize", {"tenant": 7})

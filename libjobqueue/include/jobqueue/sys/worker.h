@@ -77,13 +77,13 @@ JOBQ_API void jobq_worker_set_argument(size_t index, const char *value);
 /* ---- handlers -------------------------------------------------------------------------------- */
 
 /* Reports the push options that are declared with the last registered handler: its queue, the
- * parameter that forms its group (both are copied, and may be NULL), and `track`. They only serve
- * notes in the log:
+ * parameter that forms its group (both are copied, and may be NULL), `track`, and whether it has a
+ * cost. They only serve notes in the log:
  * - A worker that is started without a list of queues notes if it does not serve that queue.
- * - It notes the handler's first job that lacks a group or `track` (rule G6).
+ * - It notes the handler's first job that lacks a group, `track` or a cost (rule G6).
  * Call it at most once after jobq_worker_handle has succeeded. @since 0.1 */
 JOBQ_API void jobq_worker_describe_handler(jobq_worker *worker, const char *queue,
-                                           const char *group, bool track);
+                                           const char *group, bool track, bool has_cost);
 
 /* Call this before the worker starts if the handlers that the resolver finds have options of their
  * own. Then call jobq_worker_set_resolved_options each time the resolver finds a handler. @since

@@ -237,7 +237,8 @@ static void count_received(jobq__engine *engine, const jobq__delivery *delivery)
 }
 
 /* A push by name knows nothing of the options that are declared with the handler. */
-static void note_missing_push_options(jobq__engine *engine, const jobq__inflight *inflight)
+static void note_missing_push_options(jobq__engine *engine, const jobq__inflight *inflight,
+                                      const jobq__header *header)
 {
     const jobq_record *record = inflight->record;
     jobq__handler *handler = &engine->worker->handlers[inflight->delivery->handler];
@@ -261,6 +262,13 @@ static void note_missing_push_options(jobq__engine *engine, const jobq__inflight
                           "declares, so its result is not kept; a push by name must pass it",
                           handler->name);
     }
+    if (handler->has_cost && !header->has_cost && !handler->has_noted_cost) {
+        handler->has_noted_cost = true;
+        jobq__logger_note(engine->logger,
+                          "a job \"%s\" was pushed without the cost that its handler declares, so "
+                          "no quota counts it; a push by name must pass the cost",
+                          handler->name);
+    }
 }
 
 static void apply_policy_and_check(jobq__engine *engine, jobq__inflight *inflight,
@@ -280,7 +288,7 @@ static void apply_policy_and_check(jobq__engine *engine, jobq__inflight *infligh
     if (delivery->is_hook_job)
         jobq__hooks_set_policy(engine, &delivery->policy);
     else if (delivery->handler >= 0)
-        note_missing_push_options(engine, inflight);
+        note_missing_push_options(engine, inflight, &header);
 
     /* The write-ahead depends on the handler's options. */
     delivery->write_ahead =

@@ -145,15 +145,15 @@ static PyObject *worker_handle(core_worker *self, PyObject *args)
     return result;
 }
 
-/* describe_handler(queue or None, group or None, track) */
+/* describe_handler(queue or None, group or None, track, has_cost) */
 static PyObject *worker_describe_handler(core_worker *self, PyObject *args)
 {
     const char *queue, *group;
-    int track;
-    if (!PyArg_ParseTuple(args, "zzp:describe_handler", &queue, &group, &track)) {
+    int track, has_cost;
+    if (!PyArg_ParseTuple(args, "zzpp:describe_handler", &queue, &group, &track, &has_cost)) {
         return NULL;
     }
-    jobq_worker_describe_handler(self->worker, queue, group, track);
+    jobq_worker_describe_handler(self->worker, queue, group, track, has_cost);
     Py_RETURN_NONE;
 }
 

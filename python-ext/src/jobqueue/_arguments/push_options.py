@@ -40,8 +40,9 @@ class DeclaredPush:
         self.group: str | None = options.pop("group", None)  # a parameter
         tags = options.pop("tags", None)
         cost = options.pop("cost", None)
+        self.has_cost = cost is not None
         self._cost_parameter = cost if isinstance(cost, str) else None
-        if cost is not None and self._cost_parameter is None:
+        if self.has_cost and self._cost_parameter is None:
             self.fixed["cost"] = cost
         if (debounce := options.pop("debounce", None)) is not None:
             self._debounce(debounce)
