@@ -152,22 +152,35 @@ jobq_conf *php_jobq_as_job_options(php_jobq_as_job *attribute)
 
 /* ---- from the object to a message ------------------------------------------------------------ */
 
-/* Returns the constructor argument that the option `field` refers to. Throws and returns NULL
- * unless it is an int or, except for the cost, a string. */
+/* A cost may be a float, because ceil() returns one. The library rejects a fraction. */
+static bool accepts_type(int field, int type)
+{
+    if (field == PHP_JOBQ_AS_COST) {
+        return type == IS_LONG || type == IS_DOUBLE;
+    }
+    return type == IS_LONG || type == IS_STRING || (field == PHP_JOBQ_AS_TAGS && type == IS_NULL);
+}
+
+/* Returns the constructor argument that the option `field` refers to. Throws and returns NULL if
+ * there is none, or if the option cannot use its type. */
 static zval *require_argument(const zend_class_entry *ce, int field, const zval *payload,
                               const char *name, size_t n)
 {
-    const bool accepts_string = field != PHP_JOBQ_AS_COST;
     zval *value =
         Z_TYPE_P(payload) == IS_ARRAY ? zend_hash_str_find(Z_ARRVAL_P(payload), name, n) : NULL;
-    if (value && (Z_TYPE_P(value) == IS_LONG || (accepts_string && Z_TYPE_P(value) == IS_STRING))) {
-        return value;
+    if (!value) {
+        php_jobq_throw_usage("#[AsJob] of class %s: %s: no constructor parameter is named \"%.*s\"",
+                             ZSTR_VAL(ce->name), field_names[field], (int)n, name);
+        return NULL;
     }
-    php_jobq_throw_usage(
-        "#[AsJob] of class %s: %s: $%.*s must be a constructor parameter that holds %s",
-        ZSTR_VAL(ce->name), field_names[field], (int)n, name,
-        accepts_string ? "a string or an int" : "an int");
-    return NULL;
+    if (!accepts_type(field, Z_TYPE_P(value))) {
+        php_jobq_throw_usage("#[AsJob] of class %s: %s: $%.*s must hold %s, got %s",
+                             ZSTR_VAL(ce->name), field_names[field], (int)n, name,
+                             field == PHP_JOBQ_AS_COST ? "a number" : "a string or an int",
+                             zend_zval_type_name(value));
+        return NULL;
+    }
+    return value;
 }
 
 /* Sets the option `unique` or `group` from the constructor argument that the attribute names. For
@@ -212,7 +225,8 @@ static zend_result set_cost(jobq_message *message, const zend_class_entry *ce,
     return cost ? php_jobq_conf_set(jobq_message_options(message), "cost", cost) : FAILURE;
 }
 
-/* Appends the tag to `out`, with each "{name}" replaced by that constructor argument. */
+/* Writes the tag to `out`, with each "{name}" replaced by that constructor argument. Leaves `out`
+ * without a string if one of those is null. */
 static zend_result expand_tag(smart_str *out, const char *tag, const zend_class_entry *ce,
                               const zval *payload)
 {
@@ -222,6 +236,10 @@ static zend_result expand_tag(smart_str *out, const char *tag, const zend_class_
             require_argument(ce, PHP_JOBQ_AS_TAGS, payload, open + 1, (size_t)(close - open - 1));
         if (!value) {
             return FAILURE;
+        }
+        if (Z_TYPE_P(value) == IS_NULL) {
+            smart_str_free(out);
+            return SUCCESS;
         }
         zend_string *text = zval_get_string(value);
         smart_str_appendl(out, tag, (size_t)(open - tag));
@@ -247,7 +265,7 @@ static zend_result set_tags(jobq_message *message, const zend_class_entry *ce,
             return php_jobq_throw_type("#[AsJob] of class %s: tags: expected strings, got %s",
                                        ZSTR_VAL(ce->name), zend_zval_type_name(tag));
         }
-        if (expand_tag(&text, Z_STRVAL_P(tag), ce, payload) == SUCCESS) {
+        if (expand_tag(&text, Z_STRVAL_P(tag), ce, payload) == SUCCESS && text.s) {
             php_jobq_check(jobq_conf_add(jobq_message_options(message), "tags", ZSTR_VAL(text.s),
                                          ZSTR_LEN(text.s)));
         }

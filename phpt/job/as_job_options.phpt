@@ -38,6 +38,8 @@ $queue->push(new Ask(30));
 take('attribute');
 $queue->push(new Ask(30), cost: 0, tags: ['own'], track: false);
 take('push');
+$queue->push(new Ask(ceil(5 / 4), null));
+take('a float and a null');
 $queue->push(new Buy(9.99));
 take('a parameter named cost');
 $queue->batch([new Ask(40)]);
@@ -70,18 +72,19 @@ print_exception(fn () => $worker->register(Tagged::class));
 --EXPECT--
 attribute: [30,["ai","eu/user:7"],true]
 push: [0,["own"],false]
+a float and a null: [2,["ai"],true]
 a parameter named cost: [null,[],false]
 member: [40,["ai","eu/user:7"],true]
 child: [50,["ai","eu/user:7"],true]
 schedule: [60,["ai","eu/user:7"],true]
 declared schedule: [["ai"],500]
 ValueError: option "cost" must be an integer from 0 to 1000000000000, got "-1"
-ValueError: #[AsJob] of class Ask: cost: $tokens must be a constructor parameter that holds an int
-ValueError: #[AsJob] of class Ask: cost: $tokens must be a constructor parameter that holds an int
-ValueError: #[AsJob] of class Ask: tags: $shop must be a constructor parameter that holds a string or an int
+ValueError: option "cost" must be an integer from 0 to 1000000000000, got "1.5"
+ValueError: #[AsJob] of class Ask: cost: $tokens must hold a number, got string
+ValueError: #[AsJob] of class Ask: tags: $shop must hold a string or an int, got array
 ValueError: option "cost" must be an integer from 0 to 1000000000000, got "-1"
 ValueError: option "cost" must be an integer from 0 to 1000000000000, got "1.5"
-ValueError: #[AsJob] of class Typo: tags: $shp must be a constructor parameter that holds a string or an int
+ValueError: #[AsJob] of class Typo: tags: no constructor parameter is named "shp"
 TypeError: #[AsJob] of class Number: tags: expected strings, got int
 ValueError: #[AsJob] of class Costed: a declared schedule passes no arguments, so the class cannot have required constructor parameters, debounce or an option that names a parameter; use Queue::schedule() instead
 ValueError: #[AsJob] of class Tagged: a declared schedule passes no arguments, so the class cannot have required constructor parameters, debounce or an option that names a parameter; use Queue::schedule() instead

@@ -19,10 +19,10 @@ final class SyncRecordedShop
     public function handle(): void {}
 }
 
-#[AsJob('page.index', track: true, debounce: 5, tags: ['search', 'page:{page}'], cost: 'words')]
+#[AsJob('page.index', track: true, debounce: 5, tags: ['search', 'page:{page}', 'user:{user}'], cost: 'words')]
 final class IndexRecordedPage
 {
-    public function __construct(private int $page, private int $words) {}
+    public function __construct(private int $page, private int $words, private ?int $user = null) {}
 }
 
 final class RecordedPushesTest extends TestCase

@@ -9,7 +9,8 @@ namespace JobQueue;
  * properties with the same names. The job is stored under $name; the class name is never stored.
  * $unique names the parameter whose value forms the unique (deduplication) key NAME:VALUE.
  * $group names the parameter that puts the job into the group PARAMETER:VALUE, such as "shop:42".
- * $tags can contain parameters in braces: ['billing', 'shop:{shop}'].
+ * $tags can contain parameters in braces: ['billing', 'shop:{shop}']. A tag is left out if one of
+ * its arguments is null.
  * $cost is a whole number, or names the parameter that holds it.
  *
  * $debounce delays the job by that time, and a push with the same unique key replaces it. Without
@@ -20,7 +21,7 @@ namespace JobQueue;
  * Worker::resolver()).
  *
  * tries, timeout and backoff are read when the job runs. The other options are fixed when it is
- * pushed, and an option of the push replaces that of the attribute.
+ * pushed. An option of the push replaces the attribute's option of the same name.
  *
  * $cron or $every declares a schedule with the job's name (see Queue::schedule()). A worker stores
  * it when it starts, if the class was passed to Worker::register(). It pushes jobs only while such a

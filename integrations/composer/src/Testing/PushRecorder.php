@@ -228,13 +228,14 @@ final class PushRecorder
             // The extension's hash is a different one, but it is equal for the same jobs.
             $unique ??= "$attribute->name:" . md5(serialize($payload));
         }
-        $expandTag = static fn(string $tag) => preg_replace_callback(
-            '/\{([^}]*)\}/',
-            static fn(array $match) => is_scalar($payload[$match[1]] ?? null)
-                ? (string) $payload[$match[1]]
-                : $match[0],
-            $tag,
-        );
+        $tags = [];
+        foreach ($attribute->tags ?? [] as $tag) {
+            preg_match_all('/\{([^}]*)\}/', $tag, $matches);
+            $values = array_map(static fn(string $name) => $payload[$name] ?? null, $matches[1]);
+            if (array_filter($values, is_scalar(...)) === $values) {
+                $tags[] = strtr($tag, array_combine($matches[0], $values));
+            }
+        }
 
         return [
             'name' => $attribute->name,
@@ -245,7 +246,7 @@ final class PushRecorder
             'delay' => $attribute->debounce ?? $attribute->delay,
             'expires' => $attribute->expires,
             'track' => $attribute->track,
-            'tags' => array_map($expandTag, $attribute->tags ?? []) ?: null,
+            'tags' => $tags ?: null,
             'cost' => is_string($attribute->cost) ? $payload[$attribute->cost] ?? null : $attribute->cost,
             'unique' => $unique,
             'group' => $prefixedValue(prefix: $attribute->group, argument: $attribute->group),
