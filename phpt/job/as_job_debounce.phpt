@@ -60,7 +60,7 @@ ValueError: #[AsJob] of class "Negative": debounce must be a number of seconds, 
 ValueError: #[AsJob] of class "Delayed": debounce: cannot be combined with delay, which it sets
 ValueError: #[AsJob] of class Warm: debounce: cannot derive the key from a Secret, whose ciphertext differs each time; name another parameter in unique
 ValueError: options "at" and "delay" cannot both be set
-ValueError: option "unique" cannot be used for a job in a flow
+ValueError: job "index": a child job or a job in a flow cannot have the option "unique", which debounce also sets
 ValueError: the job of a schedule cannot have a duplicate policy other than "keep"
 ValueError: #[AsJob] of class Scheduled: a declared schedule passes no arguments, so the class cannot have required constructor parameters, debounce or an option that names a parameter; use Queue::schedule() instead
-ValueError: option "unique" cannot be used for a job in a flow
+ValueError: job "index": a child job or a job in a flow cannot have the option "unique", which debounce also sets

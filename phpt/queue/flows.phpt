@@ -116,7 +116,7 @@ abandoned
 -- errors
 ValueError: the flow has a cycle: "a" after "b" after "a"
 TypeError: after: the key of a member must be a string or an int, null given
-ValueError: option "unique" cannot be used for a job in a flow
+ValueError: job "x": a child job or a job in a flow cannot have the option "unique", which debounce also sets
 %s: %sClosure%s
 ValueError: option "onFailure" must be continue or cancel, got "stop"
 ValueError: limit must be 1 to 1000, got -1

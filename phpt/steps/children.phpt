@@ -60,7 +60,7 @@ work($worker);
 --EXPECTF--
 Queue job bad %s failed permanently: out of paper
 ValueError: jobs: the key "0" occurs twice; each child job needs its own key
-ValueError: option "unique" cannot be used for a job in a flow
+ValueError: job "queue": a child job or a job in a flow cannot have the option "unique", which debounce also sets
 object: 9
 options: "other"
 none: []

@@ -5,6 +5,8 @@
  */
 #include "api/flows/member_job.h"
 
+#include <string.h>
+
 #include "config/settings.h"
 #include "core/job/job.h"
 #include "core/queue.h"
@@ -25,8 +27,10 @@ static int check_options(const jobq_message *message)
     char name[JOBQ__OPTION_NAME_SIZE];
 
     if (option)
-        return jobq__error_invalid(option, "option \"%s\" cannot be used for a job in a flow",
-                                   option);
+        return jobq__error_invalid(
+            option, "job \"%.*s\": a child job or a job in a flow cannot have the option \"%s\"%s",
+            (int)message->name.n, message->name.p, option,
+            strcmp(option, "unique") == 0 ? ", which debounce also sets" : "");
     if (message->options->s.on_expire != JOBQ__ON_EXPIRE_DROP)
         return 0;
     jobq__conf_format_merged_name(message->options, "on_expire", name, sizeof(name));
