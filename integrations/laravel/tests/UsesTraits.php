@@ -11,6 +11,7 @@ use Illuminate\Queue\InteractsWithQueue;
 
 final class UsesTraits
 {
+    use CanThrottle;
     use HasCost;
     use HasPriority;
     use HasSteps;

@@ -201,7 +201,7 @@ def test_workers_remove_a_deleted_limit_and_keep_an_operators_change(make_app, w
 @pytest.mark.parametrize("worker", [DRIVER, POOL])
 def test_throttle_pauses_the_class(make_app, worker):
     with make_app(worker) as app:
-        app.php("dispatch(job('a', fn ($job) => $job->job->throttle(3600)));")
+        app.php("dispatch(job('a', fn ($job) => $job->throttle(3600)));")
         app.work("--tries=1")
         app.php("dispatch(job('b'));")
         app.work()
@@ -211,11 +211,33 @@ def test_throttle_pauses_the_class(make_app, worker):
 @pytest.mark.parametrize("worker", [DRIVER, POOL])
 def test_throttle_uses_no_attempt(make_app, worker):
     with make_app(worker) as app:
-        app.php(
-            "dispatch(job('a', fn ($j) => $j->job->native()->fence > 1 || $j->job->throttle(0)));"
-        )
+        app.php("dispatch(job('a', fn ($j) => $j->job->native()->fence > 1 || $j->throttle(0)));")
         app.work("--tries=1")
         assert (app.notes(), app.failed_jobs()) == (["a 1", "a 1"], [])
+
+
+def test_throttle_is_release_without_a_worker(pool):
+    pool.php(
+        """
+        $job = job('a', fn ($job) => $job->throttle(1.5));
+        dispatch_sync(clone $job);
+        dispatch_sync(durable('parent', fn ($parent) => record(
+            rescue(fn () => $parent->call('child', $job), fn ($e) => $e->errors[0], report: false),
+        )));
+        $job->withFakeQueueInteractions()->handle();
+        record($job->job->releaseDelay);
+        """
+    )
+    released = "The child job was released, but no worker will run it again."
+    assert pool.notes() == [
+        "a 1",
+        "parent 1",
+        "a 1",
+        "a failed: RuntimeException",
+        released,
+        "a 1",
+        2,
+    ]
 
 
 @pytest.mark.parametrize("worker", [DRIVER, POOL])

@@ -84,7 +84,7 @@ final class InPlaceSteps extends Base
                 throw new \LogicException("Step [$name]: a named job needs a worker of a jobqueue connection.");
             }
             $job = clone $job;
-            // The FakeJob records whether the child calls $this->fail().
+            // The FakeJob records whether the child calls $this->fail() or $this->release().
             $queueJob = new FakeJob();
             if (method_exists($job, 'setJob')) {
                 $job->setJob($queueJob);
@@ -95,6 +95,9 @@ final class InPlaceSteps extends Base
                 if ($queueJob->hasFailed()) {
                     // @phpstan-ignore nullCoalesce.property (it is null after a call of fail without an exception)
                     throw $queueJob->failedWith ?? new ManuallyFailedException();
+                }
+                if ($queueJob->isReleased()) {
+                    throw new \RuntimeException('The child job was released, but no worker will run it again.');
                 }
                 $results[$key] = $result;
                 self::end($queueJob);
