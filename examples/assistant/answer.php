@@ -5,9 +5,9 @@ use JobQueue\{Job, Queue, Step, Worker};
 
 const MAX_TOKENS = 2000;
 
+// Stands for your client of the API.
 function streamAnswer(string $prompt): iterable
 {
-    // stands for your client of the API
     return ['Because', ' it', ' is.'];
 }
 
@@ -16,11 +16,12 @@ $worker = new Worker($queue, processes: 0, output: 'quiet');
 $worker->limit('llm', rate: 500, quota: 200_000, per: 60);
 
 $worker->handle('llm.complete', function (Job $job, array $request): string {
-    return $job->step('stream', function (Step $step) use ($request): string {
+    return $job->step('stream', function (Step $step) use ($job, $request): string {
         $text = '';
         foreach (streamAnswer($request['prompt']) as $chunk) {
             $text .= $chunk;
             $step->preview($text);
+            $job->throwIfInterrupted();
         }
         return $text;
     });

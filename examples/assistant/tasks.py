@@ -7,6 +7,7 @@ from jobqueue import Job, Step, task
 
 MAX_TOKENS = 2000  # the longest answer
 APPROVAL_ABOVE = 3000  # tokens
+LARGEST_CALL = 50_000  # tokens
 
 api = httpx.AsyncClient(base_url=os.environ.get("API_URL", "http://127.0.0.1:8001"), timeout=30)
 
@@ -24,6 +25,7 @@ async def complete(job: Job, prompt: str) -> str:
             async for chunk in response.aiter_text():
                 text += chunk
                 await step.apreview(text)
+                job.raise_if_interrupted()
         return text
 
     return await job.astep("stream", stream)
@@ -32,6 +34,9 @@ async def complete(job: Job, prompt: str) -> str:
 @task("question.answer", track=True)
 async def answer(job: Job, customer: str, question: str) -> str:
     tokens = len(question) // 4 + MAX_TOKENS
+    if tokens > LARGEST_CALL:
+        job.fail("the question is too long")
+        return ""
     if tokens > APPROVAL_ABOVE:
         await job.await_for("approved", timeout=86400)
     return await job.acall("reply", complete.using(cost=tokens, group=customer), question)
