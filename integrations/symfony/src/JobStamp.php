@@ -68,6 +68,9 @@ final class JobStamp implements NonSendableStampInterface
     /** @internal what Steps::fail() has thrown. It is kept so that the job fails even if the handler catches it. */
     public ?\Throwable $explicitFailure = null;
 
+    /** @internal what the running step's function has thrown, until it is passed on to the handler */
+    public ?Throttled $throttledInStep = null;
+
     /** @internal whether this run has finished the undos of a cancelled job, which the store does not show yet */
     public bool $endsCancelled = false;
 

@@ -87,6 +87,7 @@ final class Steps
      *     message is cancelled, even if $function has failed. It has the same options, but its own tries.
      * @return T
      * @throws StepFailed after the last try. Unless it is caught, it fails the message without a retry.
+     * @throws Throttled if $function throws it, which uses no try
      */
     public function step(
         string $name,
@@ -105,7 +106,16 @@ final class Steps
         }
 
         $serializer = $this->current->jobStamp()->transport->stepValues();
-        $callAndPack = static fn(Step $step) => $serializer->pack($call($step));
+        $callAndPack = function (Step $step) use ($serializer, $call): mixed {
+            try {
+                return $serializer->pack($call($step));
+            } catch (Throttled $e) {
+                // An exception would use one of the step's tries. StepGuard throws it before this null is stored.
+                $this->current->jobStamp()->throttledInStep = $e;
+
+                return null;
+            }
+        };
         $unpack = static fn(mixed $result) => $serializer->unpack($name, $result);
 
         $hasBackoff = $backoff !== null;

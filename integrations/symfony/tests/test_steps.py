@@ -244,6 +244,25 @@ def test_a_step_is_retried_as_a_message_would_be(make_app, error, options, tries
         assert app.notes() == tries_so_far
 
 
+def test_throttled_in_a_step_uses_no_try_and_runs_no_undo(app):
+    app.send(
+        """$call = function () {
+            $this->note('called');
+            return $this->steps->job()->fence < 3 ? throw new JobQueue\\Symfony\\Throttled(0) : 'answer';
+        };
+        $this->note($this->steps->step('call', $call, tries: 1, undo: fn () => $this->note('undone')))"""
+    )
+    app.work_until_empty("async")
+    assert (app.notes(), errors(app)) == (["called"] * 3 + ["answer"], [])
+
+
+def test_throttled_in_a_step_pauses_the_class(app):
+    app.send("$this->steps->step('call', fn () => throw new JobQueue\\Symfony\\Throttled(3600))")
+    assert "error" not in app.work_until_empty("async")
+    pauses = app.run("return $this->transports->get('async')->store->pauses()")
+    assert [pause["name"] for pause in pauses] == ["App\\Run"]
+
+
 def test_a_stored_step_renews_the_retries_of_the_message(make_app):
     handler = f"if ($this->steps->job()->fence >= 3) {CHARGE}; {DECLINE}"
     with make_app(TRANSPORT) as app:

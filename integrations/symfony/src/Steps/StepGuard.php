@@ -30,6 +30,11 @@ final class StepGuard
             // The handler has caught the exception of Steps::fail(), and tries to go on.
             throw $stamp->explicitFailure;
         }
+        if ($stamp?->throttledInStep) {
+            [$throttled, $stamp->throttledInStep] = [$stamp->throttledInStep, null];
+
+            throw $throttled;
+        }
         $openConnections = array_keys(
             array_filter(
                 $this->connections->nestingLevels(),
