@@ -84,6 +84,9 @@ class Generator:
     def fault(self, depth):
         on, error = self.connection(), self.random.choice(ERRORS)
         callback = self.pick((2, [["throw"]]), (1, [self.dispatch(depth)]))
+        # Laravel 13 runs the rollback callbacks when it disconnects. It recurses endlessly if one of
+        # them uses that connection, as the default connection's locks and dispatches do.
+        interrupted = on if VERSION < 13 else "second"
         fault = self.pick(
             (2, ["throw"]),
             (4, ["afterCommit", on, callback]),
@@ -91,9 +94,8 @@ class Generator:
             (2, ["throwInNextEvent", self.random.choice(EVENTS)]),
             (2, ["failQuery", on, error]),
             (4, ["failCommit", on, error]),
-            (1, ["loseConnection", on]),
-            # Laravel 13 recurses endlessly if this rollback releases a lock in that database.
-            (1, ["reconnect", on if VERSION < 13 else "second"]),
+            (1, ["loseConnection", interrupted]),
+            (1, ["reconnect", interrupted]),
             # Laravel's queue, cache and batches would go on using a purged default connection.
             (0.5, ["purge", "second"]),
         )
