@@ -2,6 +2,7 @@
 """The worker of test_killed_jobs.py."""
 import ctypes
 import logging
+import mmap
 import os
 import signal
 import sqlite3
@@ -33,9 +34,11 @@ def block_signals(job: Job, payload: Any) -> None:
 
 
 def grow(job: Job, seconds: float) -> None:
-    data = b"x" * 150_000_000
-    time.sleep(seconds)
-    del data
+    # A mapping goes back to the system when it is closed. A sanitizer's allocator would keep it.
+    with mmap.mmap(-1, 150_000_000, flags=mmap.MAP_PRIVATE) as data:
+        for offset in range(0, len(data), mmap.PAGESIZE):
+            data[offset] = 1
+        time.sleep(seconds)
 
 
 leaked = []
