@@ -17,4 +17,4 @@ queue.migrate()
 order, total = 8, 120
 # SAMPLE
 assert psycopg.connect(address).execute("SELECT count(*) FROM orders").fetchone() == (2,)
-assert queue.stats("mail").ready == 1 and queue.find(id) is not None
+assert queue.stats("default").ready == 1 and queue.find(id) is not None
