@@ -142,6 +142,12 @@ def test_the_interactive_retry_offers_each_message_once(pool):
     assert skipped in ids and pool.count("async") == 1
 
 
+def test_the_retry_command_says_that_a_worker_has_yet_to_handle_the_messages(pool):
+    fail(pool, FAIL, FAIL)
+    output = retry(pool, stdin=subprocess.PIPE).output()
+    assert "2 message(s) went back to their queue, and wait for a worker." in output
+
+
 def test_a_worker_refuses_a_failure_transport_that_only_lists_dead_jobs(app):
     assert "framework.messenger.transports.failed" in app.work("async", "failed").output(1)
 

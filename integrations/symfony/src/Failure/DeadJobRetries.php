@@ -18,7 +18,8 @@ use Symfony\Component\Console\Style\SymfonyStyle;
  * Returns dead jobs to their queues for messenger:failed:retry.
  *
  * Jobs that cannot be retried are collected and reported when the command ends. Throwing at once would keep it from
- * retrying the other messages.
+ * retrying the other messages. The number of requeued jobs is reported too, because the command claims that it has
+ * handled them.
  *
  * @internal
  */
@@ -27,12 +28,15 @@ final class DeadJobRetries
     /** @var array<string, string> the reasons, by job id */
     private array $skipped = [];
 
+    private int $requeuedCount = 0;
+
     public function __construct(private readonly Transports $transports, private readonly LoggerInterface $logger) {}
 
     public function retry(Transport $transport, string $id): void
     {
         try {
             $wasRequeued = $transport->jobs->requeue($id);
+            $this->requeuedCount += (int) $wasRequeued;
             $this->logger->warning(
                 $wasRequeued
                     ? 'Message {id} is back in the queue "{queue}", where a worker will handle it.'
@@ -66,14 +70,19 @@ final class DeadJobRetries
     public function __invoke(ConsoleTerminateEvent $event): void
     {
         $skipped = $this->skipped;
+        $requeuedCount = $this->requeuedCount;
         $this->skipped = [];
-        if (!$skipped || $event->getCommand()?->getName() !== 'messenger:failed:retry') {
+        $this->requeuedCount = 0;
+        if ($event->getCommand()?->getName() !== 'messenger:failed:retry') {
             return;
         }
         $style = (new SymfonyStyle($event->getInput(), $event->getOutput()))->getErrorStyle();
+        if ($requeuedCount > 0) {
+            $style->writeln("$requeuedCount message(s) went back to their queue, and wait for a worker.");
+        }
         foreach ($skipped as $id => $reason) {
             $style->error("Message $id was not retried: $reason");
+            $event->setExitCode($event->getExitCode() ?: Command::FAILURE);
         }
-        $event->setExitCode($event->getExitCode() ?: Command::FAILURE);
     }
 }
