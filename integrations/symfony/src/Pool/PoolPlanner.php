@@ -122,7 +122,7 @@ final class PoolPlanner
                 if ($other->storeKey !== $transport->storeKey || $other->queue === $transport->queue) {
                     throw new InvalidArgumentException(
                         "The transports \"$otherName\" and \"$name\" must be different " .
-                            'queues with the same DSN and connection options.',
+                            'queues with the same DSN, max_crashes, keep_dead and other connection options.',
                     );
                 }
             }
