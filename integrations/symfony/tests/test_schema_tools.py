@@ -41,6 +41,8 @@ def test_a_store_that_has_become_the_current_schema_is_reported(pool):
     pool.use_database("postgres", as_store=True)
     pool.console("doctrine:schema:create").output()
     pool.send("")
+    # Any new table now lands in the store's schema, such as that of Messenger's own transport.
+    pool.run(f"{EXECUTE}('CREATE TABLE legacy_messages (id INT)')")
     for command in ["doctrine:schema:update", "--force"], ["doctrine:migrations:diff"]:
         assert "named like the database role" in " ".join(pool.console(*command).output(1).split())
 

@@ -7,6 +7,7 @@ namespace JobQueue\Symfony\Doctrine;
 
 use Doctrine\DBAL\Connection;
 use Doctrine\DBAL\Platforms\PostgreSQLPlatform;
+use Doctrine\DBAL\Schema\Schema;
 use Doctrine\ORM\Tools\Event\GenerateSchemaEventArgs;
 use Symfony\Component\Console\Event\ConsoleCommandEvent;
 
@@ -27,10 +28,10 @@ final class SchemaCommands
      */
     private const STORE_SCHEMAS = "SELECT schemaname FROM pg_tables WHERE tablename = 'jobqueue_commit_barrier'";
 
-    /** Tests whether the current schema is named like the role, while the application's tables are all in "public". */
-    private const SHADOWS_PUBLIC = <<<'SQL'
-    SELECT current_schema() = current_user AND bool_and(schemaname = 'public') FROM pg_tables
-    WHERE schemaname IN ('public', current_schema()) AND NOT starts_with(tablename, 'jobqueue_')
+    /** If the current schema is named like the role, lists the tables of "public" that it does not have. */
+    private const SHADOWED_TABLES = <<<'SQL'
+    SELECT tablename FROM pg_tables WHERE schemaname = 'public' AND current_schema() = current_user
+    EXCEPT SELECT tablename FROM pg_tables WHERE schemaname = current_schema()
     SQL;
 
     private const DIFF = 'doctrine:migrations:diff';
@@ -58,8 +59,9 @@ final class SchemaCommands
         /** @var list<string> $schemas */
         $schemas = $db->fetchFirstColumn(self::STORE_SCHEMAS);
         $currentSchema = $db->fetchOne('SELECT current_schema()');
+        $target = $event->getSchema();
         if (in_array($currentSchema, $schemas, true)) {
-            self::refuseToShadowPublic($db, $currentSchema);
+            self::refuseToShadowPublic($db, $currentSchema, $target);
             // Doctrine adds the current schema to the target by itself. That is normally "public", but here it is the
             // store's, so "public" has to be added too.
             $schemas[] = 'public';
@@ -69,7 +71,6 @@ final class SchemaCommands
             return;
         }
 
-        $target = $event->getSchema();
         foreach ($schemas as $schema) {
             if ($schema !== $currentSchema && !$target->hasNamespace($schema)) {
                 $target->createNamespace($schema);
@@ -81,9 +82,11 @@ final class SchemaCommands
      * Throws if the store's schema has replaced "public" as the current one. By default, PostgreSQL prefers a schema
      * that is named like the role. Doctrine would then drop the application's tables and create them again there.
      */
-    private static function refuseToShadowPublic(Connection $db, string $storeSchema): void
+    private static function refuseToShadowPublic(Connection $db, string $storeSchema, Schema $target): void
     {
-        if ($db->fetchOne(self::SHADOWS_PUBLIC)) {
+        /** @var list<string> $tables */
+        $tables = $db->fetchFirstColumn(self::SHADOWED_TABLES);
+        if (array_filter($tables, $target->hasTable(...))) {
             throw new \LogicException(
                 "The schema \"$storeSchema\" of the job store is named like the database role, " .
                     'so Doctrine would move your tables there. ' .
