@@ -368,7 +368,8 @@ static int list_queue(jobq__cli *cli, const char *queue)
 
     /* A store without dead jobs is healthy, so that result is no failure. */
     if (selects_all_dead_jobs(&cli->parsed))
-        return list_jobs(cli, "no dead jobs", JOBQ__EXIT_OK);
+        return list_jobs(cli, "no dead jobs; --reason=cancelled lists cancelled jobs",
+                         JOBQ__EXIT_OK);
     return list_jobs(cli, "no jobs match", JOBQ__EXIT_FAILED);
 }
 

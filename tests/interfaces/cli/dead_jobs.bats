@@ -25,7 +25,7 @@ create_dead_jobs() {
 @test "on an empty store, only a filtered listing fails (rule F7)" {
     run_jobqueue 0 jobs --state=dead
     assert_stdout ''
-    assert_stderr_contains 'no dead jobs'
+    assert_stderr_contains 'no dead jobs' --reason=cancelled
     run_jobqueue 1 jobs --state=dead --name=x
     run_jobqueue 0 retry --all
     assert_stdout '0 retried'
