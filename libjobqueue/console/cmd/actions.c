@@ -166,13 +166,40 @@ static void note_default_states(const action_command *command)
         jobq__cli_notice(command->cli, "%s", labels[action->kind].default_states);
 }
 
+static bool ends_jobs(const jobq_action *action)
+{
+    return action->kind == JOBQ_ACTION_CANCEL || action->kind == JOBQ_ACTION_DELETE;
+}
+
+static void note_hidden_arguments(const action_command *command)
+{
+    jobq__cli *cli = command->cli;
+    const jobq_filter *filter = &cli->parsed.filter;
+
+    if (ends_jobs(&command->action) && (filter->arg || filter->search) &&
+        jobq__cli_prints_text(cli))
+        jobq__cli_notice(cli, "encrypted jobs and hidden arguments are selected only by --tag");
+}
+
+/* If the store cannot tell, it may have some. */
+static bool may_have_flows(jobq_queue *queue)
+{
+    char **names = NULL;
+    size_t count = 0;
+    const int rc = jobq_queue_names_using(queue, JOBQ_USES_FLOWS, &names, &count);
+
+    jobq_names_free(names, count);
+    return rc < 0 || count > 0;
+}
+
 /* This also applies if nothing matches: the jobs that the user means may all be such members. */
 static void note_unstarted_members(const action_command *command)
 {
     const jobq_action *action = &command->action;
-    const bool ends_jobs = action->kind == JOBQ_ACTION_CANCEL || action->kind == JOBQ_ACTION_DELETE;
 
-    if (ends_jobs && !action->ids && !selects_only_dead(action, &command->cli->parsed.filter))
+    if (ends_jobs(action) && !action->ids &&
+        !selects_only_dead(action, &command->cli->parsed.filter) &&
+        may_have_flows(command->cli->queue))
         jobq__cli_notice(command->cli,
                          "if you use flows: a filter does not reach their members and callbacks "
                          "that are in no queue yet, and removing a member can start the callbacks; "
@@ -248,6 +275,7 @@ static int report(const action_command *command)
     jobq__cli *cli = command->cli;
     const jobq_action *action = &command->action;
 
+    note_hidden_arguments(command);
     note_default_states(command);
     note_unstarted_members(command);
     if (action->to && action->affected)
@@ -363,10 +391,6 @@ int jobq__cmd_retry(jobq__cli *cli)
 
 int jobq__cmd_delete(jobq__cli *cli)
 {
-    const jobq_filter *filter = &cli->parsed.filter;
-
-    if ((filter->arg || filter->search) && jobq__cli_prints_text(cli))
-        jobq__cli_notice(cli, "encrypted jobs and hidden arguments are selected only by --tag");
     return run_action(cli, JOBQ_ACTION_DELETE);
 }
 

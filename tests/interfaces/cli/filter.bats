@@ -24,17 +24,12 @@ load helpers
     assert_stdout_contains '30 cancelled'
 }
 
-@test "cancel and delete by filter say that they miss members and callbacks of flows, also if nothing matches" {
-    for command in 'cancel --state=any' 'cancel --dry-run' 'delete --state=any --force'; do
-        push a
+@test "cancel and delete by argument say that they miss encrypted jobs" {
+    push a
+    for command in cancel delete; do
         run_jobqueue 0 $command --arg customer=7
-        assert_stderr_contains 'a filter does not reach their members and callbacks' \
-            'can start the callbacks'
+        assert_stderr_contains 'encrypted jobs and hidden arguments are selected only by --tag'
     done
-    run_jobqueue 0 cancel "$(jobqueue push a)"
-    refute_stderr_contains flow
-    run_jobqueue 0 delete --arg customer=7
-    refute_stderr_contains flow
 }
 
 @test "a script needs --force to delete jobs that are not dead" {

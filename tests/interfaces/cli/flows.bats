@@ -35,6 +35,26 @@ create() {
     assert_stdout_contains '"kind":"graph","name":"second","queue":"default","state":"done"'
 }
 
+@test "cancel and delete by filter say that they miss members and callbacks of flows, also if nothing matches" {
+    create 'chain(["first", "second"])'
+    for command in 'cancel --state=any' 'cancel --dry-run' 'delete --state=any --force'; do
+        push a
+        run_jobqueue 0 $command --arg customer=7
+        assert_stderr_contains 'a filter does not reach their members and callbacks' \
+            'can start the callbacks'
+    done
+    run_jobqueue 0 cancel "$(jobqueue push a)"
+    refute_stderr_contains flow
+    run_jobqueue 0 delete --arg customer=7
+    refute_stderr_contains flow
+}
+
+@test "cancel by filter does not mention flows if the store has had none" {
+    push a
+    run_jobqueue 0 cancel --name=a
+    refute_stderr_contains flow
+}
+
 @test "retry explains that a cleared flow has no dead jobs" {
     create 'chain(["cleared"])'
     run_jobqueue 0 clear default --force
