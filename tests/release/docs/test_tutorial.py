@@ -12,6 +12,7 @@ The pages have these annotations in addition to those of samples.py:
 The other shell samples share one shell's variables and working directory.
 """
 import os
+import random
 import re
 import signal
 import socket
@@ -39,9 +40,12 @@ STOP = re.compile(r"<!-- stop: (.*) -->")
 SAVE_STATE = "set -a; trap 'env -0 >\"$HOME/environment\"' EXIT\n"
 
 
-def free_port():
-    with socket.create_server(("127.0.0.1", 0)) as probe:
-        return str(probe.getsockname()[1])
+def free_ports():
+    """Yields different ports. The kernel's and tools/server's choices are all higher, so no other
+    test takes one before the page starts its server."""
+    for port in random.sample(range(10_000, 20_000), 100):
+        if connection_error(port):
+            yield str(port)
 
 
 def wait_until_none(find_problem):
@@ -61,7 +65,7 @@ class Reader:
 
     def __init__(self, home, postgres_dsn):
         self.home, self.terminals = home, {}
-        self.ports = {"8000": free_port(), "8001": free_port()}
+        self.ports = dict(zip(["8000", "8001"], free_ports()))
         self.postgres_dsn = postgres_dsn
         (home / "bin").mkdir()
         write_development_commands(home / "bin")
