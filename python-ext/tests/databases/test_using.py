@@ -383,7 +383,10 @@ def test_open_transaction_delays_only_the_same_flow_id(dsn: str, queue: Queue) -
     queue.using(first.connection).push("late")  # the waiting thread has released the Queue
     first.connection.commit()
     thread.join()
-    assert ids[0] == ids[1] and drain(queue) == ["held", "late"]
+    assert ids[0] == ids[1]
+    # A connection that has fetched later jobs finds "held" only at its next full scan.
+    with Queue(dsn) as new_connection:
+        assert drain(new_connection) == ["held", "late"]
     first.close()
     second.close()
 
