@@ -10,10 +10,11 @@
 enum { RDS_DEFAULT_PORT = 6379 };
 
 /* The ACL rules that an account needs, for error messages. The patterns have no closing brace, so
- * that they match names that start with either "{PREFIX}" or "{PREFIX:queue}". */
+ * that they match names that start with either "{PREFIX}" or "{PREFIX:queue}". On Redis 6.2, a new
+ * account has all channels, and refuses a channel pattern until they are reset. */
 #define RDS_PRIVILEGES                                                                  \
     "+@read +@write +@scripting +@connection +@pubsub -@dangerous +select +info +time " \
-    "~{PREFIX* &{PREFIX*"
+    "~{PREFIX* resetchannels &{PREFIX*"
 
 /* ---- the store's own connection -------------------------------------------------------------- */
 
