@@ -652,6 +652,7 @@ static void test_slow_nodes_are_reached(void **state)
     proxy *frozen = proxy_start(server_port(redis.nodes[0]), NULL), *slow;
     server *node = server_start_with("redis", /* shiftable_clock */ false, "--cluster-enabled yes");
     char text[200];
+    bool announces_proxy;
 
     (void)state;
     slow = proxy_start(server_port(node), NULL);
@@ -659,13 +660,15 @@ static void test_slow_nodes_are_reached(void **state)
     snprintf(text, sizeof(text), "config set cluster-announce-port %d", proxy_port(slow));
     store_admin(node, STORE_REDIS, text);
     wait_until(strstr(store_admin(node, STORE_REDIS, "cluster info"), "cluster_state:ok"));
+    /* Redis 6.2 reads its own announced port only when it starts. */
+    announces_proxy = !strstr(store_admin(node, STORE_REDIS, "info server"), "redis_version:6.");
     snprintf(text, sizeof(text), "redis-cluster://127.0.0.1:%d", proxy_port(slow));
     jobq__store_free(store);
     store = contract_open(text);
     store_now(); /* loads the scripts, which would take long with a delay for each chunk */
     proxy_freeze(frozen);
     proxy_delay(slow, TO_SERVER, 1200);
-    for (int is_direct = 0; is_direct <= 1; is_direct++) {
+    for (int is_direct = 0; is_direct <= announces_proxy; is_direct++) {
         jobq__store *other;
         int64_t now_ms;
 
