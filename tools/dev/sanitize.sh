@@ -47,8 +47,9 @@ use_asan_interpreters() {
     cc -D_GNU_SOURCE -shared -fPIC "$ROOT/tools/dev/no_deepbind.c" -o "$BUILD/no_deepbind.so"
     preload_asan "$PHP" "$BUILD/php"
     preload_asan "$PYTHON" "$BUILD/python"
+    preload_asan env "$BUILD/env"   # for the Python environments of the frameworks
     PHP=$BUILD/php
-    export TEST_PYTHON=$BUILD/python
+    export TEST_PYTHON=$BUILD/python TEST_PYTHON_LAUNCHER=$BUILD/env
     EXTENSION_CFLAGS='-O1 -g -fsanitize=address,undefined -fno-sanitize-recover=undefined -fno-omit-frame-pointer'
 }
 
