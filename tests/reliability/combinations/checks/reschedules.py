@@ -41,7 +41,10 @@ def refusals(history, call, job):
     may_refuse_time = is_suspended or "expires" in spec["options"]
     # No listing shows whether a blocked job has had its turn.
     may_hold_slot = is_ordered(spec) and (history.is_live or not job["is_behind_another"])
-    reasons = {"refused", None} if may_hold_slot or has_time and may_refuse_time else {None}
+    # In any group, a fetched job goes back to the front if a pause or a limit holds it again.
+    may_be_at_front = before["state"] == "blocked" and before["deliveries"] > 0
+    may_refuse = may_hold_slot or may_be_at_front or has_time and may_refuse_time
+    reasons = {"refused", None} if may_refuse else {None}
     return reasons | {"duplicate"} if may_be_successor and before["state"] == "delayed" else reasons
 
 
