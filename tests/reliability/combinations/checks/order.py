@@ -109,8 +109,11 @@ def due_times(history):
             for change in history.changes_of(run, after=previous):
                 if change.delay is not None:  # jobs that are hurried together have no order
                     since, order = None if change.delay else change.at, 0
-            reviving = ["retry", "cancel"] if run.is_undoing else ["retry"]  # rule S19
-            if since and not history.may_have(reviving, token, since, run.started):
+            # A cancellation revives a job (rule S19). If the job was running, it returns to the
+            # back of its queue when the next fetch finds the request.
+            if run.is_undoing and history.may_have(["cancel"], token, previous, run.started):
+                since = None
+            if since and not history.may_have(["retry"], token, since, run.started):
                 # Rule F11: if it was admitted again, it has the time of its push.
                 is_unknown = since != push["at"] and history.moves_of(token, since, run.started)
                 if not is_ordered(spec) and not spec.get("hangs") and not is_unknown:
