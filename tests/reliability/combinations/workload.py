@@ -242,7 +242,15 @@ class Workload:
     # ---- the arguments of operations
 
     def bulk(self):
-        return dict(specs=[self.single() for _ in range(self.random.randint(2, 4))])
+        """A replaced job keeps the push order of its first push, which breaks ties (rule C1). Its
+        place among the other jobs would depend on whether the call spans two milliseconds."""
+        specs = [self.single() for _ in range(self.random.randint(2, 4))]
+        places = [group_of(spec) for spec in specs]
+        for spec in specs:
+            is_alone = places.count(group_of(spec)) == 1
+            if spec["options"].get("on_duplicate") == "replace" and not is_alone:
+                spec["options"]["on_duplicate"] = "keep"
+        return dict(specs=specs)
 
     def burst(self):
         """Jobs of one group, which compete for its slots and its order. They may all die once."""
