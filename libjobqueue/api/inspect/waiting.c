@@ -135,5 +135,5 @@ int jobq__waits_for_signal(jobq_queue *queue, jobq_info *job, const char *name)
     rc = jobq_queue_explain_wait(queue, job);
     if (rc < 0 || !job->waiting_for.kind) /* the wait may have ended since the job was listed */
         return rc;
-    return is_any || is_listed(job->waiting_for.name, name);
+    return is_any || (job->waiting_for.name && is_listed(job->waiting_for.name, name));
 }

@@ -195,8 +195,10 @@ static int read_list(jobq_queue *queue, const char *id, step_list *list)
 
     jobq__error_clear();
     *list = (step_list){0};
-    if (!queue || !id)
-        return jobq__error_set(JOBQ_EINVAL, "queue and id must not be NULL");
+    if (!queue || !id) {
+        jobq__error_set(JOBQ_EINVAL, "queue and id must not be NULL");
+        return JOBQ_EINVAL;
+    }
 
     rc = read_job_and_attachments(queue, id, &list->batch, &stored);
     list->job = list->batch.first;

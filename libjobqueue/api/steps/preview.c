@@ -74,7 +74,7 @@ static int find_job(jobq__store *store, const char *id, jobq_batch *out)
                        : jobq__store_find_brief(store, any_queue, jobq__slice_text(id), out);
 
     if (rc == JOBQ_ENOTFOUND)
-        return jobq__error_set_subject(rc, id, strlen(id), "job \"%.200s\" does not exist", id);
+        jobq__error_set_subject(rc, id, strlen(id), "job \"%.200s\" does not exist", id);
     return rc;
 }
 

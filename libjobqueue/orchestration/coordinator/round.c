@@ -299,7 +299,8 @@ static void report_outcome(runner *self)
     }
     params->has_skipped_jobs = params->committed && self->round.has_skipped_jobs;
     params->admitted_priority = params->committed ? self->round.admitted_priority : 0;
-    strcpy(params->cost_warning, params->committed ? self->round.cost_warning : "");
+    jobq__format(params->cost_warning, sizeof(params->cost_warning), "%s",
+                 params->committed ? self->round.cost_warning : "");
     params->unreplicated = txn->commit.unreplicated;
     params->unfinished = self->round.has_backlog || params->unreplicated || is_due_again;
 }
