@@ -19,14 +19,15 @@ trait LaravelApplication
         $this->storage = "$this->build/bench/laravel";
         @mkdir("$this->storage/logs", recursive: true);
         @mkdir("$this->storage/framework/views", recursive: true);
-        array_map(unlink(...), glob("$this->storage/app.db-*")); /* the log of an earlier run */
-        copy("{$this->apps['stock']}/database/database.sqlite", "$this->storage/app.db");
     }
 
     /* Creates the empty queue connections "stock" and "bridge". Two settings save queue:work round trips:
      * the cache, which it reads for each job, is in files, and statements are not prepared separately. */
     private function configure(?Proxy $proxy = null, array $settings = []): void
     {
+        /* Workers that exit at the same time can leave SQLite's log, and migrate:fresh would then corrupt the file. */
+        array_map(unlink(...), glob("$this->storage/app.db-*"));
+        copy("{$this->apps['stock']}/database/database.sqlite", "$this->storage/app.db");
         [$dsn, $bridge] = array_map(fn(string $dsn) => $proxy?->dsn($dsn) ?? $dsn, [
             $this->fresh('stock'),
             $this->fresh(),
