@@ -81,9 +81,7 @@ final class Laravel extends Benchmark
         @unlink("$this->storage/gate");
         $this->evaluate(
             $connection,
-            "Queue::connection('$connection')->bulk(array_fill(0, " .
-                self::PROCESSES .
-                ", job('a', fn () => wait_for_gate())));",
+            "Queue::connection('$connection')->bulk(array_fill(0, " . self::PROCESSES . ', new Fixtures\GatedJob));',
         );
         $workers = [];
         try {
