@@ -37,17 +37,20 @@ static jobq__store *open_store(const char *dsn)
     return store;
 }
 
+static const char *proxied_dsn(const fixture *f)
+{
+    return proxy_dsn(f->proxy, server_dsn(f->server), server_port(f->server));
+}
+
 static int set_up(void **state)
 {
     static fixture f;
-    const char *dsn;
 
     f.kind = *(store_kind *)*state;
     f.server = server_start(store_name(f.kind), /* shiftable_clock */ false);
     f.proxy = proxy_start(server_port(f.server), NULL);
     f.direct = open_store(server_dsn(f.server));
-    dsn = proxy_dsn(f.proxy, server_dsn(f.server), server_port(f.server));
-    f.proxied = open_store(dsn_with_options(dsn, "read_timeout=0.5&connect_timeout=0.5"));
+    f.proxied = open_store(proxied_dsn(&f));
     assert_ok(jobq__store_schema(f.direct));
     assert_ok(jobq__store_now(f.proxied, &(int64_t){0})); /* connects */
     *state = &f;
@@ -66,6 +69,14 @@ static int tear_down(void **state)
 }
 
 /* ---- helpers --------------------------------------------------------------------------------- */
+
+/* Only for tests that wait for a timeout. Their other calls must succeed within it, and a busy
+ * machine can delay those by more than half a second. */
+static void use_short_timeouts(fixture *f)
+{
+    jobq__store_free(f->proxied);
+    f->proxied = open_store(dsn_with_options(proxied_dsn(f), "read_timeout=2&connect_timeout=2"));
+}
 
 static jobq_push make_push(const char *id, const char *queue)
 {
@@ -548,6 +559,7 @@ static void test_frozen_server_times_out(void **state)
 {
     fixture *f = *state;
 
+    use_short_timeouts(f);
     seed_jobs(f);
     expect_success(f);
     server_freeze(f->server);
@@ -562,6 +574,7 @@ static void test_dropped_replies_time_out(void **state)
 {
     fixture *f = *state;
 
+    use_short_timeouts(f);
     seed_jobs(f);
     expect_success(f);
     proxy_discard(f->proxy, TO_CLIENT);
@@ -606,15 +619,11 @@ static void test_idle_connection_reset(void **state)
     }
 }
 
-/* Slow, fragmented replies are reassembled. This uses the default timeouts, because several round
- * trips can exceed 0.5 s under load. Rule K2. */
+/* Slow, fragmented replies are reassembled. Rule K2. */
 static void test_fragmented_replies_are_reassembled(void **state)
 {
     fixture *f = *state;
-    const char *dsn = proxy_dsn(f->proxy, server_dsn(f->server), server_port(f->server));
 
-    jobq__store_free(f->proxied);
-    f->proxied = open_store(dsn);
     seed_jobs(f);
     proxy_delay(f->proxy, TO_SERVER, 20);
     proxy_delay(f->proxy, TO_CLIENT, 20);
@@ -630,13 +639,14 @@ static void test_late_reply_is_discarded(void **state)
     jobq_batch out = {0};
     char id[16];
 
+    use_short_timeouts(f);
     for (int i = 0; i < 4; i++) {
         snprintf(id, sizeof(id), "late-%d", i);
         push(f->direct, id, "q");
     }
     for (int i = 0; i < 3; i++) {
         assert_ok(op_now(f->proxied));
-        proxy_delay(f->proxy, TO_CLIENT, 800);
+        proxy_delay(f->proxy, TO_CLIENT, 3000);
         snprintf(id, sizeof(id), "late-%d", i);
         check_failure(jobq__store_find(f->proxied, (jobq_slice){0}, SLICE(id), &out));
         proxy_clear_faults(f->proxy);
