@@ -46,10 +46,7 @@ static int set_up(void **state)
     f.kind = *(store_kind *)*state;
     f.server = server_start(store_name(f.kind), /* shiftable_clock */ false);
     f.store = open_store(dsn_with_options(server_dsn(f.server), "read_timeout=20"));
-    assert_ok(jobq__store_schema(f.store)); /* can take over a second on a busy machine */
-    jobq__store_free(f.store);
-    f.store =
-        open_store(dsn_with_options(server_dsn(f.server), "read_timeout=1&connect_timeout=1"));
+    assert_ok(jobq__store_schema(f.store));
     *state = &f;
     return 0;
 }
@@ -202,6 +199,9 @@ static void test_lock_contention_loses_no_job(void **state)
     pid_t pid;
 
     assert_int_equal(push(f->store, "a", "q"), 0);
+    jobq__store_free(f->store); /* the next calls must time out while the lock is held */
+    f->store = open_store(dsn_with_options(server_dsn(f->server), "read_timeout=1"));
+    assert_ok(jobq__store_schema(f->store));
     pid = hold_lock(f, lock_all[f->kind], 3);
     usleep(500000);
     push_rc = push(f->store, "b", "q");
