@@ -53,6 +53,10 @@ def fresh_store(store: str, directory: Path) -> Iterator[str]:
         yield with_option(server, f"prefix={name}")
     elif store == "postgres":
         yield with_option(server, f"schema={name}")
+        # With a thousand stores in the catalog, creating the next takes seconds. The timeout is for
+        # a test that has left a transaction open.
+        drop = f"SET lock_timeout = '1s'; DROP SCHEMA IF EXISTS {name} CASCADE"
+        subprocess.run(["psql", "-X", server, "-c", drop], check=False, capture_output=True)
     else:
         url = urlsplit(server)
         client = ["mariadb", "--no-defaults", "-h", str(url.hostname), "-P", str(url.port)]
