@@ -122,13 +122,15 @@ static void create_database(char *out, size_t size, const char *dsn, const char 
         fail_msg("cannot create database %s", name);
 }
 
+#define FRESH_NAME "t%d_%d" /* the process id and a number from 1 to fresh_count */
+static int fresh_count;
+
 const char *store_fresh(void)
 {
     static char dsn[512];
-    static int n;
     char name[64];
 
-    snprintf(name, sizeof(name), "t%d_%d", (int)getpid(), ++n);
+    snprintf(name, sizeof(name), FRESH_NAME, (int)getpid(), ++fresh_count);
     switch (under_test) {
     case STORE_REDIS:
         snprintf(dsn, sizeof(dsn), "%s?read_timeout=10&prefix=%s", server_shared_dsn("redis"),
@@ -147,6 +149,22 @@ const char *store_fresh(void)
     return dsn;
 }
 
+/* Each store in PostgreSQL's catalog makes creating the next one slower. The timeout is for a test
+ * that has left a transaction open. */
+static void drop_fresh_schemas(void)
+{
+    char line[512];
+
+    for (int n = 1; n <= fresh_count; n++) {
+        snprintf(line, sizeof(line),
+                 "psql -X -q '%s' -c \"SET lock_timeout = '1s'; SET client_min_messages = error; "
+                 "DROP SCHEMA IF EXISTS " FRESH_NAME " CASCADE\"",
+                 server_shared_dsn("postgres"), (int)getpid(), n);
+        if (system(line) != 0)
+            printf("# the schema " FRESH_NAME " remains\n", (int)getpid(), n);
+    }
+}
+
 /* ---- running --------------------------------------------------------------------------------- */
 
 static int run_on_store(store_kind kind, const char *group, const store_test *tests, size_t n,
@@ -155,6 +173,7 @@ static int run_on_store(store_kind kind, const char *group, const store_test *te
     static char names[MAX_TESTS][128];
     struct CMUnitTest all[MAX_TESTS];
     size_t count = 0;
+    int failed;
 
     memset(all, 0, sizeof(all));
     for (size_t i = 0; i < n && count < MAX_TESTS; i++) {
@@ -169,7 +188,10 @@ static int run_on_store(store_kind kind, const char *group, const store_test *te
                                          .initial_state = &kind};
         count++;
     }
-    return _cmocka_run_group_tests(group, all, count, NULL, NULL);
+    failed = _cmocka_run_group_tests(group, all, count, NULL, NULL);
+    if (kind == STORE_POSTGRES)
+        drop_fresh_schemas();
+    return failed;
 }
 
 /* Waits for a child process, prints its output and returns its exit code. */
