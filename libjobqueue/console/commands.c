@@ -199,7 +199,7 @@ static const jobq__command commands[] = {
         .arguments = "[ID...]",
         .summary = "cancel waiting or running jobs",
         .details = "Without --state, a filter selects waiting jobs. A waiting job is marked dead, "
-                   "and its failure hook runs (but not a Laravel job's failed()). "
+                   "and its failure hook runs (but not a Laravel job's \"failed\" method). "
                    "A running job is asked to stop, and counts as "
                    "done if its handler still returns normally. Use --hard to interrupt "
                    "the handler. Pending undos run first, in a worker. To undo a dead job, give "
