@@ -16,6 +16,6 @@ $thumbnails = function () {
         yield ['thumbnail.make', ['file' => "dog$i.jpg", 'width' => 640]];
     }
 };
-foreach ($queue->pushMany($thumbnails()) as $result) {
-    echo $result instanceof Throwable ? $result->getMessage() : $result, "\n";
+foreach ($queue->pushMany($thumbnails()) as $id) {
+    echo $id, "\n";
 }

@@ -157,6 +157,11 @@ final class GuardFailed extends QueueException
 {
 }
 
+final class PushIncomplete extends QueueException
+{
+    public array $results = [];
+}
+
 final class JobDead extends QueueException
 {
     public string $id = "";

@@ -38,6 +38,7 @@
     'JobQueue\DuplicateJob',
     'JobQueue\QueueFull',
     'JobQueue\GuardFailed',
+    'JobQueue\PushIncomplete',
     'JobQueue\JobDead',
     'JobQueue\ActionIncomplete',
     'JobQueue\WaitTimeout',

@@ -20,7 +20,7 @@ zend_class_entry *php_jobq_ce_exception_interface, *php_jobq_ce_not_retryable,
     *php_jobq_ce_action_incomplete, *php_jobq_ce_uncommitted, *php_jobq_ce_signal_timed_out,
     *php_jobq_ce_step_failed, *php_jobq_ce_child_failed, *php_jobq_ce_invalid_step_value,
     *php_jobq_ce_invalid_secret, *php_jobq_ce_step_exception, *php_jobq_ce_job_undone,
-    *php_jobq_ce_undo_failed;
+    *php_jobq_ce_undo_failed, *php_jobq_ce_push_incomplete;
 
 ZEND_METHOD(JobQueue_QueueException, isRetryable)
 {
@@ -178,6 +178,7 @@ void php_jobq_register_exceptions(void)
     php_jobq_ce_duplicate_job = register_class_JobQueue_DuplicateJob(base);
     php_jobq_ce_queue_full = register_class_JobQueue_QueueFull(base);
     php_jobq_ce_guard_failed = register_class_JobQueue_GuardFailed(base);
+    php_jobq_ce_push_incomplete = register_class_JobQueue_PushIncomplete(base);
     php_jobq_ce_job_dead = register_class_JobQueue_JobDead(base);
     php_jobq_ce_action_incomplete = register_class_JobQueue_ActionIncomplete(base);
     php_jobq_ce_wait_timeout = register_class_JobQueue_WaitTimeout(base);

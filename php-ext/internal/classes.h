@@ -18,9 +18,10 @@ extern zend_class_entry *php_jobq_ce_exception_interface, *php_jobq_ce_not_retry
     *php_jobq_ce_not_found, *php_jobq_ce_job_timeout, *php_jobq_ce_job_stop,
     *php_jobq_ce_retry_after, *php_jobq_ce_queue_full, *php_jobq_ce_guard_failed,
     *php_jobq_ce_job_dead, *php_jobq_ce_wait_timeout, *php_jobq_ce_action_incomplete,
-    *php_jobq_ce_uncommitted, *php_jobq_ce_signal_timed_out, *php_jobq_ce_step_failed,
-    *php_jobq_ce_child_failed, *php_jobq_ce_invalid_step_value, *php_jobq_ce_invalid_secret,
-    *php_jobq_ce_step_exception, *php_jobq_ce_job_undone, *php_jobq_ce_undo_failed;
+    *php_jobq_ce_push_incomplete, *php_jobq_ce_uncommitted, *php_jobq_ce_signal_timed_out,
+    *php_jobq_ce_step_failed, *php_jobq_ce_child_failed, *php_jobq_ce_invalid_step_value,
+    *php_jobq_ce_invalid_secret, *php_jobq_ce_step_exception, *php_jobq_ce_job_undone,
+    *php_jobq_ce_undo_failed;
 
 void php_jobq_register_exceptions(void);
 void php_jobq_register_queue(void);

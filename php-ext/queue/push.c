@@ -3,9 +3,9 @@
  * Queue::push() and pushMany().
  *
  * pushMany() pushes an iterable in chunks. An item's result is its job's id, or the exception that
- * rejected it. The results are returned as one list, or passed to the optional callback after each
- * chunk. If a generator throws, the items that it has yielded are stored before the exception
- * propagates.
+ * rejected it. The optional callback gets the results after each chunk. Without it, they are
+ * returned if all are ids, and otherwise thrown in a PushIncomplete. If a generator throws, the
+ * items that it has yielded are stored before the exception propagates.
  */
 #include "php_jobqueue.h"
 
@@ -20,8 +20,9 @@ typedef struct {
     zval item_jobs[JOBQ_PUSH_CHUNK];    /* its name or job object, for listeners */
     zval item_results[JOBQ_PUSH_CHUNK]; /* its id or exception, once known */
     uint32_t item_count;
-    zval *on_chunk; /* the callback, or NULL */
-    zval results;   /* the list for the callback, or else for the return value */
+    zval *on_chunk;        /* the callback, or NULL */
+    zval results;          /* the list for the callback, or else for the return value */
+    uint32_t failed_count; /* of the results that are exceptions */
 } bulk_push;
 
 /* ---- push() ---------------------------------------------------------------------------------- */
@@ -137,6 +138,7 @@ static void report_results(bulk_push *push)
     }
 
     for (uint32_t i = 0; i < push->item_count && !EG(exception); i++) {
+        push->failed_count += Z_TYPE(push->item_results[i]) == IS_OBJECT;
         add_next_index_zval(&push->results, &push->item_results[i]);
         ZVAL_UNDEF(&push->item_results[i]);
     }
@@ -150,17 +152,66 @@ static void report_results(bulk_push *push)
     }
 }
 
+/* Throws PushIncomplete with the results so far. Its message is `summary` and that of `cause`. */
+static void throw_incomplete(bulk_push *push, zend_string *summary, zend_object *cause)
+{
+    php_jobq_throw_coded(php_jobq_ce_push_incomplete, jobq_error_name(JOBQ_EINCOMPLETE), "%s: %s",
+                         ZSTR_VAL(summary), php_jobq_exception_text(cause, ZEND_STR_MESSAGE));
+    zend_string_release(summary);
+    zend_object *thrown = EG(exception);
+    zend_update_property(thrown->ce, thrown, ZEND_STRL("results"), &push->results);
+    GC_ADDREF(cause);
+    zend_exception_set_previous(thrown, cause);
+}
+
+static void throw_if_rejected(bulk_push *push)
+{
+    if (push->on_chunk || push->failed_count == 0) {
+        return;
+    }
+    const HashTable *results = Z_ARRVAL(push->results);
+    uint32_t first = 0;
+    while (Z_TYPE_P(zend_hash_index_find(results, first)) != IS_OBJECT) {
+        first++;
+    }
+    throw_incomplete(push,
+                     zend_strpprintf(0, "%u of %u pushes failed, the first at index %u",
+                                     push->failed_count, zend_hash_num_elements(results), first),
+                     Z_OBJ_P(zend_hash_index_find(results, first)));
+}
+
+/* The store's own exception tells a caller to repeat the call. That would duplicate the jobs that
+ * were accepted before, so it is then wrapped in a PushIncomplete, which says which they are. */
+static void throw_store_failure(bulk_push *push)
+{
+    zval failure;
+    php_jobq_error_make(&failure, NULL);
+    report_results(push);
+    const uint32_t count = zend_hash_num_elements(Z_ARRVAL(push->results));
+    if (EG(exception) || push->failed_count == count) {
+        zend_throw_exception_object(&failure);
+        return;
+    }
+    throw_incomplete(push,
+                     zend_strpprintf(0, "the bulk push stopped after %u pushes, of which %u failed",
+                                     count, push->failed_count),
+                     Z_OBJ(failure));
+    zval_ptr_dtor(&failure);
+}
+
 static void send_chunk(bulk_push *push)
 {
     if (push->item_count == 0) {
         return;
     }
-    if (jobq_bulk_send(push->chunk, push->queue->queue) < 0) {
+    if (jobq_bulk_send(push->chunk, push->queue->queue) >= 0) {
+        report_results(push);
+    } else if (push->on_chunk || EG(exception)) { /* a view's connection throws its own */
         php_jobq_throw_last();
         reset_chunk(push);
-        return;
+    } else {
+        throw_store_failure(push);
     }
-    report_results(push);
 }
 
 /* If the item has an invalid payload or option, the exception becomes its result. */
@@ -214,6 +265,9 @@ static void finish_bulk_push(bulk_push *push, zval *out)
         } else {
             EG(exception) = pending;
         }
+    }
+    if (!EG(exception)) {
+        throw_if_rejected(push);
     }
     reset_chunk(push);
     jobq_bulk_free(push->chunk);

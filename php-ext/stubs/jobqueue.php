@@ -250,6 +250,21 @@ final class GuardFailed extends QueueException
 }
 
 /**
+ * Queue::pushMany() could not push every job. The jobs that it has accepted remain stored. getPrevious() is the first
+ * rejection, or the store's failure if that has ended the call early.
+ *
+ * @since 0.2
+ */
+final class PushIncomplete extends QueueException
+{
+    /**
+     * The id or exception of each job, in input order. After a failure of the store, it lacks the jobs that were not sent.
+     * @phpstan-var list<string|\Throwable>
+     */
+    public array $results = [];
+}
+
+/**
  * The job that Queue::wait() waited for is dead: it failed permanently or was cancelled. For a flow, $reason is its state and
  * $info is null.
  */
@@ -1094,12 +1109,13 @@ final class Queue implements QueueInterface
      * accepted jobs of a chunk are stored together.
      *
      * Each item is [name, payload, option => value, ...] or a job object; anything else throws a
-     * TypeError. If $onChunk is given, it receives the results of each chunk and the method returns
-     * [], so that pushing from a generator uses constant memory.
+     * TypeError. If $onChunk is given, it receives the id or exception of each job of a chunk, and the
+     * method returns [] and throws no PushIncomplete. Pushing from a generator then uses constant memory.
      *
      * @phpstan-param iterable<array{0: string, 1?: mixed, queue?: ?string, tries?: ?int, timeout?: \DateInterval|int|float|null, backoff?: \DateInterval|int|float|non-empty-list<\DateInterval|int|float>|string|null, delay?: \DateInterval|int|float|null, at?: ?\DateTimeInterface, priority?: ?int, id?: ?string, version?: ?int, group?: ?string, cost?: ?int, tags?: list<string>|string|null, sensitive?: list<string>|string|null, unique?: ?string, uniqueScope?: 'until_done'|'until_started'|null, onDuplicate?: 'keep'|'replace'|'error'|null, maxWait?: \DateInterval|int|float|null, idempotent?: ?bool, idempotentFor?: \DateInterval|int|float|null, track?: ?bool, retryUntil?: \DateTimeInterface|\DateInterval|int|float|string|null, expires?: \DateTimeInterface|\DateInterval|int|float|string|null, onExpire?: 'dead'|'drop'|null, context?: array<string, string>, guard?: array{0: string, 1?: list<int|float|string|bool|null>}|string|null}|object> $jobs
      * @phpstan-param (callable(list<string|\Throwable>): mixed)|null $onChunk
-     * @phpstan-return list<string|\Throwable> the id or exception of each job, in input order
+     * @phpstan-return list<string> the id of each job, in input order
+     * @throws PushIncomplete a job was rejected, and the others were stored; or the store failed after it had accepted jobs
      */
     public function pushMany(iterable $jobs, ?callable $onChunk = null): array {}
 
@@ -1678,12 +1694,13 @@ interface QueueInterface
      * accepted jobs of a chunk are stored together.
      *
      * Each item is [name, payload, option => value, ...] or a job object; anything else throws a
-     * TypeError. If $onChunk is given, it receives the results of each chunk and the method returns
-     * [], so that pushing from a generator uses constant memory.
+     * TypeError. If $onChunk is given, it receives the id or exception of each job of a chunk, and the
+     * method returns [] and throws no PushIncomplete. Pushing from a generator then uses constant memory.
      *
      * @phpstan-param iterable<array{0: string, 1?: mixed, queue?: ?string, tries?: ?int, timeout?: \DateInterval|int|float|null, backoff?: \DateInterval|int|float|non-empty-list<\DateInterval|int|float>|string|null, delay?: \DateInterval|int|float|null, at?: ?\DateTimeInterface, priority?: ?int, id?: ?string, version?: ?int, group?: ?string, cost?: ?int, tags?: list<string>|string|null, sensitive?: list<string>|string|null, unique?: ?string, uniqueScope?: 'until_done'|'until_started'|null, onDuplicate?: 'keep'|'replace'|'error'|null, maxWait?: \DateInterval|int|float|null, idempotent?: ?bool, idempotentFor?: \DateInterval|int|float|null, track?: ?bool, retryUntil?: \DateTimeInterface|\DateInterval|int|float|string|null, expires?: \DateTimeInterface|\DateInterval|int|float|string|null, onExpire?: 'dead'|'drop'|null, context?: array<string, string>, guard?: array{0: string, 1?: list<int|float|string|bool|null>}|string|null}|object> $jobs
      * @phpstan-param (callable(list<string|\Throwable>): mixed)|null $onChunk
-     * @phpstan-return list<string|\Throwable> the id or exception of each job, in input order
+     * @phpstan-return list<string> the id of each job, in input order
+     * @throws PushIncomplete a job was rejected, and the others were stored; or the store failed after it had accepted jobs
      */
     public function pushMany(iterable $jobs, ?callable $onChunk = null): array;
 

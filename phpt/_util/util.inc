@@ -175,3 +175,14 @@ function run_statement(PDO $pdo, array $statement): array|false
     $prepared->closeCursor();
     return $row;
 }
+
+/** Returns the results of a bulk push that must throw PushIncomplete. */
+function incomplete_push(JobQueue\Queue $queue, iterable $jobs): array
+{
+    try {
+        $queue->pushMany($jobs);
+    } catch (JobQueue\PushIncomplete $e) {
+        return $e->results;
+    }
+    throw new LogicException('pushMany() has not thrown');
+}

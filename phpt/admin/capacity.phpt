@@ -35,7 +35,7 @@ show('capacity of another queue', $queue->stats('other')->capacity);
 
 // pushMany() stores the jobs that fit.
 $queue->setCapacity('bulk', 2);
-$results = $queue->pushMany(array_map(fn ($i) => ['n', $i, 'queue' => 'bulk'], range(1, 4)));
+$results = incomplete_push($queue, array_map(fn ($i) => ['n', $i, 'queue' => 'bulk'], range(1, 4)));
 echo implode(' ', array_map(fn ($r) => is_string($r) ? 'stored' : $r::class, $results)), "\n";
 $queue->setCapacity('bulk', 0);
 show('length of the id', strlen($queue->push('n', 5, queue: 'bulk')));

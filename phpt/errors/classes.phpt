@@ -6,7 +6,7 @@ jobqueue
 <?php
 require __DIR__ . '/../_util/util.inc';
 
-foreach (['StoreException', 'OutcomeUnknown', 'DuplicateJob', 'QueueFull', 'GuardFailed', 'JobDead', 'WaitTimeout', 'ActionIncomplete', 'LeaseLost', 'PayloadException', 'NotFound', 'JobTimeout', 'JobStop', 'RetryAfter', 'UncommittedTransaction', 'SignalTimedOut', 'StepFailed', 'ChildFailed', 'InvalidStepValue'] as $name) {
+foreach (['StoreException', 'OutcomeUnknown', 'DuplicateJob', 'QueueFull', 'GuardFailed', 'JobDead', 'WaitTimeout', 'ActionIncomplete', 'PushIncomplete', 'LeaseLost', 'PayloadException', 'NotFound', 'JobTimeout', 'JobStop', 'RetryAfter', 'UncommittedTransaction', 'SignalTimedOut', 'StepFailed', 'ChildFailed', 'InvalidStepValue'] as $name) {
     $class = "JobQueue\\$name";
     echo $name, ' ', is_subclass_of($class, JobQueue\QueueException::class) && is_subclass_of($class, RuntimeException::class)
         && is_subclass_of($class, JobQueue\ExceptionInterface::class) ? 'ok' : 'no', "\n";
@@ -47,6 +47,7 @@ GuardFailed ok
 JobDead ok
 WaitTimeout ok
 ActionIncomplete ok
+PushIncomplete ok
 LeaseLost ok
 PayloadException ok
 NotFound ok

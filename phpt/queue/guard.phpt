@@ -22,7 +22,7 @@ try {
 } catch (GuardFailed $e) {
     echo $e->errorCode, "\n";
 }
-$results = $queue->pushMany([['c', 1, 'guard' => $exceedsFive(1)], ['d', 2, 'guard' => $exceedsFive(9)], ['e', 3]]);
+$results = incomplete_push($queue, [['c', 1, 'guard' => $exceedsFive(1)], ['d', 2, 'guard' => $exceedsFive(9)], ['e', 3]]);
 echo implode(' ', array_map(fn ($r) => is_string($r) ? 'stored' : $r::class, $results)), ' ', $queue->stats('default')->ready, "\n";
 
 // A plain string is a statement without parameters.

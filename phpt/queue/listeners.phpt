@@ -26,7 +26,7 @@ $queue->on('job.pushed', function (Event $e) use ($queue) {
 ini_set('error_log', '/dev/null');
 $queue->on('job.pushed', fn () => throw new DomainException('listener'));
 show('length of the id', strlen($queue->push('a')));
-$queue->pushMany([['b', null, 'queue' => 'more'], ['c', fn () => 1], new SendMail(2)]);
+incomplete_push($queue, [['b', null, 'queue' => 'more'], ['c', fn () => 1], new SendMail(2)]);
 $queue->push(new SendMail(3)); // the event has the job's name, not the class name
 print_exception(fn () => $queue->on('job.done', 'strlen'));
 print_exception(fn () => $queue->on('job.processed', 'strlen'));

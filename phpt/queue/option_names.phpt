@@ -20,7 +20,7 @@ print_exception(fn () => $queue->push('x', 1, trys: 2));
 print_exception(fn () => new Worker($queue, processes: [2]));
 show('results', count($queue->pushMany([['x', 1, 'tries' => null]])));
 foreach ([['x', 1, "delay\0x" => 5], ['x', 1, 'tracked' => null], ['x', 1, 'delay' => [5]]] as $item) {
-    echo $queue->pushMany([$item])[0]->getMessage(), "\n";
+    echo incomplete_push($queue, [$item])[0]->getMessage(), "\n";
 }
 foreach (['0000-01-01', '-0044-03-15', '1969-12-31'] as $past) {
     echo $queue->find($queue->push('x', at: new DateTimeImmutable($past)))->state->value, "\n";

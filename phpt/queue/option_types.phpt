@@ -11,7 +11,7 @@ $queue = new Queue('memory:');
 foreach ([['track' => 'no'], ['track' => 1], ['id' => 'x', 'idempotent' => 'yes'], ['unique' => 'x', 'onDuplicate' => 3], ['expires' => [1]], ['retryUntil' => true]] as $options) {
     print_exception(fn () => $queue->push('never', null, ...$options));
 }
-$results = $queue->pushMany([['never', null, 'track' => 'no'], ['never', null, 'unique' => 5], ['stored', null, 'track' => true]]);
+$results = incomplete_push($queue, [['never', null, 'track' => 'no'], ['never', null, 'unique' => 5], ['stored', null, 'track' => true]]);
 echo implode("\n", array_map(fn ($r) => is_string($r) ? 'stored' : $r->getMessage(), $results)), "\n";
 
 foreach ([['once' => 'no'], ['stopWhenEmpty' => 0], ['name' => 5], ['processes' => true], ['dontRetry' => 5], ['prefetch' => 'many']] as $options) {

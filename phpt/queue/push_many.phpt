@@ -10,7 +10,7 @@ require __DIR__ . '/../_util/util.inc';
 use JobQueue\{Queue, QueueException, PayloadException};
 
 $queue = new Queue(store('?synchronous=normal'));
-$results = $queue->pushMany([
+$results = incomplete_push($queue, [
     ['a', 1], ['b', fn () => 1], ['c', 3, 'queue' => 'other', 'priority' => 2, 'retryUntil' => 60], ['d', 4, 'id' => 'twice'], ['e', 5, 'id' => 'twice'],
     ['f', 6, 'prio' => 1], ['f', 6, 'tries' => -1], 'g', [5], ['h', 1, 2, 3], ['u', 1, 'unique' => 5], ['v', 1, 'guard' => ''], ['i', null, 'context' => ['t' => 'x']],
 ]);
@@ -56,7 +56,7 @@ foreach ([['prio' => 1], ['tries' => -1], ['guard' => '']] as $options) {
     try {
         $queue->push('same', null, ...$options);
     } catch (Throwable $e) {
-        $fromBulk = $queue->pushMany([['same', null] + $options])[0];
+        $fromBulk = incomplete_push($queue, [['same', null] + $options])[0];
         show('same exception', $fromBulk::class === $e::class && $fromBulk->getMessage() === $e->getMessage());
     }
 }

@@ -76,7 +76,7 @@ print_exception(fn () => $view->signal('unknown', 'go'));
 print_exception(fn () => $view->push('again', id: 'owner'));
 print_exception(fn () => $view->push('unique', unique: 'k', onDuplicate: 'error'));
 print_exception(fn () => $view->batch(array_fill(0, 3, ['x', null, 'queue' => 'small'])));
-$results = $view->pushMany(array_fill(0, 3, ['x', null, 'queue' => 'small']));
+$results = incomplete_push($view, array_fill(0, 3, ['x', null, 'queue' => 'small']));
 echo implode(' ', array_map(get_debug_type(...), $results)), "\n";
 echo exception_class(fn () => $view->chain(['x'], id: 'c')), "\n";
 echo 'same flow: ', json_encode($view->chain(['x'], id: 'c', idempotent: true) === $chain), "\n";

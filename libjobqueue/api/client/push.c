@@ -299,8 +299,11 @@ int jobq_queue_push_many(jobq_queue *queue, jobq_message *const *messages, size_
         if (!messages[i])
             return jobq__error_set(JOBQ_EINVAL, "message %zu is NULL", i);
     rc = grow_items(queue, n);
-    if (rc < 0)
+    if (rc < 0) {
+        for (size_t i = 0; i < n; i++)
+            set_result(queue, messages[i], rc);
         return rc;
+    }
 
     count = prepare_all(queue, messages, n);
     jobq__error_clear();

@@ -61,6 +61,21 @@ final class GuardFailed extends QueueException
 }
 
 /**
+ * Queue::pushMany() could not push every job. The jobs that it has accepted remain stored. getPrevious() is the first
+ * rejection, or the store's failure if that has ended the call early.
+ *
+ * @since 0.2
+ */
+final class PushIncomplete extends QueueException
+{
+    /**
+     * The id or exception of each job, in input order. After a failure of the store, it lacks the jobs that were not sent.
+     * @phpstan-var list<string|\Throwable>
+     */
+    public array $results = [];
+}
+
+/**
  * The job that Queue::wait() waited for is dead: it failed permanently or was cancelled. For a flow, $reason is its state and
  * $info is null.
  */

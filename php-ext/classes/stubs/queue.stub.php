@@ -94,12 +94,13 @@ final class Queue implements QueueInterface
      * accepted jobs of a chunk are stored together.
      *
      * Each item is [name, payload, option => value, ...] or a job object; anything else throws a
-     * TypeError. If $onChunk is given, it receives the results of each chunk and the method returns
-     * [], so that pushing from a generator uses constant memory.
+     * TypeError. If $onChunk is given, it receives the id or exception of each job of a chunk, and the
+     * method returns [] and throws no PushIncomplete. Pushing from a generator then uses constant memory.
      *
      * @phpstan-param iterable<array{PUSH}|object> $jobs
      * @phpstan-param (callable(list<string|\Throwable>): mixed)|null $onChunk
-     * @phpstan-return list<string|\Throwable> the id or exception of each job, in input order
+     * @phpstan-return list<string> the id of each job, in input order
+     * @throws PushIncomplete a job was rejected, and the others were stored; or the store failed after it had accepted jobs
      */
     public function pushMany(iterable $jobs, ?callable $onChunk = null): array {}
 

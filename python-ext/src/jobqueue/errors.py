@@ -50,6 +50,18 @@ class GuardFailed(QueueError):
     """
 
 
+class PushIncomplete(QueueError):
+    """Queue.push_many() could not push every job. The jobs that it has accepted remain stored.
+
+    `results` has the id or exception of each job, in input order. __cause__ is the first rejection,
+    or the store's failure if that has ended the call early. `results` then lacks the jobs that were
+    not sent.
+    """
+
+    error_code = "incomplete"
+    results: list[str | Exception] = []
+
+
 class JobDead(QueueError):
     """Raised by Queue.wait() if the job failed permanently or was cancelled.
 

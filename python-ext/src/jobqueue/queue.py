@@ -18,12 +18,13 @@ from ._arguments.annotations import Scope
 from ._arguments.conversion import Conversion
 from ._database.connections import client_of
 from ._queue.admin import AdminMethods
+from ._queue.bulk_results import BulkResults
 from ._queue.flows import BATCH, CHAIN, GRAPH, Flow, checked_members, graph_member
 from ._queue.waiting import Waiter, poll_result
 from ._util.call_thread import CallThread
 from ._util.callbacks import check_listener, synchronous
 from ._util.reporting import log_exception, record_error
-from .errors import PayloadError, QueueError, StoreError
+from .errors import PayloadError, QueueError
 from .records import Event, JobInfo
 
 P = ParamSpec("P")
@@ -268,40 +269,38 @@ class Queue(AdminMethods):
         self,
         jobs: Iterable[Message],
         on_chunk: Callable[[list[PushResult]], Any] | None = None,
-    ) -> list[PushResult]:
-        """Pushes any number of jobs in chunks. Each job is accepted or rejected individually.
+    ) -> list[str]:
+        """Pushes any number of jobs in chunks, and returns their ids in input order.
 
         A job is (name, payload) or (name, payload, {option: value}); an item that is not a tuple
-        raises TypeError. Returns the id or exception of each job, in input order. If on_chunk is
-        given, it receives the results of each chunk and the method returns [], so that memory use
-        stays constant.
+        raises TypeError. If a job is rejected, the others are stored, and PushIncomplete is raised.
+        It is also raised if the store fails after it has accepted jobs.
+
+        If on_chunk is given, it receives the id or exception of each job of a chunk, and the method
+        returns [] and raises no PushIncomplete. Memory use then stays constant.
         """
-        results: list[PushResult] = []
-        deliver = results.extend if on_chunk is None else synchronous(on_chunk, "on_chunk")
+        results = BulkResults(on_chunk)
         for chunk in _chunks(jobs):
-            deliver(self._push_chunk(chunk))
-        return results
+            with results.sending():
+                sent = self._push_chunk(chunk)
+            results.add(sent)
+        return results.ids()
 
     async def apush_many(
         self,
         jobs: Iterable[Message],
         on_chunk: Callable[[list[PushResult]], Any] | None = None,
-    ) -> list[PushResult]:
+    ) -> list[str]:
         """push_many() for asyncio. The iterable and on_chunk run on the event loop.
 
         Other calls can run between two chunks. After a cancellation, no further chunk is sent.
         """
-        results: list[PushResult] = []
-        deliver = results.extend if on_chunk is None else synchronous(on_chunk, "on_chunk")
+        results = BulkResults(on_chunk)
         for chunk in _chunks(jobs):
-            try:
+            with results.sending():
                 sent = await self._thread("calls").call(functools.partial(self._push_chunk, chunk))
-            except StoreError as error:
-                if error.error_code == "configuration":  # such as using() with another database
-                    raise
-                sent = [error] * len(chunk)
-            deliver(sent)
-        return results
+            results.add(sent)
+        return results.ids()
 
     # ---- schedules ---------------------------------------------------------------------------
 

@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from conftest import HANG_SECONDS
-from jobqueue import PayloadError, Queue, State, StoreError, WaitTimeout, task
+from jobqueue import PayloadError, PushIncomplete, Queue, State, StoreError, WaitTimeout, task
 from stores import SERVERS, fresh_store
 
 pytestmark = pytest.mark.asyncio
@@ -31,7 +31,9 @@ async def test_async_variants(dsn: str) -> None:
         info = await queue.afind(id)
         assert info is not None and info.payload == {"n": 1} and info.priority == 2
         assert await mail_task.apush(queue, n=5)
-        results = await queue.apush_many([("b", 1), ("c", {1})])
+        with pytest.raises(PushIncomplete) as caught:
+            await queue.apush_many([("b", 1), ("c", {1})])
+        results = caught.value.results
         assert isinstance(results[0], str) and isinstance(results[1], PayloadError)
         with pytest.raises(PayloadError):
             await queue.apush("a", {1})
@@ -100,9 +102,10 @@ async def test_timeouts_do_not_add_up(silent_queue: Queue) -> None:
         assert all(isinstance(error, StoreError) and error.is_retryable() for error in errors)
         assert "was not sent" in str(errors[-1])
 
-        results = await asyncio.gather(*(silent_queue.apush_many([("a",)]) for _ in range(1000)))
-        assert all(isinstance(error, StoreError) for [error] in results)
-        assert "was not sent" not in str(results[0][0])  # a later call tries the store again
+        bulk_pushes = (silent_queue.apush_many([("a",)]) for _ in range(1000))
+        results = await asyncio.gather(*bulk_pushes, return_exceptions=True)
+        assert all(isinstance(error, StoreError) for error in results)
+        assert "was not sent" not in str(results[0])  # a later call tries the store again
 
 
 async def test_default_executor_is_not_used(queue: Queue, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -20,6 +20,7 @@ from typing import Any
 
 import pytest
 
+from bulk import incomplete_push
 from conftest import HANG_SECONDS, Program, wait_for
 from jobqueue import (
     ActionIncomplete,
@@ -72,7 +73,9 @@ def test_capacity(queue: Queue) -> None:
         queue.push("a", queue="mail")
     assert (caught.value.queue, caught.value.capacity) == ("mail", 3)
     assert caught.value.error_code == "queue_full" and caught.value.is_retryable()
-    results = queue.push_many([("a", None, {"queue": "mail"}), ("a", None, {"queue": "other"})])
+    results = incomplete_push(
+        queue, [("a", None, {"queue": "mail"}), ("a", None, {"queue": "other"})]
+    )
     assert isinstance(results[0], QueueFull) and isinstance(results[1], str)
     job = queue.reserve("mail")
     assert job
@@ -188,7 +191,7 @@ def test_guards(queue: Queue) -> None:
     assert caught.value.error_code == "guard_failed"
     assert queue.stats("default").ready == 0
     assert queue.push("a", guard=(script, (6,))) and queue.push("a", guard=[script, [2**40]])
-    results = queue.push_many([("a", None, {"guard": [script, [n]]}) for n in (1, 9)])
+    results = incomplete_push(queue, [("a", None, {"guard": [script, [n]]}) for n in (1, 9)])
     assert isinstance(results[0], GuardFailed) and isinstance(results[1], str)
 
 

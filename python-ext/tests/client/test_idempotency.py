@@ -55,7 +55,9 @@ def push(method: str, dsn: str, queue: Queue) -> Iterator[Push]:
         return next((job.id for job in waiting if job.payload == payload), id)
 
     def in_batch(payload: Any, **options: Any) -> str:
-        result = queue.push_many([("a", 0, {"queue": "unrelated"}), ("a", payload, options)])[1]
+        results: list[str | Exception] = []
+        queue.push_many([("a", 0, {"queue": "unrelated"}), ("a", payload, options)], results.extend)
+        result = results[1]
         if isinstance(result, Exception):
             raise result
         return str(result)

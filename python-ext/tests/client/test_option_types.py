@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from bulk import incomplete_push
 from jobqueue import Queue, Task, Worker, task
 
 BOOL, NUMBER, STRING = "true or false", "a number", "a string"
@@ -42,7 +43,7 @@ def test_push_options(queue: Queue, option: str, value: Any, expected: str, actu
     with pytest.raises(TypeError) as caught:
         queue.push("never", None, **options)
     assert str(caught.value) == message
-    results = queue.push_many([("never", None, options), ("stored", None)])
+    results = incomplete_push(queue, [("never", None, options), ("stored", None)])
     assert str(results[0]) == message and isinstance(results[1], str)
     assert queue.stats("default").ready == 1
     if option not in ("at", "id", "idempotent"):  # @task accepts and validates the others

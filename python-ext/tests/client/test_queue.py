@@ -17,6 +17,7 @@ from typing import Any
 
 import pytest
 
+from bulk import incomplete_push
 from conftest import HANG_SECONDS, run_one, wait_for
 
 from jobqueue import (
@@ -120,7 +121,8 @@ def test_duplicate_ids_and_unique_keys(queue: Queue) -> None:
 
 def test_push_many_accepts_or_rejects_each_job(queue: Queue) -> None:
     """Rule B3: an invalid job does not affect the others."""
-    results = queue.push_many(
+    results = incomplete_push(
+        queue,
         [
             ("a", 1),
             ("b", {1, 2}),
@@ -129,8 +131,8 @@ def test_push_many_accepts_or_rejects_each_job(queue: Queue) -> None:
             ("e", 1, {"bogus": 1}),
             ("a", 1, {"id": "x1"}),
             ("a", 1, {"id": "x1"}),
-            (7, None),  # type: ignore[list-item]
-        ]
+            (7, None),
+        ],
     )
     accepted = [isinstance(result, str) for result in results]
     assert accepted == [True, False, True, True, False, True, False, False]
@@ -152,13 +154,13 @@ def test_push_many_accepts_or_rejects_each_job(queue: Queue) -> None:
         {"context": 5},
     ],
 )
-def test_push_many_returns_the_errors_that_push_raises(
+def test_push_many_reports_the_errors_that_push_raises(
     queue: Queue, options: dict[str, Any]
 ) -> None:
     """Rule B3: the class and the message are the same."""
     with pytest.raises(Exception) as caught:
         queue.push("a", None, **options)
-    (result,) = queue.push_many([("a", None, options)])
+    (result,) = incomplete_push(queue, [("a", None, options)])
     assert type(result) is type(caught.value) and type(result) in (ValueError, TypeError)
     assert str(result) == str(caught.value)
 
@@ -208,7 +210,7 @@ def test_job_pushed_event(queue: Queue, caplog: pytest.LogCaptureFixture) -> Non
     queue.on("job.pushed", events.append).on("job.pushed", fails)
     id = queue.push("a", unique="k")
     queue.push("a", unique="k")
-    ids = queue.push_many([("b", 1, {"queue": "more"}), ("c", {1})])
+    ids = incomplete_push(queue, [("b", 1, {"queue": "more"}), ("c", {1})])
     assert [event.queue for event in events] == ["default", "more"]
     assert [event.data for event in events] == [
         {"id": id, "name": "a"},

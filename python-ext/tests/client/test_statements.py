@@ -10,6 +10,7 @@ from typing import Any
 
 import pytest
 
+from bulk import incomplete_push
 from stores import fresh_store
 
 from jobqueue import Job, Queue, StoreError, Worker
@@ -62,14 +63,15 @@ def test_invalid_fenced_statement_raises_in_the_handler(queue: Queue) -> None:
 def test_invalid_guard_in_push_many(queue: Queue) -> None:
     """Rule B3: the other items are stored, and each error describes its own item."""
     (first, message), (second, second_message) = list(INVALID.items())[:2]
-    results = queue.push_many(
+    results = incomplete_push(
+        queue,
         [
             ("a", 1),
             ("a", 2, {"guard": [first, []]}),
             ("a", 3, {"guard": ["return 1", []]}),
             ("a", 4, {"guard": [second, []], "queue": "other"}),
             ("a", 5, {"queue": "other"}),
-        ]
+        ],
     )
     assert [isinstance(result, str) for result in results] == [True, False, True, False, True]
     assert message in str(results[1]) and second_message in str(results[3])

@@ -22,6 +22,8 @@ function normalize(mixed $value): mixed
 [, $dsn, $method, $arguments] = $argv;
 try {
     echo json_encode(normalize((new JobQueue\Queue($dsn))->$method(...json_decode($arguments, true))));
+} catch (JobQueue\PushIncomplete $e) {
+    echo json_encode(['results' => normalize($e->results)]);
 } catch (Throwable $e) {
     echo json_encode(['error' => (new ReflectionClass($e))->getShortName(), 'message' => $e->getMessage()]);
 }

@@ -95,7 +95,9 @@ class Population:
 
     def push(self, *fates, may_be_unique=False):
         messages = [self.message(fate, may_be_unique) for fate in fates * 3]
-        return [id for id in self.queue.push_many(messages) if isinstance(id, str)]
+        results = []
+        self.queue.push_many(messages, results.extend)
+        return [id for id in results if isinstance(id, str)]
 
     def create_flow(self, kind, *fates, **options):
         getattr(self.queue, kind)([self.message(fate) for fate in fates], **options)

@@ -19,7 +19,7 @@ from typing import Any
 
 import pytest
 
-from jobqueue import Queue, Worker
+from jobqueue import PushIncomplete, Queue, Worker
 from jobqueue._core import PUSH_CHUNK
 from stores import STORES, fresh_store
 
@@ -149,9 +149,11 @@ def test_a_rejected_job_in_the_second_chunk_is_reported_in_its_place(
 
     if client == "python":
         with closing(Queue(dsn)) as queue:
-            results = queue.push_many(("mail", None, job) for job in jobs)
+            with pytest.raises(PushIncomplete) as caught:
+                queue.push_many(("mail", None, job) for job in jobs)
+        results = caught.value.results
     elif client == "php":
-        results = php(dsn, "pushMany", jobs=[{0: "mail", **job} for job in jobs])
+        results = php(dsn, "pushMany", jobs=[{0: "mail", **job} for job in jobs])["results"]
     else:
         lines = "".join(json.dumps({"name": "mail", **job}) + "\n" for job in jobs)
         report = json.loads(cli(dsn, "push", "-", "--json", input=lines).stdout)

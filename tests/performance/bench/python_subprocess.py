@@ -93,11 +93,8 @@ def time_push(dsn: str, n: str, queues: str, options: str) -> dict[str, float]:
     queue = Queue(dsn)
     queue.push("noop", None, queue="other")
     start = monotonic_ns()
-    results = queue.push_many(items)
+    queue.push_many(items)
     seconds = (monotonic_ns() - start) / 1e9
-    for result in results:
-        if isinstance(result, Exception):
-            raise result
     return {"seconds": seconds}
 
 

@@ -14,13 +14,28 @@ from collections import defaultdict
 from functools import partial
 
 from history import find_specs
-from jobqueue import ActionIncomplete, DuplicateJob, NotFound, QueueError, QueueFull
+from jobqueue import (
+    ActionIncomplete,
+    DuplicateJob,
+    NotFound,
+    PushIncomplete,
+    Queue,
+    QueueError,
+    QueueFull,
+)
 from workload import QUEUES, has_undos, in_queue, matches, message, with_new_tokens
 
 PAGE = 200
 # The fields of a JobInfo that rescheduling may change. A heartbeat changes the last one.
 SCHEDULING_FIELDS = """priority available_at state blocked_by blocked_until waiting_for
     reserved_until""".split()
+
+
+def push_many(queue: Queue, specs: list[dict]) -> list[str | Exception]:
+    try:
+        return list(queue.push_many(map(message, specs)))
+    except PushIncomplete as incomplete:
+        return incomplete.results
 
 
 class CommandFailed(ValueError):
@@ -182,7 +197,7 @@ class Operator:
 
     def do_push_many(self, specs):
         began = time.monotonic()
-        ids = self.queue.push_many(map(message, specs))
+        ids = push_many(self.queue, specs)
         return [self.record_push(spec, id, began) for spec, id in zip(specs, ids)]
 
     @contextlib.contextmanager
@@ -206,7 +221,7 @@ class Operator:
             if flow:
                 with contextlib.suppress(QueueFull):
                     flow_id = self.create_flow(queue, **flow)
-            ids = queue.push_many(map(message, specs))
+            ids = push_many(queue, specs)
             if self.store.has_transactions:
                 time.sleep(0.005)  # gives workers a chance to start a job too early
                 tokens = [spec["token"] for spec in specs + (flow["members"] if flow else [])]

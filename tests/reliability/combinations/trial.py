@@ -265,7 +265,11 @@ class Trial(Operator):
         for check in ("leftovers", "cancelling_makes_room"):
             options = {"queue": queue, "on_duplicate": "error", "delay": 3600}
             spec = {"token": "probe", "name": "mail", "options": options}
-            for id in self.queue.push_many(("mail", spec, {**options, "unique": k}) for k in KEYS):
+            ids = []
+            self.queue.push_many(
+                [("mail", spec, {**options, "unique": k}) for k in KEYS], ids.extend
+            )
+            for id in ids:
                 if isinstance(id, Exception):
                     self.ledger.report(check, repr(id))
             Queue.cancel(self.queue, queue=queue)  # a negative control may replace the method

@@ -79,7 +79,11 @@ class SingleJobs(Application):
             {"pushed": time.monotonic(), "seconds": random.uniform(0, MAX_LOAD_SECONDS)}
             for _ in range(BACKLOG - queue.stats("load", minutes=0).backlog)
         ]
-        for result in queue.push_many(("load", payload, {"queue": "load"}) for payload in payloads):
+        results = []
+        queue.push_many(
+            [("load", payload, {"queue": "load"}) for payload in payloads], results.extend
+        )
+        for result in results:
             if isinstance(result, Exception):
                 raise result
             self.log("pushed", id=result, name="load", key=None)

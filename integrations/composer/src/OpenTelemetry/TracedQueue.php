@@ -92,7 +92,7 @@ final class TracedQueue implements QueueInterface
      * Queue::pushMany() in one "send" span.
      *
      * @param iterable<mixed> $jobs
-     * @return list<string|\Throwable>
+     * @return list<string>
      */
     public function pushMany(iterable $jobs, ?callable $onChunk = null): array
     {

@@ -126,18 +126,46 @@ static bool report_result(push_chunk *chunk, int64_t i, const jobq_message *mess
     return name && fire_pushed(queue, message, name);
 }
 
-/* Pushes the collected messages and stores their results. Raises only if the whole call fails. */
-static bool send_pending(push_chunk *chunk)
+static bool report_results(push_chunk *chunk)
 {
     const jobq_message *message;
     int64_t i;
-    int rc = 0;
-    CORE_CALL(chunk->queue, rc, jobq_bulk_send(chunk->bulk, chunk->queue->queue));
-    bool ok = core_check(chunk->queue->state, rc);
+    bool ok = true;
     while (ok && (message = jobq_bulk_result(chunk->bulk, &i))) {
         ok = report_result(chunk, i, message);
     }
     return ok;
+}
+
+/* Raises the store's error. Some of the chunk's first `count` jobs may have been stored before, so
+ * the exception has their results in the attribute _chunk_results. */
+static void raise_store_failure(push_chunk *chunk, Py_ssize_t count)
+{
+    PyObject *failure = core_error_make(chunk->queue->state, NULL);
+    PyObject *results = failure && PyErr_CheckSignals() == 0 && report_results(chunk)
+                            ? PyList_GetSlice(chunk->results, 0, count)
+                            : NULL;
+    if (results && PyObject_SetAttrString(failure, "_chunk_results", results) == 0) {
+        core_raise(Py_NewRef(failure));
+    }
+    Py_XDECREF(results);
+    Py_XDECREF(failure);
+}
+
+/* Pushes the collected messages and stores their results. They belong to the chunk's first `count`
+ * items. Raises only if the whole call fails. */
+static bool send_pending(push_chunk *chunk, Py_ssize_t count)
+{
+    int rc = 0;
+    CORE_CALL(chunk->queue, rc, jobq_bulk_send(chunk->bulk, chunk->queue->queue));
+    if (PyErr_Occurred()) { /* such as the exception of a view's connection */
+        return false;
+    }
+    if (rc < 0) {
+        raise_store_failure(chunk, count);
+        return false;
+    }
+    return report_results(chunk);
 }
 
 /* Adds the i-th item to the unsent messages. Returns false only if the whole call must fail. */
@@ -146,7 +174,7 @@ static bool add_and_send_if_full(push_chunk *chunk, Py_ssize_t i)
     jobq_message *message = jobq_bulk_next(chunk->bulk);
     if (core_message_fill_item(chunk->queue->state, message, PyList_GetItem(chunk->items, i))) {
         const bool is_full = jobq_bulk_add(chunk->bulk, i);
-        return is_full ? send_pending(chunk) : true;
+        return is_full ? send_pending(chunk, i + 1) : true;
     }
     /* The exception becomes the item's result, except for KeyboardInterrupt and the like. */
     if (!PyErr_ExceptionMatches(PyExc_Exception) || PyErr_ExceptionMatches(PyExc_MemoryError)) {
@@ -172,7 +200,7 @@ PyObject *core_queue_push_chunk(core_queue *self, PyObject *items)
     for (Py_ssize_t i = 0; ok && i < total; i++) {
         ok = add_and_send_if_full(&chunk, i);
     }
-    if (!ok || !send_pending(&chunk)) {
+    if (!ok || !send_pending(&chunk, total)) {
         Py_CLEAR(chunk.results);
     }
     jobq_bulk_free(chunk.bulk);

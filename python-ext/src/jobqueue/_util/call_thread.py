@@ -91,14 +91,12 @@ class CallThread:
         except Exception as error:
             self._update_failure_count(error)
             raise
-        # A bulk push returns a list of ids and errors instead of raising. Its last item tells
-        # whether the store is available now.
-        self._update_failure_count(result[-1] if isinstance(result, list) and result else None)
+        self._failures = 0
         return result
 
-    def _update_failure_count(self, result_or_error: object) -> None:
-        if _is_unavailable(result_or_error):
+    def _update_failure_count(self, error: Exception) -> None:
+        if _is_unavailable(error):
             self._failures += 1
-            self._failed_at, self._failure_message = time.monotonic(), str(result_or_error)
+            self._failed_at, self._failure_message = time.monotonic(), str(error)
         else:
             self._failures = 0

@@ -17,7 +17,7 @@ from signal import SIGTERM
 from typing import Any
 
 from ..errors import ActionIncomplete, StoreError
-from ..queue import Message, Queue
+from ..queue import Message, PushResult, Queue
 
 MARKERS = "celery.revoked"  # the job name and the queue of all markers
 RETRY_SUFFIX = ":retry"
@@ -82,7 +82,9 @@ def _marker(id: str, payload: int | None = None) -> Message:
 
 
 def _add_markers(queue: Queue, markers: list[Message]) -> None:
-    for result in queue.push_many(markers):
+    results: list[PushResult] = []
+    queue.push_many(markers, results.extend)
+    for result in results:
         if isinstance(result, Exception):
             raise result
     # No worker serves this queue, so complete the markers here, with any that a crash has left.

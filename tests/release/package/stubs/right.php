@@ -52,8 +52,12 @@ function produce(Queue $queue): string
 {
     $id = $queue->push('invoice.send', ['invoice' => 7], queue: 'mail', delay: 0.5, backoff: [1, 2], track: true, onDuplicate: 'keep');
     $queue->push(new SendInvoice(8), uniqueScope: 'until_started', retryUntil: new \DateTimeImmutable('tomorrow'));
-    foreach ($queue->pushMany([['log.trim', null, 'delay' => 60], new SendInvoice(9)]) as $result) {
-        echo $result instanceof QueueException ? $result->errorCode : $result;
+    try {
+        echo implode(' ', $queue->pushMany([['log.trim', null, 'delay' => 60], new SendInvoice(9)]));
+    } catch (\JobQueue\PushIncomplete $e) {
+        foreach ($e->results as $result) {
+            echo $result instanceof QueueException ? $result->errorCode : $result;
+        }
     }
     $queue->pushMany(thumbnails(), function (array $results): void {
         echo count($results);

@@ -1,0 +1,51 @@
+# SPDX-License-Identifier: MIT
+"""Reports the results of a bulk push: to its callback, as its ids, or in a PushIncomplete."""
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from typing import Any, cast
+
+from .._util.callbacks import synchronous
+from .._util.reporting import message_of
+from ..errors import PushIncomplete, QueueError
+
+
+class BulkResults:
+    def __init__(self, on_chunk: Callable[[list[str | Exception]], Any] | None) -> None:
+        self._results: list[str | Exception] = []  # stays empty if there is a callback
+        self._has_callback = on_chunk is not None
+        self.add = self._results.extend if on_chunk is None else synchronous(on_chunk, "on_chunk")
+
+    @contextmanager
+    def sending(self) -> Iterator[None]:
+        """Surrounds the sending of a chunk.
+
+        The store's own exception tells a caller to repeat the call. That would duplicate the jobs
+        that were accepted before, so it is then wrapped in a PushIncomplete.
+        """
+        try:
+            yield
+        except QueueError as failure:
+            self._results += vars(failure).pop("_chunk_results", ())
+            count, failed = len(self._results), len(self._failed_indexes())
+            if self._has_callback or failed == count:
+                raise
+            summary = f"the bulk push stopped after {count} pushes, of which {failed} failed"
+            raise self._incomplete(summary, failure) from failure
+
+    def ids(self) -> list[str]:
+        """Returns the ids, or raises PushIncomplete if a job was rejected."""
+        if failed := self._failed_indexes():
+            count, cause = len(self._results), cast(Exception, self._results[failed[0]])
+            summary = f"{len(failed)} of {count} pushes failed, the first at index {failed[0]}"
+            raise self._incomplete(summary, cause) from cause
+        return cast(list[str], self._results)
+
+    def _failed_indexes(self) -> list[int]:
+        return [i for i, result in enumerate(self._results) if not isinstance(result, str)]
+
+    def _incomplete(self, summary: str, cause: Exception) -> PushIncomplete:
+        error = PushIncomplete(f"{summary}: {message_of(cause)}")
+        error.results = self._results
+        return error
