@@ -1634,6 +1634,18 @@ static void test_diagnose_reports_settings(void **state)
     assert_contains(diagnose_findings(JOBQ_DIAGNOSE_NOTE), "(mode 0644)");
 }
 
+/* Rule N5. */
+static void test_diagnose_reports_a_shared_file(void **state)
+{
+    (void)state;
+    push_job("a", "q");
+    assert_null(strstr(diagnose_findings(JOBQ_DIAGNOSE_NOTE), "WAL-reset"));
+    query_int("CREATE TABLE orders (id)");
+    assert_contains(diagnose_findings(JOBQ_DIAGNOSE_NOTE), "WAL-reset");
+    assert_contains(advice_for("WAL-reset"), "3.51.3");
+    assert_string_equal(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "");
+}
+
 static void append_finding(void *user_data, const jobq_finding *f)
 {
     char *all = user_data;
@@ -1739,6 +1751,7 @@ int main(void)
         cmocka_unit_test(test_audit_finds_inconsistencies),
         cmocka_unit_test(test_network_file_system),
         cmocka_unit_test(test_diagnose_reports_settings),
+        cmocka_unit_test(test_diagnose_reports_a_shared_file),
         cmocka_unit_test(test_diagnose_reports_a_read_only_file),
     };
 

@@ -18,7 +18,7 @@ ARM64_LIBRARIES=(libc6-dev libcmocka-dev libevent-dev libhiredis-dev libmariadb-
 ARM64_CPU=neoverse-n1
 # The integration programs that need nothing that the fallback lacks (libjobqueue/util/os/platform.h).
 WORKER_TESTS=(job_lifecycle async child_exit control events failure_hooks final_attempts inline kill output pool rescue
-    results_and_fencing sd_notify signals sqlite_locks timeouts)
+    results_and_fencing sd_notify signals sqlite_checkpoints sqlite_locks timeouts)
 
 # listed_sources VARIABLE...: prints the C and SQL files in lists of sources.am
 listed_sources() { "$ROOT/tools/generate/sources" && source_list "$@" | grep -E '\.(c|sql)$'; }

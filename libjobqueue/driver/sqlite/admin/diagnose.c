@@ -162,6 +162,26 @@ static int check_wal(const sqlite_store *store, jobq_diagnose_params *report)
         "%s has grown to %" PRId64 " MB", store->wal_path, (int64_t)st.st_size / BYTES_PER_MB);
 }
 
+/* vfs.c protects only the driver's connections. The application may have another copy of SQLite, so
+ * the version of this one says nothing about it. */
+static int check_sharing(sqlite_store *store, jobq_diagnose_params *report)
+{
+    char count[16] = "";
+
+    if (jobq__sqlite_select_once(store, SQL_COUNT_APPLICATION_TABLES, count, sizeof(count)) !=
+        SQLITE_OK)
+        return jobq__sqlite_error(store, "listing the tables");
+    if (strcmp(count, "0") == 0)
+        return 0;
+    return jobq__add_finding(
+        report, JOBQ_DIAGNOSE_NOTE, "shared_file",
+        "check that the application uses SQLite 3.51.3 or later, 3.50.7 or 3.44.6, or give the "
+        "store a file of its own",
+        "the application has tables in %s: with an old SQLite, two of its connections that write "
+        "at the same moment can in rare cases corrupt the file (SQLite's WAL-reset bug)",
+        store->path);
+}
+
 /* ---- entry point ----------------------------------------------------------------------------- */
 
 int jobq__sqlite_diagnose(void *store, jobq_diagnose_params *report)
@@ -177,5 +197,6 @@ int jobq__sqlite_diagnose(void *store, jobq_diagnose_params *report)
     rc = rc ? rc : jobq__sqlite_diagnose_version(store, report);
     /* The version check returns 1 for a current schema, which is not an error. */
     rc = rc < 0 ? rc : check_wal(store, report);
+    rc = rc ? rc : check_sharing(store, report);
     return jobq__sqlite_leave(store, rc);
 }

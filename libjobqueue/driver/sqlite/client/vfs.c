@@ -9,6 +9,8 @@
  * if it were in another process. It handles the two files that are locked: the database and its
  * -shm file. The default VFS handles the others. The protocol is in
  * https://sqlite.org/lockingv3.html and walformat.html.
+ *
+ * Its locks also keep checkpoints safe from a race in SQLite (see "locks of the -shm file").
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -41,6 +43,9 @@ enum {
     BLOCK_BYTES = 4096
 };
 
+/* The numbers of locks in the -shm file, counted from SHM_LOCKS_START. */
+enum { CHECKPOINT_LOCK = 1, READ_LOCK_0 = 3, READ_LOCK_1 = 4 };
+
 typedef struct {
     sqlite3_file base;
     const char *path; /* owned by SQLite */
@@ -50,6 +55,9 @@ typedef struct {
     bool shm_attached; /* this connection has locked SHM_IN_USE_BYTE and its inode's byte */
     char **chunks;     /* consecutive mappings of the -shm file */
     size_t chunk_count, chunk_size;
+    bool is_checkpointing;    /* SQLite holds CHECKPOINT_LOCK */
+    bool blocks_checkpoints;  /* this VFS holds it, while SQLite resets the WAL */
+    uint64_t checkpoint_salt; /* the WAL's salt when the checkpoint began */
 } database_file;
 
 static sqlite3_vfs vfs, *default_vfs;
@@ -398,13 +406,92 @@ static int shm_map(sqlite3_file *base, int region, int size, int extend, void vo
     return file->shm_read_only ? SQLITE_READONLY : SQLITE_OK;
 }
 
+/* ---- locks of the -shm file ------------------------------------------------------------------ */
+
+/* After a complete checkpoint, the next writer resets the WAL, which then fills from its start.
+ * Before SQLite 3.51.3, another checkpoint that has just read the WAL's header does not notice
+ * that. It marks the new pages as copied, and they are lost
+ * (https://sqlite.org/wal.html#the_wal_reset_bug).
+ *
+ * One of the two connections may be the application's, without this VFS. Each side therefore
+ * avoids the race by itself, by refusing a lock. SQLite takes that for a busy reader, and leaves
+ * the checkpoint or the reset to a later commit. */
+
+static int set_shm_lock(const database_file *file, int type, int first, int count)
+{
+    return set_lock(file->shm_fd, type, SHM_LOCKS_START + first, count);
+}
+
+/* Each reset changes the salt. */
+static uint64_t read_wal_salt(const database_file *file)
+{
+    enum { SALT_OFFSET = 32 };
+
+    return file->chunk_count ? *(volatile uint64_t *)(file->chunks[0] + SALT_OFFSET) : 0;
+}
+
+/* A checkpoint takes CHECKPOINT_LOCK before it reads the header. */
+static int lock_for_checkpoint(database_file *file)
+{
+    const int code = set_shm_lock(file, F_WRLCK, CHECKPOINT_LOCK, 1);
+
+    file->is_checkpointing = code == SQLITE_OK;
+    file->checkpoint_salt = read_wal_salt(file);
+    __sync_synchronize(); /* the salt must not be newer than the header that is read next */
+    return code;
+}
+
+/* A checkpoint takes READ_LOCK_0 when it has found pages to copy. If they are real, no reset can
+ * follow until it has copied them. */
+static int lock_for_copying(const database_file *file)
+{
+    __sync_synchronize(); /* the salt must not be older than what the checkpoint has read */
+    if (read_wal_salt(file) != file->checkpoint_salt)
+        return SQLITE_BUSY;
+    return set_shm_lock(file, F_WRLCK, READ_LOCK_0, 1);
+}
+
+/* A writer takes all read locks but the first while it resets the WAL. */
+static int lock_for_reset(database_file *file, int count)
+{
+    int code = set_shm_lock(file, F_WRLCK, CHECKPOINT_LOCK, 1);
+
+    if (code != SQLITE_OK)
+        return code;
+    code = set_shm_lock(file, F_WRLCK, READ_LOCK_1, count);
+    if (code != SQLITE_OK)
+        set_shm_lock(file, F_UNLCK, CHECKPOINT_LOCK, 1);
+    file->blocks_checkpoints = code == SQLITE_OK;
+    return code;
+}
+
+static int shm_unlock(database_file *file, int first, int count)
+{
+    if (first == CHECKPOINT_LOCK)
+        file->is_checkpointing = false;
+    if (first == READ_LOCK_1 && file->blocks_checkpoints) {
+        file->blocks_checkpoints = false;
+        set_shm_lock(file, F_UNLCK, CHECKPOINT_LOCK, 1);
+    }
+    return set_shm_lock(file, F_UNLCK, first, count);
+}
+
 static int shm_lock(sqlite3_file *base, int first, int count, int flags)
 {
-    int type = (flags & SQLITE_SHM_EXCLUSIVE) ? F_WRLCK : F_RDLCK;
+    database_file *file = file_of(base);
 
     if (flags & SQLITE_SHM_UNLOCK)
-        type = F_UNLCK;
-    return set_lock(file_of(base)->shm_fd, type, SHM_LOCKS_START + first, count);
+        return shm_unlock(file, first, count);
+    if (flags & SQLITE_SHM_SHARED)
+        return set_shm_lock(file, F_RDLCK, first, count);
+
+    if (first == CHECKPOINT_LOCK && count == 1)
+        return lock_for_checkpoint(file);
+    if (first == READ_LOCK_0 && count == 1 && file->is_checkpointing)
+        return lock_for_copying(file);
+    if (first == READ_LOCK_1 && count > 1 && !file->is_checkpointing)
+        return lock_for_reset(file, count);
+    return set_shm_lock(file, F_WRLCK, first, count);
 }
 
 static void shm_barrier(sqlite3_file *base)
