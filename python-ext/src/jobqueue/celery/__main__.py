@@ -60,12 +60,11 @@ def _move(app: Any, broker: Broker, arguments: argparse.Namespace) -> list[str]:
         broker.release_unacked(queues)
     remaining = []
     for queue in queues:
-        was_moved = Counter(broker.move(queue, partial(store_message, app)))
-        moved, skipped = was_moved[True], was_moved[False]
+        refusals = Counter(broker.move(queue, partial(store_message, app)))
+        moved = refusals.pop(None, 0)
         if moved or not arguments.follow:
             print(f"{queue}: moved {moved}", flush=True)
-        if skipped:
-            remaining.append(f'{skipped} in "{queue}": not a task with task_protocol 2')
+        remaining += [f'{count} in "{queue}": {reason}' for reason, count in refusals.items()]
     if isinstance(broker, RedisBroker) and not arguments.follow:
         remaining += _describe_remaining(broker, queues, check_other_queues=not arguments.queues)
     return remaining

@@ -15,9 +15,12 @@ from contextlib import contextmanager
 from itertools import islice
 from typing import Any
 
+from celery.exceptions import ImproperlyConfigured
+from kombu.compression import compress
 from kombu.utils import json
 
 from .._util.reporting import log
+from ..errors import PayloadError
 from ._broker_connection import broker_connection, short_timeouts
 from ._call import HIDDEN, REPRS, Call
 from ._message import with_queue
@@ -27,9 +30,12 @@ from ._revocation import job_ids
 CHECK_SECONDS = 10
 _REPEAT_SECONDS = 60  # the pause after a warning of tasks, or after repeated errors
 _UNACKED_SAMPLE = 200  # a worker's main process must not read an unbounded hash
+# Properties in which a broker describes its delivery, or repeats the message's headers.
+_BROKER_PROPERTIES = "delivery_info", "body_encoding", "application_headers"
+_NOT_A_TASK = "not a task with task_protocol 2"
 
-# Stores a message in a queue. Returns False if it is not a task.
-SaveMessage = Callable[[str, Any], bool]
+# Stores a message in a queue. Returns None, or the reason why this message cannot be stored.
+SaveMessage = Callable[[str, Any], str | None]
 
 
 def _read_call_and_mark_hidden(app: Any, body: Any, headers: dict[str, Any]) -> Call:
@@ -53,18 +59,29 @@ def _read_call_and_mark_hidden(app: Any, body: Any, headers: dict[str, Any]) -> 
     return call
 
 
-def store_message(app: Any, queue: str, message: Any) -> bool:
-    """Stores a kombu message with its body unchanged. Returns False if it is not a task."""
+def store_message(app: Any, queue: str, message: Any) -> str | None:
+    """Stores a kombu message whole, or returns the reason why it must stay in the broker.
+
+    Raises if the store fails or is full, which the following messages would meet too.
+    """
     if message.errors or not {"task", "id"} <= message.headers.keys():
-        return False
-    headers = {key: value for key, value in message.headers.items() if key != "compression"}
+        return _NOT_A_TASK
+    try:
+        _store_task(app, queue, message)
+    except (ImproperlyConfigured, PayloadError, TypeError, ValueError) as error:
+        return f'the task "{message.headers["task"]}" cannot be stored: {error}'
+    return None
+
+
+def _store_task(app: Any, queue: str, message: Any) -> None:
+    headers = dict(message.headers)
     envelope = {
         "content_type": message.content_type,
         "content_encoding": message.content_encoding,
         "headers": headers,
+        # Celery makes a property of each option of apply_async() that it does not know.
         "properties": {
-            key: message.properties.get(key)
-            for key in ("correlation_id", "reply_to", "priority", "delivery_tag")
+            key: value for key, value in message.properties.items() if key not in _BROKER_PROPERTIES
         },
         "delivery_info": {
             key: message.delivery_info.get(key) for key in ("exchange", "routing_key")
@@ -75,11 +92,14 @@ def store_message(app: Any, queue: str, message: Any) -> bool:
         body = body.decode()  # as it was published, so that people can read and search it
     call = _read_call_and_mark_hidden(app, body, headers)
     call.add_headers(headers)
+    if headers.get("compression"):  # kombu has decompressed the body, which may now be too large
+        body, _ = compress(body, headers["compression"])
 
     envelope = with_queue(envelope, queue)
-    if not _is_stored(app, queue, body, envelope):
+    # Two messages of RabbitMQ can be equal in all else, and Celery would run both.
+    is_first_delivery = message.delivery_info.get("redelivered") is False
+    if is_first_delivery or not _is_stored(app, queue, body, envelope):
         push(app, queue, body, envelope, call, id_was_known=True)  # it may have been revoked
-    return True
 
 
 def _is_stored(app: Any, queue: str, body: Any, envelope: dict[str, Any]) -> bool:
@@ -97,10 +117,10 @@ class Broker:
     def __init__(self, connection: Any) -> None:
         self.connection = connection
 
-    def move(self, queue: str, save: SaveMessage) -> Iterator[bool]:
-        """Passes each message of the queue to `save`, and yields whether it was moved.
+    def move(self, queue: str, save: SaveMessage) -> Iterator[str | None]:
+        """Passes each message of the queue to `save`, and yields its result.
 
-        A message for which `save` returns False stays in the queue.
+        A message that `save` refuses stays in the queue.
         """
         with self.connection.channel() as channel:
             try:
@@ -111,9 +131,10 @@ class Broker:
                 raise
             while raw := channel.basic_get(queue):
                 message = channel.message_to_python(raw)
-                if is_moved := save(queue, message):
+                refusal = save(queue, message)
+                if refusal is None:
                     message.ack()
-                yield is_moved
+                yield refusal
 
 
 class RedisBroker(Broker):
@@ -186,18 +207,18 @@ class RedisBroker(Broker):
             while (raw := self.client.rpoplpush(key, holding)) is not None:
                 yield raw
 
-    def move(self, queue: str, save: SaveMessage) -> Iterator[bool]:
+    def move(self, queue: str, save: SaveMessage) -> Iterator[str | None]:
         holding = self._holding_list(queue)
         for raw in self._take_into_holding_list(queue):
             try:
                 message = self.channel.message_to_python(json.loads(raw))
             except (ValueError, KeyError, TypeError):
                 message = None
-            is_moved = message is not None and save(queue, message)
-            if is_moved:
+            refusal = _NOT_A_TASK if message is None else save(queue, message)
+            if refusal is None:
                 self.client.lrem(holding, -1, raw)
-            yield is_moved
-        # What is still in the holding list is not a task, and returns to the queue.
+            yield refusal
+        # What is still in the holding list was refused, and returns to the queue.
         while self.client.rpoplpush(holding, self._priority_lists(queue)[0]) is not None:
             pass
 

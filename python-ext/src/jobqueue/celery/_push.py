@@ -15,6 +15,7 @@ from typing import Any
 
 from celery.exceptions import ImproperlyConfigured
 from celery.utils.time import maybe_make_aware
+from kombu.compression import decompress
 
 from ..errors import DuplicateJob
 from ._call import COST, TAGS, Call, has_hidden_arguments
@@ -76,7 +77,7 @@ def _build_options(
     options: dict[str, Any] = {
         "queue": queue,
         "group": job_group(headers, rate_limited),
-        "priority": job_priority(app, queue, envelope["properties"]["priority"]),
+        "priority": job_priority(app, queue, envelope["properties"].get("priority")),
     }
     if TAGS in headers:
         options["tags"] = headers[TAGS]
@@ -128,5 +129,7 @@ def _carries_other_tasks(call: Call, body: Any, headers: dict[str, Any]) -> bool
     """Whether a copy of the job would publish the rest of a canvas a second time."""
     if any(call.canvas.values()) or headers["task"] == "celery.chord_unlock":
         return True
+    if headers.get("compression"):
+        body = decompress(body, headers["compression"])
     # Every serialized signature has this key, so a text search finds one without decoding.
     return ("subtask_type" if isinstance(body, str) else b"subtask_type") in body

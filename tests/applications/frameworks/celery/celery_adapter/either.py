@@ -28,6 +28,12 @@ def say(text):
     logging.warning("logged %s", text)
 
 
+@app.task(name="show_request", bind=True)
+def show_request(self, *args):
+    request = vars(self.request) | {"headers": self.request.headers}
+    return {key: value for key, value in request.items() if not key.startswith("_")}
+
+
 @signals.worker_ready.connect
 def greet(**_):
     if greeting := app.conf.get("greeting"):
