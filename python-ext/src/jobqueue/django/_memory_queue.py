@@ -11,13 +11,12 @@ no hook for that moment, so the jobs are stored at the next push, find() or use 
 """
 from __future__ import annotations
 
-from collections.abc import Callable
-from functools import cache
 from typing import Any
 
 from django.db import connections
 
 from ..records import JobInfo
+from ._commit_callbacks import PendingWrite, latest_writes
 from ._transactions import TransactionAwareQueue, must_wait_for_commit
 
 
@@ -25,18 +24,13 @@ def _in_application_atomic(connection: Any) -> bool:
     return any(not getattr(block, "_from_testcase", False) for block in connection.atomic_blocks)
 
 
-def _is_still_registered(connection: Any, callback: Callable[[], Any]) -> bool:
-    """Django discards the commit callbacks of a block that is rolled back."""
-    return any(callback in entry for entry in connection.run_on_commit)
-
-
 class MemoryQueue(TransactionAwareQueue):
     """Follows the application's transactions, and ignores those of a TestCase."""
 
     def __init__(self, dsn: str, database: str) -> None:
         super().__init__(dsn, database, joins_transaction=False)
-        # Each entry is a connection and a callback that stores jobs.
-        self._awaiting_test_commit: list[tuple[Any, Callable[[], Any]]] = []
+        # Each entry is a connection and a write that waits for its commit.
+        self._awaiting_test_commit: list[tuple[Any, PendingWrite]] = []
 
     def find(self, *args: Any, **options: Any) -> JobInfo | None:
         self._store_committed()
@@ -47,16 +41,15 @@ class MemoryQueue(TransactionAwareQueue):
         connection = connections[self._database]
         return _in_application_atomic(connection) and must_wait_for_commit(self._database)
 
-    def _add_commit_callback(self, callback: Callable[[], Any]) -> None:
-        run_once = cache(callback)  # both Django and _store_committed() may call it
-        self._awaiting_test_commit.append((connections[self._database], run_once))
-        super()._add_commit_callback(run_once)
+    def _on_commit(self, write: PendingWrite) -> None:
+        super()._on_commit(write)
+        self._awaiting_test_commit.append((connections[self._database], write))
 
     def _store_committed(self) -> None:
         """Stores the jobs of the atomic() blocks that have ended without a rollback."""
         waiting, self._awaiting_test_commit = self._awaiting_test_commit, []
-        for connection, callback in waiting:
+        for connection, write in waiting:
             if _in_application_atomic(connection):
-                self._awaiting_test_commit.append((connection, callback))
-            elif _is_still_registered(connection, callback):
-                callback()
+                self._awaiting_test_commit.append((connection, write))
+            elif write in latest_writes(connection):
+                write()

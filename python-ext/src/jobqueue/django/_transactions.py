@@ -6,7 +6,8 @@ The backend's ENQUEUE option chooses how:
 
     in_transaction  The push joins the transaction: its SQL runs on Django's connection.
     on_commit       The job is validated, copied and given an id at once, and is stored by a
-                    callback of transaction.on_commit().
+                    callback of transaction.on_commit(). The transaction's first push checks the
+                    store, so that an outage rolls the transaction back.
 
 The same applies to flows and signals.
 """
@@ -14,7 +15,6 @@ from __future__ import annotations
 
 import uuid
 from collections.abc import Callable
-from contextvars import copy_context
 from copy import deepcopy
 from functools import partial
 from typing import Any
@@ -24,11 +24,12 @@ from django.db import connections, transaction
 
 from .. import _core
 from .._database.transaction_clients import in_manual_django_transaction
-from .._queue.flows import Flow
+from .._queue.flows import BATCH, Flow
 from .._queue.view import View
 from .._util.callbacks import is_loop_running
 from ..queue import Message, PushResult, Queue
-from ._dsn import is_switched_to_tenant
+from ._commit_callbacks import PendingWrite, add_write, latest_writes
+from ._dsn import is_database_of, is_switched_to_tenant
 
 
 def must_wait_for_commit(database: str) -> bool:
@@ -85,6 +86,7 @@ class TransactionAwareQueue(DjangoThreadQueue):
         self._is_derived = is_derived  # the DSN comes from DATABASES
         self._database = database
         self._joins_transaction = joins_transaction
+        self._has_found_store = False
         # A running job can add jobs to its batch with Job.add_members(), which bypasses the methods
         # below. This makes that write use Django's connection too.
         self._join_with(self._joined_queue)
@@ -112,13 +114,40 @@ class TransactionAwareQueue(DjangoThreadQueue):
     def _must_wait(self) -> bool:
         return not self._joins_transaction and must_wait_for_commit(self._database)
 
-    def _on_commit(self, write: Callable[[], Any]) -> None:
-        # The context variables hold the caller's trace, to which the push belongs.
-        self._add_commit_callback(partial(copy_context().run, write))
+    def _on_commit(self, write: PendingWrite) -> None:
+        """Checks the store, unless this transaction has done so, and registers the write."""
+        connection = connections[self._database]
+        # A TestCase never commits, so it needs no store.
+        may_commit = not getattr(connection.atomic_blocks[0], "_from_testcase", False)
+        if may_commit and all(write.check != each.check for each in latest_writes(connection)):
+            write.check()
+        add_write(connection, write)
 
-    def _add_commit_callback(self, callback: Callable[[], Any]) -> None:
-        """A separate method, so that MemoryQueue can override it for tests."""
-        transaction.on_commit(callback, using=self._database)
+    def _check_reachable(self) -> None:
+        # A store in the transaction's own database fails together with it. A second connection to
+        # that database could also wait for the transaction's end.
+        if not is_database_of(self, connections[self._database]):
+            self._ping()
+
+    def _check_accepts_pushes(self) -> None:
+        if self.driver != "redis":
+            self._check_reachable()  # on an SQL store, migrate() is slow and can take locks
+            return
+        if not self._has_found_store:
+            self._ping()  # unlike migrate(), this respects the DSN's migrate=false
+            self._has_found_store = True
+        self.migrate()  # one script, which fails if Redis is full or read-only (rule B12)
+
+    def _prepare_for_later(
+        self, name: str, payload: Any = None, options: dict[str, Any] | None = None
+    ) -> tuple[str, Any, dict[str, Any]]:
+        options = deepcopy(options or {})
+        options["id"] = options.get("id") or str(uuid.uuid4())
+        _core.validate_task(name, options, {})
+        payload = _validated_copy(payload)
+        # Only a flow has a dry run. It compares the payload's size with max_payload.
+        _store_flow(self, Flow(BATCH, [(name, payload)], (None, None, None), {}), dry_run=True)
+        return name, payload, options
 
     def push(self, /, name: str, payload: Any = None, **options: Any) -> str:
         # Backend.enqueue() needs to know when the job is really stored. It passes a callback among
@@ -132,8 +161,10 @@ class TransactionAwareQueue(DjangoThreadQueue):
 
         if not self._must_wait():
             return write(name, payload, options)
-        name, payload, options = _prepare_for_later(name, payload, options)
-        self._on_commit(partial(write, name, payload, options))
+        name, payload, options = self._prepare_for_later(name, payload, options)
+        push = partial(write, name, payload, options)
+        action = f'push the job "{name}" ({options["id"]})'
+        self._on_commit(PendingWrite(push, action, self._check_accepts_pushes))
         return str(options["id"])
 
     def _push_chunk(self, items: list[Message], /) -> list[PushResult]:
@@ -144,7 +175,7 @@ class TransactionAwareQueue(DjangoThreadQueue):
         valid_jobs: list[Message] = []
         for item in items:
             try:
-                name, payload, options = _prepare_for_later(*item)
+                name, payload, options = self._prepare_for_later(*item)
                 valid_jobs.append((name, payload, options))
                 results.append(options["id"])
             except Exception as error:
@@ -155,7 +186,8 @@ class TransactionAwareQueue(DjangoThreadQueue):
                 if isinstance(result, Exception):
                     raise result
 
-        self._on_commit(write)
+        action = f"push all of {len(valid_jobs)} jobs"
+        self._on_commit(PendingWrite(write, action, self._check_accepts_pushes))
         return results
 
     def _create_flow(self, flow: Flow) -> str:
@@ -179,15 +211,18 @@ class TransactionAwareQueue(DjangoThreadQueue):
         flow = flow.map_jobs(_copy_job)
         flow = flow._replace(members=list(flow.members))
         id = _store_flow(self, flow, dry_run=True)
-        self._on_commit(lambda: _store_flow(self, flow, id=id))
+        store = partial(_store_flow, self, flow, id=id)
+        self._on_commit(PendingWrite(store, f"create {id}", self._check_accepts_pushes))
         return id
 
     def _signal(self, id: str, name: str, value: Any, key: str | None, /) -> bool:
         """Sends a signal to a job. If that must wait for the commit, the result is always True."""
         send = super()._signal
         if self._must_wait():
-            value = _validated_copy(value)
-            self._on_commit(lambda: send(id, name, value, key))
+            write = partial(send, id, name, _validated_copy(value), key)
+            # A full Redis still accepts a signal for which a job waits.
+            action = f'send the signal "{name}" to the job {id}'
+            self._on_commit(PendingWrite(write, action, self._check_reachable))
             return True
         # A signal that is sent through Django's connection cannot report that the job does not
         # exist. Unlike a push, it therefore uses that connection only if a transaction is open.
@@ -205,15 +240,6 @@ def _store_flow(
 def _validated_copy(value: Any) -> Any:
     """Copies a value by serializing it, so that an unsupported type fails before the commit."""
     return _core.decode(_core.encode(value))
-
-
-def _prepare_for_later(
-    name: str, payload: Any = None, options: dict[str, Any] | None = None
-) -> tuple[str, Any, dict[str, Any]]:
-    options = deepcopy(options or {})
-    options["id"] = options.get("id") or str(uuid.uuid4())
-    _core.validate_task(name, options, {})
-    return name, _validated_copy(payload), options
 
 
 def _copy_job(job: Any) -> Any:

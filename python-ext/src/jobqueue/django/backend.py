@@ -204,8 +204,9 @@ class Backend(BaseTaskBackend):
         """Pushes any job as ENQUEUE specifies: push(*native_task.message(invoice=7)).
 
         Raises the errors of Queue.push(). With "in_transaction", a database failure raises Django's
-        DatabaseError. With "on_commit", the store's errors are raised when the transaction ends,
-        and a transaction without autocommit raises TransactionManagementError.
+        DatabaseError. With "on_commit", a transaction's first push raises StoreError if the store
+        is unavailable, and later errors of the store are raised when the transaction ends. A
+        transaction without autocommit then raises TransactionManagementError.
         """
         self._push(name, payload, options or {}, lambda id: None)
 
