@@ -1025,9 +1025,9 @@ static int free_port(void)
 }
 
 /* Starts PgBouncer in transaction mode. Returns 0 if it is not installed. */
-static pid_t start_pooler(int port)
+static pid_t start_pooler(int port, const char *auth_type)
 {
-    char directory[200], path[256], log[256];
+    char directory[200], path[256], log[256], users[256];
     FILE *f;
     pid_t pid;
 
@@ -1037,13 +1037,18 @@ static pid_t start_pooler(int port)
     mkdir(directory, 0755);
     snprintf(path, sizeof(path), "%s/pgbouncer.ini", directory);
     snprintf(log, sizeof(log), "%s/log", directory);
+    snprintf(users, sizeof(users), "%s/users", directory);
     f = fopen(path, "w");
     assert_non_null(f);
     fprintf(f,
             "[databases]\njobqueue = host=127.0.0.1 port=%d dbname=jobqueue user=jobqueue\n"
             "[pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = %d\nunix_socket_dir =\n"
-            "auth_type = any\npool_mode = transaction\ndefault_pool_size = 2\n",
-            server_port(postgres), port);
+            "auth_type = %s\nauth_file = %s\npool_mode = transaction\ndefault_pool_size = 2\n",
+            server_port(postgres), port, auth_type, users);
+    fclose(f);
+    f = fopen(users, "w");
+    assert_non_null(f);
+    fputs("\"jobqueue\" \"secret\"\n", f);
     fclose(f);
     pid = fork();
     if (pid == 0) {
@@ -1133,13 +1138,50 @@ static void test_pooler(void **state)
 
     (void)state;
     assert_int_equal(count_jobs("q").ready, 0);
-    pid = start_pooler(port);
+    pid = start_pooler(port, "any");
     if (pid == 0)
         fail_msg("pgbouncer is not installed");
     snprintf(address, sizeof(address),
              "postgresql://jobqueue@127.0.0.1:%d/jobqueue?schema=%s&read_timeout=20", port, schema);
     work_through_pooler(address);
     stop_pooler(pid);
+}
+
+static int log_in_to_pooler(int port, const char *account, const char *database)
+{
+    char address[300];
+    jobq__store *pooled;
+    int rc;
+
+    snprintf(address, sizeof(address), "postgresql://%s@127.0.0.1:%d/%s?schema=%s", account, port,
+             database, schema);
+    assert_ok(jobq__store_new(address, NULL, &pooled));
+    rc = jobq__store_now(pooled, &(int64_t){0});
+    jobq__store_free(pooled);
+    return rc;
+}
+
+/* Rule K1. PgBouncer gives these errors the same SQLSTATE as an outage. */
+static void test_wrong_login_at_pooler_is_a_configuration_error(void **state)
+{
+    static const char *const auth_types[] = {"md5", "scram-sha-256"};
+
+    (void)state;
+    for (size_t i = 0; i < 2; i++) {
+        const int port = free_port();
+        const pid_t pid = start_pooler(port, auth_types[i]);
+        int password_rc, user_rc, database_rc;
+
+        assert_int_not_equal(pid, 0);
+        wait_until(log_in_to_pooler(port, "jobqueue:secret", "jobqueue") == 0);
+        password_rc = log_in_to_pooler(port, "jobqueue:wrong", "jobqueue");
+        user_rc = log_in_to_pooler(port, "wrong:secret", "jobqueue");
+        database_rc = log_in_to_pooler(port, "jobqueue:secret", "wrong");
+        stop_pooler(pid);
+        assert_int_equal(password_rc, JOBQ_ECONF);
+        assert_int_equal(user_rc, JOBQ_ECONF);
+        assert_int_equal(database_rc, JOBQ_ECONF);
+    }
 }
 
 static void test_listen_false(void **state)
@@ -1218,6 +1260,7 @@ int main(void)
         cmocka_unit_test(test_wait_skips_poll_after_empty_exchange),
         cmocka_unit_test(test_cancel_race_and_failure_hook),
         cmocka_unit_test(test_pooler),
+        cmocka_unit_test(test_wrong_login_at_pooler_is_a_configuration_error),
         cmocka_unit_test(test_listen_false),
     };
 

@@ -12,6 +12,7 @@
 #include <jobqueue/sys/array.h>
 #include <poll.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -24,7 +25,15 @@
 
 /* ---- faults ---------------------------------------------------------------------------------- */
 
-typedef enum { NO_FAULT, NO_MEMORY, LOST_REQUEST, LOST_REPLY, DISK_FULL, LOCK_TIMEOUT } fault_kind;
+typedef enum {
+    NO_FAULT,
+    NO_MEMORY,
+    LOST_REQUEST,
+    LOST_REPLY,
+    PROXY_ERROR, /* the server executes the request, but a proxy replies with an error */
+    DISK_FULL,
+    LOCK_TIMEOUT
+} fault_kind;
 
 static fault_kind fault;
 static int calls_until_fault;
@@ -68,12 +77,83 @@ static void send_failing_mysql_statement(int fd)
     sendto(fd, packet, COMMAND_OFFSET + (size_t)n, MSG_NOSIGNAL, NULL, 0);
 }
 
+/* Errors that may take the place of the reply to a request that the server has executed. */
+typedef struct {
+    store_kind store;
+    const char *code; /* the whole message, the SQLSTATE or the error number */
+    bool is_fatal;    /* on PostgreSQL: the session ends */
+} proxy_error;
+
+static const proxy_error proxy_errors[] = {
+    {STORE_REDIS, .code = "upstream failure"},           /* Envoy */
+    {STORE_REDIS, .code = "ERR Connection timed out"},   /* twemproxy */
+    {STORE_POSTGRES, .code = "08P01", .is_fatal = true}, /* PgBouncer */
+    {STORE_POSTGRES, .code = "08006"},                   /* Odyssey */
+    {STORE_POSTGRES, .code = "57P01", .is_fatal = true}, /* a shutdown, as a pooler reports it */
+    {STORE_POSTGRES, .code = "53100", .is_fatal = true}, /* a full disk during the commit */
+    {STORE_POSTGRES, .code = "40003"},                   /* statement completion unknown */
+    {STORE_POSTGRES, .code = "XX000"},                   /* not known to the driver */
+    {STORE_MARIADB, .code = "1317"},                     /* a timeout in Vitess */
+    {STORE_MARIADB, .code = "1158"},                     /* a network error */
+    {STORE_MARIADB, .code = "1105"},                     /* not known to the driver */
+};
+static const proxy_error *current_error;
+
+/* An ErrorResponse, and a ReadyForQuery unless the session ends. */
+static void add_postgres_error(jobq__buf *reply)
+{
+    char fields[64];
+    const int n =
+        snprintf(fields, sizeof(fields), "S%s%cC%s%cMno server%c%c",
+                 current_error->is_fatal ? "FATAL" : "ERROR", 0, current_error->code, 0, 0, 0);
+
+    jobq__buf_add(reply, (const char[]){'E', 0, 0, 0, (char)(4 + n)}, 5);
+    jobq__buf_add(reply, fields, (size_t)n);
+    if (!current_error->is_fatal)
+        jobq__buf_add(reply, "Z\0\0\0\5I", 6);
+}
+
+static void add_mysql_error(jobq__buf *reply)
+{
+    static const char text[] = "#HY000no server";
+    const long number = strtol(current_error->code, NULL, 10);
+    const uint8_t head[] = {3 + sizeof(text) - 1,  0, 0, 1, 0xff, (uint8_t)number,
+                            (uint8_t)(number >> 8)};
+
+    jobq__buf_add(reply, head, sizeof(head));
+    jobq__buf_adds(reply, text);
+}
+
+/* Replaces the connection with one that delivers current_error and then ends. */
+static void reply_with_proxy_error(int fd)
+{
+    enum { MAX_PIPELINED_COMMANDS = 32 };
+    jobq__buf reply = {0};
+    int ends[2];
+
+    if (current_error->store == STORE_POSTGRES)
+        add_postgres_error(&reply);
+    else if (current_error->store == STORE_MARIADB)
+        add_mysql_error(&reply);
+    for (int i = 0; current_error->store == STORE_REDIS && i < MAX_PIPELINED_COMMANDS; i++)
+        jobq__buf_addf(&reply, "-%s\r\n", current_error->code);
+    assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends), 0);
+    assert_int_equal(write(ends[1], reply.p, reply.n), reply.n);
+    assert_int_equal(dup2(ends[0], fd), fd);
+    close(ends[0]);
+    close(ends[1]);
+    jobq__buf_free(&reply);
+}
+
 ssize_t send(int fd, const void *data, size_t n, int flags)
 {
-    if ((fault == LOST_REQUEST || fault == LOST_REPLY) && is_due()) {
-        const ssize_t sent = fault == LOST_REPLY ? sendto(fd, data, n, flags, NULL, 0) : (ssize_t)n;
+    if ((fault == LOST_REQUEST || fault == LOST_REPLY || fault == PROXY_ERROR) && is_due()) {
+        const ssize_t sent =
+            fault == LOST_REQUEST ? (ssize_t)n : sendto(fd, data, n, flags, NULL, 0);
 
         cut_connection(fd);
+        if (fault == PROXY_ERROR)
+            reply_with_proxy_error(fd);
         return sent;
     }
     if ((fault == DISK_FULL || fault == LOCK_TIMEOUT) && is_mysql_statement(data, n) && is_due()) {
@@ -337,6 +417,15 @@ static void take_claim(void)
     assert_ok(jobq__store_kv_read(store, &fixture.claim));
 }
 
+/* The most common write, which takes a shorter path in each driver. */
+static int push_one(void)
+{
+    jobq_push item = job_item(fixture.ids[NEW], fixture.name);
+
+    item.name = TEXT(job_names[NEW]);
+    return jobq__store_push(store, &item, 1);
+}
+
 static int commit_round(void)
 {
     const jobq_kv write = {TEXT("key"), TEXT("value")};
@@ -437,6 +526,7 @@ static const operation operations[] = {
     {"settle and fetch", settle_and_fetch, .reports_unknown = true},
     {"acknowledge and fetch", acknowledge_and_fetch, .reports_unknown = true},
     {"push", push, .reports_unknown = true, .is_atomic = true},
+    {"push one job", push_one, .reports_unknown = true, .is_atomic = true},
     {"commit a round", commit_round, take_claim, .reports_unknown = true, .is_atomic = true},
     {"move a job", peek_move_and_admit, take_claim, .reports_unknown = true, .is_atomic = true},
     {"retry a dead job", retry_dead, .reports_unknown = true, .is_atomic = true},
@@ -476,6 +566,8 @@ static bool run_with_fault(const operation *op, fault_kind kind, int n, int *rc_
     *rc_out = op->run();
     jobq__alloc_fail_at(0, 0);
     fault = NO_FAULT;
+    if (kind == PROXY_ERROR && calls_until_fault <= 0)
+        jobq__store_now(store, &(int64_t){0}); /* lets the driver find the connection closed */
     return kind == NO_MEMORY ? jobq__alloc_count() - allocations >= n : calls_until_fault <= 0;
 }
 
@@ -575,6 +667,19 @@ FAULT_TEST(test_operations_survive_lost_replies, LOST_REPLY)
 FAULT_TEST(test_operations_survive_failed_statements, DISK_FULL)
 FAULT_TEST(test_operations_survive_lock_timeouts, LOCK_TIMEOUT)
 
+/* Rule B5. */
+static void test_operations_survive_errors_of_proxies(void **state)
+{
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(proxy_errors); i++) {
+        current_error = &proxy_errors[i];
+        if ((int)current_error->store != store_under_test())
+            continue;
+        print_message("%s: ", current_error->code);
+        interrupt_all_operations(PROXY_ERROR);
+        close_stores(state);
+    }
+}
+
 int main(void)
 {
     /* On these stores an operation is one script or function call, so it has no steps to fail. */
@@ -583,6 +688,7 @@ int main(void)
         STORE_TEST(test_operations_survive_failed_allocations),
         STORE_TEST_EXCEPT(test_operations_survive_lost_requests, 1 << STORE_SQLITE),
         STORE_TEST_EXCEPT(test_operations_survive_lost_replies, 1 << STORE_SQLITE),
+        STORE_TEST_EXCEPT(test_operations_survive_errors_of_proxies, 1 << STORE_SQLITE),
         STORE_TEST_EXCEPT(test_operations_survive_failed_statements, SINGLE_STATEMENT),
         STORE_TEST_EXCEPT(test_operations_survive_lock_timeouts, SINGLE_STATEMENT),
     };

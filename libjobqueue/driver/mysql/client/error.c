@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
  * Maps the error numbers of the server and the client library to library errors.
+ *
+ * A proxy that has lost its server replies with an error of its own, although the statement may
+ * have been executed. An error that is not listed here therefore counts as a lost reply.
  */
 #include <jobqueue/sys/array.h>
 
@@ -55,10 +58,10 @@ static const error_mapping error_map[] = {
     {1129, JOBQ_ECONNECT, BROKEN, NULL},              /* host blocked */
     {1203, JOBQ_ECONNECT, BROKEN, NULL},              /* too many connections for the user */
     {1226, JOBQ_ECONNECT, BROKEN, NULL},              /* user resource limit */
-    {2002, JOBQ_ECONNECT, BROKEN, NULL},              /* cannot connect */
-    {2003, JOBQ_ECONNECT, BROKEN, NULL},              /* cannot connect over TCP */
-    {2005, JOBQ_ECONNECT, BROKEN, NULL},              /* unknown host */
-    {2012, JOBQ_ECONNECT, BROKEN, NULL},              /* handshake failed */
+    {2002, JOBQ_ECONNECT, BROKEN | REPLY_LOST, NULL}, /* cannot connect */
+    {2003, JOBQ_ECONNECT, BROKEN | REPLY_LOST, NULL}, /* cannot connect over TCP */
+    {2005, JOBQ_ECONNECT, BROKEN | REPLY_LOST, NULL}, /* unknown host */
+    {2012, JOBQ_ECONNECT, BROKEN | REPLY_LOST, NULL}, /* handshake failed */
     {2026, JOBQ_ECONNECT, BROKEN | REPLY_LOST, NULL}, /* TLS */
     {1461, JOBQ_EBUSY, BROKEN, NULL},                 /* max_prepared_stmt_count */
     {ROW_CHANGED, JOBQ_EBUSY, BROKEN | RETRY, NULL},  /* row changed since the snapshot */
@@ -71,30 +74,36 @@ static const error_mapping error_map[] = {
     /* connection failures */
     {1053, JOBQ_EIO, BROKEN | REPLY_LOST, NULL}, /* shutdown */
     {1080, JOBQ_EIO, BROKEN | REPLY_LOST, NULL}, /* forced close */
-    {1152, JOBQ_EIO, BROKEN, NULL},              /* connection aborted */
-    {1158, JOBQ_EIO, BROKEN, NULL},              /* read error */
-    {1159, JOBQ_EIO, BROKEN, NULL},              /* read timeout */
+    {1152, JOBQ_EIO, BROKEN | REPLY_LOST, NULL}, /* connection aborted */
+    {1158, JOBQ_EIO, BROKEN | REPLY_LOST, NULL}, /* read error */
+    {1159, JOBQ_EIO, BROKEN | REPLY_LOST, NULL}, /* read timeout */
     {1160, JOBQ_EIO, BROKEN | REPLY_LOST, NULL}, /* write error */
     {1161, JOBQ_EIO, BROKEN | REPLY_LOST, NULL}, /* write timeout */
-    {1184, JOBQ_EIO, BROKEN, NULL},              /* connection aborted */
+    {1184, JOBQ_EIO, BROKEN | REPLY_LOST, NULL}, /* connection aborted */
     {1927, JOBQ_EIO, BROKEN | REPLY_LOST, NULL}, /* connection killed */
     {4031, JOBQ_EIO, BROKEN, NULL},              /* idle too long */
-    {2006, JOBQ_EIO, BROKEN, NULL},              /* server has gone away */
+    {2006, JOBQ_EIO, BROKEN, NULL},              /* the request could not be sent */
     {2013, JOBQ_EIO, BROKEN | REPLY_LOST, NULL}, /* connection lost */
     {2014, JOBQ_EIO, BROKEN | REPLY_LOST, NULL}, /* commands out of sync */
     {2027, JOBQ_EIO, BROKEN | REPLY_LOST, NULL}, /* malformed packet */
     {2055, JOBQ_EIO, BROKEN | REPLY_LOST, NULL}, /* connection lost */
+    /* failures that can also happen during or after the commit */
+    {1030, JOBQ_EIO, REPLY_LOST, NULL}, /* storage engine error */
+    {1317, JOBQ_EIO, REPLY_LOST, NULL}, /* KILL QUERY, or a timeout in Vitess */
+    {1969, JOBQ_EIO, REPLY_LOST, NULL}, /* max_statement_time */
+    /* rejected statements */
+    {MYSQL_NULL_NOT_ALLOWED, JOBQ_EIO, 0, NULL}, /* see jobq__mysql_handle_insert_error */
+    {MYSQL_CANNOT_PREPARE, JOBQ_EIO, 0, NULL},   /* see jobq__mysql_handle_compound_error */
+    {1644, JOBQ_EIO, 0, NULL},                   /* SIGNAL, for example in a trigger */
+    {3101, JOBQ_EIO, 0, NULL},                   /* rolled back by Group Replication */
     /* full, read-only, not in the cluster: nothing was changed */
     {1021, JOBQ_EIO, 0, NULL},       /* disk full */
-    {1030, JOBQ_EIO, 0, NULL},       /* storage engine error */
     {1047, JOBQ_EIO, DEMOTED, NULL}, /* Galera node not ready */
     {1114, JOBQ_EIO, 0, NULL},       /* table full */
     {1290, JOBQ_EIO, DEMOTED, NULL}, /* read_only */
-    {1317, JOBQ_EIO, 0, NULL},       /* KILL QUERY */
     {1792, JOBQ_EIO, DEMOTED, NULL}, /* read-only transaction */
     {1836, JOBQ_EIO, DEMOTED, NULL}, /* read-only mode */
     {1874, JOBQ_EIO, DEMOTED, NULL}, /* innodb_read_only */
-    {1969, JOBQ_EIO, 0, NULL},       /* max_statement_time */
     /* invalid or oversized values */
     {1062, JOBQ_EEXISTS, 0, NULL}, /* duplicate key */
     {1118, JOBQ_EINVAL, 0, NULL},  /* row too large */
@@ -187,15 +196,18 @@ static bool apply_effects(mysql_store *store, int effects)
 int jobq__mysql_fail(mysql_store *store, unsigned int mysql_code, const char *message)
 {
     const error_mapping *known = find_mapping(mysql_code);
-    error_mapping mapping = known ? *known : (error_mapping){.code = JOBQ_EIO};
+    error_mapping mapping =
+        known ? *known : (error_mapping){.code = JOBQ_EIO, .effects = REPLY_LOST};
     const bool may_be_committed = apply_effects(store, mapping.effects);
 
     /* MariaDB's innodb_snapshot_isolation causes this error. The next connection turns it off. */
     store->hit_snapshot_conflict |= mysql_code == ROW_CHANGED;
     if (store->timed_out)
         return timeout_error(store);
-    if (may_be_committed && store->report_unknown)
+    if (may_be_committed && store->report_unknown) {
+        store->broken = true;
         return unknown_outcome_error(mysql_code, message);
+    }
     if (mysql_code == TLS_ERROR && is_permanent_tls_error(message))
         mapping.code = JOBQ_ECONF;
     return jobq__error_set_driver(mapping.code, error_flags(mapping.code), "mysql", mysql_code,

@@ -3,6 +3,7 @@
  * Translates PostgreSQL errors by SQLSTATE. Messages quote one line from the server or libpq, which
  * never contains the password.
  */
+#include <jobqueue/sys/array.h>
 #include <string.h>
 
 #include "driver/pgsql/pgsql.h"
@@ -44,6 +45,31 @@ static size_t find_mapping(const char *state)
     while (strncmp(state, error_map[i].state, strlen(error_map[i].state)) != 0)
         i++;
     return i;
+}
+
+/* Whether the server itself has ended the session, and not a pooler that uses the same SQLSTATE.
+ * The server sends a statement's result before it commits, so without one there was no commit. */
+static bool is_terminated_by_server(const PGresult *res)
+{
+    const char *source = PQresultErrorField(res, PG_DIAG_SOURCE_FUNCTION);
+
+    return jobq__pgsql_state_is(res, "57P01") && source && strcmp(source, "ProcessInterrupts") == 0;
+}
+
+/* Whether the error proves that the statement was rolled back. A pooler that has lost its server
+ * replies with an error of its own, and so may a server that fails during the commit. Such errors
+ * cannot all be listed, so this lists those with which a working server rejects a statement. */
+static bool is_rejection(const pgsql_store *store, const PGresult *res, const char *state)
+{
+    static const char *const prefixes[] = {"0A",    "22", "23", "25", "26", "3F",    "40001",
+                                           "40P01", "42", "53", "54", "55", "57014", "P0"};
+
+    if (PQstatus(store->conn) == CONNECTION_BAD)
+        return is_terminated_by_server(res);
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(prefixes); i++)
+        if (strncmp(state, prefixes[i], strlen(prefixes[i])) == 0)
+            return true;
+    return false;
 }
 
 /* Encodes an SQLSTATE as a base-36 number, to fit the integer field `native` of an error. */
@@ -93,13 +119,21 @@ int jobq__pgsql_server_error(pgsql_store *store, const PGresult *res, bool in_do
 
     if (!state) /* an error from libpq itself means that the connection was lost */
         return jobq__pgsql_connection_error(store, in_doubt);
+    if (!message)
+        message = "no message";
+    if (in_doubt && !is_rejection(store, res, state)) {
+        store->broken = true;
+        return jobq__error_set_driver(
+            JOBQ_EUNKNOWN, 0, "postgresql", encode_state(state),
+            "postgresql: %s (%s); the write may or may not have been committed", message, state);
+    }
     if (jobq__pgsql_state_is(res, "42501" /* insufficient privilege */))
         remedy = store->migrating ? migration_remedy : access_remedy;
     i = find_mapping(state);
     store->broken |= error_map[i].disconnect || PQstatus(store->conn) == CONNECTION_BAD;
     return jobq__error_set_driver(error_map[i].code, error_map[i].flags, "postgresql",
-                                  encode_state(state), "postgresql: %s (%s)%s",
-                                  message ? message : "no message", state, remedy);
+                                  encode_state(state), "postgresql: %s (%s)%s", message, state,
+                                  remedy);
 }
 
 /* Reports a connection that was lost. The driver also gives up a connection on which the server has
@@ -193,6 +227,19 @@ static int client_error(const char *message, bool needs_password)
                                   "postgresql: %.*s", (int)n, line);
 }
 
+/* PgBouncer gives all of its own errors one SQLSTATE, so only their text, which it does not
+ * translate, tells a wrong login from an outage. */
+static bool is_wrong_login_at_pooler(const char *state, const char *message)
+{
+    static const char *const causes[] = {"authentication failed", "no such user",
+                                         "no such database", "does not exist"};
+
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(causes); i++)
+        if (strcmp(state, "08P01") == 0 && strstr(message, causes[i]))
+            return true;
+    return false;
+}
+
 /* Of an error from the server only the first line is kept, because the others give details such as
  * the location in the server's source code. */
 int jobq__pgsql_dial_error(const char *message, bool needs_password)
@@ -205,7 +252,8 @@ int jobq__pgsql_dial_error(const char *message, bool needs_password)
 
     if (!server_message)
         return client_error(message, needs_password);
-    if (error_map[find_mapping(state)].flags & JOBQ__FATAL)
+    if ((error_map[find_mapping(state)].flags & JOBQ__FATAL) ||
+        is_wrong_login_at_pooler(state, server_message))
         return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, "postgresql", encode_state(state),
                                       "postgresql: %.*s (%s)%s", (int)n, server_message, state,
                                       remedy);

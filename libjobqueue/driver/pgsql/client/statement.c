@@ -313,7 +313,7 @@ static int read_statement_result(pgsql_store *store, bool report_unknown, bool m
         *res_out = res;
         return 0;
     }
-    rc = may_retry && jobq__pgsql_is_transient(res)
+    rc = may_retry && jobq__pgsql_is_transient(res) && PQstatus(store->conn) == CONNECTION_OK
              ? TRY_AGAIN
              : jobq__pgsql_server_error(store, res, report_unknown && store->sent);
     PQclear(res);

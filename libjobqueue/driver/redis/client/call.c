@@ -55,7 +55,7 @@ static int fail_round_trip(rds_store *store, int rc, rds_idempotency idempotency
     jobq__error_restore(&cause);
     if (idempotency != RDS_NOT_IDEMPOTENT || !sent || rc == JOBQ_ENOMEM)
         return rc;
-    return jobq__redis_unknown_outcome("the command may or may not have been executed");
+    return jobq__redis_unknown_outcome(RDS_MAYBE_EXECUTED);
 }
 
 static int64_t reply_deadline(const rds_store *store)
@@ -68,8 +68,8 @@ static bool lacks_script(const rds_reply *reply)
     return jobq__redis_is_error(reply, "NOSCRIPT");
 }
 
-/* Loads the scripts and resends the commands that failed with NOSCRIPT. If loading fails, its error
- * becomes their reply. */
+/* Loads the scripts and resends the commands that failed with NOSCRIPT. If a command still lacks its
+ * script because loading failed, that error becomes its reply. */
 static int load_scripts_and_retry(rds_store *store, rds_reply **replies, size_t n)
 {
     rds_conn *conn = &store->conn;
@@ -100,8 +100,11 @@ static int load_scripts_and_retry(rds_store *store, rds_reply **replies, size_t 
     rc = jobq__redis_transact(conn, RDS_SCRIPTS, load_replies, reply_deadline(store));
     rc = rc ? rc : jobq__redis_receive(conn, retry_count, retry_replies, reply_deadline(store));
     for (size_t i = 0, k = 0; i < n && rc == 0; i++)
-        if (lacks_script(replies[i]))
-            replies[i] = load_replies[0]->type == RDS_ERROR ? load_replies[0] : retry_replies[k++];
+        if (lacks_script(replies[i])) {
+            replies[i] = retry_replies[k++];
+            if (lacks_script(replies[i]) && load_replies[0]->type == RDS_ERROR)
+                replies[i] = load_replies[0];
+        }
     return rc;
 }
 
@@ -131,11 +134,13 @@ int jobq__redis_round_trip(rds_store *store, rds_reply **replies, size_t n,
     return 0;
 }
 
-static int check_replies(rds_store *store, rds_reply **replies, size_t n)
+static int check_replies(rds_store *store, rds_reply **replies, size_t n,
+                         rds_idempotency idempotency)
 {
     for (size_t i = 0; i < n; i++)
         if (replies[i]->type == RDS_ERROR)
-            return jobq__redis_reply_error(store, replies[i]);
+            return idempotency == RDS_IDEMPOTENT ? jobq__redis_reply_error(store, replies[i])
+                                                 : jobq__redis_write_error(store, replies[i]);
     return 0;
 }
 
@@ -150,14 +155,14 @@ int jobq__redis_flush(rds_store *store, rds_reply ***replies_out, rds_idempotenc
     if (replies_out)
         *replies_out = replies;
     rc = n ? jobq__redis_round_trip(store, replies, n, idempotency) : 0;
-    return rc ? rc : check_replies(store, replies, n);
+    return rc ? rc : check_replies(store, replies, n, idempotency);
 }
 
 int jobq__redis_call(rds_store *store, rds_reply **reply_out, rds_idempotency idempotency)
 {
     int rc = jobq__redis_round_trip(store, reply_out, 1, idempotency);
 
-    return rc ? rc : check_replies(store, reply_out, 1);
+    return rc ? rc : check_replies(store, reply_out, 1, idempotency);
 }
 
 int jobq__redis_call_array(rds_store *store, rds_iter *iter_out, rds_idempotency idempotency)

@@ -30,11 +30,17 @@ void jobq__redis_add_get(rds_store *store, const char *suffix);
 void jobq__redis_disconnect(rds_store *store); /* closes the command connections */
 /* Converts an error reply to a library error, and disconnects if reconnecting could help. */
 int jobq__redis_reply_error(rds_store *store, const rds_reply *reply);
+/* The same for the reply to a command that is not idempotent. Returns JOBQ_EUNKNOWN unless the
+ * error proves that the command was not executed. */
+int jobq__redis_write_error(rds_store *store, const rds_reply *reply);
+/* Whether an error reply was raised while a script ran. */
+bool jobq__redis_is_script_failure(const rds_reply *reply);
 int jobq__redis_protocol_error(rds_store *store); /* disconnects and returns JOBQ_EPROTO */
 /* Sets the error message, and returns JOBQ_ECONF. */
 int jobq__redis_config_error(const char *fmt, ...) JOBQ_PRINTF(1, 2);
 /* Turns the current error into JOBQ_EUNKNOWN and appends the explanation. */
 int jobq__redis_unknown_outcome(const char *explanation);
+#define RDS_MAYBE_EXECUTED "the command may or may not have been executed"
 
 /* Waits until wait_replicas is satisfied for the queue's server, or returns JOBQ_EUNKNOWN. */
 int jobq__redis_wait_for_replicas(rds_store *store, jobq_slice queue, int64_t timeout_ms);

@@ -19,7 +19,8 @@
 /* The prefix that includes/user_script.lua gives to errors in the application's Lua code. */
 #define USER_SCRIPT_ERROR "USERSCRIPT"
 
-/* The first pattern for which error_matches() is true applies. The empty one matches everything. */
+/* The errors with which Redis rejects a command. The first pattern for which error_matches() is
+ * true applies. The empty one matches everything, and promises nothing about the command. */
 static const struct {
     const char *pattern;
     int code, flags;
@@ -114,14 +115,21 @@ static size_t length_without_location(const char *message)
     return strlen(message);
 }
 
-int jobq__redis_reply_error(rds_store *store, const rds_reply *reply)
+static size_t find_mapping(const char *message)
 {
-    const char *message = reply->type == RDS_ERROR ? reply->p : "unexpected reply from the server";
-    int n = (int)length_without_location(message);
     size_t i = 0;
 
     while (!error_matches(message, error_map[i].pattern))
         i++;
+    return i;
+}
+
+int jobq__redis_reply_error(rds_store *store, const rds_reply *reply)
+{
+    const char *message = reply->type == RDS_ERROR ? reply->p : "unexpected reply from the server";
+    int n = (int)length_without_location(message);
+    const size_t i = find_mapping(message);
+
     if (error_matches(message, USER_SCRIPT_ERROR) && n > (int)sizeof(USER_SCRIPT_ERROR)) {
         message += sizeof(USER_SCRIPT_ERROR); /* skips the prefix and the space after it */
         n -= (int)sizeof(USER_SCRIPT_ERROR);
@@ -136,6 +144,23 @@ int jobq__redis_reply_error(rds_store *store, const rds_reply *reply)
     return jobq__error_set_driver(error_map[i].code, error_map[i].flags, "redis", 0,
                                   "redis: %.*s%s", n, message,
                                   is_permission_error(message) ? ACL_ADVICE : "");
+}
+
+/* A proxy that has lost its server replies with an error of its own, and a script that fails keeps
+ * its earlier writes. Only the errors in error_map are known to mean that nothing was changed. */
+int jobq__redis_write_error(rds_store *store, const rds_reply *reply)
+{
+    const bool is_rejection =
+        reply->type == RDS_ERROR && error_map[find_mapping(reply->p)].pattern[0];
+    const int rc = jobq__redis_reply_error(store, reply);
+
+    return is_rejection ? rc : jobq__redis_unknown_outcome(RDS_MAYBE_EXECUTED);
+}
+
+bool jobq__redis_is_script_failure(const rds_reply *reply)
+{
+    return jobq__redis_is_error(reply, "ERR Error running script") /* Redis 6 */ ||
+           length_without_location(reply->p) < strlen(reply->p);
 }
 
 int jobq__redis_protocol_error(rds_store *store)

@@ -261,8 +261,12 @@ static int read_commit_reply(rds_store *store, const rds_reply *reply, jobq_kv_c
     rds_iter iter = {reply, 0};
     int64_t result;
 
-    if (reply->type == RDS_ERROR)
+    /* The script would fail again. An unknown outcome would make the coordinator repeat the round
+     * for ever, instead of setting aside the item that causes the failure (rule K10). */
+    if (reply->type == RDS_ERROR && jobq__redis_is_script_failure(reply))
         return jobq__redis_reply_error(store, reply);
+    if (reply->type == RDS_ERROR)
+        return jobq__redis_write_error(store, reply);
     if (reply->type == RDS_NIL)
         return RDS_NOT_STORED;
 

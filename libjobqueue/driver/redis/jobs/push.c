@@ -65,7 +65,7 @@ int jobq__redis_read_push_results(rds_store *store, const rds_reply *reply, jobq
     };
 
     if (reply->type == RDS_ERROR)
-        return jobq__redis_reply_error(store, reply);
+        return jobq__redis_write_error(store, reply);
     if (reply->type == RDS_NIL)
         return RDS_NOT_STORED;
 

@@ -475,7 +475,7 @@ int jobq__redis_add_settle_scripts(rds_store *store, jobq_exchange *exchange,
 static int settle_error(rds_store *store, const rds_settle_batch *batch, rds_reply **replies,
                         const rds_reply *error_reply)
 {
-    int rc = jobq__redis_reply_error(store, error_reply);
+    int rc = jobq__redis_write_error(store, error_reply);
 
     for (size_t i = 0; i < batch->script_count; i++)
         if (replies[i]->type == RDS_ARRAY)
