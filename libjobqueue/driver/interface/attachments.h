@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * The parameters of `attachments`, which atomically changes and then reads a job's attachments. To
- * a driver, they are an ordered map of opaque keys and values, which is deleted with the job.
+ * a driver, they are an ordered map of opaque keys and values, which is deleted with the job. The
+ * only key that it knows is JOBQ_ENDING_KEY (push.h).
  */
 #ifndef JOBQ_DRIVER_INTERFACE_ATTACHMENTS_H
 #define JOBQ_DRIVER_INTERFACE_ATTACHMENTS_H

@@ -5,7 +5,7 @@
  * A job may have a unique key, which only one job of its queue owns at a time. If job A owns the
  * key "reindex:7", the effect of pushing B with that key depends on B's on_duplicate:
  *
- *     KEEP                    Nothing is stored.
+ *     KEEP                    Nothing is stored, unless A is "ending" (see below).
  *     REPLACE, A is waiting   A takes B's payload and due time, but keeps its own id.
  *     REPLACE, A is running   B is stored as A's "successor", and waits for the key. A has at most
  *                             one successor, so a further push replaces B.
@@ -16,9 +16,15 @@
 #include <jobqueue/queue.h>
 #include <jobqueue/statement.h>
 
+/* The one-byte key of the only attachment that drivers know. They only test whether it exists. */
+enum { JOBQ_ENDING_KEY = 'x' };
+
 /* What a push does if another job owns its unique key. */
 enum {
-    JOBQ_DUPLICATE_KEEP, /* nothing is stored */
+    /* Nothing is stored, unless the owner is "ending": it has a cancel request or the attachment
+     * JOBQ_ENDING_KEY. Such a job will not do this push's work. If it has a successor, the conflict
+     * is reported with that job. Otherwise the push is stored as its successor. */
+    JOBQ_DUPLICATE_KEEP,
     /* If the key's owner is waiting, it takes this push's name, version, priority, header, body,
      * group and due time, and its counters are reset. It keeps its id, enqueue time and history.
      *
@@ -77,7 +83,7 @@ typedef struct jobq_push {
     /* --- output --- */
     /* The driver checks the id, the guard, the unique key and the capacity, in that order.
      *   JOBQ_PUSH_STORED    the job was stored
-     *   JOBQ_PUSH_CONFLICT  `key_owner` is the id of the key's owner
+     *   JOBQ_PUSH_CONFLICT  `key_owner` is the id of the key's owner, or of its successor (KEEP)
      *   JOBQ_PUSH_REPLACED  `key_owner` is the id of the replaced job or the new successor
      *   JOBQ_EEXISTS        the id exists
      *   JOBQ_EGUARD         the guard is false

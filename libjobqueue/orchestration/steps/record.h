@@ -18,6 +18,7 @@
 #include <jobqueue/steps.h>
 
 #include "driver/common/codec.h"
+#include "driver/interface/push.h"
 
 enum {
     JOBQ__STEP_NAME_MAX = 128,
@@ -129,8 +130,8 @@ jobq_slice jobq__step_attachment_find(const jobq_kv *items, size_t count, char k
 #define JOBQ__COMMIT_NAME "commit" /* the name of every commit step */
 
 /* Written when the job gives up or is cancelled, to make its next run perform the undos. The value
- * says why the job ends (undos.h). */
-#define JOBQ__UNDO_REQUEST_KEY "x"
+ * says why the job ends (undos.h). Drivers merge no push into a job that has this attachment. */
+#define JOBQ__UNDO_REQUEST_KEY ((const char[]){JOBQ_ENDING_KEY, '\0'})
 
 /* A sleeping job awaits this key, so that no write wakes it early. */
 #define JOBQ__NEVER_WRITTEN_KEY "-"

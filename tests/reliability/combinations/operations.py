@@ -174,7 +174,8 @@ class Operator:
         if isinstance(id, Exception):
             stats = self.queue.stats(spec["options"]["queue"], 0)
             room, error = stats.capacity - stats.backlog - stats.dead, type(id).__name__
-            self.ledger.write("refused", token=spec["token"], error=error, room=room)
+            owner = id.id if isinstance(id, DuplicateJob) else None
+            self.ledger.write("refused", token=spec["token"], error=error, room=room, id=owner)
             return error
         options, earlier = spec["options"], self.singles.get(id)
         if earlier is None or options.get("on_duplicate") == "replace":
@@ -365,6 +366,14 @@ class Operator:
     def do_cancel(self, pick, hard):
         job = pick_from(self.jobs("waiting") + self.jobs("reserved") * 3, pick)
         return self.act_on_job("cancel", job, lambda: self.queue.cancel(job.id, hard=hard))
+
+    def do_cancel_and_push(self, pick, spec):
+        """Cancels a job that has a unique key, and pushes another with that key (rule B6)."""
+        jobs = self.jobs("waiting") + self.jobs("reserved") * 3
+        key = spec["options"]["queue"], spec["options"]["unique"]
+        job = pick_from([job for job in jobs if (job.queue, job.unique) == key], pick)
+        self.act_on_job("cancel", job, lambda: self.queue.cancel(job.id))
+        return self.do_push(spec)
 
     def do_cancel_all(self, filter, state, hard):
         call = partial(self.queue.cancel, state=state, hard=hard and state == "any", **filter)

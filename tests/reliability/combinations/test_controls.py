@@ -134,6 +134,11 @@ SCENARIOS = {
     "due_retry": [push("x", does=RAISES, tries=2), work(1), push("y", tags=["red"]), work()],
     "timeout": [push("x", does={"hangs": True}, timeout=0.03, tries=2)],
     "unique": [*(push(token, **KEY, on_duplicate="keep") for token in "xy"), RESERVE],
+    "cancel_and_push": [
+        *(push("x", **KEY, on_duplicate="keep"), RESERVE),
+        ("cancel_and_push", {"pick": 0, "spec": job("y", **KEY, on_duplicate="keep")}),
+        push("z", **KEY, on_duplicate="keep"),
+    ],
     "replace": [
         push("x", **KEY, on_duplicate="replace", group="shop:1"),
         push("y", **KEY, on_duplicate="replace", group="shop:2"),
@@ -278,6 +283,7 @@ CONTROLS = [  # the check that must fail, the scenario, the defect
     ("pushed_once", "plain", repeating("push")),
     ("duplicates", "unique", replacing("push", push_again_under_one_id)),
     ("unique_key_is_held", "unique", WITHOUT_KEY),
+    ("cancelled_job_takes_no_push", "cancel_and_push", ignoring("cancel", 1)),
     ("unique_runs_alone", "unique", WITHOUT_KEY),
     ("stored_fields", "replace", overriding("push", group="shop:1")),
     ("listed_waits", "failed_undo", overriding("jobs", "signal", signal=None)),

@@ -252,6 +252,12 @@ class Workload:
                 spec["options"]["on_duplicate"] = "keep"
         return dict(specs=specs)
 
+    def cancel_and_push(self):
+        spec = self.spec()
+        spec["options"].update(unique=self.one_of(*KEYS[1:]), unique_scope="until_done")
+        spec["options"]["on_duplicate"] = self.one_of("keep", "error")
+        return dict(spec=spec, pick=self.random.randrange(1000))
+
     def burst(self):
         """Jobs of one group, which compete for its slots and its order. They may all die once."""
         specs, dies = [self.spec(2) for _ in range(4)], self.maybe("failures", 0.4)
@@ -399,6 +405,7 @@ class Workload:
                 2,
                 filtered(state=("waiting", "retrying", "any"), hard=hard),
             ),
+            ("cancel_and_push", "unique", 4, self.cancel_and_push),
             ("retry", "retry", 3, pick(fresh=(False, False, False, False, True))),
             ("cancel_saga", "undos", 3, pick(hard=hard)),
             ("retry_saga", "undos", 3, pick(how=("plain", "fresh", "step0", "step1"))),

@@ -79,7 +79,7 @@ static int push_one(mysql_store *store, jobq_push *item)
 
         if (rc != JOBQ_EEXISTS)
             return rc;
-        rc = jobq__mysql_reject_if_duplicate(store, item);
+        rc = jobq__mysql_resolve_conflict(store, item, /* has_room */ true);
         if (rc != 0)
             return rc < 0 ? rc : 0;
     }
@@ -109,16 +109,16 @@ static int push_chunk(mysql_store *store, jobq_push *items, size_t count)
 static int push_with_checks(mysql_store *store, const mysql_push_batch *batch, jobq_push *item)
 {
     const bool has_room = queue_has_room(batch, item, 1);
-    int rejected;
+    int resolved;
 
     if (is_replacing(item))
         return jobq__mysql_push_replacing(store, item, has_room);
     if (has_room && !batch->check_keys_first)
         return push_one(store, item);
 
-    rejected = jobq__mysql_reject_if_duplicate(store, item);
-    if (rejected != 0)
-        return rejected < 0 ? rejected : 0;
+    resolved = jobq__mysql_resolve_conflict(store, item, has_room);
+    if (resolved != 0)
+        return resolved < 0 ? resolved : 0;
     if (has_room)
         return push_one(store, item);
     item->result = JOBQ_EFULL;

@@ -41,8 +41,9 @@ int jobq__mysql_handle_insert_error(mysql_store *store, int error);
 /* How often an INSERT is tried if the job that it conflicts with keeps disappearing. */
 enum { MYSQL_MAX_CONFLICT_ATTEMPTS = 5 };
 
-/* If another job has the item's id or unique key, sets the item's result and returns 1. */
-int jobq__mysql_reject_if_duplicate(mysql_store *store, jobq_push *item);
+/* If another job has the item's id or unique key, sets the item's result and returns 1. The item is
+ * rejected, unless it becomes the successor of an ending owner, for which its queue needs room. */
+int jobq__mysql_resolve_conflict(mysql_store *store, jobq_push *item, bool has_room);
 /* Pushes an item with on_duplicate=replace. `has_room`: its queue can take another job. */
 int jobq__mysql_push_replacing(mysql_store *store, jobq_push *item, bool has_room);
 

@@ -2,6 +2,7 @@
  *
  * Handles a push whose id or unique key is in use, and passes released keys to their successors.
  */
+#include <string.h>
 #include <time.h>
 
 #include "driver/mysql/mysql.h"
@@ -28,6 +29,7 @@ typedef struct {
  *     the id                                the item is rejected         JOBQ_EEXISTS
  *     the id, but its retention has ended   that job is deleted          not set yet
  *     the unique key                        the item is rejected         JOBQ_PUSH_CONFLICT
+ *     the key, but is ending                the item is its successor    JOBQ_PUSH_STORED
  *     the key, and on_duplicate=replace     the item replaces that job   JOBQ_PUSH_REPLACED
  *
  * As a return value, JOBQ_EEXISTS means that an INSERT has hit either unique index. */
@@ -60,22 +62,6 @@ static int reject_or_free_id(mysql_store *store, jobq_push *item)
                                   row->integer(row, USES_JOURNAL));
     item->result = JOBQ_EEXISTS;
     return 1;
-}
-
-int jobq__mysql_reject_if_duplicate(mysql_store *store, jobq_push *item)
-{
-    jobq__sql_rows *row;
-    int rc = reject_or_free_id(store, item);
-
-    if (rc != 0 || !item->unique.p)
-        return rc;
-    rc = jobq__mysql_select_row(store, SQL_KEY_OWNER_GET,
-                                ARGS(bytes_arg(item->queue), bytes_arg(item->unique)), &row);
-    if (rc > 0) {
-        jobq__mysql_read_string(row, 0, item->key_owner, sizeof(item->key_owner));
-        item->result = JOBQ_PUSH_CONFLICT;
-    }
-    return rc;
 }
 
 /* ---- replacing ------------------------------------------------------------------------------- */
@@ -254,7 +240,8 @@ static int add_successor(mysql_store *store, jobq_push *item, int64_t owner_seq,
         return rc;
     memcpy(item->key_owner, item->id.p, item->id.n);
     item->key_owner[item->id.n] = '\0';
-    item->result = JOBQ_PUSH_REPLACED;
+    item->result =
+        item->on_duplicate == JOBQ_DUPLICATE_REPLACE ? JOBQ_PUSH_REPLACED : JOBQ_PUSH_STORED;
     return 1;
 }
 
@@ -316,6 +303,44 @@ int jobq__mysql_push_replacing(mysql_store *store, jobq_push *item, bool has_roo
         rc = jobq__mysql_insert_jobs(store, item, 1);
     }
     return rc;
+}
+
+/* ---- keeping --------------------------------------------------------------------------------- */
+
+/* For a key whose owner is ending. Returns 1 after setting item->result, 0 if the jobs have changed
+ * since the lookup, or an error. */
+static int keep_or_add_successor(mysql_store *store, jobq_push *item, bool has_room)
+{
+    keyed_job owner = {0}, successor = {0};
+    const int rc = find_keyed_jobs(store, item, &owner, &successor);
+
+    /* item->key_owner is the ending job. It may have passed the key on in the meantime. */
+    if (rc < 0 || strcmp(owner.id, item->key_owner) != 0)
+        return rc;
+    if (!successor.seq)
+        return add_successor(store, item, owner.seq, has_room);
+    memcpy(item->key_owner, successor.id, sizeof(item->key_owner));
+    item->result = JOBQ_PUSH_CONFLICT;
+    return 1;
+}
+
+int jobq__mysql_resolve_conflict(mysql_store *store, jobq_push *item, bool has_room)
+{
+    enum { ID, IS_ENDING };
+    jobq__sql_rows *row;
+    int rc = reject_or_free_id(store, item);
+
+    if (rc != 0 || !item->unique.p)
+        return rc;
+    rc = jobq__mysql_select_row(store, SQL_KEY_OWNER_GET,
+                                ARGS(bytes_arg(item->queue), bytes_arg(item->unique)), &row);
+    if (rc <= 0)
+        return rc;
+    jobq__mysql_read_string(row, ID, item->key_owner, sizeof(item->key_owner));
+    if (row->integer(row, IS_ENDING))
+        return keep_or_add_successor(store, item, has_room);
+    item->result = JOBQ_PUSH_CONFLICT;
+    return 1;
 }
 
 /* ---- passing a key on ------------------------------------------------------------------------ */

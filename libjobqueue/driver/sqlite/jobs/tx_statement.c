@@ -8,6 +8,7 @@
 
 static int build_push(jobq_tx_params *params, const jobq_push *item)
 {
+    const bool keeps = item->unique.p && item->on_duplicate != JOBQ_DUPLICATE_REPLACE;
     const sqlite_args args =
         ARGS(STRING(item->id), STRING(item->queue), STRING(item->name), INTEGER(item->version),
              INTEGER(item->priority), INTEGER(item->delay_ms > 0 ? item->delay_ms : 0),
@@ -16,7 +17,8 @@ static int build_push(jobq_tx_params *params, const jobq_push *item)
              STRING(item->group), INTEGER(item->journaled), INTEGER(item->deferred.p != NULL),
              INTEGER(item->tracked), INTEGER(item->dedup_ms));
 
-    return jobq__tx_set_statement(params, SQL_TX_PUSH, args.values, (size_t)args.count, NULL);
+    return jobq__tx_set_statement(params, keeps ? SQL_TX_PUSH_KEEPING : SQL_TX_PUSH, args.values,
+                                  (size_t)args.count, NULL);
 }
 
 static int build_done(jobq_tx_params *params, const jobq_settlement *done)

@@ -6,6 +6,8 @@
  * attachments, the push creates or overwrites its successor instead. A trigger passes the key on
  * when the owner releases it. In both cases, item->key_owner is the id of the job that now has the
  * pushed payload.
+ *
+ * Any other push is a duplicate, or the successor of an ending owner (JOBQ_DUPLICATE_KEEP).
  */
 #include <stdio.h>
 
@@ -89,7 +91,7 @@ static int add_successor(sqlite_store *store, jobq_push *item, int64_t queue, in
                          int64_t now_ms)
 {
     /* This precedes the insert, because a successor's row counts against the capacity. */
-    const int rc = jobq__sqlite_take_capacity(store, queue, /* force */ false);
+    const int rc = jobq__sqlite_take_capacity(store, queue, item->ignore_capacity);
     int inserted;
 
     if (rc == JOBQ_EFULL) {
@@ -106,7 +108,8 @@ static int add_successor(sqlite_store *store, jobq_push *item, int64_t queue, in
         return jobq__sqlite_constraint_error();
     snprintf(item->key_owner, sizeof(item->key_owner), "%.*s", (int)item->id.n,
              (const char *)item->id.p);
-    item->result = JOBQ_PUSH_REPLACED;
+    item->result =
+        item->on_duplicate == JOBQ_DUPLICATE_REPLACE ? JOBQ_PUSH_REPLACED : JOBQ_PUSH_STORED;
     return 0;
 }
 
@@ -146,14 +149,19 @@ static int free_id_if_expired(sqlite_store *store, jobq_slice id, int64_t now_ms
 }
 
 /* If the key has no owner, the insert has violated some other index, which is an error. */
-static int report_key_owner(sqlite_store *store, jobq_push *item, int64_t queue)
+static int keep_or_add_successor(sqlite_store *store, jobq_push *item, int64_t queue,
+                                 int64_t due_ms, int64_t now_ms)
 {
     sqlite_rows rows =
         jobq__sqlite_query(store, SQL_FIND_KEY_OWNER, ARGS(INTEGER(queue), STRING(item->unique)));
-    const int rc = jobq__sqlite_next(&rows);
+    int rc = jobq__sqlite_next(&rows);
 
     if (rc <= 0)
         return jobq__sqlite_end_query(&rows, rc ? rc : jobq__sqlite_constraint_error());
+    if (sqlite3_column_type(rows.stmt, 0) == SQLITE_NULL) {
+        rc = jobq__sqlite_end_query(&rows, 0);
+        return rc < 0 ? rc : add_successor(store, item, queue, due_ms, now_ms);
+    }
     item->result = JOBQ_PUSH_CONFLICT;
     sqlite3_snprintf(sizeof(item->key_owner), item->key_owner, "%s",
                      sqlite3_column_text(rows.stmt, 0));
@@ -175,5 +183,5 @@ int jobq__sqlite_resolve_push_conflict(sqlite_store *store, jobq_push *item, int
     /* No job has the id, so the conflict is about the unique key. */
     if (item->on_duplicate == JOBQ_DUPLICATE_REPLACE)
         return replace_job(store, item, queue, due_ms, now_ms);
-    return report_key_owner(store, item, queue);
+    return keep_or_add_successor(store, item, queue, due_ms, now_ms);
 }

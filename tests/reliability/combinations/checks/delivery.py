@@ -60,6 +60,30 @@ def lasting_key(spec):
     return None
 
 
+def may_be_ending(history, token, at):
+    """Whether the job may have been cancelled, or have begun its undos."""
+    is_undone = any(run.is_undoing for run in history.runs_by_token[token])
+    return is_undone or history.may_have(["cancel"], token, before=at)
+
+
+def check_cancelled_job_takes_no_push(history):
+    """No push is a duplicate of a job whose cancellation has been accepted (rule B6)."""
+    pushes = history.events["push"]
+    duplicates = [push for push in pushes if push["verdict"] == "duplicate"]
+    for cancel in history.actions("cancel"):
+        if cancel["filter"] is not None or not cancel["count"]:
+            continue
+        for job in (job for job in cancel["jobs"] if lasting_key(history.specs[job["token"]])):
+            later = [push for push in pushes if push["at"] > cancel["at"]]
+            is_replaced = any(p["id"] == job["id"] and p["verdict"] == "replaced" for p in later)
+            yield is_replaced or not any(
+                push["id"] == job["id"]
+                and push["at"] > cancel["at"]
+                and not history.may_have(["retry"], job["token"], cancel["at"], push["at"])
+                for push in duplicates + history.events["refused"]
+            ), job["token"]
+
+
 def check_unique_key_is_held(history):
     """Only a successor is stored with the key of a job that has still to run (rule B6)."""
     owners = {}
@@ -70,7 +94,8 @@ def check_unique_key_is_held(history):
                 later = [run for run in history.runs_by_id[owners[key]] if run.started > push["at"]]
                 tokens = [p["token"] for p in history.events["push"] if p["id"] == owners[key]]
                 has_left = any(history.moves_of(token, before=push["at"]) for token in tokens)
-                yield not later or has_left or history.hooks[owners[key]], push["token"]
+                if not any(may_be_ending(history, token, push["at"]) for token in tokens):
+                    yield not later or has_left or history.hooks[owners[key]], push["token"]
             owners[key] = push["id"]
 
 

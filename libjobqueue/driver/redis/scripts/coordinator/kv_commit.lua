@@ -31,6 +31,7 @@
 
 --- @include "includes/admit"
 --- @include "includes/base"
+--- @include "includes/duplicates"
 --- @include "includes/journal"
 --- @include "includes/key_values"
 --- @include "includes/moves"
@@ -103,7 +104,7 @@ local function store_unless_rejected(queue, item)
     if has_duplicate_id(item) then
         return RDS_PUSH_ID_EXISTS
     elseif owner then
-        return RDS_PUSH_CONFLICT, owner
+        return keep_or_add_successor(item, owner)
     end
 
     local has_room = ensure_stream_and_check_room(item)

@@ -4,7 +4,8 @@
 --
 --   1. Its id must be unused.
 --   2. Its guard must be true. All guards run before anything is stored.
---   3. No other job may own its unique key, unless the push asks to replace that job (debouncing).
+--   3. No other job may own its unique key, unless that job is ending, or the push asks to
+--      replace it (debouncing).
 --   4. Its queue must have room.
 --
 --   KEYS[1]    "{prefix:queue}" of the first item; on a Cluster all items are in that queue
@@ -25,6 +26,7 @@
 --- @include "includes/delete_job"
 --- @include "includes/delivery"
 --- @include "includes/detail"
+--- @include "includes/duplicates"
 --- @include "includes/job"
 --- @include "includes/journal"
 --- @include "includes/locate"
@@ -59,18 +61,6 @@ local function capped_due_time(item, now, enqueued_at)
         due_at = math.min(due_at, enqueued_at + item.max_wait)
     end
     return math.max(now, due_at)
-end
-
--- Stores the item as the successor for its unique key. Returns RDS_PUSH_* and the job's id.
-local function add_successor(item, now)
-    if not ensure_stream_and_check_room(item) then
-        return RDS_PUSH_QUEUE_FULL
-    end
-    local encoded_meta = encode_new_meta(item, now, capped_due_time(item, now, now))
-    store_successor(item.queue, item.id, item.priority, encoded_meta, item.job)
-    add_route(item.queue, item.id)
-    call('HSET', item.queue .. ':successor', item.unique_key, item.id)
-    return RDS_PUSH_REPLACED, item.id
 end
 
 -- The next two functions return the job to replace, with its metadata decoded.
@@ -136,7 +126,11 @@ local function replace_key_owner(item, id, now)
     -- An owner that may have done part of its work is not replaced; the item runs after it. Such an
     -- owner is reserved (`old` is nil), or has attachments, such as the results of its steps.
     if not old or call('EXISTS', attachments_key(queue, id)) == 1 then
-        return add_successor(item, now)
+        if not ensure_stream_and_check_room(item) then
+            return RDS_PUSH_QUEUE_FULL
+        end
+        add_successor(item, capped_due_time(item, now, now))
+        return RDS_PUSH_REPLACED, item.id
     end
 
     local job, encoded_meta, due_at = prepare_replacement(item, id, old, now)
@@ -186,7 +180,7 @@ local function push_item(item, rejection)
     if owner then
         local wants_to_replace = item.max_wait -- only a replacing push has this option
         if not wants_to_replace then
-            return RDS_PUSH_CONFLICT, owner
+            return keep_or_add_successor(item, owner)
         end
         local result, id = replace_by_unique_key(item, owner)
         if result then

@@ -33,6 +33,21 @@ WHERE owner.queue = {queue}
     AND {owns_or_awaits_key(owner)}
     AND owner.key_state = {KEY_OWNED}
 
+-- fragment: ending_owner(queue, unique_key)
+-- Selects a row if the key's owner is ending (JOBQ_DUPLICATE_KEEP).
+{key_owner({queue}, {unique_key})}
+    AND (owner.cancel <> 0 OR (owner.has_attachments AND EXISTS(
+        SELECT 1 FROM jobqueue_attachment a
+        WHERE a.queue = owner.queue AND a.seq = owner.seq AND a.key = CAST({ENDING_KEY} AS BLOB))))
+
+-- fragment: key_successor(queue, unique_key)
+SELECT successor.id
+FROM jobqueue_job successor
+WHERE successor.queue = {queue}
+    AND successor.unique_key = {unique_key}
+    AND {owns_or_awaits_key(successor)}
+    AND successor.key_state = {KEY_AWAITED}
+
 -- ---- concurrency and rate limits ---------------------------------------------------------------
 
 -- fragment: is_admitted

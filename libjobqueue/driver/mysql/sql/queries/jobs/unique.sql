@@ -29,9 +29,13 @@ LEFT JOIN jobqueue_attachment a FORCE INDEX (PRIMARY) ON j.has_attachments AND a
 WHERE seq = :seq AND {is_expired};
 
 -- name: key_owner_get
+-- No push is merged into an owner that is ending (JOBQ_DUPLICATE_KEEP).
 -- params: queue, unique_key
-SELECT id
-FROM jobqueue_job
+SELECT id,
+    cancel <> 0 OR (has_attachments AND EXISTS (
+        SELECT 1 FROM jobqueue_attachment a WHERE a.job = j.seq AND a.name = {ENDING_KEY}
+    )) AS is_ending
+FROM jobqueue_job j
 WHERE queue = :queue
     AND unique_key = :unique_key
     AND key_state = {KEY_OWNER};
@@ -108,7 +112,7 @@ WHERE seq = :seq
 -- name: key_owner_lock
 -- Case 2 takes this statement and the next two. The lock keeps the owner from ending in between.
 -- params: seq, queue
-SELECT (state_or_worker >= {FIRST_WORKER} OR has_attachments) AS has_started
+SELECT (state_or_worker >= {FIRST_WORKER} OR has_attachments OR cancel <> 0) AS has_started
 FROM jobqueue_job FORCE INDEX (PRIMARY)
 WHERE seq = :seq
     AND queue = :queue

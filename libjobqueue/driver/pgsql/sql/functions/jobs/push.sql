@@ -4,8 +4,8 @@
 -- push_single(). The latter uses push_one(), which batches share, to insert the job.
 --
 -- The `result` of a push is one of:
--- - PUSH_STORED: the job was inserted.
--- - PUSH_CONFLICT: nothing was stored, because the job owner_id owns the key.
+-- - PUSH_STORED: the job was inserted, possibly as the successor of an ending owner (unique.sql).
+-- - PUSH_CONFLICT: nothing was stored, because the push is a duplicate of the job owner_id.
 -- - PUSH_REPLACED: the job owner_id was overwritten. If the owner is running, the push becomes a
 --   new job that waits for the key, and owner_id is the pushed id.
 -- - EEXISTS or EFULL: the id exists, or the queue is at its capacity.
@@ -152,20 +152,19 @@ BEGIN
                 job_body, job_group, is_tracked, job_dedup_ms, remaining, max_wait, now_ms
             ) AS replaced;
         ELSE
-            SELECT {PUSH_CONFLICT} AS result, job.id AS owner_id
+            SELECT kept.result, kept.owner_id
             INTO result, owner_id
-            FROM @.job AS job
-            WHERE job.queue = job_queue
-                AND job.unique_key = key
-                AND job.state = {LIVE}
-                AND job.predecessor IS NULL;
+            FROM @.keep_or_add_successor(
+                job_queue, job_id, job_name, job_version, job_rank, due_at, key, job_header,
+                job_body, job_group, is_tracked, job_dedup_ms, remaining, now_ms
+            ) AS kept;
         END IF;
 
         -- If no conflicting job was found, either the queue is full or that job has just ended.
         IF result IS NULL AND remaining <= 0 THEN
             result := {EFULL};
         END IF;
-        -- Try again if that job has just ended, or if replace() has lost a race.
+        -- Try again if that job has just ended, or if the push has lost a race.
         IF result IS NOT NULL AND result <> {PUSH_RETRY} THEN
             RETURN;
         END IF;
@@ -226,7 +225,8 @@ BEGIN
         item_queue := @.item_value(queues, i);
         item_flags := @.item_value(flags, i);
 
-        -- Report a taken unique key at once, unless the item may replace its owner (max_waits).
+        -- Report a taken unique key at once, unless the item may replace (max_waits) or follow
+        -- its owner.
         IF check_keys_first AND max_waits[i] IS NULL THEN
             RETURN QUERY
             SELECT i AS item, {PUSH_CONFLICT} AS result, job.id AS owner_id
@@ -234,7 +234,8 @@ BEGIN
             WHERE job.queue = item_queue
                 AND job.unique_key = @.item_value(keys, i)
                 AND job.state = {LIVE}
-                AND job.predecessor IS NULL; -- It owns the key, and does not just wait for it.
+                AND job.predecessor IS NULL -- It owns the key, and does not just wait for it.
+                AND NOT @.is_ending(job.queue, job.seq, job.cancel, job.has_attachments);
             CONTINUE WHEN FOUND;
         END IF;
 

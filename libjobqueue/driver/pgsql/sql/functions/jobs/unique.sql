@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Handles a push with on_duplicate=replace whose unique key belongs to another job, the owner.
+-- Handles a push whose unique key belongs to another job, the owner.
 --
--- For example, an application pushes "reindex product 7" after every edit of that product:
+-- For example, an application pushes "reindex product 7" with on_duplicate=replace after each edit:
 -- - While the first job waits, each push overwrites it.
 -- - Once the job has begun its work, it must not change. The next push adds a second job, the
 --   successor, which stays delayed until the owner (its predecessor) releases the key.
@@ -116,6 +116,79 @@ BEGIN
     -- the job. If it is due, give the workers 5 ms to reserve it, which needs only the entry.
     IF current_due_at <> seen_due_at AND current_due_at <= now_ms THEN
         PERFORM pg_sleep(0.005);
+    END IF;
+END $$;
+
+-- ---- keeping ------------------------------------------------------------------------------------
+
+-- Whether a job is ending, so that no push may be merged into it (JOBQ_DUPLICATE_KEEP).
+CREATE OR REPLACE FUNCTION @.is_ending(
+    job_queue text, job_seq bigint, cancel_request int, has_attachments boolean
+) RETURNS boolean LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    IF cancel_request > 0 THEN
+        RETURN true;
+    ELSIF has_attachments THEN
+        RETURN EXISTS (
+            SELECT FROM @.attachment
+            WHERE queue = job_queue AND seq = job_seq AND key = {ENDING_KEY});
+    END IF;
+    RETURN false;
+END $$;
+
+-- Applies a push that does not replace. The parameters and results are those of replace(), except:
+-- - PUSH_CONFLICT: owner_id is the owner, or its successor if it is ending.
+-- - PUSH_STORED: the owner is ending, and the push has become its successor.
+CREATE OR REPLACE FUNCTION @.keep_or_add_successor(
+    job_queue text, job_id text, job_name text, job_version int, job_rank smallint, due_at bigint,
+    key bytea, job_header bytea, job_body bytea, job_group bytea, is_tracked boolean,
+    job_dedup_ms bigint, remaining bigint, now_ms bigint,
+    OUT result int, OUT owner_id text
+) LANGUAGE plpgsql AS $$
+DECLARE
+    key_owner record;
+BEGIN
+    SELECT job.seq, job.successor,
+        CASE
+            WHEN NOT @.is_ending(job.queue, job.seq, job.cancel, job.has_attachments) THEN job.id
+            ELSE (
+                SELECT waiting.id FROM @.job AS waiting
+                WHERE waiting.seq = job.successor
+                    AND waiting.predecessor = job.seq
+                    AND waiting.state = {LIVE})
+        END AS duplicate_of
+    INTO key_owner
+    FROM @.job AS job
+    WHERE job.queue = job_queue
+        AND job.unique_key = key
+        AND job.state = {LIVE}
+        AND job.predecessor IS NULL;
+    IF NOT FOUND THEN
+        RETURN;
+    ELSIF key_owner.duplicate_of IS NOT NULL THEN
+        result := {PUSH_CONFLICT};
+        owner_id := key_owner.duplicate_of;
+        RETURN;
+    END IF;
+
+    -- Lock the owner, unless it has since ended, moved or gained a successor.
+    PERFORM FROM @.job
+    WHERE seq = key_owner.seq
+        AND state = {LIVE}
+        AND predecessor IS NULL
+        AND successor IS NOT DISTINCT FROM key_owner.successor
+        AND queue IS NOT DISTINCT FROM job_queue -- `=` could make the planner scan by queue.
+    FOR NO KEY UPDATE;
+    IF NOT FOUND THEN
+        result := {PUSH_RETRY};
+    ELSIF remaining <= 0 THEN
+        result := {EFULL};
+    ELSIF @.add_successor(key_owner.seq, job_queue, job_id, job_name, job_version, job_rank, due_at,
+        key, job_header, job_body, job_group, is_tracked, job_dedup_ms, now_ms)
+    THEN
+        result := {PUSH_STORED};
+    ELSE
+        result := {EEXISTS};
     END IF;
 END $$;
 

@@ -61,5 +61,11 @@ WHERE seq BETWEEN :first_seq AND :last_seq;
 SELECT seq, keep_until <= :now AS is_expired FROM jobqueue_job WHERE id = :id;
 
 -- name: find_key_owner
+-- Selects the id of the job that a push is a duplicate of. It is NULL if the owner is ending and
+-- has no successor.
 -- params: queue, unique_key
-{key_owner(:queue, :unique_key)};
+SELECT CASE
+    WHEN EXISTS({ending_owner(:queue, :unique_key)}) THEN ({key_successor(:queue, :unique_key)})
+    ELSE id
+END
+FROM ({key_owner(:queue, :unique_key)});

@@ -8,36 +8,68 @@
 
 -- ---- jobs ---------------------------------------------------------------------------------------
 
+-- fragment: push_columns
+id, queue, name, version, priority, delay_ms, at_ms, unique_key, header, body, on_duplicate,
+max_wait_ms, group_name, journaled, is_deferred, tracked, dedup_ms
+
+-- fragment: push_values
+CAST(:id AS TEXT),
+CAST(:queue AS TEXT),
+CAST(:name AS TEXT),
+CAST(:version AS INTEGER),
+CAST(:priority AS INTEGER),
+CAST(:delay_ms AS INTEGER),
+CAST(:at_ms AS INTEGER),
+CAST(:unique_key AS TEXT),
+CAST(:header AS BLOB),
+CAST(:body AS BLOB),
+CAST(:replaces AS INTEGER),
+CAST(:max_wait_ms AS INTEGER),
+CAST(:group_name AS TEXT),
+CAST(:journaled AS INTEGER),
+CAST(:deferred AS INTEGER),
+CAST(:tracked AS INTEGER),
+CAST(:dedup_ms AS INTEGER)
+
 -- name: tx_push
 -- Returns the job's id and a result such as 'stored' or 'duplicate'. A trigger cannot return
 -- values, so it leaves them in the one-row table jobqueue_push_result.
 -- params: id, queue, name, version, priority, delay_ms, at_ms, unique_key, header, body, replaces
 -- params: max_wait_ms, group_name, journaled, deferred, tracked, dedup_ms
-INSERT INTO jobqueue_push (
-    id, queue, name, version, priority, delay_ms, at_ms, unique_key, header, body, on_duplicate,
-    max_wait_ms, group_name, journaled, is_deferred, tracked, dedup_ms
-) VALUES (
-    CAST(:id AS TEXT),
-    CAST(:queue AS TEXT),
-    CAST(:name AS TEXT),
-    CAST(:version AS INTEGER),
-    CAST(:priority AS INTEGER),
-    CAST(:delay_ms AS INTEGER),
-    CAST(:at_ms AS INTEGER),
-    CAST(:unique_key AS TEXT),
-    CAST(:header AS BLOB),
-    CAST(:body AS BLOB),
-    CAST(:replaces AS INTEGER),
-    CAST(:max_wait_ms AS INTEGER),
-    CAST(:group_name AS TEXT),
-    CAST(:journaled AS INTEGER),
-    CAST(:deferred AS INTEGER),
-    CAST(:tracked AS INTEGER),
-    CAST(:dedup_ms AS INTEGER)
-)
+INSERT INTO jobqueue_push ({push_columns}) VALUES ({push_values})
 RETURNING
     (SELECT job_id FROM jobqueue_push_result) AS id,
     (SELECT result FROM jobqueue_push_result) AS result;
+
+-- name: tx_push_keeping
+-- tx_push for a unique job that does not replace. The trigger adds a successor only for a replacing
+-- push, so the push becomes one if the owner is ending and has no successor yet.
+-- params: id, queue, name, version, priority, delay_ms, at_ms, unique_key, header, body, replaces
+-- params: max_wait_ms, group_name, journaled, deferred, tracked, dedup_ms
+WITH item({push_columns}) AS (VALUES ({push_values}))
+INSERT INTO jobqueue_push ({push_columns})
+SELECT item.id, queue, item.name, version, priority, delay_ms, at_ms, unique_key, header, body,
+    EXISTS({ending_owner(q.id, item.unique_key)})
+        AND NOT EXISTS({key_successor(q.id, item.unique_key)}) AS on_duplicate,
+    max_wait_ms, group_name, journaled, is_deferred, tracked, dedup_ms
+FROM item
+LEFT JOIN jobqueue_queue q ON q.name = item.queue
+RETURNING
+    (
+        SELECT ifnull((
+            {key_successor(pushed.queue, jobqueue_push.unique_key)}
+                AND pushed.result = 'conflict'
+                AND EXISTS({ending_owner(pushed.queue, jobqueue_push.unique_key)})
+        ), job_id)
+        FROM jobqueue_push_result pushed
+    ) AS id,
+    (
+        SELECT CASE
+            WHEN result = 'replaced' AND job_id = jobqueue_push.id THEN 'stored'
+            ELSE result
+        END
+        FROM jobqueue_push_result
+    ) AS result;
 
 -- name: tx_done
 -- Completes a reserved job, or fails if the worker has lost the reservation.
