@@ -2,7 +2,7 @@
 
 /* SPDX-License-Identifier: MIT
  *
- * Pushes a few jobs into $JOBQUEUE_DSN (default: sqlite:jobqueue.db).
+ * Pushes a few jobs into $JOBQUEUE_DSN or, once a worker has created it, jobqueue.db.
  */
 use JobQueue\Queue;
 

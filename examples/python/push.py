@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Pushes a few jobs into $JOBQUEUE_DSN (default: sqlite:jobqueue.db)."""
+"""Pushes a few jobs into $JOBQUEUE_DSN or, once a worker has created it, jobqueue.db."""
 from datetime import datetime, timezone
 
 from jobqueue import Queue

@@ -55,13 +55,6 @@ static int substitute_empty_store(jobq__cli *cli, const char *dsn)
     return create_queue(cli, "memory:");
 }
 
-static bool may_create_store(const jobq__cli *cli)
-{
-    if (cli->if_missing == JOBQ__IF_MISSING_FAIL_IF_DEFAULT)
-        return !cli->queue->store->is_default;
-    return cli->if_missing == JOBQ__IF_MISSING_WARN;
-}
-
 static int handle_missing_store(jobq__cli *cli)
 {
     const jobq__store *store = cli->queue->store;
@@ -71,10 +64,9 @@ static int handle_missing_store(jobq__cli *cli)
     if (cli->if_missing == JOBQ__IF_MISSING_CREATE || !store_is_missing(cli))
         return 0;
     dsn = jobq__cli_format(cli, "%s:%s", store->driver->name, store->file);
-    if (may_create_store(cli)) {
-        /* The store prints its own message if it is the default one (no DSN was given), or if the
-         * option `migrate` forbids creating it. */
-        if (store->config.migrate && !store->is_default)
+    if (cli->if_missing == JOBQ__IF_MISSING_WARN && !store->is_default) {
+        /* The store reports its own error if the option `migrate` forbids creating it. */
+        if (store->config.migrate)
             jobq__cli_notice(cli, "creating a new store at %s", dsn);
         return 0;
     }

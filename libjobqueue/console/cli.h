@@ -22,12 +22,11 @@ enum { JOBQ__EXIT_OK = 0, JOBQ__EXIT_FAILED = 1, JOBQ__EXIT_USAGE = 2, JOBQ__EXI
  * empty store would look healthy. */
 typedef enum {
     JOBQ__IF_MISSING_CREATE, /* create it silently */
-    JOBQ__IF_MISSING_WARN,   /* create it, and print a notice */
-    JOBQ__IF_MISSING_EMPTY,  /* print a notice, and use an empty in-memory store */
-    JOBQ__IF_MISSING_FAIL,
-    /* Fail if no DSN was given. With a DSN, act like WARN, because a service such as the dashboard
-     * may start before the workers have created the file. */
-    JOBQ__IF_MISSING_FAIL_IF_DEFAULT
+    /* Create it and print a notice, because a service such as the dashboard may start before the
+     * workers. Fail if no DSN was given. */
+    JOBQ__IF_MISSING_WARN,
+    JOBQ__IF_MISSING_EMPTY, /* print a notice, and use an empty in-memory store */
+    JOBQ__IF_MISSING_FAIL
 } jobq__if_missing;
 
 typedef struct {

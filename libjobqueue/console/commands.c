@@ -293,7 +293,7 @@ static const jobq__command commands[] = {
                    "set by --all is separate from the pauses of individual queues. The "
                    "pause of a host also holds for the workers that start there later.",
         .max_args = JOBQ__ANY_NUMBER,
-        .if_missing = JOBQ__IF_MISSING_FAIL_IF_DEFAULT,
+        .if_missing = JOBQ__IF_MISSING_WARN,
         .exit_codes = "0 success, 1 a queue or worker is unknown",
         .run = jobq__cmd_pause,
     },
@@ -305,7 +305,7 @@ static const jobq__command commands[] = {
         .summary = "resume paused queues, jobs or workers",
         .exit_codes = "0 success, 1 another pause still applies, or there was no such pause",
         .max_args = JOBQ__ANY_NUMBER,
-        .if_missing = JOBQ__IF_MISSING_FAIL_IF_DEFAULT,
+        .if_missing = JOBQ__IF_MISSING_WARN,
         .run = jobq__cmd_resume,
     },
     {
@@ -319,7 +319,7 @@ static const jobq__command commands[] = {
             "then, those with several processes start the new code beside the old. A process "
             "manager such as systemd or Supervisor must start them again.",
         .exit_codes = "0 success, 1 a queue or name matches no live worker",
-        .if_missing = JOBQ__IF_MISSING_FAIL_IF_DEFAULT,
+        .if_missing = JOBQ__IF_MISSING_WARN,
         .run = jobq__cmd_restart,
     },
     {
@@ -334,7 +334,7 @@ static const jobq__command commands[] = {
         .exit_codes = "0 success, 1 no live worker matches, or one cannot be stopped",
         .min_args = 1,
         .max_args = 1,
-        .if_missing = JOBQ__IF_MISSING_FAIL_IF_DEFAULT,
+        .if_missing = JOBQ__IF_MISSING_WARN,
         .run = jobq__cmd_stop,
     },
     {
@@ -370,7 +370,7 @@ static const jobq__command commands[] = {
         .arguments = "",
         .summary = "serve the web dashboard, its JSON API and Prometheus metrics",
         .details = "Prints the URL, then one line for each change that is made through the server.",
-        .if_missing = JOBQ__IF_MISSING_FAIL_IF_DEFAULT,
+        .if_missing = JOBQ__IF_MISSING_WARN,
         .run = jobq__cmd_serve,
     },
     {

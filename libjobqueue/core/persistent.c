@@ -44,13 +44,9 @@ static bool set_cache_key(jobq__store *store, bool is_persistent)
     const jobq_driver_config *config = &store->config;
     const char *const strings[] = {config->synchronous, config->prefix, config->schema,
                                    config->ca,          config->cert,   config->key};
-    const int64_t numbers[] = {is_persistent,
-                               config->migrate,
-                               config->verify,
-                               config->verify_explicit,
-                               config->listen,
-                               config->read_timeout_ms,
-                               config->connect_timeout_ms};
+    const int64_t numbers[] = {is_persistent,           store->is_default,         config->migrate,
+                               config->verify,          config->verify_explicit,   config->listen,
+                               config->read_timeout_ms, config->connect_timeout_ms};
     jobq__buf key = {0};
 
     add_string(&key, store->dsn);

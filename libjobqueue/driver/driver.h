@@ -48,6 +48,8 @@ const char *jobq__store_connection(const jobq__store *store); /* its name, such 
 const char *jobq__store_file(const jobq__store *store);
 /* Whether the store is a file that does not exist yet. */
 bool jobq__store_file_is_missing(const jobq__store *store);
+/* For workers: lets the store create its file although no DSN was given. */
+void jobq__store_allow_default_file(jobq__store *store);
 
 /* Creates or migrates the schema. */
 int jobq__store_schema(jobq__store *store);

@@ -240,6 +240,7 @@ int jobq__worker_prepare(jobq_worker *worker, const char *const *queues, size_t 
         worker->run_conf->s.master_thread = false;
     worker->sink_overridden = overrides && jobq__conf_is_set(overrides, output);
     reset_run_state(worker);
+    jobq__store_allow_default_file(worker->queue->store);
     /* The master of a spawned child has prepared the readiness file. */
     return jobq_worker_is_spawned() ? 0 : jobq__ready_begin(worker);
 }

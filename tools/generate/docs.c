@@ -99,8 +99,9 @@ static void print_stores(void)
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
         printf("| %s | `%s` | %s |\n", rows[i][0], rows[i][1], rows[i][2]);
     puts("\n"
-         "The default DSN is `$JOBQUEUE_DSN`, or `sqlite:jobqueue.db` if that is not set. A name "
-         "without a scheme refers to another\n"
+         "The default DSN is `$JOBQUEUE_DSN`, or `sqlite:jobqueue.db` if that is not set. Only a "
+         "worker or `migrate` creates that file.\n"
+         "A name without a scheme refers to another\n"
          "environment variable: `my-redis` means `$JOBQUEUE_DSN_MY_REDIS`. Options follow a `?` "
          "and are separated by `&`. PostgreSQL also\n"
          "accepts libpq's keywords there, such as `sslmode`. Passwords are masked wherever a DSN "

@@ -652,6 +652,7 @@ int jobq_queue_reserve(jobq_queue *queue, const char *const *queues, size_t coun
         return jobq__error_set(
             JOBQ_EINVAL, "queue, queues and job_out must not be NULL, and count must be at most %d",
             QUEUES_MAX);
+    jobq__store_allow_default_file(queue->store);
     rc = check_lease(lease_ms);
     if (rc == 0)
         rc = init_queue_list(&ctx, queues, count);

@@ -54,6 +54,28 @@ bool jobq__store_file_is_missing(const jobq__store *store)
     return store->file && access(store->file, F_OK) != 0 && errno == ENOENT;
 }
 
+void jobq__store_allow_default_file(jobq__store *store)
+{
+    store->may_create_default = true;
+}
+
+/* A program without a DSN may have lost it, as under cron. No worker would read a file that it
+ * created. Reads fail too, because their file would let the next push succeed. */
+static int check_default_file(const jobq__store *store)
+{
+    if (!store->is_default || !jobq__store_file_is_missing(store))
+        return 0;
+    if (!store->may_create_default)
+        return jobq__error_config(
+            "JOBQUEUE_DSN is not set, and the default store %s does not exist; set it to your "
+            "workers' DSN, or create that file by starting a worker or with \"jobqueue migrate\"",
+            store->file);
+    if (store->config.migrate)
+        dprintf(STDERR_FILENO, "jobqueue: JOBQUEUE_DSN is not set; creating the store %s\n",
+                store->file);
+    return 0;
+}
+
 /* Checks the TLS files before connecting, so that a missing file is a fatal error and is not
  * retried. */
 static int check_tls_files(const jobq__store *store)
@@ -95,11 +117,8 @@ static int open_handle(jobq__store *store)
 
     jobq__store_disconnect(store); /* drops a handle that was inherited through a fork */
 
-    /* Warn before creating the default SQLite file, because the user may have forgotten the DSN. */
-    if (store->is_default && store->config.migrate && jobq__store_file_is_missing(store))
-        dprintf(STDERR_FILENO, "jobqueue: JOBQUEUE_DSN is not set; creating the store %s\n",
-                store->file);
-    rc = check_tls_files(store);
+    rc = check_default_file(store);
+    rc = rc ? rc : check_tls_files(store);
     rc = rc ? rc : store->driver->open(&store->config, &store->handle);
     if (rc < 0)
         return rc;
@@ -131,8 +150,10 @@ int jobq__store_ensure_ready(jobq__store *store)
 int jobq__store_schema(jobq__store *store)
 {
     const bool auto_migrate = store->config.migrate;
-    int rc = open_handle(store);
+    int rc;
 
+    jobq__store_allow_default_file(store);
+    rc = open_handle(store);
     store->config.migrate = false;
     if (rc == 0)
         rc = store->driver->schema(store->handle);

@@ -411,6 +411,7 @@ static int copy_location(jobq__store *copy, const jobq__store *store)
 {
     copy->connection = copy_string(copy, store->connection);
     copy->is_default = store->is_default;
+    copy->may_create_default = store->may_create_default;
     if (store->file) {
         copy->file = copy_string(copy, store->file);
         copy->config.path = jobq__slice(copy->file, strlen(store->file));

@@ -26,6 +26,8 @@ struct jobq__store {
     const char *file; /* the full path of an SQLite file, or NULL */
     bool is_default;  /* neither the caller nor the environment gave a DSN */
 
+    bool may_create_default; /* see jobq__store_allow_default_file */
+
     /* In a view (core/push/view.c), only `driver` and `handle` are set. */
     bool is_view;
     /* Identifies the store's database, so that a view can check that the application's connection

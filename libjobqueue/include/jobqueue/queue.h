@@ -21,8 +21,9 @@ typedef struct jobq_message jobq_message;
 
 /* Creates a handle without connecting. Free *queue_out with jobq_queue_free.
  *
- * If `dsn` is NULL, $JOBQUEUE_DSN is used, or else "sqlite:jobqueue.db", whose path is printed to
- * stderr when the file is created. A plain name instead of a DSN selects the connection in
+ * If `dsn` is NULL, $JOBQUEUE_DSN is used, or else "sqlite:jobqueue.db". Only a worker,
+ * jobq_queue_reserve or a migration creates that file, and prints its path to stderr. Until then,
+ * other calls fail with JOBQ_ECONF. A plain name instead of a DSN selects the connection in
  * $JOBQUEUE_DSN_<NAME>. `conf` has connection scope, may be NULL and is copied.
  *
  * Returns 0, JOBQ_ECONF for an unknown scheme or option, or another error code. @since 0.1 */

@@ -24,7 +24,8 @@ final class Queue implements QueueInterface
     /**
      * @param string|null $dsn sqlite:FILE, redis://, rediss://, redis+unix://, redis-sentinel://, redis-cluster://,
      *     postgresql://, mysql://, memory:, or a NAME to use $JOBQUEUE_DSN_NAME; defaults to $JOBQUEUE_DSN, then
-     *     sqlite:jobqueue.db, which a web request refuses. The variable may also be in $_SERVER or $_ENV
+     *     sqlite:jobqueue.db, which only a worker or migrate() creates, and a web request refuses. The variable may also be
+     *     in $_SERVER or $_ENV
      * @param array $options connection options by name (queue, prefix, schema, capacity, maxPayload, migrate, readTimeout ...);
      *     they override those of the DSN
      * @phpstan-param array<string, mixed> $options

@@ -111,8 +111,9 @@ class Queue(AdminMethods):
     """A client for a job store: Queue("sqlite:queue.db", read_timeout=5).
 
     The first argument is a DSN or a connection name. It defaults to $JOBQUEUE_DSN, then to
-    sqlite:jobqueue.db. Keyword arguments are the connection options in
-    doc/reference/configuration.md. An invalid DSN or option raises ValueError or TypeError.
+    sqlite:jobqueue.db, which only a worker or migrate() creates. Keyword arguments are the
+    connection options in doc/reference/configuration.md. An invalid DSN or option raises ValueError
+    or TypeError.
 
     A Queue connects on first use. Threads may share it, and their calls run one at a time. After a
     fork, the new process opens its own connection. Methods that access the store raise StoreError

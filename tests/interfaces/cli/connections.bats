@@ -216,7 +216,7 @@ assert_reports_missing_store() {
 @test "creating the default store prints its path once" {
     unset JOBQUEUE_DSN
     # shellcheck disable=SC2086
-    for command in 'push a' migrate 'capacity default 5' 'work --exec=true --stop-when-empty'; do
+    for command in migrate 'work --exec=true --stop-when-empty'; do
         rm -f jobqueue.db*
         run_jobqueue 0 $command
         [ "$(grep -c "creating .*$(pwd -P)/jobqueue.db" stderr.txt)" = 1 ]
@@ -237,8 +237,14 @@ assert_reports_missing_store() {
         --timeout=0 --max-jobs=0 --max-time=3600 --name=default --quiet --exec=true --stop-when-empty
 }
 
-@test "commands for running workers do not create the default store (rule B11)" {
+@test "only work and migrate create the default store (rule B11)" {
     unset JOBQUEUE_DSN
+    run_jobqueue 2 push a
+    assert_stderr_contains JOBQUEUE_DSN migrate
+    run_jobqueue 2 push - <<<'{"name": "a"}'
+    run_jobqueue 2 schedule often a --every=60
+    run_jobqueue 2 capacity default 5
+    run_jobqueue 2 limit default --concurrency=5
     run_jobqueue 2 restart
     run_jobqueue 2 pause default
     run_jobqueue 2 resume default
