@@ -39,19 +39,33 @@ void jobq__rule_write(jobq__buf *out, const jobq__rule *rule)
     jobq__encode_bytes(out, rule->attribution);
 }
 
-jobq__rule jobq__rule_read(jobq__decoder *in)
+static jobq__rule read_rule(jobq__decoder *in, bool has_quota)
 {
     jobq__rule rule = {0};
 
     rule.concurrency = jobq__decode_int_in(in, 0, INT32_MAX);
     rule.rate = jobq__decode_int_in(in, 0, INT32_MAX);
-    rule.quota = jobq__decode_int_in(in, 0, JOBQ__MAX_COST);
+    rule.quota = has_quota ? jobq__decode_int_in(in, 0, JOBQ__MAX_COST) : 0;
     rule.per_ms = jobq__decode_int_in(in, rule.rate || rule.quota ? 1 : 0, JOBQ__TEN_YEARS_MS);
     rule.weight = jobq__decode_int_in(in, 0, MAX_WEIGHT);
     rule.ordered = (jobq__ordered)jobq__decode_byte(in);
     rule.attribution = jobq__decode_bytes(in);
     in->failed |= rule.ordered > JOBQ__ORDERED_YES; /* the highest valid value */
     return rule;
+}
+
+/* Schema version 1 also has a layout without `quota`. Reading it with one always fails, because the
+ * attribution then starts eight bytes late. If it is absent, its length of -1 makes the weight too
+ * large. Otherwise its first field, a time, is taken for its length. */
+jobq__rule jobq__rule_read(jobq__decoder *in)
+{
+    const jobq__decoder start = *in;
+    const jobq__rule rule = read_rule(in, /* has_quota */ true);
+
+    if (!in->failed || start.failed)
+        return rule;
+    *in = start;
+    return read_rule(in, /* has_quota */ false);
 }
 
 bool jobq__rule_decode(jobq_slice value, jobq__rule *out)

@@ -18,9 +18,9 @@ void jobq__queue_state_prefetch(jobq__txn *txn)
     jobq__txn_prefetch(txn, jobq__shared_rules_key(txn));
 }
 
-bool jobq__queue_state_decode(jobq__txn *txn, jobq_slice value, jobq__queue_state *out)
+static bool decode_state(jobq__txn *txn, jobq_slice value, bool has_quota, jobq__queue_state *out)
 {
-    jobq__decoder in = jobq__record_open(value);
+    jobq__decoder in = jobq__record_open(value), no_fields = {0};
 
     out->last_served_turn = jobq__decode_int_in(&in, 0, JOBQ__MAX_TURN);
     out->active_groups = jobq__decode_int_in(&in, -MAX_COUNT, MAX_COUNT);
@@ -29,11 +29,20 @@ bool jobq__queue_state_decode(jobq__txn *txn, jobq_slice value, jobq__queue_stat
     out->has_damaged_index = jobq__decode_byte(&in);
     out->has_default_group = jobq__decode_byte(&in);
     out->lookahead = jobq__decode_int_in(&in, 0, JOBQ_KV_MAX_ITEMS);
-    out->quota = jobq__quota_decode(&in, &out->rules.queue, txn->now_ms);
+    out->quota = jobq__quota_decode(has_quota ? &in : &no_fields, &out->rules.queue, txn->now_ms);
     out->lanes = (jobq__queue_lanes){.txn = txn, .rules = &out->rules};
     jobq__queue_lanes_decode(&out->lanes, &in);
     out->usage = jobq__usage_decode(&in, &out->rules.queue, txn->now_ms);
     return jobq__record_close(&in) != JOBQ__RECORD_UNREADABLE && out->scan_from.n < JOBQ_KV_MAX_KEY;
+}
+
+/* Schema version 1 also has a layout without the quota's fields. Reading it with them always fails:
+ * a list's MORE makes `needed` too large, and without lists, the record is either too short or the
+ * time of a start is taken for a count. */
+bool jobq__queue_state_decode(jobq__txn *txn, jobq_slice value, jobq__queue_state *out)
+{
+    return decode_state(txn, value, /* has_quota */ true, out) ||
+           decode_state(txn, value, /* has_quota */ false, out);
 }
 
 void jobq__queue_state_load(jobq__txn *txn, jobq__queue_state *out)
