@@ -365,13 +365,12 @@ static void test_interrupted_migration_is_rerun(void **state)
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
 }
 
-static void test_development_schema_is_rejected(void **state)
+static void test_invalid_schema_version_is_rejected(void **state)
 {
     (void)state;
     query_int("CREATE TABLE jobqueue_control(id INT) COMMENT='jobqueue schema_version=1'");
-    expect_connect_error("jobqueue", database, "", JOBQ_ECONF, "not written by a release");
-    expect_connect_error("jobqueue", database, "migrate=false", JOBQ_ECONF,
-                         "not written by a release");
+    expect_connect_error("jobqueue", database, "", JOBQ_ECONF, "version is invalid");
+    expect_connect_error("jobqueue", database, "migrate=false", JOBQ_ECONF, "version is invalid");
 }
 
 /* TRUNCATE removes all rows and resets AUTO_INCREMENT, as a schema-only restore does. */
@@ -574,7 +573,7 @@ int main(void)
         cmocka_unit_test(test_migrate_false),
         cmocka_unit_test(test_newer_schema),
         cmocka_unit_test(test_interrupted_migration_is_rerun),
-        cmocka_unit_test(test_development_schema_is_rejected),
+        cmocka_unit_test(test_invalid_schema_version_is_rejected),
         cmocka_unit_test(test_truncated_tables),
         cmocka_unit_test(test_databases_are_independent),
         cmocka_unit_test(test_longest_internal_queue_name),

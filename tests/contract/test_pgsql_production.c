@@ -102,13 +102,13 @@ static void test_truncated_and_dropped_tables(void **state)
     exercise_store();
 }
 
-static void test_development_schema_is_rejected(void **state)
+static void test_invalid_schema_version_is_rejected(void **state)
 {
     (void)state;
     execute("ALTER TABLE jobqueue_schema_version DROP compatible_version");
     reopen("read_timeout=20");
     assert_code(jobq__store_schema(store), JOBQ_ECONF);
-    assert_error_contains("not written by a release");
+    assert_error_contains("version is invalid");
 }
 
 /* Every common operator is shadowed by one that fails. */
@@ -596,7 +596,7 @@ int main(void)
         TEST(test_shared_schema),
         TEST(test_publication),
         TEST(test_truncated_and_dropped_tables),
-        TEST(test_development_schema_is_rejected),
+        TEST(test_invalid_schema_version_is_rejected),
         TEST(test_hostile_search_path),
         TEST(test_tls_options_never_allow_clear_text),
         TEST(test_retained_jobs_free_capacity),

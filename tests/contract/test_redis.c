@@ -1631,11 +1631,9 @@ static void test_commands_per_plain_job(void **state)
 /* The driver refuses to use keys that have another schema version. */
 static void test_other_schemas_are_rejected(void **state)
 {
-    static const char *const rows[][2] = {{"layout-1", "not written by a release"},
-                                          {"schema-1", "not written by a release"},
-                                          {"schema-2", "not written by a release"},
-                                          {"schema-1 compatible-2", "not written by a release"},
-                                          {"schema-7 compatible-7", "development build"},
+    static const char *const rows[][2] = {{"damaged", "version is invalid"},
+                                          {"schema-1", "version is invalid"},
+                                          {"schema-1 compatible-2", "version is invalid"},
                                           {"schema-999 compatible-999", "update the library"}};
     jobq_push item = job_item("a", "q");
 
@@ -1666,7 +1664,7 @@ static void test_diagnose_server_settings(void **state)
     assert_int_equal(
         severity_of("version", strstr(redis_cli("info server"), "valkey_") ? "Valkey " : "Redis "),
         JOBQ_DIAGNOSE_OK);
-    snprintf(text, sizeof(text), "%d", JOBQ__SCHEMA_VERSION);
+    snprintf(text, sizeof(text), "%d", JOBQ__REQUIRED_VERSION);
     assert_int_equal(severity_of("schema", text), JOBQ_DIAGNOSE_OK);
     assert_int_equal(severity_of("replicas", "no replica"), JOBQ_DIAGNOSE_OK);
     assert_int_equal(severity_of("sentinel", ""), -1);

@@ -1133,15 +1133,15 @@ static void test_done_as_text(void **state)
 
 /* ---- the schema ------------------------------------------------------------------------------ */
 
-static void test_development_schema_is_rejected(void **state)
+static void test_invalid_schema_version_is_rejected(void **state)
 {
     jobq_push item = job_item("a", "q");
 
     (void)state;
     execute("CREATE TABLE jobqueue_job(losses); "
-            "CREATE VIEW jobqueue_schema_version AS SELECT 1 AS version");
+            "CREATE VIEW jobqueue_schema_version AS SELECT 1 AS version, 0 AS compatible_version");
     assert_code(jobq__store_push(store, &item, 1), JOBQ_ECONF);
-    assert_error_contains("not written by a release");
+    assert_error_contains("version is invalid");
 }
 
 static void test_attachments_without_a_job_are_reported_and_not_inherited(void **state)
@@ -1734,7 +1734,7 @@ int main(void)
         cmocka_unit_test(test_replace_as_text),
         cmocka_unit_test(test_done_as_text),
         cmocka_unit_test(test_locked_new_file),
-        cmocka_unit_test(test_development_schema_is_rejected),
+        cmocka_unit_test(test_invalid_schema_version_is_rejected),
         cmocka_unit_test(test_attachments_without_a_job_are_reported_and_not_inherited),
         cmocka_unit_test(test_truncated_and_dropped_tables),
         cmocka_unit_test(test_unused_queues_are_deleted),

@@ -243,9 +243,10 @@ static void identify_store(jobq__view_op *op)
     jobq__error_restore(&saved);
 }
 
-/* Takes the `id` that the application's connection has reported for that of the store's database,
- * if the connection has the configured database selected. Returns whether it did. */
-static bool identify_by_name(jobq__view_op *op, const char *id)
+/* Takes the `id` and `version` that the application's connection has reported for those of the
+ * store's database, if the connection has the configured database selected. Returns whether it
+ * did. */
+static bool identify_by_name(jobq__view_op *op, const char *id, int64_t version)
 {
     jobq__store *store = op->connection->parent->store;
 
@@ -254,7 +255,7 @@ static bool identify_by_name(jobq__view_op *op, const char *id)
     if (jobq__view_value_count(op) == 0)
         return false;
     jobq__format(store->database.id, sizeof(store->database.id), "%s", id);
-    store->database.version = JOBQ__SCHEMA_VERSION;
+    store->database.version = version;
     store->database.has_push_function = jobq__view_integer(op, 0) > 0;
     return true;
 }
@@ -265,11 +266,12 @@ static bool identify_by_name(jobq__view_op *op, const char *id)
 static bool verify_server_database(jobq__view_op *op, const char *id, int64_t version)
 {
     jobq__store *store = op->connection->parent->store;
+    const bool is_usable = version >= JOBQ__REQUIRED_VERSION; /* an incompatible one reports none */
 
     if (strcmp(id, store->database.id) == 0 && version == store->database.version)
         return true;
     /* Behind a full pool, a second connection would wait for the application's transaction. */
-    if (op->connection->is_derived && version == JOBQ__SCHEMA_VERSION && identify_by_name(op, id))
+    if (op->connection->is_derived && is_usable && identify_by_name(op, id, version))
         return true;
     if (op->error)
         return false;

@@ -15,34 +15,28 @@ static int schema_error(const char *driver, const char *location, const char *ca
                                   driver, location ? ": " : "", location ? location : "", cause);
 }
 
-/* Development builds have used the same numbers as releases. Those that wrote 1 or 2 recorded no
- * compatible version, and later ones a higher one than any release up to this library's. */
-static bool can_be_from_release(jobq__schema schema)
+static bool is_valid(jobq__schema schema)
 {
-    if (schema.version < 1 || schema.compatible_version < 1)
-        return false;
-    return schema.version > JOBQ__SCHEMA_VERSION ||
-           schema.compatible_version <= JOBQ__COMPATIBLE_VERSION;
+    return schema.compatible_version >= 1 && schema.compatible_version <= schema.version;
 }
 
 int jobq__schema_classify(jobq__schema schema, const char *driver, const char *location)
 {
     char cause[CAUSE_MAX];
 
-    if (schema.version != 0 && !can_be_from_release(schema))
-        return schema_error(
-            driver, location,
-            "the schema version was not written by a release of jobqueue (a development "
-            "build, or damage): restore a backup or use another store");
+    if (schema.version != 0 && !is_valid(schema))
+        return schema_error(driver, location,
+                            "the schema version is invalid: restore a backup or use another store");
+    if (schema.version < JOBQ__REQUIRED_VERSION)
+        return JOBQ__SCHEMA_OUTDATED;
     if (schema.version <= JOBQ__SCHEMA_VERSION)
-        return schema.version < JOBQ__SCHEMA_VERSION ? JOBQ__SCHEMA_OUTDATED : JOBQ__SCHEMA_CURRENT;
+        return JOBQ__SCHEMA_CURRENT;
     if (schema.compatible_version <= JOBQ__SCHEMA_VERSION)
         return JOBQ__SCHEMA_NEWER;
 
     snprintf(cause, sizeof(cause),
              "schema version %" PRId64 " is newer than this library's %d and needs at least "
-             "%" PRId64 ": update the library, or use another store if a development build "
-             "created this one",
+             "%" PRId64 ": update the library",
              schema.version, JOBQ__SCHEMA_VERSION, schema.compatible_version);
     return schema_error(driver, location, cause);
 }
@@ -57,7 +51,7 @@ int jobq__schema_require(jobq__schema schema, const char *driver, const char *lo
     snprintf(cause, sizeof(cause),
              "schema version %" PRId64 ", this library needs %d (run `jobqueue migrate`, or set "
              "migrate=true)",
-             schema.version, JOBQ__SCHEMA_VERSION);
+             schema.version, JOBQ__REQUIRED_VERSION);
     return schema_error(driver, location, cause);
 }
 

@@ -9,7 +9,10 @@
 #include "driver/driver.h"
 
 enum {
-    JOBQ__SCHEMA_VERSION = 1,
+    JOBQ__SCHEMA_VERSION = 2,
+    /* The oldest schema that this library uses without migrating it. Later versions only replace
+     * PostgreSQL's functions, so the other stores stay at this one. */
+    JOBQ__REQUIRED_VERSION = 1,
     /* A store that this library has migrated can be used by libraries of this schema version or
      * later, which allows rolling deployments. */
     JOBQ__COMPATIBLE_VERSION = 1
@@ -22,8 +25,8 @@ typedef struct {
 } jobq__schema;
 
 enum {
-    JOBQ__SCHEMA_OUTDATED, /* missing or older: it must be migrated before it is used */
-    JOBQ__SCHEMA_CURRENT,
+    JOBQ__SCHEMA_OUTDATED, /* missing or too old: it must be migrated before it is used */
+    JOBQ__SCHEMA_CURRENT,  /* from JOBQ__REQUIRED_VERSION to JOBQ__SCHEMA_VERSION */
     JOBQ__SCHEMA_NEWER /* usable, but this library must not create, replace or repair any object */
 };
 

@@ -56,7 +56,7 @@ enum { PROCEDURE_COUNT = JOBQ_ARRAY_LENGTH(procedures) };
 
 /* Each migration upgrades the schema by one version. Missing routines are created afterwards. */
 static const char *const migrations[] = {schema_sql};
-_Static_assert(JOBQ_ARRAY_LENGTH(migrations) == JOBQ__SCHEMA_VERSION, "one for each version");
+_Static_assert(JOBQ_ARRAY_LENGTH(migrations) == JOBQ__REQUIRED_VERSION, "one for each version");
 
 /* If a table was missing and has been created, its `rebuild` query refills it from the jobs. */
 static const struct {
@@ -199,7 +199,7 @@ static int migrate_tables(mysql_store *store)
         if (!exists[i])
             from = 0;
     }
-    for (int64_t i = from; i < JOBQ__SCHEMA_VERSION && rc == 0; i++)
+    for (int64_t i = from; i < JOBQ__REQUIRED_VERSION && rc == 0; i++)
         rc = execute_script(store, migrations[i]);
     for (size_t i = 0; i < MYSQL_TABLE_COUNT && rc == 0; i++)
         if (!exists[i] && tables[i].rebuild)
@@ -213,9 +213,9 @@ static int migrate_all(mysql_store *store)
     int rc = migrate_tables(store);
 
     rc = rc ? rc : create_routines(store);
-    if (rc < 0 || store->schema.version == JOBQ__SCHEMA_VERSION)
+    if (rc < 0 || store->schema.version >= JOBQ__REQUIRED_VERSION)
         return rc;
-    snprintf(sql, sizeof(sql), SQL_SCHEMA_VERSION_SET, JOBQ__SCHEMA_VERSION,
+    snprintf(sql, sizeof(sql), SQL_SCHEMA_VERSION_SET, JOBQ__REQUIRED_VERSION,
              JOBQ__COMPATIBLE_VERSION);
     return jobq__mysql_query(store, sql);
 }

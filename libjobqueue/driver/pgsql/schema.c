@@ -6,16 +6,20 @@
 #include <jobqueue/sys/array.h>
 #include <string.h>
 
+#include "driver/common/common.h"
 #include "driver/common/schema.h"
 #include "driver/pgsql/pgsql.h"
 #include "driver/pgsql/sql/queries/client.sql.inc"
 #include "driver/pgsql/sql/queries/schema.sql.inc"
+#include "util/error.h"
 #include "util/hash.h"
 
 /* Each migration upgrades the schema by one version. It stores that version, and the oldest version
  * whose library can still use the schema. */
 static const char *const migrations[] = {
 #include "driver/pgsql/sql/schema.sql.inc"
+    ,
+#include "driver/pgsql/sql/migrations/2.sql.inc"
 };
 _Static_assert(JOBQ_ARRAY_LENGTH(migrations) == JOBQ__SCHEMA_VERSION, "one for each version");
 
@@ -97,7 +101,15 @@ int jobq__pgsql_diagnose_version(pgsql_store *store, jobq_diagnose_params *repor
     schema_state state = {0};
     const int rc = read_state(store, &state);
 
-    return rc < 0 ? rc : jobq__schema_diagnose(state.versions, "postgresql", report);
+    if (rc < 0)
+        return rc;
+    if (rc == JOBQ__SCHEMA_CURRENT && state.versions.version < JOBQ__SCHEMA_VERSION)
+        return jobq__add_finding(report, JOBQ_DIAGNOSE_NOTE, "schema",
+                                 "run `jobqueue migrate` as the owner of the store's tables",
+                                 "the stored functions are those of schema version %d, and this "
+                                 "library has version %d",
+                                 (int)state.versions.version, JOBQ__SCHEMA_VERSION);
+    return jobq__schema_diagnose(state.versions, "postgresql", report);
 }
 
 /* Finds the name of the next function definition. `@.` is the placeholder for the schema. */
@@ -162,13 +174,14 @@ static int migrate_locked(pgsql_store *store)
         return 0;
     rc = state.schema_exists ? 0 : jobq__pgsql_command(store, SQL_CREATE_SCHEMA);
     rc = rc ? rc : list_missing_routines(store, &missing);
-    if (rc == 0 && (version_status == JOBQ__SCHEMA_OUTDATED || PQntuples(missing) > 0))
+    if (rc == 0 && (state.versions.version < JOBQ__SCHEMA_VERSION || PQntuples(missing) > 0))
         rc = upgrade(store, state.versions.version);
     PQclear(missing);
     return rc;
 }
 
-int jobq__pgsql_migrate(pgsql_store *store)
+/* After an error, the caller must end the transaction. */
+static int run_migration(pgsql_store *store)
 {
     const uint64_t lock_key =
         jobq__hash64(JOBQ__HASH64_START, store->schema, strlen(store->schema));
@@ -182,10 +195,32 @@ int jobq__pgsql_migrate(pgsql_store *store)
     store->migrating = true; /* a permission error now suggests granting CREATE */
     rc = rc ? rc : migrate_locked(store);
     store->migrating = false;
-    rc = rc ? rc : jobq__pgsql_command(store, SQL_COMMIT);
+    return rc ? rc : jobq__pgsql_command(store, SQL_COMMIT);
+}
+
+int jobq__pgsql_migrate(pgsql_store *store)
+{
+    const int rc = run_migration(store);
+
     if (rc < 0)
         store->broken = true; /* disconnecting rolls back */
     return rc;
+}
+
+/* Migrates a schema that is also usable as it is, so no obstacle may fail or delay the caller's
+ * operation. The next connection tries again. Fails only if the connection breaks. */
+static int migrate_if_possible(pgsql_store *store)
+{
+    int64_t can_migrate = false;
+    int rc = jobq__pgsql_run_integers(store, SQL_CAN_MIGRATE_AT_ONCE, NULL, PG_SAFE_TO_RETRY,
+                                      &can_migrate, 1);
+
+    if (rc == 0 && can_migrate)
+        rc = run_migration(store);
+    if (rc == 0 || store->broken)
+        return rc;
+    jobq__error_clear();
+    return jobq__pgsql_command(store, SQL_ROLL_BACK_MIGRATION);
 }
 
 int jobq__pgsql_check_push(pgsql_store *store)
@@ -202,6 +237,8 @@ int jobq__pgsql_check_schema(pgsql_store *store, bool may_migrate)
     schema_state state = {0};
     const int rc = read_state(store, &state);
 
+    if (rc == JOBQ__SCHEMA_CURRENT && state.versions.version < JOBQ__SCHEMA_VERSION && may_migrate)
+        return migrate_if_possible(store);
     if (rc != JOBQ__SCHEMA_OUTDATED)
         return rc < 0 ? rc : 0;
     if (may_migrate)

@@ -31,7 +31,7 @@ static const char first_version[] =
 
 /* Each migration upgrades the schema by one version and redefines jobqueue_schema_version. */
 static const char *const migrations[] = {first_version};
-_Static_assert(JOBQ_ARRAY_LENGTH(migrations) == JOBQ__SCHEMA_VERSION, "one for each version");
+_Static_assert(JOBQ_ARRAY_LENGTH(migrations) == JOBQ__REQUIRED_VERSION, "one for each version");
 
 /* Returns the query's value, which must not be negative, or an error code. */
 static int query_integer(sqlite_store *store, const char *sql)
@@ -76,7 +76,7 @@ static int run_migrations(sqlite3 *db, int from_version)
 {
     int code = SQLITE_OK;
 
-    for (int i = from_version; i < JOBQ__SCHEMA_VERSION && !code; i++)
+    for (int i = from_version; i < JOBQ__REQUIRED_VERSION && !code; i++)
         code = sqlite3_exec(db, migrations[i], NULL, NULL, NULL);
     return code;
 }
@@ -150,7 +150,7 @@ static size_t statement_length(const char *sql)
     return 0;
 }
 
-_Static_assert(JOBQ__SCHEMA_VERSION == 1, "jobq_tx_dialect.schema must include every migration");
+_Static_assert(JOBQ__REQUIRED_VERSION == 1, "jobq_tx_dialect.schema must include every migration");
 
 /* The statements include the schema: while the application's transaction has the write lock, the
  * library's own connection could not create missing tables. */

@@ -141,14 +141,31 @@ def test_refuses_a_schema_that_has_become_incompatible(
         queue.using(db.connection).push("a")
 
 
+@on_servers
+def test_a_newer_compatible_schema_needs_no_second_connection(
+    db: Database, dsn: str, queue: Queue, store: str, schema: str
+) -> None:
+    """rule B14: the store's user does not exist, so a second connection would fail."""
+    if store == "postgres":
+        db.execute(f"ALTER TABLE {schema}.jobqueue_schema_version ALTER version SET DEFAULT 99")
+    else:
+        db.execute("ALTER TABLE jobqueue_control COMMENT 'schema_version=99 compatible_version=1'")
+    db.connection.commit()
+    unreachable = Queue(re.sub("//[^@]*@", "//unknown@", dsn))
+    id = View(unreachable, db.connection, is_derived=True).push("a")
+    db.connection.commit()
+    assert queue.find(id)
+
+
 @pytest.mark.parametrize("store", ["sqlite", "postgres", "mariadb"])
 @pytest.mark.parametrize("is_derived", [False, True])
-def test_refuses_the_version_1_of_a_development_build(
+def test_refuses_an_invalid_schema_version(
     db: Database, dsn: str, store: str, schema: str, is_derived: bool
 ) -> None:
     if store == "sqlite":
         db.execute("DROP VIEW jobqueue_schema_version")
-        db.execute("CREATE VIEW jobqueue_schema_version AS SELECT 1 AS version")
+        columns = "1 AS version, 0 AS compatible_version"
+        db.execute(f"CREATE VIEW jobqueue_schema_version AS SELECT {columns}")
     elif store == "postgres":
         db.execute(f"DROP TABLE {schema}.jobqueue_schema_version")
         db.execute(f"CREATE TABLE {schema}.jobqueue_schema_version (version int DEFAULT 1)")
@@ -156,7 +173,7 @@ def test_refuses_the_version_1_of_a_development_build(
         db.execute("DROP PROCEDURE jobqueue_push_simple_1")
         db.execute("ALTER TABLE jobqueue_control COMMENT 'jobqueue schema_version=1'")
     db.connection.commit()
-    with pytest.raises(StoreError, match="not written by a release"):
+    with pytest.raises(StoreError, match="version is invalid"):
         View(Queue(dsn), db.connection, is_derived=is_derived).push("a")
 
 

@@ -13,7 +13,14 @@ from pathlib import Path
 import pytest
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "release/compatibility"))
-from dumps import RELEASES, Store, empty_store, frozen_files, installed_sql  # noqa: E402
+from dumps import (  # noqa: E402
+    RELEASES,
+    Store,
+    empty_store,
+    expected_output,
+    frozen_files,
+    installed_sql,
+)
 from next_version import CURRENT as SCHEMA_VERSION  # noqa: E402
 
 each_release = pytest.mark.parametrize("release", RELEASES, ids=lambda release: release.name)
@@ -73,7 +80,7 @@ def test_released_records_are_read(release: Path, kind: str) -> None:
     with empty_store(kind) as store:
         store.load(release)
         try:
-            assert store.run_script("drain.py") == (release / "expected.txt").read_text("utf-8")
+            assert store.run_script("drain.py") == expected_output(release)
         except AssertionError as error:
             error.add_note(f"Keep reading the formats of {release.name}, or migrate them; {GUIDE}")
             raise

@@ -27,7 +27,11 @@ FILES = {
     "postgres": "postgres.sql",
     "mariadb": "mariadb.sql",
 }
-RELEASES = sorted(HERE.glob("[0-9]*/"), key=lambda path: [int(n) for n in path.name.split(".")])
+# Oldest first. A name with a suffix, such as 0.1.0-early, precedes the one without.
+RELEASES = sorted(
+    HERE.glob("[0-9]*/"),
+    key=lambda path: ([int(n) for n in re.findall(r"\d+", path.name)], "-" not in path.name),
+)
 # Every store is filled and drained on this day, so nothing in it ever expires or comes due.
 DAY = "2015-06-01"
 
@@ -42,7 +46,9 @@ def set_clock(time_of_day: str) -> None:
 
 
 def run(*command: str | Path, input: str | None = None, env: dict[str, str] | None = None) -> str:
-    result = subprocess.run(command, input=input, env=env, capture_output=True, encoding="utf-8")
+    result = subprocess.run(
+        command, input=input, env=env, capture_output=True, encoding="utf-8", timeout=900
+    )
     assert result.returncode == 0, f"{command} failed:\n{result.stdout[-2000:]}{result.stderr}"
     return result.stdout
 
@@ -156,6 +162,14 @@ def quote_for_redis(word: bytes) -> str:
         return word.decode()
     escaped = re.sub(rb'[^ -~]|["\\]', lambda byte: b"\\x%02x" % byte[0][0], word)
     return f'"{escaped.decode()}"'
+
+
+def expected_output(release: Path) -> str:
+    """Returns what drain.py must print for a store of the release."""
+    text = (release / "expected.txt").read_text("utf-8")
+    if release.name == "0.1.0-early":  # its dashboard also listed a single child job as a flow
+        return text.replace("dashboard flows: 5", "dashboard flows: 4")
+    return text
 
 
 def frozen_files() -> dict[Path, str]:

@@ -16,9 +16,10 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[3]
 SOURCES = ROOT / "libjobqueue"
 FIELD = "field-of-the-next-version"
-MATCH = re.search(r"JOBQ__SCHEMA_VERSION = (\d+)", (SOURCES / "driver/common/schema.h").read_text())
-assert MATCH
-CURRENT = int(MATCH[1])
+VERSIONS = dict(
+    re.findall(r"JOBQ__(\w+)_VERSION = (\d+)", (SOURCES / "driver/common/schema.h").read_text())
+)
+CURRENT, REQUIRED, COMPATIBLE = (int(VERSIONS[key]) for key in ("SCHEMA", "REQUIRED", "COMPATIBLE"))
 NEXT = CURRENT + 1
 
 Edit = tuple[str, str, str]  # a file, a regular expression and its replacement
@@ -26,6 +27,8 @@ Edit = tuple[str, str, str]  # a file, a regular expression and its replacement
 
 def add_migration(driver: str, statements: list[str]) -> Edit:
     literal = json.dumps("".join(f"{statement};\n" for statement in statements))
+    if driver != "pgsql":  # the versions in between have changed nothing there
+        literal = '"", ' * (CURRENT - REQUIRED) + literal
     pattern = r"(?s)(migrations\[\] = \{.*?)(\};)"
     return f"driver/{driver}/schema.c", pattern, r"\1, " + literal.replace("\\", r"\\") + r"\2"
 
@@ -52,15 +55,17 @@ def schema_edits(compatible: int) -> list[Edit]:
         f"ALTER compatible_version SET DEFAULT {compatible}",
     ]
     if compatible == NEXT:
-        postgres.append(f"ALTER INDEX @.compatible_{CURRENT} RENAME TO jobqueue_compatible_{NEXT}")
+        index = f"@.compatible_{COMPATIBLE}"
+        postgres.append(f"ALTER INDEX {index} RENAME TO jobqueue_compatible_{NEXT}")
     return [
         ("driver/common/schema.h", r"(JOBQ__SCHEMA_VERSION = )\d+", rf"\g<1>{NEXT}"),
+        ("driver/common/schema.h", r"(JOBQ__REQUIRED_VERSION = )\d+", rf"\g<1>{NEXT}"),
         ("driver/common/schema.h", r"(JOBQ__COMPATIBLE_VERSION = )\d+", rf"\g<1>{compatible}"),
         add_migration("sqlite", sqlite),
         add_migration("pgsql", postgres),
         add_migration("mysql", add_column_to_every_table("mysql")),
         # These tests do not create the schema through an application's transaction.
-        ("driver/sqlite/schema.c", r"_Static_assert\(JOBQ__SCHEMA_VERSION == 1, .*", ""),
+        ("driver/sqlite/schema.c", r"_Static_assert\(JOBQ__REQUIRED_VERSION == 1, .*", ""),
     ]
 
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from dumps import RELEASES, empty_store
+from dumps import RELEASES, empty_store, expected_output
 
 pytestmark = pytest.mark.slow
 
@@ -19,4 +19,4 @@ pytestmark = pytest.mark.slow
 def test_store_of_a_release_is_drained(release: Path, kind: str) -> None:
     with empty_store(kind) as store:
         store.load(release)
-        assert store.run_script("drain.py") == (release / "expected.txt").read_text("utf-8")
+        assert store.run_script("drain.py") == expected_output(release)

@@ -7,17 +7,12 @@ SELECT EXISTS (
     SELECT 1 FROM sqlite_master WHERE type IN ('table', 'view') AND name = 'jobqueue_job'
 );
 
--- fragment: compatible_version
--- If the view lacks the column, the name refers to the outer query's, and the result is 0.
-SELECT (SELECT max(compatible_version, 0) FROM jobqueue_schema_version)
-FROM (SELECT 0 AS compatible_version)
-
 -- name: get_schema_version
 -- max() keeps the caller from mistaking a damaged, negative version for an error code.
-SELECT max(version, 0), ({compatible_version}) FROM jobqueue_schema_version;
+SELECT max(version, 0), max(compatible_version, 0) FROM jobqueue_schema_version;
 
 -- name: get_compatible_version
-{compatible_version};
+SELECT max(compatible_version, 0) FROM jobqueue_schema_version;
 
 -- ---- planner statistics -------------------------------------------------------------------------
 
