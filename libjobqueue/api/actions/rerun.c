@@ -19,7 +19,6 @@
 #include "core/record/info.h"
 #include "core/record/job_error.h"
 #include "core/record/large_body.h"
-#include "driver/common/queue_tag.h"
 #include "orchestration/coordinator/catch_up.h"
 #include "orchestration/steps/undos.h"
 #include "payload/edit.h"
@@ -205,9 +204,7 @@ static int push_copy(jobq_queue *queue, const jobq_info *job, job_draft *draft,
                       .group = job->group};
     int rc = encode_header(draft, &item.header);
 
-    jobq__id_new_job(id);
-    jobq__queue_tag(item.queue,
-                    id + JOBQ__QUEUE_TAG_OFFSET); /* part of an id identifies its queue */
+    jobq__id_new_in_queue(item.queue, id);
     item.id = jobq__slice_text(id);
     /* A deferred push came first, so let it take the unique key. */
     if (rc == 0 && item.unique.p)

@@ -11,7 +11,6 @@
 #include "config/settings.h"
 #include "core/job/statement.h"
 #include "core/record/large_body.h"
-#include "driver/common/queue_tag.h"
 #include "payload/arguments.h"
 #include "payload/writer.h"
 #include "util/alloc.h"
@@ -423,9 +422,7 @@ int jobq__message_prepare(jobq_message *m, const char *default_queue, int64_t ma
 
     item->fresh_id = m->options->s.id == NULL;
     if (item->fresh_id) {
-        jobq__id_new_job(m->id);
-        /* Four digits become a hash of the queue's name, which helps a store to find the job. */
-        jobq__queue_tag(item->queue, m->id + JOBQ__QUEUE_TAG_OFFSET);
+        jobq__id_new_in_queue(item->queue, m->id);
     } else { /* the option parser has validated the length */
         memcpy(m->id, m->options->s.id, strlen(m->options->s.id) + 1);
     }

@@ -5,7 +5,6 @@
 
 #include "core/record/id.h"
 #include "core/record/reason.h"
-#include "driver/common/queue_tag.h"
 #include "driver/driver.h"
 #include "payload/header.h"
 
@@ -88,10 +87,8 @@ const jobq_push *jobq__failure_hook_build(jobq__arena *arena, const jobq__dead_j
 
     if (!push || !queue)
         return NULL;
-    jobq__id_new_job(id);
     push->queue = jobq__failure_hook_queue(queue, dead_job->queue);
-    jobq__queue_tag(push->queue,
-                    id + JOBQ__QUEUE_TAG_OFFSET); /* embeds a hash of the queue in the id */
+    jobq__id_new_in_queue(push->queue, id);
     push->id = jobq__arena_slice(arena, id, sizeof(id) - 1);
     push->name = jobq__arena_slice(arena, dead_job->name.p, dead_job->name.n);
     push->header = build_header(arena, dead_job->header);

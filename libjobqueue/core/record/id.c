@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "config/validate.h"
+#include "driver/common/queue_tag.h"
 #include "util/clock.h"
 #include "util/hash.h"
 #include "util/os/fork.h"
@@ -74,6 +75,12 @@ void jobq__id_new_job(char out[JOBQ__UUID_SIZE])
     jobq__put_hex(out + 24, b + 10, 6);
     out[8] = out[13] = out[18] = out[23] = '-';
     out[36] = '\0';
+}
+
+void jobq__id_new_in_queue(jobq_slice queue, char out[JOBQ__UUID_SIZE])
+{
+    jobq__id_new_job(out);
+    jobq__queue_tag(queue, out + JOBQ__QUEUE_TAG_OFFSET);
 }
 
 /* ---- worker ids ------------------------------------------------------------------------------ */

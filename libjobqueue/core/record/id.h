@@ -15,10 +15,13 @@
 #include <stdint.h>
 
 #include "config/validate.h"
+#include "driver/interface/record.h"
 
 enum { JOBQ__UUID_SIZE = 37, JOBQ__WORKER_ID_SIZE = 65, JOBQ__HOST_SIZE = 37 };
 
 void jobq__id_new_job(char out[JOBQ__UUID_SIZE]);
+/* The same, but four digits are a hash of the queue's name, which helps a store to find the job. */
+void jobq__id_new_in_queue(jobq_slice queue, char out[JOBQ__UUID_SIZE]);
 void jobq__id_new_worker(char out[JOBQ__WORKER_ID_SIZE]);
 /* Whether a worker id has this host's name and this process's pid. */
 bool jobq__id_is_this_process(const char *id, size_t n);

@@ -7,7 +7,6 @@
 
 #include "config/values.h"
 #include "core/record/id.h"
-#include "driver/common/queue_tag.h"
 #include "payload/header.h"
 #include "payload/json_text.h"
 #include "util/error.h"
@@ -247,9 +246,7 @@ jobq_push jobq__schedule_job(jobq__txn *txn, const jobq__schedule *schedule, int
     jobq_push job = schedule->job;
     char id[JOBQ__UUID_SIZE];
 
-    jobq__id_new_job(id);
-    jobq__queue_tag(job.queue,
-                    id + JOBQ__QUEUE_TAG_OFFSET); /* an id contains a hash of its queue */
+    jobq__id_new_in_queue(job.queue, id);
     job.id = jobq__txn_copy(txn, jobq__slice_text(id));
     job.header = build_header(txn, schedule, tick_ms);
     return job;

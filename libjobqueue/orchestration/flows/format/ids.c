@@ -43,8 +43,7 @@ static uint32_t number_of(const char *uuid)
 void jobq__flow_id_new(jobq_slice home, char out[JOBQ_FLOW_ID_SIZE])
 {
     memcpy(out, JOBQ__FLOW_ID_PREFIX, sizeof(JOBQ__FLOW_ID_PREFIX));
-    jobq__id_new_job(out + JOBQ__FLOW_PREFIX_LENGTH);
-    jobq__queue_tag(home, out + JOBQ__FLOW_PREFIX_LENGTH + JOBQ__QUEUE_TAG_OFFSET);
+    jobq__id_new_in_queue(home, out + JOBQ__FLOW_PREFIX_LENGTH);
 }
 
 int64_t jobq__flow_id_time_ms(jobq_slice flow)
