@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Pushes jobs in the cheapest way. push.lua is fast, but takes only ordinary jobs for one existing
- * queue. push_checked.lua takes any job, such as one with a delay, a unique key or a guard.
+ * queue. push_checked.lua takes any job, such as one with a due time, a unique key or a guard.
  *
  *     the batch                                      single server      Cluster
  *     one queue, tagged ids, ordinary jobs           push.lua           push.lua
@@ -348,18 +348,17 @@ static bool can_check_ids_together(const rds_store *store, const jobq_push *item
     return n > 1 && !store->cluster;
 }
 
-/* Whether push.lua can store the items. */
-static bool are_ordinary(const jobq_push *items, size_t n)
+/* Whether push.lua can store the items. On a Cluster, a delay takes a further command. */
+static bool are_ordinary(const rds_store *store, const jobq_push *items, size_t n)
 {
     for (const jobq_push *item = items; item < items + n; item++) {
-        if (item->unique.p || item->guard || jobq__redis_is_delayed(item) ||
-            item->body.n > RDS_LARGE_JOB_SIZE)
+        if (item->unique.p || item->guard || item->at_ms > 0 || item->body.n > RDS_LARGE_JOB_SIZE)
             return false;
-        if (item->priority != items[0].priority ||
+        if (item->priority != items[0].priority || item->delay_ms != items[0].delay_ms ||
             (item->group.p == NULL) != (items[0].group.p == NULL))
             return false;
     }
-    return true;
+    return !store->cluster || !jobq__redis_is_delayed(&items[0]);
 }
 
 /* Stores the items with push.lua, which replies with the number that fit into the queue. Returns 0,
@@ -370,10 +369,11 @@ static int push_ordinary(rds_store *store, jobq_push *items, size_t n)
     size_t stored_count;
     int rc;
 
-    jobq__redis_begin_script(store, RDS_SCRIPT_PUSH, &items[0].queue, 1, 2 + 2 * n);
+    jobq__redis_begin_script(store, RDS_SCRIPT_PUSH, &items[0].queue, 1, 3 + 2 * n);
     jobq__redis_add_int(&store->conn, items[0].priority);
     jobq__redis_add_int(&store->conn, (items[0].group.p ? RDS_ALL_HAVE_GROUPS : 0) |
                                           (items[0].fresh_id ? 0 : RDS_ALL_HAVE_CUSTOM_IDS));
+    jobq__redis_add_int(&store->conn, jobq__max(items[0].delay_ms, 0));
     for (size_t i = 0; i < n; i++)
         jobq__redis_add_slice(&store->conn, items[i].id);
     for (size_t i = 0; i < n; i++)
@@ -394,9 +394,10 @@ static int push_ordinary(rds_store *store, jobq_push *items, size_t n)
 static int try_single_call(rds_store *store, jobq_push *items, size_t n)
 {
     if (are_tagged_for_one_queue(items, n))
-        return are_ordinary(items, n) ? push_ordinary(store, items, n)
-                                      : push_checked(store, items, n, /* registered */ false);
-    if (can_check_ids_together(store, items, n) && are_ordinary(items, n))
+        return are_ordinary(store, items, n)
+                   ? push_ordinary(store, items, n)
+                   : push_checked(store, items, n, /* registered */ false);
+    if (can_check_ids_together(store, items, n) && are_ordinary(store, items, n))
         return push_ordinary(store, items, n);
     return RDS_NOT_STORED;
 }

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Stores jobs of one priority. This is the fast path for jobs without a unique key, delay or
+-- Stores jobs of one priority and delay. This is the fast path for jobs without a unique key or
 -- guard. push_checked.lua handles all other pushes.
 --
 -- Redis creates each function and table again for every call, which takes a large part of the time
@@ -11,7 +11,8 @@
 --   ARGV[1]    priority
 --   ARGV[2]    flags: RDS_ALL_HAVE_GROUPS, and RDS_ALL_HAVE_CUSTOM_IDS (the application chose the
 --              ids, so they may be duplicates; never set on a Cluster)
---   ARGV[3..]  the job ids, and then the encoded jobs in the same order
+--   ARGV[3]    delay in milliseconds; always 0 on a Cluster
+--   ARGV[4..]  the job ids, and then the encoded jobs in the same order
 --
 -- Returns the number of jobs stored (the others exceed the capacity). Returns nil and stores
 -- nothing if the stream does not exist yet, or if a custom id may be in use. The caller then uses
@@ -21,14 +22,16 @@
 --- @include "includes/blocked"
 --- @include "includes/metadata"
 --- @include "includes/notify"
+--- @include "includes/records"
 --- @include "includes/routes"
 --- @include "includes/store_ready"
 --- @include "includes/streams"
 
-local FIRST_ID_ARG = 3
+local FIRST_ID_ARG = 4
 local queue = KEYS[1]
 local priority = ARGV[1]
 local flags = ARGV[2]
+local is_delayed = ARGV[3] ~= '0'
 local count = (#ARGV - FIRST_ID_ARG + 1) / 2
 local first_job_arg = FIRST_ID_ARG + count
 
@@ -45,7 +48,7 @@ if used_priorities ~= priority and not (used_priorities or ''):find(priority, 1,
 end
 
 local is_bounded = capacity and (tonumber(capacity) or 0) > 0
-local is_plain = flags == '0' and not is_bounded
+local is_plain = flags == '0' and not is_delayed and not is_bounded
 
 -- Case 1: one ordinary job, in a queue without delayed jobs.
 if count == 1 and is_plain and not next_due then
@@ -76,7 +79,7 @@ if is_plain and not has_due_jobs then
     return count
 end
 
--- Case 3: groups, custom ids, a capacity, or due jobs.
+-- Case 3: a delay, groups, custom ids, a capacity, or due jobs.
 local have_groups = has_flag(tonumber(flags), RDS_ALL_HAVE_GROUPS)
 local have_custom_ids = has_flag(tonumber(flags), RDS_ALL_HAVE_CUSTOM_IDS)
 local custom_ids = have_custom_ids and {unpack(ARGV, FIRST_ID_ARG, first_job_arg - 1)}
@@ -93,7 +96,20 @@ end
 
 -- Redis enforces maxmemory only at a script's first write, and only if that write allocates memory.
 -- Each branch begins with such a write, so that a full server rejects the whole push.
-if have_groups then
+if is_delayed then
+    local meta = new_meta(current_time(), current_time() + tonumber(ARGV[3]))
+    local encoded_meta = encode_meta(meta)
+    local batch = new_record_batch()
+    for i = 0, count - 1 do
+        if have_groups then
+            meta.sequence = next_sequence(queue)
+            encoded_meta = encode_meta(meta)
+        end
+        local id, job = ARGV[FIRST_ID_ARG + i], ARGV[first_job_arg + i]
+        add_delayed(batch, id, priority, encoded_meta, job, meta.available_at)
+    end
+    store_records(queue, batch)
+elseif have_groups then
     local meta = new_meta(current_time(), current_time())
     local records = {}
     for i = 1, count do
