@@ -649,6 +649,9 @@ final class QueueInternals
     public static function buildDsn(string $scheme, #[\SensitiveParameter] array $settings): string { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }
     public static function usesDatabase(\JobQueue\Queue $queue, #[\SensitiveParameter] string $dsn): bool { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }
     public static function setSourceConnection(\JobQueue\Queue $queue, object $connection): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
+    public static function canHold(\JobQueue\Queue $queue): bool { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }
+    public static function newJobId(\JobQueue\Queue $queue, string $name): string { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }
+    public static function releaseHolds(\JobQueue\Queue $queue, string $name, array $holds): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
     public static function refuseBatchRetries(\JobQueue\Queue $queue, string $id, ?string $reason = null): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
     public static function setDeletionListener(\JobQueue\Queue $queue, ?\Closure $listener): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
     public static function beginLimits(\JobQueue\Queue $store, string $note): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }

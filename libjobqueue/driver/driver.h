@@ -132,6 +132,9 @@ int jobq__store_tx_statement(jobq__store *store, jobq_tx_params *params);
 /* Requires a driver whose tx_dialect has `identify`. */
 int jobq__store_identify(jobq__store *store, jobq_database *database);
 int jobq__store_deferred_queues(jobq__store *store, jobq_batch *out);
+bool jobq__store_can_hold(const jobq__store *store);
+int jobq__store_release_holds(jobq__store *store, jobq_slice queue, const jobq_hold *holds,
+                              size_t n);
 
 /* ---- the state of limits, schedules, flows and steps ----------------------------------------- */
 

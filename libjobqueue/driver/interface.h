@@ -17,6 +17,8 @@
 #ifndef JOBQ_DRIVER_INTERFACE_H
 #define JOBQ_DRIVER_INTERFACE_H
 
+#include <jobqueue/sys/holds.h>
+
 #include "driver/interface/activity.h"
 #include "driver/interface/admin.h"
 #include "driver/interface/admission.h"
@@ -146,6 +148,9 @@ typedef struct jobq_driver {
     /* For a store in a server's memory: the limit of the server that has the activity log, or 0 if
      * there is none or it cannot be read. */
     int (*memory_limit)(void *store, int64_t *bytes_out);
+    /* For a store that cannot join the application's transaction: jobq_queue_release_holds, for 1
+     * to max_batch jobs. */
+    int (*release_holds)(void *store, jobq_slice queue, const jobq_hold *holds, size_t n);
 } jobq_driver;
 
 #endif

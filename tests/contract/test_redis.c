@@ -16,6 +16,7 @@
  */
 #include "contract/redis_common.h"
 #include "contract/redis_coordination.h"
+#include "contract/redis_holds.h"
 #include "contract/shared/guarantees.h"
 #include "contract/shared/random_workload.h"
 #include "core/record/job_error.h"
@@ -2147,6 +2148,7 @@ int main(void)
         cmocka_unit_test(test_rounds_need_only_the_documented_privileges),
         REDIS_COMMON_TESTS,
         REDIS_COORDINATION_TESTS,
+        REDIS_HOLD_TESTS,
     };
 
     return contract_main(&driver, tests, sizeof(tests) / sizeof(tests[0]));

@@ -7,6 +7,7 @@
  */
 #include "contract/redis_common.h"
 #include "contract/redis_coordination.h"
+#include "contract/redis_holds.h"
 
 #include <poll.h>
 #include <stdio.h>
@@ -809,6 +810,7 @@ int main(void)
         cmocka_unit_test(test_status_of_queues_on_other_nodes),
         REDIS_COMMON_TESTS,
         REDIS_COORDINATION_TESTS,
+        REDIS_HOLD_TESTS,
     };
 
     return contract_main(&driver, own, sizeof(own) / sizeof(own[0]));

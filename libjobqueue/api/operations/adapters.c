@@ -8,6 +8,7 @@
 #include "api/client/complete.h"
 #include "api/operations/table.h"
 #include "core/queue.h"
+#include "core/record/id.h"
 
 static int advance_time(operation_call *call)
 {
@@ -35,6 +36,22 @@ static int refuse_batch_retries(operation_call *call)
         jobq__cancelled_batch_set(call->handle->store, call->id.string, call->reason.string));
 }
 
+static int can_hold(operation_call *call)
+{
+    jobq__emit_bool(call->out, NULL, jobq__store_can_hold(call->handle->store));
+    return 0;
+}
+
+/* An adapter that holds a job must know its id before the push. */
+static int new_job_id(operation_call *call)
+{
+    char id[JOBQ__UUID_SIZE];
+
+    jobq__id_new_in_queue(jobq__slice(TEXT(call->queue)), id);
+    jobq__emit_string(call->out, NULL, id);
+    return 0;
+}
+
 /* For Celery's control.shutdown(). */
 static int stop_worker(operation_call *call)
 {
@@ -55,6 +72,8 @@ const jobq_operation jobq__adapter_operations[] = {
     {"undo_writes", undo_writes, ONE, {REQUIRED(label, EXACT_INT)}},
     {"refuse_batch_retries", refuse_batch_retries, ONE,
      {REQUIRED(id, STRING), NULLABLE(reason, STRING)}},
+    {"can_hold", can_hold, ONE, {NULL}},
+    {"new_job_id", new_job_id, ONE, {QUEUE}},
     {"stop_worker", stop_worker, ONE, {REQUIRED(worker, STRING)}},
     {"complete_ready_jobs", complete_ready_jobs, ONE, {QUEUE}},
     {0},

@@ -159,7 +159,7 @@ static int open_store(const jobq_driver_config *config, void **store_out)
         .options = "prefix ca cert key verify connect_timeout", .client_options = client_options, \
         .open = open_store, .close = close_store, .after_fork = close_store,                      \
         .diagnose = jobq__redis_diagnose, .execute_fenced = jobq__redis_execute_fenced,           \
-        .memory_limit = jobq__redis_memory_limit,                                                 \
+        .memory_limit = jobq__redis_memory_limit, .release_holds = jobq__redis_release_holds,     \
         JOBQ__OPERATION_LIST(JOBQ__OPERATION_MEMBER, redis)                                       \
     }
 

@@ -32,6 +32,7 @@
 
 int jobq__redis_diagnose(void *handle, jobq_diagnose_params *params);
 int jobq__redis_memory_limit(void *handle, int64_t *bytes_out);
+int jobq__redis_release_holds(void *handle, jobq_slice queue, const jobq_hold *holds, size_t n);
 int jobq__redis_execute_fenced(void *handle, jobq_fenced_params *params);
 
 /* Declares jobq__redis_push and the other operations that every driver has. */

@@ -236,6 +236,26 @@ int jobq__store_reschedule(jobq__store *store, jobq_reschedule_params *params)
     return rc;
 }
 
+bool jobq__store_can_hold(const jobq__store *store)
+{
+    return store->driver->release_holds != NULL;
+}
+
+int jobq__store_release_holds(jobq__store *store, jobq_slice queue, const jobq_hold *holds,
+                              size_t n)
+{
+    const size_t max = store->driver->max_batch;
+    int rc = check_queue(queue);
+
+    if (!jobq__store_can_hold(store))
+        return jobq__error_set(JOBQ_EUNSUPPORTED, "the %s store does not hold jobs",
+                               store->driver->name);
+    for (size_t done = 0; done < n && rc == 0; done += max)
+        rc =
+            CALL_DRIVER(store, release_holds, queue, holds + done, n - done < max ? n - done : max);
+    return rc;
+}
+
 int jobq__store_control(jobq__store *store, jobq_control *params)
 {
     int rc = params->queue.p ? check_length("queue", params->queue, 1, QUEUE_MAX_BYTES) : 0;

@@ -38,6 +38,28 @@ final class QueueInternals
     public static function setSourceConnection(\JobQueue\Queue $queue, object $connection): void {}
 
     /**
+     * Whether the store supports releaseHolds(). This does not connect.
+     *
+     * @implementation-alias jobqueue_administer
+     */
+    public static function canHold(\JobQueue\Queue $queue): bool {}
+
+    /**
+     * Returns an id as a push to the queue $name would generate it.
+     *
+     * @implementation-alias jobqueue_administer
+     */
+    public static function newJobId(\JobQueue\Queue $queue, string $name): string {}
+
+    /**
+     * Gives held jobs of the queue $name their own delays. See jobq_queue_release_holds() in jobqueue/sys/holds.h.
+     *
+     * @param array $holds for each job in turn: its id, and its hold and its own delay in milliseconds
+     * @phpstan-param list<string|int> $holds
+     */
+    public static function releaseHolds(\JobQueue\Queue $queue, string $name, array $holds): void {}
+
+    /**
      * For a framework's cancelled batch: makes every retry skip the jobs with the tag "batch:$id" and report $reason
      * (up to 255 bytes). Null allows retries again.
      *

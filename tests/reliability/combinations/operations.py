@@ -13,6 +13,7 @@ import time
 from collections import defaultdict
 from functools import partial
 
+import holds
 from history import find_specs
 from jobqueue import (
     ActionIncomplete,
@@ -31,9 +32,9 @@ SCHEDULING_FIELDS = """priority available_at state blocked_by blocked_until wait
     reserved_until""".split()
 
 
-def push_many(queue: Queue, specs: list[dict]) -> list[str | Exception]:
+def push_many(queue: Queue, specs: list[dict], to_message=message) -> list[str | Exception]:
     try:
-        return list(queue.push_many(map(message, specs)))
+        return list(queue.push_many(map(to_message, specs)))
     except PushIncomplete as incomplete:
         return incomplete.results
 
@@ -222,11 +223,15 @@ class Operator:
             if flow:
                 with contextlib.suppress(QueueFull):
                     flow_id = self.create_flow(queue, **flow)
-            ids = push_many(queue, specs)
-            if self.store.has_transactions:
+            is_held = not self.store.has_transactions and all(map(holds.can_hold, specs))
+            ids = push_many(queue, specs, holds.held_message if is_held else message)
+            if self.store.has_transactions or is_held:
                 time.sleep(0.005)  # gives workers a chance to start a job too early
-                tokens = [spec["token"] for spec in specs + (flow["members"] if flow else [])]
+                members = flow["members"] if flow and not is_held else []
+                tokens = [spec["token"] for spec in specs + members]
                 self.ledger.write("transaction_ending", tokens=tokens, commits=commits)
+            if is_held:
+                holds.release(self.store.dsn, specs, ids)
         if not commits:
             return None
         if flow_id:

@@ -108,7 +108,7 @@ def check_unique_runs_alone(history):
 
 
 def check_transactions(history):
-    """A job does not start before its commit, and never after a rollback (rule B8)."""
+    """A job does not start before its commit, and never after a rollback (rules B8, B15)."""
     for end in history.events["transaction_ending"]:
         for token in end["tokens"]:
             runs = history.runs_by_token[token]

@@ -69,6 +69,16 @@ local function make_ready_or_block(queue, records)
     end
 end
 
+-- Sets :next_due to the due time of the first delayed job, or deletes it if there is none.
+local function update_next_due(queue)
+    local next_due = lowest_score(queue .. ':delayed') or NEVER
+    if next_due < NEVER then
+        call('SET', queue .. ':next_due', next_due)
+    else
+        call('DEL', queue .. ':next_due')
+    end
+end
+
 -- Makes up to `limit` due jobs ready or blocked, in order of due time. Returns their number.
 local function promote_due_jobs(queue, limit)
     local delayed = queue .. ':delayed'
@@ -86,13 +96,7 @@ local function promote_due_jobs(queue, limit)
         call('HDEL', queue .. ':jobs', unpack(due))
         make_ready_or_block(queue, records)
     end
-
-    local next_due = lowest_score(delayed) or NEVER
-    if next_due < NEVER then
-        call('SET', queue .. ':next_due', next_due)
-    else
-        call('DEL', queue .. ':next_due')
-    end
+    update_next_due(queue)
     return #due
 end
 
