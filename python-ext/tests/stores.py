@@ -20,6 +20,8 @@ SERVERS = {
     "mariadb": "JOBQUEUE_TEST_MARIADB",
 }
 STORES = ["sqlite", *SERVERS]
+SOURCES = Path(os.environ.get("JOBQ_SRCDIR") or Path(__file__).resolve().parents[2])
+SERVER_TOOL = SOURCES / "tools/server"
 
 
 def with_option(dsn: str, option: str) -> str:
@@ -28,16 +30,23 @@ def with_option(dsn: str, option: str) -> str:
 
 def server_command(*arguments: str | Path) -> str:
     """Runs tools/server and returns its output."""
-    root = Path(os.environ.get("JOBQ_SRCDIR") or Path(__file__).resolve().parents[2])
-    return subprocess.check_output([root / "tools/server", *arguments], text=True).strip()
+    return subprocess.check_output([SERVER_TOOL, *arguments], text=True).strip()
+
+
+@contextlib.contextmanager
+def private_server_directory(kind: str, *options: str) -> Iterator[Path]:
+    """Provides the directory of a new server, for tests that control it with tools/server."""
+    directory = Path(tempfile.mkdtemp(prefix="jobqueue-"))
+    server_command("start", kind, directory, "--owner", str(os.getpid()), *options)
+    yield directory
+    server_command("remove", directory)
 
 
 @contextlib.contextmanager
 def private_server(kind: str) -> Iterator[str]:
     """Provides the DSN of a new server, for tests that would disturb the shared one."""
-    directory = tempfile.mkdtemp(prefix="jobqueue-")
-    yield server_command("start", kind, directory, "--owner", str(os.getpid()))
-    server_command("remove", directory)
+    with private_server_directory(kind) as directory:
+        yield (directory / "dsn").read_text().strip()
 
 
 def fresh_store(store: str, directory: Path) -> Iterator[str]:

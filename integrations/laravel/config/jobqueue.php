@@ -26,7 +26,7 @@ return [
     // The queue of jobs that name none. A replaced connection keeps its own.
     'queue' => 'default',
 
-    // true and false have Laravel's meaning. With null, a dispatch to Redis is sent when the open database transactions
+    // true and false have Laravel's meaning. With null, a job on Redis is held until the open database transactions
     // have ended, even in a rollback. If the store is a database connection, a dispatch joins its transaction.
     'after_commit' => null,
 

@@ -9,17 +9,13 @@ use Illuminate\Contracts\Foundation\Application;
 use Illuminate\Contracts\Queue\ClearableQueue;
 use Illuminate\Contracts\Queue\Queue as QueueContract;
 use Illuminate\Contracts\Queue\ShouldBeUnique;
-use Illuminate\Contracts\Queue\ShouldQueue;
 use Illuminate\Contracts\Queue\ShouldQueueAfterCommit;
 use Illuminate\Database\Connection;
 use Illuminate\Database\DetectsLostConnections;
 use Illuminate\Events\CallQueuedListener;
-use Illuminate\Queue\Attributes\Connection as ConnectionAttribute;
 use Illuminate\Queue\Attributes\Delay;
-use Illuminate\Queue\Attributes\Queue as QueueAttribute;
 use Illuminate\Queue\Queue as Base;
 use Illuminate\Support\Arr;
-use Illuminate\Support\Carbon;
 use Illuminate\Support\Str;
 use JobQueue\ActionIncomplete;
 use JobQueue\DuplicateJob;
@@ -38,11 +34,11 @@ use JobQueue\Laravel\Payload\JobOptions;
 use JobQueue\Laravel\Payload\Payload;
 use JobQueue\Laravel\Payload\SerializedJob;
 use JobQueue\Laravel\Steps\EncryptedStep;
-use JobQueue\Laravel\Steps\SignalPreparer;
 use JobQueue\NotFound;
 use JobQueue\OpenTelemetry\TracedQueue;
 use JobQueue\Queue as Native;
 use JobQueue\Shared\ConfiguredLimits;
+use JobQueue\Shared\HeldJobs;
 
 /**
  * Laravel's queue driver for jobqueue. It wraps the extension's JobQueue\Queue, native().
@@ -55,16 +51,17 @@ use JobQueue\Shared\ConfiguredLimits;
  * 4. pushMessage() or pushAll() pushes the job.
  *
  * If the store belongs to the application's database, a rollback leaves no job behind (see SharedDatabase). On
- * Redis, the job waits for the end of the transaction (see DispatchBuffer). On any other store it is pushed at once.
+ * Redis, the job is held until the transaction ends (see DispatchBuffer). On any other store it can start at once.
  * Laravel's after_commit and afterCommit() keep their meaning on every store.
  *
- * @phpstan-type Message array{job: string, payload: array<string, mixed>, id: ?string, ...<string, mixed>}
+ * @phpstan-import-type Message from HeldJobs
  * @phpstan-import-type ConnectionConfig from Settings
  * @phpstan-import-type Fields from Payload
  */
 final class Queue extends Base implements QueueContract, ClearableQueue
 {
     use DetectsLostConnections;
+    use DispatchesJobsWithSteps;
     use InspectsJobs;
 
     /** Job names are this prefix and Laravel's display name, such as laravel:App\Jobs\SendInvoice. */
@@ -105,14 +102,13 @@ final class Queue extends Base implements QueueContract, ClearableQueue
      */
     private array $lastNamedArguments = [];
 
-    private readonly bool $buffersDispatches;
+    private readonly bool $waitsByDefault;
 
     private bool $hasDeclaredLimits = false;
     private ?bool $isReplacement = null;
 
     private ?TracedQueue $tracedQueue = null;
     private ?TestClock $testClock = null;
-    private ?SignalPreparer $signalPreparer = null;
 
     /**
      * @internal
@@ -131,7 +127,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         $this->retryAfter = (float) ($settings['retry_after'] ?? 90);
         $this->tracing = (bool) ($settings['tracing'] ?? false);
         $this->dispatchAfterCommit = (bool) ($settings['after_commit'] ?? false);
-        $this->buffersDispatches = !isset($settings['after_commit']) && Store::isOnRedis($settings);
+        $this->waitsByDefault = !isset($settings['after_commit']) && Store::isOnRedis($settings);
         self::listenToDeletions($native);
     }
 
@@ -247,9 +243,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             $dispatch->payload,
             $queue,
             $dispatch->delay,
-            fn() => $this->shouldBuffer($dispatch->job)
-                ? $this->buffer([$dispatch], $queue)[0]
-                : $this->pushMessage($this->messageOf($dispatch, $queue)),
+            fn() => $this->pushMessage($this->messageOf($dispatch, $queue), $this->shouldHold($dispatch->job)),
         );
     }
 
@@ -278,54 +272,32 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             $this->container->make(SharedDatabase::class)->openTransactions()->isNotEmpty();
     }
 
-    /** Whether the dispatch goes into the DispatchBuffer. A job or a setting that says when to dispatch is obeyed. */
-    private function shouldBuffer(mixed $job): bool
+    /** Whether a write to Redis has to wait for the end of a transaction, which it does unless after_commit is set. */
+    private function mustWait(): bool
     {
-        return $this->buffersDispatches &&
-            !(is_object($job) && isset($job->afterCommit)) &&
-            !($job instanceof ShouldQueueAfterCommit) &&
-            $this->container->make(DispatchBuffer::class)->mustWait();
+        return $this->waitsByDefault && $this->container->make(DispatchBuffer::class)->mustWait();
     }
 
     /**
-     * Adds the jobs to the DispatchBuffer. The caller raises their events at once, as Laravel's redis driver does, so
-     * that listeners run in the same transaction and tenant.
-     *
-     * @param list<Dispatch> $dispatches
-     * @param string|null $queue
-     * @return list<?string> the ids that the jobs will have
+     * A job that says when to dispatch it is obeyed. A store in memory, which stands for Redis in tests, has no worker
+     * that could start a job too early.
      */
-    private function buffer(array $dispatches, mixed $queue): array
+    private function shouldHold(mixed $job): bool
     {
-        $buffered = $names = $ids = [];
-        $bytes = 0;
-        foreach ($dispatches as $dispatch) {
-            $fields = Payload::decode($dispatch->payload);
-            $ids[] = $fields['uuid'] ?? null;
-            $names[] = $name = self::jobName($fields['displayName'] ?? null);
-            $bytes += strlen($dispatch->payload);
-            $buffered[] = new Dispatch(
-                // A command may hold large models, so it is kept only if it needs its final id.
-                Job::hasSteps($dispatch->job) ? $dispatch->job : $name,
-                $dispatch->payload,
-                $dispatch->namedArguments,
-                // The delay counts from the dispatch.
-                $dispatch->delay === null ? null : Carbon::createFromTimestamp($this->availableAt($dispatch->delay)),
-            );
-        }
-        $send = function () use ($buffered, $queue): void {
-            // A single push has a tracing span that names its job.
-            $storedIds =
-                count($buffered) === 1
-                    ? [$this->pushMessage($this->messageOf($buffered[0], $queue))]
-                    : $this->pushAll($buffered, $queue);
-            foreach ($storedIds as $i => $id) {
-                self::correctJobId($buffered[$i]->job, $id);
-            }
-        };
-        $this->container->make(DispatchBuffer::class)->add($send, (string) $this->connectionName, $names, $bytes);
+        return !(is_object($job) && isset($job->afterCommit)) &&
+            !($job instanceof ShouldQueueAfterCommit) &&
+            $this->mustWait() &&
+            QueueInternals::canHold($this->native);
+    }
 
-        return $ids;
+    private function heldJobs(): HeldJobs
+    {
+        return $this->container
+            ->make(DispatchBuffer::class)
+            ->heldJobs(
+                $this->native,
+                fn() => new HeldJobs($this->native, $this->pushNow(...), $this->container->make('log')),
+            );
     }
 
     /**
@@ -449,18 +421,24 @@ final class Queue extends Base implements QueueContract, ClearableQueue
      * @internal
      * @param Message $message
      */
-    public function pushMessage(array $message): ?string
+    public function pushMessage(array $message, bool $hold = false): ?string
     {
         if ($this->deferIfNeeded(fn() => $this->pushMessage($message))) {
             return $message['id'];
         }
+        $push = $hold ? $this->heldJobs()->push(...) : $this->pushNow(...);
         try {
-            // @phpstan-ignore argument.type (the extension validates the options)
-            return $this->send(fn($producer) => $producer->push(...$message));
+            return $push($message);
         } catch (DuplicateJob) {
-            // @phpstan-ignore argument.type (the extension validates the options)
-            return $this->send(fn($producer) => $producer->push(...['id' => null] + $message));
+            return $push(['id' => null] + $message);
         }
+    }
+
+    /** @param Message $message */
+    private function pushNow(array $message): string
+    {
+        // @phpstan-ignore argument.type (the extension validates the options)
+        return $this->send(fn($producer) => $producer->push(...$message));
     }
 
     /**
@@ -562,11 +540,11 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         // Before Laravel 13, bulk() of the database driver joins the transaction and ignores after_commit.
         // @phpstan-ignore function.impossibleType (since Laravel 13)
         $mayWaitForCommit = $this->database === null || method_exists($this, 'partitionJobsByAfterCommit');
-        $immediate = $buffered = $afterCommit = [];
+        $immediate = $held = $afterCommit = [];
         foreach ($jobs as $job) {
             $dispatch = $this->prepare($job, $data, $queue, $this->delayOf($job));
-            if ($this->shouldBuffer($job)) {
-                $buffered[] = $dispatch;
+            if ($this->shouldHold($job)) {
+                $held[] = $dispatch;
             } elseif (!$mayWaitForCommit || !$this->shouldDispatchAfterCommit($job)) {
                 $immediate[] = $dispatch;
             } elseif ($job instanceof ShouldBeUnique) {
@@ -576,33 +554,30 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             }
         }
         if ($immediate) {
-            $this->enqueueBulk($immediate, $queue, $this->pushAll(...));
+            $this->enqueueBulk($immediate, $queue);
         }
-        if ($buffered) {
-            $this->enqueueBulk($buffered, $queue, $this->buffer(...));
+        if ($held) {
+            $this->enqueueBulk($held, $queue, hold: true);
         }
         if ($afterCommit) {
-            $this->container
-                ->make('db.transactions')
-                ->addCallback(fn() => $this->enqueueBulk($afterCommit, $queue, $this->pushAll(...)));
+            $this->container->make('db.transactions')->addCallback(fn() => $this->enqueueBulk($afterCommit, $queue));
         }
     }
 
     /**
-     * Calls $push between the events of the jobs.
+     * Pushes the jobs between their events.
      *
      * @param list<Dispatch> $dispatches
      * @param string|null $queue
-     * @param \Closure(list<Dispatch>, ?string): iterable<int, ?string> $push returns the ids
      */
-    private function enqueueBulk(array $dispatches, mixed $queue, \Closure $push): void
+    private function enqueueBulk(array $dispatches, mixed $queue, bool $hold = false): void
     {
         foreach ($dispatches as $dispatch) {
             // @phpstan-ignore argument.type (Laravel itself passes null for the default queue)
             $this->raiseJobQueueingEvent($queue, $dispatch->job, $dispatch->payload, $dispatch->delay);
         }
-        $write = function () use ($dispatches, $queue, $push): void {
-            foreach ($push($dispatches, $queue) as $i => $id) {
+        $write = function () use ($dispatches, $queue, $hold): void {
+            foreach ($this->pushAll($dispatches, $queue, $hold) as $i => $id) {
                 $dispatch = $dispatches[$i];
                 $this->raiseJobQueuedEvent($queue, $id, $dispatch->job, $dispatch->payload, $dispatch->delay);
             }
@@ -619,19 +594,25 @@ final class Queue extends Base implements QueueContract, ClearableQueue
      * @param string|null $queue
      * @return \Generator<int, ?string>
      */
-    private function pushAll(array $dispatches, mixed $queue): \Generator
+    private function pushAll(array $dispatches, mixed $queue, bool $hold): \Generator
     {
-        [$ids, $hasReconnected] = $this->send(
-            fn($producer, bool $hasReconnected) => [
-                $producer->pushMany($this->bulkItems($dispatches, $queue)),
-                $hasReconnected,
-            ],
-        );
+        [$ids, $hasReconnected] = $this->send(function ($producer, bool $hasReconnected) use (
+            $dispatches,
+            $queue,
+            $hold,
+        ) {
+            $messages = $this->messagesOf($dispatches, $queue);
+            $ids = $hold
+                ? $this->heldJobs()->pushMany($messages, static fn($held) => self::pushMessages($producer, $held))
+                : self::pushMessages($producer, $messages);
+
+            return [$ids, $hasReconnected];
+        });
         foreach ($ids as $i => $id) {
             if ($id instanceof DuplicateJob) {
                 // After a lost connection, the duplicate is the job that the first push has stored. Otherwise the id is
                 // taken by another job, and pushMessage() assigns a new one.
-                $id = $hasReconnected ? $id->id : $this->pushMessage($this->messageOf($dispatches[$i], $queue));
+                $id = $hasReconnected ? $id->id : $this->pushMessage($this->messageOf($dispatches[$i], $queue), $hold);
             } elseif ($id instanceof \Throwable) {
                 throw $id;
             }
@@ -640,15 +621,39 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     }
 
     /**
-     * Yields each job in the form that pushMany() takes: [name, payload, ...options].
-     *
      * @param list<Dispatch> $dispatches
      * @param string|null $queue
+     * @return \Generator<int, Message>
      */
-    private function bulkItems(array $dispatches, mixed $queue): \Generator
+    private function messagesOf(array $dispatches, mixed $queue): \Generator
     {
         foreach ($dispatches as $dispatch) {
-            $message = $this->messageOf($dispatch, $queue);
+            yield $this->messageOf($dispatch, $queue);
+        }
+    }
+
+    /**
+     * @param iterable<Message> $messages
+     * @return list<string|\Throwable> each job's id, or the error that has rejected it
+     */
+    private static function pushMessages(Native|TracedQueue $producer, iterable $messages): array
+    {
+        $results = [];
+        $producer->pushMany(self::bulkItems($messages), static function (array $chunk) use (&$results): void {
+            array_push($results, ...$chunk);
+        });
+
+        return $results;
+    }
+
+    /**
+     * Yields each job in the form that pushMany() takes: [name, payload, ...options].
+     *
+     * @param iterable<Message> $messages
+     */
+    private static function bulkItems(iterable $messages): \Generator
+    {
+        foreach ($messages as $message) {
             $positional = [$message['job'], $message['payload']];
             unset($message['job'], $message['payload']);
             yield $positional + array_filter($message, static fn($value) => $value !== null);
@@ -787,47 +792,8 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     }
 
     /**
-     * Lets a job with steps choose the payload's UUID, which becomes its id, because the application may already have
-     * read that from jobId(). This happens before the hooks, so that they see the final UUID.
-     *
-     * @param array<mixed> $payload
-     * @return array<mixed>
-     */
-    protected function withCreatePayloadHooks($queue, array $payload, mixed ...$arguments)
-    {
-        $job = is_array($payload['data']) ? $payload['data']['command'] ?? null : null;
-        if (is_object($job) && Job::hasSteps($job)) {
-            /** @var string $id */
-            $id = $job->assignJobId(); // @phpstan-ignore method.notFound (the class uses HasSteps)
-            $payload['uuid'] = $id;
-            // signal() needs to know whether the job is encrypted, and cannot look that up before the commit.
-            $this->signalPreparer()->noteDispatch($id, $this->jobShouldBeEncrypted($job));
-            $forget = fn() => $this->signalPreparer()->forgetDispatch($id);
-            if (!$this->bufferIfNeeded($forget, names: [])) {
-                $this->container->make('db.transactions')->addCallback($forget);
-            }
-        }
-
-        return parent::withCreatePayloadHooks($queue, $payload, ...$arguments);
-    }
-
-    protected function raiseJobQueuedEvent($queue, $jobId, $job, $payload, $delay, mixed ...$arguments)
-    {
-        self::correctJobId($job, $jobId);
-        parent::raiseJobQueuedEvent($queue, $jobId, $job, $payload, $delay, ...$arguments);
-    }
-
-    /** Corrects jobId() if the push has returned another id, such as that of the job which this one duplicates. */
-    private static function correctJobId(mixed $job, int|string|null $id): void
-    {
-        if (is_object($job) && Job::hasSteps($job)) {
-            $job->assignJobId($id); // @phpstan-ignore method.notFound (the class uses HasSteps)
-        }
-    }
-
-    /**
-     * Sends a signal, which the job receives from waitFor(). It joins a transaction or waits for its end as a
-     * dispatch does.
+     * Sends a signal, which the job receives from waitFor(). Like a dispatch, it joins an open transaction or
+     * takes effect when that has ended.
      *
      * @param string $id the result of the job's jobId()
      * @param string|null $key makes the job ignore later signals with the same key
@@ -846,7 +812,9 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         $send = fn() => $this->send(fn($producer) => $producer->signal($id, $name, $value, key: $key), traced: false);
         if ($this->shouldDispatchAfterCommit(null)) {
             $this->container->make('db.transactions')->addCallback($send);
-        } elseif (!$this->bufferIfNeeded($send, ["signal $name"]) && !$this->deferIfNeeded($send)) {
+        } elseif ($this->mustWait()) {
+            $this->container->make(DispatchBuffer::class)->addSignal($send, (string) $this->connectionName, $name);
+        } elseif (!$this->deferIfNeeded($send)) {
             return $send();
         }
 
@@ -863,90 +831,5 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     public function preview(string $id): mixed
     {
         return EncryptedStep::decrypt($this->native()->preview($id));
-    }
-
-    /**
-     * Like deferIfNeeded(), for the DispatchBuffer.
-     *
-     * @param list<string> $names
-     */
-    private function bufferIfNeeded(\Closure $write, array $names): bool
-    {
-        if (!$this->shouldBuffer(null)) {
-            return false;
-        }
-        $this->container
-            ->make(DispatchBuffer::class)
-            ->add($write, (string) $this->connectionName, $names, payloadBytes: 0);
-
-        return true;
-    }
-
-    private function signalPreparer(): SignalPreparer
-    {
-        return $this->signalPreparer ??= new SignalPreparer();
-    }
-
-    /**
-     * Describes a Laravel job as a child of a step. Its parent waits for it, so it is never dropped or debounced.
-     *
-     * @internal
-     * @return array<mixed> the name, the payload and the push options
-     */
-    public function childItem(object $job, string $parentQueue, bool $parentIsEncrypted): array
-    {
-        if (!($job instanceof ShouldQueue)) {
-            throw new \InvalidArgumentException(
-                $job::class . ' cannot be a child job, because it does not implement ShouldQueue.',
-            );
-        }
-
-        $queue = $this->routeChild($job) ?? $parentQueue;
-        $payload = $this->createPayload($job, $this->getQueue($queue));
-        /** @var Fields $fields */
-        $fields = Payload::decode($payload);
-        if ($parentIsEncrypted && !Job::isEncrypted($fields)) {
-            $fields['data']['command'] = encrypt($fields['data']['command']);
-            $fields[Payload::ARGUMENTS_FIELD] = false;
-            $payload = json_encode($fields, JSON_UNESCAPED_UNICODE | JSON_THROW_ON_ERROR);
-        }
-        $message = $this->message($payload, $queue, delay: 0, named: $this->lastNamedArguments);
-        $message['delay'] = max(0, $this->secondsUntil($this->delayOf($job) ?? 0)) ?: null;
-
-        return [$message['job'], $message['payload']] +
-            Arr::whereNotNull(
-                Arr::except($message, ['job', 'payload', 'id', 'unique', 'uniqueScope', 'onDuplicate', 'maxWait']),
-            );
-    }
-
-    /**
-     * Returns the queue that a child job asks for, or null. Throws if the job asks for another connection.
-     *
-     * @return \UnitEnum|string|null
-     */
-    private function routeChild(object $job): mixed
-    {
-        // @phpstan-ignore class.notFound (since Laravel 13)
-        $connection = $this->jobSetting($job, ConnectionAttribute::class, 'connection');
-        // @phpstan-ignore class.notFound (since Laravel 13)
-        $queue = $this->jobSetting($job, QueueAttribute::class, 'queue');
-        // @phpstan-ignore function.impossibleType (Laravel 13 has queue routes)
-        if (method_exists($this, 'resolveQueueFromQueueRoute')) {
-            $connection ??= $this->resolveConnectionFromQueueRoute($job);
-            $queue ??= $this->resolveQueueFromQueueRoute($job);
-        }
-        /** @var \UnitEnum|string $requested */
-        $requested = $connection ?? $this->connectionName;
-        $connection = self::nameOf($requested);
-        if ($connection !== $this->connectionName) {
-            throw new \InvalidArgumentException(
-                $job::class .
-                    " is on the connection [$connection], but a child must be on that of its parent, " .
-                    "[$this->connectionName].",
-            );
-        }
-
-        /** @var \UnitEnum|string|null */
-        return $queue;
     }
 }

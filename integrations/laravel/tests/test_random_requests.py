@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: MIT
 """Random requests leave the same jobs and locks with our stores as with Laravel's drivers.
 
-A request nests transactions on two connections, with dispatches and faults in between.
+A request nests transactions on two connections, with dispatches and faults in between. The faults
+include kills, an outage of Redis and a full Redis.
 fixtures/RandomRequest.php runs it. JOBQUEUE_TEST_SEED selects other requests.
 """
 import itertools
 import json
-import os
 import random
 import sys
 import uuid
@@ -18,6 +18,7 @@ from application import DRIVER, STOCK, VERSION
 
 sys.path.append(str(Path(__file__).resolve().parents[3] / "python-ext/tests"))
 from seeds import get_seed  # noqa: E402
+from stores import private_server_directory  # noqa: E402
 
 REQUESTS = 100
 MAX_DEPTH = 3
@@ -27,7 +28,8 @@ EVENTS = "TransactionCommitting", "TransactionCommitted", "TransactionRolledBack
 
 
 class Generator:
-    def __init__(self, seed):
+    def __init__(self, seed, has_redis):
+        self.has_redis = has_redis
         self.random = random.Random(seed)
         self.fault_ids = itertools.count()
 
@@ -38,7 +40,7 @@ class Generator:
 
     def request(self):
         caught = [["catch", [operation], []] for operation in self.body(depth=0)]
-        return caught + self.pick((8, []), (1, [["throw"]]), (1, [["exit"]]))
+        return caught + self.pick((8, []), (1, [["throw"]]), (1, [["exit"]]), (1, [["kill"]]))
 
     def body(self, depth):
         operations = []
@@ -98,11 +100,34 @@ class Generator:
             (1, ["reconnect", interrupted]),
             # Laravel's queue, cache and batches would go on using a purged default connection.
             (0.5, ["purge", "second"]),
+            (0.5, ["kill"]),
+            (0.5, ["afterCommit", on, [["kill"]]]),
+            (1.5 * self.has_redis, self.redis_fault("disconnectRedis", depth)),
+            (1.5 * self.has_redis, self.redis_fault("fillRedis", depth)),
         )
         return ["once", str(next(self.fault_ids)), fault]
 
+    def redis_fault(self, fault, depth):
+        """The fault lasts for one dispatch, or for the rest of the request."""
+        brief = [[fault], ["catch", [self.dispatch(depth)], []], ["repairRedis"]]
+        return ["all", self.pick((1, brief), (1, [[fault]]))]
 
-def run_requests(app, store, after_commit, requests):
+
+@pytest.fixture
+def redis(store):
+    """Laravel's settings for a private server that fixtures/RedisFaults.php can break."""
+    if store != "redis":
+        yield {}
+        return
+    with private_server_directory("redis") as directory:
+        yield {
+            "database.redis.default": {"host": f"{directory}/link", "port": 0},
+            "database.redis.observer": {"url": (directory / "dsn").read_text().strip()},
+            "queue.connections.observer": {"driver": "jobqueue", "store": "redis:observer"},
+        }
+
+
+def run_requests(app, store, redis, after_commit, requests):
     """Returns the notes of each request."""
     url = app.create_database("postgres")
     app.use_server(url)
@@ -114,7 +139,7 @@ def run_requests(app, store, after_commit, requests):
         {
             "database.connections.second": {"url": url},
             "database.connections.observer": {"url": url},
-            "database.redis.default": {"url": os.environ["JOBQUEUE_TEST_REDIS"]},
+            **redis,
             "database.redis.options.prefix": uuid.uuid4().hex,
             "queue.connections.tested": driver | {"queue": "default", "after_commit": after_commit},
         }
@@ -141,6 +166,12 @@ def early_jobs(notes):
     return early
 
 
+def is_late(notes):
+    """Whether jobs are still held, although no kill or outage has kept them from being released."""
+    by_kind = {note["kind"]: note for note in notes}
+    return by_kind["held"]["labels"] and "interrupted" not in by_kind
+
+
 @pytest.mark.parametrize(
     "store, after_commit",
     [
@@ -152,23 +183,27 @@ def early_jobs(notes):
         ("postgres", True),
     ],
 )
-def test_a_request_leaves_the_same_jobs_and_locks_as_with_stock(make_app, store, after_commit):
-    generator = Generator(f"{get_seed()} {store} {after_commit}")
+def test_a_request_leaves_the_same_jobs_and_locks_as_with_stock(
+    make_app, store, redis, after_commit
+):
+    generator = Generator(f"{get_seed()} {store} {after_commit}", has_redis=store == "redis")
     requests = {f"request-{i}": generator.request() for i in range(REQUESTS)}
     with make_app(STOCK) as app:
         if store == "redis" and not app.php("echo extension_loaded('redis');"):
             pytest.skip("this PHP has no Redis client")
-        expected = run_requests(app, store, after_commit, requests)
+        expected = run_requests(app, store, redis, after_commit, requests)
     with make_app(DRIVER) as app:
-        actual = run_requests(app, store, after_commit, requests)
+        actual = run_requests(app, store, redis, after_commit, requests)
 
     assert sum(len(notes[-1]["jobs"]) for notes in expected.values()) > REQUESTS
     differing = [name for name in requests if actual[name][-1] != expected[name][-1]]
     too_early = [name for name in requests if early_jobs(actual[name])]
-    if failed := differing or too_early:
+    late = [name for name in requests if is_late(actual[name])]
+    if failed := differing or too_early or late:
         name = min(failed, key=lambda name: len(str(requests[name])))
         pytest.fail(
-            f"{len(differing)} requests differ, and {len(too_early)} show a job too early, such as:\n"
+            f"{len(differing)} requests differ, {len(too_early)} show a job too early, and "
+            f"{len(late)} leave one held, such as:\n"
             f"{json.dumps(requests[name])}\nstock: {expected[name][-1]}\nours: {actual[name][-1]}\n"
             f"too early: {early_jobs(actual[name])}"
         )

@@ -16,12 +16,14 @@ use Illuminate\Queue\Events\WorkerStopping;
 use Illuminate\Queue\Jobs\SyncJob;
 use Illuminate\Support\Collection;
 use JobQueue\OutcomeUnknown;
+use JobQueue\Queue as Native;
+use JobQueue\Shared\HeldJobs;
 use JobQueue\StoreException;
 
 /**
- * Keeps a dispatch to Redis in memory until the transactions that were open at the time have ended, in whatever way.
- * This is the default where `after_commit` is unset. A worker would otherwise start the job before its data is
- * committed. Unlike `after_commit`, the buffer never discards a job, because Laravel's redis driver would have kept it.
+ * Releases the jobs that were dispatched to Redis (see HeldJobs), and sends signals, when the transactions that were
+ * open at the time have ended in whatever way. This is the default where `after_commit` is unset. Unlike that setting,
+ * the buffer never discards anything, because Laravel's redis driver would have kept the job.
  *
  * Laravel does not announce every end of a transaction, such as a failed COMMIT or a reconnect. So its callbacks and
  * events only make the buffer look at the connections. The next dispatch does that too, and the end of the request,
@@ -31,21 +33,11 @@ use JobQueue\StoreException;
  * because it runs each line in a new process.
  *
  * @internal
- * @phpstan-type Entry array{
- *     send: \Closure(): mixed,
- *     queueConnection: string,
- *     names: list<string>,
- *     bytes: int,
- *     databases: array<string>,
- * }
  */
 final class DispatchBuffer
 {
-    /** Beyond this size, the oldest dispatches are sent early. It is enough for about 3,000 small jobs. */
-    private const MAX_BYTES = 8 << 20;
-
-    /** About how much memory a buffered job needs besides its payload. */
-    private const BYTES_PER_JOB = 2048;
+    /** Beyond this number, everything is sent early to save memory. */
+    private const MAX_SIGNALS = 4096;
 
     /** These end a request, command or process. Octane raises Terminating before defer(), and not for tasks. */
     private const FINAL_EVENTS = [
@@ -56,10 +48,8 @@ final class DispatchBuffer
         'Laravel\Octane\Events\WorkerErrorOccurred',
     ];
 
-    /** @var \SplQueue<Entry> in dispatch order, which is also the order in which they become due */
+    /** @var \SplQueue<WaitingWrites> in dispatch order, which is also the order in which they become due */
     private \SplQueue $entries;
-
-    private int $bytes = 0;
 
     /** @var \WeakMap<DatabaseTransactionRecord, true> the transactions that have our callback */
     private \WeakMap $watched;
@@ -75,7 +65,7 @@ final class DispatchBuffer
         $this->watched = new \WeakMap();
     }
 
-    /** Whether a dispatch has to be buffered now. If not, the earlier ones have been sent, so it cannot pass them. */
+    /** Whether a dispatch has to be held now. If not, the earlier ones have been released, so it cannot pass them. */
     public function mustWait(): bool
     {
         $this->sendDue();
@@ -84,27 +74,43 @@ final class DispatchBuffer
     }
 
     /**
+     * Returns the jobs of a store that are released when the open transactions have ended. Call this only
+     * if mustWait() is true.
+     *
+     * @param \Closure(): HeldJobs $create
+     */
+    public function heldJobs(Native $store, \Closure $create): HeldJobs
+    {
+        $entry = $this->currentEntry();
+
+        return $entry->heldJobs[spl_object_id($store)] ??= $create();
+    }
+
+    /**
      * Call this only if mustWait() is true.
      *
      * @param \Closure(): mixed $send writes to the store of $queueConnection
-     * @param list<string> $names what it writes, for the report of a failure
-     * @param int $payloadBytes the size of the data that it keeps in memory
-     * @throws \Throwable the error of a dispatch that had to be sent early
+     * @throws \Throwable the error of a signal that had to be sent early
      */
-    public function add(\Closure $send, string $queueConnection, array $names, int $payloadBytes): void
+    public function addSignal(\Closure $send, string $queueConnection, string $name): void
     {
-        self::throwIfSet($this->sendWhile(fn() => $this->bytes > self::MAX_BYTES));
+        if (count($this->currentEntry()->signals) >= self::MAX_SIGNALS) {
+            self::throwIfSet($this->sendWhile(static fn() => true));
+        }
+        $this->currentEntry()->signals[] = ['send' => $send, 'queueConnection' => $queueConnection, 'name' => $name];
+    }
+
+    /** Writes that wait for the same connections share an entry, so that one call releases all their jobs. */
+    private function currentEntry(): WaitingWrites
+    {
         $transactions = $this->openTransactions();
         $this->watch($transactions);
-        $bytes = $payloadBytes + count($names) * self::BYTES_PER_JOB;
-        $this->entries->enqueue([
-            'send' => $send,
-            'queueConnection' => $queueConnection,
-            'names' => $names,
-            'bytes' => $bytes,
-            'databases' => $transactions->map(fn($transaction) => $transaction->connection)->all(),
-        ]);
-        $this->bytes += $bytes;
+        $databases = array_values(array_unique(array_column($transactions->all(), 'connection')));
+        if ($this->entries->isEmpty() || $this->entries->top()->databases !== $databases) {
+            $this->entries->enqueue(new WaitingWrites($databases));
+        }
+
+        return $this->entries->top();
     }
 
     /**
@@ -133,7 +139,6 @@ final class DispatchBuffer
         if ($this->pid !== getmypid()) {
             $this->pid = (int) getmypid();
             $this->entries = new \SplQueue();
-            $this->bytes = 0;
             // For exit() and fatal errors. A test's application is gone by the time that PHPUnit exits.
             if (!$this->app->runningUnitTests()) {
                 register_shutdown_function($this->shutDown(...));
@@ -179,8 +184,8 @@ final class DispatchBuffer
     }
 
     /**
-     * Laravel's commit callbacks stop at the first that throws. So the dispatches are sent before the application's
-     * callbacks, and an error is thrown after them.
+     * Laravel's commit callbacks stop at the first that throws. So the buffer is sent before the application's
+     * callbacks, and the error of a signal is thrown after them.
      */
     private function sendRightAfterCommit(TransactionCommitting $event): void
     {
@@ -221,7 +226,7 @@ final class DispatchBuffer
     }
 
     /**
-     * Sends the oldest entries. It never throws, but reports the failures and returns the first.
+     * Sends the oldest entries. It reports the signals that have failed, and returns the first error.
      *
      * @param \Closure(array<string>): bool $isDue receives the database connections that an entry waits for
      */
@@ -231,20 +236,33 @@ final class DispatchBuffer
             return null;
         }
         $firstError = null;
-        $failedNames = $outages = [];
-        while (!$this->entries->isEmpty() && $isDue($this->entries->bottom()['databases'])) {
+        while (!$this->entries->isEmpty() && $isDue($this->entries->bottom()->databases)) {
             $entry = $this->entries->dequeue();
-            $this->bytes -= $entry['bytes'];
+            foreach ($entry->heldJobs as $jobs) {
+                $jobs->release();
+            }
+            $error = self::sendSignals($entry);
+            $firstError ??= $error;
+        }
+
+        return $firstError;
+    }
+
+    private static function sendSignals(WaitingWrites $entry): ?\Throwable
+    {
+        $firstError = null;
+        $failedNames = $outages = [];
+        foreach ($entry->signals as $signal) {
             try {
-                // During an outage, each further entry could take as long as the connection's timeout.
-                self::throwIfSet($outages[$entry['queueConnection']] ?? null);
-                $entry['send']();
+                // During an outage, each further signal could take as long as the connection's timeout.
+                self::throwIfSet($outages[$signal['queueConnection']] ?? null);
+                $signal['send']();
             } catch (\Throwable $e) {
                 if ($e instanceof StoreException || $e instanceof OutcomeUnknown) {
-                    $outages[$entry['queueConnection']] = $e;
+                    $outages[$signal['queueConnection']] = $e;
                 }
                 $firstError ??= $e;
-                array_push($failedNames, ...$entry['names']);
+                $failedNames[] = $signal['name'];
             }
         }
         if ($firstError) {
@@ -258,7 +276,7 @@ final class DispatchBuffer
     private static function reportFailure(array $names, \Throwable $cause): void
     {
         $counts = collect($names)->countBy()->map(fn($count, $name) => "$count × $name")->implode(', ');
-        $message = "Dispatches that waited for a database transaction may be lost ($counts): {$cause->getMessage()}";
+        $message = "Signals that waited for a database transaction may be lost ($counts): {$cause->getMessage()}";
         rescue(fn() => report(new \RuntimeException($message, previous: $cause)), report: false);
     }
 

@@ -25,7 +25,7 @@ use JobQueue\State;
  *
  * @internal
  * @phpstan-import-type Fields from Payload
- * @phpstan-import-type Message from Queue
+ * @phpstan-import-type Message from \JobQueue\Shared\HeldJobs
  */
 final class DeadJobActions
 {
