@@ -39,6 +39,7 @@ use JobQueue\Symfony\Steps\StepMiddleware;
 use JobQueue\Symfony\Steps\StepRetries;
 use JobQueue\Symfony\Steps\SuspensionBoundary;
 use JobQueue\Symfony\Testing\MessageRunner;
+use JobQueue\Symfony\Transport\Holds;
 use JobQueue\Symfony\Transport\Limits;
 use JobQueue\Symfony\Transport\TransportFactory;
 use JobQueue\Symfony\Transport\Transports;
@@ -198,8 +199,14 @@ final class JobQueueSymfonyBundle extends AbstractBundle
                 service('jobqueue.transports'),
                 service('jobqueue.store_connections'),
                 service('jobqueue.fallback')->nullOnInvalid(),
+                service('jobqueue.holds'),
             ])
             ->tag('messenger.transport_factory')
+            ->tag('monolog.logger', ['channel' => 'messenger'])
+            ->set('jobqueue.holds', Holds::class)
+            ->args([service('jobqueue.store_connections'), service('logger')])
+            // Workers reset the services after each message, and long-running web servers after each request.
+            ->tag('kernel.reset', ['method' => 'release'])
             ->tag('monolog.logger', ['channel' => 'messenger'])
             ->set('jobqueue.job_log', JobLog::class)
             ->args([service('logger'), $channels, in_array('app', $config['job_log_channels'], true)])

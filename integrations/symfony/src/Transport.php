@@ -209,6 +209,9 @@ final class Transport implements
      */
     public function get(int $fetchSize = 1, mixed ...$arguments): array
     {
+        // A test may send and receive messages inside its transaction.
+        $this->sender->holds->release();
+
         return self::translateErrors(function (): array {
             while ($job = $this->store->reserve($this->queue, $this->redeliverTimeout)) {
                 $job->keepAlive();

@@ -12,7 +12,8 @@ use Doctrine\DBAL\Driver\Middleware\AbstractConnectionMiddleware;
  * A database connection that runs callbacks after its transaction commits. A rollback, also to a savepoint, discards
  * those that were added since. During a transaction, it is the `current` connection of its TransactionObserver.
  *
- * Doctrine has no such callbacks. StoreConnections needs them to send a message only if the transaction commits.
+ * Doctrine has no such callbacks. StoreConnections needs them to send a message only if the transaction commits, and
+ * Holds to release it.
  *
  * @internal
  */
@@ -26,6 +27,12 @@ final class CommitCallbacks extends AbstractConnectionMiddleware
     /** @var list<\Closure> run in reverse order by a rollback, and discarded by a commit */
     public array $rollbackCallbacks = [];
 
+    /** Runs once when the transaction has ended in any way, before the commit callbacks. */
+    public ?\Closure $afterEnd = null;
+
+    /** The process that has begun the open transaction, or null if there is none. */
+    public ?int $pid = null;
+
     /** @var array<string, array{int, int}> by name, the sizes of $callbacks and $rollbackCallbacks at each savepoint */
     private array $savepoints = [];
 
@@ -38,10 +45,12 @@ final class CommitCallbacks extends AbstractConnectionMiddleware
     public function __destruct()
     {
         $this->runRollbackCallbacks();
+        $this->announceEnd();
     }
 
     protected function afterBegin(): void
     {
+        $this->pid = (int) getmypid();
         $this->owner->lockSqliteStore($this->getNativeConnection());
         $this->owner->current = \WeakReference::create($this);
     }
@@ -57,6 +66,7 @@ final class CommitCallbacks extends AbstractConnectionMiddleware
             $this->rollbackCallbacks = [];
         } finally {
             $this->runRollbackCallbacks(); // None is left unless the commit has failed.
+            $this->announceEnd();
         }
 
         // The data is committed, so every callback must run even if one throws.
@@ -79,6 +89,16 @@ final class CommitCallbacks extends AbstractConnectionMiddleware
     {
         $this->endTransaction();
         $this->runRollbackCallbacks();
+        $this->announceEnd();
+    }
+
+    private function announceEnd(): void
+    {
+        $callback = $this->afterEnd;
+        $this->afterEnd = $this->pid = null;
+        if ($callback) {
+            $callback();
+        }
     }
 
     /** Doctrine tells a middleware about nested transactions only through these statements. */

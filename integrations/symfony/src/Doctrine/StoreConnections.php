@@ -92,6 +92,19 @@ final class StoreConnections
         $callback();
     }
 
+    /** Returns one of the transactions for which a message to Redis is held, or null. */
+    public function openTransaction(): ?CommitCallbacks
+    {
+        foreach ($this->observers as $observer) {
+            $transaction = $observer->explicitTransaction();
+            if ($transaction) {
+                return $transaction;
+            }
+        }
+
+        return null;
+    }
+
     /** Runs the callback for each open transaction that is rolled back. */
     public function onRollback(\Closure $callback): void
     {

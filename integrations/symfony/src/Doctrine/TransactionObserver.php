@@ -33,6 +33,19 @@ final class TransactionObserver implements Middleware
     public function __construct(private readonly \Closure $connection) {}
 
     /**
+     * Returns the transaction that the application has begun in this process, if any. Without auto-commit, one is
+     * always open, and the application need not ever end it.
+     */
+    public function explicitTransaction(): ?CommitCallbacks
+    {
+        $transaction = $this->current?->get();
+
+        return $transaction && $transaction->pid === getmypid() && ($this->connection)()->isAutoCommit()
+            ? $transaction
+            : null;
+    }
+
+    /**
      * Takes the write lock for a new transaction if the database is an SQLite file that contains jobqueue's tables. A
      * transaction that reads first would fail with "database is locked" if a worker wrote in between.
      */

@@ -13,6 +13,7 @@ use JobQueue\Internal\QueueInternals;
 use JobQueue\OpenTelemetry\TracedQueue;
 use JobQueue\Queue;
 use JobQueue\QueueException;
+use JobQueue\Shared\HeldJobs;
 use JobQueue\Symfony\Doctrine\StoreConnections;
 use Symfony\Component\Messenger\Exception\InvalidArgumentException;
 use Symfony\Component\Messenger\Exception\TransportException;
@@ -23,9 +24,11 @@ use Symfony\Component\Messenger\Exception\TransportException;
  * - If the store is in Doctrine's database, the push is a part of the transaction. It goes through a "view", the Queue
  *   object that Queue::using() returns for a connection.
  * - Otherwise it happens at once or, with the option after_commit, after the commit.
+ * - On Redis, if that option is not set, the job is stored at once, and held until the transactions have ended.
  * - Tests may use a store in memory instead of the database. The push then happens at once, and a rollback undoes it.
  *
  * @internal
+ * @phpstan-import-type Message from HeldJobs
  */
 final class Sender
 {
@@ -52,14 +55,16 @@ final class Sender
     /**
      * @param string|null $connectionName the Doctrine connection that the DSN names
      * @param string|null $schema the option that selects the PostgreSQL schema of the store's tables
+     * @param bool|null $afterCommit the option after_commit, or null if it is not set
      * @param bool $emulatesDatabase whether a store in memory stands for Doctrine's database, as it does in tests
      */
     public function __construct(
         private readonly Queue $store,
         private readonly StoreConnections $connections,
+        public readonly Holds $holds,
         private readonly ?string $connectionName,
         private readonly ?string $schema,
-        private readonly bool $afterCommit,
+        private readonly ?bool $afterCommit,
         private readonly bool $tracing,
         private readonly bool $emulatesDatabase,
     ) {}
@@ -115,6 +120,12 @@ final class Sender
         if ($this->emulatesDatabase) {
             return $this->undoOnRollback(fn() => $this->pushTo($this->store, $name, $payload, $options));
         }
+        if ($this->afterCommit === null && QueueInternals::canHold($this->store)) {
+            /** @var Message $message */
+            $message = ['job' => $name, 'payload' => $payload, 'id' => null] + $options;
+
+            return $this->holds->push($this->store, $message, $this->pushMessage(...));
+        }
         $view = $this->view();
         if ($view) {
             return $this->pushTo($view, $name, $payload, $options);
@@ -123,6 +134,14 @@ final class Sender
         return $this->afterCommit
             ? $this->pushAfterCommit($name, $payload, $options)
             : $this->pushTo($this->store, $name, $payload, $options);
+    }
+
+    /** @param Message $message */
+    private function pushMessage(array $message): string
+    {
+        $options = array_diff_key($message, ['job' => null, 'payload' => null]);
+
+        return $this->pushTo($this->store, $message['job'], $message['payload'], $options);
     }
 
     /** @param array<string, mixed> $options */

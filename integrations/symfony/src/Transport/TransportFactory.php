@@ -50,12 +50,17 @@ final class TransportFactory implements TransportFactoryInterface
     /** @var array<string, ?string> */
     private array $signedSerializers = [];
 
+    private readonly Holds $holds;
+
     public function __construct(
         private readonly LoggerInterface $logger = new NullLogger(),
         private readonly ?Transports $transports = null,
         private readonly StoreConnections $connections = new StoreConnections(),
         private readonly ?Fallback $fallback = null,
-    ) {}
+        ?Holds $holds = null,
+    ) {
+        $this->holds = $holds ?? new Holds($connections, $logger);
+    }
 
     /**
      * @internal
@@ -80,7 +85,7 @@ final class TransportFactory implements TransportFactoryInterface
      * Does not connect. Options in the DSN's query string take precedence, as in Messenger's own transports.
      *
      * @param array<mixed> $options `queue` (default: the transport's name), `redeliver_timeout` (seconds, default 30),
-     *     `after_commit` and `tracing` (default false), and the library's connection options, such as `prefix`
+     *     `after_commit`, `tracing` (default false), and the library's connection options, such as `prefix`
      * @throws InvalidArgumentException if the DSN or an option is invalid
      */
     public function createTransport(
@@ -164,9 +169,10 @@ final class TransportFactory implements TransportFactoryInterface
         $sender = new Sender(
             $store,
             $this->connections,
+            $this->holds,
             $dsn->connectionName,
             is_string($schema) ? $schema : null,
-            $afterCommit ?? false,
+            $afterCommit,
             $tracing,
             emulatesDatabase: $inMemory && $afterCommit === null,
         );
