@@ -21,6 +21,9 @@ final class Laravel extends Benchmark
             $this->drain('bridge', 'jobqueue:work');
             $this->memory('stock', array_fill(0, self::PROCESSES, ['queue:work']));
             $this->memory('bridge', [['jobqueue:work', '--processes=' . self::PROCESSES]]);
+            if ($this->store->name === 'redis') {
+                $this->measureHolds();
+            }
         }
         return $this->results();
     }
@@ -53,6 +56,32 @@ final class Laravel extends Benchmark
             }
         }
         return $this->results();
+    }
+
+    /* Measures what it costs to hold the jobs of a transaction, and to release them. */
+    private function measureHolds(): void
+    {
+        $bulk = '$queue->bulk(array_fill(0, 1000, new Fixtures\EmptyJob))';
+        $single = 'DB::transaction(fn() => $queue->push(new Fixtures\EmptyJob))';
+        $runs = [
+            'plain_bulk' => ['bridge', $bulk, 1000],
+            'held_bulk' => ['bridge', "DB::transaction(fn() => $bulk)", 1000],
+            'stock_bulk' => ['stock', "DB::transaction(fn() => $bulk)", 1000],
+            'held_single' => ['bridge', $single, 1],
+            'stock_single' => ['stock', $single, 1],
+        ];
+        $jobs = $this->scaled(10_000);
+        foreach ($runs as $name => [$connection, $code, $jobsPerCall]) {
+            $this->configure();
+            $cpu = $this->store->cpu();
+            $nanoseconds = $this->evaluate(
+                $connection,
+                "\$queue = Queue::connection('$connection'); \$start = hrtime(true); " .
+                    "for (\$i = 0; \$i < $jobs; \$i += $jobsPerCall) $code; echo hrtime(true) - \$start;",
+            );
+            $this->record("laravel_{$name}_server", (($this->store->cpu() - $cpu) * 1000) / $jobs);
+            $this->record("laravel_{$name}_time", (int) $nanoseconds / 1e6 / $jobs);
+        }
     }
 
     private function drain(string $connection, string $command): void
