@@ -6,7 +6,7 @@ import math
 import random
 import time
 
-from jobqueue import Queue, QueueFull
+from jobqueue import PushIncomplete, Queue, QueueFull
 
 from . import jobs
 
@@ -110,7 +110,7 @@ def main() -> None:
     jobs.refund_order.push(queue, next(numbers), 4900)
     for second in itertools.count():
         # A visitor may lower a queue's capacity in the dashboard.
-        with contextlib.suppress(QueueFull):
+        with contextlib.suppress(QueueFull, PushIncomplete):
             push_for(second)
         time.sleep(1)
 
