@@ -14,7 +14,6 @@ The same applies to flows and signals.
 from __future__ import annotations
 
 import uuid
-from collections.abc import Callable
 from copy import deepcopy
 from functools import partial
 from typing import Any
