@@ -149,6 +149,12 @@ def test_bundles_only_the_libraries_that_it_uses(site):
     assert names == [f"lib{name}" for name in expected]
 
 
+def test_bundles_an_sqlite_without_the_wal_reset_bug(site):
+    [library] = site.glob("*.libs/libsqlite3-*")
+    code = "import ctypes, sys; print(ctypes.CDLL(sys.argv[1]).sqlite3_libversion_number())"
+    assert int(run(SYSTEM_PYTHON, "-c", code, library)) >= 3_051_003
+
+
 def test_finds_the_mysql_socket_of_another_distribution(bare_root):
     dsn, fedora_socket = "mysql://user@localhost/db", "/var/lib/mysql/mysql.sock"
     assert "/run/mysqld/mysqld.sock" in run_in_root(bare_root, CONNECT, dsn)

@@ -36,6 +36,14 @@ pack_wheel() { "$PYTHON" -m zipfile -c dist/libjobqueue-1.whl wheel/*; }
     grep -x 'License of this package: MIT AND Apache-2.0 AND BSL-1.0 AND ISC' module/licenses/NOTICE.txt
 }
 
+@test "a library from another Debian release names that release" {
+    touch sources/sqlite.license
+    echo 'sqlite3 3.53.4-2 forky' >sources/sqlite.origin
+    echo /lib/libsqlite3.a >linked
+    gen_licenses module --linked=linked
+    grep -F '"pkg:deb/debian/sqlite3@3.53.4-2?arch=source&distro=forky"' module/licenses/components.json
+}
+
 @test "an unknown library in a wheel is an error" {
     touch wheel/libjobqueue.libs/libzstd-1a2b.so.1.5
     run -1 gen_licenses wheel
