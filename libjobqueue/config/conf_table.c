@@ -172,7 +172,7 @@ const jobq__option jobq__options[] = {
     {"lease", JOBQ__TYPE_SECONDS, W, ADVANCED, FIELD(lease_ms), RANGE(0.1, 86400),
      .default_value = "30",
      .description =
-         "how long an unresponsive worker keeps its jobs; renewed after a third of this time"},
+         "how long an unresponsive worker keeps its jobs; renewed within a third of this time"},
     {"sleep", JOBQ__TYPE_SECONDS, W, ADVANCED, FIELD(sleep_ms), RANGE_0(0, 3600, "10 ms"),
      .default_value = "1",
      .description = "maximum polling interval of an idle worker (on Redis, at least 2 seconds)"},

@@ -16,7 +16,7 @@
 #include "util/os/platform.h"
 #include "util/os/process.h"
 
-enum { RENEWALS_PER_LEASE = 3, RETRY_MS = 1000, NS_PER_MS = 1000000, NS_PER_S = 1000000000 };
+enum { RETRY_MS = 1000, NS_PER_MS = 1000000, NS_PER_S = 1000000000 };
 
 typedef struct {
     jobq__heartbeat_list *list;
@@ -36,7 +36,7 @@ struct jobq__heartbeat_list {
 struct jobq__heartbeat {
     jobq__heartbeat_list *list;
     jobq__heartbeat *next;
-    jobq_slice worker_id;
+    jobq_slice worker_id, job_queue;
     jobq_lease_token token;
     int64_t lease_ms, due_mono_ms;
     bool renewing; /* in a store call, for which the lock is released */
@@ -73,11 +73,12 @@ static jobq__heartbeat *find_next_due(const jobq__heartbeat_list *list)
 static void renew(const renewal_thread *thread, jobq__heartbeat *heartbeat)
 {
     jobq__heartbeat_list *list = thread->list;
-    const int64_t interval_ms = heartbeat->lease_ms / RENEWALS_PER_LEASE;
+    const int64_t interval_ms = jobq__renewal_interval_ms(heartbeat->lease_ms);
     jobq_renewal renewal = {.worker = heartbeat->worker_id,
                             .lease_ms = heartbeat->lease_ms,
                             .running = &heartbeat->token,
-                            .running_count = 1};
+                            .running_count = 1,
+                            .running_queue = heartbeat->job_queue};
     int rc;
 
     heartbeat->renewing = true;
@@ -180,8 +181,8 @@ void jobq__heartbeat_list_release(jobq__heartbeat_list *list)
     jobq__free(list);
 }
 
-int jobq__heartbeat_start(jobq_queue *queue, jobq_slice worker_id, jobq_lease_token token,
-                          int64_t lease_ms, jobq__heartbeat **heartbeat_out)
+int jobq__heartbeat_start(jobq_queue *queue, jobq_slice worker_id, jobq_slice job_queue,
+                          jobq_lease_token token, int64_t lease_ms, jobq__heartbeat **heartbeat_out)
 {
     jobq__heartbeat_list *list;
     jobq__heartbeat *heartbeat;
@@ -196,9 +197,10 @@ int jobq__heartbeat_start(jobq_queue *queue, jobq_slice worker_id, jobq_lease_to
         return jobq__error_nomem();
     heartbeat->list = list;
     heartbeat->worker_id = worker_id;
+    heartbeat->job_queue = job_queue;
     heartbeat->token = token;
     heartbeat->lease_ms = lease_ms;
-    heartbeat->due_mono_ms = jobq__clock_mono_ms() + lease_ms / RENEWALS_PER_LEASE;
+    heartbeat->due_mono_ms = jobq__clock_mono_ms() + jobq__renewal_interval_ms(lease_ms);
 
     pthread_mutex_lock(&list->lock);
     rc = list->thread ? 0 : start_thread(list, queue);

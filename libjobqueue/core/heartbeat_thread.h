@@ -4,8 +4,8 @@
  * reservations (jobq_job_keep_alive), and that of an inline worker whose job has no timeout.
  *
  * One thread serves all leases of a queue handle, and exists only while there are any. It blocks
- * all signals and runs no application code. It connects at the first renewal, so a job that is
- * shorter than a third of its lease causes no store traffic.
+ * all signals and runs no application code. It connects at the first renewal, so a job that ends
+ * before then causes no store traffic.
  */
 #ifndef JOBQ_CORE_HEARTBEAT_THREAD_H
 #define JOBQ_CORE_HEARTBEAT_THREAD_H
@@ -20,10 +20,11 @@ typedef struct jobq__heartbeat_list jobq__heartbeat_list;
 typedef struct jobq__heartbeat jobq__heartbeat;
 
 /* Starts renewing the lease of `worker_id`. Each renewal also reports that the reserved job that
- * `token` identifies is running. The bytes of `worker_id` must outlive the heartbeat. Returns 0 or
+ * `token` identifies is running. The bytes of both slices must outlive the heartbeat. Returns 0 or
  * an error code. On the memory store, it does nothing and leaves *heartbeat_out unchanged. */
-int jobq__heartbeat_start(jobq_queue *queue, jobq_slice worker_id, jobq_lease_token token,
-                          int64_t lease_ms, jobq__heartbeat **heartbeat_out);
+int jobq__heartbeat_start(jobq_queue *queue, jobq_slice worker_id, jobq_slice job_queue,
+                          jobq_lease_token token, int64_t lease_ms,
+                          jobq__heartbeat **heartbeat_out);
 /* Whether a renewal came too late: the lease had expired and the job was requeued. False for
  * NULL. */
 bool jobq__heartbeat_lost_lease(const jobq__heartbeat *heartbeat);

@@ -2024,7 +2024,7 @@ final class Worker
      * @phpstan-param non-empty-list<int>|string|null $weights
      * @param \DateInterval|int|float|null $longWait log a warning and emit queue.long_wait when the next job of a queue has waited this long (default 60)
      * @param \DateInterval|int|float|null $timeoutGrace time between the timeout exception and killing the process (default 5)
-     * @param \DateInterval|int|float|null $lease how long an unresponsive worker keeps its jobs; renewed after a third of this time (default 30)
+     * @param \DateInterval|int|float|null $lease how long an unresponsive worker keeps its jobs; renewed within a third of this time (default 30)
      * @param \DateInterval|int|float|null $sleep maximum polling interval of an idle worker (on Redis, at least 2 seconds) (default 1)
      * @param \DateInterval|int|float|null $rest pause after each job (default 0)
      * @param ?int $recycleJobs replace a child after this many jobs (default 0)
@@ -2207,7 +2207,7 @@ final class Worker
      * @phpstan-param non-empty-list<int>|string|null $weights
      * @param \DateInterval|int|float|null $longWait log a warning and emit queue.long_wait when the next job of a queue has waited this long (default 60)
      * @param \DateInterval|int|float|null $timeoutGrace time between the timeout exception and killing the process (default 5)
-     * @param \DateInterval|int|float|null $lease how long an unresponsive worker keeps its jobs; renewed after a third of this time (default 30)
+     * @param \DateInterval|int|float|null $lease how long an unresponsive worker keeps its jobs; renewed within a third of this time (default 30)
      * @param \DateInterval|int|float|null $sleep maximum polling interval of an idle worker (on Redis, at least 2 seconds) (default 1)
      * @param \DateInterval|int|float|null $rest pause after each job (default 0)
      * @param ?int $recycleJobs replace a child after this many jobs (default 0)

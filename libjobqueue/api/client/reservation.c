@@ -412,12 +412,12 @@ static int keep_reservation_alive(jobq_job *job)
 
     if (res->heartbeat)
         return 0;
-    /* The thread's first renewal is a third of the lease away, which could be too late. */
+    /* The thread's first renewal is up to a third of the lease away, which could be too late. */
     if (res->until_mono_ms - jobq__clock_mono_ms() < res->lease_ms * 2 / 3)
         rc = extend_reservation(job);
     return rc < 0 ? rc
-                  : jobq__heartbeat_start(res->queue, jobq__slice_text(res->worker_id), job->token,
-                                          res->lease_ms, &res->heartbeat);
+                  : jobq__heartbeat_start(res->queue, jobq__slice_text(res->worker_id), job->queue,
+                                          job->token, res->lease_ms, &res->heartbeat);
 }
 
 /* ---- cancellation and cleanup ---------------------------------------------------------------- */

@@ -86,7 +86,7 @@ static int await_rescue(jobq_queue *queue, const jobq_slice *names, size_t count
     int64_t max_gap_ms = MAX_CONTACT_GAP_MS;
 
     for (;;) {
-        int rc = jobq__store_now(queue->store, store_now_ms);
+        int rc = jobq__rescue_read_clock(&queue->rescue, queue->store, store_now_ms);
 
         if (rc == 0) {
             jobq__rescue_record_contact(&queue->rescue, max_gap_ms);

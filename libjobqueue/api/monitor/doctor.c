@@ -230,7 +230,7 @@ static void check_lease(doctor_run *run)
             which, (double)lease / 1000, (double)timeout / 1000);
     else
         report_finding(run, JOBQ_FINDING_OK, "lease", NULL,
-                       "%s lease is %.10g s and is renewed after a third of that time", which,
+                       "%s lease is %.10g s and is renewed within a third of that time", which,
                        (double)lease / 1000);
 }
 

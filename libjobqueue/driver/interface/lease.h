@@ -16,6 +16,8 @@ typedef struct {
     /* Replaces the running list. */
     const jobq_lease_token *running;
     size_t running_count;
+    /* The queue of the running jobs, if another connection has reserved them. May be absent. */
+    jobq_slice running_queue;
 
     /* The worker's description. If `host` is absent, the stored description is kept. */
     jobq_slice host;

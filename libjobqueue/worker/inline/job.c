@@ -48,7 +48,8 @@ static void ensure_heartbeat(struct jobq__inline *state, const jobq__delivery *d
 
     if (state->timer.timeout_at_ms > 0 || state->heartbeat)
         return;
-    if (jobq__heartbeat_start(engine->worker->queue, engine->id, delivery->token,
+    if (jobq__heartbeat_start(engine->worker->queue, engine->id,
+                              jobq__slice(delivery->queue, delivery->queue_n), delivery->token,
                               engine->settings->lease_ms, &state->heartbeat) < 0)
         jobq__logger_error(engine->logger,
                            "cannot start a thread to renew the lease of job %s; it may run "

@@ -38,11 +38,12 @@ static jobq__rescue_decision check_after(jobq_queue *queue, int64_t ms, const ch
 {
     const jobq_slice name = jobq__slice_text(served);
     jobq__rescue_decision decision;
+    int64_t now_ms;
 
     jobq__clock_shift(ms, ms);
+    assert_ok(jobq__rescue_read_clock(&queue->rescue, queue->store, &now_ms));
     jobq__rescue_record_contact(&queue->rescue, MAX_GAP_MS);
-    assert_ok(jobq__rescue_check(&queue->rescue, queue->store, jobq__clock_wall_ms(), &name, 1,
-                                 &decision));
+    assert_ok(jobq__rescue_check(&queue->rescue, queue->store, now_ms, &name, 1, &decision));
     return decision;
 }
 
@@ -98,6 +99,82 @@ static void reserve_does_not_endanger_its_own_lease(void **state)
     assert_null(reserve(*state));
 }
 
+/* SQLite's leases use the boot clock, which goes on while the monotonic clock stands still. The
+ * simulated clocks move together, so this instead moves the times that the process remembers. */
+static void suspend_host(jobq_queue *queue, int64_t ms)
+{
+    jobq__clock_shift(ms, ms);
+    queue->rescue.contact_since_ms += ms;
+    queue->rescue.last_contact_ms += ms;
+    queue->rescue.stepped_at_ms += ms;
+    queue->rescue.old_steps_at_ms += ms;
+    queue->rescue.clock_offset_ms -= ms;
+}
+
+/* Leaves the process past its grace period, and 10 s of a lease of 30 s used. */
+static void watch_abandoned_job(jobq_queue *queue)
+{
+    abandon_job(queue, 30000);
+    check_after(queue, 0, "q");
+    assert_true(check_after(queue, 10000, "q").allowed);
+}
+
+/* Rule C12. */
+static void suspension_does_not_count_against_a_lease(void **state)
+{
+    watch_abandoned_job(*state);
+    suspend_host(*state, 3600000);
+    assert_false(check_after(*state, 0, "q").allowed);
+    assert_false(check_after(*state, 10000, "q").allowed);
+    assert_false(check_after(*state, 9999, "q").allowed);
+    assert_true(check_after(*state, 1, "q").allowed);
+}
+
+/* Rule C12. */
+static void tiny_steps_add_up(void **state)
+{
+    watch_abandoned_job(*state);
+    for (int i = 0; i < 500; i++) {
+        suspend_host(*state, 50);
+        check_after(*state, 0, "q");
+    }
+    assert_false(check_after(*state, 10000, "q").allowed);
+    assert_true(check_after(*state, 10000, "q").allowed);
+}
+
+/* Lets a second pass, in which the store's clock runs twice as fast, beside a healthy worker. */
+static bool is_allowed_after_fast_second(jobq_queue *queue)
+{
+    jobq_renewal renewal = {.worker = jobq__slice_text("healthy"), .lease_ms = 30000};
+
+    assert_ok(jobq__store_renew(queue->store, &renewal));
+    suspend_host(queue, 1000);
+    return check_after(queue, 1000, "q").allowed;
+}
+
+/* Rule C12. */
+static void fast_clock_delays_a_rescue_only_by_its_recent_steps(void **state)
+{
+    for (int i = 0; i < 600; i++)
+        is_allowed_after_fast_second(*state);
+    abandon_job(*state, 30000);
+    for (int i = 0; i < 20; i++)
+        is_allowed_after_fast_second(*state);
+    assert_false(is_allowed_after_fast_second(*state));
+    for (int i = 0; i < 40; i++)
+        is_allowed_after_fast_second(*state);
+    assert_true(is_allowed_after_fast_second(*state));
+}
+
+/* Rule C12. */
+static void wall_clock_does_not_delay_a_rescue_on_sqlite(void **state)
+{
+    watch_abandoned_job(*state);
+    check_after(*state, 10000, "q");
+    jobq__clock_shift(3600000, 0);
+    assert_true(check_after(*state, 10000, "q").allowed);
+}
+
 static int set_up(void **state)
 {
     const int rc = open_sqlite(state);
@@ -123,6 +200,10 @@ int main(void)
         TEST(lease_about_to_expire_is_protected),
         TEST(other_queues_are_protected_without_waiting),
         TEST(reserve_does_not_endanger_its_own_lease),
+        TEST(suspension_does_not_count_against_a_lease),
+        TEST(tiny_steps_add_up),
+        TEST(fast_clock_delays_a_rescue_only_by_its_recent_steps),
+        TEST(wall_clock_does_not_delay_a_rescue_on_sqlite),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -68,8 +68,8 @@ static bool lacks_script(const rds_reply *reply)
     return jobq__redis_is_error(reply, "NOSCRIPT");
 }
 
-/* Loads the scripts and resends the commands that failed with NOSCRIPT. If a command still lacks its
- * script because loading failed, that error becomes its reply. */
+/* Loads the scripts and resends the commands that failed with NOSCRIPT. If a command still lacks
+ * its script because loading failed, that error becomes its reply. */
 static int load_scripts_and_retry(rds_store *store, rds_reply **replies, size_t n)
 {
     rds_conn *conn = &store->conn;

@@ -202,6 +202,9 @@ int jobq__redis_renew(void *handle, jobq_renewal *renewal)
         return jobq__error_nomem();
     if (rc == 0 && !worker->knows_all_queues)
         rc = load_worker_queues(store, renewal->worker);
+    /* The stored list may lack it, because a large step of the clock makes that list expire. */
+    if (rc == 0 && renewal->running_queue.p)
+        rc = jobq__redis_track_queues(store, &renewal->running_queue, 1);
     if (rc < 0)
         return rc;
 

@@ -154,6 +154,11 @@ void jobq__heartbeat_update_input(jobq__engine *engine)
     if (is_paused != heartbeat->is_paused)
         engine->input.deadlines.renew_at_ms = engine->now_ms;
     heartbeat->is_paused = is_paused;
+    /* An idle worker has no job to lose to a step of the store's clock, and renews less often. */
+    if (jobq__jobs_count(engine) > 0)
+        engine->input.deadlines.renew_at_ms =
+            jobq__min(engine->input.deadlines.renew_at_ms,
+                      engine->now_ms + jobq__renewal_interval_ms(engine->input.lease_ms));
 }
 
 /* Returns the encoded status, which is valid until the next call. */

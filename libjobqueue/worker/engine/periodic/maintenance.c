@@ -82,7 +82,7 @@ static int decide_rescue(jobq__engine *engine, bool *allowed)
     int rc;
 
     jobq__engine_extend_watchdog(engine, /* wait_ms */ 0);
-    rc = jobq__store_now(engine->store, &store_ms);
+    rc = jobq__rescue_read_clock(&engine->worker->queue->rescue, engine->store, &store_ms);
     if (rc < 0)
         return rc;
     jobq__outage_record_contact(engine, store_ms);
