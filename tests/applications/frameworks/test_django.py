@@ -758,8 +758,9 @@ def test_migrate_fails_if_another_sql_store_is_unreachable(project):  # rule B12
 
 
 @on_sqlite
-def test_migrate_only_warns_if_redis_is_unreachable(project):  # rule B12
-    project.options = {"DSN": "redis://:hunter2@127.0.0.1:1"}
+@pytest.mark.parametrize("scheme", ["redis", "redis-cluster"])
+def test_migrate_only_warns_if_redis_is_unreachable(project, scheme):  # rule B12
+    project.options = {"DSN": f"{scheme}://:hunter2@127.0.0.1:1"}
     output = project.manage("migrate")
     assert 'Warning: cannot check the store of TASKS["default"]' in output
     assert "Connection refused" in output and "hunter2" not in output

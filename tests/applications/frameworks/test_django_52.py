@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: MIT
-"""Repeats test_django.py on Django 5.2 with django-tasks, and tests projects without that package.
+"""Repeats the tests of Django on 5.2 with django-tasks, and tests projects without that package.
 
 It runs in the environment of environment-django52.yml.
 """
 import pytest
 from test_django import *  # noqa: F403
 from test_django import on_sqlite
+from test_django_on_commit import *  # noqa: F403
 
 WITHOUT_TASKS = "--settings=settings_without_tasks"
 

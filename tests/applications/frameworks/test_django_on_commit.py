@@ -6,7 +6,9 @@ from pathlib import Path
 import pytest
 from test_django import Project
 
-sys.path.append(str(Path(__file__).resolve().parents[3] / "python-ext/tests"))
+ROOT = Path(__file__).resolve().parents[3]
+sys.path += [str(ROOT / "python-ext/tests"), str(ROOT / "tests/reliability/faults")]
+from cluster import redis_cluster  # noqa: E402
 from stores import private_server  # noqa: E402
 
 HELPERS = """
@@ -45,6 +47,11 @@ def shop(tmp_path):
     with private_server("redis") as dsn:
         shop.options = {"DSN": dsn}
         yield shop
+
+
+@pytest.fixture
+def cluster():
+    yield from redis_cluster()
 
 
 # ---- callbacks that raise ----------------------------------------------------------------------
@@ -211,6 +218,19 @@ def test_a_redis_that_refuses_pushes_rolls_the_transaction_back(shop, fault, rep
         redis(*{repair.split()})
         order("after")
         assert notes() == stored() == ["before", "after"], (notes(), stored())
+        """
+    )
+
+
+def test_a_full_cluster_rolls_the_transaction_back(shop, cluster):
+    shop.options["DSN"] = cluster
+    shop.run(
+        f"""
+        order("before")
+        for node in {cluster.partition("//")[2].split(",")}:
+            subprocess.run(f"redis-cli -u redis://{{node}} config set maxmemory 1".split())
+        pytest.raises(jobqueue.StoreError, order, "refused")
+        assert notes() == ["before"]
         """
     )
 

@@ -129,7 +129,7 @@ class TransactionAwareQueue(DjangoThreadQueue):
             self._ping()
 
     def _check_accepts_pushes(self) -> None:
-        if self.driver != "redis":
+        if not self.driver.startswith("redis"):
             self._check_reachable()  # on an SQL store, migrate() is slow and can take locks
             return
         if not self._has_found_store:

@@ -95,7 +95,7 @@ def _migrate_store(backend: Any) -> None:
             queue.migrate()
     except QueueError as error:
         # An outage must not block a deployment, and Redis has no tables to create.
-        if backend.queue.driver == "redis" and error.is_retryable():
+        if backend.queue.driver.startswith("redis") and error.is_retryable():
             store = f'the store of TASKS["{backend.alias}"]'
             print(f"Warning: cannot check {store}: {error}", file=sys.stderr)
         # Only a push through Django's connection needs MySQL's stored routines.
