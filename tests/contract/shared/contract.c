@@ -1582,6 +1582,7 @@ static const struct CMUnitTest common_tests[] = {
     cmocka_unit_test(test_header_and_retention_are_returned_unchanged),
     cmocka_unit_test(test_replace_keeps_retention),
     cmocka_unit_test(test_successor_has_its_own_retention),
+    cmocka_unit_test(test_push_becomes_the_successor_of_an_ending_owner),
     cmocka_unit_test(test_metrics_keep_a_queue_listed),
     cmocka_unit_test(test_added_activity_accumulates),
     cmocka_unit_test(test_activity_is_paged_by_time_and_popped_oldest_first),

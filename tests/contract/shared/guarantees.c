@@ -330,6 +330,53 @@ void test_successor_has_its_own_retention(void **state)
     }
 }
 
+static jobq_push keeping_item(void)
+{
+    jobq_push item = retained_item("key", /* tracked */ true, YEAR_MS);
+
+    item.on_duplicate = JOBQ_DUPLICATE_KEEP;
+    return item;
+}
+
+static void make_ending(jobq_slice id, bool by_attachment)
+{
+    jobq_batch out = {0};
+    const jobq_kv write = {jobq__slice(&(char){JOBQ_ENDING_KEY}, 1), TEXT("value")};
+    jobq_attachments attach = {
+        .queue = TEXT("q"), .id = id, .writes = &write, .write_count = 1, .out = &out};
+    jobq_cancel_params cancel = {.id = id, .only_reserved = true};
+
+    assert_ok(by_attachment ? jobq__store_attachments(store, &attach)
+                            : jobq__store_cancel(store, &cancel));
+    jobq__batch_free(&out);
+}
+
+/* Rule B6: the first such push waits for the key, and later ones are duplicates of it. */
+void test_push_becomes_the_successor_of_an_ending_owner(void **state)
+{
+    (void)state;
+    begin_worker("w", 600000);
+    for (push_method method = ALONE; method <= BY_STATEMENT; method++) {
+        const bool can_push = method != BY_STATEMENT || can_push_by(method, /* has_key */ true);
+
+        for (int by_attachment = 0; by_attachment < 2 && can_push; by_attachment++) {
+            const jobq_push owner = keeping_item(), successor = keeping_item();
+            jobq_push later = keeping_item();
+
+            push_by(ALONE, owner);
+            reserve_one("w", "q", owner.id.p);
+            make_ending(owner.id, by_attachment);
+            push_by(method, successor);
+            push_by(method, later);
+            assert_int_equal(push_item(&later), ITEM_CONFLICT);
+            assert_string_equal(later.key_owner, successor.id.p);
+            assert_int_equal(settle_op("w", got.first, JOBQ_OP_DEAD), 0);
+            maintain_without_rescue();
+            expect_until_dead(successor.id.p, &successor);
+        }
+    }
+}
+
 /* An id can be reused in any queue as soon as its retention ends, even before maintenance runs.
  * Rule B5. */
 void test_id_is_free_after_retention(void **state)

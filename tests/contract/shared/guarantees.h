@@ -26,6 +26,7 @@ void test_id_is_free_after_retention(void **state);
 void test_header_and_retention_are_returned_unchanged(void **state);
 void test_replace_keeps_retention(void **state);
 void test_successor_has_its_own_retention(void **state);
+void test_push_becomes_the_successor_of_an_ending_owner(void **state);
 void test_metrics_keep_a_queue_listed(void **state);
 void test_added_activity_accumulates(void **state);
 void test_activity_is_paged_by_time_and_popped_oldest_first(void **state);

@@ -46,8 +46,8 @@ RETURNING
 -- push, so the push becomes one if the owner is ending and has no successor yet.
 -- params: id, queue, name, version, priority, delay_ms, at_ms, unique_key, header, body, replaces
 -- params: max_wait_ms, group_name, journaled, deferred, tracked, dedup_ms
-WITH item({push_columns}) AS (VALUES ({push_values}))
 INSERT INTO jobqueue_push ({push_columns})
+WITH item({push_columns}) AS (VALUES ({push_values}))
 SELECT item.id, queue, item.name, version, priority, delay_ms, at_ms, unique_key, header, body,
     EXISTS({ending_owner(q.id, item.unique_key)})
         AND NOT EXISTS({key_successor(q.id, item.unique_key)}) AS on_duplicate,
