@@ -378,6 +378,19 @@ def test_the_duplicate_of_a_held_job_is_dropped(app, dispatch):
     assert (app.notes(), seconds_held(app)) == (["a 1"], [])
 
 
+def test_a_job_that_follows_a_cancelled_one_is_released(app):
+    app.on_boot(DEDUPLICATED)
+    app.php(
+        """$id = Queue::push(job('cancelled', class: 'Once'));
+        $running = Queue::native()->reserve(Queue::getQueue());
+        Queue::native()->cancel($id);
+        DB::transaction(fn () => Queue::push(job('next', class: 'Once')));
+        $running->fail('stopped');"""
+    )
+    app.work()
+    assert app.notes() == ["next 1"]
+
+
 @pytest.mark.parametrize("dispatch", DISPATCHES)
 def test_a_debounced_job_is_due_after_its_own_delay(app, server, dispatch):
     app.on_boot(DEDUPLICATED)
