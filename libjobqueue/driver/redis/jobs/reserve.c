@@ -357,6 +357,8 @@ void jobq__redis_requeue_all(rds_fetch *fetch)
     if (!out)
         return;
 
+    /* If the failure has left commands unsent, their replies would be taken for later ones. */
+    jobq__redis_reset_pipeline(&fetch->store->conn);
     first_fetched = fetch->last_before ? fetch->last_before->next : out->first;
     for (jobq_record *record = first_fetched; record; record = record->next) {
         rds_token token = jobq__redis_token_parts(record->token);
