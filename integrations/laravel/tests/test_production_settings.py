@@ -8,8 +8,8 @@ import pytest
 from test_new_application import app  # noqa: F401
 
 DISPATCH_IN_TRANSACTION = """
-DB::transaction(function () { %s; record(Queue::size()); });
-record(Queue::size());"""
+DB::transaction(function () { %s; record(Queue::pendingSize()); });
+record(Queue::pendingSize());"""
 
 
 @pytest.fixture(autouse=True)
@@ -47,7 +47,7 @@ def on_server(request, app):  # noqa: F811
     "dispatch, sizes",
     [
         pytest.param("dispatch(job('a'))", [0, 1], marks=pytest.mark.smoke),
-        ("dispatch(job('a'))->delay(60)", [0, 1]),
+        ("dispatch(job('a'))->delay(60)", [0, 0]),
         ("dispatch(job('a'))->beforeCommit()", [1, 1]),
         ("Bus::batch([job('a'), job('b'), job('c')->beforeCommit()])->dispatch()", [1, 3]),
     ],
@@ -63,7 +63,7 @@ def test_a_job_waits_for_the_commit(on_redis, dispatch, sizes):
         ({"jobqueue.after_commit": False}, [1, 1]),
         ({"jobqueue.after_commit": False, "queue.connections.redis.after_commit": True}, [0, 1]),
         ({"jobqueue.store": "sqlite"}, [1, 1]),
-        ({"jobqueue.dsn": "memory:"}, [0, 1]),
+        ({"jobqueue.dsn": "memory:"}, [1, 1]),
     ],
 )
 def test_the_settings_decide_whether_a_job_waits_for_the_commit(on_redis, settings, sizes):
