@@ -199,19 +199,19 @@ def test_a_schedule(queue: Queue, cancelled: Job) -> None:
 
 def test_concurrent_pushes_while_the_cancelled_job_ends(dsn: str, queue: Queue, push: Push) -> None:
     producers = [Queue(dsn) for _ in range(3)]
+    start = threading.Barrier(4)
+
+    def produce(round: int, n: int) -> str:
+        start.wait()
+        item = "export", n, {"unique": "k", "id": f"{round}-{n}", "idempotent": True}
+        return producers[n].push_many([item] * (n + 1))[0]
+
     with ThreadPoolExecutor(4) as threads:
         for round in range(30):
             push("old")
             job = queue.reserve()
             assert job and queue.cancel(job.id)
-            start = threading.Barrier(4)
-
-            def produce(n: int) -> str:
-                start.wait()
-                item = "export", n, {"unique": "k", "id": f"{round}-{n}", "idempotent": True}
-                return producers[n].push_many([item] * (n + 1))[0]
-
-            ids = threads.map(produce, range(3))
+            ids = threads.map(produce, [round] * 3, range(3))
             start.wait()
             job.fail("stopped")
             (id,) = set(ids)

@@ -26,7 +26,7 @@ def held_message(spec):
 def release(dsn, specs, results):
     """`results` has the id of each job, or the exception that has refused it."""
     by_queue = defaultdict(list)
-    for spec, id in zip(specs, results):
+    for spec, id in zip(specs, results, strict=True):
         if isinstance(id, str):
             delay_ms = round(spec["options"].get("delay", 0) * 1000)
             by_queue[spec["options"]["queue"]].append(

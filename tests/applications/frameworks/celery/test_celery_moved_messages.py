@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: MIT
 """A message is stored whole, or stays in the broker. Celery's own worker shows what "whole" is."""
+# The tests' parameters name imported fixtures.
+# ruff: noqa: F811
 import sys
 from datetime import UTC, datetime
 from decimal import Decimal
