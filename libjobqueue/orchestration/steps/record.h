@@ -131,7 +131,8 @@ jobq_slice jobq__step_attachment_find(const jobq_kv *items, size_t count, char k
 
 /* Written when the job gives up or is cancelled, to make its next run perform the undos. The value
  * says why the job ends (undos.h). Drivers merge no push into a job that has this attachment. */
-#define JOBQ__UNDO_REQUEST_KEY ((const char[]){JOBQ_ENDING_KEY, '\0'})
+#define JOBQ__UNDO_REQUEST_KEY "x"
+_Static_assert(JOBQ_ENDING_KEY == 'x', "drivers must know the key of an undo request");
 
 /* A sleeping job awaits this key, so that no write wakes it early. */
 #define JOBQ__NEVER_WRITTEN_KEY "-"
