@@ -23,6 +23,7 @@ typedef struct {
     zval *on_chunk;        /* the callback, or NULL */
     zval results;          /* the list for the callback, or else for the return value */
     uint32_t failed_count; /* of the results that are exceptions */
+    uint32_t array_length; /* of the jobs, or 0 if they come from an iterator */
 } bulk_push;
 
 /* ---- push() ---------------------------------------------------------------------------------- */
@@ -192,9 +193,15 @@ static void throw_store_failure(bulk_push *push)
         zend_throw_exception_object(&failure);
         return;
     }
+    /* A caller who pushes the failed jobs again must not miss those that were never sent. */
+    for (uint32_t i = count; i < push->array_length; i++) {
+        Z_ADDREF(failure);
+        add_next_index_zval(&push->results, &failure);
+    }
     throw_incomplete(push,
-                     zend_strpprintf(0, "the bulk push stopped after %u pushes, of which %u failed",
-                                     count, push->failed_count),
+                     zend_strpprintf(0,
+                                     "the bulk push accepted %u jobs, and did not finish the rest",
+                                     count - push->failed_count),
                      Z_OBJ(failure));
     zval_ptr_dtor(&failure);
 }
@@ -305,6 +312,7 @@ ZEND_METHOD(JobQueue_Queue, pushMany)
     }
 
     push->on_chunk = ZEND_FCI_INITIALIZED(fci) ? &fci.function_name : NULL;
+    push->array_length = Z_TYPE_P(jobs) == IS_ARRAY ? zend_hash_num_elements(Z_ARRVAL_P(jobs)) : 0;
     array_init(&push->results);
     php_jobq_each(jobs, add_item, push);
     finish_bulk_push(push, return_value);

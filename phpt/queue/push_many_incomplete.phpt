@@ -55,6 +55,14 @@ $other->exec('ROLLBACK');
 show('with a callback', exception_class(fn () => $queue->pushMany($interrupted(), fn () => null)));
 $other->exec('ROLLBACK');
 show('ready', $queue->stats('interrupted')->ready);
+$queue->on('job.pushed', function () use ($other, &$isLocked) {
+    $isLocked ??= $other->exec('BEGIN IMMEDIATE');
+});
+try {
+    $queue->pushMany(array_fill(0, 5000, ['a']));
+} catch (PushIncomplete $e) {
+    show('results of an array', $types($e->results));
+}
 array_map(unlink(...), glob("$file*"));
 ?>
 --EXPECTF--
@@ -66,9 +74,10 @@ ready: 1198
 returned with a callback: []
 passed to the callback: {"string":1198,"ValueError":2}
 accepted duplicates: ["once","once","owner","owner"]
-the bulk push stopped after 1000 pushes, of which 500 failed
+the bulk push accepted 500 jobs, and did not finish the rest
 results: {"string":500,"JobQueue\\StoreException":500}
 previous: "JobQueue\\StoreException"
 if no job was accepted: "JobQueue\\StoreException"
 with a callback: "JobQueue\\StoreException"
 ready: 1000
+results of an array: {"string":500,"JobQueue\\StoreException":4500}

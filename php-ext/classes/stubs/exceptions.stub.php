@@ -69,7 +69,8 @@ final class GuardFailed extends QueueException
 final class PushIncomplete extends QueueException
 {
     /**
-     * The id or exception of each job, in input order. After a failure of the store, it lacks the jobs that were not sent.
+     * The id or exception of each job, in input order. If the store fails, the rest of an array get that exception. The
+     * rest of a generator is not read, and has no results.
      * @phpstan-var list<string|\Throwable>
      */
     public array $results = [];

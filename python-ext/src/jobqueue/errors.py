@@ -54,8 +54,8 @@ class PushIncomplete(QueueError):
     """Queue.push_many() could not push every job. The jobs that it has accepted remain stored.
 
     `results` has the id or exception of each job, in input order. __cause__ is the first rejection,
-    or the store's failure if that has ended the call early. `results` then lacks the jobs that were
-    not sent.
+    or the store's failure if that has ended the call early. The rest of a list then have that
+    failure as their results. The rest of a generator is not read, and has none.
     """
 
     error_code = "incomplete"

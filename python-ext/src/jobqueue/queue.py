@@ -280,7 +280,7 @@ class Queue(AdminMethods):
         If on_chunk is given, it receives the id or exception of each job of a chunk, and the method
         returns [] and raises no PushIncomplete. Memory use then stays constant.
         """
-        results = BulkResults(on_chunk)
+        results = BulkResults(jobs, on_chunk)
         for chunk in _chunks(jobs):
             with results.sending():
                 sent = self._push_chunk(chunk)
@@ -296,7 +296,7 @@ class Queue(AdminMethods):
 
         Other calls can run between two chunks. After a cancellation, no further chunk is sent.
         """
-        results = BulkResults(on_chunk)
+        results = BulkResults(jobs, on_chunk)
         for chunk in _chunks(jobs):
             with results.sending():
                 sent = await self._thread("calls").call(functools.partial(self._push_chunk, chunk))

@@ -77,12 +77,12 @@ def test_a_later_failure_of_the_store_says_which_jobs_were_stored(
     queue: Queue, other: sqlite3.Connection, push_many: PushMany, payload: Any
 ) -> None:
     queue.on("job.pushed", lambda event: other.in_transaction or other.execute("BEGIN IMMEDIATE"))
-    with pytest.raises(PushIncomplete, match="the bulk push stopped after") as caught:
+    with pytest.raises(PushIncomplete, match="did not finish the rest") as caught:
         push_many([("a", payload)] * 5000)
     other.rollback()
     results, stored = caught.value.results, queue.stats("default").ready
     assert isinstance(caught.value.__cause__, StoreError)
-    assert [type(result) for result in results] == [str] * stored + [StoreError] * stored
+    assert [type(result) for result in results] == [str] * stored + [StoreError] * (5000 - stored)
 
 
 def test_the_stores_own_error_means_that_no_job_was_accepted(

@@ -96,9 +96,12 @@ final class TracedQueue implements QueueInterface
      */
     public function pushMany(iterable $jobs, ?callable $onChunk = null): array
     {
-        return $this->inSpan(
-            fn(SpanInterface $span) => $this->target->pushMany(self::tracedJobs($span, $jobs), $onChunk),
-        );
+        return $this->inSpan(function (SpanInterface $span) use ($jobs, $onChunk): array {
+            $traced = self::tracedJobs($span, $jobs);
+
+            // An array must stay one, or a PushIncomplete would lack the results of the jobs that were not sent.
+            return $this->target->pushMany(is_array($jobs) ? iterator_to_array($traced) : $traced, $onChunk);
+        });
     }
 
     /**

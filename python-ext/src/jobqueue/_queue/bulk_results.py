@@ -2,7 +2,7 @@
 """Reports the results of a bulk push: to its callback, as its ids, or in a PushIncomplete."""
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sized
 from contextlib import contextmanager
 from typing import Any, cast
 
@@ -12,7 +12,10 @@ from ..errors import PushIncomplete, QueueError
 
 
 class BulkResults:
-    def __init__(self, on_chunk: Callable[[list[str | Exception]], Any] | None) -> None:
+    def __init__(
+        self, jobs: Iterable[Any], on_chunk: Callable[[list[str | Exception]], Any] | None
+    ) -> None:
+        self._known_length = len(jobs) if isinstance(jobs, Sized) else 0
         self._results: list[str | Exception] = []  # stays empty if there is a callback
         self._has_callback = on_chunk is not None
         self.add = self._results.extend if on_chunk is None else synchronous(on_chunk, "on_chunk")
@@ -31,7 +34,9 @@ class BulkResults:
             count, failed = len(self._results), len(self._failed_indexes())
             if self._has_callback or failed == count:
                 raise
-            summary = f"the bulk push stopped after {count} pushes, of which {failed} failed"
+            # A caller who pushes the failed jobs again must not miss those that were never sent.
+            self._results += [failure] * (self._known_length - count)
+            summary = f"the bulk push accepted {count - failed} jobs, and did not finish the rest"
             raise self._incomplete(summary, failure) from failure
 
     def ids(self) -> list[str]:
