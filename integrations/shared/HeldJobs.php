@@ -10,6 +10,7 @@ use JobQueue\JobStop;
 use JobQueue\JobTimeout;
 use JobQueue\OutcomeUnknown;
 use JobQueue\Queue;
+use JobQueue\State;
 use JobQueue\StoreException;
 use Psr\Log\LoggerInterface;
 
@@ -28,6 +29,7 @@ use Psr\Log\LoggerInterface;
  *     delay?: int|float|null,
  *     unique?: ?string,
  *     onDuplicate?: ?string,
+ *     maxWait?: int|float|null,
  *     context?: array<string, string>,
  *     ...<string, mixed>
  * }
@@ -43,12 +45,17 @@ final class HeldJobs
     private const BYTES_PER_HOLD = 160;
     private const BYTES_PER_REPETITION = 2048;
 
-    private const VALUES_PER_HOLD = 3;
+    private const VALUES_PER_HOLD = 4;
 
     /** @var array<array-key, list<string|int>> by queue, the argument of QueueInternals::releaseHolds() */
     private array $holds = [];
 
-    /** @var array<string, array{Message, float}> by queue and unique key, a push and the time at which it is due */
+    /**
+     * By queue and unique key: a push, the time at which it is due, and the job that makes a repetition unnecessary if
+     * it has not started.
+     *
+     * @var array<string, array{Message, float, ?string}>
+     */
     private array $repetitions = [];
 
     private int $bytes = 0;
@@ -72,7 +79,7 @@ final class HeldJobs
             $this->forgetLastHold($held);
             throw $e;
         }
-        $this->noteResult($message, $held['id'], $id);
+        $this->noteResult($message, $held, $id);
 
         return $id;
     }
@@ -90,15 +97,15 @@ final class HeldJobs
             foreach ($messages as $i => $message) {
                 $held = $this->hold($message);
                 if (isset($message['unique'])) {
-                    $unique[$i] = [$message, $held['id']];
+                    $unique[$i] = [$message, $held];
                 }
                 yield $held;
             }
         };
         $results = $pushMany($holdEach());
-        foreach ($unique as $i => [$message, $ownId]) {
+        foreach ($unique as $i => [$message, $held]) {
             if (is_string($results[$i])) {
-                $this->noteResult($message, $ownId, $results[$i]);
+                $this->noteResult($message, $held, $results[$i]);
             }
         }
 
@@ -115,18 +122,27 @@ final class HeldJobs
     private function hold(array $message): array
     {
         $message['id'] ??= QueueInternals::newJobId($this->store, $message['queue']);
-        $delay = $message['delay'] ?? 0;
         // If the release fails, the job must still have time to run before its deadline.
         $deadline = (int) ($message['context']['$deadline'] ?? PHP_INT_MAX);
         $hold = min(self::HOLD_SECONDS, intdiv($deadline - time(), 2));
-        if ($hold > $delay) {
-            $message['delay'] = $hold;
-            $this->holds[$message['queue']] ??= [];
-            array_push($this->holds[$message['queue']], $message['id'], $hold * 1000, (int) ceil($delay * 1000));
-            $this->bytes += self::BYTES_PER_HOLD;
+        if ($hold <= ($message['delay'] ?? 0)) {
+            return $message;
         }
+        $this->noteHold($message['id'], $hold, $message);
+        $message['maxWait'] = null; // It would cut the hold short, so the release applies it.
+        $message['delay'] = $hold;
 
         return $message;
+    }
+
+    /** @param Message $message */
+    private function noteHold(string $id, int|float $hold, array $message): void
+    {
+        $this->holds[$message['queue']][] = $id;
+        foreach ([$hold, $message['delay'] ?? 0, $message['maxWait'] ?? 0] as $seconds) {
+            $this->holds[$message['queue']][] = (int) ceil($seconds * 1000);
+        }
+        $this->bytes += self::BYTES_PER_HOLD;
     }
 
     /** @param Message $held */
@@ -139,23 +155,33 @@ final class HeldJobs
     }
 
     /**
-     * Notes a push that has to be repeated. One that was merged into another job must be, because that job can start
-     * before the commit. So must a debounced push, whose job other processes can move at any time.
+     * Notes a push that may have to be repeated, because its job can start before the commit. That is so if it was
+     * merged into another job, and for a debounced job, which other processes can move at any time.
      *
      * @param Message $message
+     * @param Message $held the result of hold()
      */
-    private function noteResult(array $message, ?string $ownId, string $returnedId): void
+    private function noteResult(array $message, array $held, string $id): void
     {
         if (!isset($message['unique'])) {
             return;
         }
         $key = "{$message['queue']}\0{$message['unique']}";
-        $isDebounced = ($message['onDuplicate'] ?? null) === 'replace';
-        $isNew = !isset($this->repetitions[$key]);
-        // Of several pushes with one key, the last debounced one counts, and otherwise the first.
-        if ($isDebounced || ($isNew && $returnedId !== $ownId)) {
-            $this->repetitions[$key] = [$message, microtime(true) + ($message['delay'] ?? 0)];
-            $this->bytes += $isNew ? self::sizeOf($message) : 0;
+        $earlier = $this->repetitions[$key][0] ?? null;
+        $delay = $message['delay'] ?? 0;
+        $dueAt = microtime(true) + $delay;
+        if (($message['onDuplicate'] ?? null) === 'replace') {
+            if ($id !== $held['id'] && ($held['delay'] ?? 0) > $delay) {
+                $this->noteHold($id, $held['delay'] ?? 0, $message); // The job that it has replaced is held instead.
+            }
+            // A release would give the job the delay of an earlier push, so only a repetition can set another one.
+            $hasNewDelay = $earlier && (($earlier['delay'] ?? 0) !== $delay || $this->repetitions[$key][2] === null);
+            $this->repetitions[$key] = [$message, $dueAt, $hasNewDelay ? null : $id];
+        } elseif ($id !== $held['id']) {
+            $this->repetitions[$key] ??= [$message, $dueAt, null];
+        }
+        if (!$earlier && isset($this->repetitions[$key])) {
+            $this->bytes += self::sizeOf($message);
         }
     }
 
@@ -200,8 +226,13 @@ final class HeldJobs
     }
 
     /** @param Message $message */
-    private function repeat(array $message, float $dueAt): void
+    private function repeat(array $message, float $dueAt, ?string $debouncedId): void
     {
+        // A job that has yet to start will see the committed data. Repeating the push could overwrite a newer one.
+        $job = $debouncedId === null ? null : $this->store->find($debouncedId);
+        if ($job && $job->deliveries === 0 && in_array($job->state, [State::Delayed, State::Ready, State::Blocked])) {
+            return;
+        }
         $message['id'] = null; // The first push may have used it.
         $message['delay'] = max(0, $dueAt - microtime(true));
         ($this->push)($message);

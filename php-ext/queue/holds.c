@@ -6,20 +6,27 @@
 
 #include <jobqueue/sys/holds.h>
 
-enum { ID, HOLD, DELAY, VALUES_PER_JOB };
+enum { ID, HOLD, DELAY, MAX_WAIT, VALUES_PER_JOB };
 
 /* Returns false unless the list has a valid job at this position. */
 static bool read_hold(const HashTable *values, zend_ulong first, jobq_hold *out)
 {
     const zval *id = zend_hash_index_find(values, first + ID);
-    const zval *hold = zend_hash_index_find(values, first + HOLD);
-    const zval *delay = zend_hash_index_find(values, first + DELAY);
-    if (!id || !hold || !delay || Z_TYPE_P(id) != IS_STRING || Z_TYPE_P(hold) != IS_LONG ||
-        Z_TYPE_P(delay) != IS_LONG) {
+    zend_long numbers[VALUES_PER_JOB];
+    if (!id || Z_TYPE_P(id) != IS_STRING) {
         return false;
     }
-    *out =
-        (jobq_hold){.id = Z_STRVAL_P(id), .hold_ms = Z_LVAL_P(hold), .delay_ms = Z_LVAL_P(delay)};
+    for (zend_ulong i = HOLD; i < VALUES_PER_JOB; i++) {
+        const zval *number = zend_hash_index_find(values, first + i);
+        if (!number || Z_TYPE_P(number) != IS_LONG) {
+            return false;
+        }
+        numbers[i] = Z_LVAL_P(number);
+    }
+    *out = (jobq_hold){.id = Z_STRVAL_P(id),
+                       .hold_ms = numbers[HOLD],
+                       .delay_ms = numbers[DELAY],
+                       .max_wait_ms = numbers[MAX_WAIT]};
     return true;
 }
 
@@ -47,7 +54,7 @@ ZEND_METHOD(JobQueue_Internal_QueueInternals, releaseHolds)
     if (count * VALUES_PER_JOB == total) {
         php_jobq_check(jobq_queue_release_holds(queue->queue, ZSTR_VAL(name), holds, count));
     } else {
-        zend_argument_value_error(3, "must list a string and two integers for each job");
+        zend_argument_value_error(3, "must list a string and three integers for each job");
     }
     efree(holds);
 }

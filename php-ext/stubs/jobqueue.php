@@ -258,7 +258,8 @@ final class GuardFailed extends QueueException
 final class PushIncomplete extends QueueException
 {
     /**
-     * The id or exception of each job, in input order. After a failure of the store, it lacks the jobs that were not sent.
+     * The id or exception of each job, in input order. If the store fails, the rest of an array get that exception. The
+     * rest of a generator is not read, and has no results.
      * @phpstan-var list<string|\Throwable>
      */
     public array $results = [];
@@ -2321,7 +2322,7 @@ final class QueueInternals
     /**
      * Gives held jobs of the queue $name their own delays. See jobq_queue_release_holds() in jobqueue/sys/holds.h.
      *
-     * @param array $holds for each job in turn: its id, and its hold and its own delay in milliseconds
+     * @param array $holds for each job in turn: its id, and its hold, own delay and maxWait (or 0) in milliseconds
      * @phpstan-param list<string|int> $holds
      */
     public static function releaseHolds(\JobQueue\Queue $queue, string $name, array $holds): void {}

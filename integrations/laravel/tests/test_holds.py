@@ -351,6 +351,8 @@ def test_an_outage_fails_the_dispatch_of_a_batch(app):
 DEDUPLICATED = r"""
 #[JobQueue\Laravel\Attributes\Unique] class Once extends Fixtures\TestJob {}
 #[JobQueue\Laravel\Attributes\Debounce(60)] class Latest extends Fixtures\TestJob {}
+#[JobQueue\Laravel\Attributes\Debounce(60, maxWait: 100)] class Bounded extends Fixtures\TestJob {}
+#[JobQueue\Laravel\Attributes\Debounce(0)] class Prompt extends Fixtures\TestJob {}
 """
 DISPATCHES = ["Queue::push(%s)", "Queue::bulk([%s])"]
 
@@ -398,6 +400,76 @@ def test_a_debounced_job_is_due_after_its_own_delay(app, server, dispatch):
     app.php(f"DB::transaction(fn () => [{pushes}]); {server('clock', 61)};")
     app.work()
     assert app.notes() == ["b 1"]
+
+
+@pytest.mark.parametrize("end", ["commit", "rollBack"])
+def test_a_debounced_job_keeps_the_payload_of_a_later_dispatch(app, server, end):
+    app.on_boot(DEDUPLICATED)
+    app.php(
+        f"""DB::beginTransaction();
+        Queue::push(job('old', class: 'Latest'));
+        Queue::push(job('new', class: 'Latest')->beforeCommit());
+        DB::{end}();
+        {server('clock', 61)};"""
+    )
+    app.work()
+    assert app.notes() == ["new 1"]
+
+
+def test_a_debounced_dispatch_is_repeated_if_its_job_has_run_before_the_commit(app):
+    app.on_boot(DEDUPLICATED)
+    app.php(
+        """DB::beginTransaction();
+        Queue::push(job('held', class: 'Prompt'));
+        Queue::push(job('other', class: 'Prompt')->beforeCommit());
+        Queue::native()->reserve(Queue::getQueue())->delete();
+        DB::commit();"""
+    )
+    app.work()
+    assert app.notes() == ["held 1"]
+
+
+def test_a_debounced_job_keeps_its_place(app):
+    app.on_boot(DEDUPLICATED)
+    app.php(
+        "DB::transaction(fn () => Queue::bulk([job('a'), job('b', class: 'Prompt'), job('c')]));"
+    )
+    app.work()
+    assert app.notes() == ["a 1", "b 1", "c 1"]
+
+
+@pytest.mark.parametrize("dispatch", DISPATCHES)
+def test_max_wait_applies_only_after_the_hold(app, server, dispatch):
+    app.on_boot(DEDUPLICATED)
+    app.php(
+        f"""Queue::push(job('a', class: 'Bounded'));
+        {server('clock', 50)};
+        DB::transaction(fn () => {dispatch % "job('b', class: 'Bounded')"});"""
+    )
+    assert seconds_held(app) == [100]
+    app.php(
+        f"""DB::beginTransaction();
+        {dispatch % "job('c', class: 'Bounded')"};
+        {server('clock', 120)};
+        record(Queue::pendingSize());
+        DB::commit();
+        record(Queue::pendingSize());"""
+    )
+    assert app.notes()[-2:] == [0, 1]
+
+
+def test_a_debounced_job_gets_the_delay_of_the_last_dispatch(app, server):
+    app.on_boot(DEDUPLICATED)
+    app.php(
+        f"""DB::beginTransaction();
+        foreach ([0, 200, 200] as $delay) Queue::later($delay, job('a', class: 'Prompt'));
+        DB::commit();
+        {server('clock', 100)};
+        record(Queue::pendingSize());
+        {server('clock', 201)};
+        record(Queue::pendingSize());"""
+    )
+    assert app.notes() == [0, 1]
 
 
 # ---- jobs with steps -----------------------------------------------------------------------------

@@ -54,7 +54,7 @@ final class QueueInternals
     /**
      * Gives held jobs of the queue $name their own delays. See jobq_queue_release_holds() in jobqueue/sys/holds.h.
      *
-     * @param array $holds for each job in turn: its id, and its hold and its own delay in milliseconds
+     * @param array $holds for each job in turn: its id, and its hold, own delay and maxWait (or 0) in milliseconds
      * @phpstan-param list<string|int> $holds
      */
     public static function releaseHolds(\JobQueue\Queue $queue, string $name, array $holds): void {}

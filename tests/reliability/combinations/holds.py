@@ -10,11 +10,13 @@ HOLD_SECONDS = 300
 
 
 class Hold(ctypes.Structure):
-    _fields_ = [("id", ctypes.c_char_p), ("hold_ms", ctypes.c_int64), ("delay_ms", ctypes.c_int64)]
+    _fields_ = [("id", ctypes.c_char_p)] + [
+        (name, ctypes.c_int64) for name in ("hold_ms", "delay_ms", "max_wait_ms")
+    ]
 
 
 def can_hold(spec):
-    """A push that may be merged into another job is repeated by the adapters, not released."""
+    """A push that may be merged into another job needs more than a release."""
     options = spec["options"]
     return not options.keys() & {"unique", "idempotent"} and options.get("delay", 0) < HOLD_SECONDS
 

@@ -6,7 +6,7 @@
 
 int jobq__redis_release_holds(void *handle, jobq_slice queue, const jobq_hold *holds, size_t n)
 {
-    enum { ARGS_PER_JOB = 3 };
+    enum { ARGS_PER_JOB = 4 };
     rds_store *store = handle;
     bool has_delays = false;
     const int rc = jobq__redis_begin_operation(store);
@@ -18,6 +18,7 @@ int jobq__redis_release_holds(void *handle, jobq_slice queue, const jobq_hold *h
         jobq__redis_add_string(&store->conn, holds[i].id);
         jobq__redis_add_int(&store->conn, holds[i].hold_ms);
         jobq__redis_add_int(&store->conn, holds[i].delay_ms);
+        jobq__redis_add_int(&store->conn, holds[i].max_wait_ms);
         has_delays = has_delays || holds[i].delay_ms > 0;
     }
     /* On a Cluster the script cannot schedule the maintenance that promotes a delayed job. */

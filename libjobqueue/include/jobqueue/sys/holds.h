@@ -15,6 +15,8 @@ typedef struct jobq_hold {
     const char *id;
     int64_t hold_ms;  /* the delay with which the job was pushed */
     int64_t delay_ms; /* its own delay, which also counts from the push */
+    /* For a debounced job, which is held without it: its max_wait, or 0. */
+    int64_t max_wait_ms;
 } jobq_hold;
 
 /* Gives the held jobs of one queue their own delays. Those that are due become ready in the order

@@ -2,29 +2,34 @@
 --
 -- Gives held jobs their own due times. Those that are due become ready in the order of ARGV.
 --
--- A held job is an ordinary delayed job. It is recognised by never having been delivered, and by
--- being due exactly one hold after its push. So a job that was cancelled, rescheduled, replaced or
--- released in the meantime is left alone.
+-- A held job is an ordinary delayed job. It is recognised by being due exactly one hold after its
+-- latest push, and by not having been delivered since. So a job that was cancelled, rescheduled or
+-- released in the meantime, or replaced by a push without a hold, is left alone.
 --
 --   KEYS[1]  "{prefix:queue}"
---   ARGV     for each of up to RDS_BATCH jobs: its id, its hold and its own delay, in milliseconds
+--   ARGV     for each of up to RDS_BATCH jobs: its id, and in milliseconds its hold, its own delay
+--            and its max_wait (0: no limit)
 
 --- @include "includes/base"
 --- @include "includes/metadata"
 --- @include "includes/records"
 --- @include "includes/store_ready"
 
-local ARGS_PER_JOB = 3
+local ARGS_PER_JOB = 4
 
 local queue = KEYS[1]
 local now = current_time()
 
--- Returns the time of the job's push if it is still held, and otherwise nil.
-local function held_since(record, hold)
-    local _, _, fence, enqueued_at, _, available_at = struct.unpack(META_PREFIX, record.meta)
-    if record.state == JOBQ_DELAYED and fence == 0 and available_at == enqueued_at + hold then
-        return enqueued_at
+-- Returns the own due time of the i-th job if it is still held, and otherwise nil.
+local function own_due_time(record, i)
+    local hold, delay, max_wait = unpack(ARGV, ARGS_PER_JOB * (i - 1) + 2, ARGS_PER_JOB * i)
+    -- A replacing push resets the deliveries and the deadline base, but not the enqueue time.
+    local _, deliveries, _, enqueued_at, pushed_at, due_at = struct.unpack(META_PREFIX, record.meta)
+    if record.state ~= JOBQ_DELAYED or deliveries > 0 or due_at ~= pushed_at + tonumber(hold) then
+        return nil
     end
+    local latest = max_wait == '0' and NEVER or enqueued_at + tonumber(max_wait)
+    return math.max(now, math.min(pushed_at + tonumber(delay), latest))
 end
 
 allow_writes_at_maxmemory(queue)
@@ -42,9 +47,8 @@ local is_seen = {} -- an id that was pushed twice must not become two jobs
 for i, encoded in ipairs(call('HMGET', queue .. ':jobs', unpack(ids))) do
     local id = ids[i]
     local record = encoded and not is_seen[id] and decode_record(encoded)
-    local enqueued_at = record and held_since(record, tonumber(ARGV[ARGS_PER_JOB * i - 1]))
-    if enqueued_at then
-        local due_at = math.max(now, enqueued_at + tonumber(ARGV[ARGS_PER_JOB * i]))
+    local due_at = record and own_due_time(record, i)
+    if due_at then
         is_seen[id] = true
         record.id = id
         record.meta = with_available_time(record.meta, due_at)
