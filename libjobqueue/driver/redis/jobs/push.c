@@ -6,7 +6,7 @@
  *     the batch                                      single server      Cluster
  *     one queue, tagged ids, ordinary jobs           push.lua           push.lua
  *     one queue, tagged ids, other jobs              push_checked.lua   push_checked.lua
- *     one queue, several custom ids, ordinary jobs   push.lua           as below
+ *     one queue, custom ids, ordinary jobs           push.lua           as below
  *     any other                                      push_checked.lua   the same, after registering
  *
  * In the first three rows, a script may decline the batch (RDS_NOT_STORED), for example because the
@@ -338,14 +338,14 @@ static bool are_tagged_for_one_queue(const jobq_push *items, size_t n)
 }
 
 /* Whether push.lua can take a batch of custom ids, which requires one queue on a single server. It
- * checks them all at once, and stores nothing if one may be in use. A single job would gain nothing
- * from that. */
+ * checks them all at once, and stores nothing if one may be in use. It would always decline an id with
+ * the queue's tag, which could equal a generated one. */
 static bool can_check_ids_together(const rds_store *store, const jobq_push *items, size_t n)
 {
     for (size_t i = 0; i < n; i++)
         if (items[i].fresh_id || !jobq__slice_equal(items[i].queue, items[0].queue))
             return false;
-    return n > 1 && !store->cluster;
+    return !store->cluster && !jobq__id_has_queue_tag(items[0].id, items[0].queue);
 }
 
 /* Whether push.lua can store the items. On a Cluster, a delay takes a further command. */
