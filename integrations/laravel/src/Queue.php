@@ -243,7 +243,10 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             $dispatch->payload,
             $queue,
             $dispatch->delay,
-            fn() => $this->pushMessage($this->messageOf($dispatch, $queue), $this->shouldHold($dispatch->job)),
+            fn() => $this->pushMessage(
+                $this->messageOf($dispatch, $queue),
+                hold: self::mayBeHeld($dispatch->job) && $this->holdsJobs(),
+            ),
         );
     }
 
@@ -278,16 +281,16 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         return $this->waitsByDefault && $this->container->make(DispatchBuffer::class)->mustWait();
     }
 
-    /**
-     * A job that says when to dispatch it is obeyed. A store in memory, which stands for Redis in tests, has no worker
-     * that could start a job too early.
-     */
-    private function shouldHold(mixed $job): bool
+    /** A store in memory, which stands for Redis in tests, has no worker that could start a job too early. */
+    private function holdsJobs(): bool
     {
-        return !(is_object($job) && isset($job->afterCommit)) &&
-            !($job instanceof ShouldQueueAfterCommit) &&
-            $this->mustWait() &&
-            QueueInternals::canHold($this->native);
+        return $this->mustWait() && QueueInternals::canHold($this->native);
+    }
+
+    /** A job that says when to dispatch it is obeyed. */
+    private static function mayBeHeld(mixed $job): bool
+    {
+        return !(is_object($job) && isset($job->afterCommit)) && !($job instanceof ShouldQueueAfterCommit);
     }
 
     private function heldJobs(): HeldJobs
@@ -540,10 +543,11 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         // Before Laravel 13, bulk() of the database driver joins the transaction and ignores after_commit.
         // @phpstan-ignore function.impossibleType (since Laravel 13)
         $mayWaitForCommit = $this->database === null || method_exists($this, 'partitionJobsByAfterCommit');
+        $holdsJobs = $this->holdsJobs();
         $immediate = $held = $afterCommit = [];
         foreach ($jobs as $job) {
             $dispatch = $this->prepare($job, $data, $queue, $this->delayOf($job));
-            if ($this->shouldHold($job)) {
+            if ($holdsJobs && self::mayBeHeld($job)) {
                 $held[] = $dispatch;
             } elseif (!$mayWaitForCommit || !$this->shouldDispatchAfterCommit($job)) {
                 $immediate[] = $dispatch;
