@@ -338,8 +338,8 @@ static bool are_tagged_for_one_queue(const jobq_push *items, size_t n)
 }
 
 /* Whether push.lua can take a batch of custom ids, which requires one queue on a single server. It
- * checks them all at once, and stores nothing if one may be in use. It would always decline an id with
- * the queue's tag, which could equal a generated one. */
+ * checks them all at once, and stores nothing if one may be in use. It would always decline an id
+ * with the queue's tag, which could equal a generated one. */
 static bool can_check_ids_together(const rds_store *store, const jobq_push *items, size_t n)
 {
     for (size_t i = 0; i < n; i++)
