@@ -177,7 +177,7 @@ def test_flask_sample_of_the_guide_gives_each_job_its_own_session(tmp_path):
     sample = re.search(r"needs Flask.*?\n(.*?)```", guide, re.DOTALL)[1]
     source = f"""
         import functools, flask, flask_sqlalchemy, jobqueue
-        app, queue = flask.Flask("shop"), jobqueue.Queue()
+        app, queue = flask.Flask("shop"), jobqueue.Queue("sqlite:queue.db")
         app.config["SQLALCHEMY_DATABASE_URI"] = "sqlite:///{tmp_path}/app.db"
         db, worker = flask_sqlalchemy.SQLAlchemy(app), jobqueue.Worker(queue, processes=1)
         class Note(db.Model):
