@@ -61,7 +61,7 @@ def seconds_held(app):
     return sorted(app.notes()[-1])
 
 
-# ---- when the job is released--------------------------------------------------------------------
+# ---- when the job is released -------------------------------------------------------------------
 
 
 @pytest.mark.smoke
@@ -145,11 +145,12 @@ def test_one_call_releases_the_jobs_of_a_queue(app, server):
     app.php(
         """DB::beginTransaction();
         for ($i = 0; $i < 500; $i++) DB::transaction(fn () => [Queue::push(job('a')), Queue::bulk([job('b')])]);
-        Illuminate\\Support\\Facades\\Redis::executeRaw(['CONFIG', 'RESETSTAT']);
+        $cli = 'redis-cli -u ' . escapeshellarg(config('database.redis.default.url'));
+        exec("$cli config resetstat");
         DB::commit();
-        record(Illuminate\\Support\\Facades\\Redis::info('commandstats')['cmdstat_evalsha']);"""
+        record(shell_exec("$cli info commandstats"));"""
     )
-    assert app.notes()[0].startswith("calls=1,") and ready(app) == 1000
+    assert "cmdstat_evalsha:calls=1," in app.notes()[0] and ready(app) == 1000
 
 
 def test_a_store_in_memory_stands_for_redis_without_holds(app):
