@@ -137,19 +137,43 @@ int client_push(pool *p, const char *name, int arg, const char *options, char *i
     return rc;
 }
 
-static bool is_waiting_or_running(pool *p, const char *id, bool undelivered_only)
+/* A job's relation to its unique key (rule B6). */
+typedef enum {
+    CLAIM_NONE,
+    CLAIM_OWNER,
+    CLAIM_ENDING_OWNER,
+    CLAIM_OWNER_OR_SUCCESSOR, /* a delayed job that has never run could be either */
+} key_claim;
+
+static key_claim find_claim(pool *p, const char *id, bool undelivered_only)
 {
-    jobq_state state = JOBQ_STATES;
-    bool undelivered = false;
     jobq_info *info;
 
-    if (jobq_queue_find(p->queue, id, strlen(id), &info) == 0) {
-        state = (jobq_state)jobq_info_number(info, JOBQ_INFO_STATE);
-        undelivered = jobq_info_number(info, JOBQ_INFO_DELIVERIES) == 0;
-        jobq_info_free(info);
-    }
-    return (state == JOBQ_READY || state == JOBQ_DELAYED || state == JOBQ_RESERVED) &&
-           (undelivered || !undelivered_only);
+    if (jobq_queue_find(p->queue, id, strlen(id), &info) != 0)
+        return CLAIM_NONE;
+
+    const jobq_state state = (jobq_state)jobq_info_number(info, JOBQ_INFO_STATE);
+    const bool is_delivered = jobq_info_number(info, JOBQ_INFO_DELIVERIES) > 0;
+    const bool is_ending = jobq_info_number(info, JOBQ_INFO_CANCEL) > 0;
+
+    jobq_info_free(info);
+    if (state != JOBQ_READY && state != JOBQ_DELAYED && state != JOBQ_RESERVED)
+        return CLAIM_NONE;
+    if (is_delivered && undelivered_only)
+        return CLAIM_NONE;
+    if (is_ending)
+        return CLAIM_ENDING_OWNER;
+    return state == JOBQ_DELAYED && !is_delivered ? CLAIM_OWNER_OR_SUCCESSOR : CLAIM_OWNER;
+}
+
+/* Only an ending owner and its successor may have the same key. */
+static bool claims_conflict(key_claim a, key_claim b)
+{
+    if (a == CLAIM_ENDING_OWNER && b == CLAIM_OWNER_OR_SUCCESSOR)
+        return false;
+    if (b == CLAIM_ENDING_OWNER && a == CLAIM_OWNER_OR_SUCCESSOR)
+        return false;
+    return a != CLAIM_NONE && b != CLAIM_NONE;
 }
 
 /* Unique jobs listed from three states. A job appears twice if it changed state meanwhile. */
@@ -178,16 +202,19 @@ static void collect_unique_jobs(pool *p, jobq_state state, live_jobs *live)
     jobq_list_free(list);
 }
 
-/* Returns whether jobs a and b were waiting or running at the same time. They cannot be looked up
+/* Returns whether jobs a and b had conflicting claims at the same time. They cannot be looked up
  * atomically, so this checks a, then b, then a again. Job a could also have become dead and been
  * retried between its two lookups, so the sequence must succeed three times in a row. */
-static bool lifetimes_overlap(pool *p, const char *a, const char *b, bool undelivered_only)
+static bool jobs_conflict(pool *p, const char *a, const char *b, bool undelivered_only)
 {
-    for (int i = 0; i < 3; i++)
-        if (!is_waiting_or_running(p, a, undelivered_only) ||
-            !is_waiting_or_running(p, b, undelivered_only) ||
-            !is_waiting_or_running(p, a, undelivered_only))
+    for (int i = 0; i < 3; i++) {
+        const key_claim before = find_claim(p, a, undelivered_only);
+        const key_claim other = find_claim(p, b, undelivered_only);
+        const key_claim after = find_claim(p, a, undelivered_only);
+
+        if (!claims_conflict(before, other) || !claims_conflict(after, other))
             return false;
+    }
     return true;
 }
 
@@ -204,7 +231,7 @@ int count_unique_key_violations(pool *p, bool undelivered_only)
         for (int k = i + 1; k < live.count; k++)
             if (strcmp(live.jobs[i].key, live.jobs[k].key) == 0 &&
                 strcmp(live.jobs[i].id, live.jobs[k].id) != 0 &&
-                lifetimes_overlap(p, live.jobs[i].id, live.jobs[k].id, undelivered_only)) {
+                jobs_conflict(p, live.jobs[i].id, live.jobs[k].id, undelivered_only)) {
                 print_message("jobs %s and %s share the unique key %s\n", live.jobs[i].id,
                               live.jobs[k].id, live.jobs[i].key);
                 pairs++;

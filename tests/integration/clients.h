@@ -36,8 +36,8 @@ int client_push(pool *p, const char *name, int arg, const char *options, char *i
 
 /* Returns rc, or prints the last error and aborts if rc is negative. */
 int64_t abort_on_error(int64_t rc);
-/* Counts pairs of waiting or running jobs that share a unique key. With undelivered_only, jobs that
- * have already been delivered are ignored. */
+/* Counts pairs of waiting or running jobs that share a unique key, other than a cancelled owner and
+ * its successor. With undelivered_only, jobs that have already been delivered are ignored. */
 int count_unique_key_violations(pool *p, bool undelivered_only);
 /* Counts the distinct job ids (third column) in ledger lines with this prefix. */
 int count_ledger_job_ids(const pool *p, const char *prefix);
