@@ -153,18 +153,22 @@ void test_released_successor_waits_for_its_key(void **state)
 {
     jobq_push owner = job_item("owner", "q"), successor = held_item("successor");
     jobq_settlement done;
+    jobq_batch running;
 
     (void)state;
     owner.unique = successor.unique = TEXT("key");
     successor.on_duplicate = JOBQ_DUPLICATE_REPLACE;
     assert_int_equal(push_item(&owner), JOBQ_PUSH_STORED);
     done = settlement(reserve_one("w", "q", "owner"), JOBQ_OP_DONE);
+    running = got; /* `done` points into it, and the next fetch resets `got` */
+    got = (jobq_batch){0};
     assert_int_equal(push_item(&successor), ITEM_REPLACED);
 
     release("successor", 0);
     assert_int_equal(reserve_jobs("w", "q", 1), 0);
     assert_int_equal(settle_with("w", &done), 0);
     reserve_one("w", "q", "successor");
+    jobq__batch_free(&running);
 }
 
 void test_job_listed_twice_is_released_once(void **state)
