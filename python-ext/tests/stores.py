@@ -65,7 +65,9 @@ def fresh_store(store: str, directory: Path) -> Iterator[str]:
         # With a thousand stores in the catalog, creating the next takes seconds. The timeout is for
         # a test that has left a transaction open.
         drop = f"SET lock_timeout = '1s'; DROP SCHEMA IF EXISTS {name} CASCADE"
-        subprocess.run(["psql", "-X", server, "-c", drop], check=False, capture_output=True)
+        env = os.environ | {"LD_PRELOAD": ""}  # psql hangs if a sanitizer is preloaded
+        command = ["psql", "-X", server, "-c", drop]
+        subprocess.run(command, env=env, check=False, capture_output=True)
     else:
         url = urlsplit(server)
         client = ["mariadb", "--no-defaults", "-h", str(url.hostname), "-P", str(url.port)]
