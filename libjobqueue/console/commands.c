@@ -127,7 +127,8 @@ static const jobq__command commands[] = {
         .summary = "requeue dead jobs, or run delayed jobs now",
         .details = "A filter selects dead jobs, whose attempt counters are reset, unless it has "
                    "--state=retrying or --state=delayed. Cancelled jobs are retried only by id or "
-                   "with --reason=cancelled. After a failed undo the undos continue, "
+                   "with --reason=cancelled. One that never started keeps a due time that is "
+                   "still ahead. After a failed undo the undos continue, "
                    "and an undone job begins again.",
         .max_args = JOBQ__ANY_NUMBER,
         .if_missing = JOBQ__IF_MISSING_EMPTY,

@@ -1290,7 +1290,7 @@ final class Queue implements QueueInterface
     /**
      * Requeues dead jobs and resets their counters, or makes delayed jobs due now. A filter (see jobs()) selects dead jobs unless $state
      * is "retrying" or State::Delayed. Ids can be combined only with a State.
-     * Cancelled jobs need their own ids, or the $reason "cancelled" or "any".
+     * Cancelled jobs need their own ids, or the $reason "cancelled" or "any". One that never started keeps a due time that is still ahead.
      *
      * @param array|string|null $ids one id or a non-empty list of ids; the id of a flow stands for its dead jobs
      * @phpstan-param non-empty-list<string>|string|null $ids

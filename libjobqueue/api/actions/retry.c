@@ -100,9 +100,11 @@ static int append_item(retry_list *list, const jobq_record *job, retry_item item
 {
     const char *reason = item.job.reason, *ancestor = item.required_ancestor;
     const char *to_retry = item.job.ancestor_to_retry;
+    const int64_t kept_due_at_ms = item.job.kept_due_at_ms;
 
     if (jobq__action_job_copy(job, &list->strings, &item.job) < 0)
         return JOBQ_ENOMEM;
+    item.job.kept_due_at_ms = kept_due_at_ms;
     if (reason)
         item.job.reason = jobq__arena_copy(&list->strings, reason, strlen(reason));
     if (to_retry)
@@ -340,7 +342,7 @@ static int check_job(retry_call *call, const jobq_info *job, retry_item *out)
     /* A dry run leaves every ancestor dead, so it must not require one to have been retried. */
     if (*checker->ancestor_with_unique_key && !action->dry_run)
         out->required_ancestor = checker->ancestor_with_unique_key;
-    return rc;
+    return rc < 0 ? rc : jobq__retry_kept_due_time(checker, job->record, &out->job.kept_due_at_ms);
 }
 
 /* Whether the job must wait for the end of the scan, to be retried in push order.

@@ -204,6 +204,24 @@ static int will_wait_for_children(jobq__store *store, const jobq_record *job, jo
 
 /* ---- deadlines ------------------------------------------------------------------------------- */
 
+static int read_clock_once(jobq__retry_checker *checker)
+{
+    return checker->now_ms ? 0 : jobq__store_now(checker->queue->store, &checker->now_ms);
+}
+
+int jobq__retry_kept_due_time(jobq__retry_checker *checker, const jobq_record *job,
+                              int64_t *due_at_ms_out)
+{
+    const bool may_keep = job->state == JOBQ_DEAD && job->reason == JOBQ_REASON_CANCELLED &&
+                          !jobq__job_was_attempted(&job->counters);
+    const int rc = may_keep ? read_clock_once(checker) : 0;
+
+    if (rc < 0)
+        return rc;
+    *due_at_ms_out = may_keep && job->available_at_ms > checker->now_ms ? job->available_at_ms : 0;
+    return 0;
+}
+
 static int check_deadlines(jobq__retry_checker *checker, const jobq_record *job,
                            const jobq__header *header)
 {
@@ -216,11 +234,9 @@ static int check_deadlines(jobq__retry_checker *checker, const jobq_record *job,
 
     if (!header->has_expires && !header->has_retry_until)
         return 0;
-    if (!checker->now_ms) {
-        rc = jobq__store_now(checker->queue->store, &checker->now_ms);
-        if (rc < 0)
-            return rc;
-    }
+    rc = read_clock_once(checker);
+    if (rc < 0)
+        return rc;
 
     jobq__policy_apply_header(&policy, header, is_dead ? checker->now_ms : job->deadline_base_ms);
     /* This is the worker's own test. Of its reasons to refuse a job, only deadlines matter here. */

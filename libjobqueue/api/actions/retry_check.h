@@ -57,4 +57,8 @@ static inline bool jobq__was_retried_manually(const jobq_record *job)
  * The retry can still be refused by the store, which checks the job's unique key and retention. */
 int jobq__retry_check(jobq__retry_checker *checker, const jobq_info *job);
 
+/* Predicts the due time that the store keeps at a retry of the job, or 0 if it becomes due now. */
+int jobq__retry_kept_due_time(jobq__retry_checker *checker, const jobq_record *job,
+                              int64_t *due_at_ms_out);
+
 #endif

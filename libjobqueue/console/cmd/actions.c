@@ -39,6 +39,8 @@ typedef struct {
     jobq_action_job first_jobs[JOBQ_REPORTED_JOBS];
     size_t first_count;
     int64_t requested; /* the affected jobs with JOBQ_JOB_REQUESTED */
+    /* The retried jobs that keep their due time, and the earliest of those times: */
+    int64_t not_due, first_due_at_ms;
 } action_command;
 
 /* ---- applying -------------------------------------------------------------------------------- */
@@ -48,12 +50,21 @@ static const char *copy_or_null(jobq__cli *cli, const char *text)
     return text ? jobq__cli_format(cli, "%s", text) : NULL;
 }
 
+static void count_kept_due_time(action_command *command, int64_t due_at_ms)
+{
+    if (command->not_due == 0 || due_at_ms < command->first_due_at_ms)
+        command->first_due_at_ms = due_at_ms;
+    command->not_due++;
+}
+
 static void record_job(void *user_data, const jobq_action_job *job)
 {
     action_command *command = user_data;
     jobq__cli *cli = command->cli;
 
     command->requested += job->outcome == JOBQ_JOB_REQUESTED;
+    if (!job->is_skipped && job->kept_due_at_ms)
+        count_kept_due_time(command, job->kept_due_at_ms);
     if (job->is_skipped && command->action.ids)
         jobq__cli_error(cli, "%s", jobq__cli_sanitize(cli, job->reason));
     if (command->first_count < JOBQ_REPORTED_JOBS)
@@ -81,6 +92,7 @@ static int apply(action_command *command, const char *label, int64_t expected)
 
     command->first_count = 0;
     command->requested = 0;
+    command->not_due = 0;
     command->progress = jobq__cli_progress(cli, label, expected);
     rc = jobq_queue_apply(cli->queue, &cli->parsed.filter, &command->action);
     jobq__progress_end(&command->progress);
@@ -216,6 +228,10 @@ static void print_report(const action_command *command)
     printf("%lld %s%s", (long long)action->affected, tense, labels[action->kind].done);
     if (command->requested)
         printf(" (a worker must still stop or undo %lld)", (long long)command->requested);
+    if (command->not_due)
+        printf(" (%lld not due until %s%s)", (long long)command->not_due,
+               jobq__cli_time(command->cli, command->first_due_at_ms),
+               command->not_due > 1 ? " or later" : "");
     if (action->children || action->skipped_children)
         printf(" (%lld child job%s took the priority, %lld refused it)",
                (long long)action->children, jobq__plural(action->children),

@@ -48,7 +48,9 @@ typedef struct {
 } jobq_cancel_params;
 
 enum {
-    JOBQ_UPDATE_RETRY,  /* dead jobs become ready or blocked, with reset counters */
+    /* Dead jobs become ready or blocked, with reset counters. A cancelled job without failures,
+     * crashes, releases and suspensions becomes delayed instead, if its due time is still ahead. */
+    JOBQ_UPDATE_RETRY,
     JOBQ_UPDATE_DELETE, /* waiting jobs are deleted as by `clear` */
     JOBQ_UPDATE_RUN_NOW /* delayed jobs become ready or blocked */
 };

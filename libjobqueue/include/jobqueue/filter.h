@@ -167,6 +167,9 @@ typedef struct {
      * retry instead: that parent or, if its own parent has failed in turn, the topmost such
      * ancestor. It is NULL for any other job, also if no retry would run the child job again. */
     const char *ancestor_to_retry;
+    /* A retried job that was cancelled before it started keeps a due time that is still ahead. This
+     * is that time in Unix milliseconds, and otherwise 0. @since 0.2 */
+    int64_t kept_due_at_ms;
 } jobq_action_job;
 
 /* How many jobs the command line and the HTTP API name in their reports. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Tests that every driver must pass for deleting jobs and running them now by id (rule F4), for
+ * Tests that every driver must pass for deleting, retrying and hurrying jobs by id (rule F4), for
  * changing their queue (rule F11), for rescheduling them (rule F14), and for listings that continue
  * while their jobs are changed.
  */
@@ -14,6 +14,7 @@ enum { HOUR_MS = 3600000, DUE = JOBQ_STATES /* ready, but not yet moved by maint
 
 static const jobq_update_params deletion = {.action = JOBQ_UPDATE_DELETE, .states = JOBQ_ANY_STATE};
 static const jobq_update_params run_now = {.action = JOBQ_UPDATE_RUN_NOW};
+static const jobq_update_params manual_retry = {.action = JOBQ_UPDATE_RETRY};
 
 static int update(jobq_update_params params, const char *id)
 {
@@ -346,8 +347,7 @@ static void test_update_edits_a_dead_or_delayed_job(void **state)
         const jobq_record *job;
 
         store_in_state(job_item("a", "q"), is_dead ? JOB_DEAD : JOB_DELAYED);
-        assert_int_equal(
-            edit(is_dead ? (jobq_update_params){.action = JOBQ_UPDATE_RETRY} : run_now, header), 0);
+        assert_int_equal(edit(is_dead ? manual_retry : run_now, header), 0);
         job = find_job("a");
         assert_int_equal(job->history_count, 1 + is_dead);
         assert_true(jobq__slice_equal(job->history[is_dead], TEXT("edited")));
@@ -373,6 +373,104 @@ static void test_update_edits_nothing_in_a_dry_run_or_a_refused_retry(void **sta
     assert_int_equal(edit(retry, NULL), JOBQ_EEXISTS);
     assert_true(jobq__slice_equal(find_job("a")->body, item.body));
     assert_int_equal(find_job("a")->history_count, 1);
+}
+
+/* ---- retrying a cancelled job ---------------------------------------------------------------- */
+
+/* Stores a job that is due in an hour, and cancels it. Returns its due time. */
+static int64_t cancel_delayed_job(jobq_push item)
+{
+    int64_t due_at_ms;
+
+    store_in_state(item, JOB_DELAYED);
+    due_at_ms = find_job(item.id.p)->available_at_ms;
+    assert_int_equal(cancel_job(item.id.p, /* hard */ false), 0);
+    return due_at_ms;
+}
+
+static void expect_delayed_until(const char *id, int64_t due_at_ms)
+{
+    assert_int_equal(find_job(id)->state, JOB_DELAYED);
+    assert_int_equal(find_job(id)->available_at_ms, due_at_ms);
+}
+
+/* Rule F4. */
+static void test_retry_keeps_the_due_time_of_a_job_that_never_started(void **state)
+{
+    (void)state;
+    for (int has_group = 0; has_group <= 1; has_group++) {
+        const int64_t due_at_ms = cancel_delayed_job(grouped_item("a", has_group ? "g" : NULL, 0));
+
+        pass_time(HOUR_MS / 2, 0);
+        assert_int_equal(update(manual_retry, "a"), 0);
+        contract_check();
+        maintain_all();
+        admit("g", 1, ADMITTED);
+        assert_int_equal(reserve_jobs("w", "q", 1), 0);
+        expect_delayed_until("a", due_at_ms);
+
+        pass_time(HOUR_MS / 2 + 1000, 0);
+        maintain_all();
+        admit("g", 1, ADMITTED);
+        assert_int_equal(settle_op("w", reserve_one("w", "q", "a"), JOBQ_OP_DONE), 0);
+    }
+}
+
+static void test_retry_keeps_the_due_time_of_each_job_in_a_batch(void **state)
+{
+    const jobq_slice ids[] = {TEXT("passed"), TEXT("sooner"), TEXT("unknown"), TEXT("later")};
+    int results[4];
+    jobq_update_params retry = {
+        .action = JOBQ_UPDATE_RETRY, .ids = ids, .count = 4, .results = results};
+    int64_t sooner_ms, later_ms;
+
+    (void)state;
+    cancel_delayed_job(job_item("passed", "q"));
+    pass_time(HOUR_MS + 1000, 0);
+    sooner_ms = cancel_delayed_job(job_item("sooner", "q"));
+    pass_time(60000, 0);
+    later_ms = cancel_delayed_job(job_item("later", "r"));
+    assert_ok(jobq__store_update_jobs(store, &retry));
+    for (int i = 0; i < 4; i++)
+        assert_int_equal(results[i], i == 2 ? JOBQ_ENOTFOUND : 0);
+    assert_true(reserve_one("w", "q", "passed")->available_at_ms >= later_ms - HOUR_MS);
+    expect_delayed_until("sooner", sooner_ms);
+    expect_delayed_until("later", later_ms);
+}
+
+static void test_retry_keeps_the_due_time_of_an_edited_job(void **state)
+{
+    const int64_t due_at_ms = cancel_delayed_job(job_item("a", "q"));
+
+    (void)state;
+    assert_int_equal(edit(manual_retry, /* header */ NULL), 0);
+    expect_delayed_until("a", due_at_ms);
+    assert_true(jobq__slice_equal(find_job("a")->body, TEXT("new body")));
+}
+
+static void test_retry_that_keeps_the_due_time_takes_the_unique_key(void **state)
+{
+    jobq_push first = job_item("first", "q"), second = job_item("second", "q");
+    int64_t due_at_ms;
+
+    (void)state;
+    first.unique = second.unique = TEXT("key");
+    due_at_ms = cancel_delayed_job(first);
+    cancel_delayed_job(second);
+    assert_int_equal(update(manual_retry, "first"), 0);
+    assert_int_equal(update(manual_retry, "second"), JOBQ_EEXISTS);
+    expect_delayed_until("first", due_at_ms);
+    assert_int_equal(find_job("second")->state, JOB_DEAD);
+}
+
+static void test_retry_ends_the_backoff_of_a_cancelled_job(void **state)
+{
+    (void)state;
+    store_in_state(job_item("a", "q"), JOB_RESERVED);
+    retry_later(got.first, /* awaited */ NULL);
+    assert_int_equal(cancel_job("a", /* hard */ false), 0);
+    assert_int_equal(update(manual_retry, "a"), 0);
+    reserve_one("w", "q", "a");
 }
 
 /* ---- changing the queue ---------------------------------------------------------------------- */
@@ -869,6 +967,11 @@ const struct CMUnitTest update_tests[] = {
     cmocka_unit_test(test_update_leaves_a_job_that_has_run_since_it_was_read),
     cmocka_unit_test(test_update_edits_a_dead_or_delayed_job),
     cmocka_unit_test(test_update_edits_nothing_in_a_dry_run_or_a_refused_retry),
+    cmocka_unit_test(test_retry_keeps_the_due_time_of_a_job_that_never_started),
+    cmocka_unit_test(test_retry_keeps_the_due_time_of_each_job_in_a_batch),
+    cmocka_unit_test(test_retry_keeps_the_due_time_of_an_edited_job),
+    cmocka_unit_test(test_retry_that_keeps_the_due_time_takes_the_unique_key),
+    cmocka_unit_test(test_retry_ends_the_backoff_of_a_cancelled_job),
     cmocka_unit_test(test_change_queue_keeps_the_job),
     cmocka_unit_test(test_change_queue_takes_a_reserved_job_only_after_its_return),
     cmocka_unit_test(test_change_queue_writes_both_journals),

@@ -105,6 +105,23 @@ create_dead_jobs() {
     assert_stdout '0 retried'
 }
 
+@test "retry keeps the due time of a cancelled job that never started, and prints it (rule F4)" {
+    local year=$(($(date +%Y) + 2))
+    export TZ=UTC
+    push a --id=now
+    push a --id=sooner --at=$year-01-02T03:04:05Z
+    push a --id=later --at=$year-06-01T00:00:00Z '{"account":1}'
+    jobqueue cancel --quiet now sooner later
+    run_jobqueue 0 retry --reason=cancelled --dry-run
+    assert_stdout_contains "3 would be retried (2 not due until $year-01-02 03:04:05" ' or later)'
+    run_jobqueue 0 retry later --set account=2
+    assert_stdout_contains "1 retried (1 not due until $year-06-01 00:00:00"
+    run_jobqueue 0 retry --reason=cancelled
+    assert_stdout_contains "2 retried (1 not due until $year-01-02 03:04:05"
+    run_jobqueue 0 retry --state=delayed
+    assert_stdout '2 retried'
+}
+
 @test "delete counts a repeated id once (rule F4)" {
     create_dead_jobs
     run_jobqueue 1 delete nothing nothing

@@ -346,7 +346,7 @@ class Operator:
             job["after"] = after and self.describe_with_undos(after)
         request = dict(verb=verb, filter=filter, state=state)
         reply = dict(count=count, error=error and repr(error))
-        times = dict(listed=listed, began=began, returned=returned)
+        times = dict(listed=listed, began=began, returned=returned, read_at=time.time())
         self.ledger.write("action", **request, **reply, **times, flows=flows, jobs=selected)
         if verb == "delete" and state == "any":
             count = None  # it includes the summaries of done jobs, which workers write later

@@ -126,6 +126,11 @@ SCENARIOS = {
     ],
     "full": [CAPACITY, push("x"), push("y"), CANCEL, push("z")],
     "retry": [push("x", does=FAILS), work(), RETRY_ALL],
+    "retry_delayed": [
+        push("x", delay=HOUR),
+        CANCEL,
+        ("retry_all", {"filter": {}, "reason": "any"}),
+    ],
     "rerun": [push("x", track=True, **SHOP), work(), ("rerun", {"pick": 0}), COPY],
     "edit": [
         push("x", does={**FAILS, "edition": 0}, **SHOP),
@@ -211,6 +216,11 @@ def retry_newest_first(queue, state="dead", **options):
 
 def cancel_retried_jobs(queue, count):
     queue.cancel(all=True)
+    return count
+
+
+def end_all_delays(queue, count):
+    Queue.retry(queue, state="delayed")
     return count
 
 
@@ -302,6 +312,7 @@ CONTROLS = [  # the check that must fail, the scenario, the defect
     ("counts", "cancel_paused", following("cancel", lambda queue, count: count - 1)),
     ("counts", "retry", following("retry", lambda queue, count: count + 1)),
     ("retried_job_runs", "retry", following("retry", cancel_retried_jobs)),
+    ("retry_keeps_due_time", "retry_delayed", following("retry", end_all_delays)),
     ("stays_removed", "cancel_paused", HidingQueue),
     (
         "deletion_spares_others",

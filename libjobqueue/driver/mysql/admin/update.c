@@ -25,20 +25,13 @@ enum {
 /* The jobs that one statement changes. */
 typedef struct {
     int64_t seqs[MYSQL_MAX_BATCH];
-    jobq_slice queues[MYSQL_MAX_BATCH], keys[MYSQL_MAX_BATCH];
+    jobq_slice ids[MYSQL_MAX_BATCH], queues[MYSQL_MAX_BATCH], keys[MYSQL_MAX_BATCH];
     size_t count;
+    bool has_groups;   /* some job has a group */
     bool has_expiries; /* some job has a scheduled deletion in jobqueue_expiry */
 } job_set;
 
 /* ---- changing jobs --------------------------------------------------------------------------- */
-
-/* A retry removes the suffix of the job's lane, so the arrival must name the plain group. */
-static void journal_retry(mysql_store *store, mysql_journal_job *job)
-{
-    jobq__mysql_journal_change(store, job, (jobq_journal_entry){.event = JOBQ_JOB_EVENT_RETRIED});
-    job->group = jobq__lane_group(job->group);
-    jobq__mysql_journal_available(store, job);
-}
 
 static void journal_deletion(mysql_store *store, mysql_journal_job *job, int64_t state)
 {
@@ -74,19 +67,34 @@ static int journal_and_add_to_set(mysql_store *store, const jobq_update_params *
     }
 
     if (is_retry)
-        journal_retry(store, &job);
+        jobq__mysql_journal_change(store, &job,
+                                   (jobq_journal_entry){.event = JOBQ_JOB_EVENT_RETRIED});
     else if (params->action == JOBQ_UPDATE_RUN_NOW)
         jobq__mysql_journal_available(store, &job);
     else
         journal_deletion(store, &job, row->integer(row, STATE));
 
     set->has_expiries |= row->integer(row, KEEP_UNTIL) != 0;
+    set->has_groups |= job.group.p != NULL;
+    set->ids[set->count] = job.id;
     set->queues[set->count] = job.queue;
     set->keys[set->count] = key;
     set->seqs[set->count++] = row->integer(row, SEQ);
     if (is_retry && params->fresh && row->integer(row, HAS_ATTACHMENTS))
         return jobq__mysql_delete_attachments(store, row->integer(row, SEQ));
     return 0;
+}
+
+/* Only the updated rows show which jobs have arrived in a group, because some may be delayed. */
+static int retry_jobs(mysql_store *store, const job_set *set)
+{
+    const mysql_arg *seqs = ARGS(int_list_arg(set->seqs, set->count));
+    const int rc =
+        jobq__mysql_run_taking_keys(store, &(mysql_call){.sql = SQL_DEAD_JOBS_RETRY, .args = seqs});
+
+    if (rc < 0 || !set->has_groups)
+        return rc;
+    return jobq__mysql_journal_if_blocked(store, set->ids, set->count);
 }
 
 static int change_jobs(mysql_store *store, int action, const job_set *set)
@@ -98,8 +106,7 @@ static int change_jobs(mysql_store *store, int action, const job_set *set)
         return jobq__mysql_run(store, SQL_JOBS_WAKE, seqs);
     rc = set->has_expiries ? jobq__mysql_run(store, SQL_JOB_EXPIRIES_DELETE, seqs) : 0;
     if (rc == 0 && action == JOBQ_UPDATE_RETRY)
-        return jobq__mysql_run_taking_keys(store,
-                                           &(mysql_call){.sql = SQL_DEAD_JOBS_RETRY, .args = seqs});
+        return retry_jobs(store, set);
     rc = rc ? rc : jobq__mysql_run(store, SQL_JOBS_DELETE, seqs);
     for (size_t i = 0; i < set->count && rc == 0; i++)
         if (set->keys[i].p)

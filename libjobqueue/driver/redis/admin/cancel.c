@@ -74,12 +74,8 @@ static int prepare_cluster_cancel(rds_store *store, const jobq_cancel_params *jo
         if (job->failure_hook)
             jobq__redis_add_registration(store, job->failure_hook->queue, job->failure_hook->id);
 
-    /* Have maintenance visit each queue, to delete the dead jobs when their retention ends. The
-     * list has an entry per job. Repeating a queue is harmless, so only neighbours are compared. */
-    for (size_t i = 0; i < queues->count; i++)
-        if (i == 0 || !jobq__slice_equal(queues->names[i], queues->names[i - 1]))
-            jobq__redis_schedule_maintenance(store, queues->names[i]);
-    return jobq__redis_flush(store, NULL, RDS_IDEMPOTENT);
+    /* Maintenance deletes the dead jobs when their retention ends. */
+    return jobq__redis_schedule_maintenance_of(store, queues);
 }
 
 static int cancel(rds_store *store, jobq_cancel_params *jobs, size_t count)

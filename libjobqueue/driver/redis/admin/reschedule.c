@@ -17,14 +17,6 @@ static void add_reschedule_script(rds_store *store, const void *context, jobq_sl
         jobq__redis_add_slice(&store->conn, params->ids[positions[i]]);
 }
 
-/* On a Cluster the script cannot schedule the maintenance that promotes a delayed job. */
-static int schedule_maintenance(rds_store *store, const rds_names *queues)
-{
-    for (size_t i = 0; i < queues->count; i++)
-        jobq__redis_schedule_maintenance(store, queues->names[i]);
-    return jobq__redis_flush(store, NULL, RDS_IDEMPOTENT);
-}
-
 int jobq__redis_reschedule(void *handle, jobq_reschedule_params *params)
 {
     const rds_routed_call call = {.add_script = add_reschedule_script,
@@ -38,6 +30,6 @@ int jobq__redis_reschedule(void *handle, jobq_reschedule_params *params)
 
     rc = rc ? rc : jobq__redis_find_queues(store, params->ids, params->count, &routes);
     if (rc == 0 && store->cluster && params->due_at_ms)
-        rc = schedule_maintenance(store, &routes.queues);
+        rc = jobq__redis_schedule_maintenance_of(store, &routes.queues);
     return rc ? rc : jobq__redis_call_routes(store, &routes, &call);
 }

@@ -28,7 +28,7 @@ static void add_update_script(rds_store *store, const void *context, jobq_slice 
         jobq__redis_add_int(&store->conn, params->fences[positions[i]]);
 }
 
-int jobq__redis_update_jobs(void *store, jobq_update_params *params)
+int jobq__redis_update_jobs(void *handle, jobq_update_params *params)
 {
     const rds_routed_call call = {.add_script = add_update_script,
                                   .context = params,
@@ -36,9 +36,12 @@ int jobq__redis_update_jobs(void *store, jobq_update_params *params)
                                       params->dry_run ? RDS_IDEMPOTENT : RDS_NOT_IDEMPOTENT,
                                   .results = params->results,
                                   .count = params->count};
+    rds_store *store = handle;
     rds_routes routes = {0};
     int rc = jobq__redis_begin_operation(store);
 
     rc = rc ? rc : jobq__redis_find_queues(store, params->ids, params->count, &routes);
+    if (rc == 0 && store->cluster && params->action == JOBQ_UPDATE_RETRY && !params->dry_run)
+        rc = jobq__redis_schedule_maintenance_of(store, &routes.queues);
     return rc ? rc : jobq__redis_call_routes(store, &routes, &call);
 }

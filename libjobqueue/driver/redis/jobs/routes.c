@@ -145,3 +145,13 @@ void jobq__redis_schedule_maintenance(rds_store *store, jobq_slice queue)
     jobq__redis_begin_script(store, RDS_SCRIPT_SCHEDULE_MAINTENANCE, NULL, 0, /* argc */ 1);
     jobq__redis_add_slice(&store->conn, queue);
 }
+
+int jobq__redis_schedule_maintenance_of(rds_store *store, const rds_names *queues)
+{
+    /* The list may have an entry per job. Repeating a queue is harmless, so only neighbours are
+     * compared. */
+    for (size_t i = 0; i < queues->count; i++)
+        if (i == 0 || !jobq__slice_equal(queues->names[i], queues->names[i - 1]))
+            jobq__redis_schedule_maintenance(store, queues->names[i]);
+    return jobq__redis_flush(store, NULL, RDS_IDEMPOTENT);
+}

@@ -11,15 +11,11 @@ static int change_job(sqlite_store *store, int64_t seq, const jobq_reschedule_pa
     const int64_t now_ms = jobq__sqlite_clock_ms(store);
     const sqlite_args args = ARGS(INTEGER(seq), INTEGER(jobq__sql_new_rank(params)),
                                   INTEGER(params->due_at_ms), INTEGER(now_ms));
-    int64_t is_due = 0;
     int rc = jobq__sqlite_remove_index_entry(store, seq);
 
     rc = rc ? rc : jobq__sqlite_execute(store, SQL_RESCHEDULE_JOB, args);
     rc = rc ? rc : jobq__sqlite_revoke_admission(store, seq);
-    if (rc == 0)
-        rc = jobq__sqlite_select_integer(store, SQL_IS_JOB_DUE, ARGS(INTEGER(seq), INTEGER(now_ms)),
-                                         &is_due);
-    return rc ? rc : jobq__sqlite_add_index_entry(store, seq, is_due ? ENTRY_READY : ENTRY_DELAYED);
+    return rc ? rc : jobq__sqlite_add_entry_by_due_time(store, seq, now_ms);
 }
 
 static int reschedule_job(sqlite_store *store, const jobq_reschedule_params *params, size_t i)

@@ -17,7 +17,7 @@ static int retry_job(sqlite_store *store, int64_t seq, bool fresh, int64_t now_m
     if (rc == 0)
         rc = jobq__sqlite_execute(store, SQL_RETRY_DEAD_JOB, ARGS(INTEGER(seq), INTEGER(now_ms)));
     rc = rc ? rc : jobq__sqlite_journal_change(store, seq, change);
-    return rc ? rc : jobq__sqlite_add_index_entry(store, seq, ENTRY_READY);
+    return rc ? rc : jobq__sqlite_add_entry_by_due_time(store, seq, now_ms);
 }
 
 static int edit_job(sqlite_store *store, int64_t seq, const jobq_payload_edit *edit)

@@ -83,6 +83,15 @@ int jobq__sqlite_add_index_entry(sqlite_store *store, int64_t seq, sqlite_entry 
     return rc;
 }
 
+int jobq__sqlite_add_entry_by_due_time(sqlite_store *store, int64_t seq, int64_t now_ms)
+{
+    int64_t is_due = 0;
+    const int rc = jobq__sqlite_select_integer(store, SQL_IS_JOB_DUE,
+                                               ARGS(INTEGER(seq), INTEGER(now_ms)), &is_due);
+
+    return rc ? rc : jobq__sqlite_add_index_entry(store, seq, is_due ? ENTRY_READY : ENTRY_DELAYED);
+}
+
 /* The job's row does not say which table has its entry, so this tries each in turn. */
 int jobq__sqlite_remove_index_entry(sqlite_store *store, int64_t seq)
 {

@@ -14,6 +14,8 @@ int jobq__sqlite_queue_id(sqlite_store *store, jobq_slice name, bool create, int
  * yet to pass its limits. */
 typedef enum { ENTRY_READY, ENTRY_RESCUED, ENTRY_DELAYED } sqlite_entry;
 int jobq__sqlite_add_index_entry(sqlite_store *store, int64_t seq, sqlite_entry entry);
+/* Adds ENTRY_READY if the job is due, and otherwise ENTRY_DELAYED. */
+int jobq__sqlite_add_entry_by_due_time(sqlite_store *store, int64_t seq, int64_t now_ms);
 int jobq__sqlite_remove_index_entry(sqlite_store *store, int64_t seq);
 /* Makes a job ready or blocked if it is delayed. */
 int jobq__sqlite_end_delay(sqlite_store *store, int64_t seq, int64_t now_ms);

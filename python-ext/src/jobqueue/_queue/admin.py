@@ -270,6 +270,8 @@ class AdminMethods(_core.Queue):
         the jobs. A cancelled job is retried only if you pass its id, or reason="cancelled" or
         reason="any". The jobs of a group keep the order of their pushes.
 
+        A cancelled job that never started keeps a due time that is still ahead.
+
         A job keeps its stored steps and signals, so it continues where it failed. fresh=True
         discards them. With one id, step="charge" runs that step and all later ones again.
 

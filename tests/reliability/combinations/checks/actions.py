@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: MIT
 """Cancelling, retrying and deleting do what they report."""
+from datetime import datetime
+
 from history import WAITING, was_revived
 from workload import SHORT_LIVED
 
@@ -183,6 +185,17 @@ def check_retried_job_runs(history):
             has_run = any(run.started > action["listed"] for run in history.runs_by_id[job["id"]])
             holds = has_run or may_have_ended_unstarted(history, action, job)
             yield holds, f"{job['token']} after {summarize(action)}"
+
+
+def check_retry_keeps_due_time(history):
+    """A cancelled job that never started keeps a due time that is still ahead (rule F4)."""
+    for action in history.actions("retry"):
+        now = action["read_at"]
+        for job in filter(was_revived, action["jobs"]):
+            is_unstarted = job["reason"] == "cancelled" and not job["deliveries"]
+            if is_unstarted and datetime.fromisoformat(job["available_at"]).timestamp() > now:
+                is_kept = job["after"] and job["after"]["available_at"] == job["available_at"]
+                yield is_kept, f"{job['token']} after {summarize(action)}"
 
 
 def check_stays_removed(history):

@@ -120,6 +120,17 @@ local function apply_edit(id, record)
     end
 end
 
+-- A job that was cancelled before it started keeps a due time that is still ahead.
+local function due_time_after_retry(record, meta)
+    local failures, crashes, releases, _stalls, _snoozes, _snoozed_since, _snoozed_for,
+        suspensions = struct.unpack('<i8i8i8i8i8i8i8i8', meta.counters)
+    local has_started = failures + crashes + releases + suspensions > 0
+    if record.reason == JOBQ_REASON_CANCELLED and not has_started then
+        return math.max(meta.available_at, now)
+    end
+    return now
+end
+
 -- Gives a dead job a fresh set of attempts and enqueues it. Returns its result.
 local function retry(id, record)
     local unique_key = unique_key_of(record.job)
@@ -137,7 +148,8 @@ local function retry(id, record)
     if not dry_run then
         apply_edit(id, record)
         local meta = decode_meta(record.meta)
-        reset_attempts(meta, now, now) -- the last argument is the new due time
+        local due_at = due_time_after_retry(record, meta)
+        reset_attempts(meta, now, due_at)
         delete_finished_record(queue, id)
         if drops_attachments then
             delete_attachments(queue, id)
@@ -146,8 +158,12 @@ local function retry(id, record)
 
         -- The zeros are the old and the new admission flags.
         journal_change(queue, record.job, 0, 0, JOBQ_JOB_EVENT_RETRIED)
-        store_ready_or_blocked(queue, id, record.priority, encode_meta(meta),
-            with_pushed_group(record.job, id))
+        local job = with_pushed_group(record.job, id)
+        if due_at > now then
+            store_delayed(queue, id, record.priority, encode_meta(meta), job, due_at)
+        else
+            store_ready_or_blocked(queue, id, record.priority, encode_meta(meta), job)
+        end
         if unique_key then
             call('HSET', queue .. ':unique', unique_key, id)
         end

@@ -4,6 +4,9 @@
 
 -- include: jobs/change_state.sql
 
+-- fragment: was_cancelled_before_start
+reason = {REASON_CANCELLED} AND (failures, crashes, releases, suspensions) = (0, 0, 0, 0)
+
 -- name: unreserved_jobs_find
 -- params: ids
 SELECT seq FROM jobqueue_job FORCE INDEX (jobqueue_job_id)
@@ -53,10 +56,10 @@ GROUP BY j.queue;
 -- params: seqs
 UPDATE jobqueue_job FORCE INDEX (PRIMARY)
 SET key_state = IF(unique_key IS NULL, NULL, {KEY_OWNER}),
+    available_at = IF({was_cancelled_before_start}, GREATEST(available_at, {now}), {now}),
     {set_never_attempted},
-    available_at = {now},
     group_name = {group_without_suffix},
-    state_or_worker = {ready_or_blocked},
+    state_or_worker = IF(available_at > {now}, {STATE_DELAYED}, {ready_or_blocked}),
     {set_state_dependent_columns},
     reason = 0,
     died_at = 0,

@@ -39,7 +39,3 @@ SET rank = CASE WHEN :rank < 0 THEN {unadmitted_rank} ELSE :rank END,
     due_since = CASE WHEN :due_at > :now THEN 0 ELSE due_since END,
     rescued = 0
 WHERE seq = :seq;
-
--- name: is_job_due
--- params: seq, now
-SELECT available_at <= :now FROM jobqueue_job WHERE seq = :seq;

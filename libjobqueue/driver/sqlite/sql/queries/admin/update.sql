@@ -44,11 +44,16 @@ WHERE id = (SELECT queue FROM jobqueue_job WHERE seq = :seq AND reason = {REASON
     AND remaining > 0;
 
 -- name: retry_dead_job
--- Makes the job look as if it had just been pushed.
+-- Makes the job look as if it had just been pushed. A job that was cancelled before it started keeps
+-- a due time that is still ahead.
 -- params: seq, now
 UPDATE jobqueue_job
 SET state = {LIVE},
-    available_at = :now,
+    available_at = CASE
+        WHEN reason = {REASON_CANCELLED} AND failures + crashes + releases + suspensions = 0
+            THEN max(available_at, :now)
+        ELSE :now
+    END,
     deadline_base = :now,
     key_state = {KEY_OWNED}, -- it takes its unique key back
     reason = 0,

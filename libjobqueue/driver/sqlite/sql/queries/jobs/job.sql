@@ -31,6 +31,10 @@ WHERE seq = :seq
 INSERT INTO jobqueue_rescued (queue, rank, available_at, seq)
 SELECT queue, rank, available_at, seq FROM jobqueue_job WHERE seq = :seq;
 
+-- name: is_job_due
+-- params: seq, now
+SELECT available_at <= :now FROM jobqueue_job WHERE seq = :seq;
+
 -- name: add_to_delayed
 -- params: seq
 INSERT INTO jobqueue_delayed (queue, rank, due, seq)
