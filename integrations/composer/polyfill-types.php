@@ -653,6 +653,9 @@ final class QueueInternals
     public static function newJobId(\JobQueue\Queue $queue, string $name): string { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }
     public static function releaseHolds(\JobQueue\Queue $queue, string $name, array $holds): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
     public static function refuseBatchRetries(\JobQueue\Queue $queue, string $id, ?string $reason = null): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
+    public static function hasDeadBudget(\JobQueue\Queue $store): bool { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }
+    public static function findExcessDeadJobs(\JobQueue\Queue $store, ?string $queue, string $prefix, ?array $queues): array { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }
+    public static function discardDeadJobs(\JobQueue\Queue $store, array $ids): int { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }
     public static function setDeletionListener(\JobQueue\Queue $queue, ?\Closure $listener): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
     public static function beginLimits(\JobQueue\Queue $store, string $note): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
     public static function declareLimit(\JobQueue\Queue $store, string $queue, ?string $group = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $note = null, mixed ...$options): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }

@@ -62,7 +62,8 @@ return [
     'keep_done' => 0,
 
     // How long the dashboard keeps a failed job. With null, a job that failed_jobs can replace is kept for a week, and
-    // any other until you retry or delete it. Seconds apply to all failed and cancelled jobs, and 0 keeps them all.
+    // any other until you retry or delete it. On Redis, the former take up to 32 MB or a tenth of maxmemory. Seconds
+    // apply to all failed and cancelled jobs, whatever their size, and 0 keeps them all.
     'keep_dead' => null,
 
     // Whether the last lines that a job logs are stored with each attempt.

@@ -10,6 +10,7 @@ use Illuminate\Queue\Events;
 use JobQueue\Laravel\Database\TransactionGuard;
 use JobQueue\Laravel\Failure\DeadJob;
 use JobQueue\Laravel\Failure\DeadJobExpiry;
+use JobQueue\Laravel\Failure\DeadJobTrimmer;
 use JobQueue\Laravel\Fallback\Fallback;
 use JobQueue\Laravel\Monitoring\SentryListener;
 use JobQueue\Laravel\Steps\InPlaceSteps;
@@ -78,6 +79,7 @@ final class WorkerListeners
             $this->listenToEveryJob();
         }
         $this->connections[$connection] = true;
+        (new DeadJobTrimmer($this->app))->atStart($connection);
         $this->fallback?->moveJobs($connection);
     }
 
@@ -137,6 +139,11 @@ final class WorkerListeners
             [Events\JobPopped::class, Events\JobProcessed::class, Events\JobAttempted::class],
             $this->transactions->rollBackAndReport(...),
         );
+        $this->listen(Events\JobFailed::class, function (Events\JobFailed $event): void {
+            if ($event->job instanceof Job || $event->job instanceof DeadJob) {
+                (new DeadJobTrimmer($this->app))->afterFailure($event);
+            }
+        });
         if (function_exists('Sentry\configureScope')) {
             $this->listen(Events\JobProcessing::class, SentryListener::addTags(...));
         }

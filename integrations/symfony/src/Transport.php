@@ -73,6 +73,12 @@ final class Transport implements
     /** @internal */
     public readonly StoredJobs $jobs;
 
+    /**
+     * @internal
+     * @var (\Closure(): void)|null called after a message has become a dead job
+     */
+    public ?\Closure $onDeadJob = null;
+
     private readonly PayloadReviser $reviser;
 
     /**
@@ -97,8 +103,9 @@ final class Transport implements
         private readonly Sender $sender,
         private readonly SerializerInterface $serializer,
         private readonly PayloadBuilder $payloads,
-        private readonly LoggerInterface $logger,
+        public readonly LoggerInterface $logger,
         public readonly bool $tracing = false,
+        public readonly bool $setsKeepDead = false,
     ) {
         $this->jobs = new StoredJobs($store, $queue);
         $this->reviser = new PayloadReviser($serializer, $payloads);
@@ -245,6 +252,7 @@ final class Transport implements
             ]);
             // Steps of earlier attempts cannot be undone, because no handler can run without the message.
             $job->fail($e, undo: false);
+            $this->onDeadJob?->__invoke();
 
             return null;
         }
@@ -268,6 +276,7 @@ final class Transport implements
     {
         $stamp = self::stampOf($envelope);
         $failure = self::causeOf($stamp->deadJobError);
+        $becomesDead = $failure !== null && $stamp->job !== null && !$stamp->settled;
         $this->settle($stamp, function () use ($stamp, $envelope, $failure): void {
             if ($stamp->job !== null) {
                 self::finishReserved($stamp, $stamp->job, $envelope, $failure);
@@ -279,6 +288,9 @@ final class Transport implements
                 $this->jobs->removeWaiting($stamp->id);
             }
         });
+        if ($becomesDead) {
+            $this->onDeadJob?->__invoke();
+        }
     }
 
     private static function finishReserved(JobStamp $stamp, Job $job, Envelope $envelope, ?\Throwable $failure): void

@@ -68,6 +68,32 @@ final class QueueInternals
     public static function refuseBatchRetries(\JobQueue\Queue $queue, string $id, ?string $reason = null): void {}
 
     /**
+     * Whether the store limits the size of a framework's dead jobs (rule F15). This does not connect.
+     *
+     * @implementation-alias jobqueue_administer
+     */
+    public static function hasDeadBudget(\JobQueue\Queue $store): bool {}
+
+    /**
+     * If a check of that budget is due, returns the ids of the dead jobs beyond it.
+     *
+     * @param string|null $queue the queue in which a job has just failed, or null when a worker starts
+     * @param string $prefix of the names of the framework's jobs
+     * @phpstan-param list<string>|null $queues
+     * @phpstan-return list<string>
+     * @implementation-alias jobqueue_administer
+     */
+    public static function findExcessDeadJobs(\JobQueue\Queue $store, ?string $queue, string $prefix, ?array $queues): array {}
+
+    /**
+     * Deletes such jobs and their failure hooks without calling the deletion listener. Returns their number.
+     *
+     * @phpstan-param list<string> $ids
+     * @implementation-alias jobqueue_administer
+     */
+    public static function discardDeadJobs(\JobQueue\Queue $store, array $ids): int {}
+
+    /**
      * Makes each delete() and clear() through $queue call $listener with a list<JobInfo> of the deleted jobs, in batches.
      * An exception stops the action, which fails with its message. Null removes the listener.
      */

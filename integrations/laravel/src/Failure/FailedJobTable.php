@@ -86,6 +86,22 @@ final class FailedJobTable extends DatabaseUuidFailedJobProvider
         return $row && self::deadIdOf($row) === $deadId;
     }
 
+    /**
+     * @param list<string> $ids of jobs, which are normally their UUIDs
+     * @return list<string> those that have a row
+     */
+    public function withRows(array $ids): array
+    {
+        $found = [];
+        foreach ($this->hasTable() ? array_chunk($ids, self::PAGE_SIZE) : [] as $chunk) {
+            /** @var list<string> $uuids */
+            $uuids = $this->getTable()->useWritePdo()->whereIn('uuid', $chunk)->pluck('uuid')->all();
+            array_push($found, ...array_intersect($chunk, $uuids));
+        }
+
+        return $found;
+    }
+
     /** Selects the row that a job has now, and not one that a later failure inserts with the same UUID. */
     public function currentRow(string $uuid): Builder
     {

@@ -50,6 +50,12 @@ final class FailureRouting
             (!$this->transports->find($failureName) || in_array($failureName, $this->withOwnFailureTransport, true));
     }
 
+    /** Returns whether $name neither has a failure transport nor is one, so that Messenger keeps no failed message. */
+    public function discardsFailuresOf(string $name): bool
+    {
+        return !$this->failureTransports?->has($name) && !in_array($name, $this->failureNames, true);
+    }
+
     /**
      * Refuses to consume a failure transport that lists dead jobs, because a worker would never receive them.
      *

@@ -77,6 +77,7 @@ final class PoolRunner
         );
         $this->addListeners($settings);
         $this->limits->declare($settings->transports);
+        $this->transports->trimmer->atStart($settings->transports);
         $jobqueueTransports = array_filter($receivers, static fn(object $receiver) => $receiver instanceof Transport);
         $pool = new Pool(
             $jobqueueTransports,

@@ -190,6 +190,7 @@ final class TransportFactory implements TransportFactoryInterface
             new PayloadBuilder($serializer, $this->signedSerializers[$name] ?? null),
             $this->logger,
             $tracing,
+            setsKeepDead: isset($storeOptions['keepDead']) || preg_match('/[?&]keep_dead=/', $dsn->storeDsn()),
         );
     }
 

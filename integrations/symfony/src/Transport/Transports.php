@@ -5,6 +5,7 @@ declare(strict_types=1);
 
 namespace JobQueue\Symfony\Transport;
 
+use JobQueue\Symfony\Failure\DeadJobTrimmer;
 use JobQueue\Symfony\Failure\FailureRouting;
 use JobQueue\Symfony\Failure\FailureView;
 use JobQueue\Symfony\Transport;
@@ -25,6 +26,8 @@ use Symfony\Contracts\Service\ServiceProviderInterface;
 final class Transports
 {
     public readonly FailureRouting $failures;
+
+    public readonly DeadJobTrimmer $trimmer;
 
     /**
      * The transports that TransportFactory has passed to add(). They cannot be recognized by the class of their
@@ -61,12 +64,14 @@ final class Transports
             $failureTransports,
             $withOwnFailureTransport,
         );
+        $this->trimmer = new DeadJobTrimmer($this, $this->failures);
     }
 
     /** Records a new transport, and returns the object that Messenger uses for it. */
     public function add(string $name, Transport $transport): Transport|FailureView
     {
         $this->jobqueueTransports[$name] = $transport;
+        $transport->onDeadJob = fn() => $this->trimmer->afterFailure($name, $transport->queue);
 
         if (!in_array($name, $this->failureNames, true)) {
             return $transport;
@@ -212,6 +217,7 @@ final class Transports
             foreach ($names as $name) {
                 $this->failures->checkConsumable($name);
             }
+            $this->trimmer->atStart($names);
         } elseif ($command === 'messenger:setup-transports') {
             /** @var list<string> $names */
             $names = (array) $event->getInput()->getArgument('transport');

@@ -43,6 +43,7 @@ from ..errors import NotRetryable
 from ..records import JobInfo
 from ._backend import ResultNotStored, retry_writes, wait_for_backend
 from ._call import HIDDEN, Call
+from ._dead_budget import enforce_dead_budget
 from ._events import TaskEventer, send_received
 from ._interruption import Interrupted, interrupt, soft_limit
 from ._masking import BackendMasking, mask_values
@@ -179,6 +180,8 @@ class TaskHandler:
             job.log(f"The task raised {type(cause).__name__}, which it lists in throws.")
         elif not is_retry:
             job.fail(cause, undo=False)
+            if isinstance(cause, SoftTimeLimitExceeded):  # no failure hook will run
+                enforce_dead_budget(self.app, job.queue)
         elif is_retry_after_error:
             # retry() in another queue has published a new job. This one completes, but metrics
             # count its error.
@@ -232,6 +235,7 @@ class TaskHandler:
             core.set_cancel_callback(None)
 
     def failed(self, info: JobInfo, error: BaseException | None) -> None:
+        enforce_dead_budget(self.app, info.queue)
         if _is_already_reported(info):
             return
         self._prepare_backend()

@@ -28,9 +28,11 @@ KEEP_BEAT = "set jobqueue_beat=False and keep running `celery beat`"
 
 _MAX_PRIORITY = 9
 _REDIS_PRIORITY_STEPS = (0, 3, 6, 9)  # the default of Celery's Redis transport
-# Celery does not limit the size of a message, so allow 64 MiB. It does not keep failed tasks in its
-# broker, so delete them after a week.
-_STORE_DEFAULTS = {"max_payload": 64 << 20, "keep_dead": 7 * 86400}
+# Celery does not keep failed tasks in its broker, so delete them after a week. A dead job stores
+# its retention, in which the extra millisecond tells this default from a week that a user has set.
+DEFAULT_KEEP_DEAD = 7 * 86400 + 0.001
+# Celery does not limit the size of a message, so allow 64 MiB.
+_STORE_DEFAULTS = {"max_payload": 64 << 20, "keep_dead": DEFAULT_KEEP_DEAD}
 # Settings such as broker_user override parts of broker_url, so the URL alone would be wrong.
 _BROKER_SETTINGS = "user", "password", "port", "vhost", "transport"
 

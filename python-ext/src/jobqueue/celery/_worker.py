@@ -38,6 +38,7 @@ from ..tasks import find_tasks
 from ..worker import Worker
 from . import _log, _settings
 from ._beat import Scheduler, job_name
+from ._dead_budget import enforce_dead_budget
 from ._events import WorkerDispatcher
 from ._handler import TaskHandler
 from ._node import Node, find_step_errors
@@ -241,6 +242,7 @@ class CeleryWorker(Worker):
     def _start_node(self, node: Node) -> None:
         for warning in find_warnings(self.app, self.options, self._runs_beat):
             log.warning("%s", warning)
+        enforce_dead_budget(self.app, failed_queue=None)
         if _settings.has_redis_broker(self.app.conf):
             check = BacklogCheck(self.app, self._served_queues())
             check.run()

@@ -118,7 +118,7 @@ def test_a_failed_task_keeps_its_arguments_for_a_week(tester):  # rule F4
     with pytest.raises(ValueError):
         tester.run_pending()
     [job] = app.queue.jobs(state="dead")
-    assert (job.kept_until - job.died_at).total_seconds() == 7 * 86400
+    assert round((job.kept_until - job.died_at).total_seconds()) == 7 * 86400
 
 
 def test_a_retry_stays_hidden_and_tagged(tester):

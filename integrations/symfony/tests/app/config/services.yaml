@@ -73,6 +73,12 @@ framework:
             App\PlaceOrder: plain
             App\CheckOrder: plain
 
+# For test_dead_budget.py.
+when@discarding:
+    framework:
+        messenger:
+            failure_transport: null
+
 # For test_cost.py.
 when@quota:
     jobqueue:

@@ -35,6 +35,16 @@ def read(path):
     return Path(path).read_text()
 
 
+@app.task(name="refuse")
+def refuse(document):
+    raise ConnectionError("the service is down")
+
+
+@app.task(name="stall", soft_time_limit=0.05)
+def stall(document):
+    time.sleep(3600)
+
+
 @app.task(name="reverse_secret")
 def reverse_secret(token):
     return Secret.of(Secret(token).reveal()[::-1])
