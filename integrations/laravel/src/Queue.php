@@ -752,7 +752,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     }
 
     /**
-     * Calls $delete with the store, and leaves failed_jobs, locks and batches alone, as Laravel's own commands do.
+     * Calls $delete with the store, and leaves failed_jobs and locks alone, as Laravel's own commands do.
      *
      * @internal
      * @param \Closure(Native): int $delete

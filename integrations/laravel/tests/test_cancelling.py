@@ -44,14 +44,14 @@ def test_a_member_stays_pending_until_it_is_retried(app):
         ("$job->waitFor('go')", r"class: Fixtures\UndoJob::class"),
     ],
 )
-def test_a_running_member_stays_pending_until_it_is_deleted(app, end, properties):
+def test_a_running_member_stays_pending_even_if_it_is_deleted(app, end, properties):
     member = f"job('a', function ($job) {{ {CANCEL_ITSELF}; {end}; }}, {properties})"
     app.php(f"dispatch_batch([[{member}, new Export('later')], new Export('bob')]);")
     app.work()
     assert batch(app) == "2 pending, 0 failed" and "JobFailed" not in app.events()
     before = app.notes()
     delete(app, "--arg=name=a")
-    assert app.notes() == [*before, "then", "finally"]
+    assert (app.notes(), batch(app)) == (before, "2 pending, 0 failed")
 
 
 def test_a_later_failure_cancels_the_batch(app):

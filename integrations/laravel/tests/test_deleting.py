@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""A deletion inside the application updates failed_jobs, unique locks and batches (rule F4)."""
+"""A deletion inside the application updates failed_jobs and unique locks, but no batch (rule F4)."""
 import signal
 from pathlib import Path
 
@@ -37,7 +37,7 @@ def locks(app):
 
 
 @pytest.mark.parametrize("way", ["id", "filter", "clear", "method"])
-def test_every_deletion_releases_locks_and_finishes_batches(app, way):
+def test_every_deletion_releases_locks_and_leaves_batches_pending(app, way):
     app.php("UniqueExport::dispatch('ada'); dispatch_batch([new Export('ada')]);")
     ids = app.php("echo implode(' ', array_column(Queue::native()->jobs(tag: 'ada'), 'id'));")
     if way == "id":
@@ -49,7 +49,7 @@ def test_every_deletion_releases_locks_and_finishes_batches(app, way):
         app.artisan("jobqueue", "clear", app.queue, "--force")
     else:
         app.php("Queue::clear('other'); Queue::native()->delete(state: 'waiting', tag: 'ada');")
-    assert (locks(app), batch(app), app.notes()) == (0, "0 pending, 0 failed", ["then", "finally"])
+    assert (locks(app), batch(app), app.notes()) == (0, "1 pending, 0 failed", [])
 
 
 @differential
@@ -80,13 +80,15 @@ def test_only_the_locks_of_the_deleted_jobs_are_released(app):
 
 
 def test_a_lock_that_cannot_be_released_is_reported_after_the_other_cleanups(app):
-    app.php("UniqueExport::dispatch('ada'); dispatch_batch([new Export('ada')]);")
+    app.php(f"dispatch(job('a', {THROW}));")
+    app.work()
+    app.php("UniqueExport::dispatch('ada');")
     app.query("DROP TABLE cache_locks")
-    assert "may still hold its unique lock" in delete(app, status=1)
-    assert app.notes() == ["then", "finally"]
+    assert "may still hold its unique lock" in delete(app, f"--queue={app.queue}", status=1)
+    assert app.failed_jobs() == []
 
 
-def test_a_batch_finishes_without_its_deleted_jobs_and_their_chains(app):
+def test_a_batch_with_deleted_jobs_does_not_finish_when_the_others_have_run(app):
     app.php(
         r"""class Gone extends Export {}
         dispatch_batch([
@@ -96,15 +98,13 @@ def test_a_batch_finishes_without_its_deleted_jobs_and_their_chains(app):
             new Export('bob'),
         ]);"""
     )
-    delete(app, "--tag=ada", "--dry-run")
-    assert batch(app) == "5 pending, 0 failed"
     delete(app)
     app.work()
-    assert app.notes() == ["bob", "then", "finally"]
+    assert (app.notes(), batch(app)) == (["bob"], "4 pending, 0 failed")
 
 
 @pytest.mark.parametrize("command", ["delete --state=any --queue=idle", "clear idle"])
-def test_a_chain_continues_after_a_batch_whose_last_job_is_deleted(app, command):
+def test_a_chain_stops_at_a_batch_whose_last_job_is_deleted(app, command):
     app.php(
         """$batch = Bus::batch([new Export('ada')])->onQueue('idle');
         Bus::chain([$batch, (new Export('bob'))->onQueue('idle')])->onQueue('idle')->dispatch();"""
@@ -112,7 +112,7 @@ def test_a_chain_continues_after_a_batch_whose_last_job_is_deleted(app, command)
     app.artisan("queue:work", "--once", "--queue=idle")
     app.artisan("jobqueue", *command.split(), "--force")
     app.work("--queue=idle")
-    assert app.notes() == ["bob"]
+    assert app.notes() == []
 
 
 def test_the_next_job_of_a_chain_is_not_deleted_with_the_previous_one(app):
@@ -175,17 +175,18 @@ def test_a_job_from_another_driver_is_deleted_by_its_model(app):
     assert "1 deleted" in delete(app, "--arg=entry=5")
 
 
-def test_an_interrupted_deletion_has_counted_all_deleted_jobs_in_their_batch(app):
-    app.php(
-        """Bus::batch([new Export('ada'), new Export('ada')])
-            ->progress(fn () => posix_kill(getmypid(), SIGTERM))->dispatch();"""
+def test_an_interrupted_deletion_has_released_the_locks_of_all_deleted_jobs(app):
+    app.php("UniqueExport::dispatch('ada'); UniqueExport::dispatch('bob');")
+    app.on_boot(
+        JOBS
+        + """DB::listen(fn ($query) =>
+            str_contains($query->sql, 'cache_locks') && posix_kill(getmypid(), SIGTERM));"""
     )
-    delete(app, status=-signal.SIGTERM)
-    assert batch(app) == "0 pending, 0 failed"
+    delete(app, f"--queue={app.queue}", status=-signal.SIGTERM)
+    assert locks(app) == 0
 
 
-@pytest.mark.parametrize("command", ["jobqueue delete --state=ready --force", "queue:work --once"])
-def test_no_process_can_write_while_another_updates_a_batch_in_sqlite(app, command):
+def test_no_process_can_write_while_a_worker_updates_a_batch_in_sqlite(app):
     """Such a write would fail the update, which reads the batch first."""
     app.php("dispatch_batch([new Export('ada')]);")
     app.on_boot(
@@ -197,7 +198,7 @@ def test_no_process_can_write_while_another_updates_a_batch_in_sqlite(app, comma
             }
         });"""
     )
-    assert "locked" in app.start(*command.split()).output()
+    assert "locked" in app.artisan("queue:work", "--once")
     assert batch(app) == "0 pending, 0 failed"
 
 
@@ -205,5 +206,4 @@ def test_no_process_can_write_while_another_updates_a_batch_in_sqlite(app, comma
 def test_removing_failed_jobs_leaves_a_cancelled_member(app, command):
     app.php("dispatch_batch([new Export('ada')]); Queue::native()->cancel(tag: 'ada');")
     app.artisan(*command.split())
-    delete(app)
-    assert batch(app) == "0 pending, 0 failed"
+    assert "1 deleted" in delete(app)

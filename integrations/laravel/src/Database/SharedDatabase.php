@@ -17,7 +17,6 @@ use Illuminate\Support\Collection;
 use JobQueue\Internal\QueueInternals;
 use JobQueue\Laravel\Configuration\Settings;
 use JobQueue\Laravel\Configuration\Store;
-use JobQueue\Laravel\Failure\DeletionListener;
 use JobQueue\Laravel\Pool\PoolWorker;
 use JobQueue\Laravel\WorkerListeners;
 use JobQueue\Queue as Native;
@@ -335,12 +334,8 @@ final class SharedDatabase
         $isWorker = $this->worker->hasWorked();
         $inPool =
             $isWorker && $this->app->resolved('queue.worker') && $this->app->make('queue.worker') instanceof PoolWorker;
-        // Workers and deletions update Laravel's table of batches at the same time.
-        $updatesBatches = $isWorker || $this->app->resolved(DeletionListener::class);
-        if (
-            $updatesBatches &&
-            $connection->getName() === (config('queue.batching.database') ?? config('database.default'))
-        ) {
+        // Workers update Laravel's table of batches at the same time.
+        if ($isWorker && $connection->getName() === (config('queue.batching.database') ?? config('database.default'))) {
             return true;
         }
 

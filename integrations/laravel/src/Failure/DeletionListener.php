@@ -5,20 +5,17 @@ declare(strict_types=1);
 
 namespace JobQueue\Laravel\Failure;
 
-use Illuminate\Bus\BatchRepository;
 use Illuminate\Contracts\Container\Container;
 use JobQueue\JobInfo;
 use JobQueue\Laravel\Payload\Payload;
-use JobQueue\Laravel\Payload\SerializedJob;
 use JobQueue\Laravel\Queue;
 use JobQueue\State;
 
 /**
- * Removes what Laravel keeps about jobs that have been deleted from the store: their rows in failed_jobs, their unique
- * locks and their places in batches.
+ * Removes what Laravel keeps about jobs that have been deleted from the store: their rows in failed_jobs and their
+ * unique locks. Their batches stay pending, as after queue:clear, because then() means that every job has succeeded.
  *
  * @internal
- * @phpstan-import-type Fields from Payload
  */
 final class DeletionListener
 {
@@ -40,14 +37,9 @@ final class DeletionListener
             if (!isset($fields['data']['commandName']) || self::hasEndedInLaravel($job)) {
                 continue;
             }
-            // The lock comes first, because a callback of the batch may dispatch the same job again.
             $problems[] = self::attempt(
                 fn() => $this->locks->releaseDeleted($job, $fields),
                 "the deleted job \"$job->id\" may still hold its unique lock",
-            );
-            $problems[] = self::attempt(
-                fn() => $this->updateBatch($fields),
-                "the deleted job \"$job->id\" may still count in its batch",
             );
         }
         $problems[] = self::attempt(fn() => $this->deleteFailedRows($uuids), 'rows may remain in failed_jobs');
@@ -78,36 +70,6 @@ final class DeletionListener
     private static function hasEndedInLaravel(JobInfo $job): bool
     {
         return $job->state === State::Done || ($job->state === State::Dead && $job->reason !== 'cancelled');
-    }
-
-    /**
-     * Counts the job as processed, as Laravel does for one that it discards. That runs the due callbacks.
-     *
-     * @param Fields $fields
-     */
-    private function updateBatch(array $fields): void
-    {
-        /** @var array{chained?: ?list<string>, ...} $properties */
-        $properties = SerializedJob::propertiesOf(SerializedJob::commandOf($fields));
-        $batchId = $properties['batchId'] ?? ($fields['data']['batchId'] ?? null);
-        // Only the trait Batchable makes this property the id of a batch. A class that is gone may have had it.
-        $class = $fields['data']['commandName'] ?? '';
-        if (!is_string($batchId) || (class_exists($class) && !method_exists($class, 'withBatchId'))) {
-            return;
-        }
-        $batch = $this->app->make(BatchRepository::class)->find($batchId);
-        // A job that has failed and was retried still counts as failed. Counting it twice would run finally() early.
-        if (!$batch || in_array($fields['uuid'], $batch->failedJobIds, true)) {
-            return;
-        }
-
-        $batch->recordSuccessfulJob($fields['uuid']);
-        // The batch also waits for the rest of the job's chain.
-        foreach ($properties['chained'] ?? [] as $member) {
-            if ((SerializedJob::propertiesOf($member)['batchId'] ?? null) === $batchId) {
-                $batch->recordSuccessfulJob($fields['uuid']);
-            }
-        }
     }
 
     /** @param list<string> $uuids */
