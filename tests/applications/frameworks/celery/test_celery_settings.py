@@ -152,3 +152,37 @@ def test_root_accepts_pickle_only_if_forced(either, monkeypatch):
     with either.start(*WORKER) as worker:
         assert "C_FORCE_ROOT" in worker.stdout.read()
     assert worker.returncode != 0
+
+
+PRIORITY_SETTINGS = {
+    "task_default_priority": 5,
+    "task_inherit_parent_priority": True,
+    "broker_transport_options": {"priority_steps": [0, 5]},
+    "task_routes": {"note": {"queue": "mail", "priority": 9}},
+    "task_annotations": {"note": {"priority": 9}},
+    "beat_schedule": {"tick": {"task": "note", "schedule": 3600, "options": {"priority": 9}}},
+}
+
+
+def warns_of_priorities(project, queues):
+    project.settings["jobqueue_worker"] = {"stop_when_empty": True}
+    output = project.run("celery", "-Aapplication", "worker", "--pool=solo", f"--queues={queues}")
+    return "priorities between queues" in output
+
+
+@pytest.mark.parametrize("name", PRIORITY_SETTINGS)
+def test_a_worker_with_several_queues_warns_of_priority_settings(project, redis_url, name):
+    project.settings |= {"broker": redis_url, name: PRIORITY_SETTINGS[name]}
+    assert warns_of_priorities(project, "mail,reports")
+
+
+def test_a_worker_with_one_queue_or_no_priorities_does_not_warn(project, redis_url):
+    project.settings["broker"] = redis_url
+    assert not warns_of_priorities(project, "mail,reports")
+    project.settings["task_default_priority"] = 5
+    assert not warns_of_priorities(project, "mail")
+
+
+def test_priorities_need_no_warning_if_the_broker_was_not_redis(project):
+    project.settings["task_default_priority"] = 5
+    assert not warns_of_priorities(project, "mail,reports")
