@@ -237,24 +237,39 @@ const char *jobq__conf_next_name(void *user_data, size_t i)
 
 /* ---- errors ---------------------------------------------------------------------------------- */
 
+/* Returns the forms that an option accepts beyond those of its range, as a suffix for an error. */
+static const char *describe_other_forms(const jobq_conf *conf, const jobq__option *option)
+{
+    if (conf->style != JOBQ_STYLE_KEBAB)
+        return "";
+    switch (option->type) {
+    case JOBQ__TYPE_SECONDS:
+        return ", or " JOBQ__DURATION_FORMAT;
+    case JOBQ__TYPE_MEGABYTES:
+        return ", or a size such as 512M or 2G";
+    case JOBQ__TYPE_TIME:
+    case JOBQ__TYPE_DEADLINE:
+        return ", or " JOBQ__LOCAL_TIME_FORMAT;
+    default:
+        return "";
+    }
+}
+
 /* For example: option "priority" must be an integer from 0 to 9, got "high". */
 static int fail_invalid_value(const jobq_conf *conf, const jobq__option *option, const char *p,
                               size_t n)
 {
     char styled_name[JOBQ__OPTION_NAME_SIZE], printable[80];
     bool truncated = n >= sizeof(printable);
-    const bool suggests_units =
-        option->type == JOBQ__TYPE_SECONDS && conf->style == JOBQ_STYLE_KEBAB;
     /* A range such as "auto, or 0 to 100" cannot follow the words "an integer from". */
     const bool range_has_keyword = option->keywords && option->type == JOBQ__TYPE_INT;
     const char *range_prefix = range_has_keyword ? "" : jobq__type_info[option->type].range_prefix;
-    const char *units_hint = suggests_units ? ", or " JOBQ__DURATION_FORMAT : "";
 
     jobq__conf_format_name(conf, option->name, styled_name, sizeof(styled_name));
     jobq__str_one_line(printable, sizeof(printable), p, n);
-    return jobq__error_invalid(styled_name, "option \"%s\" must be %s%s%s, got \"%s%s\"",
-                               styled_name, range_prefix, option->range, units_hint, printable,
-                               truncated ? "..." : "");
+    return jobq__error_invalid(
+        styled_name, "option \"%s\" must be %s%s%s, got \"%s%s\"", styled_name, range_prefix,
+        option->range, describe_other_forms(conf, option), printable, truncated ? "..." : "");
 }
 
 /* Describes the first scope in a mask of JOBQ_SCOPE_* bits. The names are in the order of the

@@ -49,11 +49,11 @@ static int64_t to_ms(double seconds)
     return ms == 0 && seconds > 0 ? 1 : ms;
 }
 
-/* Returns the index of the text in `keywords`, or -1. */
+/* Returns the index of the text in `keywords`, whatever its case, or -1. */
 static int find_keyword(const char *const *keywords, const char *p, size_t n)
 {
     for (int i = 0; keywords[i]; i++)
-        if (strlen(keywords[i]) == n && memcmp(keywords[i], p, n) == 0)
+        if (jobq__str_iequal(p, n, keywords[i]))
             return i;
     return -1;
 }
@@ -80,6 +80,14 @@ static int read_bool(const target *t, const char *p, size_t n)
     return 0;
 }
 
+static int set_int(const target *t, int64_t value)
+{
+    if (!in_range(t->option, (double)value))
+        return JOBQ_EINVAL;
+    *(int64_t *)t->field = value;
+    return 0;
+}
+
 static int read_int(const target *t, const char *p, size_t n)
 {
     int64_t value;
@@ -88,10 +96,21 @@ static int read_int(const target *t, const char *p, size_t n)
         *(int64_t *)t->field = KEYWORD_VALUE;
         return 0;
     }
-    if (!jobq__str_int(p, n, &value) || !in_range(t->option, (double)value))
-        return JOBQ_EINVAL;
-    *(int64_t *)t->field = value;
-    return 0;
+    return jobq__str_int(p, n, &value) ? set_int(t, value) : JOBQ_EINVAL;
+}
+
+static int read_bytes(const target *t, const char *p, size_t n)
+{
+    int64_t value;
+
+    return jobq__str_size(p, n, &value) ? set_int(t, value) : JOBQ_EINVAL;
+}
+
+static int read_megabytes(const target *t, const char *p, size_t n)
+{
+    int64_t value;
+
+    return jobq__str_megabytes(p, n, &value) ? set_int(t, value) : JOBQ_EINVAL;
 }
 
 static int read_number(const target *t, const char *p, size_t n)
@@ -162,11 +181,18 @@ static int read_string(const target *t, const char *p, size_t n)
 
     if (rc < 0)
         return rc;
-    if (t->option->type == JOBQ__TYPE_KEYWORD && find_keyword(t->option->keywords, p, n) < 0)
-        return JOBQ_EINVAL;
+    if (t->option->offset == offsetof(jobq__settings, timezone) && jobq__str_iequal(p, n, "UTC"))
+        text.p = "UTC";
     if (t->option->offset == offsetof(jobq__settings, unique))
         text = jobq__shorten_key(text, shortened);
     return set_string(t->field, t->strings, text.p, text.n);
+}
+
+static int read_keyword(const target *t, const char *p, size_t n)
+{
+    const int i = find_keyword(t->option->keywords, p, n);
+
+    return i < 0 ? JOBQ_EINVAL : set_string(t->field, t->strings, t->option->keywords[i], n);
 }
 
 static int read_enum(const target *t, const char *p, size_t n)
@@ -187,8 +213,8 @@ static int append_all(const target *t, jobq__settings *scratch, const char *p, s
 {
     for (const char *end = p + n;;) {
         const char *comma = memchr(p, ',', (size_t)(end - p));
-        const int rc = jobq__option_append(t->option, scratch, t->strings, p,
-                                           (size_t)((comma ? comma : end) - p));
+        const jobq_slice element = jobq__str_trim(p, (size_t)((comma ? comma : end) - p));
+        const int rc = jobq__option_append(t->option, scratch, t->strings, element.p, element.n);
 
         if (rc < 0 || !comma)
             return rc;
@@ -211,7 +237,7 @@ static int add_backoff(jobq__backoff *backoff, const char *p, size_t n)
 static int read_backoff(const target *t, const char *p, size_t n)
 {
     static const char prefix[] = "exponential:";
-    const bool exponential = n > strlen(prefix) && memcmp(p, prefix, strlen(prefix)) == 0;
+    const bool exponential = n > strlen(prefix) && jobq__str_iequal(p, strlen(prefix), prefix);
     const size_t skipped = exponential ? strlen(prefix) : 0;
     jobq__settings scratch = {0};
     jobq__backoff *backoff = field_of(t->option, &scratch);
@@ -298,17 +324,19 @@ static int read_list(const target *t, const char *p, size_t n)
 
 bool jobq_time_parse(const char *p, size_t n, int64_t *ms_out)
 {
+    const jobq_slice text = jobq__str_trim(p, n);
+    const char *start = text.p;
     jobq_timestamp time;
     double unix_seconds;
     int64_t ms;
 
-    if (n > 1 && p[0] == '@') {
-        if (!jobq__str_double(p + 1, n - 1, &unix_seconds) ||
+    if (text.n > 1 && *start == '@') {
+        if (!jobq__str_double(start + 1, text.n - 1, &unix_seconds) ||
             fabs(unix_seconds) > (double)max_timestamp)
             return false;
         ms = (int64_t)llround(unix_seconds * 1000);
     } else {
-        if (!jobq__rfc3339_parse(p, n, &time) || time.seconds > max_timestamp ||
+        if (!jobq__rfc3339_parse_lenient(start, text.n, &time) || time.seconds > max_timestamp ||
             time.seconds < -max_timestamp)
             return false;
         ms = time.seconds * 1000 + time.nanoseconds / 1000000;
@@ -349,12 +377,12 @@ static const struct {
 } types[JOBQ__TYPES] = {
     [JOBQ__TYPE_BOOL] = {read_bool, sizeof(bool)},
     [JOBQ__TYPE_INT] = {read_int, sizeof(int64_t)},
-    [JOBQ__TYPE_BYTES] = {read_int, sizeof(int64_t)},
-    [JOBQ__TYPE_MEGABYTES] = {read_int, sizeof(int64_t)},
+    [JOBQ__TYPE_BYTES] = {read_bytes, sizeof(int64_t)},
+    [JOBQ__TYPE_MEGABYTES] = {read_megabytes, sizeof(int64_t)},
     [JOBQ__TYPE_SECONDS] = {read_duration, sizeof(int64_t)},
     [JOBQ__TYPE_NUMBER] = {read_number, sizeof(double)},
     [JOBQ__TYPE_TEXT] = {read_string, sizeof(char *)},
-    [JOBQ__TYPE_KEYWORD] = {read_string, sizeof(char *)},
+    [JOBQ__TYPE_KEYWORD] = {read_keyword, sizeof(char *)},
     [JOBQ__TYPE_ENUM] = {read_enum, sizeof(int)},
     [JOBQ__TYPE_BACKOFF] = {read_backoff, sizeof(jobq__backoff)},
     [JOBQ__TYPE_NAMES] = {read_list, sizeof(jobq__names)},
@@ -367,8 +395,11 @@ int jobq__option_parse(const jobq__option *option, jobq__settings *s, jobq__aren
                        const char *p, size_t n)
 {
     target t = {option, field_of(option, s), strings};
+    /* In free text, such as a key or a path, spaces can be significant. */
+    const jobq_slice text =
+        option->type == JOBQ__TYPE_TEXT ? (jobq_slice){p, n} : jobq__str_trim(p, n);
 
-    return types[option->type].read(&t, p, n);
+    return types[option->type].read(&t, text.p, text.n);
 }
 
 int jobq__option_append(const jobq__option *option, jobq__settings *s, jobq__arena *strings,

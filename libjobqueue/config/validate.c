@@ -8,6 +8,8 @@
 #include <jobqueue/sys/array.h>
 #include <string.h>
 
+#include "config/values.h"
+#include "util/clock.h"
 #include "util/error.h"
 #include "util/str.h"
 
@@ -87,6 +89,15 @@ int jobq__check_id(const char *p, size_t n)
     for (size_t i = 0; valid && i < n; i++)
         valid = is_id_char(p[i], i == 0);
     return valid ? 0 : fail_validation("id", JOBQ__ID_FORMAT, p, n);
+}
+
+/* The local clock is good enough for the ten-year limit; the store's clock decides when the job is
+ * due. */
+int jobq__check_due_time(int64_t at_ms)
+{
+    if (at_ms < 0 || (at_ms > 0 && at_ms - jobq__clock_wall_ms() > JOBQ__TEN_YEARS_MS))
+        return jobq__error_invalid("at", "option \"at\" must be within ten years from now");
+    return 0;
 }
 
 bool jobq_id_is_flow(const char *id, size_t n)

@@ -9,6 +9,7 @@
 #include <jobqueue/statement.h>
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 /* No job id contains "~". */
 #define JOBQ__FLOW_ID_PREFIX "flow~"
@@ -32,6 +33,9 @@ static inline bool jobq__group_is_user_defined(jobq_slice group)
 int jobq__check_name(const char *p, size_t n); /* a job's name */
 int jobq__check_queue(const char *p, size_t n);
 int jobq__check_id(const char *p, size_t n);
+
+/* The option `at` of a push or a rescheduling, or 0 for none. */
+int jobq__check_due_time(int64_t at_ms);
 
 /* Validates a name that was read from the store, without setting an error. */
 bool jobq__is_queue_name(jobq_slice name);

@@ -154,6 +154,7 @@ static int resolve_short_ids(jobq__cli *cli)
 
         if (!is_id_argument(cli, i))
             continue;
+        items[i] = jobq__cli_trim(cli, items[i]); /* xargs keeps the CR of a Windows file */
         rc = jobq_queue_resolve_id(cli->queue, items[i], /* budget_ms */ 0, id);
         if (rc < 0)
             return jobq__cli_fail(cli);
@@ -298,10 +299,11 @@ int jobq__arg_list_split(jobq__cli *cli, jobq__arg_list *list, const char *strin
 {
     for (const char *p = string;; p++) {
         const size_t n = strcspn(p, ",");
-        const char *item = jobq__arena_copy(&cli->arena, p, n);
+        const jobq_slice name = jobq__str_trim(p, n);
+        const char *item = jobq__arena_copy(&cli->arena, name.p, name.n);
         int code;
 
-        if (n == 0)
+        if (name.n == 0)
             return jobq__cli_usage(cli, "%s: \"%s\" contains an empty name", origin, string);
         code = item ? jobq__arg_list_add(cli, list, item) : jobq__cli_out_of_memory(cli);
         p += n;

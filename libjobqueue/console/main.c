@@ -128,13 +128,6 @@ static const char *resolve_option_alias(const jobq__cli *cli, const char *name)
     return is_work && strcmp(name, "delay") == 0 ? "backoff" : name;
 }
 
-static int set_library_option(jobq__cli *cli, const jobq__option_view *option, const char *value)
-{
-    if (jobq_conf_set(cli->conf, option->name, value, strlen(value)) < 0)
-        return jobq__cli_fail(cli);
-    return 0;
-}
-
 /* Parses and stores "name=value" or "name", given without the dashes. `next` is the following
  * argument, or NULL. *consumed_next_out is set if it was consumed as the value. */
 static int parse_long_option(jobq__cli *cli, const char *arg, const char *next,
@@ -160,9 +153,7 @@ static int parse_long_option(jobq__cli *cli, const char *arg, const char *next,
         value = next;
         *consumed_next_out = true;
     }
-    if (option.conf_name) /* a bare flag means true */
-        return set_library_option(cli, &option, value ? value : "true");
-    if (value && !jobq__option_needs_value(&option))
+    if (value && !jobq__option_needs_value(&option) && !option.conf_name)
         return jobq__cli_usage(cli, "option --%s takes no value", name);
     return jobq__option_apply(cli, &option, value);
 }

@@ -170,20 +170,32 @@ static bool parse_local_time(jobq__cli *cli, const char *text, int64_t *ms_out)
     return false;
 }
 
+/* Every option that takes a time uses this. */
+static bool parse_time(jobq__cli *cli, const char *value, int64_t *ms_out)
+{
+    return jobq_time_parse(value, strlen(value), ms_out) ||
+           parse_local_time(cli, jobq__cli_trim(cli, value), ms_out);
+}
+
 /* Stores a duration in the option's member, or a time in *time_ms. */
 static int set_age(jobq__cli *cli, const jobq__cli_option *option, const char *value,
                    int64_t *time_ms)
 {
+    const bool changes_jobs = !jobq__command_is(cli->command, "jobs");
     double seconds;
 
+    if (changes_jobs && jobq__duration_lacks_unit(value))
+        return jobq__cli_usage(cli,
+                               "option \"--%s\" of \"%s\" needs a unit, as in 90s, 15m, 2h or 7d, "
+                               "got \"%s\"",
+                               option->name, cli->command->name, value);
     if (jobq__duration_parse(value, strlen(value), /* unit_s */ 1, &seconds))
         return set_seconds(cli, option, value);
-    if (jobq_time_parse(value, strlen(value), time_ms) || parse_local_time(cli, value, time_ms))
+    if (parse_time(cli, value, time_ms))
         return 0;
     return jobq__cli_usage(cli,
-                           "option \"--%s\" must be a number of seconds, " JOBQ__DURATION_FORMAT
-                           ", a local time such as \"2026-11-30 10:00\", or " JOBQ__TIME_FORMAT
-                           ", got \"%s\"",
+                           "option \"--%s\" must be " JOBQ__DURATION_FORMAT
+                           ", " JOBQ__LOCAL_TIME_FORMAT ", or " JOBQ__TIME_FORMAT ", got \"%s\"",
                            option->name, value);
 }
 
@@ -209,11 +221,11 @@ static int set_time(jobq__cli *cli, const jobq__cli_option *option, const char *
 {
     int64_t *time_ms = option_field(cli, option);
 
-    if (jobq_time_parse(value, strlen(value), time_ms) || parse_local_time(cli, value, time_ms))
+    if (parse_time(cli, value, time_ms))
         return 0;
     return jobq__cli_usage(cli,
-                           "option \"--%s\" must be a local time such as \"2026-11-30 10:00\", "
-                           "or " JOBQ__TIME_FORMAT ", got \"%s\"",
+                           "option \"--%s\" must be " JOBQ__LOCAL_TIME_FORMAT
+                           ", or " JOBQ__TIME_FORMAT ", got \"%s\"",
                            option->name, value);
 }
 
@@ -229,7 +241,7 @@ static int set_priority(jobq__cli *cli, const jobq__cli_option *option, const ch
 
 static int set_min_size(jobq__cli *cli, const jobq__cli_option *option, const char *value)
 {
-    if (!jobq__str_size(value, option_field(cli, option)))
+    if (!jobq__str_size(value, strlen(value), option_field(cli, option)))
         return jobq__cli_usage(cli, "option \"--%s\" must be " JOBQ__SIZE_FORMAT ", got \"%s\"",
                                option->name, value);
     return 0;
@@ -530,14 +542,15 @@ bool jobq__option_in_scope(int scope, size_t i, jobq__option_view *out)
     for (size_t k = 0; jobq_conf_describe(k, &info); k++) {
         if (!(info.scopes & scope) || !is_reached(&to_skip))
             continue;
-        *out = (jobq__option_view){.description = info.description,
-                                   .default_value = info.default_value,
-                                   .range = info.range,
-                                   .keywords = info.keywords,
-                                   .conf_name = info.name,
-                                   .section = info.category != JOBQ_OPTION_COMMON
-                                                  ? JOBQ__SECTION_ADVANCED
-                                                  : JOBQ__SECTION_COMMON};
+        *out = (jobq__option_view){
+            .description = info.description,
+            .default_value = info.default_value,
+            .range = info.range,
+            .keywords = info.keywords,
+            .conf_name = info.name,
+            .takes_time = strcmp(info.type, "time") == 0 || strcmp(info.type, "deadline") == 0,
+            .section = info.category != JOBQ_OPTION_COMMON ? JOBQ__SECTION_ADVANCED
+                                                           : JOBQ__SECTION_COMMON};
         copy_dashed(out->name, sizeof(out->name), info.name);
         type_placeholder(info.type, out->placeholder, sizeof(out->placeholder));
         return true;
@@ -629,6 +642,8 @@ const char *jobq__option_value_help(jobq__cli *cli, const jobq__option_view *vie
         return jobq__cli_format(cli, "default true; turn it off with --%s=false", view->name);
     if (is_flag)
         return NULL;
+    if (view->takes_time)
+        return jobq__cli_format(cli, "%s, or " JOBQ__LOCAL_TIME_FORMAT, view->range);
     if (view->default_value)
         return jobq__cli_format(cli, "default %s; %s", view->default_value, view->range);
     return view->range;
@@ -642,8 +657,20 @@ static bool is_filter_option(const jobq__cli_option *option)
            option->offset != FIELD(filter.state);
 }
 
+/* The library knows no local times, because a server's time zone says nothing about its input. */
+static int set_library_option(jobq__cli *cli, const jobq__option_view *view, const char *value)
+{
+    int64_t ms;
+
+    if (view->takes_time && parse_time(cli, value, &ms))
+        value = jobq__cli_format(cli, "@%.3f", (double)ms / 1000);
+    return jobq_conf_set(cli->conf, view->name, value, strlen(value)) < 0 ? jobq__cli_fail(cli) : 0;
+}
+
 int jobq__option_apply(jobq__cli *cli, const jobq__option_view *view, const char *value)
 {
+    if (view->conf_name) /* a bare flag means true */
+        return set_library_option(cli, view, value ? value : "true");
     cli->parsed.has_filter |= is_filter_option(view->definition);
     return view->definition->set(cli, view->definition, value);
 }

@@ -23,6 +23,7 @@ typedef struct {
     const char *const *keywords;               /* an enum's values, ending with NULL; or NULL */
     const char *conf_name;                     /* library option name; NULL for console options */
     const struct jobq__cli_option *definition; /* NULL for library options */
+    bool takes_time;                           /* a library option such as --at or --expires */
     jobq__option_section section;
 } jobq__option_view;
 
@@ -40,7 +41,7 @@ bool jobq__option_needs_value(const jobq__option_view *view);
 /* Returns "default X; RANGE", only the range, or NULL if the option has neither. For a flag that
  * is on by default, says how to turn it off. */
 const char *jobq__option_value_help(jobq__cli *cli, const jobq__option_view *view);
-/* Sets a console option. `value` is NULL if none was given. */
+/* Sets an option. `value` is NULL if none was given. */
 int jobq__option_apply(jobq__cli *cli, const jobq__option_view *view, const char *value);
 
 #endif

@@ -98,12 +98,13 @@ static bool write_as_kind(jobq_writer *writer, jobq_kind kind, const char *text)
     case JOBQ_BYTES:
         return jobq_writer_bytes(writer, text, n) == 0;
     case JOBQ_TIME:
-        return jobq__rfc3339_parse(text, n, &time) && jobq_writer_time(writer, &time) == 0;
+        return jobq__rfc3339_parse_lenient(text, n, &time) && jobq_writer_time(writer, &time) == 0;
     case JOBQ_DOUBLE:
         return jobq__str_double(text, n, &number) && jobq_writer_double(writer, number) == 0;
     case JOBQ_BOOL:
-        looks_like_kind = text[0] == 't' || text[0] == 'f';
-        break;
+        if (jobq__str_iequal(text, n, "true"))
+            return jobq_writer_bool(writer, true) == 0;
+        return jobq__str_iequal(text, n, "false") && jobq_writer_bool(writer, false) == 0;
     case JOBQ_LIST:
     case JOBQ_MAP: /* either is accepted, because PHP's empty array can stand for both */
         looks_like_kind = text[0] == '[' || text[0] == '{';

@@ -263,6 +263,34 @@ static int32_t scan_offset(jobq__scanner *in)
     return (int32_t)(hours * 3600 + minutes * 60 + seconds) * (sign == '-' ? -1 : 1);
 }
 
+/* Also reads the offsets that `date`, Git and PostgreSQL print: "+0100", "+01" and "UTC", each with
+ * or without a space before it. */
+static int32_t scan_lenient_offset(jobq__scanner *in)
+{
+    jobq__scanner strict;
+    int64_t hours, minutes;
+    int32_t offset;
+    char sign;
+
+    jobq__scan_accept(in, " ");
+    if (jobq__str_iequal(in->p, (size_t)(in->end - in->p), "UTC")) {
+        in->p = in->end;
+        return 0;
+    }
+    strict = *in;
+    offset = scan_offset(&strict);
+    if (!strict.failed) {
+        *in = strict;
+        return offset;
+    }
+
+    sign = jobq__scan_expect(in, "+-");
+    hours = jobq__scan_number(in, 2, 2);
+    minutes = in->p < in->end && jobq__is_digit(*in->p) ? jobq__scan_number(in, 2, 2) : 0;
+    in->failed |= hours > 23 || minutes > 59;
+    return (int32_t)(hours * 3600 + minutes * 60) * (sign == '-' ? -1 : 1);
+}
+
 /* Reads an optional zone name in brackets, such as "[Europe/Berlin]" (RFC 9557). */
 static void scan_zone(jobq__scanner *in, jobq_timestamp *time)
 {
@@ -286,10 +314,10 @@ static bool join_seconds(int64_t days, int64_t rest, int64_t *out)
            !__builtin_add_overflow(*out, rest, out);
 }
 
-bool jobq__rfc3339_parse(const char *p, size_t n, jobq_timestamp *out)
+static bool parse_time(const char *p, size_t n, bool is_lenient, jobq_timestamp *out)
 {
     jobq__scanner in = {p, p + n, false};
-    int64_t year, month, day, hour, minute, second;
+    int64_t year, month, day, hour, minute, second = 0;
     jobq_timestamp time = {0};
 
     year = scan_year(&in);
@@ -301,10 +329,13 @@ bool jobq__rfc3339_parse(const char *p, size_t n, jobq_timestamp *out)
     hour = jobq__scan_number(&in, 2, 2);
     jobq__scan_expect(&in, ":");
     minute = jobq__scan_number(&in, 2, 2);
-    jobq__scan_expect(&in, ":");
-    second = jobq__scan_number(&in, 2, 2);
-    time.nanoseconds = scan_fraction(&in);
-    time.offset = scan_offset(&in);
+    if (jobq__scan_accept(&in, ":")) {
+        second = jobq__scan_number(&in, 2, 2);
+        time.nanoseconds = scan_fraction(&in);
+    } else if (!is_lenient) {
+        return false;
+    }
+    time.offset = is_lenient ? scan_lenient_offset(&in) : scan_offset(&in);
     scan_zone(&in, &time);
 
     if (in.failed || in.p != in.end)
@@ -318,6 +349,16 @@ bool jobq__rfc3339_parse(const char *p, size_t n, jobq_timestamp *out)
         return false;
     *out = time;
     return true;
+}
+
+bool jobq__rfc3339_parse(const char *p, size_t n, jobq_timestamp *out)
+{
+    return parse_time(p, n, /* is_lenient */ false, out);
+}
+
+bool jobq__rfc3339_parse_lenient(const char *p, size_t n, jobq_timestamp *out)
+{
+    return parse_time(p, n, /* is_lenient */ true, out);
 }
 
 static void add_zone(jobq__buf *out, const jobq_timestamp *time)

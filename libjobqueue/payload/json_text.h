@@ -55,7 +55,10 @@ size_t jobq__json_unescape(jobq__buf *out, const char *p, size_t n);
  * - A zone such as "[Europe/Paris]" may follow (RFC 9557). The zone in *out points into the
  *   input. */
 bool jobq__rfc3339_parse(const char *p, size_t n, jobq_timestamp *out);
-/* Appends a time in that format, without quotes. */
+/* For a time that a person gives. The seconds may be missing, and the offset may follow a space and
+ * be "+0100", "+01" or "UTC". Payloads keep to the strict format, which all versions read. */
+bool jobq__rfc3339_parse_lenient(const char *p, size_t n, jobq_timestamp *out);
+/* Appends a time in the strict format, without quotes. */
 void jobq__rfc3339_add(jobq__buf *out, const jobq_timestamp *time);
 /* MessagePack's own timestamp has no zone. A time that is not in UTC is therefore stored as the
  * text above, in an extension value of this type. */

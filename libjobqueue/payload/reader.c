@@ -496,6 +496,8 @@ static int parse_literal(jobq_reader *reader, jobq_token *token)
         reader->at += len;
         return 0;
     }
+    if (jobq__utf8_step((const char *)reader->p + reader->at, reader->n - reader->at) == 0)
+        return malformed(reader, reader->at, "the text is not UTF-8");
     return malformed(reader, reader->at, "expected a JSON value");
 }
 

@@ -196,9 +196,9 @@ int jobq__request_bool(jobq__request *request, const char *name, bool *value)
 
     if (!text)
         return 0;
-    if (strcmp(text, "true") == 0 || strcmp(text, "1") == 0)
+    if (jobq__str_iequal(text, strlen(text), "true") || strcmp(text, "1") == 0)
         *value = true;
-    else if (strcmp(text, "false") == 0 || strcmp(text, "0") == 0)
+    else if (jobq__str_iequal(text, strlen(text), "false") || strcmp(text, "0") == 0)
         *value = false;
     else
         return jobq__request_fail(request, 400, "invalid_argument",

@@ -129,36 +129,89 @@ double jobq__str_to_double(const char *text)
     return strtod_l(text, NULL, c_locale);
 }
 
-/* Ignores case. Returns 1 for "", and 0 for an unknown unit. */
-static double bytes_per_unit(const char *unit)
+/* Returns 1 for an empty unit, and 0 for an unknown one. `kilo` is the factor of "kB". */
+static double bytes_per_unit(const char *p, size_t n, double kilo)
 {
-    static const struct {
-        const char *name;
-        double bytes;
-    } units[] = {{"B", 1},         {"kB", 1e3},      {"MB", 1e6},     {"GB", 1e9},
-                 {"KiB", 1 << 10}, {"MiB", 1 << 20}, {"GiB", 1 << 30}};
-    const size_t n = strlen(unit);
+    static const char prefixes[] = "kmg";
+    const char *prefix = n > 0 && *p ? strchr(prefixes, jobq__to_lower(*p)) : NULL;
+    double power;
 
-    if (n == 0)
-        return 1;
-    /* strcasecmp depends on the locale. With equal lengths, "contains" means "equals". */
-    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(units); i++)
-        if (n == strlen(units[i].name) && jobq__str_icontains(unit, n, units[i].name))
-            return units[i].bytes;
-    return 0;
+    if (!prefix)
+        return n == 0 || jobq__str_iequal(p, n, "B") ? 1 : 0;
+    power = (double)(prefix - prefixes + 1);
+    if (n == 1 || jobq__str_iequal(p + 1, n - 1, "i") || jobq__str_iequal(p + 1, n - 1, "iB"))
+        return pow(1024, power);
+    return jobq__str_iequal(p + 1, n - 1, "B") ? pow(kilo, power) : 0;
 }
 
-bool jobq__str_size(const char *text, int64_t *bytes_out)
+static bool parse_size(jobq_slice text, double kilo, double *bytes_out)
 {
-    const size_t n = strspn(text, "0123456789.");
-    const char *unit = text[n] == ' ' ? text + n + 1 : text + n;
-    const double factor = bytes_per_unit(unit);
-    double number;
+    const char *p = text.p;
+    size_t digits = 0;
+    jobq_slice unit;
+    double number, factor;
 
-    if (!jobq__str_double(text, n, &number) || number * factor < 1 || number * factor > 1e18)
+    while (digits < text.n && (jobq__is_digit(p[digits]) || p[digits] == '.'))
+        digits++;
+    unit = jobq__str_trim(p + digits, text.n - digits);
+    factor = bytes_per_unit(unit.p, unit.n, kilo);
+    if (factor == 0 || !jobq__str_double(p, digits, &number) || number * factor > 1e18)
         return false;
-    *bytes_out = (int64_t)(number * factor + 0.5);
+    *bytes_out = number * factor;
     return true;
+}
+
+bool jobq__str_size(const char *p, size_t n, int64_t *bytes_out)
+{
+    double bytes;
+
+    if (!parse_size(jobq__str_trim(p, n), /* kilo */ 1000, &bytes) || bytes < 1)
+        return false;
+    *bytes_out = (int64_t)(bytes + 0.5);
+    return true;
+}
+
+bool jobq__str_megabytes(const char *p, size_t n, int64_t *megabytes_out)
+{
+    const bool has_unit = n > 0 && !jobq__is_digit(p[n - 1]) && p[n - 1] != '.';
+    double bytes;
+
+    if (!has_unit)
+        return jobq__str_int(p, n, megabytes_out);
+    if (!parse_size((jobq_slice){p, n}, /* kilo */ 1024, &bytes))
+        return false;
+    *megabytes_out = (int64_t)ceil(bytes / (1 << 20));
+    return true;
+}
+
+jobq_slice jobq__str_skip_bom(const char *p, size_t n)
+{
+    const size_t length = strlen(JOBQ__BOM);
+    const bool has_bom = n >= length && memcmp(p, JOBQ__BOM, length) == 0;
+
+    return has_bom ? (jobq_slice){p + length, n - length} : (jobq_slice){p, n};
+}
+
+static bool is_space(char c)
+{
+    return c == ' ' || c == '\t' || c == '\r' || c == '\n';
+}
+
+jobq_slice jobq__str_trim(const char *p, size_t n)
+{
+    const char *start = jobq__str_skip_bom(p, n).p, *end = p + n;
+
+    while (start < end && is_space(*start))
+        start++;
+    while (start < end && is_space(end[-1]))
+        end--;
+    return (jobq_slice){start, (size_t)(end - start)};
+}
+
+/* strcasecmp depends on the locale. With equal lengths, "contains" means "equals". */
+bool jobq__str_iequal(const char *p, size_t n, const char *text)
+{
+    return strlen(text) == n && jobq__str_icontains(p, n, text);
 }
 
 const char *jobq__plural(int64_t n)

@@ -6,6 +6,7 @@
 #define JOBQ_UTIL_STR_H
 
 #include <jobqueue/common.h>
+#include <jobqueue/statement.h>
 
 #include <stdarg.h>
 
@@ -23,6 +24,13 @@ size_t jobq__str_one_line(char *out, size_t size, const char *p, size_t n);
  * fit. */
 size_t jobq__str_escape(char *out, size_t size, const char *p, size_t n, size_t *consumed_out);
 
+/* UTF-8's byte order mark, with which Windows programs begin a text file. */
+#define JOBQ__BOM "\xef\xbb\xbf"
+/* Returns the text without its byte order mark, if it has one. */
+jobq_slice jobq__str_skip_bom(const char *p, size_t n);
+/* Also removes the spaces, tabs and line ends around the text. */
+jobq_slice jobq__str_trim(const char *p, size_t n);
+
 /* Whether a list, separated by spaces or commas, contains the n-byte name. */
 bool jobq__str_list_contains(const char *list, const char *name, size_t n);
 int jobq__hex_digit(char c); /* 0 to 15, or -1 if `c` is not a hexadecimal digit */
@@ -32,9 +40,13 @@ bool jobq__percent_decode(char *text);
  * overflow or NaN. */
 bool jobq__str_int(const char *p, size_t n, int64_t *out);
 bool jobq__str_double(const char *p, size_t n, double *out);
-/* Parses a number of bytes with an optional unit, in any case: B, kB, MB or GB (powers of 1000), or
- * KiB, MiB or GiB. Returns false for anything else, or for less than one byte. */
-bool jobq__str_size(const char *text, int64_t *bytes_out);
+/* Parses a number of bytes with an optional unit, in any case. kB, MB and GB are powers of 1000.
+ * KiB, MiB and GiB are powers of 1024, and so are PHP's K, M and G and Kubernetes' Ki, Mi and Gi.
+ * Returns false for anything else, or for less than one byte. */
+bool jobq__str_size(const char *p, size_t n, int64_t *bytes_out);
+/* Parses a number of megabytes of 2^20 bytes, or a size with one of those units. Here they are all
+ * powers of 1024, so that "128MB" is 128. It rounds up, because 0 would mean "no limit". */
+bool jobq__str_megabytes(const char *p, size_t n, int64_t *megabytes_out);
 #define JOBQ__SIZE_FORMAT "a size of at least 1 byte, such as 5000, 100kB or 1.5MB"
 /* Equivalent to "%.*g" and strtod in the C locale. 17 digits are enough to round-trip. */
 void jobq__str_put_double(char out[40], int digits, double value);
@@ -65,7 +77,8 @@ static inline bool jobq__is_digit(char c)
     return c >= '0' && c <= '9';
 }
 
-/* Whether the n bytes contain the text, ignoring the case of ASCII letters. */
+/* Whether the n bytes equal or contain the text, ignoring the case of ASCII letters. */
+bool jobq__str_iequal(const char *p, size_t n, const char *text);
 bool jobq__str_icontains(const char *p, size_t n, const char *text);
 
 /* Writes 2 * n lowercase digits, without a NUL. */

@@ -7,19 +7,20 @@ jobqueue
 require __DIR__ . '/../_util/util.inc';
 use JobQueue\Queue;
 
+define('NEW_YEAR', gmmktime(0, 0, 0, 1, 1, (int) gmdate('Y') + 2));
 $queue = new Queue(store());
 $queue->push('backlog');
 $id = $queue->push('urgent', id: 'urgent');
 $describe = function () use ($queue, $id): void {
     $job = $queue->find($id);
-    echo $job->state->value, ' ', $job->priority, ' ', $job->availableAt->getTimestamp() - 4102444800 ?: 'in 2100', "\n";
+    echo $job->state->value, ' ', $job->priority, ' ', $job->availableAt->getTimestamp() - NEW_YEAR ?: 'at New Year', "\n";
 };
 
-show('changed', $queue->reschedule($id, at: new DateTimeImmutable('2100-01-01T00:00:00Z')));
+show('changed', $queue->reschedule($id, at: new DateTimeImmutable('@' . NEW_YEAR)));
 $describe();
 $queue->reschedule([$id], delay: new DateInterval('PT1H'));
 $describe();
-$queue->reschedule($id, priority: 9, at: 4102444800);
+$queue->reschedule($id, priority: 9, at: NEW_YEAR);
 $describe();
 $queue->reschedule($id, delay: 0);
 $job = $queue->reserve();
@@ -35,9 +36,9 @@ $job->done();
 ?>
 --EXPECTF--
 changed: 1
-delayed 0 in 2100
+delayed 0 at New Year
 delayed 0 -%d
-delayed 9 in 2100
+delayed 9 at New Year
 urgent
 JobQueue\ActionIncomplete: 0 rescheduled, 1 skipped: cannot reschedule job "urgent": it is running
 ValueError: rescheduling needs priority, delay or at

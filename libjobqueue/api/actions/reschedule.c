@@ -9,6 +9,8 @@
 #include "api/actions/retry_check.h"
 #include "api/flows/flows.h"
 #include "api/inspect/list.h"
+#include "config/validate.h"
+#include "config/values.h"
 #include "core/record/info.h"
 #include "core/retry/start_check.h"
 #include "core/string_set.h"
@@ -41,9 +43,6 @@ typedef struct {
 
 int jobq__reschedule_check(const jobq_action *action)
 {
-    const int64_t max_delay_ms = INT64_C(315619200000);   /* ten years, as for a push */
-    const int64_t max_time_ms = INT64_C(253402300799999); /* the end of the year 9999 */
-
     if (!action->ids)
         return jobq__error_invalid("ids", "rescheduling needs the ids of the jobs, not a filter");
     if (action->id_count == 0)
@@ -55,15 +54,10 @@ int jobq__reschedule_check(const jobq_action *action)
     if (action->has_priority && (action->priority < 0 || action->priority > JOBQ__TOP_PRIORITY))
         return jobq__error_invalid("priority", "priority must be an integer from 0 to %d, got %lld",
                                    JOBQ__TOP_PRIORITY, (long long)action->priority);
-    if (action->has_delay && (action->delay_ms < 0 || action->delay_ms > max_delay_ms))
-        return jobq__error_invalid("delay", "delay must be 0 to %lld seconds, got %.15g",
-                                   (long long)(max_delay_ms / 1000),
-                                   (double)action->delay_ms / 1000);
-    if (action->at_ms < 0 || action->at_ms > max_time_ms)
-        return jobq__error_invalid("at",
-                                   "at must be a time from 1970 to 9999, got the Unix time %.15g",
-                                   (double)action->at_ms / 1000);
-    return 0;
+    if (action->has_delay && (action->delay_ms < 0 || action->delay_ms > JOBQ__TEN_YEARS_MS))
+        return jobq__error_invalid("delay", "delay must be 0 to %d seconds, got %.15g",
+                                   JOBQ__TEN_YEARS_S, (double)action->delay_ms / 1000);
+    return jobq__check_due_time(action->at_ms);
 }
 
 /* ---- the outcome of one job ------------------------------------------------------------------ */

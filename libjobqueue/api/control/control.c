@@ -8,6 +8,7 @@
  * which a jobq_selector selects.
  */
 #include <jobqueue/control.h>
+#include <jobqueue/filter.h>
 #include <jobqueue/sys/binding.h>
 
 #include "api/control/restarts.h"
@@ -16,6 +17,8 @@
 #include "core/control/pauses.h"
 #include "core/queue.h"
 #include "util/error.h"
+#include "util/shell.h"
+#include "util/str.h"
 
 /* The answer in `control` belongs to the handle, and is overwritten by its next call. */
 static int send_control(jobq_queue *queue, jobq_control *control)
@@ -75,14 +78,14 @@ static int fail_if_globally_paused(const jobq_pause *remaining, jobq_slice name)
 /* The list also has the pauses of single workers and hosts, which do not count. */
 static int fail_if_any_queue_paused(const jobq_pause *remaining)
 {
-    jobq_slice first = {0};
+    char first[JOBQ_SCAN_QUEUE_SIZE] = "", word[JOBQ__SHELL_WORD_SIZE];
     size_t count = 0;
 
     for (const jobq_pause *pause = remaining; pause; pause = pause->next) {
         if (is_global(pause) || jobq__pause_is_for_workers(pause))
             continue;
         if (count == 0)
-            first = pause->queue;
+            jobq__str_one_line(first, sizeof(first), pause->queue.p, pause->queue.n);
         count++;
     }
 
@@ -90,9 +93,9 @@ static int fail_if_any_queue_paused(const jobq_pause *remaining)
         return 0;
     return jobq__error_set(JOBQ_EINCOMPLETE,
                            "the global pause has ended, but %zu %s still paused individually; run "
-                           "\"jobqueue resume %.*s\"%s",
-                           count, count == 1 ? "queue is" : "queues are", (int)first.n,
-                           (const char *)first.p,
+                           "\"jobqueue resume %s%s\"%s",
+                           count, count == 1 ? "queue is" : "queues are",
+                           *first == '-' ? "-- " : "", jobq__shell_quote(first, word),
                            count == 1 ? "" : ", and see \"jobqueue stats\" for the others");
 }
 

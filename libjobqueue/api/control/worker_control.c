@@ -14,6 +14,7 @@
 #include "core/control/pauses.h"
 #include "core/control/workers.h"
 #include "util/error.h"
+#include "util/shell.h"
 #include "util/str.h"
 
 enum {
@@ -176,6 +177,7 @@ static bool overlaps(const worker_selection *selection, const char *other)
 static int resume_selected(jobq_queue *queue, const worker_selection *selection)
 {
     const jobq_limit *pause, *own = NULL, *other = NULL;
+    char word[JOBQ__SHELL_WORD_SIZE];
     int rc = 0;
 
     for (size_t i = 0; (pause = jobq_limits_get(selection->pauses, i)) != NULL; i++) {
@@ -193,7 +195,7 @@ static int resume_selected(jobq_queue *queue, const worker_selection *selection)
     if (other)
         return jobq__error_set(JOBQ_EINCOMPLETE,
                                "%s is still paused; run \"jobqueue resume --worker=%s\"",
-                               other->worker, other->worker);
+                               other->worker, jobq__shell_quote(other->worker, word));
     if (!own)
         return jobq__error_set(JOBQ_ENOTFOUND, "cannot resume %s: it is not paused",
                                selection->target);
@@ -216,6 +218,7 @@ static int stop_selected(jobq_queue *queue, const worker_selection *selection)
 {
     const jobq_control request = {.action = JOBQ_CONTROL_PAUSE, .ttl_ms = STOP_TTL_MS};
     const jobq_worker_info *worker, *unstoppable = NULL;
+    char word[JOBQ__SHELL_WORD_SIZE];
     int rc, count = 0;
 
     for (size_t i = 0; (worker = jobq_workers_get(selection->workers, i)) != NULL; i++) {
@@ -236,7 +239,7 @@ static int stop_selected(jobq_queue *queue, const worker_selection *selection)
             JOBQ_EINCOMPLETE,
             "%d stopping, but %s cannot be stopped, because it runs its own loop, as queue:work "
             "and messenger:consume do; run \"jobqueue pause --worker=%s\", or send it SIGTERM",
-            count, unstoppable->id, selection->target);
+            count, unstoppable->id, jobq__shell_quote(selection->target, word));
     return count ? count : fail_no_worker(selection->target);
 }
 

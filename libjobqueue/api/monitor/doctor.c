@@ -28,6 +28,7 @@
 #include "payload/arguments.h"
 #include "util/clock.h"
 #include "util/error.h"
+#include "util/shell.h"
 #include "util/str.h"
 
 enum {
@@ -37,6 +38,7 @@ enum {
     DEFAULT_LEASE_MS = 30000,
     WAIT_TOO_LONG_MS = 60000, /* age at which a ready job with no worker is a problem */
     SAMPLE_SIZE = 100,        /* jobs inspected per queue and state */
+    ADVICE_SIZE = 800,        /* fits a quoted name */
     MIN_ROUND_TRIPS = 10      /* a lease must be at least this many round trips long */
 };
 
@@ -280,7 +282,7 @@ static int check_job_pauses(doctor_run *run)
         return report_error(run, "paused", rc);
     for (size_t i = 0; (pause = jobq_limits_get(pauses, i)) != NULL; i++) {
         static const char *const options[] = {"name", "tag", "arg", "group"};
-        char hidden[JOBQ__HIDDEN_SELECTOR_SIZE];
+        char hidden[JOBQ__HIDDEN_SELECTOR_SIZE], word[JOBQ__SHELL_WORD_SIZE];
         const char *arg =
             run->hide_payloads ? jobq__hide_selector_value(pause->arg, hidden) : pause->arg;
         const char *const values[] = {pause->name, pause->tag, arg, pause->group};
@@ -290,7 +292,8 @@ static int check_job_pauses(doctor_run *run)
                 report_finding(run, JOBQ_FINDING_NOTE, "paused",
                                "run \"jobqueue resume\" with the queue's name and that option",
                                "queue \"%s\" is paused for --%s=%s%s", pause->queue, options[k],
-                               values[k], format_attribution(run, pause, text));
+                               jobq__shell_quote(values[k], word),
+                               format_attribution(run, pause, text));
     }
     jobq_limits_free(pauses);
     return 0;
@@ -298,7 +301,7 @@ static int check_job_pauses(doctor_run *run)
 
 static int check_worker_pauses(doctor_run *run)
 {
-    char text[ATTRIBUTION_SIZE], advice[200];
+    char text[ATTRIBUTION_SIZE], advice[ADVICE_SIZE], word[JOBQ__SHELL_WORD_SIZE];
     const jobq_limit *pause;
     jobq_limits *pauses;
     const int rc = jobq_queue_paused_workers(run->queue, &pauses);
@@ -310,7 +313,8 @@ static int check_worker_pauses(doctor_run *run)
 
         for (size_t k = 0; k < jobq_workers_count(run->workers); k++)
             count += jobq__target_covers(pause->worker, jobq_workers_get(run->workers, k)->id);
-        jobq__format(advice, sizeof(advice), "run \"jobqueue resume --worker=%s\"", pause->worker);
+        jobq__format(advice, sizeof(advice), "run \"jobqueue resume --worker=%s\"",
+                     jobq__shell_quote(pause->worker, word));
         report_finding(run, JOBQ_FINDING_NOTE, "paused", advice,
                        "%s is paused, with %d live worker%s%s", pause->worker, count,
                        jobq__plural(count), format_attribution(run, pause, text));
@@ -394,12 +398,12 @@ static int report_large_payloads(void *context, const jobq_batch *page)
 {
     payload_check *sample = context;
     bool has_large = false;
-    char advice[300];
+    char advice[ADVICE_SIZE], word[JOBQ__SHELL_WORD_SIZE];
 
     jobq__format(advice, sizeof(advice),
                  "pass a reference instead of the data; \"jobqueue jobs --queue=%s "
                  "--larger-than=%d\" lists such jobs",
-                 sample->queue, LARGE_PAYLOAD_BYTES);
+                 jobq__shell_quote(sample->queue, word), LARGE_PAYLOAD_BYTES);
     for (const jobq_record *job = page->first; job; job = job->next) {
         if (job->omitted_bytes <= LARGE_PAYLOAD_BYTES)
             continue;
@@ -499,7 +503,7 @@ static void check_queue_has_worker(doctor_run *run, const char *name, const int6
 {
     const int64_t age = stats[JOBQ_STAT_OLDEST_READY_AGE_MS];
     const jobq_worker_count workers = jobq_workers_count_running(run->workers, name);
-    char advice[300];
+    char advice[ADVICE_SIZE], word[JOBQ__SHELL_WORD_SIZE];
 
     if (workers.in_maintenance > 0)
         report_finding(run, JOBQ_FINDING_NOTE, "workers", "in Laravel, run \"php artisan up\"",
@@ -510,7 +514,7 @@ static void check_queue_has_worker(doctor_run *run, const char *name, const int6
     jobq__format(advice, sizeof(advice),
                  "start a worker with this queue in its --queue list, or run \"jobqueue move "
                  "--queue=%s --to=QUEUE\"",
-                 name);
+                 jobq__shell_quote(name, word));
     if (stats[JOBQ_STAT_READY] && age > WAIT_TOO_LONG_MS)
         report_finding(run, JOBQ_FINDING_PROBLEM, "workers", advice,
                        "queue \"%s\" has %" PRId64

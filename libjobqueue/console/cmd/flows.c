@@ -101,7 +101,7 @@ int jobq__cmd_flows(jobq__cli *cli)
     else
         jobq__cli_notice(cli, "no flows");
     if (next)
-        jobq__cli_notice(cli, "for the next page, use --after=%s", next);
+        jobq__cli_notice(cli, "for the next page, use --after=%s", jobq__cli_quote(cli, next));
     return JOBQ__EXIT_OK;
 }
 
@@ -167,7 +167,7 @@ static int print_page(jobq__cli *cli, const jobq_flow_members *members)
         else
             print_members(cli, members);
         if (next)
-            jobq__cli_notice(cli, "for the next page, use --after=%s", next);
+            jobq__cli_notice(cli, "for the next page, use --after=%s", jobq__cli_quote(cli, next));
     }
     return is_empty ? JOBQ__EXIT_FAILED : JOBQ__EXIT_OK;
 }

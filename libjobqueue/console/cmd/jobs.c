@@ -270,7 +270,7 @@ static int64_t print_breakdown(jobq__cli *cli)
         print_breakdown_table(cli, breakdown);
     if (*result.next && !cli->parsed.json)
         jobq__cli_notice(cli, "this counts the first %d jobs; for the next, use --after=%s",
-                         MAX_COUNTED_JOBS, result.next);
+                         MAX_COUNTED_JOBS, jobq__cli_quote(cli, result.next));
     jobq_breakdown_free(breakdown);
     return jobs;
 }
@@ -331,7 +331,7 @@ static int list_jobs(jobq__cli *cli, const char *empty_notice, int empty_code)
 
     if (*result.next && !parsed->json)
         jobq__cli_notice(cli, "--breakdown groups these jobs; for the next page, use --after=%s",
-                         result.next);
+                         jobq__cli_quote(cli, result.next));
     if (!has_jobs)
         print_empty_page(cli, empty_notice);
     if (result.has_read_history)

@@ -19,6 +19,7 @@
 #include "console/format/print.h"
 #include "util/error.h"
 #include "util/os/fd.h"
+#include "util/str.h"
 
 enum { READ_SIZE = 65536 };
 #define LINE_MAX_BYTES ((size_t)512 << 20) /* fits a fully escaped 64 MiB body */
@@ -137,21 +138,20 @@ static void add_message(bulk_push *bulk, const char *p, size_t n)
         send_chunk(bulk);
 }
 
-static bool is_blank(jobq__buf *line)
-{
-    return strspn(jobq__buf_text(line), " \t\r") >= line->n;
-}
-
 /* A buffer that a long line has enlarged is freed. */
 static void end_line(bulk_push *bulk)
 {
+    /* Any line can have a byte order mark, if files were concatenated. */
+    const jobq_slice line =
+        jobq__str_skip_bom(jobq__buf_text(&bulk->partial_line), bulk->partial_line.n);
+
     bulk->line_number++;
     if (bulk->overlong || bulk->partial_line.failed) {
         bulk->rejected++;
         jobq__cli_error(bulk->cli, "line %lld: %s", (long long)bulk->line_number,
                         bulk->overlong ? "longer than 512 MiB" : "out of memory");
-    } else if (!is_blank(&bulk->partial_line)) {
-        add_message(bulk, bulk->partial_line.p, bulk->partial_line.n);
+    } else if (jobq__str_trim(line.p, line.n).n > 0) {
+        add_message(bulk, line.p, line.n);
     }
     if (bulk->partial_line.cap > READ_SIZE)
         jobq__buf_free(&bulk->partial_line);
@@ -273,6 +273,7 @@ int jobq__cli_fill_message(jobq__cli *cli, jobq_message *message, const char *na
 {
     const jobq__arg_list *contexts = &cli->parsed.contexts;
     int rc = jobq_message_set_name(message, name, strlen(name));
+    jobq_slice payload;
 
     for (size_t i = 0; i < contexts->count && rc == 0; i++) {
         /* The option parser has checked that each has the form KEY=VALUE. */
@@ -282,7 +283,8 @@ int jobq__cli_fill_message(jobq__cli *cli, jobq_message *message, const char *na
     }
     if (rc != 0 || !json)
         return rc;
-    return jobq_payload_from_json(jobq_message_payload(message), json, strlen(json));
+    payload = jobq__str_skip_bom(json, strlen(json));
+    return jobq_payload_from_json(jobq_message_payload(message), payload.p, payload.n);
 }
 
 /* Reads an encoded body from standard input, as written by "show --raw". */
@@ -290,6 +292,7 @@ static int read_body(jobq_message *message)
 {
     enum { MAX_BODY_BYTES = 64 << 20 };
     jobq__buf body = {0};
+    jobq_slice encoded;
     int rc, format;
 
     /* Reading stops once the body is too large. The library then rejects it. */
@@ -307,7 +310,9 @@ static int read_body(jobq_message *message)
                                                                           : JOBQ_FORMAT_JSON;
     if (format == JOBQ_FORMAT_JSON && body.n && body.p[body.n - 1] == '\n')
         body.n--;
-    rc = body.failed ? jobq__error_nomem() : jobq_message_set_body(message, format, body.p, body.n);
+    encoded = jobq__str_skip_bom(body.p, body.n); /* valid MessagePack cannot begin like that */
+    rc = body.failed ? jobq__error_nomem()
+                     : jobq_message_set_body(message, format, encoded.p, encoded.n);
     jobq__buf_free(&body);
     return rc;
 }

@@ -12,7 +12,7 @@
 static int send_signal(jobq__cli *cli, jobq_writer *writer)
 {
     const jobq__arg_list *args = &cli->parsed.args;
-    const char *json = args->count > 2 ? args->items[2] : "null";
+    const char *json = args->count > 2 ? jobq__cli_trim(cli, args->items[2]) : "null";
     jobq_step_value value = {.format = JOBQ_FORMAT_MSGPACK};
     int code, result;
 

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "driver/dsn/dsn.h"
+#include "util/shell.h"
 #include "util/str.h"
 
 enum { LINE_SIZE = 2048 };
@@ -93,6 +94,7 @@ int jobq__cli_require_force_or_terminal(const jobq__cli *cli, const char *effect
 bool jobq__cli_confirm(const char *fmt, ...)
 {
     char line[16] = "";
+    jobq_slice answer;
     va_list args;
 
     fflush(stdout);
@@ -103,8 +105,8 @@ bool jobq__cli_confirm(const char *fmt, ...)
     fflush(stderr);
     if (!fgets(line, sizeof(line), stdin))
         return false;
-    line[strcspn(line, "\r\n")] = '\0';
-    return strcmp(line, "y") == 0 || strcmp(line, "Y") == 0 || strcmp(line, "yes") == 0;
+    answer = jobq__str_trim(line, strlen(line));
+    return jobq__str_iequal(answer.p, answer.n, "y") || jobq__str_iequal(answer.p, answer.n, "yes");
 }
 
 /* Invalid input gives JOBQ__EXIT_USAGE, and so does a fatal error, that is, one that repeating the
@@ -158,6 +160,21 @@ const char *jobq__cli_sanitize_n(jobq__cli *cli, const char *p, size_t n)
         return "";
     jobq__str_one_line(string, n + 1, p, n);
     return string;
+}
+
+const char *jobq__cli_trim(jobq__cli *cli, const char *string)
+{
+    const jobq_slice text = jobq__str_trim(string, strlen(string));
+    const char *copy = jobq__arena_copy(&cli->arena, text.p, text.n);
+
+    return copy ? copy : "";
+}
+
+const char *jobq__cli_quote(jobq__cli *cli, const char *value)
+{
+    char word[JOBQ__SHELL_WORD_SIZE];
+
+    return jobq__cli_sanitize(cli, jobq__shell_quote(value, word));
 }
 
 const char *jobq__cli_format(jobq__cli *cli, const char *fmt, ...)

@@ -36,6 +36,10 @@ jobq__progress jobq__cli_progress(const jobq__cli *cli, const char *label, int64
 /* Returns a single-line copy that is safe to print on a terminal, or "" for NULL. */
 const char *jobq__cli_sanitize(jobq__cli *cli, const char *string);
 const char *jobq__cli_sanitize_n(jobq__cli *cli, const char *p, size_t n);
+/* Returns a copy without a byte order mark, and without spaces or line ends around it. */
+const char *jobq__cli_trim(jobq__cli *cli, const char *string);
+/* Returns a value for a command that the user may copy, in quotes if a shell needs them. */
+const char *jobq__cli_quote(jobq__cli *cli, const char *value);
 /* Formats a timestamp as local time ("2026-11-30 10:00:01 CET"). Returns "" for 0. */
 const char *jobq__cli_time(jobq__cli *cli, int64_t at_ms);
 /* Formats a duration, such as "214 ms" or "12 min". Returns "-" if it is negative. */

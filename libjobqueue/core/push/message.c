@@ -205,15 +205,11 @@ const jobq_error *jobq_message_error(const jobq_message *m)
 /* The options that the store needs, such as the queue and delay, become fields of the jobq_push.
  * The others, such as `tries`, go into the header. */
 
-/* The local clock is good enough for the ten-year limit; the store's clock decides when the job is
- * due. */
 static int check_due_time(const jobq_conf *options)
 {
     if (jobq__conf_is_set(options, at_ms) && jobq__conf_is_set(options, delay_ms))
         return jobq__error_invalid("at", "options \"at\" and \"delay\" cannot both be set");
-    if (options->s.at_ms > 0 && options->s.at_ms - jobq__clock_wall_ms() > JOBQ__TEN_YEARS_MS)
-        return jobq__error_invalid("at", "option \"at\" must be within ten years from now");
-    return 0;
+    return options->s.at_ms ? jobq__check_due_time(options->s.at_ms) : 0;
 }
 
 /* Whether an option is set that requires another one. Most pushes can skip the check below. */

@@ -243,12 +243,20 @@ static bool is_connection_name(const char *s)
     return n > 0 && n <= CONNECTION_NAME_MAX && s[n] == '\0';
 }
 
+/* Copies a DSN without the spaces or the line end that a file leaves around it. They would become
+ * part of the name of a file or a database. NULL gives "". Returns NULL if out of memory. */
+static const char *copy_trimmed(jobq__store *store, const char *dsn)
+{
+    const jobq_slice text = dsn ? jobq__str_trim(dsn, strlen(dsn)) : jobq__slice_text("");
+
+    return jobq__arena_copy(&store->arena, text.p, text.n);
+}
+
 /* Resolves a connection name to the DSN in its variable: "eu-mail" reads $JOBQUEUE_DSN_EU_MAIL. */
-static int resolve_connection_name(const char *name, const char **dsn_out)
+static int resolve_connection_name(jobq__store *store, const char *name)
 {
     char variable[sizeof(DSN_VARIABLE "_") + CONNECTION_NAME_MAX] = DSN_VARIABLE "_";
     size_t used = strlen(variable);
-    const char *value;
 
     for (const char *c = name; *c; c++) {
         if (*c >= 'a' && *c <= 'z')
@@ -260,36 +268,34 @@ static int resolve_connection_name(const char *name, const char **dsn_out)
     }
 
     variable[used] = '\0';
-    value = runtime.get_variable(variable);
-    if (!value || !*value)
+    store->connection = name;
+    store->dsn = copy_trimmed(store, runtime.get_variable(variable));
+    if (!store->dsn)
+        return jobq__error_nomem();
+    if (!*store->dsn)
         return jobq__error_config(
             "connection \"%s\" is not configured: set %s, or pass a DSN such as sqlite:FILE", name,
             variable);
-    *dsn_out = value;
     return 0;
 }
 
-/* Sets *dsn_out to the DSN to use, and sets store->connection and store->is_default. `dsn` is a
- * DSN, a connection name such as "reports", or NULL for $JOBQUEUE_DSN or the default. */
-static int resolve_dsn(jobq__store *store, const char *dsn, const char **dsn_out)
+/* Sets store->dsn, store->connection and store->is_default. `dsn` is a DSN, a connection name such
+ * as "reports", or NULL for $JOBQUEUE_DSN or the default. */
+static int resolve_dsn(jobq__store *store, const char *dsn)
 {
+    const char *given = copy_trimmed(store, dsn ? dsn : runtime.get_variable(DSN_VARIABLE));
+
+    if (!given)
+        return jobq__error_nomem();
     store->connection = "default";
-    if (!dsn) {
-        dsn = runtime.get_variable(DSN_VARIABLE);
-        store->is_default = !dsn || !*dsn;
-        dsn = store->is_default ? DEFAULT_DSN : dsn;
-    }
+    store->is_default = !dsn && !*given;
+    store->dsn = store->is_default ? DEFAULT_DSN : given;
     if (store->is_default && runtime.is_web_server)
         return jobq__error_config(
             "JOBQUEUE_DSN is not set, and a web request cannot use the default file jobqueue.db; "
             "set it before the queue is created, or pass a DSN such as "
             "sqlite:/srv/app/var/queue.db");
-    *dsn_out = dsn;
-    if (!is_connection_name(dsn))
-        return 0;
-    store->connection = jobq__arena_copy(&store->arena, dsn, strlen(dsn));
-    return store->connection ? resolve_connection_name(store->connection, dsn_out)
-                             : jobq__error_nomem();
+    return is_connection_name(given) ? resolve_connection_name(store, given) : 0;
 }
 
 static const char *copy_string(jobq__store *store, const char *text)
@@ -361,19 +367,14 @@ static int check_has_slashes(const jobq__store *store)
 
 static int init_store(jobq__store *store, const char *dsn, jobq_conf *conf)
 {
-    const char *resolved_dsn = NULL;
-    int rc = resolve_dsn(store, dsn, &resolved_dsn);
+    int rc = resolve_dsn(store, dsn);
 
     if (rc < 0)
         return rc;
-
-    store->dsn = copy_string(store, resolved_dsn);
-    store->masked_dsn = jobq__dsn_mask(resolved_dsn, &store->arena);
-    if (!store->dsn)
-        return jobq__error_nomem();
+    store->masked_dsn = jobq__dsn_mask(store->dsn, &store->arena);
 
     /* This pass skips the options, so that a missing driver is reported first. */
-    rc = jobq__dsn_parse(resolved_dsn, &store->arena, &store->config, /* option */ NULL, NULL);
+    rc = jobq__dsn_parse(store->dsn, &store->arena, &store->config, /* option */ NULL, NULL);
     if (rc < 0)
         return rc;
 

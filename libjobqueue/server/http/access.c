@@ -12,31 +12,35 @@
 #include <strings.h>
 #include <sys/socket.h>
 
+#include "util/str.h"
+
 enum { TOKEN_MIN = 16 };
 
 int jobq__access_read_token(jobq__server *server)
 {
     const char *path = server->options.token_file;
-    char text[JOBQ__TOKEN_MAX + sizeof("\r\n")] = "";
+    char text[2 * JOBQ__TOKEN_MAX] = ""; /* leaves room for what surrounds the token */
     FILE *file = fopen(path, "rb");
-    size_t n = file ? fread(text, 1, sizeof(text), file) : 0, printable = 0;
+    const size_t size = file ? fread(text, 1, sizeof(text), file) : 0;
     const int error = !file || ferror(file) ? errno : 0;
+    const jobq_slice trimmed = jobq__str_trim(text, size);
+    const char *token = trimmed.p;
+    const size_t n = trimmed.n;
+    size_t printable = 0;
 
     if (file)
         fclose(file);
     if (error)
         return jobq__server_fail(server, JOBQ_ECONF, "cannot read the token file \"%s\": %s", path,
                                  strerror(error));
-    while (n > 0 && (text[n - 1] == '\n' || text[n - 1] == '\r'))
-        n--;
-    while (printable < n && text[printable] > ' ' && text[printable] <= '~')
+    while (printable < n && token[printable] > ' ' && token[printable] <= '~')
         printable++;
     if (printable < n || n < TOKEN_MIN || n > JOBQ__TOKEN_MAX)
         return jobq__server_fail(server, JOBQ_ECONF,
                                  "the token file \"%s\" must contain %d to %d printable ASCII "
                                  "characters without spaces; create it with: openssl rand -hex 24",
                                  path, TOKEN_MIN, JOBQ__TOKEN_MAX);
-    memcpy(server->token, text, n);
+    memcpy(server->token, token, n);
     return 0;
 }
 

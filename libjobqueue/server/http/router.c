@@ -310,6 +310,7 @@ static bool write_error(const jobq__request *request, jobq__http_reply *reply)
 bool jobq__router_handle(jobq__server *server, const jobq__http_request *http,
                          jobq__http_reply *reply_out)
 {
+    const jobq_slice body = jobq__str_skip_bom(http->body, http->body_length);
     jobq__json json = {0};
     http_call call = {
         .http = http,
@@ -320,8 +321,8 @@ bool jobq__router_handle(jobq__server *server, const jobq__http_request *http,
 
     *reply_out = (jobq__http_reply){0};
     call.request.client = http->client;
-    call.request.body = http->body;
-    call.request.body_length = http->body_length;
+    call.request.body = body.p;
+    call.request.body_length = body.n;
     call.request.out = open_memstream(&reply_out->body, &reply_out->length);
     if (!call.request.out)
         return false;

@@ -117,6 +117,18 @@ int jobq__api_apply_to_id(jobq__request *request, jobq_action_kind kind,
     return apply_to_path(request, &(jobq_action){.kind = kind, .edit = edit});
 }
 
+static int require_unit(jobq__request *request, const char *name)
+{
+    const char *age = jobq__request_string(request, name);
+
+    if (!age || !jobq__duration_lacks_unit(age))
+        return 0;
+    return jobq__request_fail(request, 400, "invalid_argument",
+                              "to change jobs, parameter \"%s\" needs a unit, as in 90s, 15m, 2h "
+                              "or 7d, got \"%.100s\"",
+                              name, age);
+}
+
 /* Reads the filter, and removes the job name from the cursor action->after if it has one.
  *
  * The filter's job name may be short, such as "send" for "mail.send". Only the first request looks
@@ -127,7 +139,8 @@ static int read_filter_and_cursor(jobq__request *request, jobq_action *action, j
 {
     const char *tab = action->after ? strchr(action->after, '\t') : NULL;
 
-    if (jobq__api_parse_filter(request, filter) < 0)
+    if (require_unit(request, "older_than") < 0 || require_unit(request, "newer_than") < 0 ||
+        jobq__api_parse_filter(request, filter) < 0)
         return JOBQ_EINVAL;
     if (!action->after)
         return jobq__api_resolve_name(request, filter->queue, JOBQ_NAME_FOR_ACTION, &filter->name);

@@ -78,7 +78,7 @@ int jobq__api_parse_filter(jobq__request *request, jobq_filter *filter_out)
                                 .before_ms = before_ms,
                                 .since_ms = since_ms,
                                 .matches_short_ids = true};
-    if (size && !jobq__str_size(size, &filter_out->larger_than))
+    if (size && !jobq__str_size(size, strlen(size), &filter_out->larger_than))
         return jobq__request_fail(
             request, 400, "invalid_argument",
             "parameter \"larger_than\" must be " JOBQ__SIZE_FORMAT ", got \"%.100s\"", size);

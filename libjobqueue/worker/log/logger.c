@@ -15,6 +15,7 @@
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
+#include "util/shell.h"
 #include "util/str.h"
 #include "worker/application/options.h"
 #include "worker/log/formatter.h"
@@ -369,12 +370,15 @@ static void note_unserved_queue(jobq__logger *logger)
         const jobq__handler *handler = &worker->handlers[i];
 
         if (handler->queue && strcmp(handler->queue, worker->queues[0]) != 0) {
+            char word[JOBQ__SHELL_WORD_SIZE], served_word[JOBQ__SHELL_WORD_SIZE];
+
             jobq__logger_note(
                 logger,
                 "the job \"%.*s\" goes to the queue \"%s\", which this worker does not "
                 "serve; name the worker's queues, as in --queue=%s,%s",
-                (int)handler->name_n, handler->name, handler->queue, handler->queue,
-                worker->queues[0]);
+                (int)handler->name_n, handler->name, handler->queue,
+                jobq__shell_quote(handler->queue, word),
+                jobq__shell_quote(worker->queues[0], served_word));
             return;
         }
     }

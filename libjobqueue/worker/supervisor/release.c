@@ -171,10 +171,11 @@ bool jobq__release_is_unreachable(const jobq__release *release, jobq__logger *lo
         if (jobq__path_is_within(start, old)) {
             const char *rest = start + strlen(old);
 
-            jobq__logger_warning(logger,
-                                 "%s. For a rolling restart, add Environment=PWD=%s%s to a systemd "
-                                 "unit, or environment=PWD=\"%s%s\" to a supervisord program",
-                                 effect, link, rest, link, rest);
+            jobq__logger_warning(
+                logger,
+                "%s. For a rolling restart, add Environment=\"PWD=%s%s\" to a "
+                "systemd unit, or environment=PWD=\"%s%s\" to a supervisord program",
+                effect, link, rest, link, rest);
             return true;
         }
     }

@@ -272,7 +272,7 @@ def test_the_other_jobs_change_if_one_is_skipped(queue: Queue) -> None:
         ({"delay": -1}, ValueError, "0 or more"),
         ({"delay": 1e9}, ValueError, "0 to 315619200 seconds, got 1000000000"),
         ({"delay": 1, "at": 1}, ValueError, "not both"),
-        ({"at": 9e11}, ValueError, "from 1970 to 9999"),
+        ({"at": 9e11}, ValueError, "within ten years"),
         ({"at": 1.8e12}, ValueError, "got 1800000000000"),
         ({"at": timedelta(hours=1)}, TypeError, "a datetime or a Unix time"),
         ({"at": datetime(2030, 1, 1)}, ValueError, "naive"),

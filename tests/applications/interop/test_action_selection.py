@@ -162,7 +162,9 @@ def list_selected(queue, verb, filter, asked_to_cancel, to=None):
 
 def run_command(dsn, verb, options, *flags):
     command = [os.environ["JOBQUEUE_BIN"], verb, f"--dsn={dsn}", "--json", "--force", "--all"]
-    command += [f"--{name.replace('_', '-')}={value}" for name, value in options.items()]
+    for name, value in options.items():
+        unit = "s" if name in ("older_than", "newer_than") and value == HOUR else ""
+        command.append(f"--{name.replace('_', '-')}={value}{unit}")
     command += [*flags, *(["--exact-name"] if "name" in options else [])]
     result = subprocess.run(command, capture_output=True, text=True, timeout=60)
     report = json.loads(result.stdout)

@@ -179,7 +179,7 @@ assert_reports_missing_store() {
     assert_reports_missing_store 1 retry a
     assert_reports_missing_store 1 delete --all
     assert_reports_missing_store 1 delete --all
-    assert_reports_missing_store 1 delete --older-than=1
+    assert_reports_missing_store 1 delete --older-than=1s
     assert_reports_missing_store 1 cancel a
     assert_reports_missing_store 2 status a --max=1
     assert_reports_missing_store 0 limit

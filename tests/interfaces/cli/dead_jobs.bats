@@ -146,7 +146,7 @@ create_dead_jobs() {
     push a --queue=other --id=waiting
     run_jobqueue 0 delete --queue=q1 --name=job-d1 --dry-run
     assert_stdout_contains '1 would be deleted'
-    run_jobqueue 0 delete --older-than=3600 --json
+    run_jobqueue 0 delete --older-than=1h --json
     assert_stdout '{"deleted":0,"skipped":0,"dry_run":false,"jobs":[]}'
     run_jobqueue 0 queue:flush --queue=q1 --name=job-d1
     assert_stdout '1 deleted'
@@ -160,7 +160,7 @@ create_dead_jobs() {
 @test "delete --older-than deletes dead jobs by age and queue" {
     push a --tries=1
     run_worker false
-    run_jobqueue 0 delete --older-than=3600
+    run_jobqueue 0 delete --older-than=1h
     assert_stdout '0 deleted'
     run_jobqueue 0 delete --older-than=0 --queue=other
     assert_stdout '0 deleted'

@@ -110,8 +110,8 @@ load helpers
 }
 
 @test "durations are parsed strictly" {
-    for value in -1 x nan inf '' '1 ' 1e400 h 1h30 30m1h 1m1m -1h 1M '1 h' 1..5h 4000d; do
-        assert_usage_error 'number of seconds' jobs --state=dead --older-than="$value"
+    for value in -1 x nan inf '' '1 5' 1e400 h 1h30 30m1h 1m1m -1h 1M '1 5m' 1..5h 4000d; do
+        assert_usage_error 'a duration such as' jobs --state=dead --older-than="$value"
         assert_usage_error '--delay' push a --delay="$value"
     done
     assert_usage_error 'number of seconds' wait x --timeout=soon

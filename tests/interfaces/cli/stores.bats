@@ -152,7 +152,7 @@ check_control() {
     assert_stats "$QUEUE" '"ready":0,"delayed":0,"blocked":0,"reserved":0,"dead":0,"cancelled":1'
     assert_stats "$QUEUE-2" '"backlog":0'
 
-    run_jobqueue 0 delete --queue="$QUEUE" --older-than=3600
+    run_jobqueue 0 delete --queue="$QUEUE" --older-than=1h
     assert_stdout '0 deleted'
     run_jobqueue 0 delete --queue="$QUEUE" --older-than=0 --reason=cancelled
     assert_stdout '1 deleted'

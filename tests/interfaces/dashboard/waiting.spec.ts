@@ -81,9 +81,10 @@ test.describe("in another time zone", () => {
         await expect(ui.card("Timeline")).toContainText("Due in 2 h");
 
         await ui.button("Reschedule").click();
-        await ui.dialog.getByLabel("Time").fill("2099-01-01T09:00");
+        const year = new Date().getFullYear() + 2;
+        await ui.dialog.getByLabel("Time").fill(`${year}-01-01T09:00`);
         await ui.confirm("Reschedule");
-        const available_at = expect.stringContaining("2099-01-01T00:00:00");
+        const available_at = expect.stringContaining(`${year}-01-01T00:00:00`);
         await site.expectJob(id, { state: "delayed", priority: 3, available_at });
 
         await ui.button("Reschedule").click();

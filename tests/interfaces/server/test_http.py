@@ -64,6 +64,13 @@ def test_a_token_from_a_file_is_not_printed(serve, token_file):
     assert TOKEN not in server.output()
 
 
+def test_a_token_file_may_be_saved_on_windows(serve, token_file):
+    """Rule A12."""
+    token_file.write_bytes(f"{TOKEN} \r\n".encode("utf-8-sig"))
+    server = serve(f"--token-file={token_file}")
+    assert server.request("GET", API, {"Authorization": f"Bearer {TOKEN}"}).status == 200
+
+
 @pytest.mark.parametrize("text", ["", "short", "x" * 257, TOKEN + " x", TOKEN + "\nx"])
 def test_an_invalid_token_is_refused(dsn, token_file, text):
     token_file.write_text(text)

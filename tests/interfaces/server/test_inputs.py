@@ -75,3 +75,21 @@ def test_a_series_takes_a_short_name_and_a_duration(server, queue):
     assert len(server.get("/api/names/series", name="send", minutes="2h")["points"]) >= 12
     queue.push("sms.send")
     assert "ambiguous" in server.request("GET", "/api/names/series", name="send").text
+
+
+def test_a_bulk_action_refuses_an_age_without_a_unit(server, queue):
+    queue.push("a")
+    for age in ({"older_than": "0.001"}, {"newer_than": "3600"}):
+        reply = server.request("POST", "/api/bulk/cancel", **age)
+        assert reply.status == 400 and "needs a unit" in reply.text
+    assert listed(server, state="ready", newer_than="3600") == ["a"]
+
+
+def test_values_may_be_written_as_people_do(server, queue):
+    """Rule A12."""
+    queue.push("a", {"text": "x" * 2000})
+    assert listed(server, name="a", exact_name="True") == ["a"]
+    assert listed(server, newer_than="1w") == ["a"]
+    assert listed(server, newer_than="2020-01-01T10:00:00+0100") == ["a"]
+    assert listed(server, larger_than="1K") == ["a"]
+    assert listed(server, larger_than="1M") == []

@@ -14,7 +14,8 @@ from serving import PROGRAM, Server
 
 from jobqueue import JobInfo, Queue, Worker
 
-NEW_YEAR = datetime(2100, 1, 1, tzinfo=timezone.utc)
+YEAR = datetime.now(timezone.utc).year + 2
+NEW_YEAR = datetime(YEAR, 1, 1, tzinfo=timezone.utc)
 
 
 def reschedule(dsn: str, *arguments: str, status: int = 0) -> str:
@@ -48,7 +49,9 @@ def parent(queue: Queue) -> str:
     return id
 
 
-@pytest.mark.parametrize("time", ["2100-01-01T00:00:00Z", "2100-01-01 01:00", "@4102444800"])
+@pytest.mark.parametrize(
+    "time", [f"{YEAR}-01-01T00:00:00Z", f"{YEAR}-01-01 01:00", f"@{NEW_YEAR.timestamp():.0f}"]
+)
 def test_command_sets_a_time(dsn: str, queue: Queue, time: str) -> None:
     id = queue.push("a", priority=3)
     assert reschedule(dsn, id[-8:], f"--at={time}").startswith("1 rescheduled\n")
@@ -92,7 +95,7 @@ def test_command_rejects_invalid_options(
 
 def test_api_sets_a_priority_and_a_time(server: Server, queue: Queue) -> None:
     api, id = Api(server), queue.push("a")
-    api.post("jobs/{id}/reschedule", id, priority=4, at="2100-01-01T01:00:00+01:00")
+    api.post("jobs/{id}/reschedule", id, priority=4, at=f"{YEAR}-01-01T01:00:00+01:00")
     assert (find(queue, id).available_at, find(queue, id).priority) == (NEW_YEAR, 4)
     api.post("jobs/{id}/reschedule", id, delay=0)
     assert (find(queue, id).state, find(queue, id).priority) == ("ready", 4)

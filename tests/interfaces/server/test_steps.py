@@ -28,6 +28,13 @@ def waiting(queue: Queue) -> str:
     return job_id
 
 
+def test_a_body_may_have_a_byte_order_mark(server: Server, waiting: str) -> None:
+    """Rule A12."""
+    body = '{"by": "Ada"}\r\n'.encode("utf-8-sig")
+    reply = server.request("POST", f"/api/jobs/{waiting}/signal", body=body, name="approved")
+    assert reply.status == 200
+
+
 def test_steps_are_listed_in_pages(server: Server, waiting: str) -> None:
     api = Api(server)
     first = api.get(STEPS, waiting, limit=2)

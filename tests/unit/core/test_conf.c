@@ -57,6 +57,19 @@ static const struct {
     {W, "memory", "256", FIELD(recycle_memory_mb), 256},
     {C, "max_payload", "67108864", FIELD(max_payload), 67108864},
     {C, "read_timeout", "0.25", FIELD(read_timeout_ms), 250},
+    /* As people write them (rule A12). */
+    {W, "tries", " 3\r", FIELD(tries), 3},
+    {W, "prefetch", "Auto", FIELD(prefetch), -1},
+    {P, "delay", "1w", FIELD(delay_ms), 604800000},
+    {P, "delay", "1 h 30 min", FIELD(delay_ms), 5400000},
+    {P, "at", "2026-11-30T11:00:00+0100", FIELD(at_ms), 1796032800000},
+    {P, "at", "2026-11-30 04:30 -0530", FIELD(at_ms), 1796032800000},
+    {W, "max_memory", "128M", FIELD(max_memory_mb), 128},
+    {W, "max_memory", "128 MB", FIELD(max_memory_mb), 128},
+    {W, "max_memory", "1.5Gi", FIELD(max_memory_mb), 1536},
+    {W, "max_memory", "1k", FIELD(max_memory_mb), 1}, /* must not round down to 0 (no limit) */
+    {C, "max_payload", "2M", FIELD(max_payload), 2097152},
+    {C, "max_payload", "2MB", FIELD(max_payload), 2000000},
 };
 
 static void parses_valid_values(void **state)
@@ -169,8 +182,12 @@ static const struct {
     {W, "tries", "", "got \"\""},
     {W, "tries", "-1", "from 0"},
     {W, "tries", "1.5", "an integer"},
-    {W, "tries", " 3", "got \" 3\""},
-    {W, "tries", "3 ", "an integer"},
+    {W, "tries", "3 0", "got \"3 0\""},
+    {W, "max_memory", "2X", "megabytes"},
+    {W, "max_memory", "-1M", "megabytes"},
+    {P, "at", "2026-11-30T10:00:00+010", "RFC 3339"},
+    {P, "at", "2026-11-30T10:00:00+2400", "RFC 3339"},
+    {P, "delay", "1M", "seconds"}, /* a minute or a month */
     {W, "tries", "0x10", "an integer"},
     {W, "tries", "99999999999999999999", "an integer"},
     {P, "timeout", "-1", "seconds from 0 to 31536000"},
@@ -422,6 +439,41 @@ static void validates_names_without_values(void **state)
     jobq_conf_free(conf);
 }
 
+static void set_text(jobq_conf *conf, const char *name, const char *value)
+{
+    assert_ok(jobq_conf_set(conf, name, value, strlen(value)));
+}
+
+/* Rule A12. */
+static void keywords_may_have_any_case(void **state)
+{
+    jobq_conf *conf = jobq_conf_new(C | W, JOBQ_STYLE_SNAKE);
+
+    (void)state;
+    set_text(conf, "verbose", "True");
+    set_text(conf, "errors", "Class");
+    set_text(conf, "synchronous", "NORMAL");
+    assert_true(conf->s.verbose);
+    assert_int_equal(conf->s.errors, JOBQ__ERRORS_CLASS);
+    assert_string_equal(conf->s.synchronous, "normal");
+    jobq_conf_free(conf);
+}
+
+/* Rule A12. */
+static void lists_may_have_spaces(void **state)
+{
+    jobq_conf *conf = jobq_conf_new(W, JOBQ_STYLE_SNAKE);
+
+    (void)state;
+    set_text(conf, "backoff", "10, 60");
+    set_text(conf, "weights", "3, 1");
+    set_text(conf, "dont_retry", "KeyError, ValueError");
+    assert_int_equal(conf->s.backoff.list_ms[1], 60000);
+    assert_int_equal(conf->s.weights.values[1], 1);
+    assert_string_equal(conf->s.dont_retry.names[1], "ValueError");
+    jobq_conf_free(conf);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -429,6 +481,8 @@ int main(void)
         cmocka_unit_test(parses_booleans),
         cmocka_unit_test(parses_backoffs),
         cmocka_unit_test(parses_name_lists_and_times),
+        cmocka_unit_test(keywords_may_have_any_case),
+        cmocka_unit_test(lists_may_have_spaces),
         cmocka_unit_test(rejects_invalid_values),
         cmocka_unit_test(rejects_invalid_numbers),
         cmocka_unit_test(rejects_unknown_names),
