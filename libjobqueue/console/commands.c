@@ -355,8 +355,8 @@ static const jobq__command commands[] = {
         .arguments = "[QUEUE...]",
         .summary = "check the health of workers and queues",
         .details = "Checks each QUEUE, or all queues, for missing or stuck workers, long waits, "
-                   "recently dead jobs and overdue schedules, and Redis for nearly full memory. "
-                   "Paused jobs may wait. A threshold "
+                   "recently dead jobs and overdue schedules, and whether the store is read-only "
+                   "or nearly full. Paused jobs may wait. A threshold "
                    "with QUEUE: applies to that queue, and may be repeated for others. With "
                    "--quiet, only the problems are printed.",
         .max_args = JOBQ__ANY_NUMBER,

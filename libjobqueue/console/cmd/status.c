@@ -40,8 +40,8 @@ typedef struct {
     jobq_schedules *schedules; /* NULL if they are not checked */
     checked_queue *queues;
     size_t queue_count;
-    const char *memory_problem; /* or NULL */
-    bool is_silent;             /* only count the problems */
+    const char *push_check, *push_problem; /* why pushes fail or soon will; or NULL */
+    bool is_silent;                        /* only count the problems */
     int problems;
 } status_run;
 
@@ -83,7 +83,8 @@ static int parse_queue(jobq__cli *cli, const char *arg, checked_queue *out)
         return jobq__cli_usage(
             cli, "expected QUEUE:MAX with a non-negative integer MAX, got \"%s\"", arg);
     if (cli->parsed.is_monitor && *max == INT64_MAX)
-        return jobq__cli_usage(cli, "\"%s\" has no threshold; use %s:MAX", arg, arg);
+        return jobq__cli_usage(cli, "\"%s\" has no threshold; use %s:MAX", arg,
+                               jobq__cli_quote(cli, arg));
     return 0;
 }
 
@@ -128,8 +129,8 @@ static int read_queues(status_run *run)
     return 0;
 }
 
-/* Counts in all queues, whichever are checked, because they share the memory. */
-static int describe_full_server(status_run *run, const jobq_finding_record *finding)
+/* Counts in all queues, whichever are checked, because they share the memory or disk. */
+static int describe_full_store(status_run *run, const jobq_finding_record *finding)
 {
     jobq__cli *cli = run->cli;
     jobq__arg_list names = {0};
@@ -146,26 +147,31 @@ static int describe_full_server(status_run *run, const jobq_finding_record *find
         dead += stats[JOBQ_STAT_DEAD];
         cancelled += stats[JOBQ_STAT_CANCELLED];
     }
-    run->memory_problem =
+    run->push_check = jobq__cli_format(cli, "%s", finding->check);
+    run->push_problem =
         jobq__cli_format(cli, "%s; the store has %lld dead job%s and %lld cancelled; %s",
                          finding->text, dead, jobq__plural(dead), cancelled, finding->advice);
     return 0;
 }
 
-static int read_memory(status_run *run)
+/* A full or read-only store still answers all the reads above. */
+static int read_whether_pushes_work(status_run *run)
 {
-    jobq__store *store = run->cli->queue->store;
     jobq_batch findings = {0};
-    jobq_diagnose_params params = {.out = &findings, .memory_only = true};
-    int code = 0;
+    jobq_diagnose_params params = {.out = &findings, .pushes_only = true};
+    int rc, code = 0;
 
-    if (run->cli->parsed.is_monitor ||
-        !(jobq__store_driver(store)->features & JOBQ_FEATURE_EVICTION))
+    if (run->cli->parsed.is_monitor)
         return 0;
-    if (jobq__store_diagnose(store, &params) < 0)
-        code = jobq__cli_fail(run->cli);
-    else if (params.findings)
-        code = describe_full_server(run, params.findings);
+    rc = jobq__store_diagnose(run->cli->queue->store, &params);
+    if (params.findings) {
+        code = describe_full_store(run, params.findings);
+    } else if (rc < 0 && rc != JOBQ_ECONF && rc != JOBQ_EUNSUPPORTED) {
+        /* Those two codes mean a missing privilege, which a monitoring account does not need. */
+        run->push_check = "pushes";
+        run->push_problem =
+            jobq__cli_format(run->cli, "pushes fail: %s", jobq_error_message(jobq_error_last()));
+    }
     jobq__batch_free(&findings);
     return code;
 }
@@ -186,7 +192,7 @@ static int read_facts(status_run *run)
     if (run->cli->parsed.worker)
         return 0;
     code = read_queues(run);
-    return code ? code : read_memory(run);
+    return code ? code : read_whether_pushes_work(run);
 }
 
 /* ---- checking -------------------------------------------------------------------------------- */
@@ -339,8 +345,8 @@ static void find_problems(status_run *run)
         check_all_workers(run);
     for (size_t i = 0; i < run->queue_count; i++)
         check_queue(run, &run->queues[i]);
-    if (run->memory_problem)
-        report(run, "memory", NULL, run->memory_problem);
+    if (run->push_problem)
+        report(run, run->push_check, NULL, run->push_problem);
 }
 
 /* ---- the command ----------------------------------------------------------------------------- */

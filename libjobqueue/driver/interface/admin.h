@@ -209,6 +209,9 @@ typedef struct {
     /* Report only the servers that evict nothing and whose memory is nearly full. This requires the
      * same feature. */
     bool memory_only;
+    /* Check only whether pushes work, without storing a job. Fail as a push would, and report a
+     * disk or a memory that is nearly full. */
+    bool pushes_only;
 
     /* Output; append with jobq__add_finding (driver/common/common.h): */
     jobq_finding_record *findings, *last;

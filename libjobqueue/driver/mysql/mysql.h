@@ -33,6 +33,8 @@ const char *jobq__mysql_table_name(size_t index); /* index < MYSQL_TABLE_COUNT *
 
 int jobq__mysql_has_procedures(mysql_store *store);  /* 1, 0 or an error */
 int jobq__mysql_create_routines(mysql_store *store); /* as far as the user's privileges allow */
+/* An operation that fails if the server would reject a push. Stores nothing. */
+int jobq__mysql_check_push(mysql_store *store);
 
 /* ---- attachments (attachments.c) ------------------------------------------------------------- */
 

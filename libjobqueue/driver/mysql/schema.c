@@ -303,13 +303,16 @@ static int check_push(mysql_store *store, void *unused)
     return rc;
 }
 
+int jobq__mysql_check_push(mysql_store *store)
+{
+    return jobq__mysql_run_operation(store, MYSQL_TRANSACTION, check_push, NULL);
+}
+
 int jobq__mysql_schema(void *handle)
 {
     mysql_store *store = handle;
     const bool is_automatic = store->config->migrate;
     const int rc = jobq__mysql_run_operation(store, MYSQL_ANY_SCHEMA, migrate, NULL);
 
-    if (rc < 0 || is_automatic)
-        return rc;
-    return jobq__mysql_run_operation(store, MYSQL_TRANSACTION, check_push, NULL);
+    return rc < 0 || is_automatic ? rc : jobq__mysql_check_push(store);
 }

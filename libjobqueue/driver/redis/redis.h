@@ -47,6 +47,8 @@ int jobq__redis_notify_workers(rds_store *store);
 jobq__schema jobq__redis_parse_schema(const rds_reply *reply);
 /* Reads the marker. With `migrate`, first writes it if it is missing or older. */
 int jobq__redis_query_schema(rds_store *store, bool migrate, jobq__schema *schema_out);
+/* Fails if the server would reject a push. Stores nothing. */
+int jobq__redis_check_push(rds_store *store);
 
 /* ---- waiting --------------------------------------------------------------------------------- */
 

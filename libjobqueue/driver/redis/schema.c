@@ -54,7 +54,7 @@ static int verify_schema(rds_store *store, bool migrate)
     return rc;
 }
 
-static int check_push(rds_store *store)
+int jobq__redis_check_push(rds_store *store)
 {
     rds_reply *reply;
 
@@ -68,7 +68,7 @@ int jobq__redis_schema(void *handle)
     const bool is_automatic = store->config->migrate; /* `jobqueue migrate` turns the option off */
     const int rc = verify_schema(store, /* migrate */ true);
 
-    return rc < 0 || is_automatic ? rc : check_push(store);
+    return rc < 0 || is_automatic ? rc : jobq__redis_check_push(store);
 }
 
 int jobq__redis_schema_version(void *store, int64_t *version_out)

@@ -123,6 +123,8 @@ static int open_memory_store(const jobq_driver_config *config, void **store_out)
 static int diagnose_memory_store(void *store, jobq_diagnose_params *report)
 {
     (void)store;
+    if (report->pushes_only)
+        return 0;
     return jobq__add_finding(report, JOBQ_DIAGNOSE_NOTE, "durability",
                              "use SQLite or a database server for jobs that must not be lost",
                              "jobs are stored in this process's memory and are lost when it exits");

@@ -143,3 +143,48 @@ fill_redis_to() {
     redis-cli -u "$JOBQUEUE_DSN" acl setuser default -info
     run_jobqueue 0 status --min-workers=0
 }
+
+# bats test_tags=redis
+@test "redis: status fails if the memory is full of keys that cannot be evicted (rule N12)" {
+    start_server redis -- --maxmemory-policy volatile-lru
+    push a
+    fill_redis_to 110
+    assert_error 1 OOM push b
+    run_jobqueue 3 status --min-workers=0
+    assert_stderr_contains 'pushes fail' OOM
+}
+
+# bats test_tags=redis
+@test "redis: status fails if the server rejects writes after a failed snapshot (rule N12)" {
+    start_server redis -- --save '3600 1' --dbfilename blocked
+    push a
+    mkdir "$(redis-cli -u "$JOBQUEUE_DSN" config get dir | tail -n 1)/blocked"
+    redis-cli -u "$JOBQUEUE_DSN" bgsave
+    wait_until jobqueue_prints MISCONF push b
+    run_jobqueue 3 status --min-workers=0
+    assert_stderr_contains MISCONF
+}
+
+# bats test_tags=postgres
+@test "postgresql: status fails if the database is read-only (rule N12)" {
+    start_server postgres
+    push a
+    run_jobqueue 0 status --min-workers=0 --json
+    refute_stdout_contains jobqueue-check
+    psql -q "$JOBQUEUE_DSN" -c 'ALTER SYSTEM SET default_transaction_read_only = on' \
+        -c 'SELECT pg_reload_conf()'
+    wait_until jobqueue_prints read-only push b
+    run_jobqueue 3 status --min-workers=0
+    assert_stderr_contains 'pushes fail' read-only
+}
+
+# bats test_tags=postgres
+@test "postgresql: status passes for an account that may only read (rule N12)" {
+    start_server postgres
+    push a
+    psql -q "$JOBQUEUE_DSN" -c 'CREATE ROLE monitor LOGIN' \
+        -c 'GRANT USAGE ON SCHEMA jobqueue TO monitor' \
+        -c 'GRANT SELECT ON ALL TABLES IN SCHEMA jobqueue TO monitor' \
+        -c 'GRANT EXECUTE ON ALL FUNCTIONS IN SCHEMA jobqueue TO monitor'
+    run_jobqueue 0 status --min-workers=0 --dsn="$(dsn_with "$JOBQUEUE_DSN" user=monitor)"
+}

@@ -112,3 +112,18 @@ check_limit_and_dead_jobs() {
     run_on_terminal 3 'status mial'
     assert_stdout_contains 'did you mean'
 }
+
+@test "status fails while a full disk makes pushes fail (rule N12)" {
+    mkdir disk
+    unshare --mount mount -t tmpfs tmpfs disk || skip 'only root can mount a file system'
+    write_script fill <<'END'
+mount -t tmpfs -o size=32m tmpfs disk
+export JOBQUEUE_DSN=sqlite:disk/store.db
+"$JOBQUEUE_BIN" push a && "$JOBQUEUE_BIN" status --min-workers=0 || exit 9
+cat /dev/zero >disk/ballast
+while "$JOBQUEUE_BIN" push a "\"$(printf '%010000d' 0)\""; do :; done >/dev/null
+"$JOBQUEUE_BIN" status --min-workers=0
+END
+    capture 3 unshare --mount ./fill
+    assert_stderr_contains 'the disk is full' 'MB left: pushes fail'
+}

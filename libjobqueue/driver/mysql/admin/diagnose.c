@@ -156,5 +156,7 @@ static int run_checks(mysql_store *store, void *report)
 
 int jobq__mysql_diagnose(void *handle, jobq_diagnose_params *report)
 {
+    if (report->pushes_only)
+        return jobq__mysql_check_push(handle);
     return jobq__mysql_run_operation(handle, MYSQL_ANY_SCHEMA, run_checks, report);
 }

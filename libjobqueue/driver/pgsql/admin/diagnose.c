@@ -165,6 +165,8 @@ int jobq__pgsql_diagnose(void *handle, jobq_diagnose_params *report)
 
     if (rc < 0)
         return rc;
+    if (report->pushes_only)
+        return jobq__pgsql_leave(store, jobq__pgsql_check_push(store));
     rc = jobq__pgsql_command(store, SQL_BEGIN_DIAGNOSIS);
     rc = rc ? rc : check_server(store, report);
     rc = rc ? rc : jobq__pgsql_diagnose_version(store, report);

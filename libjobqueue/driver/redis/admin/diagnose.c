@@ -202,6 +202,11 @@ static int query_and_check(server_state *server, rds_conn *conn)
     return rc;
 }
 
+static bool checks_only_memory(const jobq_diagnose_params *params)
+{
+    return params->memory_only || params->pushes_only;
+}
+
 static int query_memory(server_state *server, rds_conn *conn)
 {
     rds_reply *reply = NULL;
@@ -234,12 +239,12 @@ static int connect_and_check(server_state *server, const rds_address *address)
         rc = jobq__redis_connect(server->store, &conn, /* check_server */ false, no_key, deadline);
     }
     if (rc == 0)
-        rc = server->params->memory_only ? query_memory(server, &conn)
-                                         : query_and_check(server, &conn);
+        rc = checks_only_memory(server->params) ? query_memory(server, &conn)
+                                                : query_and_check(server, &conn);
     jobq__redis_free_conn(&conn);
     if (rc == 0 || rc == JOBQ_ENOMEM || !address)
         return rc;
-    if (server->params->memory_only)
+    if (checks_only_memory(server->params))
         return 0;
     return REPORT(server, PROBLEM, "cluster", "check that the server is running and reachable",
                   "%s", jobq_error_message(jobq_error_last()));
@@ -354,8 +359,10 @@ int jobq__redis_diagnose(void *handle, jobq_diagnose_params *params)
 
     if (params->eviction_only)
         return rc ? rc : query_eviction(store, params);
-    if (params->memory_only)
-        return rc ? rc : check_masters(store, params);
+    if (checks_only_memory(params)) {
+        rc = rc ? rc : check_masters(store, params);
+        return rc || params->memory_only ? rc : jobq__redis_check_push(store);
+    }
     rc = rc ? rc : check_schema(store, params);
     rc = rc ? rc : check_masters(store, params);
     if (rc == 0 && store->sentinel)

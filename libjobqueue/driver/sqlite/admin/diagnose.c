@@ -184,7 +184,21 @@ static int check_sharing(sqlite_store *store, jobq_diagnose_params *report)
 
 /* ---- entry point ----------------------------------------------------------------------------- */
 
-int jobq__sqlite_diagnose(void *store, jobq_diagnose_params *report)
+static int check_pushes(sqlite_store *store, jobq_diagnose_params *report)
+{
+    int rc = jobq__sqlite_enter(store);
+
+    if (rc < 0)
+        return rc;
+    rc = jobq__sqlite_check_writable(store);
+    if (rc == 0 && jobq__sqlite_is_disk_nearly_full(store))
+        rc = jobq__add_finding(report, JOBQ_DIAGNOSE_PROBLEM, "space", "free disk space",
+                               "the disk of %s has %" PRIu64 " MB left: pushes fail, or soon will",
+                               store->path, jobq__sqlite_free_bytes(store) / BYTES_PER_MB);
+    return jobq__sqlite_leave(store, rc);
+}
+
+static int check_all(sqlite_store *store, jobq_diagnose_params *report)
 {
     int rc = check_file_system(store, report);
 
@@ -199,4 +213,9 @@ int jobq__sqlite_diagnose(void *store, jobq_diagnose_params *report)
     rc = rc < 0 ? rc : check_wal(store, report);
     rc = rc ? rc : check_sharing(store, report);
     return jobq__sqlite_leave(store, rc);
+}
+
+int jobq__sqlite_diagnose(void *store, jobq_diagnose_params *report)
+{
+    return report->pushes_only ? check_pushes(store, report) : check_all(store, report);
 }

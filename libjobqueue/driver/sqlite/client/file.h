@@ -53,5 +53,7 @@ void jobq__sqlite_checkpoint_if_space_low(sqlite_store *store);
 void jobq__sqlite_grow_reserve_file(sqlite_store *store);
 /* Called before the commit of a transaction that adds work. Fails if it leaves too little room. */
 int jobq__sqlite_require_disk_space(sqlite_store *store);
+/* Whether that check fails or soon will. Needs a connection. */
+bool jobq__sqlite_is_disk_nearly_full(sqlite_store *store);
 
 #endif

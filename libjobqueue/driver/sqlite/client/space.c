@@ -109,3 +109,16 @@ int jobq__sqlite_require_disk_space(sqlite_store *store)
                                    "the disk is full; the remaining space is kept for finishing "
                                    "and deleting jobs");
 }
+
+/* Twice the margin leaves time for an alert. Unused pages do not count here, because a push into
+ * them still needs room in the WAL. */
+bool jobq__sqlite_is_disk_nearly_full(sqlite_store *store)
+{
+    const uint64_t free_bytes = jobq__sqlite_free_bytes(store);
+    int64_t pending_growth;
+
+    if (free_bytes > INT64_MAX / 2) /* unknown */
+        return false;
+    pending_growth = database_size(store) - file_size(store->path);
+    return (int64_t)free_bytes - pending_growth < 2 * MAX_MARGIN;
+}
