@@ -294,7 +294,7 @@ const jobq__option jobq__options[] = {
      .description = "labels such as user:42, which the dashboard shows and searches"},
     {"sensitive", JOBQ__TYPE_NAMES, P | S, COMMON, FIELD(sensitive), .max = JOBQ__TAGS_MAX,
      .range = "at most 16 keys, each " JOBQ__QUEUE_FORMAT, .check = jobq__check_queue,
-     .description = "top-level keys of the payload whose values are never shown or searched"},
+     .description = "names of arguments whose values are never shown or searched"},
     {"unique", JOBQ__TYPE_TEXT, P | S, COMMON, FIELD(unique), FORMAT("non-empty UTF-8 without NUL"),
      .check = jobq__check_unique,
      .description = "deduplication key; only one waiting or running job per queue can have it"},

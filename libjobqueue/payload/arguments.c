@@ -8,7 +8,7 @@
  *     {"id": {"$py:uuid": "9f..."}}        {"id": "9f..."}
  *     {"$arguments": {"order": 42}, ...}   {"order": 42}
  *
- * A worker does this for every job that it completes, so values are copied in their encoded form.
+ * Values are copied in their encoded form, which is faster than decoding them.
  */
 #include "payload/arguments.h"
 
@@ -16,13 +16,10 @@
 
 #include "payload/entries.h"
 #include "payload/json_text.h"
+#include "payload/mask.h"
 #include "payload/packer.h"
 #include "util/error.h"
 #include "util/str.h"
-
-#define ELLIPSIS "\xe2\x80\xa6"
-
-#define HIDDEN "(hidden)"
 
 /* ---- finding the arguments ------------------------------------------------------------------- */
 
@@ -53,22 +50,23 @@ static bool next_visible_entry(jobq__entry_iterator *entries)
         if (entries->value.token.kind == JOBQ_MAP)
             jobq__value_unwrap_python_tag(&entries->value);
         if (entries->name.n <= JOBQ__ARGUMENT_MAX_BYTES &&
-            !jobq__entries_is_sensitive(entries, entries->name))
+            !jobq__is_sensitive(entries->sensitive, entries->name))
             return true;
     }
     return false;
 }
 
 /* Visits the arguments in a map as "PREFIX.KEY". Returns false if `visit` did. */
-static bool visit_nested(jobq_slice prefix, jobq_slice map, jobq__argument_visitor visit,
+static bool visit_nested(const jobq__entry_iterator *parent, jobq__argument_visitor visit,
                          void *context)
 {
+    const jobq_slice prefix = parent->name;
     char name[JOBQ__ARGUMENT_MAX_BYTES + 1];
     jobq__entry_iterator entries = {0};
 
     memcpy(name, prefix.p, prefix.n);
     name[prefix.n] = '.';
-    jobq__entries_begin(&entries, map);
+    jobq__entries_begin(&entries, parent->value.encoded);
     while (next_visible_entry(&entries)) {
         const jobq_token key = {.kind = JOBQ_STR, .as.text = {entries.name.p, entries.name.n}};
         const size_t n = prefix.n + 1 + entries.name.n;
@@ -77,7 +75,8 @@ static bool visit_nested(jobq_slice prefix, jobq_slice map, jobq__argument_visit
             !is_argument(&entries.value))
             continue;
         memcpy(name + prefix.n + 1, entries.name.p, entries.name.n);
-        if (!visit(context, &(jobq__argument){{name, n}, &entries.value, .is_nested = true}))
+        if (!jobq__is_sensitive(parent->sensitive, (jobq_slice){name, n}) &&
+            !visit(context, &(jobq__argument){{name, n}, &entries.value}))
             return false;
     }
     return true;
@@ -93,12 +92,11 @@ static void visit_entries(const jobq__entry_iterator *start, jobq__argument_visi
     while (next_visible_entry(&entries)) {
         has_maps |= entries.value.token.kind == JOBQ_MAP;
         if (is_argument(&entries.value) &&
-            !visit(context, &(jobq__argument){entries.name, &entries.value, .is_nested = false}))
+            !visit(context, &(jobq__argument){entries.name, &entries.value}))
             return;
     }
     for (entries = *start; has_maps && next_visible_entry(&entries);)
-        if (entries.value.token.kind == JOBQ_MAP &&
-            !visit_nested(entries.name, entries.value.encoded, visit, context))
+        if (entries.value.token.kind == JOBQ_MAP && !visit_nested(&entries, visit, context))
             return;
 }
 
@@ -125,124 +123,27 @@ bool jobq__payload_has_envelope(const jobq__header *header, jobq_slice body)
     return has_envelope;
 }
 
-/* ---- recognizing credentials ----------------------------------------------------------------- */
-
-/* Only for comparing with a lower-case ASCII letter. tolower would depend on the locale. */
-static inline int fold_case(char c)
-{
-    return c | ('a' - 'A');
-}
-
-static inline bool starts_with(const char *p, const char *end, const char *word)
-{
-    if ((size_t)(end - p) < strlen(word))
-        return false;
-    for (; *word; p++, word++)
-        if (fold_case(*p) != *word)
-            return false;
-    return true;
-}
-
-/* Whether a word of `name` begins at `p`, as "code" does in "sms_code" and "smsCode". */
-static inline bool is_word_start(const char *name, const char *p)
-{
-    if (p == name || fold_case(p[-1]) < 'a' || fold_case(p[-1]) > 'z')
-        return true;
-    return p[-1] >= 'a' && *p < 'a';
-}
-
-/* An abbreviation also occurs by chance, as "otp" does in "footprint" and "dsn" in "dsName". */
-static inline bool starts_with_abbreviation(const char *name, const char *p, const char *end,
-                                            const char *abbreviation)
-{
-    if (!starts_with(p, end, abbreviation) || !is_word_start(name, p))
-        return false;
-    for (size_t i = 1; abbreviation[i]; i++)
-        if (is_word_start(name, p + i))
-            return false;
-    return true;
-}
-
-/* This runs for each letter of a name in every job, and a switch is much faster than a table. */
-static inline bool starts_with_credential_word(const char *name, const char *p, const char *end)
-{
-    switch (fold_case(*p)) {
-    case 'a':
-        return starts_with(p, end, "authorization");
-    case 'c':
-        return starts_with(p, end, "cookie") || starts_with(p, end, "credential") ||
-               starts_with_abbreviation(name, p, end, "cvc") ||
-               starts_with_abbreviation(name, p, end, "cvv");
-    case 'd':
-        return starts_with_abbreviation(name, p, end, "dsn");
-    case 'k': /* as in Rails, "api_key" is a credential, but "key" and "keyword" are not */
-        return p != name && starts_with(p, end, "key");
-    case 'o':
-        return starts_with_abbreviation(name, p, end, "otp");
-    case 'p':
-        return starts_with(p, end, "passw") || starts_with(p, end, "passphrase") ||
-               starts_with(p, end, "pwd");
-    case 's':
-        return starts_with(p, end, "secret") || starts_with(p, end, "signature");
-    case 't':
-        return starts_with(p, end, "token") || starts_with_abbreviation(name, p, end, "totp");
-    default:
-        return false;
-    }
-}
-
-bool jobq__argument_is_credential(jobq_slice name)
-{
-    enum { SHORTEST_WORD = 3 };
-    const char *p = name.p;
-
-    for (size_t at = 0; at + SHORTEST_WORD <= name.n; at++)
-        if (starts_with_credential_word(p, p + at, p + name.n))
-            return true;
-    return false;
-}
-
-/* Numbers such as "max_tokens" and "otp_id" are no secrets, but these codes often are integers. */
-static inline bool ends_with_numeric_code(jobq_slice name)
-{
-    enum { LENGTH = 3 };
-    const char *end = (const char *)name.p + name.n;
-
-    return name.n >= LENGTH &&
-           (starts_with(end - LENGTH, end, "otp") || starts_with(end - LENGTH, end, "cvv") ||
-            starts_with(end - LENGTH, end, "cvc"));
-}
-
-bool jobq__argument_is_masked(jobq_slice name, const jobq_token *value)
-{
-    const bool is_integer = value->kind == JOBQ_INT || value->kind == JOBQ_UINT;
-
-    return (value->kind == JOBQ_STR || (is_integer && ends_with_numeric_code(name))) &&
-           jobq__argument_is_credential(name);
-}
-
 /* ---- copying them into a map ----------------------------------------------------------------- */
 
 /* A long string is cut at the first character boundary from JOBQ__ARGUMENT_MAX_BYTES on. With its
  * ellipsis, it is then longer than any selector, and cannot match by accident. */
 static void add_string(jobq__buf *out, const char *p, size_t n)
 {
-    char cut[JOBQ__ARGUMENT_MAX_BYTES + 3 + sizeof(ELLIPSIS)];
+    char cut[JOBQ__ARGUMENT_MAX_BYTES + 3 + sizeof(JOBQ__ELLIPSIS)];
     size_t kept = JOBQ__ARGUMENT_MAX_BYTES;
 
-    while (kept < n && kept < sizeof(cut) - sizeof(ELLIPSIS) && (p[kept] & 0xc0) == 0x80)
+    while (kept < n && kept < sizeof(cut) - sizeof(JOBQ__ELLIPSIS) && (p[kept] & 0xc0) == 0x80)
         kept++; /* past one of up to three continuation bytes */
     if (n <= kept) {
         jobq__pack_string(out, p, n);
         return;
     }
     memcpy(cut, p, kept);
-    memcpy(cut + kept, ELLIPSIS, sizeof(ELLIPSIS));
-    jobq__pack_string(out, cut, kept + strlen(ELLIPSIS));
+    memcpy(cut + kept, JOBQ__ELLIPSIS, sizeof(JOBQ__ELLIPSIS));
+    jobq__pack_string(out, cut, kept + strlen(JOBQ__ELLIPSIS));
 }
 
-/* Appends the time in UTC, so that an instant has one spelling. */
-static void format_time(jobq__buf *out, const jobq_timestamp *time)
+void jobq__argument_format_time(jobq__buf *out, const jobq_timestamp *time)
 {
     const jobq_timestamp utc = {.seconds = time->seconds, .nanoseconds = time->nanoseconds};
 
@@ -254,7 +155,7 @@ static void add_time(jobq__buf *out, const jobq_timestamp *time)
 {
     jobq__buf text = {0};
 
-    format_time(&text, time);
+    jobq__argument_format_time(&text, time);
     if (text.failed)
         out->failed = true;
     else
@@ -266,7 +167,7 @@ static void add_time(jobq__buf *out, const jobq_timestamp *time)
 static void add_scalar(jobq__buf *out, const jobq__value *v, jobq_slice name)
 {
     if (jobq__argument_is_masked(name, &v->token))
-        jobq__pack_string(out, HIDDEN, strlen(HIDDEN));
+        jobq__pack_mask(out);
     else if (v->token.kind == JOBQ_STR)
         add_string(out, v->token.as.text.p, v->token.as.text.n);
     else if (v->token.kind == JOBQ_TIME)
@@ -286,15 +187,23 @@ static void add_list(jobq__buf *out, const jobq__value *list, size_t max_count, 
     for (size_t i = 0; i < max_count && jobq__value_take_unwrapped(&elements, &element); i++)
         add_scalar(out, &element, name);
     if (is_cut)
-        jobq__pack_string(out, ELLIPSIS, strlen(ELLIPSIS));
+        jobq__pack_string(out, JOBQ__ELLIPSIS, strlen(JOBQ__ELLIPSIS));
 }
 
 typedef struct {
     jobq__map_builder map;
     size_t max_count;
     bool masks_credentials;
-    bool omits_top_level;
 } argument_copy;
+
+/* A worker can mask a credential in the job's errors only if it knows the whole string. */
+static bool is_kept_whole(const jobq__argument *argument)
+{
+    const jobq_token *token = &argument->value->token;
+
+    return token->kind == JOBQ_STR && token->as.text.n <= JOBQ__MASKED_MAX_BYTES &&
+           jobq__argument_is_credential(argument->name);
+}
 
 static bool add_argument(void *context, const jobq__argument *argument)
 {
@@ -302,13 +211,13 @@ static bool add_argument(void *context, const jobq__argument *argument)
     const jobq_token *token = &argument->value->token;
     const jobq_slice name = copy->masks_credentials ? argument->name : (jobq_slice){"", 0};
 
-    if (copy->map.count == copy->max_count) {
-        copy->omits_top_level = !argument->is_nested;
+    if (copy->map.count == copy->max_count)
         return false;
-    }
     jobq__map_add_key(&copy->map, argument->name.p, argument->name.n);
     if (token->kind == JOBQ_LIST)
         add_list(&copy->map.pairs, argument->value, copy->max_count, name);
+    else if (!copy->masks_credentials && is_kept_whole(argument))
+        jobq__buf_add(&copy->map.pairs, argument->value->encoded.p, argument->value->encoded.n);
     else
         add_scalar(&copy->map.pairs, argument->value, name);
     return true;
@@ -343,22 +252,21 @@ static size_t measure_finished_map(jobq_slice encoded, size_t max_count, bool ma
     return encoded.n - rest.n;
 }
 
-bool jobq__arguments_encode(const jobq__header *header, jobq_slice body, size_t max_count,
-                            jobq__buf *out)
+void jobq__arguments_encode(const jobq__header *header, jobq_slice body, jobq__buf *out)
 {
     const bool is_plain = header->format == JOBQ_FORMAT_MSGPACK && !header->sensitive.p;
     const size_t finished_size =
-        is_plain ? measure_finished_map(body, max_count, /* masks_credentials */ true) : 0;
-    argument_copy copy = {.max_count = max_count, .masks_credentials = true};
+        is_plain ? measure_finished_map(body, JOBQ__ARGUMENTS_MAX, /* masks_credentials */ true)
+                 : 0;
+    argument_copy copy = {.max_count = JOBQ__ARGUMENTS_MAX, .masks_credentials = true};
 
     if (finished_size > 0) {
         jobq__buf_add(out, body.p, finished_size);
-        return true;
+        return;
     }
     if (jobq__arguments_visit(header, body, add_argument, &copy) < 0)
         out->failed = true;
     jobq__map_finish(&copy.map, out);
-    return !copy.omits_top_level;
 }
 
 bool jobq__arguments_normalize(jobq_slice body, jobq__buf *out)
@@ -413,7 +321,7 @@ const char *jobq__hide_selector_value(const char *selector, char out[JOBQ__HIDDE
 {
     if (!selector)
         return NULL;
-    jobq__format(out, JOBQ__HIDDEN_SELECTOR_SIZE, "%.*s=(hidden)", (int)strcspn(selector, "="),
+    jobq__format(out, JOBQ__HIDDEN_SELECTOR_SIZE, "%.*s=" JOBQ__HIDDEN, (int)strcspn(selector, "="),
                  selector);
     return out;
 }
@@ -428,7 +336,7 @@ static bool time_matches(const jobq_timestamp *time, jobq_slice text)
     jobq__buf formatted = {0};
     bool matches;
 
-    format_time(&formatted, time);
+    jobq__argument_format_time(&formatted, time);
     matches = is_word(text, jobq__buf_text(&formatted));
     jobq__buf_free(&formatted);
     return matches;
@@ -452,7 +360,8 @@ static bool scalar_matches(const jobq_token *token, jobq_slice text)
     case JOBQ_TIME:
         return time_matches(&token->as.time, text);
     default:
-        return jobq__text_is(text, token->as.text.p, token->as.text.n);
+        return jobq__token_is_mask(token) ? jobq__mask_has_digest_of(token, text)
+                                          : jobq__text_is(text, token->as.text.p, token->as.text.n);
     }
 }
 
@@ -509,9 +418,7 @@ int jobq__arguments_match(const jobq__header *header, jobq_slice body, jobq_slic
     if (equals_sign) {
         wanted.name = (jobq_slice){name, (size_t)(equals_sign - name)};
         wanted.value = (jobq_slice){equals_sign + 1, selector.n - wanted.name.n - 1};
-        /* The mask is no value. It would select the summaries of unrelated jobs. */
-        if (!is_word(wanted.value, HIDDEN) || !jobq__argument_is_credential(wanted.name))
-            rc = jobq__arguments_visit(header, body, compare_argument, &wanted);
+        rc = jobq__arguments_visit(header, body, compare_argument, &wanted);
     }
     *matches_out = wanted.matches;
     return rc;
@@ -532,56 +439,4 @@ bool jobq__arguments_need_payload(jobq_slice map, const char *selector)
             return entries.value.token.kind == JOBQ_LIST &&
                    entries.value.token.as.count > JOBQ__ARGUMENTS_MAX;
     return entries.count >= JOBQ__ARGUMENTS_MAX;
-}
-
-/* ---- hiding sensitive values ----------------------------------------------------------------- */
-
-void jobq__payload_redact(const jobq__header *header, jobq_slice body, jobq__buf *out)
-{
-    jobq__entry_iterator entries;
-    const jobq_slice msgpack = jobq__entries_open(&entries, header, body);
-
-    jobq__buf_add(out, msgpack.p, msgpack.n - entries.rest.n); /* the start of the map or list */
-    for (jobq_slice before = entries.rest; jobq__entries_next(&entries); before = entries.rest) {
-        const jobq_slice key = jobq__entries_encoded_key(&entries, before);
-
-        jobq__buf_add(out, key.p, key.n);
-        if (jobq__entries_is_sensitive(&entries, entries.name))
-            jobq__pack_string(out, HIDDEN, strlen(HIDDEN));
-        else
-            jobq__buf_add(out, entries.value.encoded.p, entries.value.encoded.n);
-    }
-    jobq__entries_close(&entries);
-    out->failed |= entries.is_out_of_memory;
-}
-
-static bool visit_strings(const jobq__value *v, int depth, jobq__string_visitor visit,
-                          void *context)
-{
-    jobq_slice contents = jobq__value_contents(v);
-    jobq__value child;
-
-    if (v->token.kind == JOBQ_STR || v->token.kind == JOBQ_BYTES)
-        return visit(context, (jobq_slice){v->token.as.text.p, v->token.as.text.n});
-    for (size_t i = 0; depth < JOBQ_MAX_DEPTH && jobq__value_take(&contents, &child); i++) {
-        const bool is_key = v->token.kind == JOBQ_MAP && i % 2 == 0;
-
-        if (!is_key && !visit_strings(&child, depth + 1, visit, context))
-            return false;
-    }
-    return true;
-}
-
-void jobq__payload_visit_sensitive(const jobq__header *header, jobq_slice body,
-                                   jobq__string_visitor visit, void *context)
-{
-    jobq__entry_iterator entries;
-
-    jobq__entries_open(&entries, header, body);
-    if (!jobq__entries_enter_adapter_arguments(&entries))
-        while (jobq__entries_next(&entries))
-            if (jobq__entries_is_sensitive(&entries, entries.name) &&
-                !visit_strings(&entries.value, 0, visit, context))
-                break;
-    jobq__entries_close(&entries);
 }

@@ -14,13 +14,13 @@
 
 #include "payload/entries.h"
 #include "payload/json_text.h"
+#include "payload/mask.h"
 #include "payload/packer.h"
 #include "payload/reader.h"
+#include "payload/redact.h"
 #include "payload/value.h"
 #include "util/error.h"
 #include "util/str.h"
-
-#define EDITS_KEY "$edits"
 
 enum { MAX_JSON_EDIT_BYTES = 4096 };
 enum { ARGUMENTS_ENTRY = 0 }; /* the index of "$arguments" in an envelope */
@@ -47,7 +47,7 @@ static int collect_entries(jobq__entry_iterator *entries, jobq__arena *arena, jo
             .name = jobq__arena_copy(arena, entries->name.p, entries->name.n),
             .key = jobq__entries_encoded_key(entries, before),
             .value = entries->value.encoded,
-            .is_hidden = jobq__entries_is_sensitive(entries, entries->name) ||
+            .is_hidden = jobq__is_sensitive(entries->sensitive, entries->name) ||
                          contains_secret(entries->value.encoded),
         };
 
@@ -272,16 +272,22 @@ static jobq__entry *require_visible_argument(const jobq__editor *editor, const c
 static int split_envelope(jobq__editor *editor, const jobq__header *header, jobq_slice body)
 {
     const int rc = split_payload(header, body, editor->arena, &editor->envelope);
+    const jobq__entry *arguments;
 
     if (rc < 0)
         return rc;
     /* An adapter that can apply edits says so by including this entry. */
-    if (!find_entry(&editor->envelope, EDITS_KEY))
+    if (!find_entry(&editor->envelope, JOBQ__EDITS_KEY))
         return jobq__error_set(JOBQ_EUNSUPPORTED,
                                "its arguments are not plain data, but serialized by its "
                                "framework; dispatch a new job from the application");
-    return split_payload(&msgpack_header, editor->envelope.items[ARGUMENTS_ENTRY].value,
-                         editor->arena, &editor->arguments);
+    arguments = &editor->envelope.items[ARGUMENTS_ENTRY];
+    if (jobq__is_sensitive(editor->sensitive,
+                           (jobq_slice){arguments->name, strlen(arguments->name)}))
+        return 0;
+    return split_payload(
+        &(jobq__header){.format = JOBQ_FORMAT_MSGPACK, .sensitive = header->sensitive},
+        arguments->value, editor->arena, &editor->arguments);
 }
 
 int jobq__editor_open(jobq__editor *editor, jobq__arena *arena, const jobq__header *header,
@@ -289,7 +295,7 @@ int jobq__editor_open(jobq__editor *editor, jobq__arena *arena, const jobq__head
 {
     int rc;
 
-    *editor = (jobq__editor){.arena = arena};
+    *editor = (jobq__editor){.arena = arena, .sensitive = header->sensitive.p};
     if (jobq__payload_has_envelope(header, body))
         rc = split_envelope(editor, header, body);
     else
@@ -384,9 +390,14 @@ int jobq__editor_to_json(const jobq__editor *editor, char **json_out)
     size_t n;
     int rc;
 
-    for (size_t i = 0; i < editor->arguments.count; i++)
-        if (is_editable_as_json(editor, &editor->arguments.items[i]))
-            add_pair(&map, editor->arguments.items[i].name, editor->arguments.items[i].value);
+    for (size_t i = 0; i < editor->arguments.count; i++) {
+        const jobq__entry *entry = &editor->arguments.items[i];
+
+        if (!is_editable_as_json(editor, entry))
+            continue;
+        jobq__map_add_key(&map, entry->name, strlen(entry->name));
+        jobq__value_redact(editor->sensitive, entry->name, entry->value, &map.pairs);
+    }
     rc = finish_map(editor, &map, &editable);
     return rc < 0 ? rc
                   : jobq_payload_to_json(JOBQ_FORMAT_MSGPACK, editable.p, editable.n, json_out, &n);
@@ -395,7 +406,7 @@ int jobq__editor_to_json(const jobq__editor *editor, char **json_out)
 /* Sets the new value of "$edits": the earlier edits, merged with the arguments that changed now. */
 static int update_edits(jobq__editor *editor)
 {
-    jobq__entry *edits = find_entry(&editor->envelope, EDITS_KEY);
+    jobq__entry *edits = find_entry(&editor->envelope, JOBQ__EDITS_KEY);
     jobq__entries earlier;
     jobq__map_builder map = {0};
     const int rc = split_payload(&msgpack_header, edits->value, editor->arena, &earlier);
@@ -414,10 +425,32 @@ static int update_edits(jobq__editor *editor)
     return finish_map(editor, &map, &edits->new_value);
 }
 
+/* The operator has edited a copy with masks, which must not overwrite the real values. */
+static int restore_masked_values(const jobq__editor *editor, jobq__entry *entry)
+{
+    jobq__buf restored = {0};
+
+    if (!entry->new_value.p)
+        return 0;
+    if (jobq__value_restore(editor->sensitive, entry->name, entry->value, entry->new_value,
+                            &restored))
+        return move_to_arena(editor, &restored, &entry->new_value);
+    jobq__buf_free(&restored);
+    return jobq__error_set(
+        JOBQ_EINVAL,
+        "\"%s\" has \"" JOBQ__HIDDEN
+        "\" in a list or under a name that was changed; enter the real value instead",
+        entry->name);
+}
+
 int jobq__editor_finish(jobq__editor *editor, jobq_slice *body_out, jobq_slice *names_out)
 {
-    int rc = list_names(editor, is_changed, names_out);
+    int rc = 0;
 
+    for (size_t i = 0; i < editor->arguments.count && rc == 0; i++)
+        rc = restore_masked_values(editor, &editor->arguments.items[i]);
+    if (rc == 0)
+        rc = list_names(editor, is_changed, names_out);
     if (rc < 0)
         return rc;
     if (!has_envelope(editor))

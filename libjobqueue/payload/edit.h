@@ -26,7 +26,8 @@ typedef struct {
 } jobq__entries;
 
 typedef struct {
-    jobq__arena *arena; /* owns everything */
+    jobq__arena *arena;    /* owns everything */
+    const char *sensitive; /* the push option, or NULL */
     jobq__entries arguments;
     jobq__entries envelope; /* a framework job's outer entries (arguments.h), or empty */
 } jobq__editor;
@@ -34,13 +35,15 @@ typedef struct {
 /* The body must be valid. Fails with JOBQ_EUNSUPPORTED if it has nothing that can be edited. */
 int jobq__editor_open(jobq__editor *editor, jobq__arena *arena, const jobq__header *header,
                       jobq_slice body);
-/* Gets the arguments that can be edited, as a JSON object. Free it with jobq_text_free. */
+/* Gets the arguments that can be edited, as a JSON object, with "(hidden)" for credentials and
+ * nested sensitive values. Free it with jobq_text_free. */
 int jobq__editor_to_json(const jobq__editor *editor, char **json_out);
 /* Applies "NAME=VALUE" or "NAME:=JSON". Fails with JOBQ_EINVAL if that is invalid. */
 int jobq__editor_assign(jobq__editor *editor, const char *assignment);
 /* Applies an edited result of jobq__editor_to_json. Fails with JOBQ_EINVAL if it is invalid. */
 int jobq__editor_apply_json(jobq__editor *editor, jobq_slice json);
-/* Gets the new body as MessagePack, and the names of the changed arguments as text. */
+/* Gets the new body as MessagePack, and the names of the changed arguments as text. A
+ * "(hidden)" that an edit has left in its place stands for the real value. */
 int jobq__editor_finish(jobq__editor *editor, jobq_slice *body_out, jobq_slice *names_out);
 
 #endif

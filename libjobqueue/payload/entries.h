@@ -17,8 +17,10 @@
 
 #include "payload/header.h"
 #include "payload/value.h"
+#include "util/str.h"
 
 #define JOBQ__ARGUMENTS_KEY "$arguments"
+#define JOBQ__EDITS_KEY "$edits" /* see payload/edit.c */
 
 typedef struct jobq__entry_iterator {
     /* Set by jobq__entries_open: */
@@ -96,13 +98,20 @@ static inline void jobq__entries_close(jobq__entry_iterator *entries)
         jobq_writer_free(entries->converted);
 }
 
-static inline bool jobq__entries_is_sensitive(const jobq__entry_iterator *entries, jobq_slice name)
+/* Whether a list such as "card,smtp.login" has this name, or that of a map around it. The case of
+ * ASCII letters is ignored. `sensitive` may be NULL. */
+static inline bool jobq__is_sensitive(const char *sensitive, jobq_slice name)
 {
+    const char *p = name.p;
     size_t n;
 
-    for (const char *key = entries->sensitive; key && *key; key += n + (key[n] == ',')) {
+    for (const char *key = sensitive; key && *key; key += n + (key[n] == ',')) {
+        size_t same = 0;
+
         n = strcspn(key, ",");
-        if (jobq__text_is(name, key, n))
+        while (same < n && same < name.n && jobq__to_lower(p[same]) == jobq__to_lower(key[same]))
+            same++;
+        if (same == n && (name.n == n || p[n] == '.'))
             return true;
     }
     return false;
@@ -127,10 +136,9 @@ static inline bool jobq__entries_enter_adapter_arguments(jobq__entry_iterator *e
 
     if (!entries->has_keys || !jobq__take_arguments_key(&rest))
         return false;
-    if (jobq__entries_is_sensitive(entries, name))
+    if (jobq__is_sensitive(entries->sensitive, name))
         rest = (jobq_slice){0};
     jobq__entries_begin(entries, rest);
-    entries->sensitive = NULL; /* the option applies only to top-level keys */
     return true;
 }
 

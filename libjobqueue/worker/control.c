@@ -91,10 +91,13 @@ int jobq_worker_set_alarm(jobq_worker *worker, int signal_number, int64_t delay_
 
 void jobq_worker_fatal(jobq_worker *worker, const char *text, size_t n)
 {
-    const jobq_slice masked = jobq_job_mask(&worker->job, jobq__slice(text, n));
+    jobq_slice masked;
 
     if (jobq__worker_is_forked(worker))
         return;
+    if (worker->job.settled) /* its payload may have been released */
+        worker->job.has_found_hidden_values = true;
+    masked = jobq_job_mask(&worker->job, jobq__slice(text, n));
     if (worker->role == JOBQ_ROLE_CHILD)
         jobq__child_recycle_with_error(worker, masked.p, masked.n);
     else if (worker->inline_state)

@@ -709,7 +709,7 @@ final class Job
      * @param ?int $cost how much of its queue's quota each run of the job uses, such as tokens (default 0)
      * @param array|string|null $tags labels such as user:42, which the dashboard shows and searches
      * @phpstan-param list<string>|string|null $tags
-     * @param array|string|null $sensitive top-level keys of the payload whose values are never shown or searched
+     * @param array|string|null $sensitive names of arguments whose values are never shown or searched
      * @phpstan-param list<string>|string|null $sensitive
      * @param ?bool $track retain the result for keep_done seconds, and for at least one hour (default false)
      * @param \DateTimeInterface|\DateInterval|int|float|string|null $retryUntil deadline for retries; attempts are unlimited until then unless tries is set
@@ -1055,7 +1055,7 @@ final class Queue implements QueueInterface
      * @param ?int $cost how much of its queue's quota each run of the job uses, such as tokens (default 0)
      * @param array|string|null $tags labels such as user:42, which the dashboard shows and searches
      * @phpstan-param list<string>|string|null $tags
-     * @param array|string|null $sensitive top-level keys of the payload whose values are never shown or searched
+     * @param array|string|null $sensitive names of arguments whose values are never shown or searched
      * @phpstan-param list<string>|string|null $sensitive
      * @param ?string $uniqueScope release the unique key when the job finishes, or when it first starts (default until_done)
      * @phpstan-param 'until_done'|'until_started'|null $uniqueScope
@@ -1464,7 +1464,7 @@ final class Queue implements QueueInterface
      * @param ?int $cost how much of its queue's quota each run of the job uses, such as tokens (default 0)
      * @param array|string|null $tags labels such as user:42, which the dashboard shows and searches
      * @phpstan-param list<string>|string|null $tags
-     * @param array|string|null $sensitive top-level keys of the payload whose values are never shown or searched
+     * @param array|string|null $sensitive names of arguments whose values are never shown or searched
      * @phpstan-param list<string>|string|null $sensitive
      * @param ?string $unique deduplication key; only one waiting or running job per queue can have it
      * @param ?string $uniqueScope release the unique key when the job finishes, or when it first starts (default until_done)
@@ -1640,7 +1640,7 @@ interface QueueInterface
      * @param ?int $cost how much of its queue's quota each run of the job uses, such as tokens (default 0)
      * @param array|string|null $tags labels such as user:42, which the dashboard shows and searches
      * @phpstan-param list<string>|string|null $tags
-     * @param array|string|null $sensitive top-level keys of the payload whose values are never shown or searched
+     * @param array|string|null $sensitive names of arguments whose values are never shown or searched
      * @phpstan-param list<string>|string|null $sensitive
      * @param ?string $uniqueScope release the unique key when the job finishes, or when it first starts (default until_done)
      * @phpstan-param 'until_done'|'until_started'|null $uniqueScope

@@ -1,11 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
  * Fuzzes the extraction of arguments. The input is a MessagePack value. It must have the same
- * arguments as a plain payload and as the "$arguments" that an adapter has pushed.
+ * arguments as a plain payload and as the "$arguments" that an adapter has pushed. Its redacted
+ * copies must be valid, and an unchanged edit must restore it.
  */
 #include "payload/arguments.h"
 
+#include "core/metrics/summary_arguments.h"
 #include "fuzz.h"
+#include "payload/redact.h"
 
 static const jobq__header plain = {.format = JOBQ_FORMAT_MSGPACK};
 
@@ -26,7 +29,7 @@ static char *show(jobq_slice body)
     char *json = NULL;
     size_t n;
 
-    jobq__arguments_encode(&plain, body, JOBQ__ARGUMENTS_MAX, &map);
+    jobq__arguments_encode(&plain, body, &map);
     (void)jobq_payload_to_json(JOBQ_FORMAT_MSGPACK, map.p, map.n, &json, &n);
     jobq__buf_free(&map);
     return json;
@@ -38,6 +41,30 @@ static bool matches(jobq_slice body)
 
     require(jobq__arguments_match(&plain, body, (jobq_slice){"a.b=1", 5}, &is_match) == 0);
     return is_match;
+}
+
+static void check_redaction(jobq_slice body)
+{
+    const jobq__header header = {.format = JOBQ_FORMAT_MSGPACK, .sensitive = {"a.b,c", 5}};
+    jobq__buf redacted = {0}, shown = {0}, restored = {0}, summary = {0};
+    jobq__arena arena = {0};
+    const jobq__hidden_texts hidden = jobq__hidden_texts_of(&header, body, &arena);
+    int format = JOBQ_FORMAT_MSGPACK;
+    const jobq_slice unquoted = jobq__value_hide_quotes(&hidden, body, &format);
+
+    jobq__payload_redact(&header, body, /* hides_credentials */ true, &redacted);
+    jobq__value_redact(header.sensitive.p, "a", body, &shown);
+    require(jobq__summary_arguments(&header, body, &summary).n <= 2048);
+    if (is_valid(body)) {
+        require(is_valid(contents_of(&redacted)) && is_valid(unquoted));
+        require(jobq__value_restore(header.sensitive.p, "a", body, contents_of(&shown), &restored));
+        require(jobq__text_is(body, restored.p, restored.n));
+    }
+    jobq__buf_free(&redacted);
+    jobq__buf_free(&shown);
+    jobq__buf_free(&restored);
+    jobq__buf_free(&summary);
+    jobq__arena_free(&arena);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -55,6 +82,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         stored = contents_of(&normalized);
     of_value = show(value);
     of_stored = show(stored);
+    check_redaction(value);
+    check_redaction(stored);
 
     if (is_valid(value) && is_valid(contents_of(&pushed)) &&
         !jobq__payload_has_envelope(&plain, value)) {

@@ -359,6 +359,8 @@ export function JobsScreen() {
             {(!filter.state || filter.state === "done") && (
                 <p class="muted">
                     <HistoryCoverage history={history} />
+                    {filter.search &&
+                        " The history keeps only digests of texts, so a done job is found by an argument's whole value, and not by a part of it."}
                 </p>
             )}
             <p class="muted shortcuts">

@@ -100,9 +100,10 @@ static int begin_draft(jobq_queue *queue, const jobq_info *job, const jobq_edit 
     return rc == 0 && (edit->json || edit->assignment_count) ? edit_draft(queue, draft, edit) : rc;
 }
 
-static int encode_header(job_draft *draft, jobq_slice *out)
+static int encode_header(job_draft *draft, bool is_idempotent, jobq_slice *out)
 {
-    const int rc = jobq__header_write_for_body(&draft->encoded_header, &draft->header, draft->body);
+    const int rc = jobq__header_write_for_body(&draft->encoded_header, &draft->header, draft->body,
+                                               is_idempotent);
 
     *out = jobq__slice(draft->encoded_header.n ? draft->encoded_header.p : NULL,
                        draft->encoded_header.n);
@@ -202,7 +203,7 @@ static int push_copy(jobq_queue *queue, const jobq_info *job, job_draft *draft,
                       .tracked = old->tracked,
                       .fresh_id = true,
                       .group = job->group};
-    int rc = encode_header(draft, &item.header);
+    int rc = encode_header(draft, /* is_idempotent */ false, &item.header);
 
     jobq__id_new_in_queue(item.queue, id);
     item.id = jobq__slice_text(id);
@@ -291,7 +292,8 @@ static int check_steps(jobq_queue *queue, const jobq_record *job, bool is_fresh)
 
 /* Fills *out with the new header and body, and an entry for the job's history. That entry names the
  * changed arguments but omits their values, which may be personal data. */
-static int encode_edit(job_draft *draft, jobq__buf *history, jobq_payload_edit *out)
+static int encode_edit(const jobq_record *job, job_draft *draft, jobq__buf *history,
+                       jobq_payload_edit *out)
 {
     char message[JOBQ__HISTORY_MESSAGE_MAX];
     jobq__history_entry entry = {.outcome = jobq__slice_text("edited")};
@@ -302,7 +304,8 @@ static int encode_edit(job_draft *draft, jobq__buf *history, jobq_payload_edit *
     jobq__history_entry_write(history, &entry);
     out->history = jobq__slice(history->p, history->n);
     out->body = draft->body;
-    return history->failed ? jobq__error_nomem() : encode_header(draft, &out->header);
+    return history->failed ? jobq__error_nomem()
+                           : encode_header(draft, job->dedup_ms > 0, &out->header);
 }
 
 static bool copy_slice(jobq__arena *arena, jobq_slice *slice)
@@ -325,7 +328,7 @@ int jobq__edit_prepare(jobq_queue *queue, const jobq_info *job, const jobq_actio
     if (rc == 0 && draft.changed_names.n > 0) {
         rc = check_steps(queue, job->record, retry->fresh);
         if (rc == 0)
-            rc = encode_edit(&draft, &history, out);
+            rc = encode_edit(job->record, &draft, &history, out);
     }
     if (rc == 0 && !(copy_slice(arena, &out->header) && copy_slice(arena, &out->body) &&
                      copy_slice(arena, &out->history)))

@@ -42,7 +42,7 @@ static int merge_headers(jobq_job *job, const jobq_push *revised, jobq__buf *out
         header.extra_tries = job->counters.failures;
     if (!job->is_throttled) /* an attempt that calls throttle() does not count as a failure */
         header.extra_tries++;
-    return jobq__header_write_for_body(out, &header, revised->body);
+    return jobq__header_write_for_body(out, &header, revised->body, job->policy.dedup_ms > 0);
 }
 
 /* Encodes `revised` into job->revision. The size limit is that of a job's result, because a child

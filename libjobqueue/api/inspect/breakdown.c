@@ -13,6 +13,7 @@
 #include "api/inspect/fields.h"
 #include "core/record/info.h"
 #include "payload/arguments.h"
+#include "payload/mask.h"
 #include "util/alloc.h"
 #include "util/error.h"
 #include "util/hash_table.h"
@@ -81,7 +82,7 @@ static bool count_argument(void *table, const jobq__argument *argument)
     char digits[JOBQ__INTEGER_TEXT_SIZE];
     char pair[JOBQ__ARGUMENT_MAX_BYTES + sizeof("=") + JOBQ__ARGUMENT_MAX_BYTES];
 
-    if (jobq__argument_is_masked(name, token))
+    if (jobq__token_is_mask(token))
         return true;
     if (token->kind == JOBQ_STR)
         value = jobq__slice(token->as.text.p, token->as.text.n);

@@ -11,6 +11,7 @@
 
 #include "config/conf_table.h"
 #include "core/control/workers.h"
+#include "core/record/info.h"
 #include "util/str.h"
 
 /* ---- single fields --------------------------------------------------------------------------- */
@@ -287,7 +288,7 @@ static void emit_data(const jobq_field_visitor *v, const jobq_info *info, const 
     int format = 0;
     const void *body = hides_sensitive ? jobq_info_visible_body(info, &n, &format)
                                        : jobq_info_body(info, &n, &format);
-    const void *result;
+    jobq__info_value result;
     const char *result_error = NULL;
 
     if (!payload_error && jobq_info_check(info) < 0)
@@ -296,9 +297,10 @@ static void emit_data(const jobq_field_visitor *v, const jobq_info *info, const 
                .string = payload_error ? NULL : body, .length = n, .integer = format,
                .error_name = "payload_error", .error = payload_error);
 
-    result = jobq_info_result(info, &n, &format, &result_error);
-    JOBQ__EMIT(v, .name = "result", .type = JOBQ_FIELD_VALUE, .string = result, .length = n,
-               .integer = format, .error_name = "result_error", .error = result_error);
+    result = jobq__info_result(info, hides_sensitive, &result_error);
+    JOBQ__EMIT(v, .name = "result", .type = JOBQ_FIELD_VALUE, .string = result.bytes.p,
+               .length = result.bytes.n, .integer = result.format, .error_name = "result_error",
+               .error = result_error);
     jobq__emit_context(v, info);
 }
 

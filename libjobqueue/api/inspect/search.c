@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * Implements the filter `search`: looks for whole words in a job's name, tags, payload, result,
- * errors, logs and steps, and for parts of words in its name and errors.
+ * errors, logs and steps, and for parts of words in its name and errors. A summary has only digests
+ * of its texts, which match a whole value.
  *
  * Frameworks nest their own encodings in a payload's strings: JSON, MessagePack, PHP's serialize(),
  * pickle and Base64. Those are decoded first, because their escapes would hide or split the words.
@@ -15,6 +16,8 @@
 
 #include "core/record/info.h"
 #include "orchestration/flows/parent.h"
+#include "payload/arguments.h"
+#include "payload/mask.h"
 #include "util/alloc.h"
 #include "util/base64.h"
 #include "util/error.h"
@@ -234,7 +237,9 @@ static void search_token(word_search *search, const jobq_token *token)
 {
     char digits[24] = "";
 
-    if (token->kind == JOBQ_STR || token->kind == JOBQ_BYTES)
+    if (jobq__token_is_mask(token))
+        search->result = jobq__mask_has_digest_of(token, jobq__slice_text(search->text));
+    else if (token->kind == JOBQ_STR || token->kind == JOBQ_BYTES)
         decode_and_search(search, token->as.text.p, token->as.text.n);
     else if (token->kind == JOBQ_INT)
         snprintf(digits, sizeof(digits), "%" PRId64, token->as.integer);
@@ -323,19 +328,31 @@ static void search_labels(word_search *search, const jobq_info *job)
     search_workers(search, job);
 }
 
+static bool search_argument(void *context, const jobq__argument *argument)
+{
+    word_search *search = context;
+
+    search_value(search, JOBQ_FORMAT_MSGPACK, argument->value->encoded.p,
+                 argument->value->encoded.n);
+    return search->result == 0;
+}
+
 static void search_input(word_search *search, const jobq_info *job)
 {
     const char *key, *value;
     size_t key_n, n;
-    int format;
-    const void *body = jobq_info_visible_body(job, &n, &format);
+    const jobq__info_value body = jobq__info_searchable_body(job);
 
-    /* Search only the arguments if a done job has no payload any more, or to avoid the envelope. */
-    if (n == 0 || (search->is_short_number && jobq__info_has_envelope(job))) {
-        body = jobq_info_arguments(job, &n);
-        format = JOBQ_FORMAT_MSGPACK;
+    if (body.bytes.n == 0) { /* a done job has no payload any more */
+        const void *arguments = jobq_info_arguments(job, &n);
+
+        search_value(search, JOBQ_FORMAT_MSGPACK, arguments, n);
+    } else if (search->is_short_number && jobq__info_has_envelope(job)) {
+        if (jobq__arguments_visit(&job->header, job->record->body, search_argument, search) < 0)
+            search->result = jobq__error_nomem();
+    } else {
+        search_value(search, body.format, body.bytes.p, body.bytes.n);
     }
-    search_value(search, format, body, n);
     for (size_t i = 0; jobq_info_context(job, i, &key, &key_n, &value, &n); i++) {
         search_bytes(search, key, key_n);
         decode_and_search(search, value, n);

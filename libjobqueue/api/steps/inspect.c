@@ -10,6 +10,7 @@
 #include "orchestration/coordinator/catch_up.h"
 #include "orchestration/steps/deliver_signal.h"
 #include "orchestration/steps/undos.h"
+#include "payload/redact.h"
 #include "util/alloc.h"
 #include "util/error.h"
 #include "util/str.h"
@@ -479,6 +480,26 @@ static int describe_steps(jobq_step_summary *summary, step_list *list)
     return 0;
 }
 
+/* A summary is for operators, who must not see the payload's hidden values in a step's value. */
+static void hide_quoted_values(jobq_step_summary *summary, step_list *list)
+{
+    jobq__header header;
+    jobq__hidden_texts hidden;
+
+    if (summary->count == 0 ||
+        jobq__header_read(list->job->header, &list->batch.arena, &header) < 0)
+        return;
+    hidden = jobq__hidden_texts_of(&header, list->job->body, &list->batch.arena);
+    for (size_t i = 0; i < summary->count; i++) {
+        jobq_step_value *value = &summary->steps[i].info.step.value;
+        const jobq_slice visible =
+            jobq__value_hide_quotes(&hidden, (jobq_slice){value->body, value->n}, &value->format);
+
+        value->body = visible.p;
+        value->n = visible.n;
+    }
+}
+
 static int summarize(jobq_queue *queue, owned_summary *owned)
 {
     jobq_step_summary *summary = &owned->summary;
@@ -498,6 +519,7 @@ static int summarize(jobq_queue *queue, owned_summary *owned)
         return jobq__error_nomem();
     for (size_t i = 0; i < list->count; i++)
         summary->steps[summary->count++].info = list->steps[i].info;
+    hide_quoted_values(summary, list);
     add_step_from_heartbeat(owned);
     rc = add_undos(summary, list);
     if (rc < 0)

@@ -10,6 +10,7 @@
 
 #include "console/commands.h"
 #include "console/format/print.h"
+#include "console/format/status.h"
 #include "console/format/table.h"
 #include "core/control/workers.h"
 #include "driver/driver.h"
@@ -191,6 +192,9 @@ static void note_hidden_arguments(const action_command *command)
     if (ends_jobs(&command->action) && (filter->arg || filter->search) &&
         jobq__cli_prints_text(cli))
         jobq__cli_notice(cli, "encrypted jobs and hidden arguments are selected only by --tag");
+    if (command->action.kind == JOBQ_ACTION_DELETE && filter->state &&
+        (strcmp(filter->state, "any") == 0 || strcmp(filter->state, "done") == 0))
+        jobq__note_history_filter(cli, filter);
 }
 
 /* If the store cannot tell, it may have some. */

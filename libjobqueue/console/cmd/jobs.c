@@ -334,8 +334,10 @@ static int list_jobs(jobq__cli *cli, const char *empty_notice, int empty_code)
                          jobq__cli_quote(cli, result.next));
     if (!has_jobs)
         print_empty_page(cli, empty_notice);
-    if (result.has_read_history)
+    if (result.has_read_history) {
         jobq__note_history_range(cli, parsed->filter.queue);
+        jobq__note_history_filter(cli, &parsed->filter);
+    }
     return has_jobs ? JOBQ__EXIT_OK : empty_code;
 }
 

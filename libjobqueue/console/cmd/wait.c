@@ -13,7 +13,7 @@
 
 static int print_result(jobq__cli *cli, const jobq_info *info)
 {
-    const jobq__decoded result = jobq__job_result(cli, info);
+    const jobq__decoded result = jobq__job_result(cli, info, /* is_masked */ false);
 
     if (result.error) {
         jobq__cli_error(cli, "the job is done, but its result is unavailable: %s", result.error);

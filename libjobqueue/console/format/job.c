@@ -8,6 +8,7 @@
 #include "api/inspect/fields.h"
 #include "console/format/job.h"
 #include "console/format/print.h"
+#include "core/record/info.h"
 #include "payload/json_text.h"
 #include "payload/reader.h"
 #include "util/str.h"
@@ -43,14 +44,13 @@ const char *jobq__job_error_summary(jobq__cli *cli, const jobq_info *info)
     return jobq__cli_sanitize(cli, message && *message ? message : class_name);
 }
 
-jobq__decoded jobq__job_result(jobq__cli *cli, const jobq_info *info)
+jobq__decoded jobq__job_result(jobq__cli *cli, const jobq_info *info, bool is_masked)
 {
     jobq__decoded out = {0};
-    size_t n;
-    int format;
-    const void *result = jobq_info_result(info, &n, &format, &out.error);
+    const jobq__info_value result = jobq__info_result(info, is_masked, &out.error);
 
-    if (result && jobq_payload_to_json(format, result, n, &out.json, &out.length) < 0)
+    if (result.bytes.p && jobq_payload_to_json(result.format, result.bytes.p, result.bytes.n,
+                                               &out.json, &out.length) < 0)
         out.error = jobq__cli_format(cli, "%s", jobq_error_message(jobq_error_last()));
     return out;
 }

@@ -15,7 +15,7 @@ typedef struct {
     const char *error; /* why there is no JSON; valid as long as the jobq_info */
 } jobq__decoded;
 
-jobq__decoded jobq__job_result(jobq__cli *cli, const jobq_info *info);
+jobq__decoded jobq__job_result(jobq__cli *cli, const jobq_info *info, bool is_masked);
 /* Returns a string field, sanitized for printing on a terminal, or "" if it is not set. */
 const char *jobq__job_string(jobq__cli *cli, const jobq_info *info, jobq_info_text_field field);
 /* Returns a time field as text, or "" if it is not set or the job waits without a timeout. */

@@ -527,7 +527,7 @@ static void print_details(jobq__cli *cli, const jobq_info *info, const jobq_step
     print_tags_options_and_context(cli, info);
     print_payload(cli, info);
     print_progress(cli, info);
-    print_and_free_decoded(cli, "result", jobq__job_result(cli, info));
+    print_and_free_decoded(cli, "result", jobq__job_result(cli, info, /* is_masked */ true));
     print_error(cli, info);
     print_steps(cli, steps);
     print_attempts(cli, info);

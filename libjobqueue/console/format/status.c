@@ -11,6 +11,7 @@
 
 #include "console/format/print.h"
 #include "core/control/workers.h"
+#include "payload/argument_names.h"
 #include "util/clock.h"
 #include "util/str.h"
 
@@ -107,6 +108,21 @@ void jobq__note_history_range(jobq__cli *cli, const char *queue)
             cli, "done jobs of queue \"%s\" up to %s were evicted; raise %s to keep more",
             history.evicted_queue, jobq__cli_time(cli, history.evicted_until_ms),
             history.is_limited_by_memory ? "Redis's maxmemory" : "the option history_size");
+}
+
+void jobq__note_history_filter(jobq__cli *cli, const jobq_filter *filter)
+{
+    const jobq_slice name = {filter->arg, filter->arg ? strcspn(filter->arg, "=") : 0};
+
+    if (!jobq__cli_prints_text(cli))
+        return;
+    if (filter->search)
+        jobq__cli_notice(cli, "the history keeps only digests of texts, so a done job is found by "
+                              "an argument's whole value, and not by a part of it");
+    if (jobq__argument_is_code(name) || jobq__argument_is_credential(name))
+        jobq__cli_notice(
+            cli,
+            "the history keeps no codes or credentials, so --arg may not find done jobs by this argument");
 }
 
 const char *jobq__describe_handed_over(jobq__cli *cli, const jobq_health *health)

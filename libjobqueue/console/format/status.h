@@ -26,6 +26,8 @@ void jobq__note_prefetching(const jobq__cli *cli, const jobq_workers *workers);
 /* Says how far back done jobs can be found. Most of them remain only as summaries in the history,
  * whose size is limited. `queue` is NULL for all queues. */
 void jobq__note_history_range(jobq__cli *cli, const char *queue);
+/* Says what the filter cannot find in those summaries (rule P6). */
+void jobq__note_history_filter(jobq__cli *cli, const jobq_filter *filter);
 
 /* Says how many of a queue's recent failures are not in the store, and where to look (rule N13). */
 const char *jobq__describe_handed_over(jobq__cli *cli, const jobq_health *health);

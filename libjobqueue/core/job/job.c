@@ -14,7 +14,8 @@
 
 #include "core/job/secrets.h"
 #include "core/record/failure_hook.h"
-#include "payload/arguments.h"
+#include "payload/mask.h"
+#include "payload/redact.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
@@ -95,8 +96,6 @@ int jobq__job_fill(jobq_job *job, const jobq_record *record, const jobq_conf *wo
     job->delivered_at_ms = now_ms;
     job->delivered_mono_ms = jobq__clock_mono_ms();
     init_header_and_policy(job, worker, handler);
-    if (job->header.sensitive.p)
-        jobq__job_add_sensitive_values(job);
     jobq__policy_apply_retention(&job->policy, record);
     return job->header_error == JOBQ_ENOMEM ? JOBQ_ENOMEM : 0;
 }
@@ -341,24 +340,16 @@ void jobq__job_reset_tries_and_timeout(jobq_job *job)
 
 /* An exception's message or stack trace can quote a password, which would then be stored and shown
  * in the dashboard. Two kinds of values are therefore replaced with "***": the secrets that this
- * process has decrypted since the attempt began (job->secrets_epoch; see secrets.h), and the values
- * of the payload that were marked as sensitive. */
-
-jobq_slice jobq_job_mask(jobq_job *job, jobq_slice text)
-{
-    return job ? jobq__secrets_mask(job->secrets_epoch, text, &job->arena) : text;
-}
+ * process has decrypted since the attempt began (job->secrets_epoch; see secrets.h), and the
+ * payload's hidden values (payload/redact.h). */
 
 bool jobq_job_add_hidden_value(jobq_job *job, jobq_slice value)
 {
-    /* Masking a short value such as "en" would make every stack trace unreadable. The upper bounds
-     * exist because the process remembers only the most recent values to mask (secrets.h). A large
-     * payload must not make it forget a password that was decrypted earlier. */
-    enum { MIN_BYTES = 4, MAX_BYTES = 8192, MAX_VALUES = 256 };
-
-    if (!job || job->hidden_value_count == MAX_VALUES)
+    /* The process remembers only the most recent values to mask (secrets.h). A large payload must
+     * not make it forget a password that was decrypted earlier. */
+    if (!job || job->hidden_value_count == JOBQ__MASKED_MAX_COUNT)
         return false;
-    if (value.n < MIN_BYTES || value.n > MAX_BYTES)
+    if (value.n < JOBQ__MASKED_MIN_BYTES || value.n > JOBQ__MASKED_MAX_BYTES)
         return true;
     job->hidden_value_count++;
     return jobq_secret_register(value.p, value.n) == 0;
@@ -369,9 +360,23 @@ static bool add_hidden_value(void *job, jobq_slice value)
     return jobq_job_add_hidden_value(job, value);
 }
 
-void jobq__job_add_sensitive_values(jobq_job *job)
+jobq_slice jobq__job_mask(jobq_job *job, jobq_slice text, jobq__arena *arena)
 {
-    jobq__payload_visit_sensitive(&job->header, job->body, add_hidden_value, job);
+    /* Most jobs neither fail nor log, so the payload is searched only now. */
+    if (!job->has_found_hidden_values) {
+        struct jobq_error saved;
+
+        job->has_found_hidden_values = true;
+        jobq__error_save(&saved); /* `text` may be the thread's last error */
+        jobq__payload_visit_hidden(&job->header, job->body, add_hidden_value, job);
+        jobq__error_restore(&saved);
+    }
+    return jobq__secrets_mask(job->secrets_epoch, text, arena);
+}
+
+jobq_slice jobq_job_mask(jobq_job *job, jobq_slice text)
+{
+    return job ? jobq__job_mask(job, text, &job->arena) : text;
 }
 
 void jobq_job_hide_messages(jobq_job *job)
@@ -382,7 +387,8 @@ void jobq_job_hide_messages(jobq_job *job)
 
 jobq_slice jobq_job_mask_message(jobq_job *job, jobq_slice message)
 {
-    return job && job->hides_messages ? jobq__slice_text("(hidden)") : jobq_job_mask(job, message);
+    return job && job->hides_messages ? jobq__slice_text(JOBQ__HIDDEN)
+                                      : jobq_job_mask(job, message);
 }
 
 /* Returns a copy with unprintable bytes escaped, truncated to `max` bytes. */
@@ -400,11 +406,11 @@ static jobq_slice copy_sanitized(jobq__arena *arena, jobq_slice raw, size_t max)
     return jobq__slice(out, jobq__job_error_sanitize(out, size, raw));
 }
 
-jobq__job_error jobq__job_error_copy(const jobq_job *job, jobq__arena *arena, jobq__job_error error)
+jobq__job_error jobq__job_error_copy(jobq_job *job, jobq__arena *arena, jobq__job_error error)
 {
     /* Masking comes first, because a truncated or escaped secret would not be recognized. */
-    error.message = jobq__secrets_mask(job->secrets_epoch, error.message, arena);
-    error.trace = jobq__secrets_mask(job->secrets_epoch, error.trace, arena);
+    error.message = jobq__job_mask(job, error.message, arena);
+    error.trace = jobq__job_mask(job, error.trace, arena);
     return (jobq__job_error){copy_sanitized(arena, error.class_name, JOBQ__JOB_ERROR_CLASS_MAX),
                              copy_sanitized(arena, error.message, JOBQ__JOB_ERROR_MESSAGE_MAX),
                              copy_sanitized(arena, error.where, JOBQ__JOB_ERROR_WHERE_MAX),

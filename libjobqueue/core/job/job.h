@@ -87,8 +87,9 @@ struct jobq_job {
 
     /* ---- what to hide in the job's errors and log -------------------------------------------- */
 
-    bool hides_messages;         /* exception messages are replaced with "(hidden)" */
-    uint16_t hidden_value_count; /* how many sensitive values of the payload are masked */
+    bool hides_messages;          /* exception messages are replaced with "(hidden)" */
+    bool has_found_hidden_values; /* the payload has been searched for them */
+    uint16_t hidden_value_count;  /* how many of them are masked */
     uint64_t secrets_epoch; /* marks the run's start; secrets decrypted since then are masked */
 
     /* ---- set only if the handler uses steps -------------------------------------------------- */
@@ -138,10 +139,6 @@ struct jobq_job {
 int jobq__job_fill(jobq_job *job, const jobq_record *record, const jobq_conf *worker,
                    const jobq_conf *handler, int64_t now_ms);
 
-/* Registers the payload's sensitive strings, so that they are masked in errors and logs. The header
- * must have been read. */
-void jobq__job_add_sensitive_values(jobq_job *job);
-
 /* Clears the job for reuse, keeping its buffers and its owner. */
 void jobq__job_reset(jobq_job *job);
 
@@ -164,10 +161,12 @@ int jobq__job_peek_interrupt(const jobq_job *job);
 /* Returns JOBQ_ELEASE if the handler was interrupted, and otherwise 0. */
 int jobq__job_check_uninterrupted(const jobq_job *job);
 
+/* Like jobq_job_mask, but a masked copy is allocated in `arena`. */
+jobq_slice jobq__job_mask(jobq_job *job, jobq_slice text, jobq__arena *arena);
+
 /* Copies an error into `arena`, with secrets masked and with sanitized, NUL-terminated strings. The
  * copy has placeholder texts if memory runs out. */
-jobq__job_error jobq__job_error_copy(const jobq_job *job, jobq__arena *arena,
-                                     jobq__job_error error);
+jobq__job_error jobq__job_error_copy(jobq_job *job, jobq__arena *arena, jobq__job_error error);
 
 /* Returns the delay that the exception asks for, or -1 for the backoff. */
 int64_t jobq__exception_delay_ms(const jobq_exception *exception);

@@ -14,7 +14,6 @@
 #include "core/job/log.h"
 
 #include "core/job/job.h"
-#include "core/job/secrets.h"
 #include "util/alloc.h"
 
 /* The ring is twice as large as the part that a reader copies, so the writer can add
@@ -44,7 +43,7 @@ void jobq_job_log(jobq_job *job, const char *message, size_t n)
 
     if (!ring)
         return;
-    masked = jobq__secrets_mask(job->secrets_epoch, jobq__slice(message, n), &arena);
+    masked = jobq__job_mask(job, jobq__slice(message, n), &arena);
     n = jobq__job_error_sanitize(text, JOBQ__JOB_LOG_MESSAGE_MAX, masked);
     jobq__arena_free(&arena);
     if (n == 0 || text[n - 1] != '\n')

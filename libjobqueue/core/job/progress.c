@@ -18,14 +18,16 @@ enum { DEFAULT_MAX_RESULT_BYTES = 1048576 };
 static int set_note(jobq_job *job, const char *note, size_t n)
 {
     char sanitized[JOBQ__PROGRESS_NOTE_MAX + 1];
-    const jobq_slice text = {note, n};
+    jobq__arena arena = {0};
 
     jobq__buf_reset(&job->note);
     job->has_note = note != NULL;
     if (!note)
         return 0;
-    jobq__buf_add(&job->note, sanitized,
-                  jobq__job_error_sanitize(sanitized, JOBQ__PROGRESS_NOTE_MAX, text));
+    n = jobq__job_error_sanitize(sanitized, JOBQ__PROGRESS_NOTE_MAX,
+                                 jobq__job_mask(job, (jobq_slice){note, n}, &arena));
+    jobq__arena_free(&arena);
+    jobq__buf_add(&job->note, sanitized, n);
     return job->note.failed ? jobq__error_nomem() : 0;
 }
 

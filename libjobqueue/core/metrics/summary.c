@@ -7,12 +7,12 @@
 #include <jobqueue/sys/array.h>
 #include <string.h>
 
+#include "core/metrics/summary_arguments.h"
 #include "core/record/info.h"
 #include "driver/common/codec.h"
-#include "payload/arguments.h"
 
-/* A summary omits a header or arguments above these sizes. */
-enum { HEADER_MAX_BYTES = 8192, ARGUMENTS_MAX_BYTES = 2048 };
+/* A summary omits a header above this size. */
+enum { HEADER_MAX_BYTES = 8192 };
 
 enum { RERUN_ENTRIES = 2 };
 
@@ -54,29 +54,6 @@ static jobq_slice strip_context(jobq__summary_scratch *scratch, const jobq__head
     return bytes.n <= HEADER_MAX_BYTES ? bytes : jobq__slice(NULL, 0);
 }
 
-static bool encode_if_small(const jobq__header *header, jobq_slice body, size_t max_count,
-                            jobq__buf *map)
-{
-    jobq__buf_reset(map);
-    return jobq__arguments_encode(header, body, max_count, map) && !map->failed &&
-           map->n <= ARGUMENTS_MAX_BYTES;
-}
-
-/* Returns the job's encoded arguments for its summary: all of them if they fit, or else those that
- * listings show. It returns a NULL slice rather than omit a top-level argument, because such a copy
- * could have a customer's name, but not the id by which a deletion would find it. */
-static jobq_slice copy_arguments(jobq__summary_scratch *scratch, const jobq__header *header,
-                                 jobq_slice body)
-{
-    const size_t most_that_fit = ARGUMENTS_MAX_BYTES; /* a value has at least one byte */
-    jobq__buf *map = &scratch->arguments;
-
-    if (encode_if_small(header, body, most_that_fit, map) ||
-        encode_if_small(header, body, JOBQ__ARGUMENTS_MAX, map))
-        return jobq__slice(map->p, map->n);
-    return jobq__slice(NULL, 0);
-}
-
 /* Returns what the history keeps of a completed job. It is valid until the next call. */
 static jobq__ended_attempt summarize(jobq__summary_scratch *scratch,
                                      const jobq__ended_attempt *attempt)
@@ -86,7 +63,8 @@ static jobq__ended_attempt summarize(jobq__summary_scratch *scratch,
     jobq__header header;
 
     if (attempt->header.n == 0) {
-        summary.arguments = copy_arguments(scratch, &no_options, attempt->body);
+        summary.arguments =
+            jobq__summary_arguments(&no_options, attempt->body, &scratch->arguments);
         return summary;
     }
     /* An unreadable header is dropped, because its context cannot be removed. */
@@ -94,7 +72,7 @@ static jobq__ended_attempt summarize(jobq__summary_scratch *scratch,
     summary.header = jobq__slice(NULL, 0);
     if (jobq__header_read(attempt->header, &scratch->arena, &header) == 0) {
         summary.header = strip_context(scratch, &header, attempt->header);
-        summary.arguments = copy_arguments(scratch, &header, attempt->body);
+        summary.arguments = jobq__summary_arguments(&header, attempt->body, &scratch->arguments);
     }
     return summary;
 }

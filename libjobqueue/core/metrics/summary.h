@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * A summary is what the history (history.h) keeps of a completed job: its id, name, times, options
- * and arguments, but not its payload.
+ * and what summary_arguments.h keeps of its arguments, but not its payload.
  */
 #ifndef JOBQ_CORE_METRICS_SUMMARY_H
 #define JOBQ_CORE_METRICS_SUMMARY_H

@@ -389,7 +389,7 @@ static int encode_body_and_header(jobq_message *m, int64_t max_payload, jobq_pus
     header.tags = jobq__message_tags(m, tags);
     header.sensitive = join_names(&m->options->s.sensitive, sensitive);
     jobq__buf_reset(&m->header);
-    rc = jobq__header_write_for_body(&m->header, &header, item->body);
+    rc = jobq__header_write_for_body(&m->header, &header, item->body, m->options->s.idempotent);
     item->header = jobq__slice(m->header.n ? m->header.p : NULL, m->header.n);
     return rc;
 }

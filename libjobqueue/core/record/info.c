@@ -17,6 +17,7 @@
 #include "driver/common/common.h"
 #include "driver/common/lane.h"
 #include "payload/arguments.h"
+#include "payload/redact.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
@@ -387,24 +388,50 @@ static jobq_slice body_if_header_is_valid(const jobq_info *info)
     return info->header_is_valid ? info->record->body : (jobq_slice){0};
 }
 
+/* Returns the body itself if it has nothing to hide, and otherwise a MessagePack copy. */
+static jobq__info_value redact_body(jobq_info *info, bool hides_credentials)
+{
+    const jobq_slice body = body_if_header_is_valid(info);
+    jobq__buf redacted = {0};
+
+    if (body.n > 0 && (hides_credentials || info->header.sensitive.p) &&
+        jobq__payload_redact(&info->header, body, hides_credentials, &redacted))
+        return (jobq__info_value){move_to_info(info, &redacted), JOBQ_FORMAT_MSGPACK};
+    jobq__buf_free(&redacted);
+    return (jobq__info_value){body, info->header.format};
+}
+
 const void *jobq_info_visible_body(const jobq_info *const_info, size_t *n_out, int *format_out)
 {
     jobq_info *info = (jobq_info *)const_info;
-    const jobq_slice body = body_if_header_is_valid(info);
-    const bool is_redacted = info->header.sensitive.n > 0 && body.n > 0;
-    jobq__buf redacted = {0};
 
-    if (!is_redacted) {
-        info->visible_body = body;
-    } else if (!info->visible_body.p) {
-        jobq__payload_redact(&info->header, body, &redacted);
-        info->visible_body = move_to_info(info, &redacted);
-    }
+    if (!info->visible_body.bytes.p)
+        info->visible_body = redact_body(info, /* hides_credentials */ true);
     if (n_out)
-        *n_out = info->visible_body.n;
+        *n_out = info->visible_body.bytes.n;
     if (format_out)
-        *format_out = is_redacted ? JOBQ_FORMAT_MSGPACK : info->header.format;
-    return info->visible_body.p;
+        *format_out = info->visible_body.format;
+    return info->visible_body.bytes.p;
+}
+
+jobq__info_value jobq__info_searchable_body(const jobq_info *info)
+{
+    return redact_body((jobq_info *)info, /* hides_credentials */ false);
+}
+
+jobq__info_value jobq__info_result(const jobq_info *info, bool is_masked, const char **error_out)
+{
+    jobq__info_value result;
+
+    result.bytes.p = jobq_info_result(info, &result.bytes.n, &result.format, error_out);
+    if (result.bytes.p && is_masked) {
+        const jobq_slice body = body_if_header_is_valid(info);
+        const jobq__hidden_texts hidden =
+            jobq__hidden_texts_of(&info->header, body, (jobq__arena *)&info->arena);
+
+        result.bytes = jobq__value_hide_quotes(&hidden, result.bytes, &result.format);
+    }
+    return result;
 }
 
 /* Returns the bytes from which to extract the job's arguments, and the header that describes them:
@@ -429,7 +456,7 @@ const void *jobq_info_arguments(const jobq_info *const_info, size_t *n_out)
         jobq__buf map = {0};
 
         jobq__error_save(&saved); /* a bad payload must not replace the thread's last error */
-        jobq__arguments_encode(header, payload, JOBQ__ARGUMENTS_MAX, &map);
+        jobq__arguments_encode(header, payload, &map);
         info->arguments = move_to_info(info, &map);
         if (jobq_payload_check(JOBQ_FORMAT_MSGPACK, info->arguments.p, info->arguments.n) < 0)
             info->arguments = jobq__slice_text("\x80"); /* the empty map */

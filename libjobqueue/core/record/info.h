@@ -23,6 +23,12 @@ typedef struct {
 
 typedef struct jobq__info_option jobq__info_option; /* a name and a value, such as "tries", "3" */
 
+/* An encoded value, such as a payload or a result. */
+typedef struct {
+    jobq_slice bytes; /* absent if there is no value, or memory has run out */
+    int format;       /* JOBQ_FORMAT_* */
+} jobq__info_value;
+
 struct jobq_info {
     jobq__page *page; /* owns the record */
     const jobq_record *record;
@@ -44,10 +50,10 @@ struct jobq_info {
     jobq__arena arena; /* owns what has been decoded */
     bool header_is_decoded, header_is_valid, result_is_decoded;
     jobq__header header;
-    jobq_slice visible_body;    /* with sensitive values redacted */
-    jobq_slice arguments;       /* a MessagePack map */
-    jobq__stored_result result; /* includes the progress */
-    jobq__info_option *options; /* the options of the push, as text */
+    jobq__info_value visible_body; /* without its hidden values */
+    jobq_slice arguments;          /* a MessagePack map */
+    jobq__stored_result result;    /* includes the progress */
+    jobq__info_option *options;    /* the options of the push, as text */
     size_t option_count;
 };
 
@@ -88,5 +94,12 @@ void jobq__info_copy_arguments(jobq_info *info, const jobq_info *summary);
 /* Whether the payload has an "envelope": a framework's own serialized job, which the library cannot
  * read. The framework's adapter then lists the arguments beside it, under the key "$arguments". */
 bool jobq__info_has_envelope(const jobq_info *info);
+
+/* ---- hidden values (rules P4 and P5) --------------------------------------------------------- */
+
+/* Like jobq_info_visible_body, but with the real values of credentials, which filters use. */
+jobq__info_value jobq__info_searchable_body(const jobq_info *info);
+/* Like jobq_info_result. With `is_masked`, strings that quote a hidden value are "(hidden)". */
+jobq__info_value jobq__info_result(const jobq_info *info, bool is_masked, const char **error_out);
 
 #endif

@@ -9,7 +9,10 @@
 #include "payload/header.h"
 
 /* Like jobq__header_write, for a job that gets a new body. The encoded header has a copy of the
- * arguments if the body is large and the copy is not. Clears header->arguments. */
-int jobq__header_write_for_body(jobq__buf *out, jobq__header *header, jobq_slice body);
+ * arguments if the body is large and the copy is not. Clears header->arguments.
+ *
+ * An idempotent job gets no copy, because its header is still stored when the job is done. */
+int jobq__header_write_for_body(jobq__buf *out, jobq__header *header, jobq_slice body,
+                                bool is_idempotent);
 
 #endif

@@ -92,13 +92,13 @@ JOBQ_API const char *jobq_info_text(const jobq_info *info, jobq_info_text_field 
                                     size_t *n_out);
 JOBQ_API int64_t jobq_info_number(const jobq_info *info, jobq_info_number_field which);
 JOBQ_API const void *jobq_info_body(const jobq_info *info, size_t *n_out, int *format_out);
-/* Returns the body that may be shown to people or searched: the values of the push option
+/* Returns the body that may be shown to people: credentials and the values of the push option
  * `sensitive` are replaced with "(hidden)". Returns NULL if the job has no body, if its header is
  * unreadable, or if there is no memory. */
 JOBQ_API const void *jobq_info_visible_body(const jobq_info *info, size_t *n_out, int *format_out);
 /* Returns the job's first 32 arguments (see doc/reference/payload.md) as a valid MessagePack map
- * from names to scalars or lists of scalars. A summary has them too. The map is empty if they
- * cannot be read. Strings under a name such as "password" are "(hidden)" (rule P5). */
+ * from names to scalars or lists of scalars. The map is empty if they cannot be read. Strings under
+ * a name such as "password" are "(hidden)" (rule P5). A summary has digests of texts (rule P6). */
 JOBQ_API const void *jobq_info_arguments(const jobq_info *info, size_t *n_out);
 /* Reads the i-th key and value of the job's context. Returns false if `i` is out of range. */
 JOBQ_API bool jobq_info_context(const jobq_info *info, size_t i, const char **key, size_t *key_n,

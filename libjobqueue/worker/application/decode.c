@@ -63,8 +63,6 @@ bool jobq__decode_job(const jobq__job_message *message, const char *overflow, jo
 
     /* A malformed header does not fail the decoding. The job keeps the error code. */
     job->header_error = jobq__header_read(job->header_bytes, &job->arena, &job->header);
-    if (job->header.sensitive.p)
-        jobq__job_add_sensitive_values(job); /* so that errors and logs mask them */
     return job->header_error != JOBQ_ENOMEM;
 }
 

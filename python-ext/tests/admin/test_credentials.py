@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Arguments that are named like credentials are masked in lists and summaries (rule P5)."""
+"""Arguments that are named like credentials are hidden wherever they are shown (rule P5)."""
 from __future__ import annotations
 
 import json
@@ -59,7 +59,7 @@ def test_credential_is_masked(name: str) -> None:
     assert shown({name: VALUE}) == {name: HIDDEN}
 
 
-@pytest.mark.parametrize("name", ["otp", "smsOtp", "totp", "CVV", "card_cvc"])
+@pytest.mark.parametrize("name", ["otp", "smsOtp", "totp", "CVV", "card_cvc", "password", "token"])
 def test_numeric_code_is_masked(name: str) -> None:
     assert shown({name: 123, "otp_id": 7}) == {name: HIDDEN, "otp_id": 7}
     assert shown({name: [123]}) == {name: [HIDDEN]}
@@ -110,11 +110,6 @@ def test_pause_uses_the_real_value(queue: Queue, payload: Any) -> None:
     queue.push("a", payload)
     queue.push("a", {"token": "other"})
     assert work(queue) == [{"token": "other"}]
-
-
-def test_edit_starts_from_the_real_value(queue: Queue) -> None:
-    id = queue.push("a", PAYLOADS["flat"], delay=60)
-    assert json.loads(get(queue, f"jobs/{id}")["editable_arguments"]) == PAYLOADS["flat"]
 
 
 def test_store_can_keep_nothing(dsn: str) -> None:

@@ -48,13 +48,11 @@ def get(dashboard: Dashboard, target: str) -> Any:
         ({"ids": list(range(40))}, {"ids": [*range(32), "…"]}),
     ],
 )
-def test_waiting_and_completed_jobs_have_arguments(
-    queue: Queue, payload: Any, arguments: dict[str, Any]
-) -> None:
+def test_job_has_arguments(queue: Queue, payload: Any, arguments: dict[str, Any]) -> None:
     queue.push("a", payload)
     assert [job.arguments for job in queue.jobs()] == [arguments]
     complete_jobs(queue)
-    assert [job.arguments for job in queue.jobs(state="done")] == [arguments]
+    assert [list(job.arguments) for job in queue.jobs(state="done")] == [list(arguments)]
 
 
 def test_completed_idempotent_job_has_arguments(queue: Queue) -> None:
@@ -74,13 +72,6 @@ def test_large_map_leaves_the_summary_its_other_arguments(queue: Queue) -> None:
     queue.push("a", {"data": {f"field{i}": i for i in range(999)}, "customer": 42})
     complete_jobs(queue)
     assert len(queue.jobs(state="done", arg="customer=42")) == 1
-
-
-def test_summary_keeps_all_top_level_arguments_or_none(queue: Queue) -> None:
-    queue.push("a", {f"field{i}": "Ada" for i in range(300)} | {"customer": 42})
-    assert len(queue.jobs(arg="customer=42")) == 1
-    complete_jobs(queue)
-    assert [job.arguments for job in queue.jobs()] == [{}]
 
 
 @pytest.mark.parametrize(
@@ -142,6 +133,11 @@ def test_limit_lets_other_jobs_pass(queue: Queue, group: str | None) -> None:
         ({"payment": {"cards": [CARD]}, "customer": 42}, "payment"),
         ({"$arguments": {"customer": 42}, "body": CARD}, "body"),
         ([42, CARD], "1"),
+        ({"cardNumber": CARD, "customer": 42}, "CARDNUMBER"),
+        ({"payment": {"card": CARD, "customer": 42}}, "payment.card"),
+        ({"payment": {"customer": 42, "to": [{"card": CARD}]}}, "Payment.to.card"),
+        ({"$arguments": {"card": CARD, "customer": 42}, "args": [CARD, 42]}, "card"),
+        ({"$arguments": {"pay.card": CARD, "customer": 42}, "args": [{"card": CARD}]}, "pay"),
     ],
 )
 def test_sensitive_entry_is_neither_shown_nor_searched(

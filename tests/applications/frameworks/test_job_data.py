@@ -150,16 +150,27 @@ IN_EACH_STATE = pytest.mark.parametrize(
 )
 
 
+def arguments_in(scenario, kind, is_retained=False):
+    """A summary has only a digest of the address (rule P6)."""
+    if (scenario, kind) != (jobs_in_every_state, "invoice") or is_retained:
+        return ARGUMENTS
+    return ARGUMENTS | {"email": f"(hidden {hashlib.sha256(b'ada@example.com').hexdigest()[:8]})"}
+
+
 @IN_EACH_STATE
 @case()
 class TestArguments:
-    def test_show_has_them(self, given, scenario, kind):
-        assert given(scenario).show(kind, ADA)["arguments"] == ARGUMENTS
+    @pytest.fixture
+    def arguments(self, scenario, kind, environment):
+        return arguments_in(scenario, kind, is_retained=environment == "django")
 
-    def test_the_list_has_them(self, given, scenario, kind):
+    def test_show_has_them(self, given, scenario, kind, arguments):
+        assert given(scenario).show(kind, ADA)["arguments"] == arguments
+
+    def test_the_list_has_them(self, given, scenario, kind, arguments):
         shop = given(scenario)
         listed = {job["id"]: job["arguments"] for job in shop.jobs()}
-        assert listed[shop.ids[kind, ADA]] == ARGUMENTS
+        assert listed[shop.ids[kind, ADA]] == arguments
 
     def test_the_printed_list_has_them(self, given, scenario, kind):
         shop = given(scenario)
@@ -167,13 +178,13 @@ class TestArguments:
             rf"{shop.ids[kind, ADA]}.*customer=42\b", shop.text("jobs", "--limit=1000")
         )
 
-    def test_the_jobs_page_has_them(self, given, scenario, kind):
-        assert given(scenario).dashboard.show(kind, ADA)["arguments"] == ARGUMENTS
+    def test_the_jobs_page_has_them(self, given, scenario, kind, arguments):
+        assert given(scenario).dashboard.show(kind, ADA)["arguments"] == arguments
 
     def test_the_dashboards_list_has_them(self, given, scenario, kind):
         shop = given(scenario)
         listed = {job["id"]: job["arguments"] for job in shop.dashboard.jobs()}
-        assert listed[shop.ids[kind, ADA]] == ARGUMENTS
+        assert listed[shop.ids[kind, ADA]] == arguments_in(scenario, kind)
 
     def test_a_number_selects_exactly(self, given, scenario, kind):
         assert given(scenario).select("--arg", "customer=42") & for_everyone(kind) == {(kind, ADA)}
@@ -725,6 +736,11 @@ def hidden_passwords(shop, kind):
     shop.order((kind, 421, PASSWORD))
 
 
+def rejected_credential(shop):
+    shop.order(("note", ADA, json.dumps({"badKey": PASSWORD})))
+    shop.work()
+
+
 @cases("", rows(ALL + OWN_WORKERS) + rows(["laravel"], stores=STORES[1:]))
 def test_a_done_job_leaves_no_credential(shop, environment):  # rule P5
     shop.order(("note", ADA, json.dumps({"apiKey": PASSWORD})))
@@ -734,6 +750,37 @@ def test_a_done_job_leaves_no_credential(shop, environment):  # rule P5
     assert [job["arguments"] for job in shop.jobs("--state=done")] == [{"value.apiKey": "(hidden)"}]
     if environment != "django":  # its TaskResult has the arguments, so the job is retained
         assert PASSWORD.encode() not in shop.dump()
+
+
+@cases("", rows(except_in("django") + OWN_WORKERS) + rows(["laravel"], stores=STORES[1:]))
+def test_a_done_job_leaves_no_text(shop):  # rule P6
+    shop.order(("invoice", ADA, EMAILS[ADA]))
+    shop.work()
+    assert EMAILS[ADA].encode() not in shop.dump()
+    assert shop.select(f"--arg=email={EMAILS[ADA]}") == {("invoice", ADA)}
+
+
+@case(ALL + OWN_WORKERS)
+class TestCredential:  # rule P5
+    """Its name alone hides it, although the framework's serialized job has it too."""
+
+    @pytest.fixture
+    def shop(self, given):
+        return given(rejected_credential)
+
+    def test_no_command_prints_it(self, shop):
+        for command in ["jobs"], ["show", shop.ids["note", ADA]]:
+            assert PASSWORD not in shop.text(*command) + shop.text(*command, "--json")
+
+    def test_the_dashboard_does_not_send_it(self, shop):
+        assert PASSWORD not in shop.dashboard.read_everything()
+
+    def test_it_is_masked_in_the_error(self, shop):
+        assert "the key *** was rejected" in shop.show("note", ADA)["last_error"]["message"]
+
+    def test_it_selects_the_job(self, shop):
+        for selector in f"--arg=value.badKey={PASSWORD}", f"--search={PASSWORD}":
+            assert shop.select(selector) == {("note", ADA)}
 
 
 def hidden_rows(*kinds):

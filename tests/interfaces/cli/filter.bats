@@ -172,3 +172,25 @@ load helpers
     run_jobqueue 0 show a --raw
     assert_stdout_contains swordfish
 }
+
+@test "a search says that it finds only whole values of done jobs (rule P6)" {
+    push mail '{"to":"ada@example.com","sms_code":4938}'
+    run_jobqueue 0 work --exec=true --stop-when-empty
+    run_jobqueue 1 jobs --search=@example.com
+    assert_stderr_contains 'whole value, and not by a part'
+    run_jobqueue 1 jobs --arg sms_code=4938
+    assert_stderr_contains 'keeps no codes or credentials'
+    run_jobqueue 0 delete --state=any --search=@example.com --force
+    assert_stdout_contains '0 deleted'
+    assert_stderr_contains 'whole value, and not by a part'
+}
+
+@test "show masks a credential, and --raw exports it (rule P5)" {
+    push login '{"password":"swordfish"}' --id=first --track
+    run_jobqueue 0 work --exec=cat --stop-when-empty
+    run_jobqueue 0 show first
+    assert_stdout_contains '{"password":"(hidden)"}'
+    refute_stdout_contains swordfish
+    run_jobqueue 0 show first --raw
+    assert_stdout_contains swordfish
+}

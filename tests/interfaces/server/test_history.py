@@ -108,7 +108,7 @@ def drain(queue, handler=lambda job, payload: None, queues=("a", "b")):
 
 def push_large(queue, count, name="a"):
     """Each summary takes about 2 kB."""
-    arguments = {f"text{i}": "x" * 120 for i in range(14)}
+    arguments = {f"text{i}" + "x" * 100: "x" * 20 for i in range(14)}
     return queue.push_many(
         [("laravel:Mail", {"n": n % 100, **arguments}, {"queue": name}) for n in range(count)]
     )

@@ -33,7 +33,8 @@ def push_in_every_state(queue):
 def test_a_list_shows_and_selects_the_arguments_of_large_payloads(queue, server):
     api, ids = Api(server), push_in_every_state(queue)
     for job in api.get("jobs")["jobs"]:
-        assert job["arguments"] == {"html": SHOWN, "customer": 42}
+        html = "(hidden)" if job["state"] == "done" else SHOWN  # the list has its summary
+        assert job["arguments"] == {"html": html, "customer": 42}
         assert job["payload_size"] == len(HTML) + 21
     assert sorted(api.job_ids(arg="customer=42")) == sorted(ids)
     assert sorted(api.job_ids(search="needle")) == sorted(ids)

@@ -7,7 +7,8 @@ import { Properties } from "../ui/page";
 
 /** The server truncates longer values, so a filter for one would find no jobs. */
 const MAX_VALUE_BYTES = 128;
-const MASKED_CREDENTIAL = "(hidden)";
+/** Stands for a credential, or with a digest for a text of a done job. */
+const MASK = /^\(hidden( [0-9a-f]{8})?\)$/;
 const ARGUMENTS_PER_ROW = 4;
 const CHARACTERS_PER_ARGUMENT = 36;
 
@@ -22,8 +23,9 @@ const textOf = (value: unknown) =>
 /** Whether a filter can find this value. "…" stands for the rest of a truncated list. */
 function isSelectable(value: unknown): boolean {
     if (Array.isArray(value) || value === "" || value === "…") return false;
-    if (value === MASKED_CREDENTIAL) return false;
-    if (typeof value === "string" && maskSecrets(value) !== value) return false;
+    if (typeof value === "string" && (MASK.test(value) || maskSecrets(value) !== value)) {
+        return false;
+    }
     return new TextEncoder().encode(textOf(value)).length <= MAX_VALUE_BYTES;
 }
 

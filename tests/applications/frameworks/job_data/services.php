@@ -127,6 +127,13 @@ function connect(callable $log, string $token): never
     throw new \RuntimeException("503 for /orders?key=$token", previous: new \Exception("rejected $token"));
 }
 
+function saveNote(mixed $value): void
+{
+    if (is_array($value) && isset($value['badKey'])) {
+        throw new \RuntimeException("the key {$value['badKey']} was rejected");
+    }
+}
+
 function signIn(int $customer, #[\SensitiveParameter] string $password): void
 {
     record("password $password");

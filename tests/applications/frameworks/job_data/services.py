@@ -114,6 +114,11 @@ def connect(token):
     raise RuntimeError(f"503 for /orders?key={token}") from OSError(f"rejected {token}")
 
 
+def save_note(value):
+    if isinstance(value, dict) and "badKey" in value:
+        raise RuntimeError(f"the key {value['badKey']} was rejected")
+
+
 def sign_in(customer, password):
     record(f"password {password}")
     if not customer:

@@ -81,7 +81,7 @@ def sign_in(customer, password):
 
 @app.task
 def save_note(value):
-    pass
+    services.save_note(value)
 
 
 @app.task(jobqueue_tags=["{text}", "shop"])

@@ -144,7 +144,10 @@ final class SaveNote extends ShopJob
 {
     public function __construct(public mixed $value) {}
 
-    public function handle(): void {}
+    public function handle(): void
+    {
+        saveNote($this->value);
+    }
 }
 
 #[AsJob('label.print', unique: 'text')]

@@ -72,7 +72,7 @@ def connect_account(customer: int, token: Secret) -> None:
 
 @task()
 def save_note(value):
-    pass
+    services.save_note(value)
 
 
 @task(tags=["{text}", "shop"], unique="text")

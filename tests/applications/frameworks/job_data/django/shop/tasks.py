@@ -75,7 +75,7 @@ def connect_account(customer, token):
 
 @tasks.task
 def save_note(value):
-    pass
+    services.save_note(value)
 
 
 @task(tags=["{text}", "shop"], unique="text")

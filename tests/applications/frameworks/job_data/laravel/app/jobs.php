@@ -163,7 +163,10 @@ final class SaveNote extends ShopJob
 {
     public function __construct(public mixed $value) {}
 
-    public function handle(): void {}
+    public function handle(): void
+    {
+        saveNote($this->value);
+    }
 }
 
 #[Unique]

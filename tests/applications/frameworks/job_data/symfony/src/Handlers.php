@@ -50,7 +50,10 @@ final class Handlers
     public function sendReceipt(SendReceipt $message): void {}
 
     #[AsMessageHandler]
-    public function saveNote(SaveNote $message): void {}
+    public function saveNote(SaveNote $message): void
+    {
+        saveNote($message->value);
+    }
 
     #[AsMessageHandler]
     public function chargeCard(ChargeCard $message): void

@@ -1,0 +1,356 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * One walk over the payload serves both purposes: it can write a redacted copy, and it can report
+ * the hidden texts.
+ */
+#include "payload/redact.h"
+
+#include <string.h>
+
+#include "payload/arguments.h"
+#include "payload/entries.h"
+#include "payload/mask.h"
+#include "util/str.h"
+
+typedef struct {
+    const char *sensitive;
+    bool hides_credentials;
+    jobq__buf *out;             /* receives the redacted copy; may be NULL */
+    jobq__string_visitor visit; /* NULL if no texts are wanted, or no further ones */
+    void *context;
+
+    jobq__buf name; /* of the current value */
+    bool has_hidden;
+} walk;
+
+/* ---- the walk -------------------------------------------------------------------------------- */
+
+static void copy_bytes(const walk *w, const void *p, size_t n)
+{
+    if (w->out)
+        jobq__buf_add(w->out, p, n);
+}
+
+static void report(walk *w, jobq_slice text)
+{
+    if (w->visit && !w->visit(w->context, text))
+        w->visit = NULL;
+}
+
+static void report_strings(walk *w, const jobq__value *v, int depth)
+{
+    const size_t ellipsis_n = strlen(JOBQ__ELLIPSIS);
+    jobq_slice contents = jobq__value_contents(v);
+    jobq__value child;
+
+    if (v->token.kind == JOBQ_STR || v->token.kind == JOBQ_BYTES) {
+        const char *p = v->token.as.text.p;
+        const size_t n = v->token.as.text.n;
+        /* Of an argument that the push has cut, at least the start is masked. */
+        const bool is_cut = n > JOBQ__ARGUMENT_MAX_BYTES &&
+                            memcmp(p + n - ellipsis_n, JOBQ__ELLIPSIS, ellipsis_n) == 0;
+
+        report(w, (jobq_slice){p, is_cut ? n - ellipsis_n : n});
+    }
+    for (size_t i = 0; w->visit && depth < JOBQ_MAX_DEPTH && jobq__value_take(&contents, &child);
+         i++)
+        if (v->token.kind == JOBQ_LIST || i % 2 == 1)
+            report_strings(w, &child, depth + 1);
+}
+
+static void hide(walk *w)
+{
+    w->has_hidden = true;
+    if (w->out)
+        jobq__pack_mask(w->out);
+}
+
+static void walk_value(walk *w, const jobq__value *v, int depth);
+
+/* Walks a value that is named `key` within the current one. */
+static void walk_named(walk *w, jobq_slice key, const jobq__value *v, int depth)
+{
+    const size_t parent_n = w->name.n;
+
+    if (!jobq__is_python_tag(&(jobq_token){.kind = JOBQ_STR, .as.text = {key.p, key.n}})) {
+        jobq__buf_add(&w->name, ".", parent_n > 0);
+        jobq__buf_add(&w->name, key.p, key.n);
+    }
+    if (w->name.failed || jobq__is_sensitive(w->sensitive, (jobq_slice){w->name.p, w->name.n})) {
+        report_strings(w, v, depth);
+        hide(w);
+    } else {
+        walk_value(w, v, depth);
+    }
+    w->name.n = parent_n;
+}
+
+/* Walks the entries of a map, or of a payload, whose entries have names even if it is a list. */
+static void walk_entries(walk *w, jobq_slice encoded, int depth)
+{
+    jobq__entry_iterator entries = {0};
+
+    jobq__entries_begin(&entries, encoded);
+    copy_bytes(w, encoded.p, encoded.n - entries.rest.n);
+    for (jobq_slice before = entries.rest; jobq__entries_next(&entries); before = entries.rest) {
+        const jobq_slice key = jobq__entries_encoded_key(&entries, before);
+
+        copy_bytes(w, key.p, key.n);
+        walk_named(w, entries.name, &entries.value, depth + 1);
+    }
+}
+
+static bool is_credential(const walk *w, const jobq_token *token)
+{
+    /* An encrypted value is safe, and the dashboard labels it as such. */
+    return w->hides_credentials && !jobq__token_is_secret(token) &&
+           jobq__argument_is_masked((jobq_slice){w->name.p, w->name.n}, token);
+}
+
+static void walk_value(walk *w, const jobq__value *v, int depth)
+{
+    jobq_slice contents = jobq__value_contents(v);
+    char digits[JOBQ__INTEGER_TEXT_SIZE];
+    jobq__value element;
+
+    if (depth > JOBQ_MAX_DEPTH) { /* only a damaged payload is so deep */
+        hide(w);
+    } else if (v->token.kind == JOBQ_MAP) {
+        walk_entries(w, v->encoded, depth);
+    } else if (v->token.kind == JOBQ_LIST) {
+        copy_bytes(w, v->encoded.p, v->encoded.n - contents.n);
+        while (jobq__value_take(&contents, &element))
+            walk_value(w, &element, depth + 1);
+    } else if (is_credential(w, &v->token)) {
+        if (v->token.kind == JOBQ_INT || v->token.kind == JOBQ_UINT)
+            report(w, jobq__token_format_integer(&v->token, digits));
+        report_strings(w, v, depth);
+        hide(w);
+    } else {
+        copy_bytes(w, v->encoded.p, v->encoded.n);
+    }
+}
+
+/* "$arguments" comes first, so it is known in time whether the envelope must be hidden. */
+static void walk_framework_job(walk *w, jobq_slice encoded)
+{
+    jobq__entry_iterator entries = {0};
+    bool hides_envelope = false;
+
+    jobq__entries_begin(&entries, encoded);
+    copy_bytes(w, encoded.p, encoded.n - entries.rest.n);
+    for (jobq_slice before = entries.rest; jobq__entries_next(&entries); before = entries.rest) {
+        const jobq_slice key = jobq__entries_encoded_key(&entries, before);
+        const bool is_sensitive = jobq__is_sensitive(w->sensitive, entries.name);
+        const bool is_first = entries.position == 1;
+
+        copy_bytes(w, key.p, key.n);
+        if (!is_sensitive &&
+            (is_first || jobq__text_is(entries.name, JOBQ__EDITS_KEY, strlen(JOBQ__EDITS_KEY)))) {
+            walk_entries(w, entries.value.encoded, 1);
+        } else if (is_sensitive || hides_envelope) {
+            hide(w);
+        } else {
+            walk_named(w, entries.name, &entries.value, 1);
+        }
+        if (is_first)
+            hides_envelope = w->has_hidden;
+    }
+}
+
+static bool finish_walk(walk *w, bool is_out_of_memory)
+{
+    const bool has_failed = is_out_of_memory || w->name.failed;
+
+    if (w->out)
+        w->out->failed |= has_failed;
+    jobq__buf_free(&w->name);
+    return w->has_hidden || has_failed;
+}
+
+static bool walk_payload(walk *w, const jobq__header *header, jobq_slice body)
+{
+    jobq__entry_iterator entries;
+    const jobq_slice msgpack = jobq__entries_open(&entries, header, body);
+
+    w->sensitive = entries.sensitive;
+    if (jobq__entries_enter_adapter_arguments(&entries))
+        walk_framework_job(w, msgpack);
+    else
+        walk_entries(w, msgpack, 0);
+    jobq__entries_close(&entries);
+    return finish_walk(w, entries.is_out_of_memory);
+}
+
+bool jobq__payload_redact(const jobq__header *header, jobq_slice body, bool hides_credentials,
+                          jobq__buf *out)
+{
+    return walk_payload(&(walk){.hides_credentials = hides_credentials, .out = out}, header, body);
+}
+
+bool jobq__value_redact(const char *sensitive, const char *name, jobq_slice value, jobq__buf *out)
+{
+    walk w = {.sensitive = sensitive, .hides_credentials = true, .out = out};
+    jobq__value v;
+
+    if (jobq__value_take(&value, &v))
+        walk_named(&w, (jobq_slice){name, strlen(name)}, &v, 1);
+    return finish_walk(&w, /* is_out_of_memory */ false);
+}
+
+void jobq__payload_visit_hidden(const jobq__header *header, jobq_slice body,
+                                jobq__string_visitor visit, void *context)
+{
+    /* Without a body, the header's copy of the arguments would yield only masks. */
+    if (body.n > 0)
+        walk_payload(&(walk){.hides_credentials = true, .visit = visit, .context = context}, header,
+                     body);
+}
+
+/* ---- restoring an edited copy ---------------------------------------------------------------- */
+
+static bool contains_mask(jobq_slice encoded)
+{
+    jobq_token token;
+
+    while (jobq__msgpack_take(&encoded, &token))
+        if (jobq__token_is_mask(&token))
+            return true;
+    return false;
+}
+
+/* Returns the encoded value of a map's entry, or an empty slice. */
+static jobq_slice find_in_map(jobq_slice map, jobq_slice name)
+{
+    jobq__entry_iterator entries = {0};
+
+    jobq__entries_begin(&entries, map);
+    while (entries.has_keys && jobq__entries_next(&entries))
+        if (jobq__text_is(entries.name, name.p, name.n))
+            return entries.value.encoded;
+    return (jobq_slice){0};
+}
+
+static bool restore(jobq_slice original, jobq_slice shown, jobq_slice edited, jobq__buf *out)
+{
+    jobq__entry_iterator entries = {0};
+
+    if (shown.p && jobq__text_is(shown, edited.p, edited.n)) {
+        jobq__buf_add(out, original.p, original.n);
+        return true;
+    }
+    if (!contains_mask(edited)) {
+        jobq__buf_add(out, edited.p, edited.n);
+        return true;
+    }
+    jobq__entries_begin(&entries, edited);
+    if (!entries.has_keys)
+        return false;
+    jobq__buf_add(out, edited.p, edited.n - entries.rest.n);
+    for (jobq_slice before = entries.rest; jobq__entries_next(&entries); before = entries.rest) {
+        const jobq_slice key = jobq__entries_encoded_key(&entries, before);
+
+        jobq__buf_add(out, key.p, key.n);
+        if (!restore(find_in_map(original, entries.name), find_in_map(shown, entries.name),
+                     entries.value.encoded, out))
+            return false;
+    }
+    return true;
+}
+
+bool jobq__value_restore(const char *sensitive, const char *name, jobq_slice original,
+                         jobq_slice edited, jobq__buf *out)
+{
+    jobq__buf shown = {0};
+    bool is_restored = true;
+
+    if (jobq__value_redact(sensitive, name, original, &shown) && !shown.failed)
+        is_restored = restore(original, (jobq_slice){shown.p, shown.n}, edited, out);
+    else
+        jobq__buf_add(out, edited.p, edited.n);
+    out->failed |= shown.failed;
+    jobq__buf_free(&shown);
+    return is_restored;
+}
+
+/* ---- values that quote a hidden text --------------------------------------------------------- */
+
+static bool add_text(void *context, jobq_slice text)
+{
+    jobq__hidden_texts *hidden = context;
+
+    if (text.n < JOBQ__MASKED_MIN_BYTES || text.n > JOBQ__MASKED_MAX_BYTES)
+        return true;
+    text = jobq__arena_slice(hidden->arena, text.p, text.n);
+    hidden->items = jobq__arena_grow(hidden->arena, hidden->items, hidden->count, sizeof(text));
+    hidden->is_out_of_memory = !text.p || !hidden->items;
+    if (hidden->is_out_of_memory)
+        return false;
+    hidden->items[hidden->count++] = text;
+    return hidden->count < JOBQ__MASKED_MAX_COUNT;
+}
+
+jobq__hidden_texts jobq__hidden_texts_of(const jobq__header *header, jobq_slice body,
+                                         jobq__arena *arena)
+{
+    jobq__hidden_texts hidden = {.arena = arena};
+
+    jobq__payload_visit_hidden(header, body, add_text, &hidden);
+    return hidden;
+}
+
+static bool quotes_hidden_text(const jobq__hidden_texts *hidden, const jobq_token *token)
+{
+    if (token->kind != JOBQ_STR && token->kind != JOBQ_BYTES)
+        return false;
+    for (size_t i = 0; i < hidden->count; i++)
+        if (memmem(token->as.text.p, token->as.text.n, hidden->items[i].p, hidden->items[i].n))
+            return true;
+    return false;
+}
+
+/* Map keys stay, because two masks would be duplicate keys. */
+static bool copy_without_quotes(const jobq__hidden_texts *hidden, const jobq__value *v, int depth,
+                                jobq__buf *out)
+{
+    jobq_slice contents = jobq__value_contents(v);
+    bool has_quotes = false;
+    jobq__value child;
+
+    if (depth > JOBQ_MAX_DEPTH || quotes_hidden_text(hidden, &v->token)) {
+        jobq__pack_mask(out);
+        return true;
+    }
+    jobq__buf_add(out, v->encoded.p, v->encoded.n - contents.n); /* a scalar, or a start */
+    for (size_t i = 0; jobq__value_take(&contents, &child); i++) {
+        if (v->token.kind == JOBQ_MAP && i % 2 == 0)
+            jobq__buf_add(out, child.encoded.p, child.encoded.n);
+        else
+            has_quotes |= copy_without_quotes(hidden, &child, depth + 1, out);
+    }
+    return has_quotes;
+}
+
+jobq_slice jobq__value_hide_quotes(const jobq__hidden_texts *hidden, jobq_slice value, int *format)
+{
+    jobq__entry_iterator converter = {0};
+    jobq__buf copy = {0};
+    jobq_slice msgpack = value;
+    jobq__value root;
+
+    if (hidden->is_out_of_memory)
+        return (jobq_slice){0};
+    if (hidden->count == 0 || !value.p)
+        return value;
+    if (*format == JOBQ_FORMAT_JSON)
+        msgpack = jobq__entries_convert_json(&converter, value);
+    if (jobq__value_take(&msgpack, &root) && copy_without_quotes(hidden, &root, 0, &copy)) {
+        value = jobq__arena_slice(hidden->arena, copy.p, copy.n);
+        *format = JOBQ_FORMAT_MSGPACK;
+    }
+    if (copy.failed || converter.is_out_of_memory || !value.p)
+        value = (jobq_slice){0};
+    jobq__entries_close(&converter);
+    jobq__buf_free(&copy);
+    return value;
+}
