@@ -170,7 +170,13 @@ static void put_payload_field(jobq__json *j, const jobq_field *field)
 
 static bool is_hidden(const jobq__json *j, const jobq_field *field)
 {
-    return j->hidden_fields && field->name &&
+    if (!field->name)
+        return false;
+    if (j->hides_credentials && field->type == JOBQ_FIELD_STRING &&
+        strcmp(field->name, "arg") == 0 &&
+        jobq__argument_is_credential((jobq_slice){field->string, strcspn(field->string, "=")}))
+        return true;
+    return j->hidden_fields &&
            jobq__str_list_contains(j->hidden_fields, field->name, strlen(field->name));
 }
 

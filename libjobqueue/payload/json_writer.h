@@ -25,6 +25,7 @@ typedef struct {
     /* Lets the server withhold payloads and the like. It is NULL, or the names of scalar fields
      * that jobq__json_field writes as null ("arg" as NAME=(hidden)), separated by spaces. */
     const char *hidden_fields;
+    bool hides_credentials; /* a field "arg" is also hidden if it names a credential */
 } jobq__json;
 
 /* ---- objects and lists ----------------------------------------------------------------------- */

@@ -206,6 +206,8 @@ static int run_route(http_call *call, const jobq__route *route)
     if (is_json)
         *request->json = jobq__json_begin(request->out);
     request->json->hidden_fields = jobq__api_hidden_fields(request->server);
+    /* Only someone who may remove a pause or limit needs the value that it selects. */
+    request->json->hides_credentials = request->server->options.read_only;
     rc = route->handle(request);
     /* Invalidate the cached replies and job counts. This is needed even after a failure, because
      * the request may have made a part of its change. */

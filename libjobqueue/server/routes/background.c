@@ -33,6 +33,7 @@ struct jobq__background_run {
     int (*handle)(jobq__request *request);
     jobq__request request; /* has a store connection, but no client or parameters */
     const char *hidden_fields;
+    bool hides_credentials;
 
     /* Set by the thread. The event loop may read them once is_finished is true. */
     char *text; /* the reply's JSON, without the outer braces */
@@ -48,7 +49,8 @@ static void *run_handler(void *argument)
     jobq__background_run *run = argument;
     jobq__json json = {.out = open_memstream(&run->text, &run->length),
                        .depth = 1, /* omit the outer braces */
-                       .hidden_fields = run->hidden_fields};
+                       .hidden_fields = run->hidden_fields,
+                       .hides_credentials = run->hides_credentials};
 
     run->request.json = &json;
     if (json.out) {
@@ -76,6 +78,7 @@ static int start_run(jobq__server *server, const jobq__background_reply *reply)
     run->started_at_ms = jobq__clock_wall_ms();
     run->handle = reply->handle;
     run->hidden_fields = jobq__api_hidden_fields(server);
+    run->hides_credentials = server->options.read_only;
     rc = jobq_queue_clone(server->queue, &run->request.queue);
     if (rc == 0 && jobq__thread_start(&run->thread, run_handler, run) != 0) {
         jobq_queue_free(run->request.queue);

@@ -68,7 +68,8 @@ static void run_checks(jobq__request *request, jobq__sampler *sampler)
 
     /* The result is ignored, because a store error also becomes a finding. */
     jobq_queue_doctor_with_stats(request->queue,
-                                 /* hide_payloads */ request->json->hidden_fields != NULL,
+                                 /* hide_payloads */ request->json->hidden_fields ||
+                                     request->json->hides_credentials,
                                  sampler ? get_sampled_stats : NULL, write_finding, &report);
     end_report(&report);
 }

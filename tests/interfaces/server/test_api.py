@@ -366,6 +366,15 @@ def test_hidden_payloads_include_the_values_in_limits_and_pauses(
         assert reply.status == 400 and "hides payloads" in reply.text
 
 
+def test_read_only_mode_hides_the_credential_of_a_pause(serve: Serve, queue: Queue) -> None:
+    """Rule P5."""
+    queue.limit("default", arg="api_key=swordfish", rate=1)
+    queue.pause("default", arg="api_key=swordfish")
+    api = Api(serve("--read-only"))
+    for reply in api.get("queues/{name}", "default"), api.get("overview"), api.doctor():
+        assert "api_key=(hidden)" in str(reply) and "swordfish" not in str(reply)
+
+
 def test_read_only_mode_refuses_every_action(serve: Serve, queue: Queue) -> None:
     api = Api(serve("--read-only"))
     job_id = queue.push("a")

@@ -2,7 +2,7 @@
 // doc/guides/limits.md explains the options.
 import { Plus, SlidersHorizontal } from "lucide-preact";
 import { useState } from "preact/hooks";
-import { post, serverInfo } from "../../lib/api";
+import { post } from "../../lib/api";
 import { describeFilter, duration, NO_VALUE, number } from "../../lib/format";
 import type { Limit, Queue } from "../../lib/types";
 import { path, type Params } from "../../lib/url";
@@ -32,7 +32,7 @@ export const targetOf = ({ name, group, tag, arg }: Target) => ({
     arg,
 });
 /** The server neither shows nor accepts the value of such a target's argument. */
-export const isHidden = ({ arg }: Target) => Boolean(arg && serverInfo.value?.hide_payloads);
+export const isHidden = ({ arg }: Target) => Boolean(arg?.endsWith("=(hidden)"));
 const describe = (target: Target) => describeFilter(targetOf(target)) || "the whole queue";
 
 const postToQueues = (queues: string[], action: string, params: Params) =>
