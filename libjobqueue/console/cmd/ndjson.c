@@ -182,7 +182,7 @@ static int read_object(line_parser *parser)
     if (rc <= 0)
         return rc;
     if (object.kind != JOBQ_MAP)
-        return malformed("expected '{'");
+        return malformed("expected '{'; write one object per line");
 
     while ((rc = read_entry(parser, &key, &value)) > 0) {
         if (key.kind != JOBQ_STR)
