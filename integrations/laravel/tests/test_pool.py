@@ -217,6 +217,14 @@ def test_laravel_reads_a_memory_limit_in_percent(pool, option):
     assert pool.notes() == ["80%"]
 
 
+@pytest.mark.parametrize("option", ["--memory", "--recycle-memory"])
+def test_a_memory_limit_may_have_a_unit(pool, option):
+    """Rule A12."""
+    pool.on_boot("Queue::stopping(fn ($event) => record((int) $event->workerOptions->memory));")
+    pool.work(f"{option}=1G")
+    assert 1024 <= pool.notes()[0] < 2048
+
+
 def test_a_pool_may_have_a_memory_limit_in_percent(pool):
     pool.on_boot("Queue::stopping(fn ($event) => record($event->workerOptions->memory));")
     pool.configure({"jobqueue.pools.a": {"connection": "tested", "memory": "80%"}})

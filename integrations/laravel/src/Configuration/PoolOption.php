@@ -65,13 +65,13 @@ final class PoolOption
             ),
             new self(
                 'recycle-memory',
-                'a number',
+                'a size',
                 'The same as --memory: replace a process that has grown by this many megabytes',
                 isNative: false,
             ),
             new self(
                 'max-memory',
-                'a number',
+                'a size',
                 'Kill a job whose process uses more than this many megabytes (0 is unlimited)',
                 default: '0',
                 needsPool: true,

@@ -8,6 +8,7 @@ namespace JobQueue\Laravel\Configuration;
 use Illuminate\Contracts\Foundation\Application;
 use Illuminate\Support\Arr;
 use Illuminate\Support\Str;
+use JobQueue\Laravel\QueueManager;
 use JobQueue\QueueException;
 use JobQueue\Secret;
 
@@ -51,7 +52,7 @@ final class Settings
         'tracing' => 'a boolean',
         'options' => 'an array',
         'limits' => 'an array',
-        'history_size' => 'a number',
+        'history_size' => 'a size',
         'keep_done' => 'a number',
         'keep_dead' => 'a number',
         'job_log' => 'a boolean',
@@ -96,7 +97,7 @@ final class Settings
         'tries' => 'a number',
         'timeout' => 'a number',
         'backoff' => 'a number or a list',
-        'memory' => 'a number or a percentage',
+        'memory' => 'a size or a percentage',
         'max_jobs' => 'a number',
         'max_time' => 'a number',
         'sleep' => 'a number',
@@ -137,6 +138,11 @@ final class Settings
             return;
         }
         $fromFile = ['driver' => 'jobqueue'] + array_diff_key($file, self::APPLICATION_KEYS);
+        foreach (['store', 'dsn'] as $key) {
+            if (is_string($fromFile[$key] ?? null)) {
+                $fromFile[$key] = Str::trim($fromFile[$key]); // A secret from a file often ends in a newline.
+            }
+        }
         if (blank($fromFile['store'] ?? null)) {
             $fromFile['store'] = $this->storeOfMainConnection();
         }
@@ -158,8 +164,12 @@ final class Settings
      */
     private function storeOfMainConnection(): string
     {
+        return $this->storeOf($this->replaced() ? $this->mainConnection() : self::defaultConnection($this->app));
+    }
+
+    private function storeOf(string $name): string
+    {
         $connections = self::connections($this->app);
-        $name = $this->replaced() ? $this->mainConnection() : self::defaultConnection($this->app);
         $original = $connections[$name . self::OLD] ?? ($connections[$name] ?? []);
         $driver = $original['driver'] ?? null;
         if (!in_array($driver, self::DRIVERS_WITH_STORE, true)) {
@@ -222,10 +232,30 @@ final class Settings
                 throw self::invalid('jobqueue.replaces', $name, 'a list of other connections in config/queue.php');
             }
         }
+        if (blank($file['store'] ?? null) && blank($file['dsn'] ?? null)) {
+            $this->checkStoreSurvivesGoingBack();
+        }
 
         self::checkPools('jobqueue.pools', $file['pools'] ?? []);
         foreach ($file['environments'] ?? [] as $environment => $pools) {
             self::checkPools("jobqueue.environments.$environment", $pools);
+        }
+    }
+
+    /**
+     * Once `replaces` is emptied, nothing tells which store it had selected. The commands for going back would find an
+     * empty store, and the waiting jobs would never run. So such a store must be named while it is still known.
+     */
+    private function checkStoreSurvivesGoingBack(): void
+    {
+        $default = self::defaultConnection($this->app);
+        [$store, $afterGoingBack] = [$this->storeOfMainConnection(), $this->storeOf($default)];
+        if ($store !== $afterGoingBack && !$this->app->environment(QueueManager::DEVELOPMENT)) {
+            throw new \InvalidArgumentException(
+                "Invalid configuration: jobqueue.replaces does not list the default connection [$default], so " .
+                    "emptying it would change the store from [$store] to [$afterGoingBack] and leave jobs behind. " .
+                    "Set JOBQUEUE_STORE=$store to keep the present store.",
+            );
         }
     }
 
@@ -329,6 +359,16 @@ final class Settings
         return array_map(fn($pool) => Arr::whereNotNull($pool) + ['connection' => $this->mainConnection()], $enabled);
     }
 
+    /** Reads a number of megabytes, or a size such as "128M" or "1GB". Returns null for anything else. */
+    public static function megabytes(string $size): ?int
+    {
+        if (!preg_match('/^(\d+(?:\.\d+)?) ?(?:([MG])i?B?)?$/i', trim($size), $match)) {
+            return null;
+        }
+
+        return (int) ceil((float) $match[1] * (strtoupper($match[2] ?? '') === 'G' ? 1024 : 1));
+    }
+
     public static function invalid(
         string $key,
         #[\SensitiveParameter] mixed $value,
@@ -371,8 +411,11 @@ final class Settings
             $isValid = match ($types[$key] ?? null) {
                 'a string' => is_string($value),
                 'a number' => is_numeric($value) && $value >= 0,
-                'a number or a percentage' => is_scalar($value) && preg_match('/^\d+(\.\d+)?%?$/', (string) $value),
-                'a number or a list' => is_numeric($value) || is_array($value),
+                'a size' => is_scalar($value) && self::megabytes((string) $value) !== null,
+                'a size or a percentage' => is_scalar($value) && self::megabytes(rtrim((string) $value, '%')) !== null,
+                'a number or a list' => is_array($value) ||
+                    (is_scalar($value) &&
+                        collect(explode(',', (string) $value))->every(fn($part) => is_numeric($part))),
                 'a boolean' => in_array($value, [true, false, 0, 1, '0', '1'], true),
                 'a boolean or "auto"' => in_array($value, [true, false, 0, 1, '0', '1', 'auto'], true),
                 'an array' => is_array($value),

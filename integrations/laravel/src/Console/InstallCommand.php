@@ -107,9 +107,10 @@ final class InstallCommand extends Command
     private function explainSwitch(array $replaced): void
     {
         foreach ($replaced as $name) {
+            $old = preg_match('/^[\w.:-]+$/', $name) ? "$name-old" : escapeshellarg("$name-old");
             $this->components->info(
                 "The [$name] connection now uses jobqueue. Its earlier jobs are not moved: " .
-                    "after deploying, run \"php artisan queue:work $name-old\" until none are left.",
+                    "after deploying, run \"php artisan queue:work $old\" until none are left.",
             );
         }
         $default = Settings::defaultConnection($this->laravel);

@@ -77,6 +77,7 @@ final class WorkCommand extends Base
 
         try {
             $this->convertDurations();
+            $this->convertSizes();
             $this->laravel->make(Settings::class)->check();
             $driver = $this->laravel->make('queue')->connection($connection);
             if (!($driver instanceof Queue)) {
@@ -100,6 +101,7 @@ final class WorkCommand extends Base
     private function runWithoutExtension(string $connection, string $queue, array $arguments): ?int
     {
         $this->convertDurations();
+        $this->convertSizes();
         /** @var PoolConfig $pool */
         $pool = ['connection' => $connection, 'queues' => [$queue]] + $this->options();
 
@@ -194,6 +196,20 @@ final class WorkCommand extends Base
                     explode(',', $value),
                 );
                 $this->input->setOption($name, implode(',', $seconds));
+            }
+        }
+    }
+
+    /** Converts sizes such as "1G" to megabytes in the options that Laravel reads. It would take that as one. */
+    private function convertSizes(): void
+    {
+        foreach (['memory', 'recycle-memory'] as $name) {
+            $value = $this->option($name);
+            if (is_string($value) && preg_match('/[a-z]/i', $value)) {
+                $megabytes =
+                    Settings::megabytes($value) ??
+                    throw new \ValueError("--$name must be megabytes or a size such as 512M or 2G, [$value] given.");
+                $this->input->setOption($name, (string) $megabytes);
             }
         }
     }
