@@ -287,3 +287,15 @@ def test_transports_share_a_connection_that_persists_unless_derived(pool, server
         return $counts"""
     )
     assert during_and_after == [[1, 0], [1, 1]]
+
+
+def test_a_dsn_may_end_in_a_newline(pool):  # rule A12
+    count = pool.run(
+        r"""
+        $connections = new JobQueue\Symfony\Doctrine\StoreConnections(configured: ['default' => fn () => $this->db]);
+        $factory = new JobQueue\Symfony\Transport\TransportFactory(connections: $connections);
+        $serializer = new Symfony\Component\Messenger\Transport\Serialization\PhpSerializer();
+        $dsn = " jobqueue:doctrine://default\r\n";
+        return $factory->supports($dsn, []) ? $factory->createTransport($dsn, [], $serializer)->getMessageCount() : null"""
+    )
+    assert count == 0

@@ -138,7 +138,7 @@ def test_an_aborted_attempt_follows_the_retry_strategy(pool, code, error, reason
     assert pool.dead_outcomes() == [outcome] * 3
 
 
-@pytest.mark.parametrize("limit", ["--timeout=1", "--max-memory=200"])
+@pytest.mark.parametrize("limit", ["--timeout=1", "--max-memory=200", "--max-memory=200M"])
 def test_the_failure_of_a_killed_handler_has_its_trace(pool, limit):  # rule I6
     pool.send("ini_set('memory_limit', -1); $a = str_repeat('x', 200 << 20); sleep(600)")
     pool.work("async", limit)

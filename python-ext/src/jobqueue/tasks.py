@@ -68,7 +68,7 @@ def default() -> Queue:
     if _worker_queue is not None:
         return _worker_queue
     if _default is None:
-        if not os.environ.get("JOBQUEUE_DSN"):
+        if not os.environ.get("JOBQUEUE_DSN", "").strip():
             raise RuntimeError(
                 "delay() and get_handle() have no default queue; call jobqueue.set_default(queue), "
                 "set JOBQUEUE_DSN, or pass the queue, as in task.push(queue, ...)"

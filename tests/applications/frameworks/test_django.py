@@ -920,6 +920,18 @@ def test_sqlite_defaults_do_not_depend_on_the_process(project):
     )
 
 
+@on_sqlite
+def test_a_dsn_with_spaces_around_it_is_relative_to_the_project(project):
+    """Rule A12."""
+    project.run(
+        """
+        settings.BASE_DIR = "/srv/shop"
+        other = jobqueue.django.Backend("default", {"OPTIONS": {"DSN": " sqlite:queue.db "}})
+        assert other.queue.dsn.endswith("/srv/shop/queue.db")
+        """
+    )
+
+
 def test_decorator_options_limits_and_pools(project):
     project.options["POOLS"] = {"mail": {"queues": ["mail"]}, "rest": {"queues": ["default"]}}
     project.options["LIMITS"] = [{"queue": "default", "group": "shop:*", "concurrency": 2}]

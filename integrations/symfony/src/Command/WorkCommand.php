@@ -60,7 +60,10 @@ final class WorkCommand extends Command implements SignalableCommandInterface
             'string',
             'Replace a child whose memory grows by this much (128M if omitted); 0 is unlimited',
         ],
-        'max-memory' => ['integer', 'Kill a handler whose process uses more than this many megabytes; 0 is unlimited'],
+        'max-memory' => [
+            'string',
+            'Kill a handler whose process uses more than this many megabytes, or a size such as 2G; 0 is unlimited',
+        ],
         'stop-when-empty' => ['flag', 'Stop when no message is ready, without waiting for delayed ones'],
         'sleep' => [
             'duration',

@@ -61,13 +61,13 @@ final class Configuration
             ->scalarPrototype();
         $pool->arrayNode('weights')->info('One for each transport')->performNoDeepMerging()->integerPrototype();
         $pool->integerNode('processes')->min(1);
-        foreach (['max_processes', 'max_memory', 'limit', 'failure_limit'] as $name) {
+        foreach (['max_processes', 'limit', 'failure_limit'] as $name) {
             $pool->integerNode($name)->min(0);
         }
         foreach (['scale_down_after', 'timeout', 'time_limit', 'sleep', 'drain', 'long_wait', 'lease'] as $name) {
             $pool->floatNode($name)->info('Seconds')->min(0);
         }
-        foreach (['memory_limit', 'bus', 'ready_file'] as $name) {
+        foreach (['memory_limit', 'max_memory', 'bus', 'ready_file'] as $name) {
             $pool->scalarNode($name);
         }
         foreach (['reset', 'preload', 'prefetch'] as $name) {

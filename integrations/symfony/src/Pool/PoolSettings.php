@@ -20,7 +20,7 @@ final class PoolSettings
      * @param non-empty-list<string> $transports names, highest priority first
      * @param list<int>|string|null $weights the ratio in which the transports are served, such as [3, 1] or "3,1"
      * @param string|int $memoryLimit the growth in bytes after which a child is replaced between messages
-     * @param int $maxMemory the megabytes at which a running handler is killed
+     * @param string|int $maxMemory the megabytes, or a size such as "2G", at which a running handler is killed
      * @param 'pool'|'command' $recycleScope whether $limit and $timeLimit restart this pool or end the whole command
      * @param bool $polls whether this is a polling pool
      */
@@ -35,7 +35,7 @@ final class PoolSettings
         public readonly int $failureLimit = 0,
         public readonly float $timeLimit = 0,
         public readonly string|int $memoryLimit = '128M',
-        public readonly int $maxMemory = 0,
+        public readonly string|int $maxMemory = 0,
         public readonly bool $stopWhenEmpty = false,
         public readonly float $sleep = 1,
         public readonly float $drain = 0,

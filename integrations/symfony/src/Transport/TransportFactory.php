@@ -78,7 +78,7 @@ final class TransportFactory implements TransportFactoryInterface
         #[\SensitiveParameter] array $options,
         mixed ...$arguments,
     ): bool {
-        return str_starts_with($dsn, self::SCHEME);
+        return str_starts_with(self::trim($dsn), self::SCHEME);
     }
 
     /**
@@ -100,7 +100,8 @@ final class TransportFactory implements TransportFactoryInterface
         $name = is_string($options['transport_name'] ?? null) ? $options['transport_name'] : null;
         unset($options['transport_name']);
         try {
-            $parsed = new TransportDsn(substr($dsn, strlen(self::SCHEME)), $options, $this->connections->dsnOf(...));
+            $storeDsn = substr(self::trim($dsn), strlen(self::SCHEME));
+            $parsed = new TransportDsn($storeDsn, $options, $this->connections->dsnOf(...));
             $inMemory = str_starts_with($parsed->storeDsn(), 'memory:');
             if ($this->fallback && !extension_loaded('jobqueue')) {
                 // With doctrine:// or memory:, rolling back Doctrine's transaction also discards the messages sent in
@@ -130,6 +131,12 @@ final class TransportFactory implements TransportFactoryInterface
                 'The PHP extension jobqueue is not loaded. Install it with "pie install jobqueue/jobqueue-ext".',
             );
         }
+    }
+
+    /** A DSN that comes from a file can begin with a byte order mark, and end in a newline. */
+    private static function trim(#[\SensitiveParameter] string $dsn): string
+    {
+        return trim((string) preg_replace('/^\xEF\xBB\xBF/', '', $dsn));
     }
 
     private function create(

@@ -8,6 +8,7 @@ a message goes atomically to a holding list, and leaves that only when the store
 """
 from __future__ import annotations
 
+import shlex
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator
@@ -259,7 +260,7 @@ class BacklogCheck:
                 "tasks that plain Celery published wait in Redis, where this worker does not read "
                 "them (%s); run `python -m jobqueue.celery move -A APP -Q %s`",
                 ", ".join(f'{count} in "{queue}"' for queue, count in counts.items()),
-                ",".join(counts),
+                shlex.quote(",".join(counts)),
             )
 
     def _count(self) -> Counter[str]:

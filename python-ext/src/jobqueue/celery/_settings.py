@@ -63,8 +63,9 @@ def _dsn(conf: Any) -> str:
     """Returns the configured DSN, or derives one from the broker's settings. Raises ValueError."""
     if str(conf.broker_write_url).startswith("memory:"):  # a test must never reach the real store
         return "memory:"
-    if dsn := conf.get("jobqueue_dsn") or os.environ.get("JOBQUEUE_DSN"):
-        return str(dsn)
+    for setting in conf.get("jobqueue_dsn"), os.environ.get("JOBQUEUE_DSN"):
+        if dsn := str(setting or "").strip():
+            return dsn
 
     urls = broker_urls(conf.broker_write_url)
     is_sentinel = bool(urls) and all(each.startswith("sentinel:") for each in urls)

@@ -109,6 +109,12 @@ def test_the_setting_overrides_the_environment_which_overrides_the_broker(monkey
     assert Celery(jobqueue_dsn="redis://setting").queue.dsn.startswith("redis://setting")
 
 
+def test_a_variable_with_only_a_line_end_does_not_override_the_broker(monkeypatch):
+    """Rule A12."""
+    monkeypatch.setenv("JOBQUEUE_DSN", "\r")
+    assert Celery(broker="redis://broker").queue.dsn.startswith("redis://broker")
+
+
 def test_a_memory_broker_never_reaches_the_real_store():
     assert Celery(broker="memory://", jobqueue_dsn="redis://real").queue.driver == "memory"
 

@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import argparse
+import shlex
 import signal
 import sys
 from typing import Any
@@ -41,6 +42,8 @@ class Command(BaseCommand):
             backend = find_backend(own.backend)
         except ImproperlyConfigured as error:
             raise CommandError(error, returncode=2) from None
-        program = "python manage.py jobqueue" + (f" --backend={own.backend}" if own.backend else "")
+        program = "python manage.py jobqueue"
+        if own.backend:
+            program += f" --backend={shlex.quote(own.backend)}"
         if code := console.run([program, *(arguments or ["help"])], backend.create_worker()):
             sys.exit(code)
