@@ -37,19 +37,21 @@ final class RecordedPushesTest extends TestCase
         $this->assertJobPushed(new SyncRecordedShop(7), times: 1);
         $this->assertJobNotPushed(new SyncRecordedShop(8));
         $this->assertSame(
-            ['shops', 3, State::Delayed, 'shop.sync:7', 'shop:7', ['shop' => 7, 'state' => 'done']],
-            [$job->queue, $job->priority, $job->state, $job->unique, $job->group, $job->payload],
+            ['shops', 3, State::Delayed, ['shop' => 7, 'state' => 'done']],
+            [$job->queue, $job->priority, $job->state, $job->payload],
         );
     }
 
-    public function testAJobObjectHasItsTagsCostAndDebounce(): void
+    public function testAJobObjectHasItsCostAndDebounce(): void
     {
-        $this->jobQueue()->pushMany([new IndexRecordedPage(3, 200), new IndexRecordedPage(4, 200)]);
-        [$first, $second] = $this->pushedJobs();
+        $this->jobQueue()->pushMany([
+            [new IndexRecordedPage(3, 200), 'tags' => ['own']],
+            new IndexRecordedPage(4, 200),
+        ]);
+        [$first] = $this->pushedJobs();
 
-        $this->assertEquals(['track' => true, 'tags' => ['search', 'page:3'], 'cost' => 200], $first->options);
+        $this->assertEquals(['track' => true, 'tags' => ['own'], 'cost' => 200], $first->options);
         $this->assertSame(State::Delayed, $first->state);
-        $this->assertNotSame($first->unique, $second->unique);
     }
 
     public function testNamedJobsAndMembersOfFlows(): void
@@ -96,6 +98,30 @@ final class RecordedPushesTest extends TestCase
         $this->jobQueue()->pushMany([new SyncRecordedShop(7), new SyncRecordedShop(7)]);
 
         $this->assertJobPushed('shop.sync', times: 1);
+    }
+
+    public function testADuplicateOfADerivedKeyNeedsTheExtension(): void
+    {
+        $this->jobQueue()->pushMany([
+            new SyncRecordedShop(7),
+            ['shop.sync', 'queue' => 'shops', 'unique' => 'shop.sync:7'],
+        ]);
+
+        $this->assertJobPushed('shop.sync', times: 1);
+    }
+
+    public function testADerivedGroupNeedsTheExtension(): void
+    {
+        $this->jobQueue()->push(new SyncRecordedShop(7));
+
+        $this->assertJobPushed('shop.sync', fn(JobInfo $job) => $job->group === 'shop:7');
+    }
+
+    public function testDerivedTagsNeedTheExtension(): void
+    {
+        $this->jobQueue()->push(new IndexRecordedPage(3, 200));
+
+        $this->assertSame(['search', 'page:3'], $this->pushedJobs()[0]->options['tags'] ?? null);
     }
 
     public function testRunningJobsNeedsTheExtension(): void

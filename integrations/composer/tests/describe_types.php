@@ -30,6 +30,9 @@ foreach ($m[1] as $name) {
         $lines[] = "$name::$property->name {$property->getType()}";
     }
     foreach ($class->getMethods(\ReflectionMethod::IS_PUBLIC) as $method) {
+        if ($name === 'JobInfo' && in_array($method->name, ['__get', '__isset'], true)) {
+            continue; // They skip a test that reads what only the extension knows.
+        }
         $parameters = array_map(
             fn($p) => [$p->name, (string) $p->getType(), $p->isOptional()],
             $method->getParameters(),

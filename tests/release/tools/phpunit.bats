@@ -22,5 +22,5 @@ load ../../helpers
     cd "$BATS_TEST_TMPDIR"
     run -0 "$PHP" "$(command -v phpunit)" --do-not-cache-result --fail-on-risky --fail-on-warning \
         --bootstrap "$ROOT/integrations/composer/tests/autoload.php" "$ROOT/integrations/composer/tests/RecordedPushesTest.php"
-    output_matches '^\.{5}SS '
+    output_matches '^\.{5}S{5} '
 }

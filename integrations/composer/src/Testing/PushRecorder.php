@@ -44,9 +44,13 @@ final class PushRecorder
     /** @var \WeakMap<object, array{\PDO|callable, ?callable}> the arguments of using(), by the Queue it returned */
     private \WeakMap $connections;
 
+    /** @var \WeakMap<JobInfo, array{string, mixed}> the name and value from which a job's unique key would be derived */
+    private \WeakMap $keySources;
+
     public function __construct(private readonly RollbackDetector $rollbacks = new RollbackDetector())
     {
         $this->connections = new \WeakMap();
+        $this->keySources = new \WeakMap();
     }
 
     /**
@@ -56,6 +60,9 @@ final class PushRecorder
      */
     public function __invoke(?object $object, string $method, array $arguments): mixed
     {
+        if ($object instanceof JobInfo) {
+            self::skip('JobInfo::$' . implode(array_filter($arguments, is_string(...))));
+        }
         $queue = $object instanceof Queue ? $object : self::skip("$method()");
 
         return match (explode('::', $method)[1]) {
@@ -179,14 +186,23 @@ final class PushRecorder
     {
         $withoutNulls = static fn(array $values) => array_filter($values, static fn($value) => $value !== null);
         $arguments = $withoutNulls($arguments);
-        if (is_object($arguments['job'])) {
-            $arguments += $withoutNulls(self::declaredBy($arguments['job']));
+        $attribute = is_object($arguments['job']) ? self::attributeOf($arguments['job']) : null;
+        $derived = $attribute ? self::derivedProperties($attribute, $arguments) : [];
+        if ($attribute) {
+            $arguments += $withoutNulls(self::declaredBy($attribute, self::constructorArguments($arguments['job'])));
         }
-        $job = self::createJobInfo($arguments);
+        $job = self::createJobInfo($arguments, $derived);
         if (isset($arguments['guard'])) {
             self::skip('A guard');
         }
-        if (isset($arguments['id']) || $job->unique !== null) {
+        if (in_array('unique', $derived, true)) {
+            $payload = (array) $job->payload;
+            $this->keySources[$job] = [
+                $job->name,
+                $attribute?->unique ? $payload[$attribute->unique] ?? null : $payload,
+            ];
+        }
+        if (isset($arguments['id']) || isset($arguments['unique']) || isset($this->keySources[$job])) {
             $this->skipTestIfDuplicate($job);
         }
         if (isset($this->connections[$queue])) {
@@ -203,40 +219,54 @@ final class PushRecorder
     private function skipTestIfDuplicate(JobInfo $job): void
     {
         foreach ($this->jobs() as $other) {
-            if ($other->id === $job->id || ($job->unique !== null && $other->unique === $job->unique)) {
+            if ($other->id === $job->id || $this->mayShareKey($job, $other)) {
                 self::skip('A repeated id or unique key');
             }
         }
     }
 
-    /** @return array<string, mixed> the name, payload and push options of a job object */
-    private static function declaredBy(object $job): array
+    private function mayShareKey(JobInfo $a, JobInfo $b): bool
     {
-        $attribute =
-            ((new \ReflectionObject($job))->getAttributes(AsJob::class)[0] ?? null)?->newInstance() ??
-            throw new \ValueError('class ' . $job::class . ' lacks the attribute #[JobQueue\AsJob]');
-        $payload = self::constructorArguments($job);
-        // The attribute's `unique` and `group` each name a constructor argument. If that is $userId = 7 in the job
-        // "sync", the unique key is "sync:7" and the group is "userId:7".
-        $prefixedValue = static function (?string $prefix, ?string $argument) use ($payload): ?string {
-            $value = $payload[$argument ?? ''] ?? null;
+        [$sourceA, $sourceB] = [$this->keySources[$a] ?? null, $this->keySources[$b] ?? null];
 
-            return is_scalar($value) ? "$prefix:$value" : null;
+        return match (true) {
+            // Like a key, == ignores the order of a map.
+            $sourceA && $sourceB => $sourceA == $sourceB,
+            $sourceA !== null => str_starts_with($b->unique ?? '', "$a->name:"),
+            $sourceB !== null => $this->mayShareKey($b, $a),
+            default => $a->unique !== null && $a->unique === $b->unique,
         };
-        $unique = $prefixedValue(prefix: $attribute->name, argument: $attribute->unique);
-        if ($attribute->debounce !== null) {
-            // The extension's hash is a different one, but it is equal for the same jobs.
-            $unique ??= "$attribute->name:" . md5(serialize($payload));
-        }
-        $tags = [];
-        foreach ($attribute->tags ?? [] as $tag) {
-            preg_match_all('/\{([^}]*)\}/', $tag, $matches);
-            $values = array_map(static fn(string $name) => $payload[$name] ?? null, $matches[1]);
-            if (array_filter($values, is_scalar(...)) === $values) {
-                $tags[] = strtr($tag, array_combine($matches[0], $values));
-            }
-        }
+    }
 
+    private static function attributeOf(object $job): AsJob
+    {
+        return ((new \ReflectionObject($job))->getAttributes(AsJob::class)[0] ?? null)?->newInstance() ??
+            throw new \ValueError('class ' . $job::class . ' lacks the attribute #[JobQueue\AsJob]');
+    }
+
+    /**
+     * Returns the properties of JobInfo that only the library can fill, because it derives them from the arguments.
+     *
+     * @param array<mixed> $push the push's own arguments, which replace the attribute's
+     * @return list<string>
+     */
+    private static function derivedProperties(AsJob $attribute, array $push): array
+    {
+        $isDerived = [
+            'unique' => !isset($push['unique']) && ($attribute->unique !== null || $attribute->debounce !== null),
+            'group' => !isset($push['group']) && $attribute->group !== null,
+            'options' => !isset($push['tags']) && str_contains(implode($attribute->tags ?? []), '{'),
+        ];
+
+        return array_keys(array_filter($isDerived));
+    }
+
+    /**
+     * @param array<string, mixed> $payload
+     * @return array<string, mixed> the name, payload and push options of a job object
+     */
+    private static function declaredBy(AsJob $attribute, array $payload): array
+    {
         return [
             'name' => $attribute->name,
             'payload' => $payload,
@@ -246,10 +276,8 @@ final class PushRecorder
             'delay' => $attribute->debounce ?? $attribute->delay,
             'expires' => $attribute->expires,
             'track' => $attribute->track,
-            'tags' => $tags ?: null,
+            'tags' => $attribute->tags ?: null,
             'cost' => is_string($attribute->cost) ? $payload[$attribute->cost] ?? null : $attribute->cost,
-            'unique' => $unique,
-            'group' => $prefixedValue(prefix: $attribute->group, argument: $attribute->group),
         ];
     }
 
@@ -257,8 +285,9 @@ final class PushRecorder
      * Builds the JobInfo that a real queue would return after a push with these arguments.
      *
      * @param array<mixed> $push
+     * @param list<string> $derived the properties whose values are unknown
      */
-    private static function createJobInfo(array $push): JobInfo
+    private static function createJobInfo(array $push, array $derived): JobInfo
     {
         /** @var array{job: mixed, name?: string, id?: string, payload?: mixed, tags?: string|list<string>,
          *     delay?: \DateInterval|int|float, at?: \DateTimeInterface} $push */
@@ -291,8 +320,12 @@ final class PushRecorder
         $class = new \ReflectionClass(JobInfo::class);
         $info = $class->newInstanceWithoutConstructor();
         foreach ($class->getProperties() as $property) {
-            if ($property->name === 'arguments') {
-                continue; // Only the library can compute them, so reading them throws.
+            if (in_array($property->name, ['arguments', ...$derived], true)) {
+                // Reading an unset property calls JobInfo::__get(), which skips the test.
+                (function () use ($property): void {
+                    unset($this->{$property->name});
+                })->call($info);
+                continue;
             }
             $property->setValue($info, $values[$property->name] ?? ($property->getType()?->allowsNull() ? null : 0));
         }
