@@ -202,10 +202,13 @@ static void to_snake(const char *name, char out[JOBQ__OPTION_NAME_SIZE])
     out[used] = '\0';
 }
 
+/* This runs for each option of a push, and the first letter rules out most rows cheaply. */
 const jobq__option *jobq__conf_find_option(const char *snake)
 {
+    const char first = (char)jobq__to_lower(snake[0]);
+
     for (size_t i = 0; i < jobq__option_count; i++)
-        if (strcasecmp(jobq__options[i].name, snake) == 0)
+        if (jobq__options[i].name[0] == first && strcasecmp(jobq__options[i].name, snake) == 0)
             return &jobq__options[i];
     return NULL;
 }
@@ -573,11 +576,14 @@ int jobq_conf_set_value(jobq_conf *conf, const char *name, const jobq_token *val
     case JOBQ_TIME:
         return set_time(conf, name, value);
     default: /* a list, whose elements follow through jobq_conf_add_value */
-        /* Like a string, a list replaces earlier tags, such as those of PHP's #[AsJob]. */
-        if (conf->s.tags.count > 0 && strcmp(name, "tags") == 0)
-            return jobq_conf_set(conf, name, "", 0);
-        /* Only the lists `tags` and `sensitive` may be empty. */
-        if (value->as.count > 0 || strcmp(name, "tags") == 0 || strcmp(name, "sensitive") == 0)
+        /* Even an empty list of tags replaces earlier ones, and those that the job declares. */
+        if (strcmp(name, "tags") == 0) {
+            conf->s.tags = (jobq__names){0};
+            mark_set(conf, option);
+            return 0;
+        }
+        /* Of the other lists, only `sensitive` may be empty. */
+        if (value->as.count > 0 || strcmp(name, "sensitive") == 0)
             return 0;
         return jobq__error_invalid(
             name, "%s: the list is empty; omit the option to use its default", name);

@@ -34,14 +34,23 @@ static inline bool jobq__token_has_prefix(const jobq_token *token, const char *p
            memcmp(token->as.text.p, prefix, strlen(prefix)) == 0;
 }
 
+/* The text ends in a NUL. snprintf would take several times as long. */
 static inline jobq_slice jobq__token_format_integer(const jobq_token *token,
                                                     char digits[JOBQ__INTEGER_TEXT_SIZE])
 {
-    if (token->kind == JOBQ_UINT)
-        snprintf(digits, JOBQ__INTEGER_TEXT_SIZE, "%" PRIu64, token->as.unsigned_integer);
-    else
-        snprintf(digits, JOBQ__INTEGER_TEXT_SIZE, "%" PRId64, token->as.integer);
-    return (jobq_slice){digits, strlen(digits)};
+    const bool is_negative = token->kind == JOBQ_INT && token->as.integer < 0;
+    uint64_t rest = is_negative ? 0 - token->as.unsigned_integer : token->as.unsigned_integer;
+    char *const end = digits + JOBQ__INTEGER_TEXT_SIZE - 1;
+    char *p = end;
+
+    *end = '\0';
+    do {
+        *--p = (char)('0' + rest % 10);
+        rest /= 10;
+    } while (rest > 0);
+    if (is_negative)
+        *--p = '-';
+    return (jobq_slice){p, (size_t)(end - p)};
 }
 
 /* Whether the token is an encrypted string, "jq1.KEYID.DATA" (see "Secrets" in

@@ -39,6 +39,9 @@ typedef zend_object php_jobq_as_job;
 /* Returns the class's #[AsJob], cached per request. Throws if the attribute is missing. */
 php_jobq_as_job *php_jobq_as_job_of(zend_class_entry *ce);
 zend_result php_jobq_as_job_fill(jobq_message *message, zend_object *object);
+/* Completes a message with the unique key, group and tags that a job object declares. Call it after
+ * the push's own options are set. Does nothing for a job's name. */
+zend_result php_jobq_as_job_derive(jobq_message *message, zval *job);
 /* `ce` may be NULL. */
 bool php_jobq_is_job_class(const zend_class_entry *ce);
 /* Returns the attribute's handler options, which the caller frees, or NULL after throwing. */

@@ -10,7 +10,8 @@
 /* The positions in an item of pushMany(): [name or job object, payload, option => value, ...]. */
 enum { PHP_JOBQ_ITEM_JOB, PHP_JOBQ_ITEM_PAYLOAD };
 
-/* Fills a message from a name and payload, or from a job object. */
+/* Fills a message from a name and payload, or from a job object. The latter also needs
+ * php_jobq_as_job_derive. */
 zend_result php_jobq_message_fill(jobq_message *message, zval *job, zval *payload);
 /* Throws and returns false unless the item has a form that pushMany() accepts. */
 bool php_jobq_check_item(zval *item);

@@ -7,11 +7,9 @@
  */
 #include "php_jobqueue.h"
 
-#include <ext/hash/php_hash.h>
-#include <ext/hash/php_hash_sha.h>
 #include <jobqueue/sys/array.h>
+#include <jobqueue/sys/derive.h>
 #include <zend_attributes.h>
-#include <zend_smart_str.h>
 
 #include "classes/arginfo/as_job_arginfo.h"
 
@@ -152,64 +150,22 @@ jobq_conf *php_jobq_as_job_options(php_jobq_as_job *attribute)
 
 /* ---- from the object to a message ------------------------------------------------------------ */
 
-/* A cost may be a float, because ceil() returns one. The library rejects a fraction. */
-static bool accepts_type(int field, int type)
+/* Returns the constructor argument that holds the cost, or NULL after throwing. It may be a float,
+ * because ceil() returns one. The library rejects a fraction. */
+static zval *require_cost(const zend_class_entry *ce, const zval *payload, zend_string *name)
 {
-    if (field == PHP_JOBQ_AS_COST) {
-        return type == IS_LONG || type == IS_DOUBLE;
-    }
-    return type == IS_LONG || type == IS_STRING || (field == PHP_JOBQ_AS_TAGS && type == IS_NULL);
-}
-
-/* Returns the constructor argument that the option `field` refers to. Throws and returns NULL if
- * there is none, or if the option cannot use its type. */
-static zval *require_argument(const zend_class_entry *ce, int field, const zval *payload,
-                              const char *name, size_t n)
-{
-    zval *value =
-        Z_TYPE_P(payload) == IS_ARRAY ? zend_hash_str_find(Z_ARRVAL_P(payload), name, n) : NULL;
+    zval *value = Z_TYPE_P(payload) == IS_ARRAY ? zend_hash_find(Z_ARRVAL_P(payload), name) : NULL;
     if (!value) {
-        php_jobq_throw_usage("#[AsJob] of class %s: %s: no constructor parameter is named \"%.*s\"",
-                             ZSTR_VAL(ce->name), field_names[field], (int)n, name);
+        php_jobq_throw_usage("#[AsJob] of class %s: cost: no parameter is named \"%s\"",
+                             ZSTR_VAL(ce->name), ZSTR_VAL(name));
         return NULL;
     }
-    if (!accepts_type(field, Z_TYPE_P(value))) {
-        php_jobq_throw_usage("#[AsJob] of class %s: %s: $%.*s must hold %s, got %s",
-                             ZSTR_VAL(ce->name), field_names[field], (int)n, name,
-                             field == PHP_JOBQ_AS_COST ? "a number" : "a string or an int",
-                             zend_zval_type_name(value));
+    if (Z_TYPE_P(value) != IS_LONG && Z_TYPE_P(value) != IS_DOUBLE) {
+        php_jobq_throw_usage("#[AsJob] of class %s: cost: $%s must hold a number, got %s",
+                             ZSTR_VAL(ce->name), ZSTR_VAL(name), zend_zval_type_name(value));
         return NULL;
     }
     return value;
-}
-
-/* Sets the option `unique` or `group` from the constructor argument that the attribute names. For
- * the job "mail.send" with $userId = 7, `unique: 'userId'` gives the key "mail.send:7", so that
- * different job types do not collide. `group: 'userId'` gives "userId:7", so that all jobs of that
- * user are in one group. */
-static zend_result set_from_argument(jobq_message *message, const zend_class_entry *ce,
-                                     php_jobq_as_job *attribute, int field, const zval *payload)
-{
-    const zval *parameter = OBJ_PROP_NUM(attribute, field);
-    const zval *key_prefix = field == PHP_JOBQ_AS_GROUP ? parameter : PHP_JOBQ_AS(attribute, NAME);
-    if (Z_TYPE_P(parameter) != IS_STRING) {
-        return SUCCESS;
-    }
-
-    zval *value =
-        require_argument(ce, field, payload, Z_STRVAL_P(parameter), Z_STRLEN_P(parameter));
-    if (!value) {
-        return FAILURE;
-    }
-
-    zend_string *string = zval_get_string(value);
-    zend_string *key = zend_string_concat3(Z_STRVAL_P(key_prefix), Z_STRLEN_P(key_prefix), ":", 1,
-                                           ZSTR_VAL(string), ZSTR_LEN(string));
-    int rc = jobq_conf_set(jobq_message_options(message), field_names[field], ZSTR_VAL(key),
-                           ZSTR_LEN(key));
-    zend_string_release(string);
-    zend_string_release(key);
-    return php_jobq_check(rc);
 }
 
 static zend_result set_cost(jobq_message *message, const zend_class_entry *ce,
@@ -220,132 +176,21 @@ static zend_result set_cost(jobq_message *message, const zend_class_entry *ce,
         return SUCCESS;
     }
     if (Z_TYPE_P(cost) == IS_STRING) {
-        cost = require_argument(ce, PHP_JOBQ_AS_COST, payload, Z_STRVAL_P(cost), Z_STRLEN_P(cost));
+        cost = require_cost(ce, payload, Z_STR_P(cost));
     }
     return cost ? php_jobq_conf_set(jobq_message_options(message), "cost", cost) : FAILURE;
 }
 
-/* Writes the tag to `out`, with each "{name}" replaced by that constructor argument. Leaves `out`
- * without a string if one of those is null. */
-static zend_result expand_tag(smart_str *out, const char *tag, const zend_class_entry *ce,
-                              const zval *payload)
-{
-    const char *open, *close;
-    while ((open = strchr(tag, '{')) && (close = strchr(open, '}'))) {
-        zval *value =
-            require_argument(ce, PHP_JOBQ_AS_TAGS, payload, open + 1, (size_t)(close - open - 1));
-        if (!value) {
-            return FAILURE;
-        }
-        if (Z_TYPE_P(value) == IS_NULL) {
-            smart_str_free(out);
-            return SUCCESS;
-        }
-        zend_string *text = zval_get_string(value);
-        smart_str_appendl(out, tag, (size_t)(open - tag));
-        smart_str_append(out, text);
-        zend_string_release(text);
-        tag = close + 1;
-    }
-    smart_str_appends(out, tag);
-    smart_str_0(out);
-    return SUCCESS;
-}
-
-static zend_result set_tags(jobq_message *message, const zend_class_entry *ce,
-                            php_jobq_as_job *attribute, const zval *payload)
-{
-    zval *tag;
-    if (!is_set(attribute, PHP_JOBQ_AS_TAGS)) {
-        return SUCCESS;
-    }
-    ZEND_HASH_FOREACH_VAL (Z_ARRVAL_P(PHP_JOBQ_AS(attribute, TAGS)), tag) {
-        smart_str text = {0};
-        if (Z_TYPE_P(tag) != IS_STRING) {
-            return php_jobq_throw_type("#[AsJob] of class %s: tags: expected strings, got %s",
-                                       ZSTR_VAL(ce->name), zend_zval_type_name(tag));
-        }
-        if (expand_tag(&text, Z_STRVAL_P(tag), ce, payload) == SUCCESS && text.s) {
-            php_jobq_check(jobq_conf_add(jobq_message_options(message), "tags", ZSTR_VAL(text.s),
-                                         ZSTR_LEN(text.s)));
-        }
-        smart_str_free(&text);
-        if (EG(exception)) {
-            return FAILURE;
-        }
-    }
-    ZEND_HASH_FOREACH_END();
-    return SUCCESS;
-}
-
-/* `value` has been encoded, so it has no cycle. */
-static bool contains_secret(zval *value)
-{
-    zval *element;
-    ZVAL_DEREF(value);
-    if (php_jobq_is_instance(value, php_jobq_ce_secret)) {
-        return true;
-    }
-    const bool is_std_class = php_jobq_is_instance(value, zend_standard_class_def);
-    if (Z_TYPE_P(value) != IS_ARRAY && !is_std_class) {
-        return false;
-    }
-    ZEND_HASH_FOREACH_VAL_IND (HASH_OF(value), element) {
-        if (contains_secret(element)) {
-            return true;
-        }
-    }
-    ZEND_HASH_FOREACH_END();
-    return false;
-}
-
-/* Sets `unique` to the job's name and a hash of the payload, which the message has already. */
-static zend_result set_key_from_payload(jobq_message *message, const zend_class_entry *ce,
-                                        php_jobq_as_job *attribute, zval *payload)
-{
-    enum { SHA256_SIZE = 32, HEX_DIGITS = 32 };
-    unsigned char digest[SHA256_SIZE];
-    char hex[HEX_DIGITS];
-    PHP_SHA256_CTX hash;
-    const void *body;
-    size_t n;
-    if (contains_secret(payload)) {
-        return php_jobq_throw_usage(
-            "#[AsJob] of class %s: debounce: cannot derive the key from a Secret, whose ciphertext "
-            "differs each time; name another parameter in unique",
-            ZSTR_VAL(ce->name));
-    }
-    if (jobq_writer_finish(jobq_message_payload(message), &body, &n) < 0) {
-        return php_jobq_throw_last();
-    }
-    PHP_SHA256Init(&hash);
-    PHP_SHA256Update(&hash, body, n);
-    PHP_SHA256Final(digest, &hash);
-    php_hash_bin2hex(hex, digest, HEX_DIGITS / 2);
-
-    const zval *name = PHP_JOBQ_AS(attribute, NAME);
-    zend_string *key =
-        zend_string_concat3(Z_STRVAL_P(name), Z_STRLEN_P(name), ":", 1, hex, HEX_DIGITS);
-    int rc = jobq_conf_set(jobq_message_options(message), "unique", ZSTR_VAL(key), ZSTR_LEN(key));
-    zend_string_release(key);
-    return php_jobq_check(rc);
-}
-
 /* A debounced job is a delayed unique job that each further push replaces. */
-static zend_result set_debounce(jobq_message *message, const zend_class_entry *ce,
-                                php_jobq_as_job *attribute, zval *payload)
+static zend_result set_debounce(jobq_conf *options, php_jobq_as_job *attribute)
 {
-    jobq_conf *options = jobq_message_options(message);
     if (!is_set(attribute, PHP_JOBQ_AS_DEBOUNCE)) {
         return SUCCESS;
     }
-    if (php_jobq_conf_set(options, "delay", PHP_JOBQ_AS(attribute, DEBOUNCE)) == FAILURE ||
-        php_jobq_check(jobq_conf_set(options, "onDuplicate", ZEND_STRL("replace"))) == FAILURE) {
+    if (php_jobq_conf_set(options, "delay", PHP_JOBQ_AS(attribute, DEBOUNCE)) == FAILURE) {
         return FAILURE;
     }
-    return is_set(attribute, PHP_JOBQ_AS_UNIQUE)
-               ? SUCCESS
-               : set_key_from_payload(message, ce, attribute, payload);
+    return php_jobq_check(jobq_conf_set(options, "onDuplicate", ZEND_STRL("replace")));
 }
 
 static zend_result fill_message(jobq_message *message, const zend_class_entry *ce,
@@ -357,14 +202,11 @@ static zend_result fill_message(jobq_message *message, const zend_class_entry *c
     }
     if (set_options(jobq_message_options(message), attribute, push_fields,
                     JOBQ_ARRAY_LENGTH(push_fields)) == FAILURE ||
-        set_from_argument(message, ce, attribute, PHP_JOBQ_AS_UNIQUE, payload) == FAILURE ||
-        set_from_argument(message, ce, attribute, PHP_JOBQ_AS_GROUP, payload) == FAILURE ||
         set_cost(message, ce, attribute, payload) == FAILURE ||
-        set_tags(message, ce, attribute, payload) == FAILURE ||
         php_jobq_encode(jobq_message_payload(message), payload) == FAILURE) {
         return FAILURE;
     }
-    return set_debounce(message, ce, attribute, payload);
+    return set_debounce(jobq_message_options(message), attribute);
 }
 
 /* Lists the arguments that have or contain a #[\SensitiveParameter] in the option `sensitive`,
@@ -401,6 +243,59 @@ zend_result php_jobq_as_job_fill(jobq_message *message, zend_object *object)
     zend_result result = fill_message(message, object->ce, attribute, &payload);
     zval_ptr_dtor(&payload);
     return result == FAILURE ? FAILURE : hide_sensitive_arguments(message, object);
+}
+
+static const char *parameter_of(php_jobq_as_job *attribute, int field)
+{
+    return is_set(attribute, field) ? Z_STRVAL_P(OBJ_PROP_NUM(attribute, field)) : NULL;
+}
+
+static zend_result read_templates(const zend_class_entry *ce, HashTable *tags, const char **out)
+{
+    zval *tag;
+    ZEND_HASH_FOREACH_VAL (tags, tag) {
+        if (Z_TYPE_P(tag) != IS_STRING) {
+            return php_jobq_throw_type("#[AsJob] of class %s: tags: expected strings, got %s",
+                                       ZSTR_VAL(ce->name), zend_zval_type_name(tag));
+        }
+        *out++ = Z_STRVAL_P(tag);
+    }
+    ZEND_HASH_FOREACH_END();
+    return SUCCESS;
+}
+
+static zend_result derive_options(jobq_message *message, const zend_class_entry *ce,
+                                  php_jobq_as_job *attribute)
+{
+    jobq_declaration declaration = {.unique = parameter_of(attribute, PHP_JOBQ_AS_UNIQUE),
+                                    .is_unique_by_all = is_set(attribute, PHP_JOBQ_AS_DEBOUNCE),
+                                    .group = parameter_of(attribute, PHP_JOBQ_AS_GROUP)};
+    const char **templates = NULL;
+    zend_result result = SUCCESS;
+    if (is_set(attribute, PHP_JOBQ_AS_TAGS)) {
+        HashTable *tags = Z_ARRVAL_P(PHP_JOBQ_AS(attribute, TAGS));
+        declaration.tag_count = zend_hash_num_elements(tags);
+        declaration.tags = templates = safe_emalloc(declaration.tag_count, sizeof(*templates), 0);
+        result = read_templates(ce, tags, templates);
+    }
+    if (result == SUCCESS && jobq_message_derive(message, &declaration, NULL) < 0) {
+        php_jobq_throw_last();
+        result = php_jobq_error_prefix("#[AsJob] of class", ce->name);
+    }
+    if (templates) {
+        efree(templates);
+    }
+    return result;
+}
+
+zend_result php_jobq_as_job_derive(jobq_message *message, zval *job)
+{
+    ZVAL_DEREF(job);
+    if (Z_TYPE_P(job) != IS_OBJECT) {
+        return SUCCESS;
+    }
+    php_jobq_as_job *attribute = php_jobq_as_job_of(Z_OBJCE_P(job));
+    return attribute ? derive_options(message, Z_OBJCE_P(job), attribute) : FAILURE;
 }
 
 /* ---- schedules ------------------------------------------------------------------------------- */
@@ -452,7 +347,7 @@ static zend_result fill_scheduled_message(jobq_message *message, const zend_clas
     object_init(&payload);
     zend_result result = fill_message(message, ce, attribute, &payload);
     zval_ptr_dtor(&payload);
-    return result;
+    return result == FAILURE ? FAILURE : derive_options(message, ce, attribute);
 }
 
 zend_result php_jobq_as_job_declare_schedule(jobq_worker *worker, const zend_class_entry *ce,

@@ -121,14 +121,18 @@ zend_result php_jobq_message_fill_item(jobq_message *message, zval *item)
         return FAILURE;
     }
     if (Z_TYPE_P(item) != IS_ARRAY) {
-        return php_jobq_message_fill(message, item, NULL);
+        return php_jobq_message_fill(message, item, NULL) == SUCCESS
+                   ? php_jobq_as_job_derive(message, item)
+                   : FAILURE;
     }
     HashTable *parts = Z_ARRVAL_P(item);
     zval *job = zend_hash_index_find(parts, PHP_JOBQ_ITEM_JOB);
     zval *payload = zend_hash_index_find(parts, PHP_JOBQ_ITEM_PAYLOAD);
-    return php_jobq_message_fill(message, job, payload) == SUCCESS
-               ? php_jobq_message_set_options(message, parts)
-               : FAILURE;
+    if (php_jobq_message_fill(message, job, payload) == FAILURE ||
+        php_jobq_message_set_options(message, parts) == FAILURE) {
+        return FAILURE;
+    }
+    return php_jobq_as_job_derive(message, job);
 }
 
 jobq_message **php_jobq_messages_new(HashTable *items)

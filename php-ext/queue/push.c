@@ -95,7 +95,8 @@ ZEND_METHOD(JobQueue_Queue, push)
     zval *payload = count > 1 ? ZEND_CALL_ARG(execute_data, 2) : NULL;
     jobq_message_reset(message);
     if (php_jobq_message_fill(message, job, payload) == FAILURE ||
-        set_options_from_arguments(message, execute_data) == FAILURE) {
+        set_options_from_arguments(message, execute_data) == FAILURE ||
+        php_jobq_as_job_derive(message, job) == FAILURE) {
         RETURN_THROWS();
     }
 

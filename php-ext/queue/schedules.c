@@ -28,6 +28,7 @@ ZEND_METHOD(JobQueue_Queue, schedule)
     zval *context = options ? zend_hash_str_find(options, ZEND_STRL("context")) : NULL;
     jobq_message_reset(queue->message);
     if (php_jobq_message_fill(queue->message, job, payload) == FAILURE ||
+        php_jobq_as_job_derive(queue->message, job) == FAILURE ||
         (context && php_jobq_message_set_option(queue->message, "context", context) == FAILURE)) {
         RETURN_THROWS();
     }

@@ -26,7 +26,8 @@ final class ArrayOf
  * $unique names the parameter whose value forms the unique (deduplication) key NAME:VALUE.
  * $group names the parameter that puts the job into the group PARAMETER:VALUE, such as "shop:42".
  * $tags can contain parameters in braces: ['billing', 'shop:{shop}']. A tag is left out if one of
- * its arguments is null.
+ * its arguments is null or an array.
+ * These three contain a digest in place of a #[\SensitiveParameter] or of a credential such as $apiKey.
  * $cost is a whole number, or names the parameter that holds it.
  *
  * $debounce delays the job by that time, and a push with the same unique key replaces it. Without

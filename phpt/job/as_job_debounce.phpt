@@ -58,7 +58,7 @@ delay of the push: "ready"
 onDuplicate of the push: "final"
 ValueError: #[AsJob] of class "Negative": debounce must be a number of seconds, 0 or more
 ValueError: #[AsJob] of class "Delayed": debounce: cannot be combined with delay, which it sets
-ValueError: #[AsJob] of class Warm: debounce: cannot derive the key from a Secret, whose ciphertext differs each time; name another parameter in unique
+ValueError: #[AsJob] of class "Warm": unique: cannot be derived from a Secret, whose ciphertext differs each time; name another parameter
 ValueError: options "at" and "delay" cannot both be set
 ValueError: job "index": a child job or a job in a flow cannot have the option "unique", which debounce also sets
 ValueError: the job of a schedule cannot have a duplicate policy other than "keep"

@@ -38,6 +38,8 @@ $queue->push(new Ask(30));
 take('attribute');
 $queue->push(new Ask(30), cost: 0, tags: ['own'], track: false);
 take('push');
+$queue->push(new Ask(30), tags: []);
+take('no tags');
 $queue->push(new Ask(ceil(5 / 4), null));
 take('a float and a null');
 $queue->push(new Buy(9.99));
@@ -61,7 +63,7 @@ while ($worker->runNext());
 #[AsJob('a', cost: 1.5)] final class Fraction {}
 #[AsJob('a', tags: ['{shp}'])] final class Typo {}
 #[AsJob('a', tags: [7])] final class Number {}
-foreach ([new Ask(-1), new Ask(1.5), new Ask('30'), new Ask(1, []), new Negative(), new Fraction(), new Typo(), new Number()] as $job) {
+foreach ([new Ask(-1), new Ask(1.5), new Ask('30'), new Negative(), new Fraction(), new Typo(), new Number()] as $job) {
     print_exception(fn () => $queue->push($job));
 }
 #[AsJob('b', every: 60, cost: 'n')] final class Costed { public function __construct(private int $n = 1) {} public function handle() {} }
@@ -72,6 +74,7 @@ print_exception(fn () => $worker->register(Tagged::class));
 --EXPECT--
 attribute: [30,["ai","eu/user:7"],true]
 push: [0,["own"],false]
+no tags: [30,[],true]
 a float and a null: [2,["ai"],true]
 a parameter named cost: [null,[],false]
 member: [40,["ai","eu/user:7"],true]
@@ -81,10 +84,9 @@ declared schedule: [["ai"],500]
 ValueError: option "cost" must be an integer from 0 to 1000000000000, got "-1"
 ValueError: option "cost" must be an integer from 0 to 1000000000000, got "1.5"
 ValueError: #[AsJob] of class Ask: cost: $tokens must hold a number, got string
-ValueError: #[AsJob] of class Ask: tags: $shop must hold a string or an int, got array
 ValueError: option "cost" must be an integer from 0 to 1000000000000, got "-1"
 ValueError: option "cost" must be an integer from 0 to 1000000000000, got "1.5"
-ValueError: #[AsJob] of class Typo: tags: no constructor parameter is named "shp"
+ValueError: #[AsJob] of class "Typo": tags: no parameter is named "shp"
 TypeError: #[AsJob] of class Number: tags: expected strings, got int
 ValueError: #[AsJob] of class Costed: a declared schedule passes no arguments, so the class cannot have required constructor parameters, debounce or an option that names a parameter; use Queue::schedule() instead
 ValueError: #[AsJob] of class Tagged: a declared schedule passes no arguments, so the class cannot have required constructor parameters, debounce or an option that names a parameter; use Queue::schedule() instead

@@ -69,4 +69,4 @@ object(JobQueue\Secret)#%d (1) {
 %SInvalidSecret%sthe value is not a ciphertext; encrypt it with Secret::of()
 %SQueueException%slacks the key with the id %x
 revealed: ["swordfish","swordfish","swordfish"]
-ValueError: #[AsJob] of class Once: unique: $token must hold a string or an int, got %s
+ValueError: #[AsJob] of class "Once": unique: cannot be derived from a Secret, %s

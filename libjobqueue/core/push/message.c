@@ -45,6 +45,7 @@ void jobq_message_free(jobq_message *m)
     jobq__buf_free(&m->name);
     jobq__buf_free(&m->body);
     jobq__buf_free(&m->normalized_body);
+    jobq__buf_free(&m->derived_text);
     jobq__buf_free(&m->header);
     jobq__buf_free(&m->deferred);
     jobq__arena_free(&m->context_arena);

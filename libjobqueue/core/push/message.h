@@ -36,6 +36,7 @@ struct jobq_message {
 
     /* Memory that the library fills during a push. */
     jobq__buf normalized_body; /* from jobq__arguments_normalize */
+    jobq__buf derived_text;    /* for jobq_message_derive */
     jobq__buf header;
     /* The whole encoded push, if its check for duplicates must wait until the application's
      * transaction has committed (api/client/push.c). */

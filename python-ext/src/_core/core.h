@@ -49,6 +49,7 @@ typedef enum {
 
     /* Values */
     CORE_PROPAGATORS, /* the functions that read each tracing library's current trace */
+    CORE_SENSITIVE,   /* the option `sensitive` of each task, by name and version */
     CORE_EPOCH,       /* the datetime of Unix time 0 */
 
     CORE_IMPORTS

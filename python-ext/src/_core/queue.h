@@ -124,6 +124,7 @@ PyObject *core_queue_administer(core_queue *self, PyObject *args);
 
 /* Functions of the module. */
 PyObject *core_validate_task(PyObject *module, PyObject *args);
+PyObject *core_derive(PyObject *module, PyObject *args);
 PyObject *core_preview_schedule(PyObject *module, PyObject *args);
 
 #endif

@@ -23,6 +23,7 @@ from . import _core
 from ._arguments.annotations import function_scope, signature
 from ._arguments.conversion import Arguments
 from ._arguments.push_options import DeclaredPush
+from ._arguments.sensitive import declare_sensitive
 from ._core import Job
 from ._util.callbacks import reject_generator
 from ._util.reporting import log
@@ -187,7 +188,9 @@ class Task(Generic[P, R]):
             if (value := self.options.pop(key, None)) is not None
         }
         self._read_signature()
-        self._declared = DeclaredPush(name, self._signature, self.options)
+        self._declared = DeclaredPush(
+            name, self._signature, self.options, self._arguments.encode_one, self._arguments.is_map
+        )
         self._overrides: dict[str, Any] = {}  # the options of using()
         _, handler_options = split_options(name, self.options)
         _core.validate_task(name, {"version": self.version}, handler_options)
@@ -195,6 +198,7 @@ class Task(Generic[P, R]):
             self._check_schedule()
         functools.update_wrapper(self, function)
         defined[name, self.version] = self
+        declare_sensitive(name, self.version, self._declared.fixed.get("sensitive"))
 
     def _read_signature(self) -> None:
         parameters = list(signature(self.function).parameters.values())
@@ -213,13 +217,14 @@ class Task(Generic[P, R]):
             )
         self._accepts_any_name = any(p.kind is Parameter.VAR_KEYWORD for p in parameters)
         self._names = frozenset(p.name for p in named)
+        self._positional = [p.name for p in named if p.kind is Parameter.POSITIONAL_OR_KEYWORD]
         self._required = frozenset(p.name for p in named if p.default is Parameter.empty)
         self._signature = inspect.Signature(parameters)
         self._arguments = Arguments(self.name, self.function, parameters)
 
     def _check_schedule(self) -> None:
         _core.preview_schedule(self.schedule_options, datetime.now(UTC), 1)  # validates them
-        if self._required or self._declared.uses_arguments:
+        if self._required or self._declared.used_parameters:
             raise ValueError(
                 f'a declared schedule passes no arguments, so the task "{self.name}" cannot have '
                 "required parameters or an option that names a parameter; use Queue.schedule() "
@@ -241,6 +246,11 @@ class Task(Generic[P, R]):
     # ---- pushing -----------------------------------------------------------------------------
 
     def _payload(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> dict[str, Any]:
+        # Signature.bind() is slow, and only needed for **kwargs and to describe a wrong call.
+        given = dict(zip(self._positional, args, strict=False), **kwargs)
+        if len(given) == len(args) + len(kwargs) and self._required <= given.keys() <= self._names:
+            in_order = {name: given[name] for name in self._signature.parameters if name in given}
+            return self._arguments.encode(in_order)
         try:
             bound = self._signature.bind(*args, **kwargs)
         except TypeError as error:
@@ -257,7 +267,7 @@ class Task(Generic[P, R]):
         return self._arguments.encode(payload)
 
     def _push_options(self, payload: dict[str, Any]) -> dict[str, Any]:
-        options = self._declared.for_call(payload, self._arguments.encode_one, self._overrides)
+        options = self._declared.for_call(payload, self._overrides)
         return options if self.version == 1 else {"version": self.version, **options}
 
     def message(self, *args: P.args, **kwargs: P.kwargs) -> Message:
@@ -393,7 +403,10 @@ def task(name: str | None = None, **options: Unpack[TaskOptions]) -> _Decorator:
     - `debounce` delays the job by that time, and a push with the same unique key replaces it.
     - `group` names the parameter that puts the job into the group PARAMETER:VALUE ("shop:42").
     - `cost` is a number, or names the parameter that holds it (see the quota of Queue.limit()).
-    - `tags` can contain parameters in braces: ["billing", "shop:{shop}"].
+    - `tags` can contain parameters in braces: ["billing", "shop:{shop}"]. A tag is left out if
+      one of its arguments is None, a list or a dict.
+
+    They contain a digest in place of an argument that is `sensitive` or named like a credential.
 
     `cron` or `every` declares a schedule with the task's name; `timezone`, `missed` and `overlap`
     are as in Queue.schedule(). A worker that has registered the task stores the schedule when it

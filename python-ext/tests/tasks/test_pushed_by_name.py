@@ -75,3 +75,21 @@ def test_a_job_that_has_its_options_gets_no_note(program: Program) -> None:
 def test_keep_done_replaces_track(program: Program) -> None:
     program.queue.push("summarize", {"tenant": 7}, group="tenant:7")
     assert "note:" not in program.run(TASKS, keep_done=60).err
+
+
+def test_the_declared_sensitive_arguments_are_hidden(queue: Queue) -> None:
+    """Rules G6 and P4."""
+    task("enroll", sensitive=["ssn"])(lambda user, ssn: None)
+    payload = {"user": 7, "ssn": "078-05-1120"}
+    queue.push("enroll", payload)
+    queue.push_many([("enroll", payload)])
+    queue.batch([("enroll", payload)])
+    assert [job.arguments for job in queue.jobs()] == [{"user": 7}] * 3
+
+
+def test_each_version_has_its_own_sensitive_arguments(queue: Queue) -> None:
+    task("verify", sensitive=["a"])(lambda a, b: None)
+    task("verify", sensitive=["b"], version=2)(lambda a, b: None)
+    for version in 1, 2:
+        queue.push("verify", {"a": 1, "b": 2}, version=version)
+    assert {job.version: job.arguments for job in queue.jobs()} == {1: {"b": 2}, 2: {"a": 1}}

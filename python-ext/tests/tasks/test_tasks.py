@@ -142,6 +142,30 @@ def test_debounce_replaces_only_a_job_with_the_same_arguments(queue: Queue) -> N
     assert index.using(at=datetime.now(UTC)).push(queue, 3, {})
 
 
+def test_a_default_that_cannot_be_stored_is_left_out_of_the_key(queue: Queue) -> None:
+    """Rule A13."""
+    unset = object()
+    sync = task("sync", unique=True)(lambda shop, since=unset: None)
+    assert sync.push(queue, 1) == sync.push(queue, 1) != sync.push(queue, 1, None)
+
+
+def test_an_omitted_keyword_gives_no_tag_and_differs_from_none(queue: Queue) -> None:
+    """Rule A13."""
+    sync = task("sync", unique=True, tags=["user:{user}"])(lambda **kwargs: None)
+    assert sync.push(queue) != sync.push(queue, user=None)
+    assert [job.options.get("tags") for job in queue.jobs()] == [None, None]
+
+
+def test_a_parameter_that_takes_maps_and_lists_tells_empty_ones_apart(queue: Queue) -> None:
+    """Rule A13."""
+
+    @task(unique=True)
+    def save(value: dict[str, int] | list[int]) -> None:
+        ...
+
+    assert save.push(queue, {}) != save.push(queue, [])
+
+
 @pytest.mark.parametrize(
     ("options", "message"),
     [

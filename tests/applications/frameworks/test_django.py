@@ -495,6 +495,18 @@ def test_a_failure_is_a_dead_job_that_the_dashboard_can_retry(project):
 
 
 @on_sqlite
+def test_a_keyword_named_like_the_other_arguments_does_not_displace_them_from_the_key(project):
+    """Rule A13."""
+    project.options["TASK_OPTIONS"] = {"shop.tasks.echo": {"unique": True}}
+    project.run(
+        """
+        keys = [backend.message(echo, first, args=0)[2]["unique"] for first in (1, 2, 1)]
+        assert keys[0] == keys[2] != keys[1]
+        """
+    )
+
+
+@on_sqlite
 def test_retries_crashes_and_timeouts(project):
     project.options["TASK_OPTIONS"] = {
         "shop.tasks.succeed_on_retry": {"tries": 2},

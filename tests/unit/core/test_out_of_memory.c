@@ -9,6 +9,7 @@
  */
 #include <jobqueue/jobqueue.h>
 #include <jobqueue/sys/binding.h>
+#include <jobqueue/sys/derive.h>
 
 #include "store.h"
 #include "util/alloc.h"
@@ -56,6 +57,27 @@ static int64_t push_one(fixture *f)
     rc = rc ? rc : jobq_message_add_context(m, "k", 1, "v", 1);
     rc = rc ? rc : jobq_writer_str(w, "text", 4);
     rc = rc ? rc : jobq_queue_push(f->queue, m);
+    jobq_message_free(m);
+    return rc;
+}
+
+/* A key that was derived from only a part of the arguments would drop other jobs. */
+static int64_t derive_options(fixture *f)
+{
+    static const char json[] = "{\"token\": \"t\", \"map\": {\"b\": 1, \"a\": 2}}";
+    static const char *const tags[] = {"{token}"};
+    const jobq_declaration declaration = {
+        .is_unique_by_all = true, .group = "token", .tags = tags, .tag_count = 1};
+    jobq_message *m = jobq_message_new();
+    jobq_writer *w = m ? jobq_message_payload(m) : NULL;
+    jobq_derived derived;
+    int rc = w ? jobq_message_set_name(m, "n", 1) : JOBQ_ENOMEM;
+
+    (void)f;
+    rc = rc ? rc : jobq_payload_from_json(w, json, sizeof(json) - 1);
+    rc = rc ? rc : jobq_message_derive(m, &declaration, &derived);
+    if (rc == 0)
+        assert_string_equal(derived.unique, "n:eed77a98a44532a396e0e8a269f8d09b");
     jobq_message_free(m);
     return rc;
 }
@@ -231,6 +253,7 @@ static const struct {
     {"queue", make_queue},
     {"push", push_one},
     {"push_many", push_two},
+    {"derive", derive_options},
     {"reserve", reserve_and_fail},
     {"inspect", inspect_jobs},
     {"retry_dead", retry_dead_jobs},

@@ -116,6 +116,28 @@ static bool set_options(core_state *state, jobq_message *message, PyObject *opti
     return true;
 }
 
+/* A push by name takes no other option from the task, but without this one it would show a value
+ * that the application has marked. */
+static bool set_declared_sensitive(core_state *state, jobq_message *message, PyObject *name,
+                                   PyObject *options)
+{
+    PyObject *by_version = PyDict_GetItem(core_imported(state, CORE_SENSITIVE), name);
+    if (!by_version || (options && PyDict_GetItemString(options, "sensitive"))) {
+        return true;
+    }
+    PyObject *given = options ? PyDict_GetItemString(options, "version") : NULL;
+    PyObject *version = given && given != Py_None ? Py_NewRef(given) : PyLong_FromLong(1);
+    PyObject *names = version ? Py_XNewRef(PyDict_GetItem(by_version, version)) : NULL;
+    PyObject *option = names ? PyUnicode_FromString("sensitive") : NULL;
+    if (option) {
+        core_conf_set(state, jobq_message_options(message), option, names);
+    }
+    Py_XDECREF(option);
+    Py_XDECREF(names);
+    Py_XDECREF(version);
+    return !PyErr_Occurred();
+}
+
 bool core_message_fill(core_state *state, jobq_message *message, PyObject *name, PyObject *payload,
                        PyObject *options, bool from_kwargs)
 {
@@ -132,7 +154,8 @@ bool core_message_fill(core_state *state, jobq_message *message, PyObject *name,
             return false;
         }
     }
-    return set_options(state, message, options, from_kwargs);
+    return set_options(state, message, options, from_kwargs) &&
+           set_declared_sensitive(state, message, name, options);
 }
 
 static bool fill_from_tuple(core_state *state, jobq_message *message, PyObject *item)

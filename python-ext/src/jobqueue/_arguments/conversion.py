@@ -67,6 +67,10 @@ class Arguments:
     def encode_one(self, name: str, value: Any) -> Any:
         return self._apply(self._by_parameter[name], name, value, decoding=False)
 
+    def is_map(self, name: str) -> bool:
+        """Whether the parameter is declared as a mapping, which may be optional."""
+        return name in self._by_parameter and self._by_parameter[name].is_map()
+
     def encode_result(self, value: Any) -> Any:
         return self._apply(self._result, None, value, decoding=False)
 

@@ -42,6 +42,16 @@ def named_arguments(
     return _copy_items([*positional, *kwargs.items()], is_nested=False)
 
 
+def label_value(value: Any) -> Any:
+    """Returns a value from which the library can derive a tag. An unknown class gives its str()."""
+    copy = _plain_copy(value)
+    if copy is not _OMITTED:
+        return copy
+    if isinstance(value, (dict, list, tuple, set, frozenset)):
+        return None
+    return value if type(value) is bytes else _storable_text(str(value))
+
+
 def apply_edits(
     names: Sequence[str], args: list[Any], kwargs: dict[str, Any], edits: Mapping[str, Any]
 ) -> tuple[list[Any], dict[str, Any]]:

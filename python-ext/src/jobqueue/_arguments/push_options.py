@@ -5,33 +5,42 @@
     def ship(order, shop, user): ...
 
 For ship.delay(1, 2, 3), the unique key is the task's name followed by ":1", the group is "shop:2"
-and the tag is "user:3". With unique=True, the key has a hash of all arguments. `cost` is a number,
-or names the parameter that holds it. The other options are the same for every call.
+and the tag is "user:3". The library derives those three, as it does for PHP (rule A13). `cost` is a
+number, or names the parameter that holds it. The other options are the same for every call.
 """
 from __future__ import annotations
 
-import hashlib
 import re
 from collections.abc import Callable
-from enum import Enum
 from inspect import Parameter, Signature
 from typing import Any
 
 from .. import _core
+from ..errors import PayloadError
 from ..options import FIXED_OPTIONS
-from .secret import CIPHERTEXT
 
 _PLACEHOLDER = re.compile(r"\{([^{}]*)\}")
+_NO_DEFAULT = object()
 
 
 class DeclaredPush:
     """The push options of a task. Raises ValueError or TypeError if one is invalid.
 
-    The constructor removes them from `options`.
+    The constructor removes them from `options`. encode_default(name, default) returns the stored
+    form of a parameter's default. is_map(name) says that a parameter accepts maps, but no lists.
     """
 
-    def __init__(self, task: str, signature: Signature, options: dict[str, Any]) -> None:
+    def __init__(
+        self,
+        task: str,
+        signature: Signature,
+        options: dict[str, Any],
+        encode_default: Callable[[str, Any], Any],
+        is_map: Callable[[str], bool] = lambda name: False,
+    ) -> None:
         self._task, self._parameters = task, signature.parameters
+        self._encode_default, self._is_map = encode_default, is_map
+        self._defaults: dict[str, Any] = {}  # those that _default_of() has encoded
         # The options that do not depend on the arguments of a call.
         self.fixed = {
             k: value for k in FIXED_OPTIONS if (value := options.pop(k, None)) is not None
@@ -52,12 +61,12 @@ class DeclaredPush:
         if tags:
             checked["tags"] = tags
         _core.validate_task(task, checked, {})  # {}: no handler options
-        self._tags: list[str] = tags.split(",") if isinstance(tags, str) else list(tags or ())
+        self._tags = tuple(tags.split(",") if isinstance(tags, str) else tags or ())
 
         # Pairs of an option and the parameter that it names.
         used = [("unique", unique_parameter), ("group", self.group), ("cost", self._cost_parameter)]
         used += [("tags", name) for tag in self._tags for name in _PLACEHOLDER.findall(tag)]
-        self.uses_arguments = any(name is not None for _, name in used)
+        self.used_parameters = {name for _, name in used if name is not None}
         for option, name in used:
             if name is not None:
                 self._require_parameter(option, name)
@@ -80,53 +89,72 @@ class DeclaredPush:
         self.fixed |= {"delay": delay, "on_duplicate": "replace"}
         self._unique = self._unique or True
 
-    def for_call(
-        self,
-        arguments: dict[str, Any],
-        encode_default: Callable[[str, Any], Any],
-        overrides: dict[str, Any],
-    ) -> dict[str, Any]:
+    def for_call(self, arguments: dict[str, Any], overrides: dict[str, Any]) -> dict[str, Any]:
         """Returns the options for a call. `overrides`, the call's own options, prevail.
 
-        `arguments` are already encoded for the payload. If the call omits an argument that an
-        option needs, encode_default(name, default) encodes the parameter's default likewise.
+        `arguments` are already encoded for the payload.
         """
-
-        def value_of(name: str) -> Any:
-            if name in arguments:
-                return arguments[name]
-            parameter = self._parameters.get(name)
-            default = parameter.default if parameter else None
-            if default is None or default is Parameter.empty:
-                return None
-            return encode_default(name, default)
-
         options = {**self.fixed, **overrides}
         if "at" in overrides and "delay" not in overrides:
             options.pop("delay", None)  # the call's time replaces the task's delay
-        if self._unique and "unique" not in options:
-            if self._unique is True:
-                key = _digest(self._reject_secret("unique", arguments))
-            else:
-                key = self._key_text("unique", self._unique, value_of(self._unique))
-            options["unique"] = f"{self._task}:{key}"
-        if self.group is not None and "group" not in options:
-            key = self._key_text("group", self.group, value_of(self.group))
-            options["group"] = f"{self.group}:{key}"
         if self._cost_parameter is not None and "cost" not in options:
-            options["cost"] = self._checked_cost(value_of(self._cost_parameter))
-        if self._tags and "tags" not in options:
-            options["tags"] = self._fill_in_tags(value_of)
+            cost = self._values_of({self._cost_parameter}, arguments).get(self._cost_parameter)
+            options["cost"] = self._checked_cost(cost)
+        if self._unique or self.group is not None or self._tags:
+            self._add_derived(options, arguments)
         return options
 
-    def _key_text(self, option: str, name: str, value: Any) -> str:
-        self._reject_secret(option, value)
-        if isinstance(value, bool) or not isinstance(value, (str, int)):
-            raise ValueError(
-                f'{option}: the argument "{name}" of the task "{self._task}" must be '
-                f"a string or an integer, got {value!r:.100}"
+    def _add_derived(self, options: dict[str, Any], arguments: dict[str, Any]) -> None:
+        unique = None if "unique" in options else self._unique
+        names = {*arguments, *self._parameters} if unique is True else self.used_parameters
+        try:
+            key, group, tags = _core.derive(
+                self._task,
+                self._values_of(names, arguments),
+                {"sensitive": options.get("sensitive")},
+                unique if isinstance(unique, str) else None,
+                unique is True,
+                None if "group" in options else self.group,
+                () if "tags" in options else self._tags,
             )
-        return f"{value}"
+        except ValueError as error:
+            raise ValueError(f'task "{self._task}": {error}') from None
+        if key is not None:
+            options["unique"] = key
+        if group is not None:
+            options["group"] = group
+        if tags:
+            options["tags"] = tags
+
+    def _values_of(self, names: set[str], arguments: dict[str, Any]) -> dict[str, Any]:
+        """Returns these arguments as PHP would pass them.
+
+        A job object has a value for every parameter, and its empty array is always a list.
+        """
+        values: dict[str, Any] = {}
+        for name in names:
+            value = arguments[name] if name in arguments else self._default_of(name)
+            if type(value) is dict and not value and self._is_map(name):
+                values[name] = []
+            elif value is not _NO_DEFAULT:
+                values[name] = value
+        return values
+
+    def _default_of(self, name: str) -> Any:
+        if name not in self._defaults:
+            self._defaults[name] = self._storable_default(name)
+        return self._defaults[name]
+
+    def _storable_default(self, name: str) -> Any:
+        default = self._parameters[name].default if name in self._parameters else Parameter.empty
+        if default is Parameter.empty:
+            return _NO_DEFAULT
+        try:
+            stored = None if default is None else self._encode_default(name, default)
+            _core.encode(stored)
+        except (PayloadError, TypeError):  # such as a sentinel, which no push could pass
+            return _NO_DEFAULT
+        return stored
 
     def _checked_cost(self, value: Any) -> int:
         if isinstance(value, bool) or not isinstance(value, int) or value < 0:
@@ -135,32 +163,3 @@ class DeclaredPush:
                 f"an integer of at least 0, got {value!r:.100}"
             )
         return value
-
-    def _fill_in_tags(self, value_of: Callable[[str], Any]) -> list[str]:
-        def replacement(placeholder: re.Match[str]) -> str:
-            return _tag_text(self._reject_secret("tags", value_of(placeholder[1])))
-
-        return [_PLACEHOLDER.sub(replacement, tag) for tag in self._tags]
-
-    def _reject_secret(self, option: str, value: Any) -> Any:
-        if CIPHERTEXT.search(repr(value)):
-            raise ValueError(
-                f'{option}: the task "{self._task}" cannot derive it from a Secret, whose '
-                "ciphertext differs each time; name another parameter"
-            )
-        return value
-
-
-def _tag_text(value: Any) -> str:
-    text = str(value.value if isinstance(value, Enum) else value)
-    return text.encode(errors="replace").decode()  # UTF-8 has no lone surrogates
-
-
-def _digest(arguments: dict[str, Any]) -> str:
-    return hashlib.sha256(_core.encode(_in_key_order(arguments))).hexdigest()[:32]
-
-
-def _in_key_order(value: Any) -> Any:
-    if isinstance(value, dict):
-        return {key: _in_key_order(value[key]) for key in sorted(value, key=str)}
-    return [_in_key_order(item) for item in value] if isinstance(value, list) else value

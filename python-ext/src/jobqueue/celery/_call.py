@@ -27,7 +27,7 @@ from celery import signals
 from celery.exceptions import MaxRetriesExceededError
 from kombu.compression import decompress
 
-from .._arguments.named import named_arguments, positional_names
+from .._arguments.named import label_value, named_arguments, positional_names
 from .._arguments.push_options import DeclaredPush
 from .._core import register_secret
 from ._retry import current_run
@@ -95,11 +95,11 @@ class Call:
         if getattr(self.task, TAGS, None):
             names = positional_names(self.task.run)
             values = dict(zip(names, self.args, strict=False), **self.kwargs)
-            # An omitted argument appears in a tag as its parameter's default, unconverted.
-            options = _tag_templates(self.task).for_call(
-                values, encode_default=lambda name, default: default, overrides={}
-            )
-            tags += options["tags"]
+            templates = _tag_templates(self.task)
+            used = {
+                name: label_value(values[name]) for name in templates.used_parameters & {*values}
+            }
+            tags += templates.for_call(used, overrides={}).get("tags", [])
         return tags
 
 
@@ -112,7 +112,12 @@ def _as_list(tags: Any) -> list[str]:
 @lru_cache(maxsize=4096)
 def _tag_templates(task: Any) -> DeclaredPush:
     """Parses the tags of @app.task, such as "user:{user_id}", which for_call() fills in."""
-    return DeclaredPush(task.name, inspect.signature(task.run), {"tags": getattr(task, TAGS)})
+    return DeclaredPush(
+        task.name,
+        inspect.signature(task.run),
+        {"tags": getattr(task, TAGS)},
+        lambda name, default: label_value(default),
+    )
 
 
 def hide_if_requested(options: dict[str, Any]) -> None:

@@ -9,6 +9,8 @@ from datetime import UTC, datetime
 from typing import Any, Unpack
 
 from .. import _core
+from .._arguments.converters.base import Mismatch
+from .._arguments.converters.untyped import ANY
 from .._arguments.push_options import DeclaredPush
 from ..options import SCHEDULE_OPTIONS, CommonTaskOptions
 from ._api import tasks
@@ -56,6 +58,14 @@ def has_options(task: Any) -> bool:
     return bool(getattr(task.func, "_jobqueue_options", None))
 
 
+def _encode_default(name: str, default: Any) -> Any:
+    """Unlike an argument, a default need not be JSON."""
+    try:
+        return ANY.encode(default)
+    except Mismatch as error:
+        raise TypeError(f'the default of "{name}" cannot be stored') from error
+
+
 class TaskOptions:
     """The decorator's options, overridden by the task's entry in TASK_OPTIONS.
 
@@ -70,7 +80,7 @@ class TaskOptions:
         parameters = list(inspect.signature(task.func).parameters.values())
         self._signature = inspect.Signature(parameters[1:] if task.takes_context else parameters)
         self.schedule = {key: given.pop(key) for key in SCHEDULE_OPTIONS if key in given}
-        self._push = DeclaredPush(task.module_path, self._signature, given)
+        self._push = DeclaredPush(task.module_path, self._signature, given, _encode_default)
         self.handler = given  # DeclaredPush has removed its options
         _core.validate_task(task.module_path, {}, self.handler)
         if self.schedule:
@@ -85,6 +95,7 @@ class TaskOptions:
         arguments = dict(self._signature.bind(*args, **kwargs).arguments)
         for name, parameter in self._signature.parameters.items():
             if parameter.kind is parameter.VAR_KEYWORD:
-                arguments.update(arguments.pop(name, {}))
-        # The arguments are not encoded, so the lambda leaves a parameter's default as it is too.
-        return self._push.for_call(arguments, lambda name, default: default, own)
+                # A keyword may have the name of *args or of a positional-only parameter.
+                extra = arguments.pop(name, {})
+                arguments |= {f"**{k}" if k in arguments else k: v for k, v in extra.items()}
+        return self._push.for_call(arguments, own)

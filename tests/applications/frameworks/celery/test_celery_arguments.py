@@ -148,6 +148,21 @@ def test_a_task_has_the_given_and_declared_tags():
     assert tags(app.queue.find(result.id)) == ["ada", "customer:42", "free"]
 
 
+@pytest.mark.parametrize(
+    ("customer", "expected"),
+    [
+        (UUID(int=1), [f"customer:{UUID(int=1)}"]),
+        (date(2026, 11, 30), ["customer:2026-11-30"]),
+        (2**70, [f"customer:{2**70}"]),
+        (True, ["customer:true"]),
+        (None, []),
+        ({"id": 42}, []),
+    ],
+)
+def test_a_declared_tag_has_a_scalar_or_is_left_out(customer, expected):  # rule A13
+    assert tags(app.queue.find(declared.delay(customer).id)) == [*expected, "free"]
+
+
 def test_the_task_that_waits_for_a_chord_is_hidden_like_its_body():
     body = charge.s(CARD).set(argsrepr="?")
     app.backend.fallback_chord_unlock(app.GroupResult("id", []), body)

@@ -66,6 +66,10 @@ class Converter:
         """Returns the value for a stored form, or raises Mismatch."""
         return value
 
+    def is_map(self) -> bool:
+        """Whether every value other than None is a mapping."""
+        return False
+
     def require(self, value: Any, cls: Any) -> None:
         if not isinstance(value, cls):
             raise self.mismatch(value)
@@ -110,3 +114,6 @@ class Lazy(Converter):
 
     def decode(self, value: Any) -> Any:
         return self.target.decode(value)
+
+    def is_map(self) -> bool:
+        return self.target.is_map()

@@ -99,6 +99,9 @@ class Mapping(Converter):
             raise self.mismatch(value, "two of its keys are equal")
         return result
 
+    def is_map(self) -> bool:
+        return True
+
     def _encode_key(self, key: Any) -> Any:
         stored = self._key.encode(key)
         if not isinstance(stored, (str, int, Enum)):

@@ -91,6 +91,9 @@ class Union(Converter):
         note_ignored_fields(ignored)
         return result
 
+    def is_map(self) -> bool:
+        return all(member.is_map() or member.cls is NoneType for member in self._members)
+
     @_memoized
     def _decode_closest(self, value: Any) -> Any:
         """Returns (result, ignored fields) from the first member that ignores the fewest fields.
