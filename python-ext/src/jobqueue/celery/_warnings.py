@@ -55,9 +55,9 @@ def find_warnings(app: Any, options: dict[str, Any], runs_beat: bool) -> Iterato
 
     # Celery's Redis transport looks for each priority in all queues before it tries the next.
     queues = [queue for queue in app.amqp.queues.consume_from.values() if not is_broadcast(queue)]
-    if len(queues) > 1 and has_redis_broker(app.conf) and (name := _priority_setting(app)):
+    if len(queues) > 1 and has_redis_broker(app.conf) and (found := _priority_setting(app)):
         yield (
-            f"jobqueue ignores priorities between queues, although the application sets {name}: "
+            f"jobqueue ignores priorities between queues, although the application sets {found}: "
             "they order only the tasks of one queue; send the tasks to the same queue, or list the "
             'queues in order and set the queue_order_strategy "priority"'
         )
