@@ -55,8 +55,8 @@ typedef struct {
 } jobq_filter;
 
 /* Parses an RFC 3339 time or a Unix time ("@1780000000.5") of `n` bytes. The seconds may be
- * missing, and the offset may be written as "+0100", "+01" or "UTC". Returns false if it is invalid.
- * Times up to the epoch give 1 ms, because 0 means "not set". @since 0.1 */
+ * missing, and the offset may be written as "+0100", "+01" or "UTC". Returns false if it is
+ * invalid. Times up to the epoch give 1 ms, because 0 means "not set". @since 0.1 */
 JOBQ_API bool jobq_time_parse(const char *p, size_t n, int64_t *ms_out);
 
 #define JOBQ_FAILURE_KEY_SIZE 17

@@ -120,5 +120,5 @@ bool jobq__sqlite_is_disk_nearly_full(sqlite_store *store)
     if (free_bytes > INT64_MAX / 2) /* unknown */
         return false;
     pending_growth = database_size(store) - file_size(store->path);
-    return (int64_t)free_bytes - pending_growth < 2 * MAX_MARGIN;
+    return (int64_t)free_bytes - pending_growth < 2 * (int64_t)MAX_MARGIN;
 }
