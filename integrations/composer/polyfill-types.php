@@ -405,8 +405,14 @@ final class JobInfo
     public readonly ?\DateTimeImmutable $keptUntil;
     public readonly ?string $cursor;
     private function __construct() {  }
-    public function __get(string $name): mixed { return $this->__isset($name) ?: throw new \Error("Undefined property: JobInfo::\$$name"); }
-    public function __isset(string $name): bool { return property_exists($this, $name) && MissingExtension::call($this, __METHOD__, get_defined_vars()); }
+    public function __get(string $name): mixed
+    {
+        return $this->__isset($name) ?: throw new \Error("Undefined property: JobInfo::\$$name");
+    }
+    public function __isset(string $name): bool
+    {
+        return property_exists($this, $name) && MissingExtension::call($this, __METHOD__, get_defined_vars());
+    }
 }
 
 final class Next

@@ -15,8 +15,14 @@ const ATTRIBUTE_TARGETS = ['AsJob' => ['CLASS'], 'ArrayOf' => ['PARAMETER', 'PRO
 
 /** PushRecorder unsets the properties of a JobInfo that only the library can compute. PHP then calls these methods. */
 const UNSET_PROPERTY_METHODS = <<<'PHP'
-    public function __get(string $name): mixed { return $this->__isset($name) ?: throw new \Error("Undefined property: JobInfo::\$$name"); }
-    public function __isset(string $name): bool { return property_exists($this, $name) && MissingExtension::call($this, __METHOD__, get_defined_vars()); }
+    public function __get(string $name): mixed
+    {
+        return $this->__isset($name) ?: throw new \Error("Undefined property: JobInfo::\$$name");
+    }
+    public function __isset(string $name): bool
+    {
+        return property_exists($this, $name) && MissingExtension::call($this, __METHOD__, get_defined_vars());
+    }
 PHP;
 
 /** @return array<string, string> the declarations of a file without their comments, by name */

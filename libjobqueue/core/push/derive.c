@@ -129,18 +129,9 @@ static bool is_sensitive(const jobq_message *m, jobq_slice name)
     const jobq__names *listed = &m->options->s.sensitive;
 
     for (size_t i = 0; i < listed->count; i++)
-        if (strlen(listed->names[i]) == name.n &&
-            jobq__str_icontains(name.p, name.n, listed->names[i]))
+        if (jobq__is_sensitive(listed->names[i], name))
             return true;
     return false;
-}
-
-/* PHP passes a string that is not UTF-8 as bytes. */
-static bool is_credential(jobq_slice name, jobq_token value)
-{
-    if (value.kind == JOBQ_BYTES)
-        value.kind = JOBQ_STR;
-    return jobq__argument_is_masked(name, &value);
 }
 
 static int find_argument(const derivation *d, const char *option, jobq_slice name, argument *out)
@@ -155,7 +146,8 @@ static int find_argument(const derivation *d, const char *option, jobq_slice nam
         if (entries.value.token.kind == JOBQ_MAP)
             jobq__value_unwrap_python_tag(&entries.value);
         out->value = entries.value.token;
-        out->is_hidden = is_sensitive(d->message, name) || is_credential(name, out->value);
+        out->is_hidden =
+            is_sensitive(d->message, name) || jobq__argument_is_masked(name, &out->value);
         return jobq__token_is_secret(&out->value) ? fail_secret(option) : 0;
     }
     if (d->declaration->allows_omitted)
@@ -186,8 +178,7 @@ static bool add_scalar(jobq__buf *out, const jobq_token *value)
             jobq__json_add_double(out, value->as.number);
         return isfinite(value->as.number);
     case JOBQ_TIME:
-        jobq__rfc3339_add(out, &(jobq_timestamp){.seconds = value->as.time.seconds,
-                                                 .nanoseconds = value->as.time.nanoseconds});
+        jobq__argument_format_time(out, &value->as.time);
         return true;
     default:
         return false;

@@ -99,7 +99,7 @@ $derive = function (object $job, mixed ...$options) use ($queue): array|string {
     try {
         $info = $queue->find($queue->push($job, ...$options));
     } catch (ValueError $error) {
-        return explode(': ', $error->getMessage(), 2)[1];
+        return preg_replace('/^#\[AsJob\] of class \S+: /', '', $error->getMessage());
     }
 
     return [$info->unique, $info->group, $info->options['tags'] ?? []];

@@ -44,7 +44,7 @@ final class PushRecorder
     /** @var \WeakMap<object, array{\PDO|callable, ?callable}> the arguments of using(), by the Queue it returned */
     private \WeakMap $connections;
 
-    /** @var \WeakMap<JobInfo, array{string, mixed}> the name and value from which a job's unique key would be derived */
+    /** @var \WeakMap<JobInfo, array{string, mixed}> the name and value that a derived unique key would cover */
     private \WeakMap $keySources;
 
     public function __construct(private readonly RollbackDetector $rollbacks = new RollbackDetector())
