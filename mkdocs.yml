@@ -112,6 +112,7 @@ nav:
       - 'Switching from queue:work': switching/queue-work.md
       - Switching from Horizon: switching/horizon.md
       - Switching from Messenger's transports: switching/messenger.md
+      - Switching from db_worker: switching/db-worker.md
       - Switching from Celery: switching/celery.md
       - Switching from other queues: switching/other.md
       - Removing a store: switching/removing.md

@@ -39,7 +39,7 @@ static const char *const auto_keyword[] = {"auto", NULL};
 static const char *const error_keywords[] = {"full", "class", NULL};
 static const char *const recycle_keywords[] = {"child", "pool", "command", NULL};
 static const char *const async_keywords[] = {"none", "blocked", "full", NULL};
-static const char *const crash_keywords[] = {"never", "child", "any", NULL};
+static const char *const crash_keywords[] = {"never", "child", "any", "one_try", NULL};
 static const char *const expire_keywords[] = {"dead", "drop", NULL};
 static const char *const scope_keywords[] = {"until_done", "until_started", NULL};
 static const char *const duplicate_keywords[] = {"keep", "replace", "error", NULL};
@@ -386,9 +386,16 @@ const jobq__option jobq__options[] = {
      .description =
          "store the start of this and every later run in advance; a release also ends a run"},
     {"fail_on_crash", JOBQ__TYPE_ENUM, H, INTERNAL, FIELD(fail_on_crash),
-     FORMAT("never, child or any"), .default_value = "never", .keywords = crash_keywords,
+     FORMAT("never, child, any or one_try"), .default_value = "never", .keywords = crash_keywords,
      .description = "mark a started job without steps dead if its child dies or exits; with any, "
-                    "also after a hard stop or the loss of its worker"},
+                    "also after a hard stop or the loss of its worker; one_try means any for a job "
+                    "with one try, and otherwise never"},
+    {"default_tries", JOBQ__TYPE_INT, H, INTERNAL, FIELD(default_tries),
+     RANGE_0(0, 1000000, "no limit"),
+     .description = "the framework's tries, unless the job, handler or worker sets that option"},
+    {"default_timeout", JOBQ__TYPE_SECONDS, H, INTERNAL, FIELD(default_timeout_ms),
+     RANGE_0(0, 31536000, "no limit"),
+     .description = "the framework's timeout, unless the job, handler or worker sets that option"},
     {"async_support", JOBQ__TYPE_ENUM, W, INTERNAL, FIELD(async_support),
      FORMAT("none, blocked or full"), .default_value = "none", .keywords = async_keywords,
      .description = "whether the binding can run jobs concurrently; blocked means that a "

@@ -25,9 +25,10 @@ struct jobq__settings {
     jobq__backoff backoff;
     double jitter;
     jobq__names dont_retry, retry_on;
-    int maps;                                 /* handler: JOBQ__MAPS_* (PHP) */
-    int fail_on_crash;                        /* handler: JOBQ__FAIL_ON_CRASH_* */
-    bool async_handler, async_hook, threaded; /* handler (Python) */
+    int maps;                                  /* handler: JOBQ__MAPS_* (PHP) */
+    int fail_on_crash;                         /* handler: JOBQ__FAIL_ON_CRASH_* */
+    int64_t default_tries, default_timeout_ms; /* handler (Django) */
+    bool async_handler, async_hook, threaded;  /* handler (Python) */
 
     /* worker */
     int64_t processes, timeout_grace_ms, lease_ms, sleep_ms, rest_ms, max_jobs, max_time_ms,

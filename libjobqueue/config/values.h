@@ -15,7 +15,12 @@ typedef struct jobq__settings jobq__settings;
 
 /* Values of options that take a keyword, in the order of their names in conf_table.c. */
 enum { JOBQ__RECYCLE_CHILD, JOBQ__RECYCLE_POOL, JOBQ__RECYCLE_COMMAND };
-enum { JOBQ__FAIL_ON_CRASH_NEVER, JOBQ__FAIL_ON_CRASH_CHILD, JOBQ__FAIL_ON_CRASH_ANY };
+enum {
+    JOBQ__FAIL_ON_CRASH_NEVER,
+    JOBQ__FAIL_ON_CRASH_CHILD,
+    JOBQ__FAIL_ON_CRASH_ANY,
+    JOBQ__FAIL_ON_CRASH_ONE_TRY
+};
 enum { JOBQ__ERRORS_FULL, JOBQ__ERRORS_CLASS };
 enum { JOBQ__ASYNC_NONE, JOBQ__ASYNC_BLOCKED, JOBQ__ASYNC_FULL };
 enum { JOBQ__MAPS_ARRAY, JOBQ__MAPS_OBJECT };

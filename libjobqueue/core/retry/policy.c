@@ -16,6 +16,18 @@ static const jobq_conf *select_conf(const jobq_conf *worker, const jobq_conf *ha
 /* Uses the handler's value if it was set explicitly, and otherwise the worker's. */
 #define EFFECTIVE(field) select_conf(worker, handler, offsetof(jobq__settings, field))->s.field
 
+/* A framework's default replaces only the library's. It yields to an explicit option of the worker,
+ * which may also come from the command line after the handler has been registered. */
+static void apply_framework_defaults(jobq__policy *policy, const jobq_conf *worker,
+                                     const jobq_conf *handler)
+{
+    if (jobq__conf_is_set(handler, default_tries) && !policy->tries_given)
+        policy->tries = handler->s.default_tries;
+    if (jobq__conf_is_set(handler, default_timeout_ms) && !jobq__conf_is_set(handler, timeout_ms) &&
+        !jobq__conf_is_set(worker, timeout_ms))
+        policy->timeout_ms = handler->s.default_timeout_ms;
+}
+
 static void apply_worker_options(jobq__policy *policy, const jobq_conf *worker,
                                  const jobq_conf *handler)
 {
@@ -37,6 +49,8 @@ static void apply_worker_options(jobq__policy *policy, const jobq_conf *worker,
     policy->jitter = EFFECTIVE(jitter);
     policy->error_class_only = worker->s.errors == JOBQ__ERRORS_CLASS;
     policy->keeps_log = worker->s.job_log && !policy->error_class_only;
+    if (handler)
+        apply_framework_defaults(policy, worker, handler);
 }
 
 static int64_t resolve_deadline(int64_t ms, bool relative, int64_t deadline_base_ms)

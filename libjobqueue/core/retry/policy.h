@@ -68,10 +68,15 @@ void jobq__policy_apply_step(jobq__policy *policy, const jobq_conf *options);
  * its header. Extends keep_done_ms if the job is tracked. */
 void jobq__policy_apply_retention(jobq__policy *policy, const jobq_record *record);
 
-/* Returns a JOBQ__FAIL_ON_CRASH_* value. A job with steps is written to be continued. */
+/* Returns JOBQ__FAIL_ON_CRASH_NEVER, _CHILD or _ANY. A job with steps is written to be
+ * continued. */
 static inline int jobq__policy_fail_on_crash(const jobq__policy *policy)
 {
-    return policy->has_attachments ? JOBQ__FAIL_ON_CRASH_NEVER : policy->fail_on_crash;
+    if (policy->has_attachments)
+        return JOBQ__FAIL_ON_CRASH_NEVER;
+    if (policy->fail_on_crash == JOBQ__FAIL_ON_CRASH_ONE_TRY)
+        return policy->tries == 1 ? JOBQ__FAIL_ON_CRASH_ANY : JOBQ__FAIL_ON_CRASH_NEVER;
+    return policy->fail_on_crash;
 }
 
 /* Whether a limit such as `tries` is reached. A limit of 0 means unlimited. */

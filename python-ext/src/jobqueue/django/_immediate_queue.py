@@ -27,6 +27,7 @@ from ..records import State
 from ..tasks import TaskMessage, defined
 from ._api import packages
 from ._immediate import IMMEDIATE_BACKENDS, ImmediateJob
+from ._schedules import ProjectQueue
 from ._transactions import DjangoThreadQueue
 
 _DUMMY_BACKENDS = tuple(package.backends.dummy.DummyBackend for package in packages)
@@ -42,7 +43,7 @@ def queue_of(backend: Any) -> Queue | None:
         if isinstance(backend, IMMEDIATE_BACKENDS):
             _queues[backend] = _ImmediateQueue("memory:")
         elif isinstance(backend, _DUMMY_BACKENDS):
-            _queues[backend] = Queue("memory:")
+            _queues[backend] = ProjectQueue("memory:")
     return _queues.get(backend)
 
 

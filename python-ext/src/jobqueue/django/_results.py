@@ -68,9 +68,13 @@ def message_of(result: Any) -> tuple[str, dict[str, Any], dict[str, Any]]:
     return task.module_path, payload, options
 
 
+class TaskResult(tasks.TaskResult):  # type: ignore[name-defined]
+    """Unlike Django's class, which has slots, this allows weak references."""
+
+
 def new_result(task: Any, id: str, args: Any, kwargs: Any, alias: str) -> Any:
     """Returns a READY TaskResult. Raises TypeError or ValueError if an argument is not JSON."""
-    return tasks.TaskResult(
+    return TaskResult(
         task=task,
         id=id,
         status=tasks.TaskResultStatus.READY,

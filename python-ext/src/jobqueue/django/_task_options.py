@@ -37,6 +37,9 @@ def task(
 
     The result is an ordinary Django task, and other backends ignore the additional options. An
     invalid one raises ValueError or TypeError.
+
+    By default the task has no timeout and one try, or three with takes_context or retry_on. Its
+    `cron` is in TIME_ZONE.
     """
 
     def decorate(function: Any) -> Any:
@@ -64,6 +67,11 @@ def _encode_default(name: str, default: Any) -> Any:
         return ANY.encode(default)
     except Mismatch as error:
         raise TypeError(f'the default of "{name}" cannot be stored') from error
+
+
+def may_have_steps(task: Any) -> bool:
+    """Whether the task was declared with jobqueue's decorator, and can use context.job."""
+    return bool(task.takes_context) and hasattr(task.func, "_jobqueue_options")
 
 
 class TaskOptions:

@@ -3,7 +3,9 @@
 """Runs a Django task as a job, and sends the signals task_started and task_finished."""
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable
+from contextvars import ContextVar
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
@@ -22,6 +24,14 @@ from ._worker_connections import with_own_connections
 
 if TYPE_CHECKING:
     from .backend import Backend
+
+_DJANGO_LOGGERS = ("django.tasks", "django_tasks")
+
+# Django has no status for a cancelled task, and logs a failed one as an error, which mails ADMINS.
+# That message is dropped while task_finished is sent for a cancelled task.
+_is_cancelled = ContextVar("is_cancelled", default=False)
+for _name in _DJANGO_LOGGERS:
+    logging.getLogger(_name).addFilter(lambda record: not _is_cancelled.get())
 
 
 class TaskRunner:
@@ -66,11 +76,14 @@ class TaskRunner:
         with sentry_scope(info) as scope:
             if scope is not None:  # the worker has already reported this failure
                 scope.add_event_processor(_drop_django_log_event)
+            token = _is_cancelled.set(info.reason == "cancelled")
             # Django's receiver logs sys.exc_info(), so the error must be the current exception.
             try:
                 raise error
             except RecordedError:
                 send_robust("task_finished", self.sender, result)
+            finally:
+                _is_cancelled.reset(token)
 
     def _start(self, job: Job, payload: Any) -> tuple[Any, list[Any]]:
         """Sends task_started. Returns the RUNNING TaskResult and the positional arguments."""
@@ -128,4 +141,4 @@ def _call_outside_loop(send: Callable[[], Any]) -> Any:
 
 
 def _drop_django_log_event(event: dict[str, Any], hint: Any) -> dict[str, Any] | None:
-    return None if event.get("logger") in ("django.tasks", "django_tasks") else event
+    return None if event.get("logger") in _DJANGO_LOGGERS else event

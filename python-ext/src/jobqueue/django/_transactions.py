@@ -29,6 +29,7 @@ from .._util.callbacks import is_loop_running
 from ..queue import Message, PushResult, Queue
 from ._commit_callbacks import PendingWrite, add_write, latest_writes
 from ._dsn import is_database_of, is_switched_to_tenant
+from ._schedules import ProjectQueue
 
 
 def must_wait_for_commit(database: str) -> bool:
@@ -62,7 +63,7 @@ def _in_django_thread(name: str) -> Any:
     return method
 
 
-class DjangoThreadQueue(Queue):
+class DjangoThreadQueue(ProjectQueue):
     """A Queue whose async pushes run in the thread of Django's connections."""
 
     # Django's transactions belong to a thread. sync_to_async() runs these methods in the thread

@@ -26,8 +26,9 @@ from ..records import Event
 from ..tasks import Task
 from ..worker import Worker
 from ._discovery import declared, discover
+from ._schedules import in_project_zone
 from ._settings import setting
-from ._task_options import TaskOptions
+from ._task_options import TaskOptions, may_have_steps
 from ._task_runner import TaskRunner, report_success
 from ._worker_connections import (
     abort_queries_of_killed_processes,
@@ -97,15 +98,18 @@ class DjangoWorker(Worker):
             with _reporting_invalid_options(name, overrides):
                 options = TaskOptions(django_task, overrides.get(name, {}))
                 options.handler.setdefault("async_hook", True)  # runner.failed suits an event loop
+                options.handler |= _like_db_worker(django_task, options.handler)
                 self.handle(name, handler, failed=runner.failed, **options.handler)
                 if options.schedule:
-                    self._core.schedule(backend.message(django_task), options.schedule)
+                    schedule = in_project_zone(options.schedule)
+                    self._core.schedule(backend.message(django_task), schedule)
 
     def _register_native(self, task: Task[..., Any], options: dict[str, Any]) -> None:
         if is_async(options.get("failed")):
             options["failed"] = with_own_connections(options["failed"])
+        task = copy(task)
+        task.schedule_options = in_project_zone(task.schedule_options)
         if is_async(task.function):
-            task = copy(task)
             task.function = with_own_connections(task.function)
         self.handle(task.name, task, task.version, **options)
 
@@ -114,6 +118,17 @@ class DjangoWorker(Worker):
         enable_health_checks()
         abort_queries_of_killed_processes()
         return super()._run_worker(queues or self._queues, overrides, output)
+
+
+def _like_db_worker(task: Any, options: dict[str, Any]) -> dict[str, Any]:
+    """Returns the handler options that give a Django task one try and no timeout (rule C17).
+
+    They yield to the options `tries` and `timeout`, wherever those are set.
+    """
+    defaults: dict[str, Any] = {"default_timeout": 0, "fail_on_crash": "one_try"}
+    if not may_have_steps(task) and not options.get("retry_on"):
+        defaults["default_tries"] = 1
+    return defaults
 
 
 def _queues_of_tasks(backend: Backend, native_tasks: list[Task[..., Any]]) -> set[str]:

@@ -25,9 +25,11 @@ from ._discovery import declare, declared, discover
 from ._dsn import dsn_of, is_database_of, store_dsn_of, tenant_of
 from ._memory_queue import MemoryQueue
 from ._results import ENQUEUED_MS, message_of, new_result, result_of_info, time_of_ms, update
+from ._schedules import ProjectQueue
 from ._settings import checked_entry, setting
 from ._task_options import TaskOptions, has_options
 from ._transactions import TransactionAwareQueue
+from ._unique_results import follow_duplicate_on_commit
 from ._worker import DjangoWorker
 
 
@@ -104,7 +106,7 @@ class Backend(BaseTaskBackend):
         return queue
 
     def _create_queue(self, key: _QueueKey) -> Queue:
-        plain = Queue(key.dsn)  # does not connect
+        plain = ProjectQueue(key.dsn)  # does not connect
         if key.mode == "immediately":
             return plain
         if plain.driver == "memory":
@@ -159,7 +161,7 @@ class Backend(BaseTaskBackend):
         """Stores the task as ENQUEUE specifies, and returns its TaskResult.
 
         If the task has the option `unique` and a job with the same key is waiting, the result gets
-        the id of that job, unless the push is written inside Django's transaction.
+        the id of that job. Inside atomic(), it does so at the commit.
 
         Raises TypeError for arguments that are not JSON, and otherwise the errors of push().
         """
@@ -178,6 +180,8 @@ class Backend(BaseTaskBackend):
         name, payload, options = self._message_of(result)
         options |= {"id": result.id, "track": True, "context": {ENQUEUED_MS: str(enqueued_ms)}}
         self._push(name, payload, options, on_stored)
+        if "unique" in options and self.in_transaction:
+            follow_duplicate_on_commit(self.queue, self.database, result, (name, payload, options))
         return result
 
     def message(self, task: Any, /, *args: Any, **kwargs: Any) -> tuple[str, Any, dict[str, Any]]:

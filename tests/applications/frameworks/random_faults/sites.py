@@ -152,7 +152,10 @@ class Django(Site):
         self.project.options = {
             "IMPORTS": ["django_jobs"],
             # Crashes use up tries too.
-            "TASK_OPTIONS": {"django_jobs.work": {"tries": 100}},
+            "TASK_OPTIONS": {
+                "django_jobs.work": {"tries": 100},
+                "django_jobs.work_with_three_tries": {"tries": 3},
+            },
         }
         if not self.shares_database:
             self.project.options["DSN"] = self.dsn

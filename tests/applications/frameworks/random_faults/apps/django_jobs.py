@@ -14,7 +14,7 @@ def work(name):
 
 
 @task()
-def work_with_default_tries(name):
+def work_with_three_tries(name):
     perform(name)
 
 
@@ -33,7 +33,7 @@ def dispatch(name):
     close_old_connections()  # as a new request does
     match kind_of(name):
         case "doomed":
-            work_with_default_tries.enqueue(name)
+            work_with_three_tries.enqueue(name)
         case "delayed":
             work.using(run_after=timezone.now() + timedelta(seconds=DELAY_SECONDS)).enqueue(name)
         case "committed" | "rolledback":

@@ -1,0 +1,193 @@
+# SPDX-License-Identifier: MIT
+"""With default settings, a Django task behaves as under db_worker (rules C17 and B8)."""
+import signal
+import time
+
+import pytest
+from test_django import on_sqlite, project  # noqa: F401 (a fixture)
+
+HELPERS = """
+        from shop.default_tasks import *
+
+        def work(*options):  # unlike the prelude's, it sets no tries
+            command = [sys.executable, sys.argv[0], "jobqueue", "work", "--backoff=0", *options]
+            subprocess.run([*command, "--stop-when-empty-for=0.3"], check=True)
+
+        def work_here():
+            backend.create_worker().run(processes=0, stop_when_empty=True)
+"""
+
+
+@pytest.fixture
+def run(project):  # noqa: F811
+    project.options["IMPORTS"] = ["shop.default_tasks"]
+    return lambda script: project.run(HELPERS + script)
+
+
+@on_sqlite
+@pytest.mark.parametrize(
+    "task, tries",
+    [
+        ("plain", 1),
+        ("plain_with_context", 1),
+        ("with_options", 1),
+        ("with_steps", 3),
+        ("with_retry_on", 3),
+        ("with_tries", 2),
+    ],
+)
+def test_the_tries_depend_on_the_declaration(run, task, tries):
+    run(
+        f"""
+        result = {task}.enqueue()
+        work()
+        assert (refreshed(result).status, len(notes())) == ("FAILED", {tries}), notes()
+        """
+    )
+
+
+@on_sqlite
+@pytest.mark.parametrize(
+    "options, arguments",
+    [
+        ({"WORKER": {"tries": 2}}, []),
+        ({"POOLS": {"all": {"tries": 2}}}, []),
+        ({"TASK_OPTIONS": {"shop.default_tasks.plain": {"tries": 2}}}, []),
+        ({}, ["--tries=2"]),
+    ],
+    ids=["worker", "pool", "task_options", "command"],
+)
+def test_the_settings_can_give_a_task_more_tries(project, run, options, arguments):  # noqa: F811
+    project.options |= options
+    run(
+        f"""
+        plain.enqueue()
+        work(*{arguments})
+        assert len(notes()) == 2, notes()
+        """
+    )
+
+
+@on_sqlite
+def test_a_native_task_keeps_three_tries(run):
+    run(
+        """
+        native.delay()
+        work()
+        assert len(notes()) == 3, notes()
+        """
+    )
+
+
+@on_sqlite
+@pytest.mark.parametrize("arguments, has_timeout", [([], False), (["--timeout=600"], True)])
+def test_a_task_has_a_timeout_only_if_one_is_set(run, arguments, has_timeout):
+    run(
+        f"""
+        results = [task.enqueue() for task in (has_timeout, has_timeout_with_steps)]
+        work(*{arguments})
+        assert [refreshed(result).return_value for result in results] == [{has_timeout}] * 2
+        """
+    )
+
+
+@on_sqlite
+def test_a_task_that_is_killed_does_not_run_again(run):
+    run(
+        """
+        result = crash.enqueue()
+        work()
+        assert (refreshed(result).status, result.attempts) == ("FAILED", 1)
+        """
+    )
+
+
+@on_sqlite
+@pytest.mark.parametrize("tries, status", [([], "FAILED"), (["--tries=2"], "READY")])
+def test_a_hard_stop_uses_the_only_try(project, run, tries, status):  # noqa: F811
+    run("        run_forever.enqueue()")
+    with project.start("jobqueue", "work", "--drain=0.1", *tries) as worker:
+        while not (project.directory / "started").exists():
+            assert worker.poll() is None
+            time.sleep(0.05)
+        worker.send_signal(signal.SIGTERM)
+    run(
+        f"""
+        assert backend.get_result(open("started").read()).status == "{status}"
+        """
+    )
+
+
+@on_sqlite
+@pytest.mark.parametrize("enqueue", ["in_transaction", "immediately"])
+def test_schedules_default_to_the_time_zone_of_the_project(project, run, enqueue):  # noqa: F811
+    project.options["ENQUEUE"] = enqueue
+    run(
+        """
+        settings.TIME_ZONE = "Asia/Tokyo"
+        backend.create_worker().store_schedules()
+        backend.queue.schedule("created", backend.message(note, "a"), cron="@yearly")
+        async_to_sync(backend.queue.aschedule)("awaited", "a", cron="@yearly")
+        zones = {s["name"].rpartition(".")[2]: s["timezone"] for s in backend.queue.schedules()}
+        in_tokyo = dict.fromkeys(["yearly", "native_yearly", "created", "awaited"], "Asia/Tokyo")
+        assert zones == {**in_tokyo, "yearly_in_utc": "UTC", "daily": None}, zones
+        """
+    )
+
+
+@on_sqlite
+@pytest.mark.parametrize("task", ["waiting", "running"])
+def test_a_cancellation_is_signalled_but_logs_no_error(run, task):
+    run(
+        f"""
+        errors = record_errors()
+        result = cancel_itself.enqueue()
+        if "{task}" == "waiting":
+            backend.queue.cancel(result.id)
+        work_here()
+        assert backend.queue.find(result.id).reason == "cancelled"
+        assert signals_of(result)[-1] == ["task_finished", "FAILED"]
+        assert not errors, errors
+        """
+    )
+
+
+@on_sqlite
+def test_a_failure_after_a_cancellation_is_logged_as_an_error(run):
+    run(
+        """
+        errors = record_errors()
+        backend.queue.cancel(plain.enqueue().id)
+        work_here()
+        failed = plain.enqueue()
+        work_here()
+        assert len(errors) == 1 and failed.id in errors[0], errors
+        """
+    )
+
+
+@pytest.mark.parametrize("project", ["sqlite", "postgresql", "mariadb"], indirect=True)
+def test_a_duplicate_in_a_transaction_gets_the_result_of_the_first_task(run):
+    run(
+        """
+        earlier = once.enqueue("earlier")
+        with transaction.atomic():
+            results = [once.enqueue(text) for text in ("earlier", "new", "new")]
+        assert [result.id for result in results] == [earlier.id, results[1].id, results[1].id]
+        work()
+        assert [refreshed(result).return_value for result in results] == ["earlier", "new", "new"]
+        assert notes() == ["earlier", "new"], notes()
+        """
+    )
+
+
+def test_a_unique_task_that_is_rolled_back_is_not_stored(run):
+    run(
+        """
+        with transaction.atomic():
+            with transaction.atomic():
+                result = once.enqueue("rolled back")
+                transaction.set_rollback(True)
+        pytest.raises(exceptions.TaskResultDoesNotExist, result.refresh)
+        """
+    )
