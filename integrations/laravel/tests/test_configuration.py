@@ -225,21 +225,6 @@ def test_a_pool_may_have_sizes_and_a_list_of_delays_as_text(pool):
     assert (pools.status(), pool.notes()) == (0, ["10, 60"])
 
 
-def test_a_worker_refuses_a_store_that_going_back_would_lose(pool, monkeypatch):
-    monkeypatch.setenv("APP_ENV", "production")
-    use_file(pool, replaces=["database"])
-    own = {"driver": "sqlite", "database": f"{pool.storage}/own.db"}
-    pool.configure({"database.connections.own": own, "queue.default": "sync"})
-    pool.configure({"queue.connections.database.connection": "own"})
-    work = ["jobqueue:work", "jobqueue", "--stop-when-empty", "--sleep=0"]
-    pool.php("dispatch(job('a'))->onConnection('database')->onQueue(config('jobqueue.queue'));")
-    assert "JOBQUEUE_STORE=database:own" in pool.start(*work).output(status=2)
-
-    pool.configure({"jobqueue.store": "database:own", "jobqueue.replaces": []})
-    pool.artisan(*work)
-    assert pool.notes() == ["a 1"]
-
-
 def test_keep_done_retains_completed_jobs(pool):
     use_file(pool, keep_done=3600)
     pool.php("dispatch(job('a'));")

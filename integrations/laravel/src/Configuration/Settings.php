@@ -8,7 +8,6 @@ namespace JobQueue\Laravel\Configuration;
 use Illuminate\Contracts\Foundation\Application;
 use Illuminate\Support\Arr;
 use Illuminate\Support\Str;
-use JobQueue\Laravel\QueueManager;
 use JobQueue\QueueException;
 use JobQueue\Secret;
 
@@ -164,12 +163,8 @@ final class Settings
      */
     private function storeOfMainConnection(): string
     {
-        return $this->storeOf($this->replaced() ? $this->mainConnection() : self::defaultConnection($this->app));
-    }
-
-    private function storeOf(string $name): string
-    {
         $connections = self::connections($this->app);
+        $name = $this->replaced() ? $this->mainConnection() : self::defaultConnection($this->app);
         $original = $connections[$name . self::OLD] ?? ($connections[$name] ?? []);
         $driver = $original['driver'] ?? null;
         if (!in_array($driver, self::DRIVERS_WITH_STORE, true)) {
@@ -232,30 +227,10 @@ final class Settings
                 throw self::invalid('jobqueue.replaces', $name, 'a list of other connections in config/queue.php');
             }
         }
-        if (blank($file['store'] ?? null) && blank($file['dsn'] ?? null)) {
-            $this->checkStoreSurvivesGoingBack();
-        }
 
         self::checkPools('jobqueue.pools', $file['pools'] ?? []);
         foreach ($file['environments'] ?? [] as $environment => $pools) {
             self::checkPools("jobqueue.environments.$environment", $pools);
-        }
-    }
-
-    /**
-     * Once `replaces` is emptied, nothing tells which store it had selected. The commands for going back would find an
-     * empty store, and the waiting jobs would never run. So such a store must be named while it is still known.
-     */
-    private function checkStoreSurvivesGoingBack(): void
-    {
-        $default = self::defaultConnection($this->app);
-        [$store, $afterGoingBack] = [$this->storeOfMainConnection(), $this->storeOf($default)];
-        if ($store !== $afterGoingBack && !$this->app->environment(QueueManager::DEVELOPMENT)) {
-            throw new \InvalidArgumentException(
-                "Invalid configuration: jobqueue.replaces does not list the default connection [$default], so " .
-                    "emptying it would change the store from [$store] to [$afterGoingBack] and leave jobs behind. " .
-                    "Set JOBQUEUE_STORE=$store to keep the present store.",
-            );
         }
     }
 
