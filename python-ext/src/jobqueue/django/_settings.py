@@ -53,7 +53,8 @@ def checked_entry(alias: str, entry: dict[str, Any]) -> dict[str, Any]:
         if (mode := options.get("ENQUEUE", _ENQUEUE_MODES[0])) not in _ENQUEUE_MODES:
             raise ValueError(f"ENQUEUE must be one of {', '.join(_ENQUEUE_MODES)}, got {mode!r}")
     if "DSN" in options:
-        options["DSN"] = _in_base_directory(options["DSN"].removeprefix("\ufeff").strip())
+        trimmed = Dsn(options["DSN"].removeprefix("\ufeff").strip())  # strip() returns a plain str
+        options["DSN"] = _in_base_directory(trimmed)
     return {**entry, "OPTIONS": options}
 
 
