@@ -195,11 +195,11 @@ final class PushRecorder
         if (isset($arguments['guard'])) {
             self::skip('A guard');
         }
-        if (in_array('unique', $derived, true)) {
+        if ($attribute && in_array('unique', $derived, true)) {
             $payload = (array) $job->payload;
             $this->keySources[$job] = [
                 $job->name,
-                $attribute?->unique ? $payload[$attribute->unique] ?? null : $payload,
+                $attribute->unique ? $payload[$attribute->unique] ?? null : $payload,
             ];
         }
         if (isset($arguments['id']) || isset($arguments['unique']) || isset($this->keySources[$job])) {
