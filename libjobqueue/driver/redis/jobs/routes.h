@@ -49,8 +49,8 @@ void jobq__redis_add_registration(rds_store *store, jobq_slice queue, jobq_slice
 /* Calls the two functions above for a single queue and id. */
 void jobq__redis_register(rds_store *store, jobq_slice queue, jobq_slice id);
 void jobq__redis_schedule_maintenance(rds_store *store, jobq_slice queue);
-/* Calls that for each queue, and sends the pipeline. On a Cluster, a script that delays a job cannot
- * schedule the maintenance that promotes it. */
+/* Calls that for each queue, and sends the pipeline. On a Cluster, a script that delays a job
+ * cannot schedule the maintenance that promotes it. */
 int jobq__redis_schedule_maintenance_of(rds_store *store, const rds_names *queues);
 
 #endif

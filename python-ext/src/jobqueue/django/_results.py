@@ -68,12 +68,16 @@ def message_of(result: Any) -> tuple[str, dict[str, Any], dict[str, Any]]:
     return task.module_path, payload, options
 
 
-class TaskResult(tasks.TaskResult):  # type: ignore[name-defined]
+_BaseResult: Any = tasks.TaskResult
+
+
+class TaskResult(_BaseResult):
     """Unlike Django's class, which has slots, this allows weak references."""
 
 
 def new_result(task: Any, id: str, args: Any, kwargs: Any, alias: str) -> Any:
     """Returns a READY TaskResult. Raises TypeError or ValueError if an argument is not JSON."""
+    extra: dict[str, Any] = {"metadata": {}} if hasattr(tasks.TaskContext, "metadata") else {}
     return TaskResult(
         task=task,
         id=id,
@@ -87,7 +91,7 @@ def new_result(task: Any, id: str, args: Any, kwargs: Any, alias: str) -> Any:
         backend=alias,
         errors=[],
         worker_ids=[],
-        **({"metadata": {}} if hasattr(tasks.TaskContext, "metadata") else {}),  # django-tasks 0.11
+        **extra,  # django-tasks 0.11
     )
 
 

@@ -14,11 +14,13 @@ from typing import Any
 from django.db import connections
 
 from ..errors import DuplicateJob
-from ..queue import Message, Queue
+from ..queue import Queue
 from ._results import update
 
 
-def follow_duplicate_on_commit(queue: Queue, database: str, result: Any, job: Message) -> None:
+def follow_duplicate_on_commit(
+    queue: Queue, database: str, result: Any, job: tuple[str, Any, dict[str, Any]]
+) -> None:
     """Call this after pushing the unique `job` through Django's connection."""
     connection = connections[database]
     if not connection.in_atomic_block or not connection.settings_dict["AUTOCOMMIT"]:
