@@ -19,9 +19,9 @@ bool jobq__payload_redact(const jobq__header *header, jobq_slice body, bool hide
                           jobq__buf *out);
 /* The same for one value of a payload, which is MessagePack. `sensitive` may be NULL. */
 bool jobq__value_redact(const char *sensitive, const char *name, jobq_slice value, jobq__buf *out);
-/* Appends an edited result of jobq__value_redact with the values of `original` in place of the masks.
- * Returns false if it is unclear which value a mask stands for: it has another key than before, or
- * is in a list that was changed. */
+/* Appends an edited result of jobq__value_redact, with the values of `original` in place of the
+ * masks. Returns false if it is unclear which value a mask stands for: it has another key than
+ * before, or is in a list that was changed. */
 bool jobq__value_restore(const char *sensitive, const char *name, jobq_slice original,
                          jobq_slice edited, jobq__buf *out);
 

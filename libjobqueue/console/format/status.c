@@ -121,8 +121,8 @@ void jobq__note_history_filter(jobq__cli *cli, const jobq_filter *filter)
                               "an argument's whole value, and not by a part of it");
     if (jobq__argument_is_code(name) || jobq__argument_is_credential(name))
         jobq__cli_notice(
-            cli,
-            "the history keeps no codes or credentials, so --arg may not find done jobs by this argument");
+            cli, "the history keeps no codes or credentials, so --arg may not find done jobs "
+                 "by this argument");
 }
 
 const char *jobq__describe_handed_over(jobq__cli *cli, const jobq_health *health)
