@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from datetime import timedelta
 from pathlib import Path
 from typing import Any
 
@@ -70,7 +71,13 @@ def test_lists_and_counts_agree(mixed: Queue) -> None:
 )
 def test_a_retry_must_ask_for_them(mixed: Queue, selection: Any, retried: list[str]) -> None:
     mixed.retry(**selection)
-    assert names(mixed.jobs("default", "ready")) == retried
+    assert names(mixed.jobs("default", "waiting")) == retried
+
+
+def test_a_retry_keeps_a_due_time_that_is_still_ahead(mixed: Queue) -> None:  # rule F4
+    mixed.retry("c")
+    [retried] = mixed.jobs("default", "delayed")
+    assert retried.available_at == retried.enqueued_at + timedelta(seconds=600)
 
 
 def test_a_deletion_includes_them(mixed: Queue) -> None:

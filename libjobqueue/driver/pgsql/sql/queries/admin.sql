@@ -18,7 +18,7 @@ SELECT * FROM @.update_jobs(
 -- name: retry_jobs
 -- update_jobs() makes every retried job due now. If a job was cancelled before it started, this
 -- gives it its due time back, before the commit lets a worker see it. That needs no function which
--- a store of schema version 1 lacks. job_info() is STABLE, so it reads the jobs as they were before.
+-- a store of 0.1.0 lacks. job_info() is STABLE, so it reads the jobs as they were before.
 -- params: ids, action, states, only_plain, dry_run, fresh, fences, header, body, history
 SELECT CASE
     WHEN retried.result = 0 AND early.id IS NOT NULL AND NOT :dry_run
@@ -27,8 +27,8 @@ SELECT CASE
 END
 FROM ROWS FROM (
         pg_catalog.unnest(:ids::text[]),
-        @.update_jobs(
-            :ids, :action, :states, :only_plain, :dry_run, :fresh, :fences, :header, :body, :history)
+        @.update_jobs(:ids, :action, :states, :only_plain, :dry_run, :fresh, :fences,
+            :header, :body, :history)
     ) WITH ORDINALITY AS retried(id, result, i)
     LEFT JOIN (
         SELECT id, available_at

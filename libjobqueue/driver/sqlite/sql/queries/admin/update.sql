@@ -44,8 +44,8 @@ WHERE id = (SELECT queue FROM jobqueue_job WHERE seq = :seq AND reason = {REASON
     AND remaining > 0;
 
 -- name: retry_dead_job
--- Makes the job look as if it had just been pushed. A job that was cancelled before it started keeps
--- a due time that is still ahead.
+-- Makes the job look as if it had just been pushed. A job that was cancelled before it started
+-- keeps a due time that is still ahead.
 -- params: seq, now
 UPDATE jobqueue_job
 SET state = {LIVE},
