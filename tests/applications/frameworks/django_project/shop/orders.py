@@ -5,8 +5,9 @@ from pathlib import Path
 
 from django.db import transaction
 from django.dispatch import receiver
+from jobqueue.django import task
 
-from .api import TaskResultStatus, signals, task
+from .api import TaskResultStatus, signals
 from .models import Note
 
 sys.path.append(str(Path(__file__).resolve().parents[4] / "support/saga"))
