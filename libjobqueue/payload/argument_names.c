@@ -30,6 +30,20 @@ static inline bool is_word_start(const char *name, const char *p)
     return p[-1] >= 'a' && *p < 'a';
 }
 
+static inline bool ends_with(jobq_slice name, const char *word)
+{
+    const char *end = (const char *)name.p + name.n;
+
+    return name.n >= strlen(word) && starts_with(end - strlen(word), end, word);
+}
+
+static inline bool ends_with_word(jobq_slice name, const char *word)
+{
+    const char *start = name.p;
+
+    return ends_with(name, word) && is_word_start(start, start + name.n - strlen(word));
+}
+
 /* An abbreviation also occurs by chance, as "otp" does in "footprint" and "dsn" in "dsName". */
 static inline bool starts_with_abbreviation(const char *name, const char *p, const char *end,
                                             const char *abbreviation)
@@ -40,6 +54,22 @@ static inline bool starts_with_abbreviation(const char *name, const char *p, con
         if (is_word_start(name, p + i))
             return false;
     return true;
+}
+
+/* Whether the word before `p` makes a key a mere name, as in "s3_key" and "sortKey". Masking such a
+ * value would garble the errors that an operator needs to read. */
+static bool follows_harmless_word(const char *name, const char *p)
+{
+    static const char *const words[] = {"s3",          "object",  "file",      "storage",
+                                        "cache",       "sort",    "partition", "routing",
+                                        "shard",       "primary", "foreign",   "unique",
+                                        "idempotency", "lock",    "job",       "translation"};
+    const jobq_slice before = {name, (size_t)(p - name) - (p[-1] == '_' || p[-1] == '-')};
+
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(words); i++)
+        if (ends_with_word(before, words[i]))
+            return true;
+    return false;
 }
 
 /* This runs for each letter of a name in every job, and a switch is much faster than a table. */
@@ -55,7 +85,8 @@ static inline bool starts_with_credential_word(const char *name, const char *p, 
     case 'd':
         return starts_with_abbreviation(name, p, end, "dsn");
     case 'k': /* as in Rails, "api_key" is a credential, but "key" and "keyword" are not */
-        return p != name && starts_with(p, end, "key");
+        return p != name && starts_with(p, end, "key") && !starts_with(p, end, "keyword") &&
+               !follows_harmless_word(name, p);
     case 'o':
         return starts_with_abbreviation(name, p, end, "otp");
     case 'p':
@@ -77,15 +108,8 @@ bool jobq__argument_is_credential(jobq_slice name)
 
     for (size_t at = 0; at + SHORTEST_WORD <= name.n; at++)
         if (starts_with_credential_word(p, p + at, p + name.n))
-            return true;
+            return !ends_with_word(name, "type"); /* such as token_type="Bearer" */
     return false;
-}
-
-static inline bool ends_with(jobq_slice name, const char *word)
-{
-    const char *end = (const char *)name.p + name.n;
-
-    return name.n >= strlen(word) && starts_with(end - strlen(word), end, word);
 }
 
 /* Whether a number is the credential itself, as in "sms_token", and not a fact about one, as in
@@ -121,13 +145,6 @@ bool jobq__argument_is_code(jobq_slice name)
 {
     return ends_with(name, "code") || ends_with(name, "codes") || ends_with(name, "pin") ||
            ends_with(name, "pins");
-}
-
-static inline bool ends_with_word(jobq_slice name, const char *word)
-{
-    const char *start = name.p;
-
-    return ends_with(name, word) && is_word_start(start, start + name.n - strlen(word));
 }
 
 bool jobq__argument_is_named_id(jobq_slice name)

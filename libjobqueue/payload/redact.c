@@ -10,6 +10,8 @@
 #include "payload/arguments.h"
 #include "payload/entries.h"
 #include "payload/mask.h"
+#include "payload/php_value.h"
+#include "util/error.h"
 #include "util/str.h"
 
 typedef struct {
@@ -100,17 +102,25 @@ static void walk_entries(walk *w, jobq_slice encoded, int depth)
     }
 }
 
-static bool is_credential(const walk *w, const jobq_token *token)
+static bool is_credential(const walk *w, jobq_slice name, const jobq_token *token)
 {
     /* An encrypted value is safe, and the dashboard labels it as such. */
     return w->hides_credentials && !jobq__token_is_secret(token) &&
-           jobq__argument_is_masked((jobq_slice){w->name.p, w->name.n}, token);
+           jobq__argument_is_masked(name, token);
+}
+
+static void report_credential(walk *w, const jobq__value *v, int depth)
+{
+    char digits[JOBQ__INTEGER_TEXT_SIZE];
+
+    if (v->token.kind == JOBQ_INT || v->token.kind == JOBQ_UINT)
+        report(w, jobq__token_format_integer(&v->token, digits));
+    report_strings(w, v, depth);
 }
 
 static void walk_value(walk *w, const jobq__value *v, int depth)
 {
     jobq_slice contents = jobq__value_contents(v);
-    char digits[JOBQ__INTEGER_TEXT_SIZE];
     jobq__value element;
 
     if (depth > JOBQ_MAX_DEPTH) { /* only a damaged payload is so deep */
@@ -121,42 +131,120 @@ static void walk_value(walk *w, const jobq__value *v, int depth)
         copy_bytes(w, v->encoded.p, v->encoded.n - contents.n);
         while (jobq__value_take(&contents, &element))
             walk_value(w, &element, depth + 1);
-    } else if (is_credential(w, &v->token)) {
-        if (v->token.kind == JOBQ_INT || v->token.kind == JOBQ_UINT)
-            report(w, jobq__token_format_integer(&v->token, digits));
-        report_strings(w, v, depth);
+    } else if (is_credential(w, (jobq_slice){w->name.p, w->name.n}, &v->token)) {
+        report_credential(w, v, depth);
         hide(w);
     } else {
         copy_bytes(w, v->encoded.p, v->encoded.n);
     }
 }
 
-/* "$arguments" comes first, so it is known in time whether the envelope must be hidden. */
-static void walk_framework_job(walk *w, jobq_slice encoded)
+/* ---- a framework's job ----------------------------------------------------------------------- */
+
+/* The arguments cover only two levels of plain values, so the envelope is searched for credentials
+ * too. Only the nearest key counts there, because the outer ones belong to the framework. */
+static void search_envelope(walk *w, jobq_slice name, const jobq__value *v, int depth);
+
+/* Searches a string that holds JSON or a serialized PHP value. */
+static void search_encoded(walk *w, jobq_slice text, int depth)
+{
+    const char *p = text.p;
+    jobq__entry_iterator converter = {0};
+    jobq__buf unescaped = {0}, converted = {0};
+    jobq_slice msgpack = {0};
+    jobq__value root;
+
+    if (jobq__is_php_value(p, text.n)) {
+        jobq__buf_add(&unescaped, p, text.n);
+        if (!unescaped.failed)
+            unescaped.n = jobq__php_value_strip_slashes(unescaped.p, unescaped.n);
+        if (jobq__php_value_to_msgpack((jobq_slice){unescaped.p, unescaped.n}, &converted))
+            msgpack = (jobq_slice){converted.p, converted.n};
+    } else if (text.n > 0 && (*p == '{' || *p == '[')) {
+        msgpack = jobq__entries_convert_json(&converter, text);
+    }
+    w->has_hidden |= unescaped.failed || converted.failed || converter.is_out_of_memory;
+    if (jobq__value_take(&msgpack, &root))
+        search_envelope(w, (jobq_slice){"", 0}, &root, depth + 1);
+    jobq__entries_close(&converter);
+    jobq__buf_free(&unescaped);
+    jobq__buf_free(&converted);
+}
+
+static void search_envelope(walk *w, jobq_slice name, const jobq__value *v, int depth)
+{
+    jobq_slice contents = jobq__value_contents(v);
+    jobq__value key = {0}, child;
+
+    if (depth > 2 * JOBQ_MAX_DEPTH)
+        return;
+    if (is_credential(w, name, &v->token)) {
+        report_credential(w, v, depth);
+        w->has_hidden = true;
+    } else if (v->token.kind == JOBQ_STR || v->token.kind == JOBQ_BYTES) {
+        search_encoded(w, (jobq_slice){v->token.as.text.p, v->token.as.text.n}, depth);
+    }
+    while ((v->token.kind != JOBQ_MAP || jobq__value_take(&contents, &key)) &&
+           jobq__value_take(&contents, &child)) {
+        const bool is_named = key.token.kind == JOBQ_STR; /* PHP's lists have integer keys */
+
+        search_envelope(w, is_named ? (jobq_slice){key.token.as.text.p, key.token.as.text.n} : name,
+                        &child, depth + 1);
+    }
+}
+
+static bool has_arguments(const jobq__entry_iterator *entries)
+{
+    return entries->position == 1 ||
+           jobq__text_is(entries->name, JOBQ__EDITS_KEY, strlen(JOBQ__EDITS_KEY));
+}
+
+/* Returns whether the arguments or the envelope have a hidden value. Writes nothing. */
+static bool search_framework_job(walk *w, jobq_slice encoded)
 {
     jobq__entry_iterator entries = {0};
-    bool hides_envelope = false;
+    jobq__buf *const out = w->out;
+    struct jobq_error saved;
 
+    w->out = NULL;
+    jobq__error_save(&saved); /* a string may only look like JSON */
+    for (jobq__entries_begin(&entries, encoded); jobq__entries_next(&entries);) {
+        if (has_arguments(&entries)) {
+            w->has_hidden |= jobq__is_sensitive(w->sensitive, entries.name);
+            walk_entries(w, entries.value.encoded, 1);
+        } else if (w->hides_credentials) {
+            search_envelope(w, (jobq_slice){"", 0}, &entries.value, 1);
+        }
+    }
+    jobq__error_restore(&saved);
+    w->out = out;
+    return w->has_hidden;
+}
+
+static void walk_framework_job(walk *w, jobq_slice encoded)
+{
+    const bool hides_envelope = search_framework_job(w, encoded);
+    jobq__entry_iterator entries = {0};
+
+    if (!w->out)
+        return;
     jobq__entries_begin(&entries, encoded);
     copy_bytes(w, encoded.p, encoded.n - entries.rest.n);
     for (jobq_slice before = entries.rest; jobq__entries_next(&entries); before = entries.rest) {
         const jobq_slice key = jobq__entries_encoded_key(&entries, before);
-        const bool is_sensitive = jobq__is_sensitive(w->sensitive, entries.name);
-        const bool is_first = entries.position == 1;
 
         copy_bytes(w, key.p, key.n);
-        if (!is_sensitive &&
-            (is_first || jobq__text_is(entries.name, JOBQ__EDITS_KEY, strlen(JOBQ__EDITS_KEY)))) {
-            walk_entries(w, entries.value.encoded, 1);
-        } else if (is_sensitive || hides_envelope) {
+        if (jobq__is_sensitive(w->sensitive, entries.name) ||
+            (hides_envelope && !has_arguments(&entries)))
             hide(w);
-        } else {
-            walk_named(w, entries.name, &entries.value, 1);
-        }
-        if (is_first)
-            hides_envelope = w->has_hidden;
+        else if (has_arguments(&entries))
+            walk_entries(w, entries.value.encoded, 1);
+        else
+            copy_bytes(w, entries.value.encoded.p, entries.value.encoded.n);
     }
 }
+
+/* ---- a whole payload ------------------------------------------------------------------------- */
 
 static bool finish_walk(walk *w, bool is_out_of_memory)
 {
@@ -201,10 +289,14 @@ bool jobq__value_redact(const char *sensitive, const char *name, jobq_slice valu
 void jobq__payload_visit_hidden(const jobq__header *header, jobq_slice body,
                                 jobq__string_visitor visit, void *context)
 {
+    walk w = {.hides_credentials = true, .visit = visit, .context = context};
+
+    for (size_t i = 0; i < header->context_count; i++)
+        if (jobq__argument_is_credential(header->context[i].key))
+            report(&w, header->context[i].value);
     /* Without a body, the header's copy of the arguments would yield only masks. */
     if (body.n > 0)
-        walk_payload(&(walk){.hides_credentials = true, .visit = visit, .context = context}, header,
-                     body);
+        walk_payload(&w, header, body);
 }
 
 /* ---- restoring an edited copy ---------------------------------------------------------------- */

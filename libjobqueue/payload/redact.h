@@ -4,8 +4,8 @@
  * (rule P4), and credentials (rule P5). A nested value has a name such as "smtp.login", and a
  * list's elements have the name of the list.
  *
- * The library cannot find a value inside a framework's envelope (arguments.h), so the whole
- * envelope is hidden if one of the arguments is.
+ * A framework's envelope (arguments.h) can have a value several times and in any encoding, so it is
+ * hidden as a whole if one of the arguments is, or if it contains a credential.
  */
 #ifndef JOBQ_PAYLOAD_REDACT_H
 #define JOBQ_PAYLOAD_REDACT_H
@@ -26,7 +26,8 @@ bool jobq__value_restore(const char *sensitive, const char *name, jobq_slice ori
                          jobq_slice edited, jobq__buf *out);
 
 /* Finds the texts that must be masked if, for example, an error message quotes them. Calls `visit`
- * for each, until it returns false. Map keys and an envelope's own strings are left out. */
+ * for each, until it returns false. Map keys and a sensitive envelope's own strings are left
+ * out, and the credentials in the header's context are included. */
 typedef bool (*jobq__string_visitor)(void *context, jobq_slice string);
 void jobq__payload_visit_hidden(const jobq__header *header, jobq_slice body,
                                 jobq__string_visitor visit, void *context);

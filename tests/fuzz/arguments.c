@@ -8,6 +8,7 @@
 
 #include "core/metrics/summary_arguments.h"
 #include "fuzz.h"
+#include "payload/php_value.h"
 #include "payload/redact.h"
 
 static const jobq__header plain = {.format = JOBQ_FORMAT_MSGPACK};
@@ -67,6 +68,15 @@ static void check_redaction(jobq_slice body)
     jobq__arena_free(&arena);
 }
 
+/* An envelope's strings can be anything that begins like a serialized value. */
+static void check_php_value(jobq_slice text)
+{
+    jobq__buf converted = {0};
+
+    (void)jobq__php_value_to_msgpack(text, &converted);
+    jobq__buf_free(&converted);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     const jobq_slice value = {data, size};
@@ -84,6 +94,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     of_stored = show(stored);
     check_redaction(value);
     check_redaction(stored);
+    check_php_value(value);
 
     if (is_valid(value) && is_valid(contents_of(&pushed)) &&
         !jobq__payload_has_envelope(&plain, value)) {

@@ -12,6 +12,8 @@
 #include "config/conf_table.h"
 #include "core/control/workers.h"
 #include "core/record/info.h"
+#include "payload/argument_names.h"
+#include "payload/mask.h"
 #include "util/str.h"
 
 /* ---- single fields --------------------------------------------------------------------------- */
@@ -267,7 +269,7 @@ void jobq_info_fields(const jobq_info *info, const jobq_field_visitor *v)
     emit_info_string(v, "cursor", info, JOBQ_INFO_CURSOR, NULL);
 }
 
-void jobq__emit_context(const jobq_field_visitor *v, const jobq_info *info)
+void jobq__emit_context(const jobq_field_visitor *v, const jobq_info *info, bool is_masked)
 {
     const char *key, *value;
     size_t key_n, value_n;
@@ -276,7 +278,10 @@ void jobq__emit_context(const jobq_field_visitor *v, const jobq_info *info)
     jobq__emit_map(v, "context", JOBQ_RECORD_DATA);
     for (size_t i = 0; jobq_info_context(info, i, &key, &key_n, &value, &value_n); i++) {
         jobq__format(name, sizeof(name), "%.*s", (int)key_n, key);
-        emit_bytes(v, name, value, value_n);
+        if (is_masked && jobq__argument_is_credential((jobq_slice){key, key_n}))
+            jobq__emit_string(v, name, JOBQ__HIDDEN);
+        else
+            emit_bytes(v, name, value, value_n);
     }
     jobq__emit_marker(v, NULL, JOBQ_FIELD_MAP_END);
 }
@@ -301,7 +306,7 @@ static void emit_data(const jobq_field_visitor *v, const jobq_info *info, const 
     JOBQ__EMIT(v, .name = "result", .type = JOBQ_FIELD_VALUE, .string = result.bytes.p,
                .length = result.bytes.n, .integer = result.format, .error_name = "result_error",
                .error = result_error);
-    jobq__emit_context(v, info);
+    jobq__emit_context(v, info, hides_sensitive);
 }
 
 void jobq_info_data_fields(const jobq_info *info, const char *payload_error,

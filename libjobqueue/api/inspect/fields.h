@@ -26,7 +26,7 @@ void jobq__emit_string(const jobq_field_visitor *v, const char *name, const char
 /* Emits a field for each option with which the job was pushed. */
 void jobq__emit_options(const jobq_field_visitor *v, const jobq_info *info);
 /* Emits the map "context". */
-void jobq__emit_context(const jobq_field_visitor *v, const jobq_info *info);
+void jobq__emit_context(const jobq_field_visitor *v, const jobq_info *info, bool is_masked);
 /* Emits what the worker's last heartbeat said about its processes and running jobs. */
 void jobq__emit_worker_status(const jobq_field_visitor *v, const jobq_worker_info *worker);
 /* Names the job's cancel request: "soft", "hard", or NULL if there is none. */

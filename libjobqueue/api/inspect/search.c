@@ -18,6 +18,7 @@
 #include "orchestration/flows/parent.h"
 #include "payload/arguments.h"
 #include "payload/mask.h"
+#include "payload/php_value.h"
 #include "util/alloc.h"
 #include "util/base64.h"
 #include "util/error.h"
@@ -132,37 +133,9 @@ static bool is_msgpack(const char *bytes, size_t n)
            jobq_payload_check(JOBQ_FORMAT_MSGPACK, bytes, n) == 0;
 }
 
-/* Recognises a serialized object, array or string, such as O:4:"User":... or a:2:{...}. */
-static bool is_php_value(const char *bytes, size_t n)
-{
-    return n > 2 && (*bytes == 'O' || *bytes == 'a' || *bytes == 's') && bytes[1] == ':' &&
-           jobq__is_digit(bytes[2]);
-}
-
 static bool is_pickle(const char *bytes, size_t n)
 {
     return (unsigned char)*bytes == PICKLE_PROTOCOL && bytes[n - 1] == '.';
-}
-
-/* Symfony applies addslashes() to a serialized message. If the first quote is escaped, this
- * reverses that in place. Returns the new length. The bytes have passed is_php_value, so they do
- * not begin with a quote. */
-static size_t strip_slashes(char *bytes, size_t n)
-{
-    const char *quote = memchr(bytes, '"', n);
-    size_t length = 0;
-
-    if (!quote || quote[-1] != '\\')
-        return n;
-    for (size_t i = 0; i < n; i++) {
-        if (bytes[i] == '\\' && i + 1 < n) {
-            i++;
-            if (bytes[i] == '0')
-                bytes[i] = '\0';
-        }
-        bytes[length++] = bytes[i];
-    }
-    return length;
 }
 
 /* A short pickled string is an opcode, a length byte, the text and PICKLE_MEMOIZE. This zeroes the
@@ -187,8 +160,8 @@ static bool search_if_encoded(word_search *search, char *bytes, size_t n)
         search_value(search, JOBQ_FORMAT_JSON, bytes, n);
     } else if (is_msgpack(bytes, n)) {
         search_value(search, JOBQ_FORMAT_MSGPACK, bytes, n);
-    } else if (is_php_value(bytes, n)) {
-        search_bytes(search, bytes, strip_slashes(bytes, n));
+    } else if (jobq__is_php_value(bytes, n)) {
+        search_bytes(search, bytes, jobq__php_value_strip_slashes(bytes, n));
     } else if (is_pickle(bytes, n)) {
         clear_pickled_lengths((unsigned char *)bytes, n);
         search_bytes(search, bytes, n);

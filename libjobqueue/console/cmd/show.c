@@ -64,7 +64,7 @@ static void print_export(jobq__cli *cli, const jobq_info *info)
     put_if_set(&json, "unique", info, JOBQ_INFO_UNIQUE);
     put_if_set(&json, "group", info, JOBQ_INFO_GROUP);
     jobq__emit_options(&(const jobq_field_visitor){put_option, &json}, info);
-    jobq__emit_context(JOBQ__JSON_FIELDS(&json), info);
+    jobq__emit_context(JOBQ__JSON_FIELDS(&json), info, /* is_masked */ false);
     put_raw_body(cli, &json, info);
     jobq__json_close(&json, '}');
 }

@@ -20,7 +20,9 @@
 #include "console/format/table.h"
 #include "console/format/trace.h"
 #include "core/record/info.h"
+#include "payload/argument_names.h"
 #include "payload/json_text.h"
+#include "payload/mask.h"
 #include "util/str.h"
 
 enum { MAX_VALUE_BYTES = 200 }; /* in the table; --json has the whole value */
@@ -343,7 +345,9 @@ static void print_tags_options_and_context(jobq__cli *cli, const jobq_info *info
         if (cli->parsed.raw || key_n == 0 || *key != '$')
             print_field(shown++ ? "" : "context",
                         jobq__cli_format(cli, "%s = %s", jobq__cli_sanitize_n(cli, key, key_n),
-                                         jobq__cli_sanitize_n(cli, value, value_n)));
+                                         jobq__argument_is_credential((jobq_slice){key, key_n})
+                                             ? JOBQ__HIDDEN
+                                             : jobq__cli_sanitize_n(cli, value, value_n)));
 }
 
 /* Converts the payload to JSON, with its sensitive values hidden. */

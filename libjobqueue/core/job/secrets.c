@@ -91,11 +91,53 @@ int jobq_secret_register(const char *plaintext, size_t n)
     return 0;
 }
 
+/* The characters before which JSON or Python's repr() may put a backslash. */
+static bool may_be_escaped(char c)
+{
+    return c == '/' || c == '\\' || c == '"' || c == '\'';
+}
+
+static bool has_escapable(const secret *s)
+{
+    for (size_t i = 0; i < s->n; i++)
+        if (may_be_escaped(s->bytes[i]))
+            return true;
+    return false;
+}
+
+/* Returns the length of the secret at `p`, where some of those characters are escaped, or 0. */
+static size_t measure_escaped(const secret *s, const char *p, const char *end)
+{
+    const char *const start = p;
+
+    for (size_t i = 0; i < s->n; i++, p++) {
+        if (end - p >= 2 && *p == '\\' && p[1] == s->bytes[i] && may_be_escaped(p[1]))
+            p++;
+        if (p == end || *p != s->bytes[i])
+            return 0;
+    }
+    return (size_t)(p - start) > s->n ? (size_t)(p - start) : 0;
+}
+
+static size_t mark_escaped(const secret *s, const char *text, size_t n, bool *is_secret)
+{
+    size_t count = 0;
+
+    for (size_t at = 0; at < n; at++) {
+        const size_t length = measure_escaped(s, text + at, text + n);
+
+        memset(is_secret + at, true, length);
+        count += length > 0;
+    }
+    return count;
+}
+
 /* Sets is_secret[i] for each byte of the text that is part of a secret from `epoch` or later, and
  * returns the number of occurrences. Replacing them one by one would miss secrets that overlap. */
 static size_t mark_secrets(uint64_t epoch, const char *text, size_t n, bool *is_secret)
 {
     const char *const end = text + n;
+    const bool has_escapes = memchr(text, '\\', n) != NULL;
     size_t count = 0;
 
     lock();
@@ -104,6 +146,8 @@ static size_t mark_secrets(uint64_t epoch, const char *text, size_t n, bool *is_
             memset(is_secret + (p - text), true, s->n);
             count++;
         }
+        if (has_escapes && has_escapable(s))
+            count += mark_escaped(s, text, n, is_secret);
     }
     unlock();
     return count;

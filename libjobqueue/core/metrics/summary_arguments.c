@@ -86,6 +86,15 @@ static retention retention_of(jobq_slice name, const jobq_token *value)
     return value->kind == JOBQ_TIME ? KEEP_DIGEST : KEEP_VALUE;
 }
 
+/* A map's keys can be data too, as in {"ada@example.com": 3}. */
+static bool has_text_in_name(jobq_slice name)
+{
+    for (const char *p = name.p, *end = p + name.n; p < end; p++)
+        if (*p == ' ' || *p == '@' || *p == '/' || *p == '+')
+            return true;
+    return false;
+}
+
 /* ---- copying --------------------------------------------------------------------------------- */
 
 static void add_scalar(jobq__buf *out, jobq_slice name, const jobq__value *v)
@@ -145,7 +154,8 @@ static bool belongs_to_pass(argument_copy *copy, const jobq__argument *argument)
 
     if (copy->pass == ALL)
         return true;
-    if (token->kind == JOBQ_LIST || retention_of(argument->name, token) != KEEP_VALUE)
+    if ((token->kind != JOBQ_INT && token->kind != JOBQ_UINT && token->kind != JOBQ_STR) ||
+        retention_of(argument->name, token) != KEEP_VALUE)
         return copy->pass == OTHERS;
     if (copy->ids_to_skip == 0)
         return true;
@@ -160,7 +170,7 @@ static bool add_argument(void *context, const jobq__argument *argument)
     const size_t max_bytes = copy->pass == IDS ? MAX_BYTES / 2 : MAX_BYTES;
     const size_t before = copy->out->n;
 
-    if (!belongs_to_pass(copy, argument))
+    if (has_text_in_name(argument->name) || !belongs_to_pass(copy, argument))
         return true;
     jobq__pack_string(copy->out, argument->name.p, argument->name.n);
     if (argument->value->token.kind == JOBQ_LIST)

@@ -52,7 +52,7 @@ def shown(payload: Any) -> Any:
 @pytest.mark.parametrize(
     "name",
     """password newPassword DB_PASSWD passphrase pwd client_secret accessToken api_key apiKey
-    X-API-KEY apikey privateKeyPem credentials Authorization cookie signature webhookSignature
+    X-API-KEY apikey profile_key s3_secret_key privateKeyPem credentials Authorization cookie signature webhookSignature
     otp OTP otp_code smsOtp userOTP otpcode totp dsn SENTRY_DSN sentryDsn cvv cvv2 card-cvc""".split(),
 )
 def test_credential_is_masked(name: str) -> None:
@@ -74,6 +74,11 @@ def test_other_arguments_are_shown() -> None:
     "name", "footprint HOTPOT screenshotPath fieldsNeeded dsName cvContent cvVersion".split()
 )
 def test_abbreviation_inside_or_across_words_is_shown(name: str) -> None:
+    assert shown({name: VALUE}) == {name: VALUE}
+
+
+@pytest.mark.parametrize("name", "s3_key sortKey cache-key top_keywords token_type".split())
+def test_name_that_only_resembles_a_credential_is_shown(name: str) -> None:
     assert shown({name: VALUE}) == {name: VALUE}
 
 

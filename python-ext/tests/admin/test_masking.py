@@ -10,6 +10,17 @@ from jobqueue import Dashboard, Queue, Worker
 VALUE, HIDDEN = "swordfish", "(hidden)"
 LONG_VALUE = "eyJhbGciOi." + "x" * 300 + VALUE
 SMTP = {"host": "mail", "password": VALUE}
+PHP_JOB = (
+    'O:4:"Send":4:{s:4:"rate";d:1.5;s:4:"suit";E:9:"Suit:Club";s:4:"list";C:1:"L":3:{a;b}'
+    's:6:"config";O:4:"Smtp":2:{s:4:"port";N;s:11:"\0*\0password";s:9:"swordfish";}}'
+)
+ENVELOPES = {
+    "django": [{"accounts": [SMTP]}],
+    "celery": json.dumps([[{"accounts": [SMTP]}], {}]),
+    "laravel": json.dumps({"data": {"command": PHP_JOB}}),
+    "chain": f'a:1:{{s:7:"chained";a:1:{{i:0;s:{len(PHP_JOB)}:"{PHP_JOB}";}}}}',
+    "symfony": PHP_JOB.replace('"', '\\"').replace("\0", "\\0"),
+}
 # A payload, its push options, and the value that its handler quotes.
 JOBS = {
     "flat": ({"user": 1, "password": VALUE}, {}, VALUE),
@@ -21,6 +32,11 @@ JOBS = {
     "envelope": ({"$arguments": {"token": VALUE}, "$edits": {}, "args": [VALUE]}, {}, VALUE),
     "long": ({"$arguments": {"token": LONG_VALUE}, "args": [LONG_VALUE]}, {}, LONG_VALUE),
     "parameter": ({"$arguments": {"iban": VALUE}, "args": [VALUE]}, {"sensitive": ["iban"]}, VALUE),
+    "context": ({"user": 1}, {"context": {"auth_token": VALUE}}, VALUE),
+    **{
+        name: ({"$arguments": {"user": 1}, "body": body, "repr": VALUE}, {}, VALUE)
+        for name, body in ENVELOPES.items()
+    },
 }
 each_job = pytest.mark.parametrize("payload, options, value", JOBS.values(), ids=list(JOBS))
 
@@ -76,6 +92,16 @@ def test_result_is_masked_only_for_operators(queue, payload, options, value):
     assert queue.find(id).result == {"header": f"Bearer {value}", "count": 3}
 
 
+@pytest.mark.parametrize("quote", [repr, json.dumps, lambda text: text.replace("/", "\\/")])
+def test_escaped_credential_is_masked(queue, quote):
+    def sign_in(job, payload):
+        raise ValueError(quote(payload["password"]))
+
+    id = queue.push("a", {"password": "a/b\\c\"d'" + VALUE})
+    work(queue, sign_in)
+    assert queue.find(id).last_error["message"].strip("'\"") == "***"
+
+
 def test_payload_keeps_what_is_not_hidden(queue):
     secret = "jq1.01234567." + "A" * 40
     payload = {"max_tokens": 9, "smtp": SMTP, "api_key": secret, "code": "DE", "rows": [[1, "a"]]}
@@ -84,7 +110,9 @@ def test_payload_keeps_what_is_not_hidden(queue):
 
 
 def test_envelope_without_hidden_arguments_is_shown(queue):
-    payload = {"$arguments": {"user": 1}, "args": [1]}
+    # Neither a value that is named like a credential nor a framework's own keys hide it.
+    job = 'a:2:{s:5:"class";s:8:"ApiToken";s:4:"lock";O:1:"L":1:{s:3:"key";s:5:"order";}}'
+    payload = {"$arguments": {"user": 1}, "body": job, "envelope": '{"routing_key": "celery"}'}
     assert get(queue, f"jobs/{queue.push('a', payload)}")["payload"] == payload
 
 

@@ -90,6 +90,11 @@ def test_time_becomes_a_digest_that_selects_the_job():
     assert job.arguments == {"born": digest("1990-01-02T00:00:00Z")}
 
 
+def test_key_that_is_data_is_left_out():
+    [job] = completed({"scores": {ADDRESS: 3, "Ada Lovelace": 4, "total": 7}}).jobs()
+    assert job.arguments == {"scores.total": 7}
+
+
 def test_long_text_leaves_no_digest():
     assert kept("text", "x" * 129) == HIDDEN
 
@@ -141,8 +146,9 @@ def test_breakdown_leaves_digests_out():
         {f"list{i}": [f"user{n}@example.com" for n in range(500)] for i in range(9)},
         {"quantities": {f"article{i}": i for i in range(999)}},
         {"lines": {f"article{i}": "a text" for i in range(999)}},
+        {f"rate{i}": i / 7 for i in range(300)},
     ],
-    ids=["texts", "numbers", "lists", "nested numbers", "nested texts"],
+    ids=["texts", "numbers", "lists", "nested numbers", "nested texts", "floats"],
 )
 def test_many_arguments_do_not_displace_the_customer(others):
     queue = completed({"to": ADDRESS, **others, "customer": 42})

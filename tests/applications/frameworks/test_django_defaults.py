@@ -191,3 +191,18 @@ def test_a_unique_task_that_is_rolled_back_is_not_stored(run):
         pytest.raises(exceptions.TaskResultDoesNotExist, result.refresh)
         """
     )
+
+
+@on_sqlite
+def test_sensitive_covers_nested_values_of_a_parameter(run):  # rule P4
+    run(
+        """
+        import jobqueue
+        result = pay.enqueue([{"iban": "first"}], {"payment": {"iban": "second"}, "shop": "Oslo"})
+        work()
+        dashboard = jobqueue.Dashboard(backend.queue)
+        page = dashboard.handle("GET", f"/api/jobs/{result.id}", "/", "", "", b"")[2]
+        assert b"first" not in page and b"second" not in page, page
+        assert b"'shop': 'Oslo'" in page, page
+        """
+    )

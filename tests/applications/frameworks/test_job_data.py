@@ -783,6 +783,19 @@ class TestCredential:  # rule P5
             assert shop.select(selector) == {("note", ADA)}
 
 
+@case()
+def test_a_credential_that_is_too_deep_for_an_argument_is_hidden(shop):  # rule P5
+    shop.order(("note", ADA, json.dumps({"accounts": [{"smtp": {"password": PASSWORD}}]})))
+    assert PASSWORD not in shop.text("show", shop.ids["note", ADA], "--json")
+
+
+@case(except_in("php", "python"))
+def test_a_frameworks_own_data_has_no_credential(given):
+    """Otherwise ordinary payloads would be hidden, and words in their errors masked."""
+    shop = given(jobs_in_every_state)
+    assert "(hidden)" not in str([job["payload"] for job in shop.jobs()])
+
+
 def hidden_rows(*kinds):
     return [row for kind in kinds for row in rows(APPLICATIONS_WITH.get(kind, ALL), kind)]
 

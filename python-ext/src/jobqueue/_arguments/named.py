@@ -11,7 +11,7 @@ puts such values into the real call before the task runs.
 from __future__ import annotations
 
 import inspect
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from copy import deepcopy
 from datetime import date, datetime, time
 from decimal import Decimal
@@ -50,6 +50,29 @@ def label_value(value: Any) -> Any:
     if isinstance(value, (dict, list, tuple, set, frozenset)):
         return None
     return value if type(value) is bytes else _storable_text(str(value))
+
+
+def sensitive_strings(
+    names: Sequence[str], args: Sequence[Any], kwargs: Mapping[str, Any], sensitive: Iterable[str]
+) -> dict[str, list[str]]:
+    """Returns the strings that each sensitive name covers, at any depth, as further arguments.
+
+    named_arguments() omits deeply nested values, but the library must know them to hide them.
+    """
+    call = {**dict(zip(names, args, strict=False)), **kwargs}
+    return {f"{name}.*": list(_strings_at(call, name.lower().split("."))) for name in sensitive}
+
+
+def _strings_at(value: Any, path: list[str]) -> Iterator[str]:
+    if isinstance(value, str) and not path:
+        yield _storable_text(str(value))
+    elif isinstance(value, (list, tuple)):
+        for element in value:
+            yield from _strings_at(element, path)
+    elif isinstance(value, dict):
+        for key, element in value.items():
+            if not path or str(key).lower() == path[0]:
+                yield from _strings_at(element, path[1:])
 
 
 def apply_edits(

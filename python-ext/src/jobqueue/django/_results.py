@@ -20,7 +20,7 @@ from typing import Any
 
 from django.conf import settings
 
-from .._arguments.named import apply_edits, named_arguments, positional_names
+from .._arguments.named import apply_edits, named_arguments, positional_names, sensitive_strings
 from ..errors import PayloadError
 from ..records import JobInfo, State
 from ..tasks import _mismatch
@@ -66,6 +66,14 @@ def message_of(result: Any) -> tuple[str, dict[str, Any], dict[str, Any]]:
     if run_after:
         options["at"] = run_after
     return task.module_path, payload, options
+
+
+def add_sensitive_strings(result: Any, payload: dict[str, Any], sensitive: Any) -> None:
+    """Completes the payload of message_of() for a job with the option `sensitive`."""
+    names = sensitive.split(",") if isinstance(sensitive, str) else sensitive
+    payload["$arguments"] |= sensitive_strings(
+        _parameter_names(result.task), result.args, result.kwargs, map(str.strip, names)
+    )
 
 
 _BaseResult: Any = tasks.TaskResult

@@ -24,7 +24,15 @@ from ._api import BaseTaskBackend, packages, tasks
 from ._discovery import declare, declared, discover
 from ._dsn import dsn_of, is_database_of, store_dsn_of, tenant_of
 from ._memory_queue import MemoryQueue
-from ._results import ENQUEUED_MS, message_of, new_result, result_of_info, time_of_ms, update
+from ._results import (
+    ENQUEUED_MS,
+    add_sensitive_strings,
+    message_of,
+    new_result,
+    result_of_info,
+    time_of_ms,
+    update,
+)
 from ._schedules import ProjectQueue
 from ._settings import checked_entry, setting
 from ._task_options import TaskOptions, has_options
@@ -199,6 +207,8 @@ class Backend(BaseTaskBackend):
         if overrides or has_options(result.task):
             declared_options = TaskOptions(result.task, overrides)
             options = declared_options.for_call(result.args, result.kwargs, options)
+        if options.get("sensitive"):
+            add_sensitive_strings(result, payload, options["sensitive"])
         if "unique" in options and (tenant := tenant_of(connections[self.database])):
             # A key such as "invoice:7" means a different row in each tenant's database.
             options["unique"] += f"@{tenant}"

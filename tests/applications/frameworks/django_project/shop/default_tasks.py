@@ -106,3 +106,8 @@ def native_yearly():
 @jobqueue.django.task(unique="text")
 def once(text):
     return Note.objects.create(text=text).text
+
+
+@jobqueue.django.task(sensitive=["Payees", "order.payment.iban"])
+def pay(payees, order):
+    raise ValueError(f"{payees} {order}")
