@@ -454,7 +454,7 @@ def test_option_names_the_working_directory(site):
 def test_worker_that_cannot_follow_the_link_exits_after_its_jobs(site, resolved):
     release = str(site.current.resolve())
     command = [*PHP, f"{release}/app.php", "work"]
-    add_pwd, edit_command = f"PWD={site.current} ", f"{site.current} instead of {release}"
+    add_pwd, edit_command = f'"PWD={site.current}" ', f"{site.current} instead of {release}"
     arguments, advice = {
         "directory": ({"env": {"PWD": "/"}}, add_pwd),
         "PWD": ({"env": {"PWD": release}}, add_pwd),
