@@ -144,7 +144,7 @@ def test_a_hidden_error_does_not_make_the_job_of_a_batch_look_retried(app, hidin
     assert job["error"] == "Hidden"
 
 
-def test_a_deletion_in_the_dashboard_finishes_the_batch(app):
+def test_a_deletion_in_the_dashboard_leaves_the_batch_pending(app):
     app.artisan("jobqueue:install")
     (app.skeleton / "routes/web.php").write_text(
         "<?php Route::get('jobqueue-token', fn () => csrf_token());"
@@ -152,8 +152,8 @@ def test_a_deletion_in_the_dashboard_finishes_the_batch(app):
     batch = app.php("echo Bus::batch([job('a')])->then(fn () => record('then'))->dispatch()->id;")
     site = Site(app)
     token = {"X-CSRF-TOKEN": site.request("", "-token")[1]}
-    site.request("", f"/api/bulk/delete?state=ready&tag=batch:{batch}", "POST", **token)
-    assert app.notes() == ["then"]
+    reply = site.request("", f"/api/bulk/delete?state=ready&tag=batch:{batch}", "POST", **token)[1]
+    assert (json.loads(reply)["affected"], app.notes()) == (1, [])
 
 
 def test_the_dashboard_does_not_retry_the_jobs_of_a_cancelled_batch(app):

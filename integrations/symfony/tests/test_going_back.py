@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
 """An application follows "Going back" on the switching page, and keeps no history if asked."""
+import hashlib
 import re
 import sqlite3
 from contextlib import closing, nullcontext
@@ -127,4 +128,6 @@ def test_the_option_of_the_page_keeps_no_arguments(site, worker, keeps_history):
     assert delivered(site) == ["private"]
     with closing(sqlite3.connect(site.directory / "var/app.db")) as database:
         dump = "".join(database.iterdump())
-    assert ("private" in dump or b"private".hex().upper() in dump) == keeps_history
+    digest = hashlib.sha256(b"private").hexdigest()[:8]  # rule P6
+    assert "private" not in dump and b"private".hex().upper() not in dump
+    assert (digest.encode().hex().upper() in dump) == keeps_history

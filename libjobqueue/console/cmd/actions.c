@@ -316,7 +316,7 @@ void jobq__cli_warn_if_standalone(jobq__cli *cli)
     if (!binding->ready_worker && jobq__cli_prints_text(cli))
         jobq__cli_notice(cli,
                          "like queue:clear, this changes only the store; %s to update a "
-                         "framework's failed jobs, results, unique locks and batches too",
+                         "framework's failed jobs, results and unique locks too",
                          remedy);
 }
 
