@@ -18,6 +18,7 @@
 #include "payload/packer.h"
 #include "payload/reader.h"
 #include "payload/redact.h"
+#include "payload/restore.h"
 #include "payload/value.h"
 #include "util/error.h"
 #include "util/str.h"

@@ -9,7 +9,9 @@
 #include "core/metrics/summary_arguments.h"
 #include "fuzz.h"
 #include "payload/php_value.h"
+#include "payload/quotes.h"
 #include "payload/redact.h"
+#include "payload/restore.h"
 
 static const jobq__header plain = {.format = JOBQ_FORMAT_MSGPACK};
 

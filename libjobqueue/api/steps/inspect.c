@@ -10,7 +10,7 @@
 #include "orchestration/coordinator/catch_up.h"
 #include "orchestration/steps/deliver_signal.h"
 #include "orchestration/steps/undos.h"
-#include "payload/redact.h"
+#include "payload/quotes.h"
 #include "util/alloc.h"
 #include "util/error.h"
 #include "util/str.h"

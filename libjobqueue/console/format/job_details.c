@@ -325,10 +325,10 @@ static const char *describe_option(jobq__cli *cli, const jobq_info *info, const 
 }
 
 /* Prints one item per line. Only the first line of each list has a label. */
-static void print_tags_options_and_context(jobq__cli *cli, const jobq_info *info)
+static void print_tags_and_options(jobq__cli *cli, const jobq_info *info)
 {
     const char *key, *value;
-    size_t key_n, value_n;
+    size_t value_n;
 
     for (size_t i = 0; (value = jobq_info_tag(info, i, &value_n)) != NULL; i++)
         print_field(i ? "" : "tags", jobq__cli_sanitize_n(cli, value, value_n));
@@ -339,6 +339,12 @@ static void print_tags_options_and_context(jobq__cli *cli, const jobq_info *info
             print_field(shown++ ? "" : "options",
                         jobq__cli_format(cli, "%s = %s", key, jobq__cli_sanitize(cli, value)));
     }
+}
+
+static void print_context(jobq__cli *cli, const jobq_info *info)
+{
+    const char *key, *value;
+    size_t key_n, value_n;
 
     /* Context keys that begin with '$' are internal. */
     for (size_t i = 0, shown = 0; jobq_info_context(info, i, &key, &key_n, &value, &value_n); i++)
@@ -528,7 +534,8 @@ static void print_details(jobq__cli *cli, const jobq_info *info, const jobq_step
     print_rerun_link(cli, info);
     print_field("flow", jobq__job_string(cli, info, JOBQ_INFO_FLOW_ID));
     print_field("group", jobq__job_string(cli, info, JOBQ_INFO_GROUP));
-    print_tags_options_and_context(cli, info);
+    print_tags_and_options(cli, info);
+    print_context(cli, info);
     print_payload(cli, info);
     print_progress(cli, info);
     print_and_free_decoded(cli, "result", jobq__job_result(cli, info, /* is_masked */ true));

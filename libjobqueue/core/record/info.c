@@ -17,6 +17,7 @@
 #include "driver/common/common.h"
 #include "driver/common/lane.h"
 #include "payload/arguments.h"
+#include "payload/quotes.h"
 #include "payload/redact.h"
 #include "util/alloc.h"
 #include "util/clock.h"
