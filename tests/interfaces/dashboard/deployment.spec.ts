@@ -47,7 +47,8 @@ test("hidden payloads are neither shown nor searched", async ({ ui, site }) => {
 });
 
 test("a secret is shown as encrypted, also inside a serialized message", async ({ ui, site }) => {
-    const payload = { token: "jq1.0123abcd.a+/tail=", body: '["jq1.0123abcd.a+\\/tail="]' };
+    const token = `jq1.0123abcd.${"a".repeat(33)}+/tail=`;
+    const payload = { token, body: '["jq1.0123abcd.a+\\/tail="]' };
     const [id] = site.push({ name: "send", payload });
     await site.serve();
     await ui.open(`jobs/${id}`);

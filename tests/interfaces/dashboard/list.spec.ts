@@ -116,7 +116,7 @@ test("an action on selected rows affects only those", async ({ ui, site }) => {
     await ui.button("Retry").click();
     await expect(ui.dialog).toContainText("leaves out 2 selected jobs");
     await ui.confirm("Retry 2 jobs");
-    await site.expectQueue("default", { ready: 2, delayed: 2 });
+    await site.expectQueue("default", { ready: 0, delayed: 4 }); // they keep their due time
 
     await select(1);
     await select(3);
@@ -124,7 +124,7 @@ test("an action on selected rows affects only those", async ({ ui, site }) => {
     await ui.button("Run now").click();
     await ui.button("Run 2 jobs", ui.dialog).click();
     await expect(ui.dialog.getByRole("alert")).toContainText("Enqueued 1 job. Skipped 1");
-    await site.expectQueue("default", { ready: 3 });
+    await site.expectQueue("default", { ready: 1, delayed: 2 });
 });
 
 test("jobs can be found, selected and opened from the keyboard", async ({ ui, site, page }) => {
