@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
 """Runs the Celery samples of README.md and doc/switching/celery.md on a private Redis server."""
+import hashlib
 import os
 import re
 import shlex
@@ -95,7 +96,8 @@ def test_the_store_keeps_no_argument_without_a_history(broker, keeps_history):
     client = ["redis-cli", "-s", broker.removeprefix("redis+socket://")]
     subprocess.run([*client, "config", "set", "rdbcompression", "no"], check=True)
     subprocess.run([*client, "save"], check=True)
-    assert (b"of_alice" in Path("dump.rdb").read_bytes()) == keeps_history
+    dump, digest = Path("dump.rdb").read_bytes(), hashlib.sha256(b"of_alice").hexdigest()[:8]
+    assert (b"of_alice" in dump, digest.encode() in dump) == (False, keeps_history)  # rule P6
 
 
 def cron_mail(options=""):
