@@ -8,6 +8,8 @@ import { withQuery, type Params } from "./url";
 
 const DEFAULT_INTERVAL_MS = 3000;
 const RETRY_INTERVAL_MS = 5000;
+/** By then, a short job that an action has started is done, and its summary is in the history. */
+const SECOND_REFRESH_MS = 2000;
 
 /** Pass this as the interval to load a resource once, and again only after an action. */
 export const ONCE = Infinity;
@@ -34,9 +36,17 @@ const errors = signal<(ApiError | undefined)[]>([]);
 /** Set while any resource on the screen cannot reach the server or the store. */
 export const outage = computed(() => errors.value.find((error) => error?.isOutage));
 
-/** Reloads everything on the screen now. */
-export function refreshAll() {
+let secondRefresh: number | undefined;
+
+function refreshPolls() {
     for (const refresh of activePolls.keys()) refresh();
+}
+
+/** Reloads everything on the screen after an action: now, and again when workers have reacted. */
+export function refreshAll() {
+    refreshPolls();
+    clearTimeout(secondRefresh);
+    secondRefresh = setTimeout(refreshPolls, SECOND_REFRESH_MS);
 }
 
 /** Calls `load` repeatedly and reports each outcome. Returns a function that stops it. */
