@@ -1,13 +1,13 @@
 // The screen of one job: its error, arguments, result, steps, attempts and properties.
 import { EyeOff } from "lucide-preact";
-import { useEffect, useMemo, useState } from "preact/hooks";
+import { useEffect, useMemo } from "preact/hooks";
 import { JobActions } from "../components/actions/job-actions";
 import { PauseButton } from "../components/actions/limits";
 import { UndoNotice } from "../components/actions/undo";
 import { ArgumentList, Tags } from "../components/jobs/arguments";
-import { HistoryCoverage, useHistory } from "../components/jobs/history";
+import { HistoryCoverage, SUMMARY_OMISSIONS, useHistory } from "../components/jobs/history";
 import { JobError } from "../components/jobs/job-error";
-import { JobProgress, shownState } from "../components/jobs/job-state";
+import { isSummary, JobProgress, shownState } from "../components/jobs/job-state";
 import {
     explainRunning,
     explainWaiting,
@@ -16,21 +16,21 @@ import {
 } from "../components/jobs/steps";
 import { Timeline } from "../components/jobs/timeline";
 import { StateBadge } from "../components/ui/badge";
-import { Code, Json, maskSecrets } from "../components/ui/code";
+import { Json, TextOrJson } from "../components/ui/code";
 import { Name } from "../components/ui/name";
-import { Card, PageHeader, Properties } from "../components/ui/page";
+import { Card, CardFooter, PageHeader, Properties } from "../components/ui/page";
 import { FlowProgress } from "../components/ui/progress";
 import { Empty, Loaded, Notice } from "../components/ui/states";
 import { Time, UpcomingTime } from "../components/ui/time";
 import { serverInfo } from "../lib/api";
 import { size } from "../lib/format";
 import { phpProperties } from "../lib/php";
-import { ONCE, usePoll } from "../lib/poll";
-import { flowLink, jobLink, link, queueLink, route } from "../lib/router";
+import { usePoll } from "../lib/poll";
+import { flowLink, jobLink, jobListLink, link, queueLink, route } from "../lib/router";
 import type { Job, Preview, StepList } from "../lib/types";
 import { path } from "../lib/url";
+import { useWatchedJob, type Sighting } from "../lib/watch-job";
 
-const INTERVAL_MS = 2000;
 const PREVIEW_INTERVAL_MS = 1000;
 
 function ResultCard({ job }: { job: Job }) {
@@ -39,7 +39,7 @@ function ResultCard({ job }: { job: Job }) {
             {job.result_error ? (
                 <p class="card-body muted">{job.result_error}</p>
             ) : (
-                <Json label="Result as JSON" value={job.result} />
+                <TextOrJson label="Result" value={job.result} />
             )}
         </Card>
     );
@@ -58,7 +58,10 @@ function ArgumentsCard({ job }: { job: Job }) {
         <Card title="Arguments">
             <ArgumentList job={job} />
             {job.payload_error ? (
-                <p class="card-body muted">{job.payload_error}</p>
+                <p class="card-body muted">
+                    {job.payload_error}
+                    {job.state === "done" && `. ${SUMMARY_OMISSIONS}`}
+                </p>
             ) : (
                 <details open={hasMoreThanArguments && !hasEnvelope}>
                     <summary class="card-body muted">
@@ -78,22 +81,21 @@ function ArgumentsCard({ job }: { job: Job }) {
 const mayHavePreview = ({ state, waiting_for }: Job) =>
     state === "reserved" || waiting_for?.kind === "call";
 
-/** The partial result of a running step. Text is shown as it is, with its line breaks. */
+/** The partial result of a running step. */
 function PreviewCard({ id }: { id: string }) {
     const value = usePoll<Preview>(path`jobs/${id}/preview`, {}, PREVIEW_INTERVAL_MS).data?.value;
     if (value === undefined || value === null) return null;
     return (
         <Card title="Preview">
-            {typeof value === "string" ? (
-                <Code label="Preview">{maskSecrets(value)}</Code>
-            ) : (
-                <Json label="Preview" value={value} />
-            )}
+            <TextOrJson label="Preview" value={value} followsEnd />
         </Card>
     );
 }
 
-function PayloadAndResult({ job }: { job: Job }) {
+/** An outdated job has left the store, and is shown as it was last loaded. */
+type JobProps = { job: Job; isOutdated: boolean };
+
+function PayloadAndResult({ job, isOutdated }: JobProps) {
     if (job.payload_hidden) {
         return (
             <Card title="Payload">
@@ -106,7 +108,7 @@ function PayloadAndResult({ job }: { job: Job }) {
     return (
         <>
             <ArgumentsCard job={job} />
-            {mayHavePreview(job) && <PreviewCard id={job.id} />}
+            {!isOutdated && mayHavePreview(job) && <PreviewCard id={job.id} />}
             {(job.result !== null || job.result_error) && <ResultCard job={job} />}
         </>
     );
@@ -115,13 +117,24 @@ function PayloadAndResult({ job }: { job: Job }) {
 /** The first tag of a job in a Laravel batch is "batch:UUID". */
 const laravelBatchId = ({ tags }: Job) => /^batch:([\w-]{36})$/.exec(tags[0] ?? "")?.[1];
 
-function Details({ job }: { job: Job }) {
+/** A wait without a timeout has no due time. */
+function dueTime({ state, waiting_for, available_at }: Job) {
+    if (waiting_for) return waiting_for.due_at;
+    return state === "delayed" ? available_at : null;
+}
+
+function Details({ job, isOutdated }: JobProps) {
+    const dueAt = dueTime(job);
     const { queue, group, display_name: name } = job;
     const batch = serverInfo.value?.batches && laravelBatchId(job);
     return (
         <Card
             title="Details"
-            aside={<PauseButton label="Pause job type" queues={[queue]} target={{ name }} />}
+            aside={
+                !isOutdated && (
+                    <PauseButton label="Pause job type" queues={[queue]} target={{ name }} />
+                )
+            }
         >
             <Properties
                 entries={[
@@ -154,10 +167,19 @@ function Details({ job }: { job: Job }) {
                     ["Interrupted runs", job.stalls > 0 && job.stalls],
                     ["Payload size", job.payload_size > 0 && size(job.payload_size)],
                     ["Enqueued", <Time at={job.enqueued_at} />],
-                    ["Unblocked", job.blocked_until && <UpcomingTime at={job.blocked_until} />],
-                    ["Expires", job.kept_until && <UpcomingTime at={job.kept_until} />],
+                    ["Due", dueAt && <UpcomingTime at={dueAt} withDate />],
+                    [
+                        "Unblocked",
+                        job.blocked_until && <UpcomingTime at={job.blocked_until} withDate />,
+                    ],
+                    ["Expires", job.kept_until && <UpcomingTime at={job.kept_until} withDate />],
                 ]}
             />
+            {(isSummary(job) || job.history.length > job.deliveries) && (
+                <CardFooter>
+                    Deliveries and failures count only since the last manual retry.
+                </CardFooter>
+            )}
         </Card>
     );
 }
@@ -187,7 +209,7 @@ function shownOptions({ name, display_name, options }: Job) {
     return frameworkCountsTries ? { ...options, tries: "counted by the framework" } : options;
 }
 
-function Body({ job, steps }: { job: Job; steps?: StepList }) {
+function StateNotices({ job, steps }: { job: Job; steps?: StepList }) {
     return (
         <>
             {steps?.undo && <UndoNotice job={job} undo={steps.undo} />}
@@ -199,13 +221,32 @@ function Body({ job, steps }: { job: Job; steps?: StepList }) {
             )}
             {steps?.running && <Notice tone="info">{explainRunning(steps.running)}</Notice>}
             {job.retry_refusal && <Notice tone="info">{job.retry_refusal}</Notice>}
+        </>
+    );
+}
+
+/** Leaves out what only a job in the store can have: steps in progress, and their buttons. */
+const endedSteps = (list: StepList): StepList => ({
+    ...list,
+    running: null,
+    steps: list.steps
+        .filter(({ ended_at }) => ended_at)
+        .map((step) => ({ ...step, can_retry_from: false })),
+});
+
+function Body({ job, steps, isOutdated }: JobProps & { steps?: StepList }) {
+    return (
+        <>
+            {!isOutdated && <StateNotices job={job} steps={steps} />}
             {job.state === "dead" && job.last_error && (
                 <Card title="Error" padded>
                     <JobError {...job.last_error} />
                 </Card>
             )}
-            <PayloadAndResult job={job} />
-            {!!steps?.total && <StepsCard list={steps} job={job} />}
+            <PayloadAndResult job={job} isOutdated={isOutdated} />
+            {!!steps?.total && (
+                <StepsCard list={isOutdated ? endedSteps(steps) : steps} job={job} />
+            )}
             <div class="with-aside">
                 <div class="stack">
                     {job.progress && (
@@ -214,11 +255,15 @@ function Body({ job, steps }: { job: Job; steps?: StepList }) {
                         </Card>
                     )}
                     <Card title="Timeline">
-                        <Timeline job={job} />
+                        <Timeline
+                            job={job}
+                            isUndone={steps?.undo?.state === "undone"}
+                            isOutdated={isOutdated}
+                        />
                     </Card>
                 </div>
                 <div class="stack">
-                    <Details job={job} />
+                    <Details job={job} isOutdated={isOutdated} />
                     {job.flow && (
                         <Card
                             title="Flow"
@@ -239,26 +284,30 @@ function Body({ job, steps }: { job: Job; steps?: StepList }) {
 function NotFound() {
     return (
         <>
-            The job may have been deleted, or have finished too long ago.{" "}
-            <HistoryCoverage history={useHistory()} />
+            No stored job has this id, and the history has no summary of it. The job may have
+            finished or been deleted. <HistoryCoverage history={useHistory()} />
         </>
     );
 }
 
-export function JobScreen({ id }: { id: string }) {
-    // Polling ends once the job is done: it no longer changes, and finding it among the done jobs
-    // can be slow. This is an id and not a flag, because the component is reused for other jobs.
-    const [doneId, setDoneId] = useState("");
-    const intervalMs = doneId === id ? ONCE : INTERVAL_MS;
-    const resource = usePoll<Job>(path`jobs/${id}`, {}, intervalMs);
-    const job = resource.data;
-    useEffect(() => setDoneId(job?.state === "done" ? id : ""), [job]);
-
-    const stepList = usePoll<StepList>(
-        path`jobs/${id}/steps`,
-        { after: route.value.query.after, limit: STEPS_PER_PAGE },
-        intervalMs,
+/** It never says "Done", because a colleague may have deleted the job instead. */
+function GoneNotice({ job, gone }: Sighting) {
+    if (!gone) return null;
+    const title = gone.isFinal
+        ? "Finished or deleted; no summary was kept."
+        : "No longer in the queue.";
+    return (
+        <Notice tone="info" title={title}>
+            {!gone.isFinal && "If the job has finished, its summary will appear in a moment. "}
+            {job && "This page shows the job as it was last seen."}
+        </Notice>
     );
+}
+
+function JobPage({ id }: { id: string }) {
+    const stepsPage = { after: route.value.query.after, limit: STEPS_PER_PAGE };
+    const { sighting, stepList, isOutdated } = useWatchedJob(id, stepsPage);
+    const job = sighting.data?.job;
     const hasSteps = stepList.data?.total || stepList.data?.undo;
     const steps = hasSteps ? stepList.data : undefined;
     // A missing job and an outage are already reported for the whole screen.
@@ -276,23 +325,29 @@ export function JobScreen({ id }: { id: string }) {
                 subtitle={<code>{id}</code>}
                 back={{
                     label: "Jobs",
-                    href: link("jobs", { queue: job?.queue, state: job && shownState(job) }),
+                    href: jobListLink({ queue: job?.queue, state: job && shownState(job) }),
                 }}
-                badge={job && <StateBadge state={shownState(job)} />}
+                badge={job && !isOutdated && <StateBadge state={shownState(job)} />}
             >
                 {/* Which buttons apply depends on the steps, so those must be loaded first. */}
-                {job && (stepList.data || stepList.error) && <JobActions job={job} steps={steps} />}
+                {job && !isOutdated && (stepList.data || stepList.error) && (
+                    <JobActions job={job} steps={steps} />
+                )}
             </PageHeader>
-            <Loaded resource={resource} notFound={<NotFound />}>
+            <Loaded resource={sighting} notFound={<NotFound />}>
                 {(data) => (
                     <>
                         {stepList.error && !isReported && (
                             <Notice tone="danger">{stepList.error.message}</Notice>
                         )}
-                        <Body job={data} steps={steps} />
+                        <GoneNotice {...data} />
+                        {job && <Body job={job} steps={steps} isOutdated={isOutdated} />}
                     </>
                 )}
             </Loaded>
         </>
     );
 }
+
+/** The key keeps what was last seen of one job from being shown for the next. */
+export const JobScreen = ({ id }: { id: string }) => <JobPage key={id} id={id} />;

@@ -10,6 +10,10 @@ const INTERVAL_MS = 10_000;
 export const useHistory = (queue?: string | null) =>
     usePoll<History>("history", { queue }, INTERVAL_MS).data;
 
+/** What rule P6 leaves out of a summary, apart from the texts. */
+export const SUMMARY_OMISSIONS =
+    "Credentials, codes and texts over 128 bytes are not kept. If a job's arguments exceed 2 KiB, some are left out, and lists end after 32 values.";
+
 export function HistoryCoverage({ history }: { history?: History }) {
     if (!history?.oldest_at) return null;
     const { oldest_at, evicted_until, evicted_queue, limited_by } = history;

@@ -4,7 +4,10 @@ import { parseTrace, type TraceSection } from "../../lib/trace";
 import type { Job } from "../../lib/types";
 import { Code } from "../ui/code";
 
-type JobErrorProps = Partial<NonNullable<Job["last_error"]>>;
+interface JobErrorProps extends Partial<NonNullable<Job["last_error"]>> {
+    /** If there is no `trace`, the paths in the message are shortened like those of this one. */
+    relatedTrace?: string | null;
+}
 
 function Section({ kind, entries, libraries }: TraceSection) {
     if (kind !== "library") return <div class={kind}>{entries.join("\n")}</div>;
@@ -19,8 +22,9 @@ function Section({ kind, entries, libraries }: TraceSection) {
     );
 }
 
-export function JobError({ class: errorClass, message, location, trace }: JobErrorProps) {
-    const { sections, shorten } = parseTrace(trace ?? "");
+export function JobError(props: JobErrorProps) {
+    const { class: errorClass, message, location, trace, relatedTrace } = props;
+    const { sections, shorten } = parseTrace(trace || relatedTrace || "");
     return (
         <div class="job-error">
             {(errorClass || message) && (

@@ -3,7 +3,7 @@ import type { ComponentChildren } from "preact";
 import { filterLink } from "../../lib/filter";
 import { duration, label, NO_VALUE, number, roughDuration } from "../../lib/format";
 import { flowLink } from "../../lib/router";
-import type { JobSummary, Queue } from "../../lib/types";
+import type { Job, JobSummary, Queue } from "../../lib/types";
 import { StateBadge } from "../ui/badge";
 import { Progress } from "../ui/progress";
 import { Time, UpcomingTime } from "../ui/time";
@@ -52,6 +52,9 @@ export function shownState({ state, reason, retrying }: JobSummary): string {
     if (state === "reserved") return "running";
     return retrying ? "retrying" : state;
 }
+
+/** Whether only the history knows this job. A done job that is still stored has an expiry. */
+export const isSummary = ({ state, kept_until }: Job) => state === "done" && !kept_until;
 
 /** "Not retryable" would suggest that the button "Retry" is of no use. */
 export const reasonLabel = (reason: string) =>

@@ -7,7 +7,7 @@ import { StateBadge, stateLabel, toneOf } from "../ui/badge";
 import { Code } from "../ui/code";
 import { Time } from "../ui/time";
 import { JobError } from "./job-error";
-import { explainState } from "./job-state";
+import { explainState, isSummary } from "./job-state";
 
 /** The store keeps this many attempts. If the history is full, earlier ones may be missing. */
 const MAX_HISTORY = 10;
@@ -36,16 +36,23 @@ function Log({ log, log_dropped }: { log: string | null; log_dropped?: number })
     return log ? <Code label="Log">{note + log}</Code> : null;
 }
 
+/** Cancelling a waiting job adds an entry to its history, although no worker has run it. */
+const isCancellation = ({ outcome, worker }: Attempt) => outcome === "stopped" && !worker;
+
 interface AttemptProps {
     attempt: Attempt;
     title: string;
-    /** Replaces the shortened error that the attempt itself has. */
-    fullError: Job["last_error"];
+    /** Replaces the outcome that the attempt itself has. */
+    outcome: string;
+    /** The error. */
+    children: ComponentChildren;
 }
 
-function AttemptEntry({ attempt, title, fullError }: AttemptProps) {
+function AttemptEntry({ attempt, title, outcome, children }: AttemptProps) {
     const { started, ended, worker, shared, cpu_time, peak_memory } = attempt;
-    const outcome = attempt.outcome ?? "unknown";
+    if (isCancellation(attempt)) {
+        return <Entry state="cancelled" at={ended} title={<h3>Cancelled</h3>} />;
+    }
     if (outcome === "edited") {
         return (
             <Entry state={outcome} at={ended ?? started} title={<h3>Edited</h3>}>
@@ -70,7 +77,7 @@ function AttemptEntry({ attempt, title, fullError }: AttemptProps) {
                 {cpu_time !== null && ` · CPU ${duration(cpu_time)}`}
                 {peak_memory !== null && ` · peak memory ${bytes(peak_memory)}`}
             </p>
-            <JobError {...(fullError ?? attempt)} />
+            {children}
             <Log {...attempt} />
             {shared && (
                 <p class="muted">Another job in the same process may have caused the crash.</p>
@@ -90,39 +97,76 @@ function lastErrorToShow({ last_error, state }: Job): Job["last_error"] {
     return last_error;
 }
 
-export function Timeline({ job }: { job: Job }) {
-    const { history } = job;
+/** Says which attempts the history lacks, if any. */
+function explainMissingAttempts(job: Job) {
+    const { length } = job.history;
+    // The counters cannot tell whether a summary lacks attempts, because a retry resets them.
+    if (isSummary(job)) return "Only the last attempt is kept. The job may have run before.";
+    if (job.state === "done" && length === 0) return "Its attempts are not kept.";
+    return length >= MAX_HISTORY ? `Only the last ${MAX_HISTORY} attempts are kept.` : null;
+}
 
-    // Of most done jobs, the store keeps only a summary with the last attempt. That shows as
-    // fewer entries than runs. A run that released the job is not counted in `attempt`.
-    const expectedEntries = Math.min(job.attempt + job.releases, MAX_HISTORY);
-    const isSummary = job.state === "done" && history.length < expectedEntries;
-    const isComplete = history.length < MAX_HISTORY && !isSummary;
+interface TimelineProps {
+    job: Job;
+    /** All of the job's undos have run. */
+    isUndone: boolean;
+    /** The job has left the store, so its state is no longer current. */
+    isOutdated: boolean;
+}
+
+export function Timeline({ job, isUndone, isOutdated }: TimelineProps) {
+    const state = job.reason === "cancelled" ? "cancelled" : job.state;
+    // The entry of the current state already shows the last cancellation.
+    const history = job.history.filter(
+        (attempt) =>
+            !(state === "cancelled" && attempt === job.history.at(-1) && isCancellation(attempt)),
+    );
+    // The run that completes the undos is stored as failed, with the error that led to them.
+    const undoRun = isUndone && job.state === "dead" ? history.at(-1) : undefined;
+    const missingAttempts = explainMissingAttempts(job);
 
     /** Attempts can be numbered only if none is missing. */
     function titleOf(attempt: Attempt) {
+        if (attempt === undoRun) return "Undo";
         if (!countsAsAttempt(attempt)) return "Run";
-        if (!isComplete) return "Attempt";
+        if (missingAttempts) return "Attempt";
         return `Attempt ${history.filter(countsAsAttempt).indexOf(attempt) + 1}`;
     }
 
     const error = lastErrorToShow(job);
-    const explanation = explainState(job);
+    const relatedTrace = job.last_error?.trace;
+    const explanation = !isOutdated && explainState(job);
     // Only the last error has its complete message and stack trace. It is shown with its attempt.
-    const errorIndex = history.findLastIndex(
+    const attemptWithError = history.findLast(
         (attempt) => (attempt.class || attempt.message) && attempt.class === error?.class,
     );
 
+    function errorOf(attempt: Attempt) {
+        const shown = attempt === attemptWithError ? error : attempt;
+        if (attempt !== undoRun) return <JobError {...shown} relatedTrace={relatedTrace} />;
+        const cause = state === "cancelled" ? "was cancelled" : "had failed with the error above";
+        return <p>The steps were undone, because the job {cause}.</p>;
+    }
+
     return (
         <ol class="card-body timeline" aria-label="Attempts">
-            <Entry state={job.state} at={job.died_at} title={<h3>{stateLabel(job.state)}</h3>}>
+            <Entry
+                state={isOutdated ? "unknown" : state}
+                at={job.died_at}
+                title={
+                    <h3>
+                        {isOutdated && "Last seen: "}
+                        {stateLabel(state)}
+                    </h3>
+                }
+            >
                 {explanation && <p class="muted">{explanation}</p>}
                 {job.state === "reserved" && job.reserved_by && (
                     <p class="muted">
                         On <WorkerLinks id={job.reserved_by} />
                     </p>
                 )}
-                {error && errorIndex < 0 && <JobError {...error} />}
+                {error && !attemptWithError && <JobError {...error} relatedTrace={relatedTrace} />}
                 <Log log={job.log} />
             </Entry>
             {history
@@ -131,17 +175,14 @@ export function Timeline({ job }: { job: Job }) {
                         key={index}
                         attempt={attempt}
                         title={titleOf(attempt)}
-                        fullError={index === errorIndex ? error : null}
-                    />
+                        outcome={attempt === undoRun ? "done" : (attempt.outcome ?? "unknown")}
+                    >
+                        {errorOf(attempt)}
+                    </AttemptEntry>
                 ))
                 .reverse()}
             <Entry state="enqueued" at={job.enqueued_at} title={<h3>Enqueued</h3>}>
-                {!isComplete && (
-                    <p class="muted">
-                        Only the last {isSummary ? "attempt is" : `${MAX_HISTORY} attempts are`}{" "}
-                        kept.
-                    </p>
-                )}
+                {missingAttempts && <p class="muted">{missingAttempts}</p>}
             </Entry>
         </ol>
     );

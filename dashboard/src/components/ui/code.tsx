@@ -1,5 +1,6 @@
 // Blocks of preformatted text: stack traces and JSON values.
 import type { ComponentChildren } from "preact";
+import { useLayoutEffect, useRef } from "preact/hooks";
 
 /** Longer JSON is not highlighted, because each token becomes an element. */
 const MAX_HIGHLIGHTED_LENGTH = 50_000;
@@ -12,13 +13,37 @@ const JSON_TOKEN = /("(?:[^"\\]|\\.)*":?|-?\d[\d.e+-]*|true|false|null)/;
 const CIPHERTEXT = /jq1\.[0-9a-f]{8}\.(?:[A-Za-z0-9+=]|\\*\/)+/g;
 export const maskSecrets = (text: string) => text.replace(CIPHERTEXT, "(encrypted)");
 
-export function Code({ label, children }: { label: string; children: ComponentChildren }) {
+/** Scroll positions are fractional, and heights are rounded. */
+const END_TOLERANCE_PX = 4;
+
+interface BlockProps {
+    label: string;
+    /** Keeps the end of a growing text in view, unless the reader has scrolled up. */
+    followsEnd?: boolean;
+}
+
+export function Code({
+    label,
+    followsEnd,
+    children,
+}: BlockProps & { children: ComponentChildren }) {
+    const block = useRef<HTMLPreElement>(null);
+    // This is measured while the element still has its previous text.
+    const wasAtEnd = followsEnd && (!block.current || isAtEnd(block.current));
+    useLayoutEffect(() => {
+        if (wasAtEnd) block.current!.scrollTop = block.current!.scrollHeight;
+    });
+
     // The block is focusable so that it can be scrolled with the keyboard.
     return (
-        <pre class="code" role="group" aria-label={label} tabIndex={0}>
+        <pre ref={block} class="code" role="group" aria-label={label} tabIndex={0}>
             {children}
         </pre>
     );
+}
+
+function isAtEnd({ scrollTop, clientHeight, scrollHeight }: Element) {
+    return scrollHeight - scrollTop - clientHeight <= END_TOLERANCE_PX;
 }
 
 function toneOfToken(token: string) {
@@ -34,9 +59,15 @@ function highlight(json: string): ComponentChildren {
     });
 }
 
-export function Json({ label, value }: { label: string; value: unknown }) {
+type ValueProps = BlockProps & { value: unknown };
+
+export function Json({ value, ...block }: ValueProps) {
     const json = maskSecrets(JSON.stringify(value ?? null, null, 2));
-    return (
-        <Code label={label}>{json.length > MAX_HIGHLIGHTED_LENGTH ? json : highlight(json)}</Code>
-    );
+    return <Code {...block}>{json.length > MAX_HIGHLIGHTED_LENGTH ? json : highlight(json)}</Code>;
+}
+
+/** Shows a text as it is, with its line breaks, and any other value as JSON. */
+export function TextOrJson({ value, ...block }: ValueProps) {
+    if (typeof value !== "string" || value === "") return <Json {...block} value={value} />;
+    return <Code {...block}>{maskSecrets(value)}</Code>;
 }

@@ -14,8 +14,13 @@ export function useNow(): number {
     return serverNow();
 }
 
-/** `withDate` shows the date, time and zone, which are otherwise only a tooltip. */
-export function Time({ at, withDate }: { at: string | null | undefined; withDate?: boolean }) {
+interface TimeProps {
+    at: string | null | undefined;
+    /** Shows the date, time and zone, which are otherwise only a tooltip. */
+    withDate?: boolean;
+}
+
+export function Time({ at, withDate }: TimeProps) {
     const now = useNow();
     if (!at) return <span class="muted">{NO_VALUE}</span>;
     return (
@@ -30,12 +35,12 @@ export function Time({ at, withDate }: { at: string | null | undefined; withDate
  * The time of an event that has not happened yet. It can pass before the screen is updated, or
  * while no worker runs. The event is then due "now", because "Resumes 11 s ago" makes no sense.
  */
-export function UpcomingTime({ at }: { at: string | null | undefined }) {
+export function UpcomingTime({ at, withDate }: TimeProps) {
     const now = useNow();
-    if (!at || Date.parse(at) - now >= 1000) return <Time at={at} />;
+    if (!at || Date.parse(at) - now >= 1000) return <Time at={at} withDate={withDate} />;
     return (
         <time dateTime={at} title={absolute(at)}>
-            now
+            now{withDate && ` · ${absolute(at)}`}
         </time>
     );
 }
