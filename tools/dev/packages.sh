@@ -16,7 +16,7 @@ declare -A PACKAGES=(
         python3-mypy python3-mysqldb python3-numpy python3-sentry-sdk python3-sqlalchemy python3-uvloop python3-venv'
     [suite-cli]='bash-completion mandoc tmux zsh'
     [suite-contract]='pgbouncer'
-    [suite-dashboard]='python3-flask python3-httpx'
+    [suite-dashboard]='nginx php-fpm python3-flask python3-httpx'
     [suite-docs]='python3-flask python3-httpx python3-mypy systemd'
     [suite-examples]='python3-yaml supervisor systemd'
     [suite-fpm]='php-fpm'
@@ -106,7 +106,8 @@ conda_environment() {
     shift
     pin_file=$ROOT/tests/support/pins/${prefix##*/}-$(uname -s)-$(uname -m).txt
     [ -n "$update" ] || [ ! -f "$pin_file" ] || mapfile -t pins <"$pin_file"
-    wanted="$* ${pins[*]} $([[ $1 != --file=* ]] || cksum <"${1#*=}")"
+    # A manifest counts by its content, so that work trees can share an environment through a link. A moved one is unusable.
+    wanted="${*/#--file=*/$(realpath -m "$prefix")} ${pins[*]} $([[ $1 != --file=* ]] || cksum <"${1#*=}")"
     [ -n "$update" ] || [ "$(cat "$prefix/.arguments" 2>/dev/null)" != "$wanted" ] || return 0
     command -v micromamba >/dev/null || die "these tests need micromamba (https://mamba.readthedocs.io) to install: $*"
     step "installing $* into $prefix" "$BUILD/logs/micromamba.log" \
