@@ -11,6 +11,7 @@
 #include "config/settings.h"
 #include "core/push/capacity.h"
 #include "core/push/message.h"
+#include "core/record/id.h"
 #include "orchestration/schedules/change.h"
 #include "util/str.h"
 
@@ -220,6 +221,8 @@ static int push_now(jobq_queue *queue, jobq_push *job, char *id_out)
 
     if (rc < 0)
         return rc;
+    if (job->result == JOBQ_EEXISTS && job->dedup_ms > 0) /* an earlier call has pushed it */
+        job->result = JOBQ_PUSH_STORED;
     if (job->result == JOBQ_EFULL)
         return jobq__capacity_error(queue, job->queue, &full);
     if (job->result < 0)
@@ -233,6 +236,13 @@ static int push_now(jobq_queue *queue, jobq_push *job, char *id_out)
 
 int jobq_queue_run_schedule(jobq_queue *queue, const char *name, size_t n, char *id_out)
 {
+    return jobq_queue_run_schedule_once(queue, name, n, /* key */ NULL, id_out);
+}
+
+int jobq_queue_run_schedule_once(jobq_queue *queue, const char *name, size_t n, const char *key,
+                                 char *id_out)
+{
+    char id[JOBQ__UUID_SIZE];
     jobq__schedule schedule = {0};
     jobq__txn allocator; /* only provides the job's memory, and is never committed */
     jobq_push job;
@@ -243,7 +253,13 @@ int jobq_queue_run_schedule(jobq_queue *queue, const char *name, size_t n, char 
     if (rc < 0)
         return rc;
     jobq__txn_init(&allocator, queue->store, schedule.job.queue);
+    schedule.job.dedup_ms = key ? queue->conf->s.idempotent_for_ms : 0;
     job = jobq__schedule_job(&allocator, &schedule, now_ms);
+    if (key) {
+        jobq__id_for_key(job.queue, schedule.name, key, id);
+        job.id = jobq__slice_text(id);
+        job.fresh_id = false;
+    }
     rc = allocator.error ? allocator.error : push_now(queue, &job, id_out);
     jobq__txn_free(&allocator);
     return rc;

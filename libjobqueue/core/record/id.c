@@ -21,6 +21,7 @@
 #include "util/hash.h"
 #include "util/os/fork.h"
 #include "util/rng.h"
+#include "util/sha256.h"
 #include "util/str.h"
 
 enum { COUNTER_BITS = 26, MIN_WORKER_SUFFIX = 6, SIX_HEX_DIGITS_MASK = 0xffffff };
@@ -50,6 +51,17 @@ static void advance_counter(void)
     }
 }
 
+static void format_uuid(const unsigned char b[16], char out[JOBQ__UUID_SIZE])
+{
+    jobq__put_hex(out, b, 4);
+    jobq__put_hex(out + 9, b + 4, 2);
+    jobq__put_hex(out + 14, b + 6, 2);
+    jobq__put_hex(out + 19, b + 8, 2);
+    jobq__put_hex(out + 24, b + 10, 6);
+    out[8] = out[13] = out[18] = out[23] = '-';
+    out[36] = '\0';
+}
+
 void jobq__id_new_job(char out[JOBQ__UUID_SIZE])
 {
     unsigned char b[16];
@@ -67,19 +79,31 @@ void jobq__id_new_job(char out[JOBQ__UUID_SIZE])
     b[8] = (unsigned char)(0x80 | low >> 8); /* the RFC variant */
     b[9] = (unsigned char)low;
     jobq__rng_bytes(b + 10, 6);
-
-    jobq__put_hex(out, b, 4);
-    jobq__put_hex(out + 9, b + 4, 2);
-    jobq__put_hex(out + 14, b + 6, 2);
-    jobq__put_hex(out + 19, b + 8, 2);
-    jobq__put_hex(out + 24, b + 10, 6);
-    out[8] = out[13] = out[18] = out[23] = '-';
-    out[36] = '\0';
+    format_uuid(b, out);
 }
 
 void jobq__id_new_in_queue(jobq_slice queue, char out[JOBQ__UUID_SIZE])
 {
     jobq__id_new_job(out);
+    jobq__queue_tag(queue, out + JOBQ__QUEUE_TAG_OFFSET);
+}
+
+void jobq__id_derive(const jobq_slice *parts, size_t count, char out[JOBQ__UUID_SIZE])
+{
+    unsigned char sum[JOBQ__SHA256_SIZE];
+
+    jobq__sha256(parts, count, sum);
+    sum[6] = (sum[6] & 0x0f) | 0x80; /* the version */
+    sum[8] = (sum[8] & 0x3f) | 0x80; /* the variant */
+    format_uuid(sum, out);
+}
+
+void jobq__id_for_key(jobq_slice queue, jobq_slice source, const char *key,
+                      char out[JOBQ__UUID_SIZE])
+{
+    const jobq_slice parts[] = {jobq__slice(key, strlen(key) + 1), source};
+
+    jobq__id_derive(parts, 2, out);
     jobq__queue_tag(queue, out + JOBQ__QUEUE_TAG_OFFSET);
 }
 

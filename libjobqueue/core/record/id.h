@@ -22,6 +22,12 @@ enum { JOBQ__UUID_SIZE = 37, JOBQ__WORKER_ID_SIZE = 65, JOBQ__HOST_SIZE = 37 };
 void jobq__id_new_job(char out[JOBQ__UUID_SIZE]);
 /* The same, but four digits are a hash of the queue's name, which helps a store to find the job. */
 void jobq__id_new_in_queue(jobq_slice queue, char out[JOBQ__UUID_SIZE]);
+/* Derives a UUID of version 8 from a hash of the parts. */
+void jobq__id_derive(const jobq_slice *parts, size_t count, char out[JOBQ__UUID_SIZE]);
+/* Derives the id of the job that a request with an idempotency key pushes to `queue`. `source` is
+ * the job or schedule that it copies. */
+void jobq__id_for_key(jobq_slice queue, jobq_slice source, const char *key,
+                      char out[JOBQ__UUID_SIZE]);
 void jobq__id_new_worker(char out[JOBQ__WORKER_ID_SIZE]);
 /* Whether a worker id has this host's name and this process's pid. */
 bool jobq__id_is_this_process(const char *id, size_t n);

@@ -62,6 +62,10 @@ JOBQ_API int jobq_queue_remove_schedule(jobq_queue *queue, const char *name, siz
  * overlap=skip or a unique key prevents the push, writes the id of the existing job and returns
  * JOBQ_PUSH_CONFLICT. Otherwise returns an error code such as JOBQ_EFULL. @since 0.1 */
 JOBQ_API int jobq_queue_run_schedule(jobq_queue *queue, const char *name, size_t n, char *id_out);
+/* The same with an idempotency key, or NULL. A further call with the same schedule and key pushes
+ * nothing, and has the same result (rule F16). @since 0.2 */
+JOBQ_API int jobq_queue_run_schedule_once(jobq_queue *queue, const char *name, size_t n,
+                                          const char *key, char *id_out);
 
 /* ---- inspecting ------------------------------------------------------------------------------ */
 

@@ -235,6 +235,8 @@ static jobq_slice build_header(jobq__txn *txn, const jobq__schedule *schedule, i
     context[header.context_count++] =
         (jobq__pair){jobq__slice_text(JOBQ__CONTEXT_SCHEDULED_AT), format_time(txn, tick_ms)};
     header.context = context;
+    if (schedule->job.dedup_ms > 0) /* its header outlives its payload (large_body.h) */
+        header.arguments = (jobq_slice){0};
 
     if (!txn->error)
         jobq__txn_fail(txn, jobq__header_write(jobq__txn_encoder(txn), &header));

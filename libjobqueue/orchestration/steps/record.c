@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/record/id.h"
 #include "util/error.h"
-#include "util/sha256.h"
 #include "util/str.h"
 
 /* ---- keys ------------------------------------------------------------------------------------ */
@@ -204,8 +204,7 @@ void jobq__step_idempotency_key(const char *id, int64_t enqueued_at_ms, const ch
                                 int64_t occurrence, jobq_slice generation,
                                 char out[JOBQ_STEP_KEY_SIZE])
 {
-    unsigned char sum[JOBQ__SHA256_SIZE];
-    char numbers[48], hex[2 * JOBQ__SHA256_SIZE + 1];
+    char numbers[48];
     jobq_slice parts[4];
 
     jobq__format(numbers, sizeof(numbers), "%lld %lld", (long long)enqueued_at_ms,
@@ -214,12 +213,7 @@ void jobq__step_idempotency_key(const char *id, int64_t enqueued_at_ms, const ch
     parts[1] = jobq__slice(name, strlen(name) + 1);
     parts[2] = jobq__slice(numbers, strlen(numbers) + 1);
     parts[3] = generation;
-    jobq__sha256(parts, 4, sum);
-    sum[6] = (sum[6] & 0x0f) | 0x80; /* the version */
-    sum[8] = (sum[8] & 0x3f) | 0x80; /* the variant */
-    jobq__put_hex(hex, sum, sizeof(sum));
-    jobq__format(out, JOBQ_STEP_KEY_SIZE, "%.8s-%.4s-%.4s-%.4s-%.12s", hex, hex + 8, hex + 12,
-                 hex + 16, hex + 20);
+    jobq__id_derive(parts, 4, out);
 }
 
 jobq_step jobq__step_of_record(const jobq__step_record *record)

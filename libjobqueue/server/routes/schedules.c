@@ -165,7 +165,8 @@ static int run_schedule(jobq__request *request)
 {
     const char *name = request->path_parameter;
     char id[JOBQ_ID_SIZE];
-    const int rc = jobq_queue_run_schedule(request->queue, name, strlen(name), id);
+    const int rc = jobq_queue_run_schedule_once(request->queue, name, strlen(name),
+                                                jobq__request_string(request, "key"), id);
 
     if (rc < 0)
         return rc;
@@ -178,6 +179,6 @@ const jobq__route jobq__api_schedule_routes[] = {
     {"GET", "/api/schedules", .handle = list_schedules},
     {"POST", "/api/schedules/{name}/pause", .handle = pause_schedule},
     {"POST", "/api/schedules/{name}/resume", .handle = resume_schedule},
-    {"POST", "/api/schedules/{name}/run", .handle = run_schedule},
+    {"POST", "/api/schedules/{name}/run", .handle = run_schedule, .parameters = "key"},
     {0},
 };
