@@ -63,7 +63,7 @@ typedef struct {
     const char *to, *step, *signal_key;
     bool dry_run, force, fresh;
     bool hard;
-    bool without_undo;
+    bool without_undo, begin_again;
     int64_t priority, delay_ms; /* reschedule; -1 if not given */
     int64_t at_ms;
 

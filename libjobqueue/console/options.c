@@ -340,6 +340,8 @@ static const jobq__cli_option console_options[] = {
      ACTION_COMMANDS, FIELD(dry_run), set_flag},
     {"fresh", NULL, "discard the stored steps and signals, so that the job starts again", "retry",
      FIELD(fresh), set_flag},
+    {"begin-again", NULL, "with a filter, also retry undone jobs, whose steps take effect again",
+     "retry", FIELD(begin_again), set_flag},
     {"step", "NAME", "run this step of one job again, and the steps after it", "retry", FIELD(step),
      set_string},
     {"set", "NAME=VALUE",

@@ -225,7 +225,7 @@ static bool may_be_truncated(jobq_slice value)
     return false;
 }
 
-static bool is_editable_as_json(const jobq__editor *editor, const jobq__entry *entry)
+bool jobq__editor_shows(const jobq__editor *editor, const jobq__entry *entry)
 {
     if (has_envelope(editor) && may_be_truncated(entry->value))
         return false; /* saving the truncated copy would lose the rest of the value */
@@ -328,6 +328,21 @@ int jobq__editor_assign(jobq__editor *editor, const char *assignment)
                  : jobq__error_code();
 }
 
+/* JSON has one type of number, so someone who changes 10.0 to 12 means 12.0. */
+static int keep_float_type(jobq__arena *arena, jobq__entry *entry)
+{
+    jobq_slice old_value = entry->value, new_value = entry->new_value;
+    jobq_token old = {0}, given = {0};
+    char text[24];
+
+    jobq__msgpack_take(&old_value, &old);
+    jobq__msgpack_take(&new_value, &given);
+    if (old.kind != JOBQ_DOUBLE || given.kind != JOBQ_INT)
+        return 0;
+    jobq__format(text, sizeof(text), "%lld", (long long)given.as.integer);
+    return set_value(arena, entry, text, /* is_json */ false);
+}
+
 int jobq__editor_apply_json(jobq__editor *editor, jobq_slice json)
 {
     const jobq__header json_header = {.format = JOBQ_FORMAT_JSON};
@@ -345,9 +360,12 @@ int jobq__editor_apply_json(jobq__editor *editor, jobq_slice json)
         if (!entry)
             return jobq__error_code();
         entry->new_value = given.items[i].value;
+        rc = keep_float_type(editor->arena, entry);
+        if (rc < 0)
+            return rc;
     }
     for (size_t i = 0; i < editor->arguments.count; i++)
-        if (is_editable_as_json(editor, &editor->arguments.items[i]) &&
+        if (jobq__editor_shows(editor, &editor->arguments.items[i]) &&
             !editor->arguments.items[i].new_value.p)
             return jobq__error_set(JOBQ_EINVAL,
                                    "\"%s\" is missing; an argument can be null, but not removed",
@@ -394,7 +412,7 @@ int jobq__editor_to_json(const jobq__editor *editor, char **json_out)
     for (size_t i = 0; i < editor->arguments.count; i++) {
         const jobq__entry *entry = &editor->arguments.items[i];
 
-        if (!is_editable_as_json(editor, entry))
+        if (!jobq__editor_shows(editor, entry))
             continue;
         jobq__map_add_key(&map, entry->name, strlen(entry->name));
         jobq__value_redact(editor->sensitive, entry->name, entry->value, &map.pairs);

@@ -38,6 +38,8 @@ int jobq__editor_open(jobq__editor *editor, jobq__arena *arena, const jobq__head
 /* Gets the arguments that can be edited, as a JSON object, with "(hidden)" for credentials and
  * nested sensitive values. Free it with jobq_text_free. */
 int jobq__editor_to_json(const jobq__editor *editor, char **json_out);
+/* Whether that object has the argument. It omits hidden and long ones. */
+bool jobq__editor_shows(const jobq__editor *editor, const jobq__entry *entry);
 /* Applies "NAME=VALUE" or "NAME:=JSON". Fails with JOBQ_EINVAL if that is invalid. */
 int jobq__editor_assign(jobq__editor *editor, const char *assignment);
 /* Applies an edited result of jobq__editor_to_json. Fails with JOBQ_EINVAL if it is invalid. */

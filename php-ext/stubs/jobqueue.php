@@ -287,7 +287,7 @@ final class ActionIncomplete extends QueueException
     public int $skipped = 0;
     /**
      * Why each of the first 1000 jobs was skipped, by id. "duplicate" means that another job has its unique key.
-     * @phpstan-var array<array-key, 'not_found'|'wrong_state'|'duplicate'|'pending_undos'|'refused'>
+     * @phpstan-var array<array-key, 'not_found'|'wrong_state'|'duplicate'|'pending_undos'|'undone'|'refused'>
      */
     public array $reasons = [];
 }
@@ -1299,10 +1299,11 @@ final class Queue implements QueueInterface
      * @param bool $dryRun only count the jobs
      * @param bool $fresh discard the stored steps and signals of the jobs, so that they start from the beginning
      * @param string|null $step with one id: run this step and those after it again
+     * @param bool $beginAgain with a filter: also retry the jobs that were undone, whose steps then take effect again
      * @return int the number of jobs requeued
      * @throws ActionIncomplete if jobs were skipped, or in a dry run would be, after the others were changed. An unknown id is skipped too.
      */
-    public function retry(array|string|null $ids = null, ?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateTimeInterface|\DateInterval|int|float|null $olderThan = null, \DateTimeInterface|\DateInterval|int|float|null $newerThan = null, ?string $worker = null, ?int $largerThan = null, bool $all = false, bool $dryRun = false, bool $fresh = false, ?string $step = null): int {}
+    public function retry(array|string|null $ids = null, ?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateTimeInterface|\DateInterval|int|float|null $olderThan = null, \DateTimeInterface|\DateInterval|int|float|null $newerThan = null, ?string $worker = null, ?int $largerThan = null, bool $all = false, bool $dryRun = false, bool $fresh = false, ?string $step = null, bool $beginAgain = false): int {}
 
     /**
      * Deletes jobs with their steps, logs, results and summaries, and returns their number. No failure hook runs. The arguments are as

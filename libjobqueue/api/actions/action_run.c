@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/actions/expectation.h"
 #include "api/inspect/history.h"
 #include "api/inspect/list.h"
 #include "api/inspect/scan.h"
@@ -101,10 +102,11 @@ void jobq__action_report(jobq__action_run *run, jobq_action_job job, jobq_action
 void jobq__action_skip(jobq__action_run *run, jobq_action_job job, jobq_action_outcome outcome,
                        const char *cause)
 {
+    const bool is_undo = run->action->expected.intent == JOBQ_INTENT_UNDO;
     char reason[JOBQ_SKIP_REASON_SIZE];
 
     jobq__format(reason, sizeof(reason), "cannot %s %s \"%.200s\": %s",
-                 verbs[run->action->kind].infinitive,
+                 is_undo ? "undo" : verbs[run->action->kind].infinitive,
                  jobq_id_is_flow(job.id, strlen(job.id)) ? "flow" : "job", job.id, cause);
     jobq__action_report(run, job, outcome, reason);
 }
@@ -173,6 +175,24 @@ static void skip_for_state(jobq__action_run *run, const jobq_record *record)
     jobq__action_skip(run, job, JOBQ_SKIP_WRONG_STATE, cause);
 }
 
+static int visit_target(const id_scan *scan, const jobq_info *job)
+{
+    jobq__action_run *run = scan->run;
+    const char *difference = NULL;
+    const int rc = jobq__expectation_compare(run->queue->store, &run->action->expected, job->record,
+                                             &difference);
+
+    if (rc < 0)
+        return jobq__count_if_failed(run->queue, rc);
+    if (difference)
+        jobq__action_skip(run, jobq__action_job_of(job->record), JOBQ_SKIP_WRONG_STATE, difference);
+    else if (scan->states & JOBQ_STATE_BIT(job->record->state))
+        return scan->visit(scan->context, job);
+    else if (!run->targets_are_members)
+        skip_for_state(run, job->record);
+    return 0;
+}
+
 static int visit_targets_in(const id_scan *scan, const jobq_list *jobs)
 {
     int rc = 0;
@@ -184,10 +204,7 @@ static int visit_targets_in(const id_scan *scan, const jobq_list *jobs)
         if (!target || !is_missing(target) || jobq__queue_is_internal(job->record->queue))
             continue;
         target->is_found = true;
-        if (scan->states & JOBQ_STATE_BIT(job->record->state))
-            rc = scan->visit(scan->context, job);
-        else if (!scan->run->targets_are_members)
-            skip_for_state(scan->run, job->record);
+        rc = visit_target(scan, job);
     }
     return rc;
 }

@@ -80,7 +80,7 @@ jobq__action_target *jobq__action_find_target(const jobq__action_run *run, const
  * scan is complete.
  *
  * With ids, it visits all jobs that have not been reported yet. It reports those itself that do not
- * exist or are not in the selected states. */
+ * exist, are not in the selected states, or are not as the caller expects. */
 int jobq__action_scan(jobq__action_run *run, const jobq__selection *selection, bool has_budget,
                       char cursor[JOBQ_SCAN_CURSOR_SIZE], jobq__job_visitor *visit, void *context);
 

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "api/actions/action_run.h"
+#include "api/actions/expectation.h"
 #include "api/flows/flows.h"
 #include "core/queue.h"
 #include "core/string_set.h"
@@ -58,6 +59,8 @@ static int check_options(const jobq_action *action, const jobq_filter *filter)
 {
     const bool is_one_job = action->ids && action->id_count == 1 && !is_flow(action->ids[0]);
 
+    if (jobq__expectation_check(action, is_one_job) < 0)
+        return JOBQ_EINVAL;
     if (action->step && (!is_one_job || action->fresh))
         return jobq__error_invalid("step", "step needs the id of one job, and excludes fresh");
     /* The steps before `step` would keep the results of the old arguments. */

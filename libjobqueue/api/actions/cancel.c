@@ -178,7 +178,9 @@ static int visit_job(void *context, const jobq_info *info)
         return request_undos(cancel, job, /* is_repeated */ undos.is_requested);
     if (job->state != JOBQ_DEAD)
         return add_to_batch(cancel, job);
-    jobq__action_skip(run, jobq__action_job_of(job), JOBQ_SKIP_WRONG_STATE, "it is dead");
+    jobq__action_skip(run, jobq__action_job_of(job), JOBQ_SKIP_WRONG_STATE,
+                      job->reason == JOBQ_REASON_CANCELLED ? "it is already cancelled"
+                                                           : "it is dead");
     return 0;
 }
 

@@ -150,10 +150,12 @@ static int delete_similar(deletion *d, deletion_item *first)
     int results[JOBQ__ACTION_BATCH], rc;
     size_t count = 0;
     const bool can_gain_undos = first->states != JOBQ__ONLY_DONE && !d->run->action->without_undo;
+    const bool checks_fences =
+        d->run->action->expected.has_fence || (can_gain_undos && !first->is_plain);
     jobq_update_params update = {.action = JOBQ_UPDATE_DELETE,
                                  .states = first->states,
                                  .only_plain = can_gain_undos && first->is_plain,
-                                 .fences = can_gain_undos && !first->is_plain ? fences : NULL,
+                                 .fences = checks_fences ? fences : NULL,
                                  .ids = ids,
                                  .results = results};
 

@@ -190,7 +190,7 @@ static int renew_tries_and_deadlines(jobq_queue *queue, const jobq_record *old,
     return rc;
 }
 
-static int push_copy(jobq_queue *queue, const jobq_info *job, job_draft *draft,
+static int push_copy(jobq_queue *queue, const jobq_info *job, job_draft *draft, const char *key,
                      char id[JOBQ_ID_SIZE])
 {
     const jobq_record *old = job->record;
@@ -201,17 +201,21 @@ static int push_copy(jobq_queue *queue, const jobq_info *job, job_draft *draft,
                       .version = old->version,
                       .priority = old->priority,
                       .tracked = old->tracked,
-                      .fresh_id = true,
+                      .fresh_id = !key,
+                      .dedup_ms = key ? queue->conf->s.idempotent_for_ms : 0,
                       .group = job->group};
-    int rc = encode_header(draft, /* is_idempotent */ false, &item.header);
+    int rc = encode_header(draft, /* is_idempotent */ key != NULL, &item.header);
 
-    jobq__id_new_in_queue(item.queue, id);
+    if (key)
+        jobq__id_for_key(item.queue, old->id, key, id);
+    else
+        jobq__id_new_in_queue(item.queue, id);
     item.id = jobq__slice_text(id);
     /* A deferred push came first, so let it take the unique key. */
     if (rc == 0 && item.unique.p)
         rc = jobq__deferred_apply(queue->store, item.queue);
     rc = rc < 0 ? rc : jobq__store_push(queue->store, &item, 1);
-    if (rc < 0 || item.result == JOBQ_PUSH_STORED)
+    if (rc < 0 || item.result == JOBQ_PUSH_STORED || (key && item.result == JOBQ_EEXISTS))
         return jobq__count_if_failed(queue, rc);
     if (item.result == JOBQ_EFULL)
         return jobq__capacity_error(queue, item.queue, &(jobq__full_queue){0});
@@ -223,7 +227,7 @@ static int push_copy(jobq_queue *queue, const jobq_info *job, job_draft *draft,
 }
 
 int jobq_queue_rerun(jobq_queue *queue, const jobq_info *job, const jobq_edit *edit,
-                     char id_out[JOBQ_ID_SIZE])
+                     const char *key, char id_out[JOBQ_ID_SIZE])
 {
     job_draft draft = {0};
     int rc = check_rerun(job);
@@ -231,23 +235,30 @@ int jobq_queue_rerun(jobq_queue *queue, const jobq_info *job, const jobq_edit *e
     rc = rc < 0 ? rc : begin_draft(queue, job, edit, &draft);
     rc = rc < 0 ? rc : set_rerun_of(&draft, job->record->id);
     rc = rc < 0 ? rc : renew_tries_and_deadlines(queue, job->record, &draft.header);
-    rc = rc < 0 ? rc : push_copy(queue, job, &draft, id_out);
+    rc = rc < 0 ? rc : push_copy(queue, job, &draft, key, id_out);
     free_draft(&draft);
     return add_job_to_error(rc, "rerun", job);
 }
 
 /* ---- edited retries -------------------------------------------------------------------------- */
 
-int jobq_info_editable_arguments(const jobq_info *job, char **json_out)
+int jobq_info_editable_arguments(const jobq_info *job, jobq_omission_visitor *on_omitted,
+                                 void *user_data, char **json_out)
 {
     jobq__arena arena = {0};
-    jobq__editor editor;
+    jobq__editor editor = {0};
     jobq__header header;
     int rc = check_payload(job);
 
     rc = rc < 0 ? rc : jobq__header_read(job->record->header, &arena, &header);
     rc = rc < 0 ? rc : jobq__editor_open(&editor, &arena, &header, job->record->body);
     rc = rc < 0 ? rc : jobq__editor_to_json(&editor, json_out);
+    for (size_t i = 0; rc == 0 && i < editor.arguments.count; i++) {
+        const jobq__entry *entry = &editor.arguments.items[i];
+
+        if (!jobq__editor_shows(&editor, entry))
+            on_omitted(user_data, entry->name, entry->is_hidden);
+    }
     jobq__arena_free(&arena);
     return add_job_to_error(rc, "edit", job);
 }

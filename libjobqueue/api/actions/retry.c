@@ -50,6 +50,7 @@ typedef struct {
     const char *required_ancestor; /* the id of a (grand)parent job to retry first, or NULL */
     jobq_slice unique;             /* the key that a dead job must take again */
     bool is_dead, discards_steps;
+    bool is_undone; /* that is why a check has refused it */
     bool loses_key; /* in a dry run: to an older job of this action */
 } retry_item;
 
@@ -170,7 +171,7 @@ static void clear_list(retry_list *list)
 
 /* ---- sending jobs to the store --------------------------------------------------------------- */
 
-/* JOBQ_ENOTFOUND is not reported, because the job is no longer dead or delayed. */
+/* JOBQ_ENOTFOUND is not reported, because someone else has dealt with the job. */
 static void report_result(jobq__action_run *run, const retry_item *item, int result)
 {
     const jobq_action_job job = item->job;
@@ -236,7 +237,7 @@ static int discard_steps_and_retry(jobq__store *store, jobq_update_params update
     rc = jobq__store_update_jobs(store, &dry_run);
     if (rc < 0 || update.results[0] < 0)
         return rc;
-    rc = jobq__steps_discard(store, update.ids[0].p, step, /* dry_run */ false);
+    rc = jobq__steps_discard(store, update.ids[0].p, update.fences[0], step, /* dry_run */ false);
     if (rc < 0)
         return rc;
     update.fresh = false;
@@ -249,21 +250,25 @@ static int send_batch(const retry_call *call, retry_item *items, size_t n)
     jobq__action_run *run = call->run;
     char ancestor_refusal[JOBQ_SKIP_REASON_SIZE];
     jobq_slice ids[JOBQ__ACTION_BATCH];
+    /* The checks hold only for a job as it was read. If it has run since, it may be undone. */
+    int64_t fences[JOBQ__ACTION_BATCH];
     int results[JOBQ__ACTION_BATCH] = {0}, rc = 0;
     jobq_update_params update = {.action = items->is_dead ? JOBQ_UPDATE_RETRY : JOBQ_UPDATE_RUN_NOW,
                                  .dry_run = run->action->dry_run,
                                  .fresh = run->action->fresh,
                                  .ids = ids,
-                                 /* An edit was checked against the job as it was read. */
-                                 .fences = run->action->edit ? &items->fence : NULL,
+                                 .fences = fences,
                                  .edit = call->edit,
                                  .results = results};
 
     if (items->required_ancestor)
         rc = refuse_if_ancestor_is_dead(run->queue->store, items, ancestor_refusal);
-    for (size_t i = 0; i < n; i++)
-        if (!items[i].job.reason)
-            ids[update.count++] = jobq__slice_text(items[i].job.id);
+    for (size_t i = 0; i < n; i++) {
+        if (items[i].job.reason)
+            continue;
+        fences[update.count] = items[i].fence;
+        ids[update.count++] = jobq__slice_text(items[i].job.id);
+    }
     if (rc == 0 && update.count > 0)
         rc = items->discards_steps && !update.dry_run
                  ? discard_steps_and_retry(run->queue->store, update, run->action->step)
@@ -273,7 +278,9 @@ static int send_batch(const retry_call *call, retry_item *items, size_t n)
 
     for (size_t i = 0, sent = 0; i < n; i++) {
         if (items[i].job.reason)
-            jobq__action_report(run, items[i].job, JOBQ_SKIP_REFUSED, items[i].job.reason);
+            jobq__action_report(run, items[i].job,
+                                items[i].is_undone ? JOBQ_SKIP_UNDONE : JOBQ_SKIP_REFUSED,
+                                items[i].job.reason);
         else
             report_result(run, &items[i], results[sent++]);
     }
@@ -336,6 +343,7 @@ static int check_job(retry_call *call, const jobq_info *job, retry_item *out)
         out->job.reason = jobq_error_message(jobq_error_last());
         if (rc == JOBQ_EINVAL && *checker->ancestor_to_retry)
             out->job.ancestor_to_retry = checker->ancestor_to_retry;
+        out->is_undone = rc == JOBQ_EINVAL && checker->has_refused_undone;
         return 0;
     }
     out->discards_steps = checker->discards_steps;
@@ -494,6 +502,7 @@ int jobq__retry_selected(jobq__action_run *run)
                        .checker = {.queue = run->queue,
                                    .is_fresh = run->action->fresh,
                                    .step = run->action->step,
+                                   .refuses_undone = !run->targets && !run->action->begin_again,
                                    .is_selected = selects_parent,
                                    .context = run}};
     const int rc = continue_retry(&call);

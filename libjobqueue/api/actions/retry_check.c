@@ -8,6 +8,8 @@
  * - Its flow or its framework's batch was cancelled.
  * - It would only replay the stored failure of a step.
  *
+ * On request, it also refuses a job that was undone, and whose steps would take effect again.
+ *
  * Each check_* function returns 0, JOBQ_EINVAL for a refusal, or another error code.
  */
 #include "api/actions/retry_check.h"
@@ -18,6 +20,7 @@
 
 #include "api/actions/retry_from_step.h"
 #include "api/inspect/list.h"
+#include "api/steps/inspect.h"
 #include "core/record/job_error.h"
 #include "core/retry/retry.h"
 #include "driver/driver.h"
@@ -27,6 +30,16 @@
 #include "util/str.h"
 
 enum { MAX_ANCESTORS = 32 }; /* bounds the recursion; further ancestors are assumed to run */
+
+/* `subject` is "it" or "its parent". */
+static int refuse_undone(jobq__retry_checker *checker, const jobq_record *job, const char *subject)
+{
+    checker->has_refused_undone = true;
+    return jobq__error_set(JOBQ_EINVAL,
+                           "cannot retry job \"%s\": %s was undone, so its steps would take effect "
+                           "again; if you want that, use --begin-again (begin_again)",
+                           (const char *)job->id.p, subject);
+}
 
 /* ---- replayed failures ----------------------------------------------------------------------- */
 
@@ -332,10 +345,13 @@ static int find_ancestor_to_retry(jobq__retry_checker *checker, const jobq_info 
                                   const jobq__flow_summary *children)
 {
     char id[JOBQ_ID_SIZE] = "";
-    jobq__retry_checker with_ancestors = {
-        .queue = checker->queue, .is_selected = select_failed_ancestor, .context = id};
+    jobq__retry_checker with_ancestors = {.queue = checker->queue,
+                                          .refuses_undone = checker->refuses_undone,
+                                          .is_selected = select_failed_ancestor,
+                                          .context = id};
     const int waits = will_wait_again(&with_ancestors, parent, children);
 
+    checker->has_refused_undone = with_ancestors.has_refused_undone;
     if (waits > 0)
         memcpy(checker->ancestor_to_retry, id, sizeof(id));
     return waits < 0 ? waits : 0;
@@ -360,6 +376,7 @@ static int check_parent(jobq__retry_checker *checker, const jobq_record *job, jo
         waits = rc < 0 ? rc : will_wait_again(checker, parent, children);
         if (waits == 0 && checker->depth == 0 && !checker->is_fresh && has_failed(job))
             waits = find_ancestor_to_retry(checker, parent, children);
+        checker->is_retried_by_parent = waits > 0;
         jobq_info_free(parent);
     }
 
@@ -367,6 +384,8 @@ static int check_parent(jobq__retry_checker *checker, const jobq_record *job, jo
         return 0;
     if (waits < 0 && waits != JOBQ_ENOTFOUND)
         return waits;
+    if (checker->has_refused_undone)
+        return refuse_undone(checker, job, "its parent");
     if (*checker->ancestor_to_retry)
         return jobq__error_set(JOBQ_EINVAL,
                                "cannot retry job \"%s\": its parent \"%.*s\" has failed; retry job "
@@ -441,6 +460,18 @@ static bool is_undoing(const jobq__undos *undos)
     return undos->is_requested && undos->pending > 0;
 }
 
+/* An undone child job is accepted if its parent runs again, because that retries it anyway (rule
+ * S20). Only check_parent finds that out, so the job's flow must not be taken from the cache. */
+static int check_undone(jobq__retry_checker *checker, const jobq_info *job)
+{
+    int rc;
+
+    checker->last_accepted_flow[0] = '\0';
+    checker->is_retried_by_parent = false;
+    rc = check_start(checker, job);
+    return rc < 0 || checker->is_retried_by_parent ? rc : refuse_undone(checker, job->record, "it");
+}
+
 int jobq__retry_check(jobq__retry_checker *checker, const jobq_info *job)
 {
     jobq__store *store = checker->queue->store;
@@ -450,7 +481,11 @@ int jobq__retry_check(jobq__retry_checker *checker, const jobq_info *job)
 
     checker->ancestor_with_unique_key[0] = '\0';
     checker->ancestor_to_retry[0] = '\0';
-    if (rc == 0 && !is_undoing(&undos)) {
+    checker->has_refused_undone = false;
+    if (rc == 0 && checker->refuses_undone &&
+        jobq__undo_state_of(job->record, &undos) == JOBQ_UNDO_STATE_UNDONE) {
+        rc = check_undone(checker, job);
+    } else if (rc == 0 && !is_undoing(&undos)) {
         rc = check_start(checker, job);
         if (rc == 0 && !checker->is_fresh && !checker->step) /* would it replay a failure? */
             rc = check_replayed_failure(job->record, &undos);
@@ -459,7 +494,8 @@ int jobq__retry_check(jobq__retry_checker *checker, const jobq_info *job)
     /* The state of the undos can forbid discarding steps, which a dry run reveals. */
     checker->discards_steps = checker->step || (checker->is_fresh && undos.has_used_undos);
     if (rc == 0 && checker->discards_steps)
-        rc = jobq__steps_discard(store, job->record->id.p, checker->step, /* dry_run */ true);
+        rc = jobq__steps_discard(store, job->record->id.p, job->record->fence, checker->step,
+                                 /* dry_run */ true);
     jobq__batch_free(&batch);
     /* If the job has been deleted meanwhile, the retry itself will find that out. */
     return rc == JOBQ_ENOTFOUND ? 0 : rc;

@@ -18,6 +18,7 @@ typedef struct {
     jobq_queue *queue;
     bool is_fresh; /* as in jobq_action, like `step` */
     const char *step;
+    bool refuses_undone; /* a job that was undone must not begin again */
     /* A child job runs only while its parent waits for it. If the parent is dead, the checker calls
      * this to ask whether the same command retries the parent too. NULL means that it does not. */
     bool (*is_selected)(void *context, const jobq_info *parent);
@@ -28,6 +29,7 @@ typedef struct {
     int64_t now_ms; /* on the store's clock; read when first needed */
     /* The last flow that passed. It is not read again for its next job. */
     char last_accepted_flow[JOBQ_FLOW_ID_SIZE];
+    bool is_retried_by_parent;         /* the last job's parent will retry it in any case */
     int depth;                         /* of the recursion from a child to its dead parent */
     jobq__cancelled_batch_cache cache; /* for a framework's own batches, such as Laravel's */
 
@@ -41,8 +43,10 @@ typedef struct {
      * the steps before `step`, or the records of undos in a fresh retry. */
     bool discards_steps;
 
-    /* Output of a check that returned JOBQ_EINVAL: as in jobq_action_job, or "". */
-    char ancestor_to_retry[JOBQ_ID_SIZE];
+    /* Outputs of a check that returned JOBQ_EINVAL. */
+
+    char ancestor_to_retry[JOBQ_ID_SIZE]; /* as in jobq_action_job, or "" */
+    bool has_refused_undone;              /* the job or an ancestor was undone */
 } jobq__retry_checker;
 
 /* deadline_base_ms, from which deadlines count, is the push time until a manual retry resets it. */

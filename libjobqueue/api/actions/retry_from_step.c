@@ -112,13 +112,14 @@ static int discard_steps(jobq__store *store, const jobq_record *job, const jobq_
     return apply_writes(store, job, writes, memory);
 }
 
-int jobq__steps_discard(jobq__store *store, const char *id, const char *step, bool dry_run)
+int jobq__steps_discard(jobq__store *store, const char *id, int64_t fence, const char *step,
+                        bool dry_run)
 {
     jobq_batch batch = {0};
     jobq_attachments stored;
     int rc = jobq__read_job_with_attachments(store, id, &batch, &stored);
 
-    if (rc >= 0)
+    if (rc >= 0 && batch.first->fence == fence)
         rc = discard_steps(store, batch.first, &stored, step, dry_run, &batch);
     jobq__batch_free(&batch);
     return rc;

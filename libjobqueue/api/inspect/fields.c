@@ -369,20 +369,25 @@ static void emit_running_step(const jobq_field_visitor *v, const jobq_step_summa
     jobq__emit_marker(v, NULL, JOBQ_FIELD_MAP_END);
 }
 
+const char *jobq_undo_state_name(jobq_undo_state state)
+{
+    static const char *const names[] = {[JOBQ_UNDO_STATE_PENDING] = "pending",
+                                        [JOBQ_UNDO_STATE_UNDOING] = "undoing",
+                                        [JOBQ_UNDO_STATE_UNDONE] = "undone",
+                                        [JOBQ_UNDO_STATE_FAILED] = "failed"};
+
+    return names[state];
+}
+
 void jobq_step_summary_fields(const jobq_step_summary *summary, const jobq_field_visitor *v)
 {
-    static const char *const states[] = {[JOBQ_UNDO_STATE_PENDING] = "pending",
-                                         [JOBQ_UNDO_STATE_UNDOING] = "undoing",
-                                         [JOBQ_UNDO_STATE_UNDONE] = "undone",
-                                         [JOBQ_UNDO_STATE_FAILED] = "failed"};
-
     emit_running_step(v, summary);
     if (summary->undo_state == JOBQ_UNDO_STATE_NONE) {
         jobq__emit_marker(v, "undo", JOBQ_FIELD_NULL);
         return;
     }
     jobq__emit_marker(v, "undo", JOBQ_FIELD_MAP);
-    jobq__emit_string(v, "state", states[summary->undo_state]);
+    jobq__emit_string(v, "state", jobq_undo_state_name(summary->undo_state));
     jobq__emit_int(v, "pending", (int64_t)summary->pending_undos);
     jobq__emit_marker(v, "steps", JOBQ_FIELD_LIST);
     for (const char *const *title = summary->pending_titles; *title; title++)
@@ -639,7 +644,7 @@ const char *jobq_action_outcome_name(jobq_action_outcome outcome)
         [JOBQ_JOB_CHANGED] = "changed",      [JOBQ_JOB_REQUESTED] = "requested",
         [JOBQ_SKIP_NOT_FOUND] = "not_found", [JOBQ_SKIP_WRONG_STATE] = "wrong_state",
         [JOBQ_SKIP_DUPLICATE] = "duplicate", [JOBQ_SKIP_PENDING_UNDOS] = "pending_undos",
-        [JOBQ_SKIP_REFUSED] = "refused"};
+        [JOBQ_SKIP_REFUSED] = "refused",     [JOBQ_SKIP_UNDONE] = "undone"};
 
     return names[outcome];
 }

@@ -101,8 +101,7 @@ int jobq_queue_explain_wait(jobq_queue *queue, jobq_info *job)
     return 0;
 }
 
-/* Whether `name` is in a list such as "approved, rejected". */
-static bool is_listed(const char *names, const char *name)
+bool jobq__signal_is_listed(const char *names, const char *name)
 {
     const size_t n = strlen(name);
 
@@ -135,5 +134,5 @@ int jobq__waits_for_signal(jobq_queue *queue, jobq_info *job, const char *name)
     rc = jobq_queue_explain_wait(queue, job);
     if (rc < 0 || !job->waiting_for.kind) /* the wait may have ended since the job was listed */
         return rc;
-    return is_any || (job->waiting_for.name && is_listed(job->waiting_for.name, name));
+    return is_any || (job->waiting_for.name && jobq__signal_is_listed(job->waiting_for.name, name));
 }

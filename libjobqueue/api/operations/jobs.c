@@ -207,6 +207,7 @@ static jobq_action make_action(const operation_call *call, jobq_action_kind kind
                          .dry_run = call->dry_run.integer,
                          .fresh = call->fresh.integer,
                          .without_undo = call->without_undo.integer,
+                         .begin_again = call->begin_again.integer,
                          .hard = call->hard.integer};
 }
 
@@ -322,7 +323,7 @@ const jobq_operation jobq__job_operations[] = {
     {"jobs", list_jobs, MANY, {STATE_FILTER, PAGE, JOB_FILTER, NULLABLE(signal, STRING)}},
     {"cancel", cancel_jobs, ONE, {NULLABLE(ids, IDS), BULK_PARAMETERS, FLAG(hard)}},
     {"retry", retry_jobs, ONE,
-     {NULLABLE(ids, IDS), BULK_PARAMETERS, FLAG(fresh), NULLABLE(step, STRING)}},
+     {NULLABLE(ids, IDS), BULK_PARAMETERS, FLAG(fresh), NULLABLE(step, STRING), FLAG(begin_again)}},
     {"delete", delete_jobs, ONE, {NULLABLE(ids, IDS), BULK_PARAMETERS, FLAG(without_undo)}},
     {"move", move_jobs, ONE, {NULLABLE(ids, IDS), BULK_PARAMETERS, NULLABLE(to, STRING)}},
     {"reschedule", reschedule_jobs, ONE,

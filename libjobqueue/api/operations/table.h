@@ -29,7 +29,7 @@ typedef struct {
      * in `.integer`. `.is_set` is false if the argument was omitted or null. */
     jobq_argument queue, name, id, ids, group, reason, state, key, after, options, step;
     jobq_argument limit, count, minutes, capacity, older_than, duration, label;
-    jobq_argument tag, arg, search, newer_than, all, dry_run, fresh, hard;
+    jobq_argument tag, arg, search, newer_than, all, dry_run, fresh, hard, begin_again;
     jobq_argument without_undo, worker, larger_than, signal, note, to, priority, delay, at;
     jobq_argument queues, names, needs_hooks;
 } operation_call;

@@ -133,6 +133,15 @@ static bool has_pending_undo(const step_list *list, const jobq_step_info *info)
     return jobq__step_record_decode(undo, &record) && jobq__undo_is_pending(&list->undos, &record);
 }
 
+static bool is_undone(const step_list *list, const jobq_step_info *info)
+{
+    const jobq_slice undo = find_attachment(list, JOBQ__KEY_UNDO, info);
+    jobq__step_record record;
+
+    return (info->kind == JOBQ_STEP_KIND_FUNCTION || info->kind == JOBQ_STEP_KIND_CALL) && undo.p &&
+           jobq__step_record_decode(undo, &record) && record.state == JOBQ_STEP_DONE;
+}
+
 static void set_idempotency_key(const step_list *list, jobq_step_info *info)
 {
     const jobq_record *job = list->job;
@@ -168,13 +177,13 @@ static int read_job_and_attachments(jobq_queue *queue, const char *id, jobq_batc
 /* Fills the list from the attachments of list->job. Returns 0 or JOBQ_ENOMEM. */
 static int decode_list(step_list *list, const jobq_attachments *stored)
 {
+    list->undos = jobq__undos_of(stored->items, stored->item_count);
     if (stored->item_count == 0)
         return 0;
 
     list->steps = jobq_batch_alloc(&list->batch, stored->item_count * sizeof(*list->steps));
     if (!list->steps)
         return jobq__error_nomem();
-    list->undos = jobq__undos_of(stored->items, stored->item_count);
     for (size_t i = 0; i < stored->item_count; i++) {
         listed_step *entry = &list->steps[list->count];
 
@@ -267,11 +276,8 @@ static int64_t last_run_before_retry(const jobq_record *job)
     return job->fence - job->counters.deliveries;
 }
 
-static jobq_undo_state undo_state_of(const step_list *list)
+jobq_undo_state jobq__undo_state_of(const jobq_record *job, const jobq__undos *undos)
 {
-    const jobq_record *job = list->job;
-    const jobq__undos *undos = &list->undos;
-
     if (job->state == JOBQ_DONE)
         return JOBQ_UNDO_STATE_NONE;
     if (job->state == JOBQ_DEAD)
@@ -349,7 +355,8 @@ static int add_undos(jobq_step_summary *summary, step_list *list)
 {
     const jobq_record *job = list->job;
 
-    summary->undo_state = undo_state_of(list);
+    summary->undo_state = jobq__undo_state_of(job, &list->undos);
+    summary->final_steps = list->undos.commit_position + 1;
     if (summary->undo_state != JOBQ_UNDO_STATE_NONE) {
         const int rc = add_pending_undos(summary, list);
 
@@ -473,6 +480,10 @@ static int describe_steps(jobq_step_summary *summary, step_list *list)
          * which leaves its record unfinished. */
         if (strcmp(step->status, "waiting") == 0)
             summary->waiting = step;
+        /* A job that is ready or running may be about to leave the wait, without another fence. */
+        step->can_answer = summary->waiting == step && info->kind == JOBQ_STEP_KIND_WAIT &&
+                           list->job->state == JOBQ_DELAYED;
+        step->is_undone = is_undone(list, info);
     }
     if (list->job->state == JOBQ_RESERVED)
         summary->running_since_ms =
@@ -519,6 +530,8 @@ static int summarize(jobq_queue *queue, owned_summary *owned)
         return jobq__error_nomem();
     for (size_t i = 0; i < list->count; i++)
         summary->steps[summary->count++].info = list->steps[i].info;
+    summary->fence = job->fence;
+    summary->has_ended = job->state == JOBQ_DONE || job->state == JOBQ_DEAD;
     hide_quoted_values(summary, list);
     add_step_from_heartbeat(owned);
     rc = add_undos(summary, list);
@@ -574,15 +587,24 @@ int jobq__visit_waiting_steps(jobq_queue *queue, const jobq_record *job,
     return rc;
 }
 
-int jobq_queue_has_left_undos(jobq_queue *queue, const jobq_info *job)
+int jobq_queue_dead_undo_state(jobq_queue *queue, const jobq_info *job, jobq_undo_state *state_out)
 {
     jobq_batch batch = {0};
-    jobq__undos undos;
-    int rc;
+    jobq__undos undos = {0};
+    int rc = 0;
 
-    if (job->record->state != JOBQ_DEAD)
-        return 0;
-    rc = jobq__undos_read(queue->store, job->record, &batch, &undos);
+    if (job->record->state == JOBQ_DEAD)
+        rc = jobq__undos_read(queue->store, job->record, &batch, &undos);
+    if (rc == 0)
+        *state_out = undo_state_of_dead_job(&undos);
     jobq__batch_free(&batch);
-    return rc < 0 ? rc : undos.pending > 0;
+    return rc;
+}
+
+int jobq_queue_has_left_undos(jobq_queue *queue, const jobq_info *job)
+{
+    jobq_undo_state state = JOBQ_UNDO_STATE_NONE;
+    const int rc = jobq_queue_dead_undo_state(queue, job, &state);
+
+    return rc < 0 ? rc : state == JOBQ_UNDO_STATE_PENDING || state == JOBQ_UNDO_STATE_FAILED;
 }

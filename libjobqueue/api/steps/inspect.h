@@ -5,9 +5,11 @@
 #ifndef JOBQ_API_STEPS_INSPECT_H
 #define JOBQ_API_STEPS_INSPECT_H
 
-#include <jobqueue/steps.h>
+#include <jobqueue/sys/step_summary.h>
 
-#include "driver/driver.h"
+#include "orchestration/steps/undos.h"
+
+jobq_undo_state jobq__undo_state_of(const jobq_record *job, const jobq__undos *undos);
 
 /* Visits the sleeps, waits and calls that have the status "waiting", oldest first. It takes one
  * store call. Returns 0, also if the job is gone, or an error code. */

@@ -1,18 +1,21 @@
 /* SPDX-License-Identifier: MIT
  *
- * Sends a signal, either at once or as a deferred operation of a view.
+ * Sends a signal: at once, as a deferred operation of a view, or as the answer to one wait.
  */
 #include "config/settings.h"
 #include "orchestration/steps/deliver_signal.h"
 
+#include <jobqueue/sys/step_summary.h>
 #include <string.h>
 
+#include "api/inspect/waiting.h"
 #include "core/push/view.h"
 #include "orchestration/coordinator/catch_up.h"
 #include "orchestration/coordinator/deferred.h"
 #include "orchestration/steps/record.h"
 #include "util/error.h"
 #include "util/hash.h"
+#include "util/str.h"
 
 /* Writes the signal in the application's transaction, to be delivered after the commit. Returns 0,
  * JOBQ_SIGNAL_JOB_ENDED if the job is dead, or an error code. */
@@ -69,4 +72,47 @@ int jobq_queue_signal(jobq_queue *queue, const char *id, const char *name, jobq_
     /* With a key, a missing job is no error: this may repeat the very signal that let it finish. */
     jobq__error_clear();
     return JOBQ_SIGNAL_JOB_ENDED;
+}
+
+/* ---- answering a wait ------------------------------------------------------------------------ */
+
+static bool is_waiting_for(const jobq_step_summary *summary, const char *name)
+{
+    for (size_t i = 0; i < summary->count; i++)
+        if (summary->steps[i].can_answer &&
+            jobq__signal_is_listed(summary->steps[i].info.signals, name))
+            return true;
+    return false;
+}
+
+static int refuse_answer(const char *id, const char *name, const char *cause)
+{
+    return jobq__error_set(JOBQ_EINCOMPLETE, "cannot send signal \"%.200s\" to job \"%.200s\": %s",
+                           name, id, cause);
+}
+
+int jobq_queue_answer_wait(jobq_queue *queue, const char *id, int64_t fence, const char *name,
+                           jobq_step_value value)
+{
+    static const char has_ended[] = "the job has already ended";
+    const char *refusal = NULL;
+    jobq_step_summary *summary;
+    char key[32];
+    int rc = jobq_queue_step_summary(queue, id, &summary);
+
+    if (rc < 0)
+        return rc == JOBQ_ENOTFOUND ? refuse_answer(id, name, has_ended) : rc;
+    if (summary->has_ended)
+        refusal = has_ended;
+    else if (summary->fence != fence || !is_waiting_for(summary, name))
+        refusal = "the job has moved on meanwhile; that wait was answered or has timed out";
+    jobq_step_summary_free(summary);
+    if (refusal)
+        return refuse_answer(id, name, refusal);
+
+    /* Two senders can both pass the check, and the key lets only one through. The wait's name would
+     * not do as the key, because keys remain when an undone job begins again. */
+    jobq__format(key, sizeof(key), "$fence %lld", (long long)fence);
+    rc = jobq_queue_signal(queue, id, name, value, key);
+    return rc == JOBQ_SIGNAL_JOB_ENDED ? refuse_answer(id, name, has_ended) : rc;
 }

@@ -358,6 +358,7 @@ static int run_action(jobq__cli *cli, jobq_action_kind kind)
                    .dry_run = parsed->dry_run,
                    .fresh = parsed->fresh,
                    .without_undo = parsed->without_undo,
+                   .begin_again = parsed->begin_again,
                    .hard = parsed->hard,
                    .progress = show_progress,
                    .on_job = record_job,

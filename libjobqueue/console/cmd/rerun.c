@@ -29,7 +29,7 @@ static const char *rerun_job(jobq__cli *cli, const char *id)
     jobq_info *job = NULL;
     int rc = jobq_queue_find_recent(cli->queue, id, strlen(id), &job);
 
-    rc = rc < 0 ? rc : jobq_queue_rerun(cli->queue, job, &edit, new_id);
+    rc = rc < 0 ? rc : jobq_queue_rerun(cli->queue, job, &edit, /* key */ NULL, new_id);
     if (rc < 0)
         jobq__cli_fail(cli);
     else if (edit.assignment_count > 0)

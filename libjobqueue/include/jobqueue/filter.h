@@ -151,7 +151,8 @@ typedef enum {
     JOBQ_SKIP_WRONG_STATE,
     JOBQ_SKIP_DUPLICATE, /* another job has its unique key */
     JOBQ_SKIP_PENDING_UNDOS,
-    JOBQ_SKIP_REFUSED /* any other cause */
+    JOBQ_SKIP_REFUSED, /* any cause without a value of its own */
+    JOBQ_SKIP_UNDONE   /* a retry would begin it, or its parent, again. @since 0.2 */
 } jobq_action_outcome;
 
 /* Returns a static name such as "changed" or "not_found". @since 0.1 */
@@ -176,6 +177,26 @@ typedef struct {
 /* How many jobs the command line and the HTTP API name in their reports. */
 #define JOBQ_REPORTED_JOBS 20
 
+/* What a retry or cancellation is meant to do, which otherwise depends on the job's undos (rule
+ * S20). @since 0.2 */
+typedef enum {
+    JOBQ_INTENT_ANY,
+    JOBQ_INTENT_CONTINUE,         /* retry a job whose undos have not begun */
+    JOBQ_INTENT_CONTINUE_UNDOING, /* retry a job whose undos are unfinished */
+    JOBQ_INTENT_BEGIN_AGAIN,      /* retry a job that was undone */
+    JOBQ_INTENT_UNDO              /* cancel a job that has pending undos */
+} jobq_intent;
+
+/* What the caller saw of a job. If the job has moved on, the action skips it with
+ * JOBQ_SKIP_WRONG_STATE (rule F16). A zeroed struct expects nothing. @since 0.2 */
+typedef struct {
+    const char *state; /* the name of a state, "waiting" or "cancelled", which "dead" excludes */
+    bool has_fence;
+    int64_t fence; /* JOBQ_INFO_FENCE */
+    jobq_intent intent;
+    int64_t final_steps; /* for JOBQ_INTENT_UNDO, as in jobq_step_summary */
+} jobq_expectation;
+
 /* The parameters and the results of jobq_queue_apply. Zero-initialise it. */
 typedef struct {
     jobq_action_kind kind;
@@ -192,6 +213,7 @@ typedef struct {
     const char *step;
     const struct jobq_edit *edit; /* a retry of one job changes its arguments (sys/rerun.h) */
     const char *to;               /* the target queue of a move */
+    jobq_expectation expected;    /* only with the id of one job */
 
     /* Rescheduling needs a priority, a time or both. The time is a delay or at_ms. */
     bool has_priority, has_delay;
@@ -205,6 +227,9 @@ typedef struct {
     bool hard;    /* a cancellation interrupts and then kills a running handler */
     /* A deletion normally skips a job with pending undos. This deletes such jobs too. */
     bool without_undo;
+    /* A retry by filter normally skips a job that was undone, whose steps would take effect again.
+     * This retries such jobs too. @since 0.2 */
+    bool begin_again;
     /* A cutoff on the store's clock. Jobs that were pushed after it are left alone. If only dead
      * jobs are selected, the time of death counts instead. 0 is replaced with the current time. */
     int64_t until_ms;

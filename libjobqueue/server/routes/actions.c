@@ -7,9 +7,7 @@
  * the reply of its dry run, to omit the jobs that arrived after the user saw the count.
  */
 #include <inttypes.h>
-#include <jobqueue/payload.h>
 #include <jobqueue/sys/fields.h>
-#include <jobqueue/sys/rerun.h>
 #include <string.h>
 
 #include "server/routes/api.h"
@@ -20,16 +18,17 @@
 #include "util/str.h"
 
 #define PARAMETERS JOBQ__FILTER_PARAMETERS ", all, dry_run, until, after"
+#define EXPECTATION "expected_state, fence"
 
 typedef struct {
     jobq__json *json;
     size_t count;
+    int64_t requested, undone; /* the jobs with these outcomes */
+    int64_t not_due;           /* the retried jobs that keep their due time */
     bool has_unknown_id;
     jobq__buf ancestors;                           /* each job's ancestor_to_retry, with its NUL */
     char other_skip_reason[JOBQ_SKIP_REASON_SIZE]; /* of the first skipped job without one */
 } job_report;
-
-static const char hidden_message[] = "this dashboard hides payloads; use `jobqueue retry ID --set`";
 
 /* ---- applying an action ---------------------------------------------------------------------- */
 
@@ -38,10 +37,13 @@ static void write_job(void *user_data, const jobq_action_job *job)
     job_report *report = user_data;
 
     report->has_unknown_id |= job->outcome == JOBQ_SKIP_NOT_FOUND;
+    report->requested += job->outcome == JOBQ_JOB_REQUESTED;
+    report->undone += job->outcome == JOBQ_SKIP_UNDONE;
+    report->not_due += !job->is_skipped && job->kept_due_at_ms;
     if (job->ancestor_to_retry)
         jobq__buf_add(&report->ancestors, job->ancestor_to_retry,
                       strlen(job->ancestor_to_retry) + 1);
-    else if (job->is_skipped && !*report->other_skip_reason)
+    else if (job->is_skipped && job->outcome != JOBQ_SKIP_UNDONE && !*report->other_skip_reason)
         jobq__format(report->other_skip_reason, JOBQ_SKIP_REASON_SIZE, "%s", job->reason);
     if (report->count++ >= JOBQ_REPORTED_JOBS)
         return;
@@ -50,10 +52,11 @@ static void write_job(void *user_data, const jobq_action_job *job)
     jobq__json_close(report->json, '}');
 }
 
-static void write_ancestors(jobq__json *json, const job_report *report)
+static void write_skip_causes(jobq__json *json, const job_report *report)
 {
     const jobq__buf *ids = &report->ancestors;
 
+    jobq__json_int(json, "undone", report->undone);
     jobq__json_string(json, "other_skip_reason",
                       *report->other_skip_reason ? report->other_skip_reason : NULL);
     jobq__json_open(json, "ancestors_to_retry", '[');
@@ -72,6 +75,7 @@ static int apply_and_report(jobq__request *request, const jobq_filter *filter, j
     action->step = jobq__request_string(request, "step");
     if (jobq__request_bool(request, "dry_run", &action->dry_run) < 0 ||
         jobq__request_bool(request, "fresh", &action->fresh) < 0 ||
+        jobq__request_bool(request, "begin_again", &action->begin_again) < 0 ||
         jobq__request_bool(request, "hard", &action->hard) < 0 ||
         jobq__request_bool(request, "without_undo", &action->without_undo) < 0)
         return JOBQ_EINVAL;
@@ -83,10 +87,12 @@ static int apply_and_report(jobq__request *request, const jobq_filter *filter, j
     action->user_data = NULL;
     jobq__json_close(request->json, ']');
     jobq__json_int(request->json, "affected", action->affected);
+    jobq__json_int(request->json, "requested", report.requested);
+    jobq__json_int(request->json, "not_due", report.not_due);
     jobq__json_int(request->json, "skipped", action->skipped);
     jobq__json_string(request->json, "skip_reason", action->skipped ? action->skip_reason : NULL);
     if (!action->ids)
-        write_ancestors(request->json, &report);
+        write_skip_causes(request->json, &report);
     if (report.ancestors.failed)
         rc = jobq__error_nomem();
     jobq__buf_free(&report.ancestors);
@@ -95,11 +101,45 @@ static int apply_and_report(jobq__request *request, const jobq_filter *filter, j
                : rc;
 }
 
+static int read_intent(jobq__request *request, jobq_intent *intent)
+{
+    static const char *const names[] = {[JOBQ_INTENT_CONTINUE] = "continue",
+                                        [JOBQ_INTENT_CONTINUE_UNDOING] = "continue_undoing",
+                                        [JOBQ_INTENT_BEGIN_AGAIN] = "begin_again",
+                                        [JOBQ_INTENT_UNDO] = "undo"};
+    const char *name = jobq__request_string(request, "intent");
+
+    if (!name)
+        return 0;
+    for (int i = JOBQ_INTENT_CONTINUE; i <= JOBQ_INTENT_UNDO; i++) {
+        if (strcmp(name, names[i]) == 0) {
+            *intent = (jobq_intent)i;
+            return 0;
+        }
+    }
+    return jobq__request_fail(request, 400, "invalid_argument",
+                              "parameter \"intent\" must be continue, continue_undoing, "
+                              "begin_again or undo, got \"%.64s\"",
+                              name);
+}
+
+static int read_expectation(jobq__request *request, jobq_expectation *expected)
+{
+    expected->state = jobq__request_string(request, "expected_state");
+    expected->has_fence = jobq__request_string(request, "fence") != NULL;
+    if (jobq__request_int(request, "fence", 0, INT64_MAX, &expected->fence) < 0 ||
+        jobq__request_int(request, "final_steps", 0, INT64_MAX, &expected->final_steps) < 0)
+        return JOBQ_EINVAL;
+    return read_intent(request, &expected->intent);
+}
+
 /* Applies the action to the job or flow whose id is in the path. */
 static int apply_to_path(jobq__request *request, jobq_action *action)
 {
     int rc;
 
+    if (read_expectation(request, &action->expected) < 0)
+        return JOBQ_EINVAL;
     action->ids = &request->path_parameter;
     action->id_count = 1;
     rc = apply_and_report(request, /* filter */ NULL, action);
@@ -185,113 +225,6 @@ static int apply_to_filter(jobq__request *request, jobq_action_kind kind)
     return rc == JOBQ_EINCOMPLETE ? 0 : rc;
 }
 
-/* ---- reruns and edited arguments ------------------------------------------------------------- */
-
-static const char *error_message_or_null(int rc)
-{
-    return rc < 0 ? jobq_error_message(jobq_error_last()) : NULL;
-}
-
-/* A refusal is the reason why the action is not possible, or null. */
-void jobq__api_write_rerun_fields(jobq__request *request, const jobq_info *job)
-{
-    char *arguments = NULL;
-    size_t n;
-    const char *origin = jobq_info_rerun_of(job, &n);
-
-    jobq__json_string_n(request->json, "rerun_of", origin, n);
-    jobq__json_string(request->json, "rerun_refusal",
-                      error_message_or_null(jobq_info_check_rerun(job)));
-    jobq__json_string(request->json, "edit_refusal",
-                      request->server->options.hide_payloads
-                          ? hidden_message
-                          : error_message_or_null(jobq_info_editable_arguments(job, &arguments)));
-    jobq__json_string(request->json, "editable_arguments", arguments);
-    jobq_text_free(arguments);
-}
-
-/* The job that the path names, and the new arguments from the body, if any. */
-typedef struct {
-    jobq_info *job;
-    jobq_reader *body; /* owns the JSON of `edit` */
-    jobq_edit edit;
-} edit_input;
-
-/* Parses the body, which is {"arguments": "..."} or {} for no change. Returns false for anything
- * else. The arguments are JSON in a string, so that a client cannot round their numbers. */
-static bool parse_edit(jobq_reader *body, jobq_edit *edit)
-{
-    static const char key[] = "arguments";
-    jobq_token token;
-
-    if (jobq_reader_next(body, &token) <= 0 || token.kind != JOBQ_MAP || token.as.count > 1)
-        return false;
-    if (token.as.count == 0)
-        return true;
-    if (jobq_reader_next(body, &token) <= 0 || token.kind != JOBQ_STR ||
-        token.as.text.n != strlen(key) || memcmp(token.as.text.p, key, strlen(key)) != 0)
-        return false;
-    if (jobq_reader_next(body, &token) <= 0 || token.kind != JOBQ_STR)
-        return false;
-    *edit = (jobq_edit){.json = token.as.text.p, .json_length = token.as.text.n};
-    return true;
-}
-
-/* Returns 0 or an error code. Call finish_edit_request in either case. */
-static int read_edit(jobq__request *request, edit_input *input)
-{
-    if (request->body_length > 0) {
-        input->body = jobq_reader_new();
-        if (!input->body)
-            return jobq__error_nomem();
-        jobq_reader_open(input->body, JOBQ_FORMAT_JSON, request->body, request->body_length);
-        if (!parse_edit(input->body, &input->edit))
-            return jobq__request_fail(request, 400, "invalid_argument",
-                                      "the body must be {\"arguments\": \"JSON in a string\"}");
-    }
-    if (input->edit.json && request->server->options.hide_payloads)
-        return jobq__request_fail(request, 409, "conflict", "%s", hidden_message);
-    return 0;
-}
-
-/* Frees the input, and returns `rc`. */
-static int finish_edit_request(jobq__request *request, edit_input *input, int rc)
-{
-    if (rc == JOBQ_EUNSUPPORTED || rc == JOBQ_EFULL)
-        rc = jobq__request_fail(request, 409, "conflict", "%s", error_message_or_null(rc));
-    jobq_info_free(input->job);
-    jobq_reader_free(input->body);
-    return rc;
-}
-
-/* Pushes a copy of the finished job whose id is in the path, and replies with the new id. */
-static int rerun_job(jobq__request *request)
-{
-    char id[JOBQ_ID_SIZE];
-    edit_input input = {0};
-    int rc = read_edit(request, &input);
-
-    if (rc == 0)
-        rc = jobq_queue_find_recent(request->queue, request->path_parameter,
-                                    strlen(request->path_parameter), &input.job);
-    if (rc == 0)
-        rc = jobq_queue_rerun(request->queue, input.job, &input.edit, id);
-    if (rc == 0)
-        jobq__json_string(request->json, "id", id);
-    return finish_edit_request(request, &input, rc);
-}
-
-/* Retries the job in the path with the arguments in the body. */
-static int retry_edited(jobq__request *request)
-{
-    edit_input input = {0};
-    int rc = read_edit(request, &input);
-
-    if (rc == 0)
-        rc = jobq__api_apply_to_id(request, JOBQ_ACTION_RETRY, &input.edit);
-    return finish_edit_request(request, &input, rc);
-}
-
 /* ---- the routes ------------------------------------------------------------------------------ */
 
 static int apply(jobq__request *request, jobq_action_kind kind)
@@ -303,7 +236,7 @@ static int apply(jobq__request *request, jobq_action_kind kind)
     if (jobq_id_is_flow(id, strlen(id))) /* the routes of flows bound their work */
         return jobq__request_fail(request, 404, "not_found", "no job has the id \"%s\"", id);
     if (kind == JOBQ_ACTION_RETRY && request->body_length > 0)
-        return retry_edited(request);
+        return jobq__api_retry_edited(request);
     return jobq__api_apply_to_id(request, kind, /* edit */ NULL);
 }
 
@@ -349,15 +282,18 @@ static int reschedule_job(jobq__request *request)
 }
 
 const jobq__route jobq__api_action_routes[] = {
-    {"POST", "/api/jobs/{id}/cancel", .handle = cancel_jobs, .parameters = "dry_run, hard"},
-    {"POST", "/api/jobs/{id}/retry", .handle = retry_jobs, .parameters = "dry_run, fresh, step"},
-    {"POST", "/api/jobs/{id}/delete", .handle = delete_jobs, .parameters = "dry_run, without_undo"},
-    {"POST", "/api/jobs/{id}/move", .handle = move_jobs, .parameters = "dry_run, to"},
+    {"POST", "/api/jobs/{id}/cancel", .handle = cancel_jobs,
+     .parameters = EXPECTATION ", intent, final_steps, dry_run, hard"},
+    {"POST", "/api/jobs/{id}/retry", .handle = retry_jobs,
+     .parameters = EXPECTATION ", intent, dry_run, fresh, step"},
+    {"POST", "/api/jobs/{id}/delete", .handle = delete_jobs,
+     .parameters = EXPECTATION ", dry_run, without_undo"},
+    {"POST", "/api/jobs/{id}/move", .handle = move_jobs, .parameters = EXPECTATION ", dry_run, to"},
     {"POST", "/api/jobs/{id}/reschedule", .handle = reschedule_job,
-     .parameters = "priority, delay, at"},
-    {"POST", "/api/jobs/{id}/rerun", .handle = rerun_job},
+     .parameters = EXPECTATION ", priority, delay, at"},
+    {"POST", "/api/jobs/{id}/rerun", .handle = jobq__api_rerun_job, .parameters = "key"},
     {"POST", "/api/bulk/cancel", .handle = cancel_jobs, .parameters = PARAMETERS ", hard"},
-    {"POST", "/api/bulk/retry", .handle = retry_jobs, .parameters = PARAMETERS},
+    {"POST", "/api/bulk/retry", .handle = retry_jobs, .parameters = PARAMETERS ", begin_again"},
     {"POST", "/api/bulk/delete", .handle = delete_jobs, .parameters = PARAMETERS ", without_undo"},
     {"POST", "/api/bulk/move", .handle = move_jobs, .parameters = PARAMETERS ", to"},
     {0},

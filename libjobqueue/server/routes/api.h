@@ -52,5 +52,9 @@ size_t jobq__api_message_length(const char *message);
 
 /* Writes whether the dashboard can offer to rerun the job and to edit its arguments. */
 void jobq__api_write_rerun_fields(jobq__request *request, const jobq_info *job);
+/* Pushes a copy of the finished job whose id is in the path, and replies with the new id. */
+int jobq__api_rerun_job(jobq__request *request);
+/* Retries the job in the path with the arguments in the body. */
+int jobq__api_retry_edited(jobq__request *request);
 
 #endif

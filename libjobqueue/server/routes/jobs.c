@@ -59,6 +59,7 @@ static void write_derived_fields(jobq__json *json, const jobq_info *job)
     jobq__json_string(json, "display_name",
                       jobq_display_name(jobq_info_text(job, JOBQ_INFO_NAME, NULL)));
     write_completion(json, job);
+    jobq__json_int(json, "fence", jobq_info_number(job, JOBQ_INFO_FENCE));
     jobq__json_bool(json, "retrying", jobq_info_is_retrying(job));
     jobq__json_string(json, "worker", jobq_info_text(job, JOBQ_INFO_WORKER, NULL));
     jobq__json_int(json, "suspensions", jobq_info_number(job, JOBQ_INFO_SUSPENSIONS));
@@ -97,12 +98,15 @@ static void visit_summary_field(void *user_data, const jobq_field *field)
 static void write_summary(jobq__json *json, jobq_queue *queue, const jobq_info *job)
 {
     summary_filter filter = {.json = json};
+    jobq_undo_state undo = JOBQ_UNDO_STATE_NONE;
     const char *class_name, *message;
 
     jobq__json_open(json, NULL, '{');
     jobq_info_fields(job, &(jobq_field_visitor){visit_summary_field, &filter});
     write_derived_fields(json, job);
-    if (jobq_queue_has_left_undos(queue, job) > 0)
+    if (jobq_queue_dead_undo_state(queue, job, &undo) == 0 && undo != JOBQ_UNDO_STATE_NONE)
+        jobq__json_string(json, "undo_state", jobq_undo_state_name(undo));
+    if (undo == JOBQ_UNDO_STATE_PENDING || undo == JOBQ_UNDO_STATE_FAILED)
         jobq__json_bool(json, "undos_pending", true);
     if (jobq_info_error(job, &class_name, &message, NULL, NULL)) {
         jobq__json_open(json, "last_error", '{');

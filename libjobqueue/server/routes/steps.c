@@ -24,6 +24,23 @@ static void write_waiting(jobq__json *json, const jobq_step_entry *step)
     jobq__json_close(json, '}');
 }
 
+/* The waits of all pages that a signal can answer now. Concurrent branches can have several. */
+static void write_open_waits(jobq__json *json, const jobq_step_summary *summary)
+{
+    jobq__json_open(json, "open_waits", '[');
+    for (const jobq_step_entry *step = summary->steps; step < summary->steps + summary->count;
+         step++) {
+        if (!step->can_answer)
+            continue;
+        jobq__json_open(json, NULL, '{');
+        jobq__json_string(json, "title", step->title);
+        jobq__json_string(json, "name", step->info.name);
+        jobq__json_string(json, "signals", step->info.signals);
+        jobq__json_close(json, '}');
+    }
+    jobq__json_close(json, ']');
+}
+
 /* The cursor (`after` and `next`) is the number of steps already listed. */
 static int list_steps(jobq__request *request)
 {
@@ -47,6 +64,7 @@ static int list_steps(jobq__request *request)
         jobq__json_open(json, NULL, '{');
         jobq_step_entry_fields(&summary->steps[i], JOBQ__JSON_FIELDS(json));
         jobq__json_bool(json, "can_retry_from", summary->steps[i].can_retry_from);
+        jobq__json_bool(json, "undone", summary->steps[i].is_undone);
         jobq__json_close(json, '}');
     }
 
@@ -54,7 +72,10 @@ static int list_steps(jobq__request *request)
     snprintf(next, sizeof(next), "%" PRId64, first + limit);
     jobq__json_string(json, "next", total > first + limit ? next : NULL);
     jobq__json_int(json, "total", total);
+    jobq__json_int(json, "fence", summary->fence);
+    jobq__json_int(json, "final_steps", summary->final_steps);
     write_waiting(json, summary->waiting);
+    write_open_waits(json, summary);
     jobq_step_summary_fields(summary, JOBQ__JSON_FIELDS(json));
     jobq__json_bool(json, "can_retry_fresh", summary->can_retry_fresh);
     jobq_step_summary_free(summary);
@@ -86,18 +107,27 @@ static int send_signal(jobq__request *request)
 {
     jobq_step_value value = {"null", strlen("null"), JOBQ_FORMAT_JSON};
     const char *name = jobq__request_string(request, "name");
+    const char *key = jobq__request_string(request, "key"), *id = request->path_parameter;
+    int64_t fence = -1;
     int rc;
 
     if (request->body_length > 0)
         value = (jobq_step_value){request->body, request->body_length, JOBQ_FORMAT_JSON};
-    if (jobq__request_required(request, "name") < 0)
+    if (jobq__request_required(request, "name") < 0 ||
+        jobq__request_int(request, "fence", 0, INT64_MAX, &fence) < 0)
         return JOBQ_EINVAL;
+    if (key && fence >= 0)
+        return jobq__request_fail(request, 400, "invalid_argument",
+                                  "specify either key or fence, not both");
 
-    rc = jobq_queue_signal(request->queue, request->path_parameter, name, value,
-                           jobq__request_string(request, "key"));
+    rc = fence >= 0 ? jobq_queue_answer_wait(request->queue, id, fence, name, value)
+                    : jobq_queue_signal(request->queue, id, name, value, key);
+    if (rc == JOBQ_EINCOMPLETE)
+        return jobq__request_fail(request, 409, "conflict", "%s",
+                                  jobq_error_message(jobq_error_last()));
     if (rc == JOBQ_EPAYLOAD)
         return jobq__request_fail(request, 400, "invalid_argument",
-                                  "the signal's value must be JSON: %s",
+                                  "the signal's value must be JSON, with text in double quotes: %s",
                                   jobq_error_message(jobq_error_last()));
     if (rc >= 0)
         jobq__json_bool(request->json, "ok", rc != JOBQ_SIGNAL_JOB_ENDED);
@@ -107,6 +137,6 @@ static int send_signal(jobq__request *request)
 const jobq__route jobq__api_step_routes[] = {
     {"GET", "/api/jobs/{id}/steps", .handle = list_steps},
     {"GET", "/api/jobs/{id}/preview", .handle = get_preview},
-    {"POST", "/api/jobs/{id}/signal", .handle = send_signal, .parameters = "name, key"},
+    {"POST", "/api/jobs/{id}/signal", .handle = send_signal, .parameters = "name, key, fence"},
     {0},
 };

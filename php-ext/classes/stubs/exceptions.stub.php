@@ -97,7 +97,7 @@ final class ActionIncomplete extends QueueException
     public int $skipped = 0;
     /**
      * Why each of the first 1000 jobs was skipped, by id. "duplicate" means that another job has its unique key.
-     * @phpstan-var array<array-key, 'not_found'|'wrong_state'|'duplicate'|'pending_undos'|'refused'>
+     * @phpstan-var array<array-key, 'not_found'|'wrong_state'|'duplicate'|'pending_undos'|'undone'|'refused'>
      */
     public array $reasons = [];
 }

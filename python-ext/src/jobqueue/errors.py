@@ -85,7 +85,7 @@ class ActionIncomplete(QueueError):
 
     It changed `affected` jobs and left `skipped`. The message gives the reason and the remedy.
     `reasons` maps the ids of the first 1000 skipped jobs to "not_found", "wrong_state", "duplicate"
-    (another job has the unique key), "pending_undos" or "refused".
+    (another job has the unique key), "pending_undos", "undone" or "refused".
     """
 
     affected: int = 0

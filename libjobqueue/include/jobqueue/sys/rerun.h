@@ -36,14 +36,19 @@ JOBQ_API int jobq_info_check_rerun(const jobq_info *job);
 /* Checks whether a dead job would run if it were retried. Unlike a dry run, this takes no locks,
  * and ignores unique keys. Returns 0, JOBQ_EINVAL with the reason, or a store error. @since 0.1 */
 JOBQ_API int jobq_queue_check_retry(jobq_queue *queue, const jobq_info *job);
-/* Gets the arguments that can be edited as a JSON object, whatever the job's state. Free *json_out
- * with jobq_text_free. Returns 0, a refusal or JOBQ_ENOMEM. @since 0.1 */
-JOBQ_API int jobq_info_editable_arguments(const jobq_info *job, char **json_out);
+/* Is told of an argument that an editor does not show, because it is hidden or else too long. */
+typedef void jobq_omission_visitor(void *user_data, const char *name, bool is_hidden);
+/* Gets the arguments that can be edited as a JSON object, whatever the job's state, and passes the
+ * others to `on_omitted`. Free *json_out with jobq_text_free. Returns 0, a refusal or JOBQ_ENOMEM.
+ * @since 0.1 */
+JOBQ_API int jobq_info_editable_arguments(const jobq_info *job, jobq_omission_visitor *on_omitted,
+                                          void *user_data, char **json_out);
 
-/* Pushes a copy of a done or dead job, and writes its id. Returns 0, a refusal, JOBQ_EINVAL for an
- * invalid edit, JOBQ_EFULL or a store error. @since 0.1 */
+/* Pushes a copy of a done or dead job, and writes its id. `key` is NULL or an idempotency key: a
+ * further call with the same job and key pushes nothing, and writes the same id (rule F16). Returns
+ * 0, a refusal, JOBQ_EINVAL for an invalid edit, JOBQ_EFULL or a store error. @since 0.1 */
 JOBQ_API int jobq_queue_rerun(jobq_queue *queue, const jobq_info *job, const jobq_edit *edit,
-                              char id_out[JOBQ_ID_SIZE]);
+                              const char *key, char id_out[JOBQ_ID_SIZE]);
 
 JOBQ_END_DECLS
 #endif

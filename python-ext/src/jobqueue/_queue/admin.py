@@ -261,6 +261,7 @@ class AdminMethods(_core.Queue):
         dry_run: bool = False,
         fresh: bool = False,
         step: str | None = None,
+        begin_again: bool = False,
         **filter: Unpack[Filter],
     ) -> int:
         """Requeues dead jobs with reset counters, or runs delayed jobs now. Returns their number.
@@ -275,15 +276,17 @@ class AdminMethods(_core.Queue):
         A job keeps its stored steps and signals, so it continues where it failed. fresh=True
         discards them. With one id, step="charge" runs that step and all later ones again.
 
+        A filter skips the jobs that were undone, because their steps would take effect again.
+        begin_again=True retries them too.
+
         Raises ValueError if the selection is missing, ids is empty, or ids is given with a filter
         other than `state`. Raises ActionIncomplete if jobs were skipped, or in a dry run would be,
         after the others were changed. An unknown id is skipped too. Jobs that are pushed meanwhile
         are left alone, and an interrupted call can be repeated.
         """
         ids = [ids] if isinstance(ids, str) else ids
-        return self._administer(
-            "retry", ids, queue, state, *_filter_values(filter), all, dry_run, fresh, step
-        )
+        options = all, dry_run, fresh, step, begin_again
+        return self._administer("retry", ids, queue, state, *_filter_values(filter), *options)
 
     def delete(
         self,
