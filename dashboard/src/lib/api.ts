@@ -75,7 +75,8 @@ async function request<T>(method: string, url: string, json?: string): Promise<T
             signal: SLOW_ENDPOINTS.test(url) ? null : AbortSignal.timeout(TIMEOUT_MS),
         });
     } catch {
-        throw new ApiError("unreachable", "The server did not respond.");
+        const doubt = method === "POST" ? " It may have received the request." : "";
+        throw new ApiError("unreachable", `The server did not respond.${doubt}`);
     }
     // A late reply to an old token must not sign out a user who has entered a new one.
     if (response.status === 401 && sentToken === token.peek()) signOut({ rejected: true });

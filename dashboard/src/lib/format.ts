@@ -43,6 +43,19 @@ function twoUnits(value: number, ratio: number, major: string, minor: string): s
     return `${Math.floor(value / ratio)} ${major}${rest > 0 ? ` ${rest} ${minor}` : ""}`;
 }
 
+const UNITS = { d: 86_400, h: 3600, min: 60 };
+
+/** A duration that someone has configured, with all of its units: "1 d 30 min". */
+export function exactDuration(seconds: number): string {
+    const parts = [];
+    for (const [unit, length] of Object.entries(UNITS)) {
+        if (seconds >= length) parts.push(`${Math.floor(seconds / length)} ${unit}`);
+        seconds %= length;
+    }
+    if (seconds > 0) parts.push(`${Number(seconds.toFixed(3))} s`);
+    return parts.join(" ");
+}
+
 export function secondsBetween(from: string, to: string): number {
     return (Date.parse(to) - Date.parse(from)) / 1000;
 }
@@ -68,7 +81,29 @@ const zonedTimeOfDay = new Intl.DateTimeFormat("en", {
     timeZoneName: "short",
 });
 
+const WITH_WEEKDAY: Intl.DateTimeFormatOptions = {
+    weekday: "short",
+    year: "numeric",
+    month: "short",
+    day: "numeric",
+    hour: "2-digit",
+    minute: "2-digit",
+    hourCycle: "h23",
+    timeZoneName: "short",
+};
+
 export const absolute = (time: string) => dateAndTime.format(new Date(time));
+
+/** A time with its weekday in another zone, or in UTC if the browser does not know that zone. */
+export function absoluteIn(timeZone: string, time: string): string {
+    const date = new Date(time);
+    try {
+        return date.toLocaleString(undefined, { ...WITH_WEEKDAY, timeZone });
+    } catch {
+        return date.toLocaleString(undefined, { ...WITH_WEEKDAY, timeZone: "UTC" });
+    }
+}
+
 export const clock = (epochSeconds: number) => timeOfDay.format(epochSeconds * 1000);
 export const zonedClock = (epochSeconds: number) => zonedTimeOfDay.format(epochSeconds * 1000);
 

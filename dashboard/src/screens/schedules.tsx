@@ -1,14 +1,18 @@
 // The schedules and their next runs.
 import { CalendarClock, Zap } from "lucide-preact";
-import { ActionButton, PauseToggle } from "../components/ui/action";
+import { useState } from "preact/hooks";
+import { newKey } from "../components/actions/job-request";
+import { DialogButton, PauseToggle } from "../components/ui/action";
 import { StateBadge } from "../components/ui/badge";
+import { Dialog } from "../components/ui/dialog";
 import { ListScreen, type Page } from "../components/ui/list-screen";
 import { Name } from "../components/ui/name";
 import { Empty } from "../components/ui/states";
 import type { Column } from "../components/ui/table";
 import { Time, UpcomingTime } from "../components/ui/time";
+import { neutral } from "../components/ui/toast";
 import { get, post, serverNow } from "../lib/api";
-import { absolute, duration, number } from "../lib/format";
+import { absolute, absoluteIn, exactDuration, number } from "../lib/format";
 import { jobLink } from "../lib/router";
 import type { Schedule, ScheduleList, ScheduleRun } from "../lib/types";
 import { path } from "../lib/url";
@@ -45,36 +49,56 @@ function Status({ schedule }: { schedule: Schedule }) {
     );
 }
 
-function NextRuns({ schedule: { next_run_at, next_runs } }: { schedule: Schedule }) {
-    if (next_runs.length === 0) return <UpcomingTime at={next_run_at} />;
+/** The times are in the zone of the cron expression, so that they can be checked against it. */
+function NextRuns({
+    schedule: { next_run_at, next_runs, cron, timezone },
+}: {
+    schedule: Schedule;
+}) {
+    const format = (at: string) => (cron ? absoluteIn(timezone ?? "UTC", at) : absolute(at));
+    if (!next_run_at || next_runs.length === 0) return <UpcomingTime at={next_run_at} />;
     return (
         <details>
             <summary>
                 <UpcomingTime at={next_run_at} />
+                <div class="detail">{format(next_run_at)}</div>
             </summary>
             <ol class="muted" aria-label="Next runs">
                 {next_runs.map((at) => (
-                    <li key={at}>{absolute(at)}</li>
+                    <li key={at}>{format(at)}</li>
                 ))}
             </ol>
         </details>
     );
 }
 
-function Actions({ schedule: { name, paused, held } }: { schedule: Schedule }) {
-    if (held === "unreadable") return null;
+function RunDialog({ schedule: { name, job, queue } }: { schedule: Schedule }) {
+    const [key] = useState(newKey);
 
-    async function runNow() {
-        const { id, pushed } = await post<ScheduleRun>(path`schedules/${name}/run`);
+    async function run() {
+        const { id, pushed } = await post<ScheduleRun>(path`schedules/${name}/run`, { key });
+        const view = <a href={jobLink(id)}>View job</a>;
+        if (!pushed)
+            return neutral(<>Nothing was pushed, because an earlier job still exists. {view}</>);
         return (
             <>
-                {pushed
-                    ? `Pushed the job of ${name}.`
-                    : "Nothing was pushed, because an earlier job still exists."}{" "}
-                <a href={jobLink(id)}>View job</a>
+                Pushed the job of {name}. {view}
             </>
         );
     }
+    return (
+        <Dialog title="Run this schedule now?" submitLabel="Push job" onSubmit={run}>
+            <p>
+                This pushes one <strong>{job}</strong> to the queue <strong>{queue}</strong>. It is
+                an extra run, so the last and next run of <strong>{name}</strong> stay as they are.
+            </p>
+        </Dialog>
+    );
+}
+
+function Actions({ schedule }: { schedule: Schedule }) {
+    const { name, paused, held } = schedule;
+    if (held === "unreadable") return null;
 
     async function toggle() {
         await post(path`schedules/${name}/${paused ? "resume" : "pause"}`);
@@ -83,7 +107,7 @@ function Actions({ schedule: { name, paused, held } }: { schedule: Schedule }) {
 
     return (
         <>
-            <ActionButton label="Run now" icon={Zap} run={runNow} />
+            <DialogButton label="Run now" icon={Zap} dialog={<RunDialog schedule={schedule} />} />
             <PauseToggle paused={paused} run={toggle} />
         </>
     );
@@ -114,11 +138,11 @@ const COLUMNS: Column<Schedule>[] = [
                     <div class="detail">{timezone}</div>
                 </>
             ) : (
-                `Every ${duration(every)}`
+                every && `Every ${exactDuration(every)}`
             ),
     },
     { title: "Next run", cell: (schedule) => <NextRuns schedule={schedule} /> },
-    { title: "Last run", cell: ({ last_run_at }) => <Time at={last_run_at} /> },
+    { title: "Last scheduled run", cell: ({ last_run_at }) => <Time at={last_run_at} /> },
     { title: "Skipped runs", kind: "number", cell: ({ skipped_runs }) => number(skipped_runs) },
     { title: "Actions", kind: "actions", cell: (schedule) => <Actions schedule={schedule} /> },
 ];

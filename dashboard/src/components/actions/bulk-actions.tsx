@@ -5,21 +5,22 @@
 // 3. The action runs with the same `until`, so it spares the jobs that have arrived since.
 //
 // A retry skips the child jobs whose parents have failed, so the dialog retries those parents.
-//
-// One request handles only some of the jobs, so both runs follow a cursor until they are complete.
 import type { ComponentChildren } from "preact";
-import { useEffect, useId, useState } from "preact/hooks";
-import { post, MAX_PAGE_SIZE, serverInfo } from "../../lib/api";
+import { useEffect, useId, useRef, useState } from "preact/hooks";
+import { MAX_PAGE_SIZE, serverInfo } from "../../lib/api";
 import type { Filter } from "../../lib/filter";
 import { describeFilter, number, plural } from "../../lib/format";
 import { ONCE, usePoll } from "../../lib/poll";
-import type { BulkResult, QueueList } from "../../lib/types";
-import { path, type Params } from "../../lib/url";
+import type { BulkResult, Job, QueueList } from "../../lib/types";
+import type { Params } from "../../lib/url";
 import { DialogButton } from "../ui/action";
 import { Dialog } from "../ui/dialog";
 import { InputField } from "../ui/form";
 import { Progress } from "../ui/progress";
 import { Notice } from "../ui/states";
+import { neutral } from "../ui/toast";
+import { retryEach, runRequests, sum } from "./bulk-requests";
+import { describeRemainder } from "./job-request";
 
 const TYPING_PAUSE_MS = 600;
 
@@ -85,12 +86,21 @@ export const dialogStyle = (verb: Verb) => ({
     stoppable: true,
 });
 
-/** Says what a cancellation or deletion means for other jobs and for a framework's records. */
-export function SideEffects({ verb }: { verb: Verb }) {
+/** The adapters mark the jobs of a framework's own chain or batch with `$no_rerun`. */
+const mayBeMember = ({ flow_id, context, payload_hidden }: Job) =>
+    flow_id || payload_hidden || "$no_rerun" in (context ?? {});
+
+/**
+ * Says what a cancellation or deletion means for other jobs and for a framework's records. `job` is
+ * set if the action applies to only that one.
+ */
+export function SideEffects({ verb, job }: { verb: Verb; job?: Job }) {
     if (!ACTIONS[verb].destructive) return null;
     return (
         <>
-            <p class="muted">Chains, chords and batches wait for or end with their members.</p>
+            {(!job || mayBeMember(job)) && (
+                <p class="muted">Chains, chords and batches wait for or end with their members.</p>
+            )}
             {verb === "Delete" && serverInfo.value?.deletes_only_in_store && (
                 <p class="muted">
                     Like <code>queue:clear</code>, this changes only the store, and not a
@@ -165,123 +175,142 @@ interface BulkProps {
     children?: ComponentChildren;
 }
 
-/**
- * Sends each request page by page, until it is complete or `stopped` is aborted. Returns one total
- * for each request that it began. `onProgress` gets the totals after every page.
- */
-async function runRequests(
-    verb: Verb,
-    requests: Params[],
-    stopped: AbortSignal,
-    onProgress: (totals: BulkResult[]) => void,
-) {
-    const totals: BulkResult[] = [];
-    for (const [index, request] of requests.entries()) {
-        // Without `all`, the server refuses an empty filter.
-        let params: Params = { ...request, all: true, exact_name: true, ...actionParams(verb) };
-        while (!totals[index]?.complete && !stopped.aborted) {
-            const page = await post<BulkResult>(`bulk/${ACTIONS[verb].route}`, params);
-            const earlier = totals[index];
-            totals[index] = earlier ? { ...page, ...sum([page, earlier]) } : page;
-            params = { ...params, after: page.next, until: page.until };
-            if (!stopped.aborted) onProgress([...totals]);
-        }
-    }
-    return totals;
-}
-
-const sum = (results: BulkResult[]) => ({
-    affected: results.reduce((total, { affected }) => total + affected, 0),
-    skipped: results.reduce((total, { skipped }) => total + skipped, 0),
-    skip_reason: results.find(({ skip_reason }) => skip_reason)?.skip_reason ?? null,
-    other_skip_reason: results.find((each) => each.other_skip_reason)?.other_skip_reason ?? null,
-    ancestors_to_retry: results.flatMap(({ ancestors_to_retry }) => ancestors_to_retry),
-});
-
-/** Says why jobs were skipped, without naming a child job that is retried through its parent. */
-function explainSkipped(results: BulkResult[]) {
-    const { skip_reason, other_skip_reason, ancestors_to_retry } = sum(results);
-    return ancestors_to_retry.length > 0 ? (other_skip_reason ?? skip_reason) : skip_reason;
-}
-
-/** Retries each job by its id. Returns how many were retried, and why the others were not. */
-async function retryEach(ids: Set<string>, stopped: AbortSignal) {
-    let retried = 0;
-    let error: string | undefined;
-    for (const id of ids) {
-        if (stopped.aborted) break;
-        try {
-            await post(path`jobs/${id}/retry`);
-            retried++;
-        } catch (failure) {
-            error ??= (failure as Error).message;
-        }
-    }
-    return { retried, error: error ?? "stopped" };
-}
-
 /** "3 jobs", "2 parent jobs" or "3 jobs and 2 parent jobs". */
 function describeCounts(jobs: number, parents: number) {
     if (parents === 0) return plural(jobs, "job");
     return `${jobs > 0 ? `${plural(jobs, "job")} and ` : ""}${plural(parents, "parent job")}`;
 }
 
+/** Says how many jobs are skipped for a cause that the dialog has no remedy for, and why. */
+function otherSkips(totals: BulkResult[], childJobs: number) {
+    const { skipped, undone, other_skip_reason } = sum(totals);
+    const count = skipped - undone - childJobs;
+    return { count, reason: other_skip_reason ?? "a parent job has failed since the count" };
+}
+
+export function BeginAgainField({
+    undone,
+    onChange,
+}: {
+    undone: number;
+    onChange: (on: boolean) => void;
+}) {
+    return (
+        <Notice tone="warning">
+            <p>
+                For {plural(undone, "job")}, a retry would make undone steps take effect again, such
+                as a charge that was refunded. It skips such jobs unless you choose otherwise.
+            </p>
+            <label class="checkbox">
+                <input
+                    type="checkbox"
+                    onChange={(event) => onChange(event.currentTarget.checked)}
+                />
+                Begin undone jobs again
+            </label>
+        </Notice>
+    );
+}
+
 function BulkDialog({ label, verb, filter, before, children }: BulkProps) {
-    const { resultVerb, effect } = ACTIONS[verb];
+    const { route, resultVerb, effect } = ACTIONS[verb];
     const filters = [filter].flat();
     const [targetQueue, setTargetQueue] = useState("");
-    // The totals of the dry run and of the real run, with one entry for each filter.
+    // How many undone jobs the user has chosen to begin again.
+    const [begunAgain, setBegunAgain] = useState(0);
+    const options = { ...actionParams(verb), to: targetQueue, begin_again: begunAgain > 0 || null };
+    // The totals of the dry run, with one entry for each filter.
     const [counted, setCounted] = useState<BulkResult[]>([]);
-    const [applied, setApplied] = useState<BulkResult[]>();
+    // The changed jobs, including those of attempts that an error has interrupted.
+    const [changed, setChanged] = useState<number>();
+    const changedSoFar = useRef(0);
     const [error, setError] = useState<Error>();
     // The filters are handled in order, so a run is complete once the last one is.
     const isComplete = (totals: BulkResult[]) => !!totals[filters.length - 1]?.complete;
     const needsTarget = verb === "Move" && !targetQueue;
 
-    // The dry run. Which jobs can be moved depends on the target, so a new target repeats it.
+    // The dry run. Which jobs can be changed depends on the options, so new ones repeat it.
     useEffect(() => {
         const stopped = new AbortController();
-        const requests = filters.map((each) => ({ ...each, to: targetQueue, dry_run: true }));
-        const count = () => runRequests(verb, requests, stopped.signal, setCounted).catch(setError);
+        const requests = filters.map((each) => ({ ...each, ...options, dry_run: true }));
+        const count = () =>
+            runRequests(route, requests, stopped.signal, setCounted).catch(setError);
         if (!needsTarget) setTimeout(count, targetQueue ? TYPING_PAUSE_MS : 0);
         return () => stopped.abort();
-    }, [targetQueue]);
+    }, [targetQueue, begunAgain]);
 
-    function changeTarget(queue: string) {
-        setTargetQueue(queue);
+    function forgetCount() {
         setCounted([]);
         setError(undefined);
     }
 
-    async function submit(values: Record<string, string>, closed: AbortSignal) {
-        await before?.(values);
+    function changeTarget(queue: string) {
+        setTargetQueue(queue);
+        forgetCount();
+    }
+
+    function changeBeginAgain(isOn: boolean) {
+        setBegunAgain(isOn ? undone : 0);
+        forgetCount();
+    }
+
+    async function apply(closed: AbortSignal) {
+        const earlier = changedSoFar.current;
         const requests = filters.map((each, i) => ({
             ...each,
-            to: targetQueue,
+            ...options,
             until: counted[i]?.until,
         }));
-        const totals = await runRequests(verb, requests, closed, setApplied);
-        const { affected, skipped, ancestors_to_retry } = sum(totals);
+        function showProgress(totals: BulkResult[]) {
+            changedSoFar.current = earlier + sum(totals).affected;
+            setChanged(changedSoFar.current);
+        }
+        try {
+            const totals = await runRequests(route, requests, closed, showProgress);
+            showProgress(totals);
+            return totals;
+        } catch (failure) {
+            const progress = `at least ${number(changedSoFar.current)} of ${plural(count, "job")}`;
+            throw new Error(
+                `${resultVerb} ${progress} before an error. Confirm again to continue. ${(failure as Error).message}`,
+            );
+        }
+    }
+
+    async function submit(values: Record<string, string>, closed: AbortSignal) {
+        await before?.(values);
+        const totals = await apply(closed);
+        const result = sum(totals);
         // A parent that has failed since the count was not confirmed.
-        const handled = ancestors_to_retry.filter((id) => parents.has(id));
+        const handled = result.ancestors_to_retry.filter((id) => parents.has(id));
         const toRetry = new Set(handled);
         const { retried, error } = await retryEach(toRetry, closed);
 
+        const skips = otherSkips(totals, handled.length);
         const problems = [
-            skipped > handled.length &&
-                `Skipped ${number(skipped - handled.length)}: ${explainSkipped(totals)}.`,
+            skips.count > 0 && `Skipped ${number(skips.count)}: ${skips.reason}.`,
             retried < toRetry.size &&
                 `Skipped ${plural(toRetry.size - retried, "parent job")}: ${error}.`,
         ].filter(Boolean);
-        const stopNote = isComplete(totals) ? "" : " Stopped before the end.";
-        const result = `${resultVerb} ${describeCounts(affected, retried)}.${stopNote}`;
-        if (problems.length > 0) throw new Error([result, ...problems].join(" "));
-        return result;
+        const missing = count - changedSoFar.current;
+        const notes = [
+            result.undone > 0 && `Skipped ${plural(result.undone, "undone job")}.`,
+            !isComplete(totals) && "Stopped before the end.",
+            isComplete(totals) &&
+                problems.length === 0 &&
+                missing > 0 &&
+                `${number(missing)} no longer matched.`,
+        ].filter(Boolean);
+        const done = `${resultVerb} ${describeCounts(changedSoFar.current, retried)}.`;
+        const message = [done + describeRemainder(result), ...notes, ...problems].join(" ");
+        if (problems.length > 0) throw new Error(message);
+        return notes.length > 0 ? neutral(message) : message;
     }
 
-    const { affected: count, skipped, ancestors_to_retry } = sum(counted);
+    const { affected: count, undone, ancestors_to_retry } = sum(counted);
     const childJobs = ancestors_to_retry.length;
     const parents = new Set(ancestors_to_retry);
+    const skips = otherSkips(counted, childJobs);
     const summary = `${before ? label : verb} ${describeCounts(count, parents.size)}`;
     const titleWhileCounting =
         counted.length > 0 ? `Counting jobs: ${number(count)} so far…` : `${verb} jobs`;
@@ -312,12 +341,15 @@ function BulkDialog({ label, verb, filter, before, children }: BulkProps) {
                     A child job whose failure has ended its parent runs again only through that
                     parent. For {plural(childJobs, "such job")}, this retries{" "}
                     <strong>{plural(parents.size, "parent job")}</strong>. Finished steps do not run
-                    again.
+                    again, unless they were undone.
                 </p>
             )}
-            {skipped > childJobs && (
+            {undone + begunAgain > 0 && (
+                <BeginAgainField undone={begunAgain || undone} onChange={changeBeginAgain} />
+            )}
+            {skips.count > 0 && (
                 <p>
-                    {plural(skipped - childJobs, "matching job")} will be skipped: {explainSkipped(counted)}
+                    {plural(skips.count, "matching job")} will be skipped: {skips.reason}
                 </p>
             )}
             {filters[0]?.search && (
@@ -325,12 +357,17 @@ function BulkDialog({ label, verb, filter, before, children }: BulkProps) {
                     A search can select jobs that only mention this text.
                 </Notice>
             )}
-            {applied && (
-                <Progress
-                    label={`${resultVerb} jobs`}
-                    total={count}
-                    parts={{ accent: sum(applied).affected }}
-                />
+            {changed !== undefined && (
+                <div>
+                    <Progress
+                        label={`${resultVerb} jobs`}
+                        total={count}
+                        parts={{ accent: changed }}
+                    />
+                    <div class="detail">
+                        {number(changed)} of {number(count)}
+                    </div>
+                </div>
             )}
             {error && <Notice tone="danger">{error.message}</Notice>}
         </Dialog>

@@ -19,25 +19,34 @@ import {
     Trash2,
     Undo2,
 } from "lucide-preact";
-import { post } from "../../lib/api";
-import { jobLink, link, navigate } from "../../lib/router";
-import type { ActionResult, Job, StepList, Undo } from "../../lib/types";
-import { path } from "../../lib/url";
+import { link, navigate } from "../../lib/router";
+import type { Job, StepList, Undo } from "../../lib/types";
+import type { Params } from "../../lib/url";
 import { shownState } from "../jobs/job-state";
-import { SignalDialog } from "../jobs/steps";
 import { ActionButton, DialogButton } from "../ui/action";
 import { Dialog } from "../ui/dialog";
-import { Field } from "../ui/form";
+import { neutral } from "../ui/toast";
 import { SideEffects } from "./bulk-actions";
+import { EditDialog, RerunDialog } from "./edit";
+import {
+    asSeen,
+    describeCancellation,
+    describeRetry,
+    postToJob,
+    retryAsSeen,
+    runNowAsSeen,
+    WILL_BE_UNDONE,
+} from "./job-request";
 import { RescheduleDialog } from "./reschedule";
 import { SelectionButton } from "./selection";
-import { BeginAgainDialog, PendingSteps, UndoDialog, WILL_BE_UNDONE } from "./undo";
+import { SignalDialog } from "./signal";
+import { BeginAgainDialog, PendingSteps, UndoDialog } from "./undo";
 
 type DialogProps = { job: Job; undo?: Undo | null };
 
 function DeleteDialog({ job }: { job: Job }) {
     async function remove() {
-        await post(path`jobs/${job.id}/delete`);
+        await postToJob(job, "delete", asSeen(job));
         navigate(link("jobs", { state: shownState(job) }));
         return "Deleted the job.";
     }
@@ -47,18 +56,14 @@ function DeleteDialog({ job }: { job: Job }) {
                 The job <strong>{job.display_name}</strong> and its history will be deleted
                 permanently.
             </p>
-            <SideEffects verb="Delete" />
+            <SideEffects verb="Delete" job={job} />
         </Dialog>
     );
 }
 
 function CancelDialog({ job }: { job: Job }) {
-    async function cancel() {
-        const { jobs } = await post<ActionResult>(path`jobs/${job.id}/cancel`);
-        return jobs[0]?.outcome === "requested"
-            ? `Cancelling the job (${jobs[0].reason}).`
-            : "Cancelled the job.";
-    }
+    // It sends no fence: the job is to be cancelled even if it has run meanwhile.
+    const cancel = () => postToJob(job, "cancel").then(describeCancellation);
     return (
         <Dialog
             title="Cancel this job?"
@@ -71,14 +76,17 @@ function CancelDialog({ job }: { job: Job }) {
                 The job <strong>{job.display_name}</strong> will not run. If it is running, it will
                 be asked to stop.
             </p>
-            <SideEffects verb="Cancel" />
+            <SideEffects verb="Cancel" job={job} />
         </Dialog>
     );
 }
 
 function StopDialog({ job, undo }: DialogProps) {
-    const stop = () =>
-        post(path`jobs/${job.id}/cancel`, { hard: true }).then(() => "Stopping the job.");
+    async function stop() {
+        const result = await postToJob(job, "cancel", { hard: true });
+        const isRunning = result.requested > 0 && result.jobs[0]?.state === "reserved";
+        return isRunning ? neutral("Stopping the job.") : describeCancellation(result);
+    }
     return (
         <Dialog title="Stop this job now?" submitLabel="Stop job" destructive onSubmit={stop}>
             <p>
@@ -91,14 +99,14 @@ function StopDialog({ job, undo }: DialogProps) {
                     A worker will then undo <PendingSteps undo={undo} />.
                 </p>
             )}
-            <SideEffects verb="Stop" />
+            <SideEffects verb="Stop" job={job} />
         </Dialog>
     );
 }
 
 function FreshRetryDialog({ job }: { job: Job }) {
     async function retry() {
-        await post(path`jobs/${job.id}/retry`, { fresh: true });
+        await postToJob(job, "retry", { ...retryAsSeen(job), fresh: true });
         return "Retried the job from the beginning.";
     }
     return (
@@ -117,81 +125,18 @@ function FreshRetryDialog({ job }: { job: Job }) {
     );
 }
 
-/** The JSON stays text, because parsing it would round large integers and turn 1.0 into 1. */
-function ArgumentsField({ job }: { job: Job }) {
-    if (job.editable_arguments === null) return null;
-    return (
-        <Field label="Arguments" hint="As JSON.">
-            {(field) => (
-                <textarea
-                    {...field}
-                    name="arguments"
-                    rows={8}
-                    required
-                    spellcheck={false}
-                    defaultValue={job.editable_arguments!}
-                />
-            )}
-        </Field>
-    );
-}
-
-/** The arguments go into the body, which servers do not log. */
-function bodyOf(job: Job, values: Record<string, string>) {
-    const isEdited = "arguments" in values && values.arguments !== job.editable_arguments;
-    return isEdited ? JSON.stringify({ arguments: values.arguments }) : undefined;
-}
-
 function RerunButton({ job }: { job: Job }) {
     if (job.rerun_refusal) return null;
-
-    async function rerun(values: Record<string, string>) {
-        const { id } = await post<{ id: string }>(
-            path`jobs/${job.id}/rerun`,
-            {},
-            bodyOf(job, values),
-        );
-        navigate(jobLink(id));
-        return "Pushed a new job.";
-    }
-    const dialog = (
-        <Dialog title="Run this job again?" submitLabel="Push new job" onSubmit={rerun}>
-            <p>A new job will repeat what this one did, and link to it.</p>
-            <ArgumentsField job={job} />
-        </Dialog>
-    );
-    return <DialogButton label="Run again" icon={Repeat} dialog={dialog} />;
+    return <DialogButton label="Run again" icon={Repeat} dialog={<RerunDialog job={job} />} />;
 }
 
-/** With `fresh`, the retry discards the job's steps, which ran with the old arguments. */
-function EditButton({ job, fresh }: { job: Job; fresh?: boolean }) {
-    if (job.edit_refusal) return null;
-
-    async function retry(values: Record<string, string>) {
-        await post(path`jobs/${job.id}/retry`, { fresh: fresh || null }, bodyOf(job, values));
-        return "Retried the job.";
-    }
-    const dialog = (
-        <Dialog
-            title="Retry with other arguments"
-            submitLabel={fresh ? "Retry fresh" : "Retry"}
-            onSubmit={retry}
-        >
-            <p>
-                The job keeps its id and its attempts.
-                {fresh && " Its steps will be discarded and run again. Nothing will be undone."}
-            </p>
-            <ArgumentsField job={job} />
-        </Dialog>
-    );
-    return <DialogButton label="Edit and retry" icon={Pencil} dialog={dialog} />;
+function EditButton(props: { job: Job; expected: Params; fresh?: boolean }) {
+    if (props.job.edit_refusal) return null;
+    return <DialogButton label="Edit and retry" icon={Pencil} dialog={<EditDialog {...props} />} />;
 }
 
 /** `steps` is undefined if the job has none. */
 type JobProps = { job: Job; steps?: StepList };
-
-const retryJob = (job: Job, message: string) => () =>
-    post(path`jobs/${job.id}/retry`).then(() => message);
 
 function UnfinishedActions({ job, steps }: JobProps) {
     const undo = steps?.undo;
@@ -199,9 +144,9 @@ function UnfinishedActions({ job, steps }: JobProps) {
     const canRunNow = job.state === "delayed" && !steps?.waiting_for;
     // A job with steps or a unique key can be edited only when it is dead.
     const canEdit = job.retrying && canRunNow && !steps && !job.unique;
-    const runNow = canRunNow && (
-        <ActionButton label="Run now" icon={Play} run={retryJob(job, "The job is due now.")} />
-    );
+    const endDelay = () =>
+        postToJob(job, "retry", runNowAsSeen(job)).then(() => "The job is due now.");
+    const runNow = canRunNow && <ActionButton label="Run now" icon={Play} run={endDelay} />;
     const reschedule = job.state !== "reserved" && (
         <DialogButton
             label="Reschedule"
@@ -234,19 +179,25 @@ function UnfinishedActions({ job, steps }: JobProps) {
         <>
             {runNow}
             {reschedule}
-            {canEdit && <EditButton job={job} />}
-            {steps && (
+            {canEdit && <EditButton job={job} expected={runNowAsSeen(job)} />}
+            {!!steps?.open_waits.length && (
                 <DialogButton
                     label="Send signal"
                     icon={Send}
-                    dialog={<SignalDialog job={job} waiting={steps.waiting_for} />}
+                    dialog={<SignalDialog job={job} steps={steps} />}
                 />
             )}
             <DialogButton
                 label={undo ? "Cancel and undo" : "Cancel job"}
                 icon={Ban}
                 variant="caution"
-                dialog={undo ? <UndoDialog job={job} undo={undo} /> : <CancelDialog job={job} />}
+                dialog={
+                    undo ? (
+                        <UndoDialog job={job} steps={steps} undo={undo} />
+                    ) : (
+                        <CancelDialog job={job} />
+                    )
+                }
             />
             {stopNow}
         </>
@@ -255,13 +206,15 @@ function UnfinishedActions({ job, steps }: JobProps) {
 
 function DeadActions({ job, steps }: JobProps) {
     const undo = steps?.undo;
+    const expected = retryAsSeen(job, undo?.state);
+    const retry = () => postToJob(job, "retry", expected);
     if (undo?.state === "failed") {
         return (
             <ActionButton
                 label="Continue undoing"
                 icon={Undo2}
                 variant="primary"
-                run={retryJob(job, WILL_BE_UNDONE)}
+                run={() => retry().then(() => WILL_BE_UNDONE)}
             />
         );
     }
@@ -282,11 +235,11 @@ function DeadActions({ job, steps }: JobProps) {
                     label="Retry"
                     icon={RotateCcw}
                     variant="primary"
-                    run={retryJob(job, "Retried the job.")}
+                    run={() => retry().then(describeRetry)}
                 />
             )}
             {!undo?.pending && (!job.retry_refusal || steps?.can_retry_fresh) && (
-                <EditButton job={job} fresh={steps?.can_retry_fresh} />
+                <EditButton job={job} expected={expected} fresh={steps?.can_retry_fresh} />
             )}
             {steps?.can_retry_fresh && (
                 <DialogButton
@@ -300,7 +253,7 @@ function DeadActions({ job, steps }: JobProps) {
                     label="Undo"
                     icon={Undo2}
                     variant="caution"
-                    dialog={<UndoDialog job={job} undo={undo} />}
+                    dialog={<UndoDialog job={job} steps={steps} undo={undo} />}
                 />
             )}
         </>

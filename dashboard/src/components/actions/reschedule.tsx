@@ -1,10 +1,11 @@
 // The dialog that gives a waiting job another priority or due time.
-import { post } from "../../lib/api";
+import { serverNow } from "../../lib/api";
 import { number, plural } from "../../lib/format";
 import type { ActionResult, Job } from "../../lib/types";
-import { path } from "../../lib/url";
 import { Dialog } from "../ui/dialog";
 import { InputField } from "../ui/form";
+import { Time } from "../ui/time";
+import { asSeen, postToJob } from "./job-request";
 
 function describeResult({ children = 0, skipped_children: refused = 0 }: ActionResult) {
     if (children + refused === 0) return "Rescheduled the job.";
@@ -12,8 +13,13 @@ function describeResult({ children = 0, skipped_children: refused = 0 }: ActionR
     return `Rescheduled the job. ${plural(children, "child job")} took the priority${refusals}.`;
 }
 
-const TimeFields = () => (
+const TimeFields = ({ job }: { job: Job }) => (
     <>
+        {job.available_at && (
+            <p>
+                Due <Time at={job.available_at} withDate />
+            </p>
+        )}
         <InputField
             label="Delay"
             hint="From now, such as 30m, 2h or 1d. With 0, the job is due now."
@@ -33,10 +39,25 @@ const TimeFields = () => (
     </>
 );
 
+/** The server would take a past time as "now", so a mistyped year would run the job at once. */
+function futureTime(localTime: string): string {
+    const time = new Date(localTime);
+    if (time.getTime() > serverNow()) return time.toISOString();
+    throw new Error("That time has passed. To make the job due now, enter the delay 0.");
+}
+
 export function RescheduleDialog({ job }: { job: Job }) {
     async function reschedule({ priority, delay, at }: Record<string, string>) {
-        const params = { priority, delay, at: at && new Date(at).toISOString() };
-        return describeResult(await post<ActionResult>(path`jobs/${job.id}/reschedule`, params));
+        const hasPriority = Number(priority) !== job.priority;
+        if (!hasPriority && !delay && !at) throw new Error("Change the priority or the time.");
+        const params = {
+            priority: hasPriority ? priority : null,
+            delay,
+            at: at && futureTime(at),
+            // A time is meant for this wait, and not for the backoff of a later attempt.
+            ...((delay || at) && asSeen(job)),
+        };
+        return describeResult(await postToJob(job, "reschedule", params));
     }
     return (
         <Dialog title="Reschedule this job" submitLabel="Reschedule" onSubmit={reschedule}>
@@ -57,7 +78,7 @@ export function RescheduleDialog({ job }: { job: Job }) {
                         " Its waiting child jobs get the priority too."}
                 </p>
             ) : (
-                <TimeFields />
+                <TimeFields job={job} />
             )}
             {job.group && (
                 <p class="muted">

@@ -1,21 +1,32 @@
 // Buttons that retry, move, cancel or delete individual jobs, such as the selected rows of a list.
 // They send one request per job.
-import { get, post } from "../../lib/api";
+import { useState } from "preact/hooks";
+import { get } from "../../lib/api";
 import { plural } from "../../lib/format";
 import { ONCE, useResource } from "../../lib/poll";
-import type { Job, JobSummary, State } from "../../lib/types";
-import { path } from "../../lib/url";
+import type { ActionResult, Job, JobSummary, State } from "../../lib/types";
+import { path, type Params } from "../../lib/url";
 import { DialogButton } from "../ui/action";
 import { Dialog } from "../ui/dialog";
+import { neutral } from "../ui/toast";
 import {
     actionParams,
     ACTIONS,
+    BeginAgainField,
     dialogStyle,
     SideEffects,
     storeSupports,
     TargetQueueField,
     type Verb,
 } from "./bulk-actions";
+import {
+    asSeen,
+    describeRemainder,
+    newKey,
+    postToJob,
+    retryAsSeen,
+    runNowAsSeen,
+} from "./job-request";
 
 const WAITING: State[] = ["ready", "delayed", "blocked"];
 
@@ -46,50 +57,105 @@ interface SelectionProps {
     onApplied?: () => void;
 }
 
-/** Applies to those of the jobs that the action can change, and is hidden if there is none. */
-export function SelectionButton({ verb, jobs, onApplied }: SelectionProps & { verb: Verb }) {
-    const { route, resultVerb, effect, destructive } = ACTIONS[verb];
-    const suitable = jobs.filter((job) => canApply(verb, job));
-    // Submitting again after a failure must not repeat the action for the other jobs.
-    const remaining = new Set(suitable.toSorted(byPushOrder));
+/** What the request for one job says about the operator's view of it. */
+function expectationOf(verb: Verb, job: JobSummary, key: string): Params {
+    switch (verb) {
+        case "Retry":
+            return retryAsSeen(job, job.undo_state);
+        case "Run":
+            return runNowAsSeen(job);
+        case "Rerun":
+            return { key };
+        case "Move":
+        case "Delete":
+            return asSeen(job);
+        case "Cancel":
+        case "Stop":
+            return {};
+    }
+}
+
+interface DialogProps extends SelectionProps {
+    verb: Verb;
+    /** How many further jobs are selected, which the action cannot change. */
+    others: number;
+}
+
+function SelectionDialog({ verb, jobs, others, onApplied }: DialogProps) {
+    const { route, resultVerb, effect } = ACTIONS[verb];
+    const [key] = useState(newKey);
+    const [beginsAgain, setBeginsAgain] = useState(false);
+    // Submitting again after a failure must not repeat the action for these jobs.
+    const [replies] = useState(() => new Map<JobSummary, ActionResult>());
+    const undone = jobs.filter((job) => verb === "Retry" && job.undo_state === "undone");
+    const chosen = jobs.filter((job) => beginsAgain || !undone.includes(job));
 
     async function apply({ to }: Record<string, string>, closed: AbortSignal) {
         let firstError: Error | undefined;
-        for (const job of remaining) {
+        for (const job of chosen.toSorted(byPushOrder)) {
             if (closed.aborted) break;
+            if (replies.has(job)) continue;
+            const params = { to, ...actionParams(verb), ...expectationOf(verb, job, key) };
             try {
-                await post(path`jobs/${job.id}/${route}`, { to, ...actionParams(verb) });
-                remaining.delete(job);
+                replies.set(job, await postToJob(job, route, params));
             } catch (error) {
                 firstError ??= error as Error;
             }
         }
         onApplied?.();
-        const result = `${resultVerb} ${plural(suitable.length - remaining.size, "job")}.`;
-        if (remaining.size === 0) return result;
-        throw new Error(
-            `${result} Skipped ${remaining.size}: ${firstError?.message ?? "stopped"}.`,
-        );
+        const count = (field: "requested" | "not_due") =>
+            [...replies.values()].filter((reply) => reply[field] > 0).length;
+        const remainder = describeRemainder({
+            requested: count("requested"),
+            not_due: count("not_due"),
+        });
+        const result = `${resultVerb} ${plural(replies.size, "job")}.${remainder}`;
+        const left = chosen.filter((job) => !replies.has(job)).length;
+        if (left > 0)
+            throw new Error(`${result} Skipped ${left}: ${firstError?.message ?? "stopped"}.`);
+        if (chosen.length === jobs.length) return result;
+        return neutral(`${result} Skipped ${plural(undone.length, "undone job")}.`);
     }
 
-    if (suitable.length === 0) return null;
-    const summary = `${verb} ${plural(suitable.length, "job")}`;
-    const others = jobs.length - suitable.length;
-    const dialog = (
-        <Dialog title={`${summary}?`} submitLabel={summary} {...dialogStyle(verb)} onSubmit={apply}>
+    const summary = `${verb} ${plural(chosen.length, "job")}`;
+    return (
+        <Dialog
+            title={`${summary}?`}
+            submitLabel={summary}
+            disabled={chosen.length === 0}
+            {...dialogStyle(verb)}
+            onSubmit={apply}
+        >
             {verb === "Move" && <TargetQueueField />}
             <p>{effect}</p>
             <SideEffects verb={verb} />
+            {undone.length > 0 && (
+                <BeginAgainField undone={undone.length} onChange={setBeginsAgain} />
+            )}
             {others > 0 && (
                 <p>This leaves out {plural(others, "selected job")} that it cannot change.</p>
             )}
         </Dialog>
     );
+}
+
+/** Applies to those of the jobs that the action can change, and is hidden if there is none. */
+export function SelectionButton({ verb, jobs, onApplied }: SelectionProps & { verb: Verb }) {
+    const suitable = jobs.filter((job) => canApply(verb, job));
+    const others = jobs.length - suitable.length;
+    if (suitable.length === 0) return null;
     return (
         <DialogButton
             label={LABELS[verb] ?? verb}
-            variant={destructive ? "caution" : undefined}
-            dialog={dialog}
+            variant={ACTIONS[verb].destructive && "caution"}
+            dialog={
+                <SelectionDialog
+                    verb={verb}
+                    jobs={suitable}
+                    others={others}
+                    onApplied={onApplied}
+                />
+            }
         />
     );
 }

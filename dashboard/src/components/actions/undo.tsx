@@ -1,13 +1,11 @@
 // The notices and dialogs for a job whose steps can be undone.
-import { post } from "../../lib/api";
 import { number } from "../../lib/format";
-import type { Job, Undo } from "../../lib/types";
-import { path } from "../../lib/url";
+import type { Job, StepList, Undo } from "../../lib/types";
 import { Dialog } from "../ui/dialog";
 import { Notice } from "../ui/states";
+import { neutral } from "../ui/toast";
 import { SideEffects } from "./bulk-actions";
-
-export const WILL_BE_UNDONE = "A worker will undo the job.";
+import { asSeen, postToJob, retryAsSeen, WILL_BE_UNDONE } from "./job-request";
 
 /** Names the steps whose undos are pending, in the order in which they would be undone. */
 export function PendingSteps({ undo: { steps, pending } }: { undo: Undo }) {
@@ -53,8 +51,17 @@ export function UndoNotice({ job, undo }: { job: Job; undo: Undo }) {
     }
 }
 
-export function UndoDialog({ job, undo }: { job: Job; undo: Undo }) {
-    const cancel = () => post(path`jobs/${job.id}/cancel`).then(() => WILL_BE_UNDONE);
+export function UndoDialog({ job, steps, undo }: { job: Job; steps: StepList; undo: Undo }) {
+    async function cancel() {
+        // The fence of a job that has not ended keeps changing.
+        const seen = job.state === "dead" ? asSeen(job) : {};
+        const params = { ...seen, intent: "undo", final_steps: steps.final_steps };
+        const { jobs } = await postToJob(job, "cancel", params);
+        if (jobs[0]?.state !== "reserved") return WILL_BE_UNDONE;
+        return neutral(
+            "Requested the undo. The job is running, and its steps stay in effect if it commits or finishes first.",
+        );
+    }
     return (
         <Dialog
             title="Undo this job?"
@@ -67,13 +74,14 @@ export function UndoDialog({ job, undo }: { job: Job; undo: Undo }) {
                 The job <strong>{job.display_name}</strong> will be cancelled, and a worker will
                 undo <PendingSteps undo={undo} />. After that, the job can only begin again.
             </p>
-            <SideEffects verb="Cancel" />
+            <SideEffects verb="Cancel" job={job} />
         </Dialog>
     );
 }
 
 export function BeginAgainDialog({ job }: { job: Job }) {
-    const retry = () => post(path`jobs/${job.id}/retry`).then(() => "The job will begin again.");
+    const retry = () =>
+        postToJob(job, "retry", retryAsSeen(job, "undone")).then(() => "The job will begin again.");
     return (
         <Dialog title="Begin this job again?" submitLabel="Begin again" onSubmit={retry}>
             <p>

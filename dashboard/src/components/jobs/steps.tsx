@@ -4,18 +4,17 @@
 // if a job died in a step, the state is still "running", but the status is "unfinished".
 import { ChevronRight } from "lucide-preact";
 import type { ComponentChildren } from "preact";
-import { post } from "../../lib/api";
 import { absolute, duration, number } from "../../lib/format";
 import { flowLink, route } from "../../lib/router";
 import { timeScale, type Span, type TimeScale } from "../../lib/time-scale";
 import type { Job, Step, StepList } from "../../lib/types";
-import { path } from "../../lib/url";
+import { postToJob, retryAsSeen } from "../actions/job-request";
 import { DialogButton } from "../ui/action";
 import { Badge, StateBadge, toneOf } from "../ui/badge";
 import { Json } from "../ui/code";
 import { Dialog } from "../ui/dialog";
-import { InputField } from "../ui/form";
 import { Card } from "../ui/page";
+import { Notice } from "../ui/states";
 import { Pager } from "../ui/table";
 import { Time, UpcomingTime, useNow } from "../ui/time";
 import { errorText } from "./job-state";
@@ -130,7 +129,8 @@ function TimeBar({ scale, span }: { scale: TimeScale; span: Span | null }) {
 
 function RetryDialog({ step, job, title }: { step: Step; job: Job; title: string }) {
     async function retry() {
-        await post(path`jobs/${job.id}/retry`, { step: `${step.name} #${step.occurrence + 1}` });
+        const from = `${step.name} #${step.occurrence + 1}`;
+        await postToJob(job, "retry", { ...retryAsSeen(job), step: from });
         return `Retried the job from ${title}.`;
     }
     return (
@@ -187,7 +187,8 @@ interface EntryProps extends StepProps {
 function StepEntry({ step, job, scale, span, isHealthy }: EntryProps) {
     const error = errorText(step.error_class, step.error_message);
     const hasDuration = step.kind !== "signal" && step.status !== "unfinished";
-    const tone = step.kind === "undo" && step.status === "done" ? "info" : toneOf(step.status);
+    const status = step.undone && step.status === "done" ? "undone" : step.status;
+    const tone = step.kind === "undo" && status === "done" ? "info" : toneOf(status);
     return (
         <li class={`tone-${tone}`}>
             <details>
@@ -195,7 +196,7 @@ function StepEntry({ step, job, scale, span, isHealthy }: EntryProps) {
                     <ChevronRight />
                     <span class="row">
                         <strong>{titleOf(step)}</strong>
-                        <StateBadge state={step.status} />
+                        <StateBadge state={status} />
                         {step.has_pending_undo && (
                             <Badge tone={isHealthy ? "neutral" : "warning"}>
                                 {isHealthy ? "Can be undone" : "Undo pending"}
@@ -245,6 +246,12 @@ export function StepsCard({ list, job }: { list: StepList; job: Job }) {
     return (
         <Card title="Steps" aside={<span class="muted">{number(list.total)}</span>}>
             <div class="card-body steps">
+                {job.state === "dead" && list.final_steps > 0 && (
+                    <Notice tone="warning">
+                        The steps before the job's point of no return stay in effect. They cannot be
+                        undone.
+                    </Notice>
+                )}
                 <div class="step-row">
                     <TimeAxis scale={scale} />
                 </div>
@@ -276,30 +283,5 @@ export function StepsCard({ list, job }: { list: StepList; job: Job }) {
             </div>
             <StepsPager list={list} />
         </Card>
-    );
-}
-
-export function SignalDialog({ job, waiting }: { job: Job; waiting?: Waiting | null }) {
-    async function send({ name, value }: Record<string, string>) {
-        await post(path`jobs/${job.id}/signal`, { name }, value?.trim());
-        return "Sent the signal.";
-    }
-    return (
-        <Dialog title="Send a signal" submitLabel="Send signal" onSubmit={send}>
-            <InputField
-                label="Name"
-                hint="The job keeps the signal until it waits for this name."
-                name="name"
-                required
-                autocomplete="off"
-                defaultValue={waiting?.kind === "wait" ? waiting.name : ""}
-            />
-            <InputField
-                label="Value"
-                hint={'JSON, such as true, "yes" or {"by": "ada"}. Empty is null.'}
-                name="value"
-                autocomplete="off"
-            />
-        </Dialog>
     );
 }

@@ -1,11 +1,11 @@
 // Buttons that change something in the store. They are hidden if the server is read-only.
 import { Pause, Play, type LucideIcon } from "lucide-preact";
-import type { ComponentChildren, VNode } from "preact";
+import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { serverInfo } from "../../lib/api";
-import { refreshAll } from "../../lib/poll";
+import { isSettling, settle } from "../../lib/settle";
 import { openDialog } from "./dialog";
-import { showToast } from "./toast";
+import { showOutcome, showToast, type Outcome } from "./toast";
 
 interface ButtonProps {
     label: string;
@@ -14,7 +14,8 @@ interface ButtonProps {
 }
 
 function ChangeButton(props: ButtonProps & { busy?: boolean; onClick: () => void }) {
-    const { label, icon: Icon, variant = "", busy, onClick } = props;
+    const { label, icon: Icon, variant = "", onClick } = props;
+    const busy = props.busy || isSettling.value;
     if (serverInfo.value?.read_only) return null;
     // A busy button uses aria-disabled, because a disabled one would lose the keyboard focus.
     return (
@@ -30,22 +31,21 @@ function ChangeButton(props: ButtonProps & { busy?: boolean; onClick: () => void
     );
 }
 
-type Action = { run: () => Promise<ComponentChildren> };
+type Action = { run: () => Promise<Outcome> };
 
-/** Calls `run` without a confirmation, and shows the message that it returns. */
+/** Calls `run` without a confirmation, and shows the outcome that it returns. */
 export function ActionButton({ run, ...button }: ButtonProps & Action) {
     const [busy, setBusy] = useState(false);
 
     async function click() {
         setBusy(true);
         try {
-            const message = await run();
-            if (message) showToast("success", message);
+            showOutcome(await run());
         } catch (error) {
             showToast("danger", (error as Error).message);
         }
         setBusy(false);
-        refreshAll();
+        settle();
     }
 
     return <ChangeButton {...button} busy={busy} onClick={click} />;

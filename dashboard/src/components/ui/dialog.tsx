@@ -3,10 +3,10 @@
 import { signal } from "@preact/signals";
 import type { ComponentChildren, VNode } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
-import { refreshAll } from "../../lib/poll";
+import { settle } from "../../lib/settle";
 import { readForm } from "./form";
 import { Notice } from "./states";
-import { showToast } from "./toast";
+import { showOutcome, showToast, type Outcome } from "./toast";
 
 const current = signal<VNode | null>(null);
 
@@ -30,11 +30,16 @@ interface DialogProps {
     /** Whether closing the dialog stops the action. */
     stoppable?: boolean;
     /**
-     * Performs the action with the values of the dialog's fields, and returns a success message.
+     * Performs the action with the values of the dialog's fields, and returns its outcome.
      * `closed` is aborted when the user closes the dialog, which should stop a long action.
      */
-    onSubmit: (values: Record<string, string>, closed: AbortSignal) => Promise<ComponentChildren>;
+    onSubmit: (values: Record<string, string>, closed: AbortSignal) => Promise<Outcome>;
     children: ComponentChildren;
+}
+
+/** A dialog can open with this button under the pointer, between the clicks of a double click. */
+function ignoreSecondClick(event: MouseEvent) {
+    if (event.detail > 1) event.preventDefault();
 }
 
 export function Dialog(props: DialogProps) {
@@ -55,7 +60,7 @@ export function Dialog(props: DialogProps) {
         setBusy(true);
         setError("");
         try {
-            showToast("success", await onSubmit(values, closed.signal));
+            showOutcome(await onSubmit(values, closed.signal));
             element.current?.close();
         } catch (failure) {
             const { message } = failure as Error;
@@ -63,10 +68,12 @@ export function Dialog(props: DialogProps) {
             else setError(message);
         }
         setBusy(false);
-        refreshAll();
+        settle();
     }
 
-    const busyDismissLabel = props.stoppable ? "Stop" : "Close";
+    // After an attempt, "Cancel" or "Keep job" would promise that nothing has happened.
+    const idleLabel = error ? "Close" : (dismissLabel ?? "Cancel");
+    const busyLabel = props.stoppable ? "Stop" : "Close";
     return (
         <dialog ref={element} aria-labelledby="dialog-title" onClose={closeDialog}>
             <form class="stack" onSubmit={submit}>
@@ -75,12 +82,13 @@ export function Dialog(props: DialogProps) {
                 {error && <Notice tone="danger">{error}</Notice>}
                 <div class="row dialog-buttons">
                     <button type="button" class="button" onClick={() => element.current?.close()}>
-                        {busy ? busyDismissLabel : (dismissLabel ?? "Cancel")}
+                        {busy ? busyLabel : idleLabel}
                     </button>
                     <button
                         class={`button ${destructive ? "destructive" : "primary"}`}
                         disabled={disabled}
                         aria-disabled={busy}
+                        onClick={ignoreSecondClick}
                     >
                         {submitLabel}
                     </button>

@@ -6,16 +6,37 @@ import { Notice } from "./states";
 
 const VISIBLE_MS = 8000;
 
-const current = signal<{ tone: "success" | "danger"; message: ComponentChildren } | null>(null);
+type Tone = "success" | "info" | "danger";
+
+/** The message of an action that has not failed, but has not (yet) done all that was asked. */
+class Neutral {
+    constructor(readonly message: ComponentChildren) {}
+}
+
+export const neutral = (message: ComponentChildren) => new Neutral(message);
+
+/** What an action reports. A plain message means that it has succeeded. */
+export type Outcome = ComponentChildren | Neutral;
+
+const current = signal<{ tone: Tone; message: ComponentChildren } | null>(null);
 let timer: number | undefined;
 
 const dismiss = () => (current.value = null);
 
-/** Shows a notification. An error stays until it is dismissed or replaced. */
-export function showToast(tone: "success" | "danger", message: ComponentChildren) {
+/** An error stays until it is dismissed or replaced, or the user leaves its screen. */
+export function showToast(tone: Tone, message: ComponentChildren) {
     clearTimeout(timer);
     current.value = { tone, message };
-    if (tone === "success") timer = setTimeout(dismiss, VISIBLE_MS);
+    if (tone !== "danger") timer = setTimeout(dismiss, VISIBLE_MS);
+}
+
+addEventListener("hashchange", () => {
+    if (current.value?.tone === "danger") dismiss();
+});
+
+export function showOutcome(outcome: Outcome) {
+    if (outcome instanceof Neutral) showToast("info", outcome.message);
+    else if (outcome) showToast("success", outcome);
 }
 
 export function ToastHost() {

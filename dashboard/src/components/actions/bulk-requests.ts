@@ -1,0 +1,62 @@
+// The requests of an action on all jobs that match a filter. One request handles only some of the
+// jobs, so they follow a cursor until it is complete.
+import { post } from "../../lib/api";
+import type { BulkResult } from "../../lib/types";
+import { path, type Params } from "../../lib/url";
+
+type Count = "affected" | "requested" | "not_due" | "skipped" | "undone";
+
+export function sum(results: BulkResult[]) {
+    const total = (count: Count) => results.reduce((total, each) => total + each[count], 0);
+    return {
+        affected: total("affected"),
+        requested: total("requested"),
+        not_due: total("not_due"),
+        skipped: total("skipped"),
+        undone: total("undone"),
+        other_skip_reason:
+            results.find((each) => each.other_skip_reason)?.other_skip_reason ?? null,
+        ancestors_to_retry: results.flatMap(({ ancestors_to_retry }) => ancestors_to_retry),
+    };
+}
+
+/**
+ * Sends each request page by page, until it is complete or `stopped` is aborted. Returns one total
+ * for each request that it began. `onProgress` gets the totals after every page.
+ */
+export async function runRequests(
+    route: string,
+    requests: Params[],
+    stopped: AbortSignal,
+    onProgress: (totals: BulkResult[]) => void,
+) {
+    const totals: BulkResult[] = [];
+    for (const [index, request] of requests.entries()) {
+        // Without `all`, the server refuses an empty filter.
+        let params: Params = { ...request, all: true, exact_name: true };
+        while (!totals[index]?.complete && !stopped.aborted) {
+            const page = await post<BulkResult>(`bulk/${route}`, params);
+            const earlier = totals[index];
+            totals[index] = earlier ? { ...page, ...sum([page, earlier]) } : page;
+            params = { ...params, after: page.next, until: page.until };
+            if (!stopped.aborted) onProgress([...totals]);
+        }
+    }
+    return totals;
+}
+
+/** Retries each dead job by its id. Returns how many were retried, and why the others were not. */
+export async function retryEach(ids: Set<string>, stopped: AbortSignal) {
+    let retried = 0;
+    let error: string | undefined;
+    for (const id of ids) {
+        if (stopped.aborted) break;
+        try {
+            await post(path`jobs/${id}/retry`, { expected_state: "dead" });
+            retried++;
+        } catch (failure) {
+            error ??= (failure as Error).message;
+        }
+    }
+    return { retried, error: error ?? "stopped" };
+}
