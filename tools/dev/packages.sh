@@ -106,8 +106,9 @@ conda_environment() {
     shift
     pin_file=$ROOT/tests/support/pins/${prefix##*/}-$(uname -s)-$(uname -m).txt
     [ -n "$update" ] || [ ! -f "$pin_file" ] || mapfile -t pins <"$pin_file"
-    # A manifest counts by its content, so that work trees can share an environment through a link. A moved one is unusable.
-    wanted="${*/#--file=*/$(realpath -m "$prefix")} ${pins[*]} $([[ $1 != --file=* ]] || cksum <"${1#*=}")"
+    wanted="$* ${pins[*]} "
+    # The stamp omits a manifest's path, so that work trees can share an environment through a link.
+    [[ $1 != --file=* ]] || wanted="$(realpath -m "$prefix") ${pins[*]} $(cksum <"${1#*=}")"
     [ -n "$update" ] || [ "$(cat "$prefix/.arguments" 2>/dev/null)" != "$wanted" ] || return 0
     command -v micromamba >/dev/null || die "these tests need micromamba (https://mamba.readthedocs.io) to install: $*"
     step "installing $* into $prefix" "$BUILD/logs/micromamba.log" \
