@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * Checks an HTTP request, finds its route or static file, and runs the handler. The reply is built
- * in memory, so that an error can replace it. POST requests, which change the store, are logged.
+ * in memory, so that an error can replace it. POST requests, which change the store, are logged,
+ * unless they are dry runs.
  *
  * Functions that return int return 0, or a negative value after recording an error reply.
  */
@@ -57,7 +58,7 @@ typedef struct {
     jobq__request request;
     char target[MAX_TARGET_BYTES + 1]; /* a copy that is split and decoded in place */
     char *path, *query;                /* parts of `target`; the path omits --path-prefix */
-    bool is_change; /* an authenticated POST to a route; it is logged even if it fails */
+    bool is_change; /* an authenticated POST to a route, and no dry run; logged even if it fails */
 } http_call;
 
 static void set_extra_header(jobq__http_reply *reply, const char *name, const char *value)
@@ -124,8 +125,8 @@ static const jobq__route *find_route(const char *method, const char *path)
 /* Sets request.path_parameter to the segment that matched the route's placeholder, if it has one.
  *
  * The segment is decoded after matching, so that a name may contain an encoded slash. Web servers
- * and frameworks decode or reject those, so an embedded dashboard's page encodes "/" and "%" twice,
- * and the segment is decoded twice. */
+ * and frameworks decode or reject those, so an embedded dashboard's page encodes "/", "%" and some
+ * dots twice, and the segment is decoded twice. */
 static int read_path_parameter(http_call *call, const jobq__route *route)
 {
     const size_t start = strcspn(route->path, "{");
@@ -170,6 +171,21 @@ static const char *find_queue_name(const jobq__request *request, const jobq__rou
     return jobq__request_string(request, "queue");
 }
 
+/* Call it after the parameters have been checked, because a route that cannot do a dry run must
+ * have rejected `dry_run`. The header tells an embedding application not to log the request. */
+static int detect_dry_run(http_call *call)
+{
+    bool is_dry_run = false;
+
+    if (jobq__request_bool(&call->request, "dry_run", &is_dry_run) < 0)
+        return JOBQ_EINVAL;
+    if (is_dry_run) {
+        call->is_change = false;
+        set_extra_header(call->reply, "Jobqueue-Dry-Run", "true");
+    }
+    return 0;
+}
+
 static int authorize_and_parse(http_call *call, const jobq__route *route)
 {
     jobq__request *request = &call->request;
@@ -185,7 +201,8 @@ static int authorize_and_parse(http_call *call, const jobq__route *route)
                                       : "the server was started with --read-only");
     if (read_path_parameter(call, route) < 0 || jobq__request_parse_query(request, call->query) < 0)
         return JOBQ_EINVAL;
-    if (call->is_change && jobq__request_check_post_parameters(request, route) < 0)
+    if (call->is_change &&
+        (jobq__request_check_post_parameters(request, route) < 0 || detect_dry_run(call) < 0))
         return JOBQ_EINVAL;
     /* If the store is known to hang, reply with 503 at once instead of blocking the event loop. */
     if (!route->never_blocks && jobq__sampler_check_timeout(request->server->sampler, request) < 0)

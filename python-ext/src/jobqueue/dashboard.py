@@ -45,6 +45,8 @@ class Dashboard:
 
         user is who is signed in. It is recorded with the pauses and limits that the request sets.
 
+        A POST whose reply has the header Jobqueue-Dry-Run changed nothing, and need not be logged.
+
         An invalid request or an unavailable store results in an error reply, not in an exception.
         """
         arguments = (method, path_and_query, base_path, csrf_header, csrf_token, body, *self._flags)

@@ -3,6 +3,8 @@
 import json
 import re
 import socket
+import sqlite3
+from contextlib import closing
 from urllib.parse import quote
 
 import pytest
@@ -49,6 +51,52 @@ def test_each_change_is_logged_without_the_token(server):
         "change client=127.0.0.1 status=200 POST /api/queues/mail/capacity?value=5",
         "change client=127.0.0.1 status=400 POST /api/queues/mail/capacity?value=x",
     ]
+
+
+# rule X10
+def test_a_dry_run_changes_nothing_and_is_not_logged(server, queue, dsn):
+    flow = queue.batch([("a", {"n": 1}), ("a", {"n": 2})], on_failure="continue")
+    dead = queue.reserve()
+    dead.fail("no")
+    ready = queue.push("b")
+    requests = [
+        (f"jobs/{dead.id}/retry", {}),
+        (f"jobs/{dead.id}/retry", {"body": json.dumps({"arguments": '{"n": 3}'}).encode()}),
+        (f"jobs/{ready}/cancel", {}),
+        (f"jobs/{ready}/delete", {}),
+        (f"jobs/{ready}/move", {"to": "other"}),
+        (f"flows/{flow}/cancel", {}),
+        (f"flows/{flow}/retry", {}),
+        ("bulk/retry", {"name": "a"}),
+        ("bulk/cancel", {"name": "b"}),
+        ("bulk/delete", {"name": "b", "state": "ready"}),
+        ("bulk/move", {"name": "b", "to": "other"}),
+    ]
+    with closing(sqlite3.connect(dsn.removeprefix("sqlite:"))) as store:
+        before = list(store.iterdump())
+        for path, arguments in requests:
+            reply = server.request("POST", f"/api/{path}", dry_run="true", **arguments)
+            assert reply.json.get("affected"), (path, reply.text)
+            assert reply.headers["Jobqueue-Dry-Run"] == "true", path
+            assert list(store.iterdump()) == before, path
+    assert changes(server) == []
+
+
+# rule X10
+@pytest.mark.parametrize(
+    "target",
+    [
+        "/api/bulk/cancel?all=true&dry_run=false",
+        "/api/bulk/cancel?all=true&dry_run=maybe",
+        "/api/bulk/cancel?all=true&dry_run=true&dry_run=false",
+        "/api/queues/mail/pause?dry_run=true",
+        "/api/queues/mail/pause?note=dry_run=true",
+    ],
+)
+def test_a_request_that_only_resembles_a_dry_run_is_logged(server, target):
+    assert "Jobqueue-Dry-Run" not in server.request("POST", target).headers
+    [line] = changes(server)
+    assert line.endswith(f" POST {target}")
 
 
 def test_a_hostile_name_cannot_forge_a_log_line(server):

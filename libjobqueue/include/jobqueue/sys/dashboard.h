@@ -2,7 +2,8 @@
  *
  * The pages and the JSON API of `jobqueue serve`, for a web application that serves them itself.
  * The application must authenticate and authorise each request, and verify the CSRF token of each
- * POST. Only POST requests change the store.
+ * POST. Only POST requests change the store. If the reply has the header Jobqueue-Dry-Run, the
+ * request has only counted jobs, and need not be logged.
  */
 #ifndef JOBQUEUE_SYS_DASHBOARD_H
 #define JOBQUEUE_SYS_DASHBOARD_H

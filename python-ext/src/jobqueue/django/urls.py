@@ -65,7 +65,7 @@ def _serve(
         body=b"" if request.content_type == "multipart/form-data" else request.body,
         user=str(username or ""),
     )
-    if request.method == "POST":
+    if request.method == "POST" and "Jobqueue-Dry-Run" not in headers:
         # This audit entry is a warning, because Django's default logging discards lower levels.
         _logger.warning(
             "dashboard change: user=%r status=%d POST %s", username, status, path_and_query
