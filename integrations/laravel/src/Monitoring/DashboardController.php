@@ -5,6 +5,7 @@ declare(strict_types=1);
 
 namespace JobQueue\Laravel\Monitoring;
 
+use Illuminate\Auth\AuthenticationException;
 use Illuminate\Contracts\Auth\Access\Gate;
 use Illuminate\Contracts\Auth\CanResetPassword;
 use Illuminate\Contracts\Foundation\Application;
@@ -16,6 +17,7 @@ use JobQueue\Dashboard;
 use JobQueue\Laravel\Configuration\Settings;
 use JobQueue\Laravel\Fallback\Fallback;
 use JobQueue\Laravel\Queue;
+use Symfony\Component\Routing\Exception\RouteNotFoundException;
 
 /**
  * Serves the dashboard behind the application's login.
@@ -42,7 +44,7 @@ final class DashboardController
         $remoteReason = $this->remoteReasonInDevelopment($request);
         $isDeveloper = $this->app->environment('local') && !$remoteReason;
         if (!$this->allows('viewJobQueue', $isDeveloper)) {
-            $this->deny($remoteReason);
+            $this->deny($request, $remoteReason);
         }
         if (!extension_loaded('jobqueue')) {
             return new Response(Fallback::missingExtension('The dashboard'), 503, ['Content-Type' => 'text/plain']);
@@ -84,12 +86,13 @@ final class DashboardController
             $isChange ? self::userName($request) : '',
         );
 
+        // The log comes first, because the store has changed even if what follows throws.
+        if ($isChange && !isset($headers['Jobqueue-Dry-Run'])) {
+            $this->logChange($request, $pathAndQuery, $status, $settings['log_channel'] ?? null);
+        }
         if ($status === 200) {
             $body = self::announceBatches($pathAndQuery, $body);
             $this->mirrorResume($request, $pathAndQuery);
-        }
-        if ($isChange) {
-            $this->logChange($request, $pathAndQuery, $status, $settings['log_channel'] ?? null);
         }
 
         $response = new Response($body, $status, $headers);
@@ -125,12 +128,26 @@ final class DashboardController
         return null;
     }
 
-    private function deny(?string $remoteReason): never
+    private function deny(Request $request, ?string $remoteReason): never
     {
         if ($remoteReason && !$this->gate->has('viewJobQueue')) {
             abort(403, "$remoteReason. To open the dashboard from there, define the gate viewJobQueue.");
         }
+        // Laravel returns to the requested URL after the login, so that must be the page, and not one of its files.
+        if (!$request->user() && $request->route('path') === null && ($login = self::loginUrl($request))) {
+            throw new AuthenticationException(redirectTo: $login);
+        }
         abort(403);
+    }
+
+    /** Returns where the middleware `auth` sends a guest, or null if the application has no login page. */
+    private static function loginUrl(Request $request): ?string
+    {
+        try {
+            return (new AuthenticationException())->redirectTo($request) ?? route('login');
+        } catch (RouteNotFoundException) {
+            return null;
+        }
     }
 
     /** Adds a flag to the reply of /api/info, which makes the page show its list of Laravel's batches. */
@@ -148,7 +165,8 @@ final class DashboardController
     {
         $isForWholeQueue = !$request->hasAny('name', 'group', 'tag', 'arg');
         if ($isForWholeQueue && preg_match('~^/api/queues/([^/?]+)/resume~', $pathAndQuery, $match)) {
-            $this->resumeInLaravel(rawurldecode($match[1]), $request->boolean('all'));
+            // The page encodes some characters twice, so that web servers pass them on.
+            $this->resumeInLaravel(rawurldecode(rawurldecode($match[1])), $request->boolean('all'));
         }
     }
 

@@ -52,6 +52,11 @@ final class DashboardController
         if (!$this->isGranted($this->config['view_role'], $isLocalDevelopment)) {
             // The firewall answers AccessDeniedException with its login page.
             if ($this->config['view_role'] !== null && $this->authorization) {
+                // The login returns to the last refused URL that was no Ajax request, which must not be the icon.
+                if ($request->attributes->getString('path') !== '') {
+                    $request->headers->set('X-Requested-With', 'XMLHttpRequest');
+                }
+
                 throw new AccessDeniedException("The dashboard needs the role {$this->config['view_role']}.");
             }
 
@@ -97,7 +102,7 @@ final class DashboardController
             $request->getContent(),
             $user,
         );
-        if ($isChange) {
+        if ($isChange && !isset($headers['Jobqueue-Dry-Run'])) {
             $this->auditLog->notice(
                 'jobqueue dashboard: {user} requested {method} {path} (status {status})',
                 compact('user', 'path', 'status') + ['method' => $request->getMethod()],
