@@ -16,7 +16,14 @@ export function withQuery(path: string, params: Params): string {
 const encodeSegment = (value: string) =>
     encodeURIComponent(hostApplication ? value.replace(/[%/\\]/g, encodeURIComponent) : value);
 
+/**
+ * Web servers refuse a segment such as ".env", and look for a file if the path ends like "a.php".
+ * Browsers resolve "..". Other dots stay, so that names remain readable in the log of changes.
+ */
+const SPECIAL_DOTS = /(?<=\/)\.|\.(?=[^/]*$)/g;
+
 /** A template tag that percent-encodes each value: path`queues/${name}/pause`. */
 export function path(parts: TemplateStringsArray, ...values: string[]): string {
-    return String.raw(parts, ...values.map(encodeSegment));
+    const encoded = String.raw(parts, ...values.map(encodeSegment));
+    return hostApplication ? encoded.replace(SPECIAL_DOTS, "%252E") : encoded;
 }
