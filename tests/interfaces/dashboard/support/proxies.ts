@@ -8,6 +8,14 @@ async function listen(server: net.Server): Promise<number> {
     return (server.address() as net.AddressInfo).port;
 }
 
+/** Returns a port for a server that cannot choose one itself. */
+export async function freePort(): Promise<number> {
+    const server = net.createServer();
+    const port = await listen(server);
+    await once(server.close(), "close");
+    return port;
+}
+
 /** Forwards the requests below `prefix` without it, like nginx's proxy_pass with a final slash. */
 export async function reverseProxy(prefix: string, target: string) {
     const server = http.createServer((request, response) => {

@@ -1,0 +1,3 @@
+jobqueue:
+    resource: '@JobQueueSymfonyBundle/config/routes.php'
+    prefix: /jobqueue
