@@ -32,6 +32,9 @@ export type Filter = Partial<Record<Term | "key", string | null>>;
 /** The tabs of the job list for jobs that have yet to run. "waiting" includes the other four. */
 export const WAITING_TABS = ["waiting", "ready", "delayed", "retrying", "blocked"];
 
+/** Only dead jobs have a `reason`, which says why they died, and a `key`. */
+const selectsAmongDead = ({ reason, key }: Filter) => !!(reason || key);
+
 /** Returns the filter in the current URL. To the API, a cancelled job is a kind of dead job. */
 export function readFilter(): Filter {
     const { query } = route.value;
@@ -39,12 +42,23 @@ export function readFilter(): Filter {
     for (const term of TERM_NAMES) filter[term] = query[term];
     if (filter.state === "cancelled") return { ...filter, state: "dead", reason: "cancelled" };
     if (filter.state === "reserved") return { ...filter, state: "running" };
-    return filter.state === "any" ? { ...filter, state: null } : filter;
+    if (filter.state && filter.state !== "any") return filter;
+    return { ...filter, state: selectsAmongDead(filter) ? "dead" : null };
 }
 
 /** Returns the tab of the job list that a filter belongs to, or "" for the tab "All". */
 export const tabOf = ({ state, reason }: Filter) =>
-    reason === "cancelled" ? reason : (state ?? "");
+    state === "dead" && reason === "cancelled" ? reason : (state ?? "");
+
+/** Whether the filter selects by a reason or an error, which the tabs do not. */
+export const narrowsTab = (filter: Filter) =>
+    !!filter.key || (!!filter.reason && tabOf(filter) !== "cancelled");
+
+/** Adds what typed terms must replace, because it would contradict them. */
+export function withImpliedTerms(typed: Filter): Filter {
+    if (typed.state) return { reason: null, key: null, ...typed };
+    return typed.reason ? { ...typed, state: "dead" } : typed;
+}
 
 /** Whether the filter has any term besides state, reason and queue. */
 export const isSearch = ({ state, reason, queue, ...rest }: Filter) =>
@@ -56,20 +70,52 @@ export function filterLink(terms: Filter): string {
     return section === "jobs" && !item ? linkWith(terms) : link("jobs", terms);
 }
 
-/** Splits at the spaces that are not between double quotes. */
-export const splitWords = (text: string) => text.match(/(?:"[^"]*"|\S)+/g) ?? [];
+/** Splits at the spaces that are neither in quotes nor around an equals sign. */
+export const splitWords = (text: string) =>
+    text.match(/(?:"[^"]*"|(?<=[=:]\s*)(?:'[^']*'|“[^”]*”|‘[^’]*’)|(?<=\S)\s*=\s*|\S)+/g) ?? [];
 
-const unquote = (value: string) => value.replace(/^"([^"]*)"$/, "$1");
+/** Phones type curly quotes. */
+const unquote = (value: string) =>
+    /^(?:"[^"]*"|'[^']*'|“[^”]*”|‘[^’]*’)$/.test(value) ? value.slice(1, -1) : value;
 
-/** The start of a word such as customer=42, which selects by an argument without a prefix. */
-const ARGUMENT_START = /^[\p{L}\d_.-]+=/u;
+/** A word such as customer=42, which selects by an argument without a prefix. */
+const ARGUMENT = /^[\p{L}\d_.-]+\s*=/u;
+
+/** An argument can also have quotes around its value alone: to="Ada King". */
+const parseArgument = (text: string) =>
+    text.replace(/\s*=\s*(.*)$/, (_, value: string) => `=${unquote(value)}`);
 
 export function parseWord(word: string): [term: Term, value: string] {
     const prefixed = TERM_NAMES.find((term) => word.startsWith(TERMS[term].prefix));
-    const term = prefixed ?? (ARGUMENT_START.test(word) ? "arg" : "search");
+    const term = prefixed ?? (ARGUMENT.test(word) ? "arg" : "search");
     const value = unquote(prefixed ? word.slice(TERMS[prefixed].prefix.length) : word);
-    // An argument can also have quotes around its value alone: to="Ada King".
-    return [term, term === "arg" ? value.replace(/="([^"]*)"$/, "=$1") : value];
+    return [term, term === "arg" ? parseArgument(value) : value];
+}
+
+/** A name and a value, as in customer:42, "customer": 42 or Queue: mail. */
+const PAIR = /^"?([\p{L}_][\p{L}\d_.-]*)"?\s*[:=]+\s*(?!\/\/)(\S.*)$/u;
+
+/**
+ * Guesses what was meant by a search that has found nothing. It is only suggested, because the
+ * typed form is valid too: the text customer:42 finds that tag.
+ */
+export function similarSearch(filter: Filter): { text: string; terms: Filter } | undefined {
+    for (const typed of ["search", "arg"] as const) {
+        const [, name, rest] = PAIR.exec(filter[typed] ?? "") ?? [];
+        if (!name || !rest) continue;
+        // Phones and habit capitalize the first letter, but the others can matter: customerId.
+        const key =
+            name === name.toUpperCase()
+                ? name.toLowerCase()
+                : name.replace(/^./, (first) => first.toLowerCase());
+        const term = TERM_NAMES.find((each) => TERMS[each].prefix === `${key}:`) ?? "arg";
+        const value = term === "arg" ? `${key}=${unquote(rest)}` : unquote(rest);
+        if (value === filter[term]) continue;
+        return {
+            text: formatTerm(term, value),
+            terms: withImpliedTerms({ [typed]: null, [term]: value }),
+        };
+    }
 }
 
 /** Returns a term as the search box shows it, such as "queue:mail" or "customer=42". */

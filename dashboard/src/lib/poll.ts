@@ -120,17 +120,21 @@ function startPolling<T>(
     };
 }
 
-/** Polls `load` while the component is shown. `key` must change whenever `load` does. */
+/**
+ * Polls `load` while the component is shown. `key` must change whenever `load` does. A change of
+ * `reloadKey` loads the resource again at once, while its previous data stays on the screen.
+ */
 export function useResource<T>(
     key: string,
     load: Loader<T>,
     intervalMs = DEFAULT_INTERVAL_MS,
+    reloadKey = "",
 ): Resource<T> {
     const [latest, setLatest] = useState<Resource<T> & { key?: string }>({});
 
     useEffect(
         () => startPolling(load, intervalMs, (resource) => setLatest({ ...resource, key })),
-        [key, intervalMs],
+        [key, intervalMs, reloadKey],
     );
     // The data of an earlier key is never shown, because it would not match the filters.
     return latest.key === key ? latest : {};
@@ -140,6 +144,7 @@ export function usePoll<T>(
     path: string,
     params: Params = {},
     intervalMs = DEFAULT_INTERVAL_MS,
+    reloadKey = "",
 ): Resource<T> {
-    return useResource(withQuery(path, params), () => get<T>(path, params), intervalMs);
+    return useResource(withQuery(path, params), () => get<T>(path, params), intervalMs, reloadKey);
 }

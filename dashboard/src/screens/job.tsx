@@ -59,8 +59,9 @@ function ArgumentsCard({ job }: { job: Job }) {
             <ArgumentList job={job} />
             {job.payload_error ? (
                 <p class="card-body muted">
-                    {job.payload_error}
-                    {job.state === "done" && `. ${SUMMARY_OMISSIONS}`}
+                    {isSummary(job)
+                        ? `The payload was not kept. ${SUMMARY_OMISSIONS}`
+                        : job.payload_error}
                 </p>
             ) : (
                 <details open={hasMoreThanArguments && !hasEnvelope}>
@@ -124,7 +125,8 @@ function dueTime({ state, waiting_for, available_at }: Job) {
 }
 
 function Details({ job, isOutdated }: JobProps) {
-    const dueAt = dueTime(job);
+    const dueAt = !isOutdated && dueTime(job);
+    const runs = job.history.filter(({ worker }) => worker).length;
     const { queue, group, display_name: name } = job;
     const batch = serverInfo.value?.batches && laravelBatchId(job);
     return (
@@ -175,9 +177,10 @@ function Details({ job, isOutdated }: JobProps) {
                     ["Expires", job.kept_until && <UpcomingTime at={job.kept_until} withDate />],
                 ]}
             />
-            {(isSummary(job) || job.history.length > job.deliveries) && (
+            {(isSummary(job) || runs > job.deliveries) && (
                 <CardFooter>
-                    Deliveries and failures count only since the last manual retry.
+                    Deliveries and failures count only since the last manual retry, if there was
+                    one.
                 </CardFooter>
             )}
         </Card>

@@ -5,25 +5,26 @@
 // so the counts and the list arrive in parts. A search can need two breakdowns: one of all states,
 // which gives the tabs their counts, and one of the current tab, which is displayed.
 //
-// Two terms of a filter select among the dead jobs, and so imply a state: `reason` says why they
-// died, and `key` identifies one error.
-import { ChartLine, Inbox, SearchX } from "lucide-preact";
+// A search is not polled. Its list and counts are loaded together: for each tab and page, after an
+// action, and on request.
+import { ChartLine, Inbox, RefreshCw } from "lucide-preact";
 import { useState } from "preact/hooks";
 import { BreakdownColumns, describeBreakdown } from "../components/jobs/breakdown";
-import { HistoryCoverage, useHistory } from "../components/jobs/history";
+import { HistoryCoverage, SUMMARY_OMISSIONS, useHistory } from "../components/jobs/history";
 import { JobError } from "../components/jobs/job-error";
 import { JobList } from "../components/jobs/job-list";
+import { NoJobs } from "../components/jobs/no-jobs";
 import { SearchBox } from "../components/jobs/search";
 import { Tabs } from "../components/ui/form";
 import { Card, CardFooter, PageHeader } from "../components/ui/page";
 import { Empty, LoadedCard, Notice } from "../components/ui/states";
 import { Pager } from "../components/ui/table";
 import { Time } from "../components/ui/time";
-import { get } from "../lib/api";
+import { get, serverNow } from "../lib/api";
 import { loadBreakdown, valuesOf } from "../lib/breakdown";
-import { isSearch, readFilter, tabOf, WAITING_TABS, type Filter } from "../lib/filter";
-import { compact, label, plural } from "../lib/format";
-import { ONCE, usePoll, useResource } from "../lib/poll";
+import { isSearch, narrowsTab, readFilter, tabOf, WAITING_TABS, type Filter } from "../lib/filter";
+import { absolute, compact, label, plural } from "../lib/format";
+import { ONCE, usePoll, useResource, type Resource } from "../lib/poll";
 import { jobLink, jobTypeLink, linkWith, route } from "../lib/router";
 import type { Breakdown, History, Job, JobPage, NewestJobs, Overview } from "../lib/types";
 import { path, withQuery, type Params } from "../lib/url";
@@ -44,17 +45,18 @@ const STATE_TABS = [ALL_TAB, ...WAITING_TABS, "running", "done", "dead", "cancel
 /** A search is not repeated automatically, because it reads many jobs. */
 const intervalOf = (filter: Filter, intervalMs: number) => (isSearch(filter) ? ONCE : intervalMs);
 
-const selectsState = (filter: Filter) => !!(filter.state || filter.reason || filter.key);
-const showsNewest = (filter: Filter) => !selectsState(filter) && !isSearch(filter);
+const showsNewest = (filter: Filter) => !filter.state && !isSearch(filter);
+const inAllStates = (filter: Filter) => ({ ...filter, state: null, reason: null, key: null });
 
 interface BreakdownOptions {
-    /** If false, nothing is loaded. A hook cannot be called conditionally. */
-    enabled: boolean;
     /** The user has clicked "Count all", so no time limit applies. */
     countAll: boolean;
+    /** Changes whenever another list is loaded. */
+    listKey: string;
 }
 
-function useBreakdown(filter: Filter, { enabled, countAll }: BreakdownOptions) {
+/** Unless `enabled`, nothing is loaded. A hook cannot be called conditionally. */
+function useBreakdown(filter: Filter, enabled: boolean, { countAll, listKey }: BreakdownOptions) {
     async function load(stopped: AbortSignal, showPartial: (total: Breakdown) => void) {
         if (!enabled) return undefined;
         // Without a search every job matches, so one request gives a large enough sample.
@@ -64,7 +66,7 @@ function useBreakdown(filter: Filter, { enabled, countAll }: BreakdownOptions) {
 
     const key = withQuery("breakdown", { ...filter, enabled, countAll });
     const intervalMs = countAll ? ONCE : intervalOf(filter, BREAKDOWN_INTERVAL_MS);
-    return useResource<Breakdown | undefined>(key, load, intervalMs).data;
+    return useResource<Breakdown | undefined>(key, load, intervalMs, listKey).data;
 }
 
 /** Remembers a click on "Count all", but only for the filter that was shown at the time. */
@@ -75,15 +77,15 @@ function useCountAll() {
 }
 
 /** Counts a search's matches in every state, for the tabs. Without a search, it loads nothing. */
-function useMatchesInAllStates(filter: Filter, countAll: boolean) {
-    const allStates = { ...filter, state: null, reason: null, key: null };
-    return useBreakdown(allStates, { enabled: isSearch(allStates), countAll });
+function useMatchesInAllStates(filter: Filter, options: BreakdownOptions) {
+    const allStates = inAllStates(filter);
+    return useBreakdown(allStates, isSearch(allStates), options);
 }
 
 /** Loads the breakdown of the current tab. A search on the tab "All" has it in `matches`. */
-function useTabBreakdown(filter: Filter, countAll: boolean, matches: Breakdown | undefined) {
-    const searchesAllStates = isSearch(filter) && !selectsState(filter);
-    const loaded = useBreakdown(filter, { enabled: !searchesAllStates, countAll });
+function useTabBreakdown(filter: Filter, options: BreakdownOptions, matches?: Breakdown) {
+    const searchesAllStates = isSearch(filter) && !filter.state;
+    const loaded = useBreakdown(filter, !searchesAllStates, options);
     return searchesAllStates ? matches : loaded;
 }
 
@@ -111,21 +113,35 @@ interface StateTabsProps {
     history?: History;
     /** What a search has found in all states. */
     matches?: Breakdown;
+    /** What it has found on the current tab. */
+    listed?: Breakdown;
+    listKey: string;
 }
 
-function StateTabs({ filter, history, matches }: StateTabsProps) {
-    const overview = usePoll<Overview>("overview", { queue: filter.queue }, INTERVAL_MS).data;
+/** An unfinished count is a lower bound, and is shown as "12+". */
+function formatCount(count: number | undefined, source?: Breakdown) {
+    if (source?.complete === false) return count ? `${compact(count)}+` : undefined;
+    return count === undefined ? undefined : compact(count);
+}
+
+function StateTabs({ filter, history, matches, listed, listKey }: StateTabsProps) {
+    const overview = usePoll<Overview>(
+        "overview",
+        { queue: filter.queue },
+        INTERVAL_MS,
+        listKey,
+    ).data;
     let counts: Record<string, number> = {};
     if (matches) {
         counts = countsOfMatches(matches);
-    } else if (!isSearch(filter) && overview?.sampled_at && history) {
+    } else if (!isSearch(inAllStates(filter)) && overview?.sampled_at && history) {
         counts = countsOfTabs({ ...overview.totals, done: history.jobs });
     }
 
-    /** An unfinished count is a lower bound, and is shown as "12+". */
-    function format(count?: number) {
-        if (matches?.complete === false) return count ? `${compact(count)}+` : undefined;
-        return count === undefined ? undefined : compact(count);
+    /** The current tab counts what it lists. The others drop a reason or an error when clicked. */
+    function countOf(tab: string) {
+        const isNarrowed = tab === tabOf(filter) && narrowsTab(filter);
+        return isNarrowed ? formatCount(listed?.jobs, listed) : formatCount(counts[tab], matches);
     }
 
     return (
@@ -136,7 +152,7 @@ function StateTabs({ filter, history, matches }: StateTabsProps) {
             tabs={STATE_TABS.map((value) => ({
                 value,
                 label: label(value || "all"),
-                count: format(counts[value]),
+                count: countOf(value),
             }))}
             reset={{ key: null, reason: null }}
         />
@@ -229,42 +245,59 @@ function NewestList(props: ListProps) {
     );
 }
 
+/** `asOf` is the time at which loading began. */
+type DatedPage = JobPage & { asOf: string };
+
 /** A request examines a bounded number of jobs, so it may take several to fill a page. */
 async function loadPage(
     params: Params,
     stopped: AbortSignal,
-    showPartial: (page: JobPage) => void,
-) {
+    showPartial: (page: DatedPage) => void,
+): Promise<DatedPage> {
+    const asOf = new Date(serverNow()).toISOString();
     const deadline = performance.now() + LIST_TIME_LIMIT_MS;
     const mayContinue = () => performance.now() < deadline && !stopped.aborted;
 
     let list = await get<JobPage>("jobs", { ...params, limit: PAGE_SIZE });
     while (list.next && list.jobs.length < PAGE_SIZE && mayContinue()) {
-        showPartial(list);
+        showPartial({ ...list, asOf });
         const limit = PAGE_SIZE - list.jobs.length;
         const part = await get<JobPage>("jobs", { ...params, limit, after: list.next });
         part.jobs.unshift(...list.jobs);
         list = { ...part, scanned: list.scanned + part.scanned };
     }
-    return list;
+    return { ...list, asOf };
 }
 
-function NoJobs({ page, filter }: { page: JobPage; filter: Filter }) {
-    if (!page.complete) return <Empty icon={SearchX} title="No matches so far" />;
-    if (route.value.query.after) return <Empty icon={Inbox} title="No further jobs" />;
-    if (isSearch(filter)) return <Empty icon={SearchX} title="No jobs match" />;
-    return <Empty icon={Inbox} title={`No ${tabOf(filter)} jobs`} />;
+/** Loads nothing for the list of the newest jobs. */
+function useMatchingPage(filter: Filter, listKey: string) {
+    const params = { ...filter, after: route.value.query.after };
+    return useResource<DatedPage | undefined>(
+        listKey,
+        async (stopped, showPartial) =>
+            showsNewest(filter) ? undefined : loadPage(params, stopped, showPartial),
+        intervalOf(filter, INTERVAL_MS),
+    ) as Resource<DatedPage>;
 }
 
-function MatchingList(props: ListProps) {
+/** A search stops reading once its page is full, so only `total` knows how many jobs match. */
+function describeSearch({ jobs, scanned, complete }: JobPage, total?: Breakdown) {
+    const isOneOfSeveralPages = complete ? !!route.value.query.after : jobs.length === PAGE_SIZE;
+    if (!isOneOfSeveralPages) return `Searched ${plural(scanned, "job")} and found ${jobs.length}.`;
+    if (!total || total.jobs < jobs.length)
+        return `Showing ${plural(jobs.length, "match", "matches")}.`;
+    return `Showing ${jobs.length} of ${total.complete ? "" : "at least "}${plural(total.jobs, "match", "matches")}.`;
+}
+
+interface MatchingListProps extends ListProps {
+    list: Resource<DatedPage>;
+    /** The matches on all pages. */
+    total?: Breakdown;
+}
+
+function MatchingList({ list, total, ...props }: MatchingListProps) {
     const { filter } = props;
     const { after } = route.value.query;
-    const currentUrl = linkWith({ after });
-    const list = useResource<JobPage>(
-        currentUrl,
-        (stopped, showPartial) => loadPage({ ...filter, after }, stopped, showPartial),
-        intervalOf(filter, INTERVAL_MS),
-    );
     const jobs = list.data?.jobs ?? [];
     const ranOutOfTime =
         !list.isPartial && list.data?.complete === false && jobs.length < PAGE_SIZE;
@@ -290,14 +323,14 @@ function MatchingList(props: ListProps) {
                             jobs={jobs}
                             isComplete={page.complete && !after}
                             hasMore={!page.complete}
+                            asOf={isSearch(filter) ? page.asOf : undefined}
                             empty={<NoJobs page={page} filter={filter} />}
                         />
                         <Pager
                             next={list.isPartial ? null : page.next}
                             nextLabel={ranOutOfTime ? "Continue search" : undefined}
                         >
-                            {isSearch(filter) &&
-                                `Searched ${plural(page.scanned, "job")} and found ${jobs.length}.`}
+                            {isSearch(filter) && describeSearch(page, total)}
                         </Pager>
                     </>
                 )}
@@ -313,34 +346,64 @@ function MatchingList(props: ListProps) {
     );
 }
 
+function SearchTime({ asOf, onRefresh }: { asOf?: string; onRefresh: () => void }) {
+    return (
+        <div class="row search-time">
+            {asOf && (
+                <span class="muted">
+                    As of{" "}
+                    <time dateTime={asOf} title={absolute(asOf)}>
+                        {new Date(asOf).toLocaleTimeString()}
+                    </time>
+                </span>
+            )}
+            <button class="button" onClick={onRefresh}>
+                <RefreshCw />
+                Refresh
+            </button>
+        </div>
+    );
+}
+
 export function JobsScreen() {
     const filter = readFilter();
-    const List = showsNewest(filter) ? NewestList : MatchingList;
+    const [refreshes, setRefreshes] = useState(0);
+    const refresh = () => setRefreshes(refreshes + 1);
+    const listKey = `${linkWith({ after: route.value.query.after })} ${refreshes}`;
+    const list = useMatchingPage(filter, listKey);
 
     const { countAll, onCountAll } = useCountAll();
-    const matches = useMatchesInAllStates(filter, countAll);
+    const matches = useMatchesInAllStates(filter, { countAll, listKey });
     // Without a filter, the breakdown describes the waiting jobs, to show what fills the queues.
     const breakdownFilter = showsNewest(filter) ? { ...filter, state: "waiting" } : filter;
-    const breakdown = useTabBreakdown(breakdownFilter, countAll, matches);
+    const breakdown = useTabBreakdown(breakdownFilter, { countAll, listKey }, matches);
     // It starts closed, to leave the first screen to the jobs. The state is kept here, because
     // MostCommon is removed while another breakdown loads.
     const [isBreakdownOpen, setBreakdownOpen] = useState(false);
 
-    const history = useHistory(filter.queue);
+    const history = useHistory(filter.queue, listKey);
     const queues = breakdown ? valuesOf(breakdown, "queue").map(({ value }) => value) : [];
+    const counts = matches?.complete ? countsOfMatches(matches) : undefined;
 
     return (
         <div class="stack jobs-screen">
             <PageHeader title="Jobs">
-                <SearchBox filter={filter} />
+                <SearchBox filter={filter} onRepeat={refresh} />
                 {filter.name && (
                     <a class="button" href={jobTypeLink(filter.name)}>
                         <ChartLine />
                         Charts
                     </a>
                 )}
+                {isSearch(filter) && <SearchTime asOf={list.data?.asOf} onRefresh={refresh} />}
             </PageHeader>
-            <StateTabs filter={filter} history={history} matches={matches} />
+            <StateTabs
+                filter={filter}
+                history={history}
+                matches={matches}
+                listed={breakdown}
+                listKey={listKey}
+            />
             {breakdown && breakdown.jobs >= MIN_BREAKDOWN_JOBS && (
                 <MostCommon
                     breakdown={breakdown}
@@ -350,15 +413,25 @@ export function JobsScreen() {
                     onCountAll={onCountAll}
                 />
             )}
-            {filter.search && LOOKS_LIKE_ID.test(filter.search) && <JobWithId id={filter.search} />}
-            <List
-                filter={filter}
-                queues={queues}
-                counts={matches?.complete ? countsOfMatches(matches) : undefined}
-            />
+            {filter.search && LOOKS_LIKE_ID.test(filter.search) && (
+                <JobWithId key={listKey} id={filter.search} />
+            )}
+            {showsNewest(filter) ? (
+                <NewestList filter={filter} queues={queues} />
+            ) : (
+                <MatchingList
+                    filter={filter}
+                    queues={queues}
+                    counts={counts}
+                    list={list}
+                    total={breakdown}
+                />
+            )}
             {(!filter.state || filter.state === "done") && (
                 <p class="muted">
                     <HistoryCoverage history={history} />
+                    {(filter.search || filter.arg) &&
+                        ` This search can miss done jobs. ${SUMMARY_OMISSIONS}`}
                     {filter.search &&
                         " The history keeps only digests of texts, so a done job is found by an argument's whole value, and not by a part of it."}
                 </p>

@@ -5,14 +5,14 @@ import { usePoll } from "../../lib/poll";
 import type { History } from "../../lib/types";
 import { Time } from "../ui/time";
 
-const INTERVAL_MS = 10_000;
+const INTERVAL_MS = 5000;
 
-export const useHistory = (queue?: string | null) =>
-    usePoll<History>("history", { queue }, INTERVAL_MS).data;
+export const useHistory = (queue?: string | null, reloadKey?: string) =>
+    usePoll<History>("history", { queue }, INTERVAL_MS, reloadKey).data;
 
 /** What rule P6 leaves out of a summary, apart from the texts. */
 export const SUMMARY_OMISSIONS =
-    "Credentials, codes and texts over 128 bytes are not kept. If a job's arguments exceed 2 KiB, some are left out, and lists end after 32 values.";
+    "A summary has no credentials, codes or texts over 128 bytes. If the arguments exceed 2 KiB, some are left out, and lists end after 32 values.";
 
 export function HistoryCoverage({ history }: { history?: History }) {
     if (!history?.oldest_at) return null;

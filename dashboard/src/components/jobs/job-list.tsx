@@ -51,11 +51,7 @@ interface ListedJobs extends FilterProps {
 /** Spells out what the list took the filter to mean, so that an action cannot read it otherwise. */
 function asListed(filter: Filter, job: JobSummary): Filter {
     const isShortName = filter.name && filter.name !== job.name;
-    return {
-        ...filter,
-        name: isShortName ? job.display_name : filter.name,
-        state: filter.reason || filter.key ? "dead" : filter.state,
-    };
+    return { ...filter, name: isShortName ? job.display_name : filter.name };
 }
 
 /** The buttons that act on all matching jobs. One that is known to change none is left out. */
@@ -99,10 +95,13 @@ function FilterActions({ filter, queues, jobs, isComplete, counts }: ListedJobs)
 interface JobListProps extends ListedJobs {
     /** Whether later pages may have jobs. */
     hasMore: boolean;
+    /** When the jobs were loaded, if they are not polled. */
+    asOf?: string;
     empty: ComponentChildren;
 }
 
-export function JobList({ jobs: latest, hasMore, empty, filter, queues, ...list }: JobListProps) {
+export function JobList(props: JobListProps) {
+    const { jobs: latest, hasMore, asOf, empty, filter, queues, ...list } = props;
     // The rows stay as they are while some are selected, so that polling does not move them.
     const [frozen, setFrozen] = useState<{ jobs: JobSummary[]; selected: JobSummary[] }>();
     const { jobs, selected } = frozen ?? { jobs: latest, selected: [] };
@@ -136,7 +135,7 @@ export function JobList({ jobs: latest, hasMore, empty, filter, queues, ...list 
                 )}
             </div>
             {jobs.length > 0 ? (
-                <JobTable jobs={jobs} selected={selected} onSelect={select} />
+                <JobTable jobs={jobs} asOf={asOf} selected={selected} onSelect={select} />
             ) : (
                 empty
             )}

@@ -37,16 +37,23 @@ function useStartTimes(jobs: JobSummary[]) {
     return useResource(String(isNeeded), load, WORKERS_INTERVAL_MS).data;
 }
 
-type RowProps = { job: JobSummary; startedAt?: string | null };
+type RowProps = { job: JobSummary; startedAt?: string | null; asOf?: string };
 
-function RunTime({ startedAt }: Pick<RowProps, "startedAt">) {
+function RunTime({ startedAt, asOf }: Omit<RowProps, "job">) {
     const now = useNow();
+    // In a list that is not polled, a job that no worker reports may also have ended.
+    if (!startedAt && asOf)
+        return (
+            <>
+                When searched, <Time at={asOf} />
+            </>
+        );
     if (!startedAt) return <>Start not reported yet</>;
     const seconds = Math.floor((now - Date.parse(startedAt)) / 1000);
     return <>For {duration(Math.max(0, seconds))}</>;
 }
 
-function Status({ job, startedAt }: RowProps) {
+function Status({ job, ...times }: RowProps) {
     const isRunning = job.state === "reserved";
     const failures = job.state === "dead" || job.state === "done" ? 0 : job.attempt - 1;
     const error = job.last_error && errorText(job.last_error.class, job.last_error.message);
@@ -54,7 +61,7 @@ function Status({ job, startedAt }: RowProps) {
         <>
             <div class="job-line">
                 <StateBadge state={shownState(job)} />{" "}
-                {isRunning ? <RunTime startedAt={startedAt} /> : explainState(job)}
+                {isRunning ? <RunTime {...times} /> : explainState(job)}
                 {failures > 0 && <span class="muted"> · {plural(failures, "failed attempt")}</span>}
                 {job.worker && [<span class="muted"> · </span>, <WorkerLinks id={job.worker} />]}
             </div>
@@ -72,7 +79,7 @@ function Status({ job, startedAt }: RowProps) {
     );
 }
 
-function Row({ job, startedAt, checkbox }: RowProps & { checkbox: ComponentChildren }) {
+function Row({ job, checkbox, ...times }: RowProps & { checkbox: ComponentChildren }) {
     const { id, display_name: name, queue, group } = job;
 
     function open({ target }: MouseEvent) {
@@ -86,7 +93,7 @@ function Row({ job, startedAt, checkbox }: RowProps & { checkbox: ComponentChild
             <td class="job-select">{checkbox}</td>
             <td class="job-name">
                 <div class="job-line">
-                    <a href={filterLink({ name })} title="Show only this job type">
+                    <a href={filterLink({ name })} title={`Show only the job type ${name}`}>
                         <Name>{name || "(no name)"}</Name>
                     </a>
                     <Tags tags={job.tags} />
@@ -94,7 +101,7 @@ function Row({ job, startedAt, checkbox }: RowProps & { checkbox: ComponentChild
                 <ArgumentSummary job={job} />
             </td>
             <td class="job-status">
-                <Status job={job} startedAt={startedAt} />
+                <Status job={job} {...times} />
             </td>
             <td class="job-queue">
                 <a href={filterLink({ queue })} title={`Show only the queue ${queue}`}>
@@ -128,11 +135,12 @@ function Row({ job, startedAt, checkbox }: RowProps & { checkbox: ComponentChild
 
 interface JobTableProps {
     jobs: JobSummary[];
+    asOf?: string;
     selected: JobSummary[];
     onSelect: (jobs: JobSummary[]) => void;
 }
 
-export function JobTable({ jobs, selected, onSelect }: JobTableProps) {
+export function JobTable({ jobs, asOf, selected, onSelect }: JobTableProps) {
     const body = useRef<HTMLTableSectionElement>(null);
     const startTimes = useStartTimes(jobs);
     const rows = () => [...body.current!.rows];
@@ -170,6 +178,7 @@ export function JobTable({ jobs, selected, onSelect }: JobTableProps) {
                             key={job.id}
                             job={job}
                             startedAt={startTimes?.get(job.id)}
+                            asOf={asOf}
                             checkbox={
                                 <label class="checkbox">
                                     <input

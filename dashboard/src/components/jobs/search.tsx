@@ -11,11 +11,12 @@ import {
     formatTerm,
     parseWords,
     splitWords,
+    tabOf,
     TERM_NAMES,
+    withImpliedTerms,
     type Filter,
 } from "../../lib/filter";
 import { useShortcuts } from "../../lib/keys";
-import { refreshAll } from "../../lib/poll";
 import { navigate } from "../../lib/router";
 import { Name } from "../ui/name";
 
@@ -25,7 +26,7 @@ import { Name } from "../ui/name";
  */
 function termChips(filter: Filter) {
     const shown = { ...filter, state: null };
-    if (shown.reason === "cancelled") shown.reason = null;
+    if (tabOf(filter) === "cancelled") shown.reason = null;
     const chips = TERM_NAMES.filter((term) => shown[term]).map((term) => ({
         text: formatTerm(term, shown[term]!),
         removeLink: filterLink({ [term]: null }),
@@ -35,7 +36,13 @@ function termChips(filter: Filter) {
     return chips;
 }
 
-export function SearchBox({ filter = {} }: { filter?: Filter }) {
+interface SearchBoxProps {
+    filter?: Filter;
+    /** Called if the user submits the search that is already shown. */
+    onRepeat?: () => void;
+}
+
+export function SearchBox({ filter = {}, onRepeat }: SearchBoxProps) {
     const input = useRef<HTMLInputElement>(null);
     const listId = useId();
     const [text, setText] = useState("");
@@ -70,8 +77,8 @@ export function SearchBox({ filter = {} }: { filter?: Filter }) {
 
     function search(typed: string[], completed?: Filter) {
         try {
-            const href = filterLink({ ...parseWords(typed), ...completed });
-            if (href === location.hash) refreshAll();
+            const href = filterLink(withImpliedTerms({ ...parseWords(typed), ...completed }));
+            if (href === location.hash) onRepeat?.();
             else navigate(href);
             edit("");
         } catch (failure) {
