@@ -3,6 +3,17 @@ import type { Locator, Page } from "@playwright/test";
 import { expect, test } from "./support/dashboard";
 import { copies } from "./support/site";
 
+/** The reply of a bulk action that has found nothing. */
+const NO_JOBS = {
+    affected: 0,
+    requested: 0,
+    not_due: 0,
+    skipped: 0,
+    undone: 0,
+    ancestors_to_retry: [],
+    complete: true,
+};
+
 test("the overview updates while a worker runs jobs", async ({ ui, site, page }) => {
     site.push(...copies(3, { name: "send" }), { name: "send", payload: { fail: "refused" } });
     const statistic = (label: string) => ui.main.getByRole("listitem").filter({ hasText: label });
@@ -67,7 +78,7 @@ test("a bulk action shows its progress and can be stopped", async ({ ui, site, p
     // The action cancels one job, and then never reaches the end.
     await page.route("**/api/bulk/cancel?*", (route) => {
         const affected = route.request().url().includes("after=") ? 0 : 1;
-        return route.fulfill({ json: { affected, skipped: 0, complete: false, next: "more" } });
+        return route.fulfill({ json: { ...NO_JOBS, affected, complete: false, next: "more" } });
     });
     await ui.button("Cancel 4 jobs", ui.dialog).click();
     await expect(ui.dialog.getByRole("progressbar")).toHaveAttribute("aria-valuenow", "25");
@@ -80,7 +91,7 @@ test("a bulk action that skips jobs fails with the reason", async ({ ui, site, p
     await ui.open("jobs?state=ready");
     await ui.button("Cancel all").click();
     await expect(ui.dialog).toContainText("Cancel 4 jobs?");
-    const json = { affected: 3, skipped: 1, skip_reason: "it is locked", complete: true };
+    const json = { ...NO_JOBS, affected: 3, skipped: 1, other_skip_reason: "it is locked" };
     await page.route("**/api/bulk/cancel?*", (route) => route.fulfill({ json }));
     await ui.button("Cancel 4 jobs", ui.dialog).click();
     await expect(ui.dialog).toContainText("Cancelled 3 jobs. Skipped 1: it is locked.");
@@ -121,9 +132,7 @@ test("a job shows its steps, takes a signal and can be retried fresh", async ({ 
     await expect(ui.card("Steps")).toContainText("9223372036854775807");
     await expect(ui.card("Steps")).toContainText("label.pdf");
 
-    await ui.button("Send signal").click();
-    await ui.dialog.getByLabel("Name").fill("<b>other</b>");
-    await ui.confirm("Send signal");
+    site.run(["signal", id, "<b>other</b>"]);
     await expect(ui.card("Steps")).toContainText("<b>other</b>Unused");
     await ui.expectAccessible("a job with steps");
     await ui.step("label").click();
@@ -156,7 +165,7 @@ test("a job shows its steps, takes a signal and can be retried fresh", async ({ 
     await expect(ui.dialog.getByLabel("Name")).toHaveValue("approved");
     await ui.dialog.getByLabel("Value").fill("{by");
     await ui.button("Send signal", ui.dialog).click();
-    await expect(ui.dialog).toContainText("must be JSON");
+    await expect(ui.dialog).toContainText("must be JSON, with text in double quotes");
     await ui.dialog.getByLabel("Value").fill('{"by": "ada"}');
     await ui.confirm("Send signal");
     await expect(ui.card("Result")).toContainText('"by": "ada"');
@@ -358,6 +367,7 @@ test("a schedule can be paused, resumed and run", async ({ ui, site }) => {
     await ui.button("Resume").click();
     await site.expectOnly("schedules", { paused: false });
     await ui.button("Run now").click();
+    await ui.confirm("Push job");
     await site.expectQueue("default", { ready: 1 });
 });
 

@@ -23,7 +23,7 @@ export type Job = { name: string; payload?: unknown; [option: string]: unknown }
 
 type Fields = Record<string, unknown>;
 
-export const copies = (count: number, job: Job): Job[] => Array(count).fill(job);
+export const copies = <T = Job>(count: number, item: T): T[] => Array(count).fill(item);
 
 export class Site {
     readonly directory = mkdtempSync(join(tmpdir(), "jobqueue-dashboard-"));
@@ -65,8 +65,8 @@ export class Site {
         execFileSync(PYTHON, ["-c", script, join(this.directory, "queue.db"), statement]);
     }
 
-    repair() {
-        writeFileSync(this.repairFile, "");
+    repair(file = this.repairFile) {
+        writeFileSync(file, "");
     }
 
     /** Waits until a command's JSON output has these fields. It does not use the server. */

@@ -19,6 +19,10 @@
     order      run two steps with undos, and then "wait", "give up" or hit a "bug"; one undo fails
                until the file named by `unless` exists
     result     return this value
+    does       do these things in order, and append their effects to the file named by `ledger`:
+               "charge" (a step that is undone by a "refund"), "charge badly" (whose refund fails
+               until the file named by `unless` exists), "bug" (which raises until then), "fail",
+               "give up", "commit", "wait", "hold", "send ..." (outside a step), or any other step
 """
 import logging
 import os
@@ -28,7 +32,7 @@ import time
 from contextlib import suppress
 from pathlib import Path
 
-from jobqueue import Job, Queue, Worker
+from jobqueue import Job, NotRetryable, Queue, Worker
 
 
 def call_service(message):
@@ -70,6 +74,44 @@ def place_order(job, payload):
     job.step("ship", lambda: call_service("no such address"))
 
 
+def run_order(job, payload):
+    def record(effect):
+        with open(payload["ledger"], "a") as file:
+            print(effect, file=file)
+
+    def require_repair():
+        if not os.path.exists(payload["unless"]):
+            call_service("the bank is down")
+
+    def give_up():
+        raise NotRetryable("out of stock")
+
+    def refund_after_repair():
+        require_repair()
+        record("refund")
+
+    def charge(undo):
+        job.step("charge", lambda: record("charge"), undo=undo)
+
+    actions = {
+        "charge": lambda: charge(lambda: record("refund")),
+        "charge badly": lambda: charge(refund_after_repair),
+        "bug": require_repair,
+        "fail": lambda: call_service("no such address"),
+        "give up": give_up,
+        "commit": job.commit,
+        "wait": lambda: job.wait_for("approved"),
+        "hold": lambda: job.is_undoing() or hold(job),
+    }
+    for name in payload["does"]:
+        if name in actions:
+            actions[name]()
+        elif name.startswith("send"):
+            record(name)
+        else:
+            job.step(name, lambda name=name: record(name))
+
+
 def handle(job: Job, payload):
     payload = payload or {}
     if "log" in payload:
@@ -102,6 +144,8 @@ def handle(job: Job, payload):
         return export(job, payload)
     if "preview" in payload:
         return job.step("stream", stream, payload["preview"])
+    if "does" in payload:
+        return run_order(job, payload)
     if "order" in payload:
         return place_order(job, payload)
     if "fail" in payload and not os.path.exists(payload.get("unless", "")):
