@@ -9,6 +9,7 @@
  * Both kinds of request are stored as pauses (core/control/pauses.h).
  */
 #include <jobqueue/control.h>
+#include <jobqueue/sys/rules.h>
 #include <string.h>
 
 #include "core/control/pauses.h"
@@ -158,6 +159,11 @@ int jobq_queue_pause_worker(jobq_queue *queue, const char *worker, int64_t ttl_m
                                ttl_ms, attribution);
     free_selection(&selection);
     return rc;
+}
+
+bool jobq_pause_covers_worker(const jobq_limit *pause, const jobq_worker_info *worker)
+{
+    return jobq__target_covers(pause->worker, worker->id);
 }
 
 /* Whether the target `other` covers a live worker that the selected target covers too. */

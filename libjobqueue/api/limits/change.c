@@ -71,7 +71,7 @@ static jobq__rule make_rule(jobq__txn *txn, const jobq__rule_change *change, job
     if (is_removal(change))
         return rule;
     if (!change->is_pause && jobq__limits_are_equal(&rule, &old) &&
-        (!note.p || jobq__slice_equal(note, old_note)))
+        ((!note.p && !change->removes_old_note) || jobq__slice_equal(note, old_note)))
         return old;
     if (change->ttl_ms)
         rule.paused_until_ms = txn->now_ms + change->ttl_ms;

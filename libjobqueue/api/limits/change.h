@@ -16,6 +16,7 @@ typedef struct {
     jobq__shared_rule item;
     char cleaned_tag[JOBQ__TAG_MAX_BYTES]; /* item.subject may point here */
     jobq_attribution attribution;          /* who sets the rule, and why */
+    bool removes_old_note; /* a NULL note does so even if the limit is otherwise unchanged */
     bool is_pause;
     int64_t ttl_ms; /* how long a pause lasts; 0 means until it is resumed */
     /* Optional, for jobq__rule_change_apply. It runs first in the same transaction, may write to

@@ -5,8 +5,10 @@
  * store's list of paused queues and workers.
  */
 #include <jobqueue/limits.h>
+#include <jobqueue/sys/rules.h>
 #include <string.h>
 
+#include "api/limits/set.h"
 #include "core/control/pauses.h"
 #include "core/queue.h"
 #include "orchestration/coordinator/txn/index.h"
@@ -20,6 +22,19 @@ struct jobq_limits {
 };
 
 typedef enum { LIST_LIMITS, LIST_JOB_PAUSES } list_kind;
+
+/* Hands the list to the caller, or frees it if filling it has failed. `rc` is the store's result. */
+static int finish_list(jobq_queue *queue, jobq_limits *list, int rc, jobq_limits **list_out)
+{
+    if (rc == 0 && list->items.failed)
+        rc = jobq__error_nomem();
+    if (jobq__count_if_failed(queue, rc) < 0) {
+        jobq_limits_free(list);
+        return rc;
+    }
+    *list_out = list;
+    return 0;
+}
 
 /* ---- limits, and pauses of jobs -------------------------------------------------------------- */
 
@@ -208,12 +223,7 @@ static int list_rules(jobq_queue *queue, const char *name, size_t n, list_kind k
 
     rc = name ? add_queue(list, queue->store, jobq__slice(name, n), kind)
               : add_all_queues(list, queue->store, kind);
-    if (jobq__count_if_failed(queue, rc) < 0) {
-        jobq_limits_free(list);
-        return rc;
-    }
-    *limits_out = list;
-    return 0;
+    return finish_list(queue, list, rc, limits_out);
 }
 
 int jobq_queue_limits(jobq_queue *queue, const char *name, size_t n, jobq_limits **limits_out)
@@ -263,17 +273,10 @@ static int list_queue_or_worker_pauses(jobq_queue *queue,
     if (!list)
         return jobq__error_nomem();
     control.out = &list->strings;
-    rc = jobq__count_if_failed(queue, jobq__store_control(queue->store, &control));
-    for (const jobq_pause *pause = control.pauses; rc == 0 && pause; pause = pause->next) {
+    rc = jobq__store_control(queue->store, &control);
+    for (const jobq_pause *pause = control.pauses; rc == 0 && pause; pause = pause->next)
         add(list, pause);
-        rc = list->items.failed ? jobq__error_nomem() : 0;
-    }
-    if (rc < 0) {
-        jobq_limits_free(list);
-        return rc;
-    }
-    *pauses_out = list;
-    return 0;
+    return finish_list(queue, list, rc, pauses_out);
 }
 
 int jobq_queue_paused_queues(jobq_queue *queue, jobq_limits **pauses_out)
@@ -284,6 +287,67 @@ int jobq_queue_paused_queues(jobq_queue *queue, jobq_limits **pauses_out)
 int jobq_queue_paused_workers(jobq_queue *queue, jobq_limits **pauses_out)
 {
     return list_queue_or_worker_pauses(queue, add_if_worker_pause, pauses_out);
+}
+
+/* ---- the limit or pause of one selector ------------------------------------------------------ */
+
+static int add_matching_rule(jobq_limits *list, jobq__store *store, jobq_slice queue,
+                             const jobq__rule_change *wanted)
+{
+    jobq__shared_rule item = wanted->item;
+    jobq__txn txn;
+    int rc;
+
+    jobq__txn_init(&txn, store, queue);
+    item.rule = jobq__limit_load(&txn, wanted);
+    if (wanted->is_pause ? item.rule.paused_until_ms > txn.now_ms
+                         : !jobq__rule_is_empty(&item.rule))
+        add_rule(list, &txn, &item, NULL, NULL);
+    rc = txn.error;
+    jobq__txn_free(&txn);
+    return rc;
+}
+
+/* The pause of a whole queue is not one of its rules. */
+static int add_own_pause(jobq_limits *list, jobq__store *store, jobq_slice queue)
+{
+    jobq_control control = {.action = JOBQ_CONTROL_READ, .out = &list->strings};
+    const int rc = jobq__store_control(store, &control);
+
+    for (const jobq_pause *pause = control.pauses; rc == 0 && pause; pause = pause->next)
+        if (jobq__slice_equal(pause->queue, queue))
+            add_if_queue_pause(list, pause);
+    return rc;
+}
+
+static int find_rule(jobq_queue *queue, jobq_slice name, jobq_selector jobs, list_kind kind,
+                     jobq_limits **list_out)
+{
+    jobq__rule_change wanted = {.is_pause = kind == LIST_JOB_PAUSES};
+    jobq_limits *list;
+    int rc = jobq__rule_parse_subject(name.p, name.n, jobs, &wanted);
+
+    if (rc < 0)
+        return rc;
+    list = jobq__zalloc(sizeof(*list));
+    if (!list)
+        return jobq__error_nomem();
+    rc = wanted.is_pause && !wanted.item.subject.p
+             ? add_own_pause(list, queue->store, name)
+             : add_matching_rule(list, queue->store, name, &wanted);
+    return finish_list(queue, list, rc, list_out);
+}
+
+int jobq_queue_find_limit(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs,
+                          jobq_limits **limit_out)
+{
+    return find_rule(queue, jobq__slice(name, n), jobs, LIST_LIMITS, limit_out);
+}
+
+int jobq_queue_find_pause(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs,
+                          jobq_limits **pause_out)
+{
+    return find_rule(queue, jobq__slice(name, n), jobs, LIST_JOB_PAUSES, pause_out);
 }
 
 /* ---- reading a list -------------------------------------------------------------------------- */

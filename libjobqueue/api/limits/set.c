@@ -55,10 +55,8 @@ static const char *get_subject_text(jobq_selector jobs)
     return jobs.arg ? jobs.arg : jobs.group;
 }
 
-/* Validates the queue's name and the selector, and sets the item's kind and subject. An empty
- * selector means the whole queue, and gives JOBQ__BY_GROUP with a NULL subject. Returns 0 or
- * JOBQ_EINVAL. */
-static int parse_subject(const char *queue, size_t n, jobq_selector jobs, jobq__rule_change *change)
+int jobq__rule_parse_subject(const char *queue, size_t n, jobq_selector jobs,
+                             jobq__rule_change *change)
 {
     jobq__shared_rule *out = &change->item;
 
@@ -87,14 +85,14 @@ static int parse_subject(const char *queue, size_t n, jobq_selector jobs, jobq__
     return 0;
 }
 
-/* Like parse_subject, for a new limit or pause. It refuses "tenant=*", which would match no job. */
+/* The same for a new limit or pause. It refuses "tenant=*", which would match no job. */
 static int parse_new_subject(const char *queue, size_t n, jobq_selector jobs,
                              jobq__rule_change *change)
 {
     static const char *const selector_names[] = {
         [JOBQ__BY_NAME] = "name", [JOBQ__BY_TAG] = "tag", [JOBQ__BY_ARGUMENT] = "arg"};
     const jobq__shared_rule *item = &change->item;
-    const int rc = parse_subject(queue, n, jobs, change);
+    const int rc = jobq__rule_parse_subject(queue, n, jobs, change);
 
     if (rc < 0 || jobs.group || !is_prefix(item->subject))
         return rc;
@@ -190,7 +188,7 @@ int jobq_queue_limit_as(jobq_queue *queue, const char *name, size_t n, jobq_sele
 int jobq_queue_remove_limit(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs)
 {
     jobq__rule_change change = {0}; /* an empty rule removes the stored one */
-    int rc = parse_subject(name, n, jobs, &change);
+    int rc = jobq__rule_parse_subject(name, n, jobs, &change);
 
     if (rc < 0)
         return rc;
@@ -249,7 +247,7 @@ static int check_groups_resumed(jobq_queue *queue, jobq_slice queue_name, jobq_s
 int jobq__pause_remove(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs)
 {
     jobq__rule_change change = {.is_pause = true}; /* its empty rule removes the stored one */
-    const int rc = parse_subject(name, n, jobs, &change);
+    const int rc = jobq__rule_parse_subject(name, n, jobs, &change);
     int removed;
 
     if (rc < 0)

@@ -9,6 +9,12 @@
 
 #include <jobqueue/limits.h>
 
+/* Validates the queue's name and the selector, and sets the item's kind and subject. An empty
+ * selector means the whole queue, and gives JOBQ__BY_GROUP with a NULL subject. Returns 0 or
+ * JOBQ_EINVAL. */
+int jobq__rule_parse_subject(const char *queue, size_t n, jobq_selector jobs,
+                             jobq__rule_change *change);
+
 /* Takes the arguments of jobq_queue_limit_as, whose strings *out borrows. Returns 0 or
  * JOBQ_EINVAL. */
 int jobq__limit_parse(const char *name, size_t n, jobq_selector jobs, const jobq_conf *options,

@@ -8,16 +8,18 @@
 
 #include "server/routes/background.h"
 #include "server/routes/scan.h"
+#include "util/buf.h"
 
 enum { NAME_SIZE = 256, REASON_SIZE = 32, MAX_JOBS = 10000 /* per request */ };
 
-/* All fields but `count` describe the group's latest job. "" stands for a missing string. */
+/* All fields but `count` and `queues` describe the group's latest job. "" is a missing string. */
 typedef struct {
     char key[JOBQ_FAILURE_KEY_SIZE];
     char id[JOBQ_ID_SIZE], name[NAME_SIZE], queue[JOBQ_SCAN_QUEUE_SIZE], reason[REASON_SIZE];
     char error_class[NAME_SIZE], error_message[JOBQ__API_MAX_MESSAGE + 1];
     int64_t died_at_ms, count;
     bool has_undos;
+    jobq__buf queues; /* the distinct queues of its jobs, each with its NUL */
 } dead_group;
 
 typedef struct {
@@ -49,6 +51,16 @@ static void init_group(dead_group *group, const char *key, jobq_queue *queue, co
     }
 }
 
+static void add_queue(dead_group *group, const char *queue)
+{
+    const char *names = (const char *)group->queues.p;
+
+    for (size_t at = 0; at < group->queues.n; at += strlen(names + at) + 1)
+        if (strcmp(names + at, queue) == 0)
+            return;
+    jobq__buf_add(&group->queues, queue, strlen(queue) + 1);
+}
+
 /* Counts the job in its group. Jobs are read newest first, so the one that creates a group is its
  * latest. Returns false if the job needs a new group and the table is full. */
 static bool add_to_group(group_table *table, jobq_queue *queue, const jobq_info *job)
@@ -64,6 +76,7 @@ static bool add_to_group(group_table *table, jobq_queue *queue, const jobq_info 
     if (i == table->count)
         init_group(&table->items[table->count++], key, queue, job);
     table->items[i].count++;
+    add_queue(&table->items[i], jobq_info_text(job, JOBQ_INFO_QUEUE, NULL));
     return true;
 }
 
@@ -88,6 +101,8 @@ static void write_optional(jobq__json *json, const char *key, const char *string
 
 static void write_group(jobq__json *json, const dead_group *group)
 {
+    const char *queues = (const char *)group->queues.p;
+
     jobq__json_open(json, NULL, '{');
     jobq__json_string(json, "key", group->key);
     jobq__json_string(json, "display_name", jobq_display_name(group->name));
@@ -97,6 +112,10 @@ static void write_group(jobq__json *json, const dead_group *group)
     if (group->has_undos)
         jobq__json_bool(json, "undos_pending", true);
     jobq__json_string(json, "queue", group->queue);
+    jobq__json_open(json, "queues", '[');
+    for (size_t at = 0; at < group->queues.n; at += strlen(queues + at) + 1)
+        jobq__json_string(json, NULL, queues + at);
+    jobq__json_close(json, ']');
     jobq__json_int(json, "count", group->count);
     jobq__json_string(json, "latest_id", group->id);
     jobq__json_time(json, "latest_at", group->died_at_ms);
@@ -134,8 +153,12 @@ static int write_dead_groups(jobq__request *request)
     jobq__api_write_scan_progress(request->json, &result);
     qsort(table->items, table->count, sizeof(table->items[0]), compare_groups);
     jobq__json_open(request->json, "groups", '[');
-    for (size_t i = 0; i < table->count; i++)
+    for (size_t i = 0; i < table->count; i++) {
         write_group(request->json, &table->items[i]);
+        if (table->items[i].queues.failed)
+            rc = JOBQ_ENOMEM;
+        jobq__buf_free(&table->items[i].queues);
+    }
     jobq__json_close(request->json, ']');
     free(table);
     return rc;

@@ -6,6 +6,7 @@
 #include <jobqueue/filter.h>
 #include <jobqueue/limits.h>
 #include <jobqueue/sys/array.h>
+#include <jobqueue/sys/rules.h>
 
 #include <string.h>
 
@@ -77,6 +78,17 @@ static int write_limits(jobq__request *request)
     return 0;
 }
 
+static int write_job_pauses(jobq__request *request)
+{
+    const char *name = request->path_parameter;
+    jobq_limits *pauses = NULL;
+    const int rc = jobq_queue_pauses(request->queue, name, strlen(name), &pauses);
+
+    jobq_pauses_fields(pauses, "pauses", JOBQ__JSON_FIELDS(request->json));
+    jobq_limits_free(pauses);
+    return rc;
+}
+
 static int get_queue(jobq__request *request)
 {
     const char *name = request->path_parameter;
@@ -95,7 +107,8 @@ static int get_queue(jobq__request *request)
     jobq__api_write_pace(request->json, pace);
     jobq_queue_pause_fields(jobq_limits_find_pause(pauses, name), JOBQ__JSON_FIELDS(request->json));
     jobq_limits_free(pauses);
-    return write_limits(request);
+    rc = write_job_pauses(request);
+    return rc < 0 ? rc : write_limits(request);
 }
 
 static int read_selector(jobq__request *request, jobq_name_use use, jobq_selector *out)
@@ -107,6 +120,37 @@ static int read_selector(jobq__request *request, jobq_name_use use, jobq_selecto
     if (jobq__api_check_arg(request, out->arg) < 0)
         return JOBQ_EINVAL;
     return jobq__api_resolve_name(request, request->path_parameter, use, &out->name);
+}
+
+static int write_limit(jobq__request *request, jobq_selector selector)
+{
+    const char *name = request->path_parameter;
+    jobq_limits *found = NULL;
+    const int rc = jobq_queue_find_limit(request->queue, name, strlen(name), selector, &found);
+
+    if (jobq_limits_count(found) == 0) {
+        jobq__json_null(request->json, "limit");
+    } else {
+        jobq__json_open(request->json, "limit", '{');
+        jobq_limit_fields(jobq_limits_get(found, 0), JOBQ__JSON_FIELDS(request->json));
+        jobq__json_close(request->json, '}');
+    }
+    jobq_limits_free(found);
+    return rc;
+}
+
+/* Shows the limit and the pause that a change with the same selector would affect. */
+static int get_rules(jobq__request *request)
+{
+    const char *name = request->path_parameter;
+    jobq_limits *found = NULL;
+    jobq_selector selector;
+    int rc = read_selector(request, JOBQ_NAME_FOR_NEW_RULE, &selector);
+
+    rc = rc < 0 ? rc : jobq_queue_find_pause(request->queue, name, strlen(name), selector, &found);
+    jobq_pauses_fields(found, "pauses", JOBQ__JSON_FIELDS(request->json));
+    jobq_limits_free(found);
+    return rc < 0 ? rc : write_limit(request, selector);
 }
 
 static int pause_queue(jobq__request *request)
@@ -193,14 +237,12 @@ static int set_capacity(jobq__request *request)
         request, jobq_queue_set_capacity(request->queue, name, strlen(name), capacity));
 }
 
-static int set_limit(jobq__request *request)
+/* `options` is NULL if it could not be allocated. */
+static int read_limit(jobq__request *request, jobq_selector *selector, jobq_conf *options)
 {
     static const char *const option_names[] = {"concurrency", "rate",   "quota",
                                                "per",         "weight", "ordered"};
-    const char *name = request->path_parameter;
-    jobq_conf *options = jobq_conf_new(JOBQ_SCOPE_LIMIT, JOBQ_STYLE_SNAKE);
-    jobq_selector selector;
-    int rc = options ? read_selector(request, JOBQ_NAME_FOR_NEW_RULE, &selector) : JOBQ_ENOMEM;
+    int rc = options ? read_selector(request, JOBQ_NAME_FOR_NEW_RULE, selector) : JOBQ_ENOMEM;
 
     for (size_t i = 0; rc == 0 && i < JOBQ_ARRAY_LENGTH(option_names); i++) {
         const char *value = jobq__request_string(request, option_names[i]);
@@ -208,11 +250,42 @@ static int set_limit(jobq__request *request)
         if (value)
             rc = jobq_conf_set(options, option_names[i], value, strlen(value));
     }
+    return rc;
+}
+
+static int set_limit(jobq__request *request)
+{
+    const char *name = request->path_parameter;
+    jobq_conf *options = jobq_conf_new(JOBQ_SCOPE_LIMIT, JOBQ_STYLE_SNAKE);
+    jobq_selector selector;
+    int rc = read_limit(request, &selector, options);
+
     if (rc == 0)
         rc = jobq_queue_limit_as(request->queue, name, strlen(name), selector, options,
                                  jobq__request_attribution(request));
     jobq_conf_free(options);
     return jobq__api_reply_ok(request, rc);
+}
+
+static int edit_limit(jobq__request *request)
+{
+    const char *name = request->path_parameter;
+    jobq_conf *options = jobq_conf_new(JOBQ_SCOPE_LIMIT, JOBQ_STYLE_SNAKE);
+    jobq_limit_edit edit = {.options = options,
+                            .unset = jobq__request_string(request, "unset"),
+                            .attribution = jobq__request_attribution(request)};
+    jobq_selector selector;
+    int rc = read_limit(request, &selector, options);
+
+    if (rc == 0)
+        rc = jobq__request_duration(request, "default_per", /* min_ms */ 1, &edit.default_per_ms);
+    if (rc == 0)
+        rc = jobq_queue_edit_limit(request->queue, name, strlen(name), selector, &edit);
+    jobq_conf_free(options);
+    if (rc < 0)
+        return rc;
+    jobq__json_bool(request->json, "changed", rc > 0);
+    return write_limit(request, selector);
 }
 
 static int remove_limit(jobq__request *request)
@@ -231,17 +304,21 @@ static int remove_limit(jobq__request *request)
     return jobq__api_reply_ok(request, removed);
 }
 
+#define LIMIT_PARAMETERS \
+    "group, name, exact_name, tag, arg, concurrency, rate, quota, per, weight, ordered, note"
+
 const jobq__route jobq__api_queue_routes[] = {
     {"GET", "/api/queues/{name}", .handle = get_queue},
+    {"GET", "/api/queues/{name}/rules", .handle = get_rules},
     {"POST", "/api/queues/{name}/pause", .handle = pause_queue,
      .parameters = "group, name, exact_name, tag, arg, ttl, note"},
     {"POST", "/api/queues/{name}/resume", .handle = resume_queue,
      .parameters = "group, name, exact_name, tag, arg, all"},
     {"POST", "/api/queues/{name}/clear", .handle = clear_queue, .parameters = "without_undo"},
     {"POST", "/api/queues/{name}/capacity", .handle = set_capacity, .parameters = "value"},
-    {"POST", "/api/queues/{name}/limit", .handle = set_limit,
-     .parameters =
-         "group, name, exact_name, tag, arg, concurrency, rate, quota, per, weight, ordered, note"},
+    {"POST", "/api/queues/{name}/limit", .handle = set_limit, .parameters = LIMIT_PARAMETERS},
+    {"POST", "/api/queues/{name}/edit-limit", .handle = edit_limit,
+     .parameters = LIMIT_PARAMETERS ", unset, default_per"},
     {"POST", "/api/queues/{name}/remove-limit", .handle = remove_limit,
      .parameters = "group, name, exact_name, tag, arg"},
     {0},

@@ -4,6 +4,7 @@
  */
 #include <jobqueue/control.h>
 #include <jobqueue/sys/admin.h>
+#include <jobqueue/sys/rules.h>
 
 #include "server/routes/api.h"
 
@@ -46,12 +47,47 @@ static void write_worker(jobq__json *json, const jobq_worker_info *worker)
     jobq__json_close(json, '}');
 }
 
-static int write_paused_workers(jobq__request *request)
+/* Names the live workers that the pause holds, and their queues. A client cannot tell them from the
+ * pause's target, which may be the id of a worker's predecessor. */
+static void write_held_workers(jobq__json *json, const jobq_limit *pause,
+                               const jobq_workers *workers)
 {
+    const jobq_worker_info *worker;
+
+    jobq__json_open(json, "workers", '[');
+    for (size_t i = 0; (worker = jobq_workers_get(workers, i)) != NULL; i++) {
+        if (!jobq_pause_covers_worker(pause, worker))
+            continue;
+        jobq__json_open(json, NULL, '{');
+        jobq__json_string(json, "id", worker->id);
+        jobq__json_open(json, "queues", '[');
+        for (const char *const *queue = worker->queues; *queue; queue++)
+            jobq__json_string(json, NULL, *queue);
+        jobq__json_close(json, ']');
+        jobq__json_close(json, '}');
+    }
+    jobq__json_close(json, ']');
+}
+
+static int write_paused_workers(jobq__request *request, const jobq_workers *workers)
+{
+    jobq__json *json = request->json;
+    const jobq_limit *pause;
     jobq_limits *pauses = NULL;
     const int rc = jobq_queue_paused_workers(request->queue, &pauses);
 
-    jobq_pauses_fields(pauses, "pauses", JOBQ__JSON_FIELDS(request->json));
+    jobq__json_open(json, "pauses", '[');
+    for (size_t i = 0; (pause = jobq_limits_get(pauses, i)) != NULL; i++) {
+        jobq__json_open(json, NULL, '{');
+        jobq__json_string(json, "worker", pause->worker);
+        jobq__json_time(json, "until", pause->until_ms);
+        jobq__json_string(json, "set_by", pause->attribution.set_by);
+        jobq__json_time(json, "set_at", pause->attribution.set_at_ms);
+        jobq__json_string(json, "note", pause->attribution.note);
+        write_held_workers(json, pause, workers);
+        jobq__json_close(json, '}');
+    }
+    jobq__json_close(json, ']');
     jobq_limits_free(pauses);
     return rc;
 }
@@ -84,8 +120,9 @@ static int list_workers(jobq__request *request)
     jobq__json_int(json, "total", (int64_t)total);
     snprintf(next, sizeof(next), "%zu", end);
     jobq__json_string(json, "next", end < total ? next : NULL);
+    rc = write_paused_workers(request, workers);
     jobq_workers_free(workers);
-    return write_paused_workers(request);
+    return rc;
 }
 
 static int pause_worker(jobq__request *request)
