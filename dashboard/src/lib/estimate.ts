@@ -1,6 +1,7 @@
 // Estimates the time until a queue has no due jobs (rule X8).
 import { compact, NO_VALUE, roughDuration } from "./format";
 import type { Queue, QueueSummary } from "./types";
+import { pausedKindFor } from "./workers";
 
 export const countDueJobs = ({ ready, blocked }: Queue | QueueSummary) => ready + blocked;
 
@@ -19,7 +20,10 @@ export function timeToEmpty(queue: Queue | QueueSummary): Estimate {
     if (due === 0) return { seconds: 0, value: NO_VALUE, note: "no job is due" };
     // Only paused jobs have no age.
     if (queue.paused || queue.oldest_due_age === null) return endless("Stopped", "paused");
-    if (status === "no_worker") return endless("Stopped", "no worker");
+    if (status === "no_worker") {
+        const paused = pausedKindFor(queue.queue);
+        return endless("Stopped", paused ? `${paused} paused` : "no worker");
+    }
     if (status === "maintenance") return endless("Stopped", "maintenance");
 
     const seconds = (60 * due) / pace;

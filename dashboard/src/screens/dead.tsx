@@ -47,8 +47,12 @@ async function loadGroups(stopped: AbortSignal): Promise<DeadGroups> {
         scanned += page.scanned;
         for (const group of page.groups) {
             const earlier = groups.get(group.key);
-            if (earlier) earlier.count += group.count;
-            else groups.set(group.key, group);
+            if (earlier) {
+                earlier.count += group.count;
+                earlier.queues = [...new Set([...earlier.queues, ...group.queues])];
+            } else {
+                groups.set(group.key, group);
+            }
         }
     } while (scan && page.next && !stopped.aborted);
     return { ...page, scanned, groups: [...groups.values()].sort((a, b) => b.count - a.count) };
@@ -94,7 +98,7 @@ const COLUMNS: Column<DeadGroup>[] = [
         kind: "actions",
         cell: (group) => (
             <>
-                <PauseButton queues={[group.queue]} target={{ name: group.display_name }} />
+                <PauseButton queues={group.queues} target={{ name: group.display_name }} />
                 <BulkButton label="Retry" verb="Retry" filter={filterOf(group)} />
                 {group.reason !== "undo_failed" && (
                     <BulkButton label="Delete" verb="Delete" filter={filterOf(group)} />

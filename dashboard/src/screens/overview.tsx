@@ -1,6 +1,5 @@
 // The first screen: totals and charts for all queues.
 import { BacklogCard } from "../components/jobs/breakdown";
-import { oldestDue } from "../components/jobs/job-state";
 import { SearchBox } from "../components/jobs/search";
 import { Throttling } from "../components/monitoring/alerts";
 import { FailingCard } from "../components/monitoring/failing";
@@ -12,6 +11,7 @@ import {
     SampleStatus,
     useOverview,
 } from "../components/monitoring/metrics";
+import { describeOldestDue } from "../components/monitoring/oldest-due";
 import { QueueTable, useQueues } from "../components/monitoring/queue-table";
 import { Card, PageHeader, Stats, type Stat } from "../components/ui/page";
 import { Loaded, Loading } from "../components/ui/states";
@@ -28,16 +28,14 @@ const QUEUES_SHOWN = 8;
 const WORKERS_INTERVAL_MS = 5000;
 
 function currentStats({ totals }: Overview): Stat[] {
-    const { value, note } = oldestDue(totals);
     const queue = totals.oldest_due_queue;
+    const { value, note } = describeOldestDue(totals, queue);
     return [
         {
             label: "Backlog",
             value: compact(totals.backlog),
-            note:
-                totals.blocked > 0
-                    ? `${compact(totals.blocked)} blocked by limits or pauses`
-                    : `${compact(totals.ready)} ready`,
+            // A blocked job may only be waiting for its group's turn, so it is not set apart.
+            note: `${compact(totals.ready + totals.blocked)} due`,
             href: link("jobs", { state: "waiting" }),
         },
         {

@@ -1,9 +1,9 @@
 // One queue: its counts, limits and charts, and the actions that change it.
-import { Gauge, Trash2 } from "lucide-preact";
-import { MoveQueueButton, SideEffects } from "../components/actions/bulk-actions";
-import { LimitsCard, SetBy } from "../components/actions/limits";
+import { Gauge } from "lucide-preact";
+import { BulkButton, MoveQueueButton } from "../components/actions/bulk-actions";
+import { PauseDetails } from "../components/actions/pauses";
 import { BacklogCard } from "../components/jobs/breakdown";
-import { oldestDue } from "../components/jobs/job-state";
+import { LimitsCard } from "../components/monitoring/limit-table";
 import {
     deadStat,
     MetricsCharts,
@@ -11,57 +11,32 @@ import {
     SampleStatus,
     useOverview,
 } from "../components/monitoring/metrics";
+import { describeOldestDue } from "../components/monitoring/oldest-due";
 import { PauseQueueButton, QueueBadge } from "../components/monitoring/queue-table";
 import { DialogButton } from "../components/ui/action";
 import { stateLabel } from "../components/ui/badge";
 import { Dialog } from "../components/ui/dialog";
-import { NumberField } from "../components/ui/form";
+import { NumberField, withFieldLabels } from "../components/ui/form";
 import { PageHeader, Stats, type Stat } from "../components/ui/page";
 import { Loaded } from "../components/ui/states";
+import { neutral } from "../components/ui/toast";
 import { post } from "../lib/api";
 import { timeToEmpty } from "../lib/estimate";
 import { compact, number, plural } from "../lib/format";
 import { usePoll } from "../lib/poll";
 import { link } from "../lib/router";
-import type { Cleared, Queue } from "../lib/types";
+import type { Queue } from "../lib/types";
 import { path } from "../lib/url";
 
 const waitingJobs = (queue: Queue) => queue.ready + queue.delayed + queue.blocked;
 
-function ClearDialog({ queue }: { queue: Queue }) {
-    const jobs = plural(waitingJobs(queue), "job");
-
-    async function clear(_values: unknown, closed: AbortSignal) {
-        let deleted = 0;
-        let reply: Cleared;
-        do {
-            reply = await post<Cleared>(path`queues/${queue.queue}/clear`);
-            deleted += reply.deleted;
-        } while (!reply.complete && !closed.aborted);
-        return `Deleted ${plural(deleted, "job")}.${reply.complete ? "" : " Stopped before the end."}`;
-    }
-
-    return (
-        <Dialog
-            title={`Clear the queue ${queue.queue}?`}
-            submitLabel={`Delete ${jobs}`}
-            destructive
-            stoppable
-            onSubmit={clear}
-        >
-            <p>
-                This permanently deletes <strong>{jobs}</strong> ({number(queue.ready)} ready,{" "}
-                {number(queue.delayed)} delayed and {number(queue.blocked)} blocked), and any that
-                are pushed in the meantime. Running and dead jobs are kept.
-            </p>
-            <SideEffects verb="Delete" />
-        </Dialog>
-    );
-}
-
 function CapacityDialog({ queue: { queue, capacity } }: { queue: Queue }) {
     async function save({ value }: Record<string, string>) {
-        await post(path`queues/${queue}/capacity`, { value: value || 0 });
+        // Saving the value that was shown would undo a colleague's change.
+        if (Number(value) === (capacity ?? 0)) return neutral("No field was changed.");
+        await post(path`queues/${queue}/capacity`, { value: value || 0 }).catch(
+            withFieldLabels({ value: "Capacity" }),
+        );
         return Number(value)
             ? `Set the capacity to ${plural(Number(value), "job")}.`
             : "Removed the capacity.";
@@ -80,6 +55,14 @@ function CapacityDialog({ queue: { queue, capacity } }: { queue: Queue }) {
     );
 }
 
+/** Jobs are also blocked while they wait for their group's turn at a free worker (rule U2). */
+function describeBlocked({ limits, pauses }: Queue) {
+    const causes = [limits.length > 0 && "a limit", pauses.length > 0 && "a pause"].filter(Boolean);
+    return causes.length > 0
+        ? `waiting for ${causes.join(", ")} or their turn`
+        : "waiting their turn for a worker";
+}
+
 function queueStats(queue: Queue): Stat[] {
     const stateStat = (
         state: "ready" | "delayed" | "blocked" | "reserved" | "cancelled",
@@ -96,12 +79,12 @@ function queueStats(queue: Queue): Stat[] {
             value: compact(queue.backlog),
             note: queue.capacity ? `capacity ${number(queue.capacity)}` : "unlimited capacity",
         },
-        { label: "Oldest due", ...oldestDue(queue) },
+        { label: "Oldest due", ...describeOldestDue(queue, queue.queue) },
         { label: "Empty in", ...timeToEmpty(queue) },
         deadStat(queue, queue.queue),
         stateStat("ready", "waiting for a worker"),
         stateStat("delayed", "due later"),
-        stateStat("blocked", "waiting for a limit or pause"),
+        stateStat("blocked", describeBlocked(queue)),
         stateStat("reserved", "or prefetched by a worker"),
         ...(queue.cancelled > 0 ? [stateStat("cancelled", "will not run")] : []),
     ];
@@ -130,7 +113,7 @@ export function QueueScreen({ name }: { name: string }) {
         <>
             <PageHeader
                 title={name}
-                subtitle={queue?.pause && <SetBy {...queue.pause} />}
+                subtitle={queue?.pause && <PauseDetails pause={queue.pause} />}
                 back={{ label: "Queues", href: link("queues") }}
                 badge={queue && <QueueBadge queue={queue} />}
             >
@@ -144,11 +127,10 @@ export function QueueScreen({ name }: { name: string }) {
                             dialog={<CapacityDialog queue={queue} />}
                         />
                         {waitingJobs(queue) > 0 && (
-                            <DialogButton
+                            <BulkButton
                                 label="Clear"
-                                icon={Trash2}
-                                variant="caution"
-                                dialog={<ClearDialog queue={queue} />}
+                                verb="Delete"
+                                filter={{ state: "waiting", queue: name }}
                             />
                         )}
                     </>

@@ -1,7 +1,7 @@
 // The live workers and the jobs that they are running.
 import { ServerOff } from "lucide-preact";
+import { PauseDetails } from "../components/actions/pauses";
 import {
-    hostOf,
     PauseWorkerButton,
     ResumeWorkerButton,
     StopWorkerButton,
@@ -16,6 +16,7 @@ import { bytes, NO_VALUE, plural } from "../lib/format";
 import { usePoll } from "../lib/poll";
 import { jobLink, link, queueLink, route } from "../lib/router";
 import type { Worker, WorkerList } from "../lib/types";
+import { nounOf, splitId, type WorkerPause } from "../lib/workers";
 
 export function RunningJobs({ jobs, reserved }: { jobs: Worker["jobs"]; reserved?: number }) {
     // A worker's heartbeat omits short jobs, so an empty list does not mean that it is idle.
@@ -38,35 +39,45 @@ export function RunningJobs({ jobs, reserved }: { jobs: Worker["jobs"]; reserved
     );
 }
 
+const pausesOf = (pauses: WorkerPause[], id: string) =>
+    pauses.filter(({ workers }) => workers.some((worker) => worker.id === id));
+
 /**
- * A worker without a `host` is a "manual consumer": a loop outside jobqueue that reserves jobs,
- * such as Laravel's queue:work.
+ * A worker without a `pid` is a "manual consumer": a loop outside jobqueue that reserves jobs, such
+ * as Laravel's queue:work.
  */
-const COLUMNS: Column<Worker>[] = [
-    {
-        title: "Worker",
-        kind: "text",
-        cell: ({ id, name, host, pid, state, maintenance }) => (
-            <>
-                <strong>
-                    <Name>{name ?? host ?? "Manual consumer"}</Name>
-                </strong>{" "}
-                {state !== "running" && <StateBadge state={state} />}{" "}
-                {maintenance && <StateBadge state="maintenance" />}
+const workerColumn = (pauses: WorkerPause[]): Column<Worker> => ({
+    title: "Worker",
+    kind: "text",
+    cell: ({ id, name, host, pid, state, maintenance, started_at }) => (
+        <>
+            <strong>
+                <Name>{name ?? host ?? "Manual consumer"}</Name>
+            </strong>{" "}
+            {state !== "running" && <StateBadge state={state} />}{" "}
+            {maintenance && <StateBadge state="maintenance" />}
+            <div class="detail">
+                {host && name && `${host}, `}
+                pid {pid || splitId(id).pid}
+            </div>
+            {started_at && (
                 <div class="detail">
-                    {host && name && `${host}, `}
-                    {host && `pid ${pid}`}
+                    Started <Time at={started_at} />
                 </div>
-                <a
-                    class="id"
-                    href={link("jobs", { worker: id })}
-                    title="Show the jobs of this worker"
-                >
-                    {id}
-                </a>
-            </>
-        ),
-    },
+            )}
+            <a class="id" href={link("jobs", { worker: id })} title="Show the jobs of this worker">
+                {id}
+            </a>
+            {pausesOf(pauses, id).map((pause) => (
+                <div class="explanation">
+                    The {nounOf(pause.worker)} is paused. <PauseDetails pause={pause} />
+                </div>
+            ))}
+        </>
+    ),
+});
+
+const COLUMNS: Column<Worker>[] = [
     {
         title: "Queues",
         kind: "text",
@@ -85,32 +96,35 @@ const COLUMNS: Column<Worker>[] = [
     {
         title: "Processes",
         kind: "number",
-        cell: ({ processes, host }) => processes || (host ? "Inline" : NO_VALUE),
+        cell: ({ processes, pid }) => processes || (pid ? "Inline" : NO_VALUE),
     },
     { title: "Memory", kind: "number", cell: ({ memory }) => bytes(memory) },
-    { title: "Started", cell: ({ started_at }) => <Time at={started_at} /> },
 ];
 
 /** A row has two pause buttons: one for its worker, and one for all workers on the same host. */
-function actionsColumn(pauses: WorkerList["pauses"]): Column<Worker> {
-    const pauseToggle = (idOrHost: string) =>
-        pauses.some((pause) => pause.worker === idOrHost) ? (
-            <ResumeWorkerButton worker={idOrHost} />
+function actionsColumn(pauses: WorkerPause[]): Column<Worker> {
+    function pauseToggle(id: string, idOrHost: string) {
+        const pause = pausesOf(pauses, id).find(
+            ({ worker }) => nounOf(worker) === nounOf(idOrHost),
+        );
+        return pause ? (
+            <ResumeWorkerButton pause={pause} />
         ) : (
             <PauseWorkerButton worker={idOrHost} />
         );
+    }
     return {
         title: "Actions",
         kind: "actions",
-        cell: ({ id, pid }) => (
+        cell: ({ id, pid, state }) => (
             <div class="button-grid">
                 <a class="button" href={link("jobs", { state: "dead", worker: id })}>
                     Failures
                 </a>
-                {pauseToggle(id)}
+                {pauseToggle(id, id)}
                 {/* A framework's own worker lists no pid, and cannot be stopped from here. */}
-                {pid > 0 && <StopWorkerButton worker={id} />}
-                {pauseToggle(hostOf(id))}
+                {pid > 0 && state !== "stopping" && <StopWorkerButton worker={id} />}
+                {pauseToggle(id, splitId(id).host)}
             </div>
         ),
     };
@@ -134,7 +148,7 @@ export function WorkersScreen() {
                     <>
                         <Table
                             label="Workers"
-                            columns={[...COLUMNS, actionsColumn(pauses)]}
+                            columns={[workerColumn(pauses), ...COLUMNS, actionsColumn(pauses)]}
                             rows={workers}
                             rowKey={({ id }) => id}
                             empty={empty}

@@ -1,18 +1,11 @@
 // The table of queues: its order, and what it says about waiting jobs.
 import { expect, test, type Dashboard } from "./support/dashboard";
+import { editReplies } from "./support/replies";
 import { copies } from "./support/site";
 
 const header = (ui: Dashboard, name: string) =>
     ui.main.getByRole("columnheader", { name, exact: true });
 const names = (ui: Dashboard) => ui.main.locator("tbody td:first-child a");
-
-/** Changes the replies of an endpoint, for states that take minutes or a framework to reach. */
-function editReplies(ui: Dashboard, endpoint: string, edit: (reply: any) => object) {
-    return ui.page.route(new RegExp(`/api/${endpoint}(\\?|$)`), async (route) => {
-        const reply = await (await route.fetch()).json();
-        await route.fulfill({ json: { ...reply, ...edit(reply) } });
-    });
-}
 
 test.afterEach(({ page }) => page.unrouteAll({ behavior: "ignoreErrors" }));
 
@@ -216,4 +209,24 @@ test("an event that is still to come is never said to be in the past", async ({ 
     await ui.open(`jobs/${id}`);
     await expect(ui.main).toContainText("The wait times out now.");
     await expect(ui.card("Details")).toContainText(/Unblocked\s*now\s*Expires\s*now/);
+});
+
+// rule U2
+test("jobs that wait for their group's turn are not blamed on a limit", async ({ ui, site }) => {
+    site.push(...copies(3, { name: "send", group: "shop" }));
+    await site.expectQueue("default", { blocked: 3 });
+    await ui.open("");
+    await ui.expectLoaded("Backlog 3 3 due");
+    await ui.open("queues/default");
+    await ui.expectLoaded("Blocked 3 waiting their turn for a worker");
+    site.run(["pause", "default", "--group=shop"]);
+    await ui.expectLoaded("Blocked 3 waiting for a pause or their turn");
+});
+
+test("paused jobs are not mentioned if no job is due", async ({ ui, site }) => {
+    site.push({ name: "send", delay: 3600 });
+    for (const screen of ["", "queues/default"]) {
+        await ui.open(screen);
+        await ui.expectLoaded("Oldest due – no job is due");
+    }
 });

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Reading and editing single limits and pauses (rules U6 and X10)."""
+"""Reading and editing single limits and pauses (rules U6 and U13)."""
 from __future__ import annotations
 
 from concurrent.futures import ThreadPoolExecutor

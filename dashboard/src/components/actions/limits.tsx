@@ -1,22 +1,27 @@
-// The table of a queue's limits, and the dialogs that limit or pause some of its jobs.
-// doc/guides/limits.md explains the options.
-import { Plus, SlidersHorizontal } from "lucide-preact";
+// The dialogs that limit or pause some jobs of one or several queues. doc/guides/limits.md explains
+// the options.
 import { useState } from "preact/hooks";
-import { post } from "../../lib/api";
-import { describeFilter, duration, NO_VALUE, number } from "../../lib/format";
-import type { Limit, Queue } from "../../lib/types";
-import { path, type Params } from "../../lib/url";
+import { post, type ApiError } from "../../lib/api";
+import { duration, number } from "../../lib/format";
+import { ONCE, useResource } from "../../lib/poll";
+import {
+    describeTarget,
+    isWholeQueue,
+    loadRules,
+    selectorOf,
+    targetOf,
+    type Target,
+} from "../../lib/rules";
+import type { components } from "../../lib/schema";
+import type { Limit } from "../../lib/types";
+import { path } from "../../lib/url";
 import { DialogButton } from "../ui/action";
-import { StateBadge } from "../ui/badge";
 import { Dialog } from "../ui/dialog";
-import { Field, InputField, NoteField, NumberField, PauseFields } from "../ui/form";
-import { Card, CardFooter } from "../ui/page";
-import { Empty } from "../ui/states";
-import { Table, type Column } from "../ui/table";
-import { Time } from "../ui/time";
-
-/** The jobs that a limit or pause applies to. An empty target is the whole queue. */
-type Target = Partial<Pick<Limit, "name" | "group" | "tag" | "arg">>;
+import { Field, InputField, NoteField, withFieldLabels } from "../ui/form";
+import { Notice } from "../ui/states";
+import { neutral } from "../ui/toast";
+import { changeEach } from "./outcome";
+import { jobsIn, pause, PauseFields, SetBy } from "./pauses";
 
 interface PauseButtonProps {
     queues: string[];
@@ -24,241 +29,206 @@ interface PauseButtonProps {
     label?: string;
 }
 
-/** Picks the target out of a larger object, such as a limit. */
-export const targetOf = ({ name, group, tag, arg }: Target) => ({
-    name,
-    group,
-    tag,
-    arg,
-});
-/** The server neither shows nor accepts the value of such a target's argument. */
-export const isHidden = ({ arg }: Target) => Boolean(arg?.endsWith("=(hidden)"));
-const describe = (target: Target) => describeFilter(targetOf(target)) || "the whole queue";
+/** Pauses the target in each of the queues. The button is hidden if the target is empty. */
+export function PauseButton({ queues, target, label = "Pause" }: PauseButtonProps) {
+    if (isWholeQueue(target)) return null;
+    const subjectIn = (queue: string) => jobsIn(queue, target);
+    const dialog = (
+        <Dialog
+            title={`Pause ${describeTarget(target)}?`}
+            submitLabel="Pause"
+            onSubmit={(values) => changeEach(queues, (queue) => pause(subjectIn(queue), values))}
+        >
+            <p>
+                These jobs will wait in <strong>{queues.join(", ")}</strong>. Running jobs continue.
+            </p>
+            <PauseFields subjects={queues.map(subjectIn)} />
+        </Dialog>
+    );
+    return <DialogButton label={label} dialog={dialog} />;
+}
 
-const postToQueues = (queues: string[], action: string, params: Params) =>
-    Promise.all(queues.map((queue) => post(path`queues/${queue}/${action}`, params)));
+/** "concurrency 2, rate 20 per 10 s". */
+function describeOptions({ concurrency, rate, quota, per, weight, ordered }: Limit) {
+    return [
+        concurrency && `concurrency ${number(concurrency)}`,
+        rate && `rate ${number(rate)} per ${duration(per)}`,
+        quota && `quota ${number(quota)} per ${duration(per)}`,
+        weight && `weight ${number(weight)}`,
+        ordered !== null && (ordered ? "ordered" : "not ordered"),
+    ]
+        .filter(Boolean)
+        .join(", ");
+}
 
-export function SetBy({ set_by, set_at, note }: Pick<Limit, "set_by" | "set_at" | "note">) {
-    if (!set_by) return null;
+const LABELS = {
+    concurrency: "Concurrency",
+    rate: "Rate",
+    per: "Period",
+    quota: "Quota",
+    weight: "Weight",
+    ordered: "Ordered",
+    note: "Note",
+};
+type Option = keyof typeof LABELS;
+
+/** The text of an option's field, or undefined if the queues' limits differ in it. */
+function commonValue(limits: (Limit | null)[], option: Option) {
+    const values = new Set(limits.map((limit) => String(limit?.[option] ?? "")));
+    return values.size === 1 ? [...values][0] : undefined;
+}
+
+/** Returns the parameters that change only the fields whose values differ from `limits`. */
+function changesTo(limits: (Limit | null)[], values: Record<string, string>) {
+    const changed = (Object.keys(LABELS) as Option[]).filter(
+        (option) => option in values && values[option] !== (commonValue(limits, option) ?? ""),
+    );
+    return {
+        ...Object.fromEntries(changed.map((option) => [option, values[option]])),
+        unset: changed.filter((option) => !values[option]).join(","),
+        default_per: values.per,
+    };
+}
+
+function ExistingLimits({ limits }: { limits: (Limit | null)[] }) {
+    const existing = limits.filter((limit) => limit !== null);
+    if (existing.length === 0) return null;
+    return (
+        <Notice tone="info" title="A limit exists. Only the fields that you change are saved.">
+            {existing.map((limit) => (
+                <div>
+                    In {limit.queue}: {describeOptions(limit)}. <SetBy {...limit} />
+                </div>
+            ))}
+        </Notice>
+    );
+}
+
+/** The fields show `limits` until they are edited, so they can be used while those load. */
+function LimitFields({ target, limits }: { target: Target; limits: (Limit | null)[] }) {
+    const [edits, setEdits] = useState<Partial<Record<Option, string>>>({});
+    const varies = (name: Option) => limits.length > 0 && commonValue(limits, name) === undefined;
+    const bind = (name: Option) => ({
+        name,
+        value: edits[name] ?? commonValue(limits, name) ?? "",
+        onInput: ({ currentTarget: { value } }: { currentTarget: { value: string } }) =>
+            setEdits((earlier) => ({ ...earlier, [name]: value })),
+    });
+    const text = (name: Option) => ({ ...bind(name), placeholder: varies(name) ? "Varies" : "" });
+    const count = (name: Option) =>
+        ({ ...text(name), label: LABELS[name], type: "number", min: 1 }) as const;
     return (
         <>
-            Set by {set_by} <Time at={set_at} />
-            {note ? `: ${note}` : "."}
+            <InputField {...count("concurrency")} hint="Jobs that may run at the same time." />
+            <div class="field-pair">
+                <InputField {...count("rate")} hint="Jobs that may start per period." />
+                <InputField
+                    {...count("per")}
+                    hint="In seconds. Without one, a rate is per second."
+                    min={0}
+                    step="any"
+                />
+                {target.group && (
+                    <>
+                        <InputField {...count("weight")} hint="A group's share of the workers." />
+                        <Field label="Ordered" hint="Runs a group's jobs one by one.">
+                            {(field) => (
+                                <select {...field} {...bind("ordered")}>
+                                    <option value="">
+                                        {varies("ordered") ? "Varies" : "Not set"}
+                                    </option>
+                                    <option value="true">Yes</option>
+                                    <option value="false">No</option>
+                                </select>
+                            )}
+                        </Field>
+                    </>
+                )}
+            </div>
+            {isWholeQueue(target) && (
+                <InputField
+                    {...count("quota")}
+                    hint="What the jobs of one period may cost together."
+                />
+            )}
+            <NoteField {...text("note")} />
         </>
     );
 }
 
-/** Pauses the target in each of the queues. The button is hidden if the target is empty. */
-export function PauseButton({ queues, target, label = "Pause" }: PauseButtonProps) {
-    async function pause(values: Record<string, string>) {
-        await postToQueues(queues, "pause", { ...target, ...values });
-        return `Paused ${describe(target)}.`;
-    }
-    const dialog = (
-        <Dialog title={`Pause ${describe(target)}?`} submitLabel="Pause" onSubmit={pause}>
-            <p>
-                These jobs will wait in <strong>{queues.join(", ")}</strong>. Running jobs continue.
-            </p>
-            <PauseFields />
-        </Dialog>
-    );
-    const isWholeQueue = !describeFilter(target);
-    return isWholeQueue ? null : <DialogButton label={label} dialog={dialog} />;
-}
-
-const GroupFields = ({ limit }: { limit?: Partial<Limit> }) => (
-    <>
-        <NumberField
-            name="weight"
-            label="Weight"
-            hint="A group's share of the workers."
-            value={limit?.weight}
-        />
-        <Field label="Ordered" hint="Runs a group's jobs one by one.">
-            {(field) => (
-                <select {...field} name="ordered">
-                    <option value="">Not set</option>
-                    <option value="true" selected={limit?.ordered === true}>
-                        Yes
-                    </option>
-                    <option value="false" selected={limit?.ordered === false}>
-                        No
-                    </option>
-                </select>
-            )}
-        </Field>
-    </>
-);
-
-/** Edits `limit` or, without one, adds a limit for a group or for the whole queue. */
+/**
+ * Creates or edits the limit for the target of `limit` in each queue (rule U13). Without `limit`,
+ * the operator chooses a group or the whole queue.
+ */
 export function LimitDialog({ queues, limit }: { queues: string[]; limit?: Partial<Limit> }) {
-    const [group, setGroup] = useState(limit?.group);
-    const isWholeQueue = !group && !describeFilter(targetOf(limit ?? {}));
+    const [group, setGroup] = useState("");
+    const target = targetOf(limit ?? { group });
+    const load = () =>
+        Promise.all(queues.map(async (queue) => (await loadRules(queue, target)).limit));
+    const { data: limits = [], error } = useResource(group, load, ONCE);
 
-    async function save(values: Record<string, string>) {
-        await postToQueues(queues, "limit", { ...targetOf(limit ?? {}), ...values });
-        return "Saved the limit.";
+    function save(values: Record<string, string>) {
+        const changes = changesTo(limits, values);
+        return changeEach(queues, async (queue) => {
+            const { changed, limit: saved } = await post<components["schemas"]["EditedLimit"]>(
+                path`queues/${queue}/edit-limit`,
+                { ...target, ...changes },
+            ).catch(withFieldLabels({ ...LABELS, group: "Group", default_per: LABELS.per }));
+            const result = changed ? "Saved the limit" : "Kept the limit that was already set";
+            return { changed, text: `${result} in ${queue}: ${saved && describeOptions(saved)}.` };
+        });
     }
 
-    const title = limit ? `Limit ${describe(limit)}` : "Add limit";
+    const title = limit ? `Limit ${describeTarget(limit)}` : "Add limit";
     return (
         <Dialog title={title} submitLabel="Save limit" onSubmit={save}>
-            <p>This replaces any limit for the same jobs in {queues.join(", ")}.</p>
+            {queues.length > 1 ? (
+                <p>
+                    The limit applies <strong>in each queue</strong> separately: {queues.join(", ")}
+                    . With a concurrency of 1, up to {queues.length} jobs run at once.
+                </p>
+            ) : (
+                <p>The limit applies in the queue {queues[0]}.</p>
+            )}
             {!limit && (
                 <InputField
                     label="Group"
                     hint="A group, or a prefix such as shop:*. Leave it empty for the whole queue."
-                    name="group"
                     onInput={(event) => setGroup(event.currentTarget.value)}
                 />
             )}
-            <NumberField
-                name="concurrency"
-                label="Concurrency"
-                hint="Jobs that may run at the same time."
-                value={limit?.concurrency}
-            />
-            <div class="field-pair">
-                <NumberField
-                    name="rate"
-                    label="Rate"
-                    hint="Jobs that may start per period."
-                    value={limit?.rate}
-                />
-                <NumberField
-                    name="per"
-                    label="Period"
-                    hint="In seconds."
-                    value={limit?.per}
-                    min={0}
-                    step="any"
-                />
-                {group && <GroupFields limit={limit} />}
-            </div>
-            {isWholeQueue && (
-                <NumberField
-                    name="quota"
-                    label="Quota"
-                    hint="What the jobs of one period may cost together."
-                    value={limit?.quota}
-                />
-            )}
-            <NoteField value={limit?.note} />
+            <LimitFields target={target} limits={limits} />
+            <ExistingLimits limits={limits} />
+            {error?.isOutage && <p class="muted">An existing limit could not be loaded.</p>}
         </Dialog>
     );
 }
 
-function RemoveDialog({ limit }: { limit: Limit }) {
+export function RemoveLimitDialog({ limit }: { limit: Limit }) {
+    const [shown, setShown] = useState(limit);
+
     async function remove() {
-        await post(path`queues/${limit.queue}/remove-limit`, targetOf(limit));
+        const selector = selectorOf(limit);
+        const current = (await loadRules(limit.queue, selector)).limit;
+        if (current && current.set_at !== shown.set_at) {
+            setShown(current);
+            throw new Error(`${current.set_by} has changed this limit. Check it, and try again.`);
+        }
+        try {
+            await post(path`queues/${limit.queue}/remove-limit`, selector);
+        } catch (error) {
+            if ((error as ApiError).status !== 404) throw error;
+            return neutral("The limit was already removed.");
+        }
         return "Removed the limit.";
     }
 
     return (
         <Dialog title="Remove this limit?" submitLabel="Remove limit" destructive onSubmit={remove}>
             <p>
-                Jobs that wait for the limit of <strong>{describe(limit)}</strong> may start
-                immediately.
+                Jobs that wait for the limit of <strong>{describeTarget(shown)}</strong>
+                {!shown.unreadable && ` (${describeOptions(shown)})`} may start immediately.
             </p>
         </Dialog>
-    );
-}
-
-function usage(text: string, used: number | null) {
-    return (
-        <>
-            {text}
-            {used !== null && <div class="detail">{number(used)} in use</div>}
-        </>
-    );
-}
-
-function yesOrNo(value: boolean | null) {
-    if (value === null) return NO_VALUE;
-    return value ? "Yes" : "No";
-}
-
-const COLUMNS: Column<Limit>[] = [
-    {
-        title: "Applies to",
-        kind: "text",
-        cell: (limit) => (
-            <>
-                <strong>{describe(limit)}</strong>{" "}
-                {limit.unreadable && <StateBadge state="unreadable" />}
-                <div class="detail">
-                    <SetBy {...limit} />
-                </div>
-            </>
-        ),
-    },
-    {
-        title: "Concurrency",
-        cell: (limit) =>
-            limit.concurrency ? usage(number(limit.concurrency), limit.concurrency_used) : NO_VALUE,
-    },
-    {
-        title: "Rate",
-        cell: ({ rate, per, rate_used }) =>
-            rate ? usage(`${number(rate)} per ${duration(per)}`, rate_used) : NO_VALUE,
-    },
-    {
-        title: "Quota",
-        cell: ({ quota, per, quota_used }) =>
-            quota ? usage(`${number(quota)} per ${duration(per)}`, quota_used) : NO_VALUE,
-    },
-    { title: "Weight", cell: ({ weight }) => weight ?? NO_VALUE },
-    { title: "Ordered", cell: ({ ordered }) => yesOrNo(ordered) },
-    {
-        title: "Actions",
-        kind: "actions",
-        cell: (limit) =>
-            isHidden(limit) ? (
-                <span class="detail">Use the command line</span>
-            ) : (
-                <>
-                    <DialogButton
-                        label="Edit"
-                        dialog={<LimitDialog queues={[limit.queue]} limit={limit} />}
-                    />
-                    <DialogButton
-                        label="Remove"
-                        variant="caution"
-                        dialog={<RemoveDialog limit={limit} />}
-                    />
-                </>
-            ),
-    },
-];
-
-export function LimitsCard({ queue: { queue, limits, limits_complete } }: { queue: Queue }) {
-    return (
-        <Card
-            title="Limits"
-            aside={
-                <DialogButton
-                    label="Add limit"
-                    icon={Plus}
-                    dialog={<LimitDialog queues={[queue]} />}
-                />
-            }
-        >
-            <Table
-                label="Limits"
-                columns={COLUMNS}
-                rows={limits}
-                rowKey={(limit) =>
-                    isHidden(limit) ? String(limits.indexOf(limit)) : describe(limit)
-                }
-                empty={
-                    <Empty icon={SlidersHorizontal} title="No limits">
-                        Jobs start as soon as a worker is free.
-                    </Empty>
-                }
-            />
-            {!limits_complete && (
-                <CardFooter>Only the first {limits.length} limits are shown.</CardFooter>
-            )}
-        </Card>
     );
 }

@@ -1,25 +1,19 @@
 // The links to a worker's jobs, and the buttons that pause, resume and stop a worker or a host.
-import { MAX_PAGE_SIZE, post } from "../../lib/api";
+import { MAX_PAGE_SIZE, post, type ApiError } from "../../lib/api";
 import { filterLink, type Filter } from "../../lib/filter";
 import { ONCE, usePoll } from "../../lib/poll";
 import type { WorkerList } from "../../lib/types";
 import { path } from "../../lib/url";
-import { ActionButton, DialogButton } from "../ui/action";
+import { loadWorkerPauses, nounOf, splitId, type WorkerPause } from "../../lib/workers";
+import { DialogButton } from "../ui/action";
 import { Dialog } from "../ui/dialog";
-import { PauseFields } from "../ui/form";
 import { Name } from "../ui/name";
 import { BulkButton, recentlyFailedJobFilters } from "./bulk-actions";
-
-/** A worker's id is HOST:PID:RANDOM. */
-const WORKER_ID = /^(.+):(\d+):[0-9a-f]{12}$/;
-
-/**
- * Reads the host from the id, because workers such as Laravel's queue:work report it only there.
- */
-export const hostOf = (id: string) => WORKER_ID.exec(id)?.[1] ?? id;
+import { report } from "./outcome";
+import { pause, PauseFields, ResumeButton, type Pausable } from "./pauses";
 
 export function WorkerLinks({ id }: { id: string }) {
-    const [, host = id, pid] = WORKER_ID.exec(id) ?? [];
+    const { host, pid } = splitId(id);
     return (
         <span class="worker">
             <a href={filterLink({ worker: host })} title="Show the jobs of this host">
@@ -37,10 +31,29 @@ export function WorkerLinks({ id }: { id: string }) {
 /** `worker` is a worker's id or a host. */
 type WorkerProps = { worker: string };
 
-const nounOf = (worker: string) => (WORKER_ID.test(worker) ? "worker" : "host");
+const STILL_PAUSED = {
+    worker: "The worker's own pause has ended, but its host is still paused. Click Resume host.",
+    host: "The host's pause has ended, but a worker there is still paused. Click Resume worker.",
+};
+const HAS_EXITED = { changed: false, text: "The worker has already exited." };
 
-const pause = (worker: string, { ttl, note }: Record<string, string>) =>
-    post(path`workers/${worker}/pause`, { ttl, note }).then(() => `Paused ${worker}.`);
+const subjectOf = (worker: string): Pausable => ({
+    title: worker,
+    load: async () => (await loadWorkerPauses()).find((each) => each.worker === worker),
+    send: (action, params) => post(path`workers/${worker}/${action}`, params),
+    stillPaused: STILL_PAUSED[nounOf(worker)],
+});
+
+async function pauseWorker(worker: string, values: Record<string, string>) {
+    try {
+        return await pause(subjectOf(worker), values);
+    } catch (error) {
+        if ((error as ApiError).status !== 404) throw error;
+        if (nounOf(worker) === "worker") return HAS_EXITED;
+        // This is a failure, because the host's next workers will take jobs.
+        throw new Error(`${worker} was not paused, because no worker is running there any more.`);
+    }
+}
 
 function PauseForm({ worker }: WorkerProps) {
     return (
@@ -49,7 +62,7 @@ function PauseForm({ worker }: WorkerProps) {
                 <strong>{worker}</strong> will finish its running jobs and take no others.
                 {nounOf(worker) === "host" && " This includes workers that start there later."}
             </p>
-            <PauseFields />
+            <PauseFields subjects={[subjectOf(worker)]} />
         </>
     );
 }
@@ -59,7 +72,7 @@ export function PauseWorkerButton({ worker }: WorkerProps) {
         <Dialog
             title={`Pause this ${nounOf(worker)}?`}
             submitLabel="Pause"
-            onSubmit={(values) => pause(worker, values)}
+            onSubmit={(values) => pauseWorker(worker, values).then(report)}
         >
             <PauseForm worker={worker} />
         </Dialog>
@@ -75,7 +88,7 @@ function PauseAndRetryButton({ filter }: { filter: WorkerProps }) {
             label={`Pause ${nounOf(worker)} and retry`}
             verb="Retry"
             filter={recentlyFailedJobFilters(filter)}
-            before={(values) => pause(worker, values)}
+            before={(values) => pauseWorker(worker, values)}
         >
             <PauseForm worker={worker} />
         </BulkButton>
@@ -87,7 +100,7 @@ export function WorkerFilterButtons({ filter }: { filter: Filter & WorkerProps }
     const { worker, state } = filter;
     const list = usePoll<WorkerList>("workers", { limit: MAX_PAGE_SIZE }, ONCE).data;
     const matches = (id: string) =>
-        hostOf(id) === worker ||
+        splitId(id).host === worker ||
         id.endsWith(worker) ||
         (worker.includes(":") && id.startsWith(worker));
     if (!list?.next && !list?.workers.some(({ id }) => matches(id))) return null;
@@ -101,13 +114,21 @@ export function WorkerFilterButtons({ filter }: { filter: Filter & WorkerProps }
     );
 }
 
-export function ResumeWorkerButton({ worker }: WorkerProps) {
-    const resume = () => post(path`workers/${worker}/resume`).then(() => `Resumed ${worker}.`);
-    return <ActionButton label={`Resume ${nounOf(worker)}`} run={resume} />;
+export function ResumeWorkerButton({ pause: seen }: { pause: WorkerPause }) {
+    const label = `Resume ${nounOf(seen.worker)}`;
+    return <ResumeButton label={label} subject={subjectOf(seen.worker)} seen={seen} />;
 }
 
 export function StopWorkerButton({ worker }: WorkerProps) {
-    const stop = () => post(path`workers/${worker}/stop`).then(() => "The worker is stopping.");
+    async function stop() {
+        try {
+            await post(path`workers/${worker}/stop`);
+        } catch (error) {
+            if ((error as ApiError).status !== 404) throw error;
+            return report(HAS_EXITED);
+        }
+        return "The worker is stopping.";
+    }
     const dialog = (
         <Dialog title="Shut down this worker?" submitLabel="Shut down" destructive onSubmit={stop}>
             <p>

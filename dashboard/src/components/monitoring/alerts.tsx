@@ -1,31 +1,27 @@
 // Says why jobs are not running: the warnings above every screen, and the line about throttling.
 import { useState } from "preact/hooks";
-import { post } from "../../lib/api";
 import { describeFilter, plural } from "../../lib/format";
-import { usePoll } from "../../lib/poll";
+import { usePoll, useResource } from "../../lib/poll";
 import { link, queueLink } from "../../lib/router";
-import type { Overview, Pause, WorkerList } from "../../lib/types";
-import { path } from "../../lib/url";
+import { isHidden, selectorOf, targetOf } from "../../lib/rules";
+import type { Overview, Pause } from "../../lib/types";
+import { holdsWorkerOf, loadWorkerPauses, nounOf, type WorkerPause } from "../../lib/workers";
 import { BulkButton, MoveQueueButton, recentlyFailedJobFilters } from "../actions/bulk-actions";
-import { isHidden, SetBy, targetOf } from "../actions/limits";
+import { ensureResumed, jobsIn, PauseDetails, ResumeButton } from "../actions/pauses";
 import { ResumeWorkerButton } from "../actions/workers";
-import { ActionButton } from "../ui/action";
 import { Notice } from "../ui/states";
-import { UpcomingTime } from "../ui/time";
 
 const INTERVAL_MS = 10_000;
+/** Until a pause is known, the screens report its workers as missing. */
+const WORKER_PAUSES_INTERVAL_MS = 4000;
 /** More warnings would fill the screen of a phone. */
 const ROWS_SHOWN = 2;
 
 function PauseRow(pause: Pause, index: number) {
-    const { queue, name, group, tag, arg, until } = pause;
+    const { queue, name, group, tag, arg } = pause;
     const filter = { queue, name, group, tag, arg };
-    const resume = () => post(path`queues/${queue}/resume`, targetOf(pause)).then(() => "Resumed.");
-    const details = (
-        <>
-            {until && [". Resumes ", <UpcomingTime at={until} />]}. <SetBy {...pause} />
-        </>
-    );
+    const subject = jobsIn(queue, selectorOf(pause));
+    const details = [". ", <PauseDetails pause={pause} />];
     if (isHidden(pause)) {
         return (
             <li class="row" key={index}>
@@ -44,14 +40,14 @@ function PauseRow(pause: Pause, index: number) {
                 <a href={link("jobs", filter)}>{describeFilter(targetOf(pause))}</a>
                 {details}
             </p>
-            <ActionButton label="Resume" run={resume} />
+            <ResumeButton subject={subject} seen={pause} />
             {/* A filter cannot select groups by a prefix such as shop:*. */}
             {!group?.endsWith("*") && (
                 <BulkButton
                     label="Resume and retry"
                     verb="Retry"
                     filter={recentlyFailedJobFilters(filter)}
-                    before={resume}
+                    before={() => ensureResumed(subject, pause)}
                 />
             )}
         </li>
@@ -74,14 +70,18 @@ export function Throttling({ pauses }: { pauses: Pause[] }) {
     );
 }
 
-function WorkerPauseRow(pause: WorkerList["pauses"][number]) {
+/** `stopped` are the queues whose jobs wait because of this pause. */
+function WorkerPauseRow(pause: WorkerPause, stopped: string[]) {
     const { worker } = pause;
     return (
         <li class="row" key={worker}>
             <p>
-                <a href={link("jobs", { worker })}>{worker}</a> is paused. <SetBy {...pause} />
+                <a href={link("jobs", { worker })}>{worker}</a> is paused
+                {stopped.length > 0 &&
+                    `, and no other worker takes jobs from ${stopped.join(", ")}`}
+                . <PauseDetails pause={pause} />
             </p>
-            <ResumeWorkerButton worker={worker} />
+            <ResumeWorkerButton pause={pause} />
         </li>
     );
 }
@@ -111,14 +111,24 @@ export function Alerts() {
     const [isExpanded, setExpanded] = useState(false);
     const overview = usePoll<Overview>("overview", {}, INTERVAL_MS).data;
     const { unserved = [], pauses = [], workers_in_maintenance: inMaintenance } = overview ?? {};
-    // Only the reply's list of pauses is needed, not its page of workers.
-    const workers = usePoll<WorkerList>("workers", { limit: 1 }, INTERVAL_MS).data;
+    const loaded = useResource("workers", loadWorkerPauses, WORKER_PAUSES_INTERVAL_MS).data ?? [];
+    // The pause of a worker that has exited holds nothing, unlike that of a host.
+    const workerPauses = loaded.filter(
+        ({ worker, workers }) => workers.length > 0 || nounOf(worker) === "host",
+    );
+    const stoppedBy = (pause: WorkerPause) => unserved.filter((name) => holdsWorkerOf(pause, name));
+    const explained = new Set(workerPauses.flatMap(stoppedBy));
+    const workerRows = (stopsQueues: boolean) =>
+        workerPauses
+            .filter((pause) => stoppedBy(pause).length > 0 === stopsQueues)
+            .map((pause) => WorkerPauseRow(pause, stoppedBy(pause)));
     // Deliberate pauses come last, so that they cannot hide a fault.
     const rows = [
         ...(inMaintenance ? [MaintenanceRow(inMaintenance)] : []),
-        ...unserved.map(UnservedRow),
+        ...unserved.filter((queue) => !explained.has(queue)).map(UnservedRow),
+        ...workerRows(true),
         ...pauses.filter((pause) => !pause.throttled).map(PauseRow),
-        ...(workers?.pauses ?? []).map(WorkerPauseRow),
+        ...workerRows(false),
     ];
     if (rows.length === 0) return null;
     return (

@@ -1,6 +1,6 @@
 // The table of queues, and the parts of it that a queue's own screen also uses.
 import { Layers, Pause, Play } from "lucide-preact";
-import { get, MAX_PAGE_SIZE, post, type ApiError } from "../../lib/api";
+import { get, MAX_PAGE_SIZE, post } from "../../lib/api";
 import { timeToEmpty } from "../../lib/estimate";
 import { NO_VALUE } from "../../lib/format";
 import { useResource } from "../../lib/poll";
@@ -8,21 +8,25 @@ import { link, queueLink } from "../../lib/router";
 import { currentOrder, sortRows } from "../../lib/sort";
 import type { Queue, QueueList, QueueSummary } from "../../lib/types";
 import { path } from "../../lib/url";
-import { SetBy } from "../actions/limits";
-import { oldestDue } from "../jobs/job-state";
-import { ActionButton, DialogButton } from "../ui/action";
+import { pausedKindFor } from "../../lib/workers";
+import { report } from "../actions/outcome";
+import { jobsIn, pause, PauseDetails, PauseFields, ResumeButton } from "../actions/pauses";
+import { DialogButton } from "../ui/action";
 import { StateBadge, stateLabel } from "../ui/badge";
-import { Dialog, openDialog } from "../ui/dialog";
-import { PauseFields } from "../ui/form";
+import { Dialog } from "../ui/dialog";
 import { Name } from "../ui/name";
 import { Empty, Loading } from "../ui/states";
 import { Count, Table, type Column } from "../ui/table";
+import { describeOldestDue } from "./oldest-due";
 
 /** The default of `jobqueue status --max-age`. */
 const BEHIND_AFTER_SECONDS = 300;
 
-function statusOf({ status, capacity, backlog, dead, oldest_due_age }: Queue | QueueSummary) {
+function statusOf(summary: Queue | QueueSummary) {
+    const { queue, status, capacity, backlog, dead, oldest_due_age } = summary;
     if (status !== "paused" && capacity !== null && backlog + dead >= capacity) return "full";
+    const paused = status === "no_worker" && pausedKindFor(queue);
+    if (paused) return `${paused}_paused`;
     return status === "active" && (oldest_due_age ?? 0) > BEHIND_AFTER_SECONDS ? "behind" : status;
 }
 
@@ -32,7 +36,9 @@ export const QueueBadge = ({ queue }: { queue: Queue | QueueSummary }) => (
 
 function ResumeAllDialog({ queue }: { queue: string }) {
     const resume = () =>
-        post(path`queues/${queue}/resume`, { all: true }).then(() => "Resumed the queues.");
+        post(path`queues/${queue}/resume`, { all: true }).then(
+            () => "The pause of all queues has ended.",
+        );
     return (
         <Dialog title="All queues are paused" submitLabel="Resume all" onSubmit={resume}>
             <p>This resumes every queue that has not been paused individually.</p>
@@ -40,27 +46,27 @@ function ResumeAllDialog({ queue }: { queue: string }) {
     );
 }
 
-export function PauseQueueButton({ queue: { queue, paused } }: { queue: Queue | QueueSummary }) {
-    const pause = (values: Record<string, string>) =>
-        post(path`queues/${queue}/pause`, values).then(() => `Paused the queue ${queue}.`);
-
-    async function resume() {
-        try {
-            await post(path`queues/${queue}/resume`);
-        } catch (error) {
-            // A conflict means that the pause of all queues still applies to this one.
-            if ((error as ApiError).code !== "conflict") throw error;
-            openDialog(<ResumeAllDialog queue={queue} />);
-            return null;
-        }
-        return `Resumed the queue ${queue}.`;
+export function PauseQueueButton({ queue: summary }: { queue: Queue | QueueSummary }) {
+    const { queue, paused } = summary;
+    const subject = { ...jobsIn(queue, {}), stillPaused: "All queues are still paused." };
+    if (paused) {
+        return (
+            <ResumeButton
+                icon={Play}
+                subject={subject}
+                seen={summary.pause}
+                stillPausedDialog={<ResumeAllDialog queue={queue} />}
+            />
+        );
     }
-
-    if (paused) return <ActionButton label="Resume" icon={Play} run={resume} />;
     const dialog = (
-        <Dialog title={`Pause the queue ${queue}?`} submitLabel="Pause" onSubmit={pause}>
+        <Dialog
+            title={`Pause the queue ${queue}?`}
+            submitLabel="Pause"
+            onSubmit={(values) => pause(subject, values).then(report)}
+        >
             <p>Running jobs continue, and pushes are still accepted.</p>
-            <PauseFields />
+            <PauseFields subjects={[subject]} />
         </Dialog>
     );
     return <DialogButton label="Pause" icon={Pause} dialog={dialog} />;
@@ -97,14 +103,14 @@ const COLUMNS: Column<QueueSummary>[] = [
         title: "Queue",
         sort: sortBy("queue"),
         kind: "text",
-        cell: ({ queue, pause }) => (
+        cell: ({ queue, pause: current }) => (
             <>
                 <a href={queueLink(queue)}>
                     <Name>{queue}</Name>
                 </a>
-                {pause && (
+                {current && (
                     <div class="detail">
-                        <SetBy {...pause} />
+                        <PauseDetails pause={current} />
                     </div>
                 )}
             </>
@@ -126,7 +132,7 @@ const COLUMNS: Column<QueueSummary>[] = [
         title: "Oldest due",
         sort: { name: "oldest", value: (row) => row.oldest_due_age ?? -1 },
         kind: "number",
-        cell: (row) => <Explained {...oldestDue(row)} />,
+        cell: (row) => <Explained {...describeOldestDue(row, row.queue)} />,
     },
     {
         title: "Empty in",

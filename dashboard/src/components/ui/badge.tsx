@@ -15,6 +15,8 @@ const STATE_TONES: Record<string, Tone> = {
     ok: "success",
     blocked: "warning",
     paused: "warning",
+    host_paused: "warning",
+    worker_paused: "warning",
     stopping: "warning",
     no_worker: "danger",
     maintenance: "warning",

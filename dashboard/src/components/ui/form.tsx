@@ -51,28 +51,16 @@ export function NumberField({ value, ...input }: NumberFieldProps) {
     return <InputField type="number" min={1} defaultValue={String(value ?? "")} {...input} />;
 }
 
-export const NoteField = ({ value }: { value?: string | null }) => (
-    <InputField
-        label="Note"
-        hint="Tells your colleagues why."
-        name="note"
-        defaultValue={value ?? ""}
-    />
+export const NoteField = (input: Pick<InputFieldProps, "value" | "placeholder" | "onInput">) => (
+    <InputField label="Note" hint="Tells your colleagues why." name="note" {...input} />
 );
 
-export const PauseFields = () => (
-    <>
-        <InputField
-            label="Duration"
-            hint="Such as 30m, 2h or 1d. Leave it empty to resume by hand."
-            name="ttl"
-            pattern=".*[a-z]"
-            title="A number and a unit, such as 30m"
-            autocapitalize="none"
-        />
-        <NoteField />
-    </>
-);
+/** Returns a handler for a failed request. It names the field where the server names a parameter. */
+export const withFieldLabels = (labels: Record<string, string>) => (error: Error) => {
+    const subject = /^(?:option |parameter )?"?(\w+)"?/;
+    error.message = error.message.replace(subject, (text, name) => labels[name] ?? text);
+    throw error;
+};
 
 interface FilterField {
     /** The URL parameter. */
