@@ -284,9 +284,8 @@ function useMatchingPage(filter: Filter, listKey: string) {
 function describeSearch({ jobs, scanned, complete }: JobPage, total?: Breakdown) {
     const isOneOfSeveralPages = complete ? !!route.value.query.after : jobs.length === PAGE_SIZE;
     if (!isOneOfSeveralPages) return `Searched ${plural(scanned, "job")} and found ${jobs.length}.`;
-    if (!total || total.jobs < jobs.length)
-        return `Showing ${plural(jobs.length, "match", "matches")}.`;
-    return `Showing ${jobs.length} of ${total.complete ? "" : "at least "}${plural(total.jobs, "match", "matches")}.`;
+    const matches = plural(Math.max(jobs.length, total?.jobs ?? 0), "match", "matches");
+    return `Showing ${jobs.length} of ${total?.complete ? "" : "at least "}${matches}.`;
 }
 
 interface MatchingListProps extends ListProps {
