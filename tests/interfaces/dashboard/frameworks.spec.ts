@@ -1,6 +1,6 @@
 // The dashboard inside Laravel, Symfony and Django in production, behind nginx.
 import type { Page } from "@playwright/test";
-import { test as base, expect, type Dashboard } from "./support/dashboard";
+import { test as base, Dashboard, expect } from "./support/dashboard";
 import { FRAMEWORKS, LARAVEL, Shop, type Framework } from "./support/web-servers";
 
 /** Web servers decode, normalize, refuse or serve as files the paths that contain these. */
@@ -123,7 +123,7 @@ for (const framework of FRAMEWORKS) {
             await expect(ui.dialog).toContainText("Your session has expired");
             await site.expectQueue("default", { paused: false });
 
-            await ui.confirm("Cancel");
+            await page.keyboard.press("Escape");
             await ui.button("Sign in again").click();
             await expect(page).toHaveURL(/\/login/);
             // The browser asks for the icon of another tab. The login must not return to that.
@@ -145,6 +145,42 @@ for (const framework of FRAMEWORKS) {
             await ui.dialog.getByLabel("Value").fill('"Zoë & Ada +1"');
             await ui.confirm("Send signal");
             await expect.poll(shop.ledger).toEqual(["approved by Zoë & Ada +1"]);
+        });
+
+        test("two pages and a double click retry a job once", async ({ ui, page, site, shop }) => {
+            shop.dispatch("SendInvoice", 42);
+            shop.startWorker();
+            const jobs = (state: string) =>
+                JSON.parse(site.run(["jobs", `--state=${state}`, "--json"])).jobs;
+            await expect(() => expect(jobs("dead")).toHaveLength(1)).toPass();
+            const [{ id }] = jobs("dead");
+            await openAs("admin", ui, shop, "");
+            await ui.section("Jobs").click();
+            await ui.search("customer=42");
+            await ui.link(`Open job ${id.slice(-8)}`).click();
+            await ui.expectLoaded("the mail server is down");
+
+            const stale = new Dashboard(await page.context().newPage(), site);
+            await stale.page.goto(page.url());
+            await expect(stale.button("Retry")).toBeVisible();
+            // Its polling gets no more replies.
+            await stale.page.route("**/api/**", async (route) => {
+                if (route.request().method() === "POST") await route.continue();
+            });
+
+            // The job dies again, so only its fence tells the server that the other page is stale.
+            await ui.button("Retry").dblclick({ delay: 100 });
+            await expect.poll(shop.ledger).toHaveLength(2);
+            await site.expectState(id, "dead");
+            const reply = stale.page.waitForResponse(/\/retry/);
+            await stale.button("Retry").click();
+            expect((await reply).status()).toBe(409);
+
+            site.repair();
+            await page.reload();
+            await ui.button("Retry").click();
+            await expect(() => expect(jobs("done")).toMatchObject([{ id }])).toPass();
+            expect(shop.ledger()).toEqual(Array(3).fill("invoice 42"));
         });
 
         // rule X10

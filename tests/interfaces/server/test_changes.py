@@ -72,6 +72,16 @@ def test_a_dry_run_changes_nothing_and_is_not_logged(server, queue, dsn):
         ("bulk/delete", {"name": "b", "state": "ready"}),
         ("bulk/move", {"name": "b", "to": "other"}),
     ]
+    # A route that accepted the parameter and ignored it would escape the log.
+    accepting = {
+        path
+        for method, path in documented_routes()
+        if method == "POST"
+        and "Jobqueue-Dry-Run" in server.request(method, path, dry_run=1).headers
+    }
+    assert accepting == {"/api/" + re.sub("/.*/", "/x/", path) for path, _ in requests}
+    logged = changes(server)
+
     with closing(sqlite3.connect(dsn.removeprefix("sqlite:"))) as store:
         before = list(store.iterdump())
         for path, arguments in requests:
@@ -79,7 +89,7 @@ def test_a_dry_run_changes_nothing_and_is_not_logged(server, queue, dsn):
             assert reply.json.get("affected"), (path, reply.text)
             assert reply.headers["Jobqueue-Dry-Run"] == "true", path
             assert list(store.iterdump()) == before, path
-    assert changes(server) == []
+    assert changes(server) == logged
 
 
 # rule X10
