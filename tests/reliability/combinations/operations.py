@@ -400,8 +400,10 @@ class Operator:
         options = {"plain": {}, "fresh": {"fresh": True}}.get(how, {"step": how})
         return self.act_on_job("retry", job, lambda: self.queue.retry(job.id, **options))
 
-    def do_retry_all(self, filter, reason):
-        call = partial(self.queue.retry, reason=reason, all=not filter, **filter)
+    def do_retry_all(self, filter, reason, begin_again=False):
+        options = dict(reason=reason, all=not filter, begin_again=begin_again)
+        call = partial(self.queue.retry, **options, **filter)
+        self.ledger.write("retry_all", begin_again=begin_again)
         return self.act_on_filter("retry", filter, "dead", call, with_cancelled=reason == "any")
 
     def do_retry_flow(self, pick):

@@ -197,6 +197,7 @@ SCENARIOS = {
     ],
     "chain": [chain()],
     "cancel_saga": [SAGA, work(), CANCEL, COPY],
+    "retry_undone": [push("x", does={"steps": [UNDOABLE], **FAILS}), work(), RETRY_ALL],
     "delete_saga": [SAGA, work(), ("delete", {"pick": 0})],
     "failed_undo": [push("x", does={"steps": [UNDOABLE, FAULTY]}), work(), COPY],
     "failed_undo_of_call": [
@@ -355,6 +356,7 @@ CONTROLS = [  # the check that must fail, the scenario, the defect
     ("steps_run_once", "steps", overriding("retry", "reason", fresh=True)),
     ("everything_or_nothing", "delete_saga", overriding("delete", without_undo=True)),
     ("cancelled_job_is_undone", "cancel_saga", ignoring("cancel", True)),
+    ("filter_spares_undone_job", "retry_undone", overriding("retry", begin_again=True)),
     ("giving_up_undoes", "failed_undo", following("jobs", show_as_cancelled)),
     ("calls_are_undone", "failed_undo_of_call", following("steps", hide_undos)),
     ("leftovers", "chain", ignoring("delete", 0)),

@@ -223,7 +223,7 @@ class Trial(Operator):
         while self.pauses:
             self.perform("resume", {"pick": 0})
         self.drain()  # with the limits in force, so that a leaked slot shows
-        self.perform("retry_all", {"filter": {}, "reason": "any"})
+        self.perform("retry_all", {"filter": {}, "reason": "any", "begin_again": True})
         self.drain()
         for id in self.batches_awaiting_cancelled_members():  # their retries were skipped
             self.queue.cancel(id)

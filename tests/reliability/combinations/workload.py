@@ -409,7 +409,7 @@ class Workload:
             ("retry", "retry", 3, pick(fresh=(False, False, False, False, True))),
             ("cancel_saga", "undos", 3, pick(hard=hard)),
             ("retry_saga", "undos", 3, pick(how=("plain", "fresh", "step0", "step1"))),
-            ("retry_all", "retry", 2, filtered(reason=(None, "any"))),
+            ("retry_all", "retry", 2, filtered(reason=(None, "any"), begin_again=(False, True))),
             ("rerun", "reruns", 3, pick()),
             ("edit", "edits", 2, pick(state=editable, fresh=(False, True))),
             ("run_now", "retry", 1, filtered()),

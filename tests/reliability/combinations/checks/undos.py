@@ -4,7 +4,7 @@
 The ledger stands for a service that honours idempotency keys: an effect exists if its key has an
 entry `applied` and no entry `reverted`.
 """
-from history import WAITING, index_by
+from history import WAITING, index_by, was_revived
 
 
 def undoable_steps(spec, kind):
@@ -87,3 +87,17 @@ def check_cancelled_job_is_undone(history):
                     run for run in history.runs_by_id[job["id"]] if run.started > action["began"]
                 ]
                 yield runs and runs[0].is_undoing, job["token"]
+
+
+def check_filter_spares_undone_job(history):
+    """A retry by filter begins an undone job again only on request (rule F4).
+
+    A child job is left out, because the retry of its parent takes it along (rule S20).
+    """
+    for request in history.events["retry_all"]:
+        action = next(iter(history.actions("retry", after=request["at"])), None)
+        for job in action["jobs"] if action and not request["begin_again"] else ():
+            runs = [run for run in history.runs_by_id[job["id"]] if run.started < action["listed"]]
+            is_undone = runs and runs[-1].is_undoing and not job["pending_undos"]
+            if is_undone and job["reason"] != "undo_failed" and "parent" not in runs[-1].spec:
+                yield not was_revived(job), job["token"]
