@@ -1,23 +1,14 @@
 // The page of examples/assistant, which doc/guides/language-models.md builds.
-import { once } from "node:events";
-import { createServer, type AddressInfo } from "node:net";
 import { join } from "node:path";
 import type { Page } from "@playwright/test";
 import { expect, test } from "./support/dashboard";
+import { freePort } from "./support/proxies";
 import { PYTHON, type Site } from "./support/site";
 
 const EXAMPLE = join(process.env.JOBQ_SRCDIR ?? "../../..", "examples/assistant");
 /** The stand-in's answer to this question is among its longest. */
 const QUESTION = "What comes after 18?";
 const ANSWER = `I count:${Array.from({ length: 47 }, (_, i) => ` ${i + 1},`).join("")} done.`;
-
-async function freePort() {
-    const server = createServer().listen(0, "127.0.0.1");
-    await once(server, "listening");
-    const { port } = server.address() as AddressInfo;
-    await once(server.close(), "close");
-    return port;
-}
 
 /** Starts a server, and returns its address when it answers. */
 async function serve(site: Site, args: (port: number) => string[]) {
