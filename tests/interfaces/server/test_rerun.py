@@ -232,6 +232,20 @@ def test_strings_that_were_cut_are_not_offered(queue, server):
     assert server.get(f"/api/jobs/{id}")["editable_arguments"] == '{"customer":42}'
 
 
+def test_the_api_names_the_arguments_that_it_does_not_offer(queue, server):
+    id = dead(queue, {"customer": 42, "text": "x" * 6000, "card": "4111"}, sensitive=["card"])
+    assert server.get(f"/api/jobs/{id}")["omitted_arguments"] == [
+        {"name": "text", "hidden": False},
+        {"name": "card", "hidden": True},
+    ]
+
+
+def test_a_float_that_is_changed_to_a_whole_number_stays_a_float(queue, server):
+    id = dead(queue, {"amount": 10.0, "count": 1})
+    server.post(f"/api/jobs/{id}/retry", body=edit('{"amount": 12, "count": 2}'))
+    assert repr(queue.reserve().payload) == repr({"amount": 12.0, "count": 2})
+
+
 def test_a_dashboard_that_hides_payloads_reruns_but_does_not_edit(queue, serve):
     server, id = serve("--hide-payloads"), dead(queue)
     assert server.get(f"/api/jobs/{id}")["editable_arguments"] is None
