@@ -213,7 +213,10 @@ const expectRefusal = (ui: Dashboard, text: string) =>
     expect(ui.page.getByRole("alert").filter({ hasText: text })).toBeVisible();
 
 for (const [name, action] of Object.entries(CASES)) {
-    test(`${name} acts once, despite a double click and a second operator`, async ({ ui, site }) => {
+    test(`${name} acts once, despite a double click and a second operator`, async ({
+        ui,
+        site,
+    }) => {
         const order = new Order(site, action.does, action.options);
         const second = new Dashboard(await ui.page.context().newPage(), site);
         site.startWorker("default");
@@ -416,6 +419,7 @@ for (const how of ["Retry all", "a selection"]) {
         await undone.expect("dead", ["charge", "refund"]);
         await failed.expect("dead", ["send"]);
         await openRetry(ui, 2);
+        await expect(ui.page.locator("tbody tr", { hasText: "Undone" })).toHaveCount(1);
         await expect(ui.dialog).toContainText("For 1 job, a retry would make undone steps");
         await ui.expectAccessible("a retry that skips an undone job");
         await ui.confirm("Retry 1 job");
@@ -448,13 +452,18 @@ for (const how of ["Retry all", "a selection"]) {
         await expectRefusal(ui, "did not respond");
         await mine.expect("dead", twice("send"));
         await ui.button("Retry 2 jobs", ui.dialog).click();
-        await expect(ui.page.getByText(/^Retried 0 jobs\. .*(no longer|has run again)/)).toBeVisible();
+        await expect(
+            ui.page.getByText(/^Retried 0 jobs\. .*(no longer|has run again)/),
+        ).toBeVisible();
         for (const order of [mine, theirs]) await order.expect("dead", twice("send"));
     });
 }
 
 for (const verb of ["Cancel", "Move", "Delete", "Run"]) {
-    test(`${verb} all acts once, and leaves a job that a colleague has run`, async ({ ui, site }) => {
+    test(`${verb} all acts once, and leaves a job that a colleague has run`, async ({
+        ui,
+        site,
+    }) => {
         const [mine, theirs] = [0, 1].map(() => new Order(site, ["send"], LATER));
         site.startWorker("default");
         await ui.open("jobs?state=delayed&queue=default");
@@ -474,7 +483,11 @@ for (const verb of ["Cancel", "Move", "Delete", "Run"]) {
     });
 }
 
-test("an interrupted bulk action says how far it got, and continues", async ({ ui, site, page }) => {
+test("an interrupted bulk action says how far it got, and continues", async ({
+    ui,
+    site,
+    page,
+}) => {
     site.push(...copies(2, { name: "first" }), ...copies(3, { name: "second" }));
     await ui.open("jobs?state=ready");
     await ui.button("Cancel all").click();

@@ -19,7 +19,7 @@ import {
     Trash2,
     Undo2,
 } from "lucide-preact";
-import { link, navigate } from "../../lib/router";
+import { jobListLink, navigate } from "../../lib/router";
 import type { Job, StepList, Undo } from "../../lib/types";
 import type { Params } from "../../lib/url";
 import { shownState } from "../jobs/job-state";
@@ -47,7 +47,7 @@ type DialogProps = { job: Job; undo?: Undo | null };
 function DeleteDialog({ job }: { job: Job }) {
     async function remove() {
         await postToJob(job, "delete", asSeen(job));
-        navigate(link("jobs", { state: shownState(job) }));
+        navigate(jobListLink({ state: shownState(job) }));
         return "Deleted the job.";
     }
     return (

@@ -115,6 +115,7 @@ export function explainState(job: JobSummary): ComponentChildren {
         case "dead":
             if (job.reason === "undo_failed") return <StateBadge state={job.reason} />;
             if (job.undos_pending) return <StateBadge state="undos_pending" />;
+            if (job.undo_state === "undone") return <StateBadge state="undone" />;
             if (job.reason === "cancelled") return null;
             return job.reason && reasonLabel(job.reason);
         default:

@@ -53,7 +53,8 @@ export async function freeze({ page }: Dashboard) {
 
 /** Lets the next change reach the server, and loses its reply. */
 export async function loseNextReply({ page }: Dashboard) {
-    const isChange = (url: URL) => /\/(rerun|run|signal|retry|cancel|move|delete)$/.test(url.pathname);
+    const isChange = (url: URL) =>
+        /\/(rerun|run|signal|retry|cancel|move|delete)$/.test(url.pathname);
     await page.route(
         (url) => isChange(url) && !url.searchParams.has("dry_run"),
         (route) => route.fetch().then(() => route.abort()),
