@@ -8,7 +8,6 @@ export type Attempt = Schemas["Attempt"];
 export type Breakdown = Schemas["Breakdown"];
 export type BreakdownValue = Schemas["BreakdownValue"];
 export type BulkResult = Schemas["BulkResult"];
-export type Cleared = Schemas["Cleared"];
 export type DeadGroup = Schemas["DeadGroup"];
 export type DeadGroups = Schemas["DeadGroups"];
 export type Doctor = Schemas["Doctor"];

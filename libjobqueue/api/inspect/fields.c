@@ -472,6 +472,7 @@ void jobq_queue_pause_fields(const jobq_limit *pause, const jobq_field_visitor *
     jobq__emit_marker(v, "pause", pause ? JOBQ_FIELD_MAP : JOBQ_FIELD_NULL);
     if (!pause)
         return;
+    jobq__emit_time(v, "until", pause->until_ms);
     emit_attribution(pause, v);
     jobq__emit_marker(v, NULL, JOBQ_FIELD_MAP_END);
 }

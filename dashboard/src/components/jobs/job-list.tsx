@@ -26,9 +26,7 @@ function PauseAndLimitButtons({ filter: { name, group, tag, arg }, queues }: Fil
             {targets.map(([kind, value]) => {
                 const noun = TARGET_NOUNS[kind] ?? kind;
                 const target = { [kind]: value };
-                const dialog = (
-                    <LimitDialog queues={queues} limit={{ ...target, concurrency: 1 }} />
-                );
+                const dialog = <LimitDialog queues={queues} limit={target} />;
                 return (
                     <Fragment key={kind}>
                         <PauseButton label={`Pause ${noun}`} queues={queues} target={target} />
