@@ -101,20 +101,6 @@ int jobq_queue_explain_wait(jobq_queue *queue, jobq_info *job)
     return 0;
 }
 
-bool jobq__signal_is_listed(const char *names, const char *name)
-{
-    const size_t n = strlen(name);
-
-    for (;;) {
-        if (strncmp(names, name, n) == 0 && (!names[n] || strncmp(names + n, ", ", 2) == 0))
-            return true;
-        names = strstr(names, ", ");
-        if (!names)
-            return false;
-        names += strlen(", ");
-    }
-}
-
 int jobq__waits_for_signal(jobq_queue *queue, jobq_info *job, const char *name)
 {
     const bool is_any = strcmp(name, "*") == 0;

@@ -12,7 +12,4 @@
  * a wait for several signals costs a store call. */
 int jobq__waits_for_signal(jobq_queue *queue, jobq_info *job, const char *name);
 
-/* Whether `name` is among the names of a wait, such as "approved, rejected". */
-bool jobq__signal_is_listed(const char *names, const char *name);
-
 #endif

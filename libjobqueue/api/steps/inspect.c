@@ -569,6 +569,20 @@ void jobq_step_summary_free(jobq_step_summary *summary)
     jobq__free(owned);
 }
 
+bool jobq__signal_is_listed(const char *names, const char *name)
+{
+    const size_t n = strlen(name);
+
+    for (;;) {
+        if (strncmp(names, name, n) == 0 && (!names[n] || strncmp(names + n, ", ", 2) == 0))
+            return true;
+        names = strstr(names, ", ");
+        if (!names)
+            return false;
+        names += strlen(", ");
+    }
+}
+
 int jobq__visit_waiting_steps(jobq_queue *queue, const jobq_record *job,
                               void (*visit)(const jobq_step_info *info, void *user_data),
                               void *user_data)

@@ -17,4 +17,7 @@ int jobq__visit_waiting_steps(jobq_queue *queue, const jobq_record *job,
                               void (*visit)(const jobq_step_info *info, void *user_data),
                               void *user_data);
 
+/* Whether `name` is among the names of a wait, such as "approved, rejected". */
+bool jobq__signal_is_listed(const char *names, const char *name);
+
 #endif

@@ -8,7 +8,7 @@
 #include <jobqueue/sys/step_summary.h>
 #include <string.h>
 
-#include "api/inspect/waiting.h"
+#include "api/steps/inspect.h"
 #include "core/push/view.h"
 #include "orchestration/coordinator/catch_up.h"
 #include "orchestration/coordinator/deferred.h"
