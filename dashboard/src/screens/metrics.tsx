@@ -4,13 +4,14 @@ import { PauseButton } from "../components/actions/limits";
 import { currentPeriod, failureRate, PeriodTabs } from "../components/monitoring/metrics";
 import { Filters, Tabs, useQueueFilter } from "../components/ui/form";
 import { Name } from "../components/ui/name";
-import { CardFooter, PageHeader } from "../components/ui/page";
-import { Empty, LoadedCard } from "../components/ui/states";
+import { Card, CardFooter, PageHeader } from "../components/ui/page";
+import { Empty, Loaded } from "../components/ui/states";
 import { Count, Table, type Column } from "../components/ui/table";
-import { bytes, duration, NO_VALUE, number, percent, plural } from "../lib/format";
+import { bytes, duration, NO_VALUE, number, percent, plural, roughDuration } from "../lib/format";
 import { usePoll } from "../lib/poll";
 import { jobTypeLink, queueLink, route } from "../lib/router";
 import type { NameList, NameMetrics } from "../lib/types";
+import { withQuery } from "../lib/url";
 
 const INTERVAL_MS = 10_000;
 const ORDERS = [
@@ -23,15 +24,16 @@ const ORDERS = [
 ];
 
 function columns(periodSeconds: number): Column<NameMetrics>[] {
+    const { minutes } = route.value.query;
     return [
         {
             title: "Job",
             kind: "text",
-            cell: ({ display_name: name }) =>
+            cell: ({ display_name: name, queue }) =>
                 name === null ? (
                     "(other names)"
                 ) : (
-                    <a href={jobTypeLink(name)}>
+                    <a href={withQuery(jobTypeLink(name), { queue, minutes })}>
                         <Name>{name}</Name>
                     </a>
                 ),
@@ -39,16 +41,16 @@ function columns(periodSeconds: number): Column<NameMetrics>[] {
         {
             title: "Queue",
             cell: ({ queue }) => (
-                <a href={queueLink(queue)}>
+                <a href={withQuery(queueLink(queue), { minutes })}>
                     <Name>{queue}</Name>
                 </a>
             ),
         },
         { title: "Done", kind: "number", cell: (row) => <Count value={row.done} /> },
         {
-            title: "Per hour",
+            title: "Per minute",
             kind: "number",
-            cell: (row) => number((3600 * row.done) / periodSeconds),
+            cell: (row) => number((60 * row.done) / periodSeconds),
         },
         { title: "Failed", kind: "number", cell: (row) => <Count value={row.failed} danger /> },
         {
@@ -59,7 +61,7 @@ function columns(periodSeconds: number): Column<NameMetrics>[] {
                 return rate === null ? NO_VALUE : percent(rate);
             },
         },
-        { title: "Average", kind: "number", cell: (row) => duration(row.run_mean) },
+        { title: "Mean", kind: "number", cell: (row) => duration(row.run_mean) },
         { title: "Longest", kind: "number", cell: (row) => duration(row.run_max) },
         { title: "Total time", kind: "number", cell: (row) => duration(row.run_total) },
         { title: "CPU", kind: "number", cell: (row) => duration(row.cpu_time) },
@@ -84,9 +86,12 @@ export function MetricsScreen() {
                 <PeriodTabs />
             </PageHeader>
             <Filters filters={filters} />
-            <LoadedCard resource={list}>
+            <Loaded resource={list}>
                 {({ names, total, span }) => (
-                    <>
+                    <Card
+                        title={`The last ${roughDuration(span)}`}
+                        aside={<span class="muted">Counted in intervals of 10 minutes</span>}
+                    >
                         <Table
                             label="Job names"
                             columns={columns(span)}
@@ -99,9 +104,9 @@ export function MetricsScreen() {
                                 The first {names.length} of {plural(total, "name")}.
                             </CardFooter>
                         )}
-                    </>
+                    </Card>
                 )}
-            </LoadedCard>
+            </Loaded>
         </>
     );
 }

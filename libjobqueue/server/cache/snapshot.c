@@ -175,6 +175,11 @@ void jobq__metrics_sum(jobq_metrics *sum, const jobq_metrics *part)
     sum->wait_sum_us += part->wait_sum_us;
 }
 
+int64_t jobq__metrics_failed_attempts(const jobq_metrics *metrics)
+{
+    return metrics->counts[JOBQ_METRIC_FAILED] + metrics->counts[JOBQ_METRIC_CRASHED];
+}
+
 /* A ring buffer has the metrics of the last `length` minutes. This returns its element for the
  * minute `at_ms`, cleared if it held an earlier minute, or NULL if it holds a later one. */
 static jobq_metrics *claim_ring_element(jobq_metrics *ring, int64_t length, int64_t at_ms)
@@ -220,7 +225,7 @@ static void merge_minute(jobq__snapshot *snapshot, jobq__queue_sample *queue,
     if (queue->metrics_read_at_ms != 0)
         jobq__metrics_sum(&queue->counters, &increase);
     queue->last_hour[minute % JOBQ__HOUR_MINUTES] = (jobq__minute_outcomes){
-        minute, current->counts[JOBQ_METRIC_DONE], current->counts[JOBQ_METRIC_FAILED]};
+        minute, current->counts[JOBQ_METRIC_DONE], jobq__metrics_failed_attempts(current)};
 }
 
 void jobq__snapshot_merge_metrics(jobq__snapshot *snapshot, jobq__queue_sample *queue,

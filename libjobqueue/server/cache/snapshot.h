@@ -97,5 +97,7 @@ void jobq__snapshot_free(jobq__snapshot *snapshot);
 bool jobq__sample_may_have_jobs(const jobq__queue_sample *queue, jobq_state state);
 /* Adds the counters and histograms of `part` to `sum`. */
 void jobq__metrics_sum(jobq_metrics *sum, const jobq_metrics *part);
+/* Includes crashes, like the metrics per job name. */
+int64_t jobq__metrics_failed_attempts(const jobq_metrics *metrics);
 
 #endif

@@ -23,6 +23,7 @@ typedef struct {
 typedef struct {
     const jobq_metrics *metrics;
     size_t count;
+    int64_t read_at_ms; /* of the metrics */
     const jobq__backlogs *backlogs;
 } chart_data;
 
@@ -55,7 +56,7 @@ static void write_sample_time(jobq__json *json, const jobq__snapshot *snapshot)
 /* Turns per-minute job metrics into the JSON for the dashboard's charts. Each point sums up an
  * interval of one or more minutes:
  *
- *     {"at": ..., "backlog": 12, "done": 340, "failed": 2, "wait_p50": 0.004, ...} */
+ *     {"at": ..., "backlog": 12, "done": 340, "failed": 2, "wait_mean": 0.004, ...} */
 
 /* Divides the last `minutes` into at most MAX_POINTS intervals. They start at multiples of the
  * step, so that past points do not change between requests. */
@@ -69,61 +70,75 @@ static chart_axis choose_axis(int64_t minutes)
     return axis;
 }
 
-/* Estimates a percentile (`fraction` is 0.95 for p95) of a histogram whose bucket i counts the
- * durations from 2^(i-1) to 2^i ms. It interpolates within a bucket, as Prometheus does. Returns -1
- * for an empty histogram. */
-static double estimate_percentile_ms(const int64_t *buckets, double fraction)
+static int64_t count_durations(const int64_t *buckets)
 {
-    double rank = 0, lower_ms = 0, upper_ms = 1;
+    int64_t count = 0;
 
-    /* The p95 of 200 durations has the rank 190. The second loop counts down to its bucket. */
     for (size_t i = 0; i < JOBQ_RUN_BUCKETS; i++)
-        rank += (double)buckets[i] * fraction;
-    if (rank <= 0)
-        return -1;
-
-    for (size_t i = 0; i + 1 < JOBQ_RUN_BUCKETS; i++) {
-        if (rank <= (double)buckets[i])
-            return lower_ms + (upper_ms - lower_ms) * rank / (double)buckets[i];
-        rank -= (double)buckets[i];
-        lower_ms = upper_ms;
-        upper_ms *= 2;
-    }
-    return lower_ms; /* the last bucket has no upper bound */
+        count += buckets[i];
+    return count;
 }
 
-static void write_percentile(jobq__json *json, const char *key, const int64_t *buckets,
-                             double fraction)
+static void write_mean(jobq__json *json, const char *key, const int64_t *buckets, int64_t sum_us)
 {
-    const double ms = estimate_percentile_ms(buckets, fraction);
+    const int64_t count = count_durations(buckets);
 
-    /* The histogram does not resolve less than a millisecond, so this rounds up. */
-    jobq__json_seconds(json, key, ms < 0 ? -1 : (int64_t)(ms + 0.999));
+    if (count > 0)
+        jobq__json_real(json, key, (double)sum_us / (double)count / 1e6);
+    else
+        jobq__json_null(json, key);
+}
+
+/* Writes the bounds of the bucket that contains a percentile, because the histogram does not say
+ * where in that bucket it lies. Bucket i ends at 2^i ms, and the last one has no end. */
+static void write_percentile(jobq__json *json, const char *key, const int64_t *buckets, int percent)
+{
+    /* The p95 of 200 durations has the rank 190. The loop counts down to its bucket. */
+    double rank = (double)count_durations(buckets) * percent / 100;
+    size_t i = 0;
+
+    if (rank <= 0) {
+        jobq__json_null(json, key);
+        return;
+    }
+    while (i + 1 < JOBQ_RUN_BUCKETS && rank > (double)buckets[i])
+        rank -= (double)buckets[i++];
+
+    jobq__json_open(json, key, '{');
+    jobq__json_seconds(json, "from", (INT64_C(1) << i) / 2);
+    jobq__json_seconds(json, "to", i + 1 < JOBQ_RUN_BUCKETS ? INT64_C(1) << i : -1);
+    jobq__json_close(json, '}');
 }
 
 static void write_activity(jobq__json *json, const jobq_metrics *metrics)
 {
     jobq__json_int(json, "done", metrics->counts[JOBQ_METRIC_DONE]);
-    jobq__json_int(json, "failed", metrics->counts[JOBQ_METRIC_FAILED]);
-    write_percentile(json, "wait_p50", metrics->waits, 0.50);
-    write_percentile(json, "wait_p95", metrics->waits, 0.95);
-    write_percentile(json, "wait_p99", metrics->waits, 0.99);
-    write_percentile(json, "run_p50", metrics->runs, 0.50);
-    write_percentile(json, "run_p95", metrics->runs, 0.95);
-    write_percentile(json, "run_p99", metrics->runs, 0.99);
+    jobq__json_int(json, "failed", jobq__metrics_failed_attempts(metrics));
+    write_mean(json, "wait_mean", metrics->waits, metrics->wait_sum_us);
+    write_percentile(json, "wait_p50", metrics->waits, 50);
+    write_percentile(json, "wait_p95", metrics->waits, 95);
+    write_percentile(json, "wait_p99", metrics->waits, 99);
+    write_mean(json, "run_mean", metrics->runs, metrics->run_sum_us);
+    write_percentile(json, "run_p50", metrics->runs, 50);
+    write_percentile(json, "run_p95", metrics->runs, 95);
+    write_percentile(json, "run_p99", metrics->runs, 99);
 }
 
-/* Returns the last backlog that workers recorded in an interval, or -1 if they recorded nothing. */
-static int64_t last_recorded_backlog(const jobq__backlogs *backlogs, int64_t first_minute,
-                                     int64_t last_minute)
+/* Returns the highest backlog that workers recorded in an interval, or -1 if there is none. The
+ * newest interval can end in the future. */
+static int64_t highest_recorded_backlog(const jobq__backlogs *backlogs, int64_t first_minute,
+                                        int64_t last_minute)
 {
-    for (int64_t minute = last_minute; minute >= first_minute; minute--) {
+    int64_t highest = -1;
+
+    for (int64_t minute = first_minute; minute <= last_minute && minute <= backlogs->last_minute;
+         minute++) {
         const int64_t backlog = backlogs->values[minute - backlogs->first_minute];
 
-        if (backlog >= 0)
-            return backlog;
+        if (backlog > highest)
+            highest = backlog;
     }
-    return -1;
+    return highest;
 }
 
 /* Writes the chart's point for an interval, and adds its metrics to `total`. A negative `backlog`
@@ -150,7 +165,7 @@ static void write_point(jobq__json *json, const chart_data *source, int64_t firs
 }
 
 /* Writes `series`, the list of the chart's points, and adds their metrics to `total`. The last
- * point shows `current_backlog`, or the recorded backlog if that is negative. */
+ * point also considers `current_backlog`, which no worker may have recorded yet. */
 static void write_series(jobq__json *json, const chart_data *source, chart_axis axis,
                          int64_t current_backlog, jobq_metrics *total)
 {
@@ -158,9 +173,9 @@ static void write_series(jobq__json *json, const chart_data *source, chart_axis 
     for (int64_t first = axis.first_minute; first <= axis.current_minute; first += axis.step) {
         const int64_t last = first + axis.step - 1;
         const bool includes_now = last >= axis.current_minute;
-        const int64_t backlog = includes_now && current_backlog >= 0
-                                    ? current_backlog
-                                    : last_recorded_backlog(source->backlogs, first, last);
+        const int64_t recorded = highest_recorded_backlog(source->backlogs, first, last);
+        const int64_t backlog =
+            includes_now && current_backlog > recorded ? current_backlog : recorded;
 
         write_point(json, source, first, last, backlog, total);
     }
@@ -222,6 +237,7 @@ static void write_overview(jobq__json *json, const jobq__snapshot *snapshot, con
         if (is_unserved(snapshot->queues[i]))
             jobq__json_string(json, NULL, snapshot->queues[i]->name);
     jobq__json_close(json, ']');
+    jobq__json_time(json, "series_end", data->read_at_ms);
     write_series(json, data, axis, stats[JOBQ_STAT_BACKLOG], &total);
 
     jobq__json_open(json, "totals", '{');
@@ -288,8 +304,10 @@ static int get_overview(jobq__request *request)
 
     snapshot = lock_snapshot(request);
     if (snapshot) {
-        const chart_data all_queues = {snapshot->minutes, JOBQ__DAY_MINUTES, &backlogs};
-        const chart_data one_queue = {queue_metrics, metric_count, &backlogs};
+        const chart_data all_queues = {snapshot->minutes, JOBQ__DAY_MINUTES,
+                                       snapshot->sampled_at_ms, &backlogs};
+        const chart_data one_queue = {queue_metrics, metric_count, jobq__clock_wall_ms(),
+                                      &backlogs};
 
         write_overview(request->json, snapshot, name, name ? &one_queue : &all_queues, axis);
         jobq_pauses_fields(pauses, "pauses", JOBQ__JSON_FIELDS(request->json));

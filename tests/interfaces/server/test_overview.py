@@ -11,7 +11,7 @@ import time
 from datetime import datetime
 
 import pytest
-from sampling import DONE, FAILED, RUNS, WAITS
+from sampling import DONE, FAILED, RUN_SUM, RUNS, WAITS
 from sampling import await_sample, current_minute, eventually, scrape, work
 from sampling import set_backlog, set_metrics
 from serving import ROOT
@@ -37,7 +37,7 @@ def test_overview_follows_the_store(dsn, queue, serve):
     overview = server.get("/api/overview")
     expected = dict(queues=2, ready=1, delayed=1, dead=1, backlog=2, done=3, failed=1)
     assert {key: overview["totals"][key] for key in expected} == expected
-    assert overview["totals"]["run_p50"] > 0 and overview["totals"]["wait_p99"] > 0
+    assert overview["totals"]["run_mean"] > 0 and overview["totals"]["wait_p99"]["to"] > 0
     assert overview["sampled_at"] and overview["sample_age"] >= 0
     assert sum(point["done"] for point in overview["series"]) == 3
     assert [overview["series"][i]["backlog"] for i in (0, -1)] == [None, 2]
@@ -69,11 +69,45 @@ def test_series_of_each_period(dsn, queue, serve):
         assert overview["totals"]["done"] == done == sum(p["done"] for p in overview["series"])
     [point] = [point for point in server.get("/api/overview")["series"] if point["done"]]
     assert datetime.fromisoformat(point["at"]).timestamp() == (now - 10) * 60
-    # The median is 5/9 of the way from 8 to 16 ms, and p95 is halfway from 512 to 1024 ms.
-    assert (point["run_p50"], point["run_p95"]) == (0.013, 0.768)
-    assert point["wait_p50"] == 2**22 / 1000
+    assert point["run_p50"] == {"from": 0.008, "to": 0.016}
+    assert point["run_p95"] == {"from": 0.512, "to": 1.024}
+    assert point["wait_p50"] == {"from": 2**22 / 1000, "to": None}
     assert server.get("/api/overview", minutes=1440, queue="b")["totals"]["done"] == 20000
     assert [row["done"] for row in server.get("/api/queues")["queues"]] == [90, 0]
+
+
+def test_the_mean_is_exact(dsn, queue, serve):
+    """rule N1"""
+    queue.push("job", queue="a")
+    set_metrics(dsn, "a", current_minute(), {DONE: 12, RUNS + 11: 12, RUN_SUM: 12 * 1_100_000})
+    server = serve()
+    await_sample(server)
+    assert server.get("/api/overview")["totals"]["run_mean"] == 1.1
+
+
+@pytest.mark.parametrize("age", [1, 100])
+def test_an_interval_has_its_highest_backlog(dsn, queue, serve, age):
+    """rule N1. The interval of the age 1 is normally the newest one."""
+    queue.push("job", queue="a")
+    minute = current_minute() - age
+    minute -= minute % 12 == 11  # so that the lower backlog follows in the same interval
+    set_backlog(dsn, "a", minute, 1500)
+    set_backlog(dsn, "a", minute + 1, 0)
+    server = serve()
+    await_sample(server)
+    for query in {}, {"queue": "a"}:
+        series = server.get("/api/overview", minutes=1440, **query)["series"]
+        assert max(point["backlog"] or 0 for point in series) == 1500
+
+
+def test_the_series_of_a_queue_ends_when_it_was_read(queue, serve):
+    """The rate of the last point is divided by this time, and the sample can be minutes older."""
+    queue.push("job", queue="a")
+    server = serve()
+    await_sample(server)
+    before = int(time.time() * 1000) / 1000
+    end = server.get("/api/overview", queue="a")["series_end"]
+    assert datetime.fromisoformat(end).timestamp() >= before
 
 
 def test_pace_covers_the_previous_and_the_current_minute(dsn, queue, serve):

@@ -98,10 +98,7 @@ def test_counts_in_prometheus(reports):
 
 
 def test_counts_in_the_dashboard(reports):
-    for queue, shown in reports.overview.items():
-        real = real_counts(reports.ledger, queue)
-        assert (shown["done"], shown["failed"]) == (real["done"], real["failed"]), queue
-    for queue, shown in reports.names.items():
+    for queue, shown in [*reports.overview.items(), *reports.names.items()]:
         real = real_counts(reports.ledger, queue)
         assert (shown["done"], shown["failed"]) == (
             real["done"],
@@ -157,9 +154,12 @@ def check_prometheus(reports, kind):
 
 def check_overview(reports, kind):
     for queue, shown in reports.overview.items():
+        times = real_times(reports, queue, kind)
+        assert shown[f"{kind}_mean"] * len(times) in aggregate(sum, times), queue
         for percent in 50, 95, 99:
-            real = buckets_of_percentile(percent, real_times(reports, queue, kind))
-            assert shown[f"{kind}_p{percent}"] in real, (queue, percent)
+            real = buckets_of_percentile(percent, times)
+            bucket = shown[f"{kind}_p{percent}"]
+            assert bucket["from"] in real and bucket["to"] in real, (queue, percent)
 
 
 def test_run_times_in_stats(reports):

@@ -1,10 +1,11 @@
 // The period selector, sample status and charts, which the overview and a queue's screen share.
 import { compact, duration, percent, plural, relative, secondsBetween } from "../../lib/format";
 import { outage, usePoll } from "../../lib/poll";
+import { durationRange, type Range } from "../../lib/range";
 import { link, route } from "../../lib/router";
 import type { Overview, Queue } from "../../lib/types";
 import { Badge } from "../ui/badge";
-import { Chart, type Series } from "../ui/chart";
+import { Chart, type RangeSeries, type Series } from "../ui/chart";
 import { Tabs } from "../ui/form";
 import type { Stat } from "../ui/page";
 import { useNow } from "../ui/time";
@@ -57,8 +58,12 @@ export function failureRate({ done, failed }: { done: number; failed: number }):
     return done + failed > 0 ? failed / (done + failed) : null;
 }
 
-function timeStat(name: string, p95: number | null, median: number | null): Stat {
-    return { label: `${name} (p95)`, value: duration(p95), note: `median ${duration(median)}` };
+function timeStat(name: string, mean: number | null, p95: Range | null): Stat {
+    return {
+        label: `${name} (mean)`,
+        value: duration(mean),
+        note: p95 ? `p95: ${durationRange(p95)}` : undefined,
+    };
 }
 
 export function periodStats({ totals }: Overview): Stat[] {
@@ -69,8 +74,8 @@ export function periodStats({ totals }: Overview): Stat[] {
             value: percent(failureRate(totals) ?? 0),
             note: plural(totals.failed, "failed attempt"),
         },
-        timeStat("Wait time", totals.wait_p95, totals.wait_p50),
-        timeStat("Run time", totals.run_p95, totals.run_p50),
+        timeStat("Wait time", totals.wait_mean, totals.wait_p95),
+        timeStat("Run time", totals.run_mean, totals.run_p95),
     ];
 }
 
@@ -102,7 +107,7 @@ function recordedPoints({ series }: Overview) {
 }
 
 export function MetricsCharts({ overview }: { overview: Overview }) {
-    const { step: intervalSeconds, sampled_at } = overview;
+    const { step: intervalSeconds, series_end } = overview;
     const points = recordedPoints(overview);
     const times = points.map((point) => Date.parse(point.at) / 1000);
 
@@ -111,17 +116,29 @@ export function MetricsCharts({ overview }: { overview: Overview }) {
         points.map((point) => {
             const seconds = Math.min(
                 intervalSeconds,
-                secondsBetween(point.at, sampled_at ?? point.at),
+                secondsBetween(point.at, series_end ?? point.at),
             );
             return seconds < MIN_RATE_SECONDS ? null : (60 * point[field]) / seconds;
         });
     const column = <K extends keyof Overview["series"][number]>(field: K) =>
         points.map((point) => point[field]);
-    const percentiles = (kind: "wait" | "run"): Series[] => [
-        { label: "p50", tone: "info", values: column(`${kind}_p50`), filled: true },
-        { label: "p95", tone: "accent", values: column(`${kind}_p95`) },
-        { label: "p99", tone: "warning", values: column(`${kind}_p99`) },
-    ];
+    const timeChart = (title: string, kind: "wait" | "run") => {
+        const mean: Series[] = [{ label: "Mean", tone: "success", values: column(`${kind}_mean`) }];
+        const percentiles: RangeSeries[] = [
+            { label: "p50", tone: "info", ranges: column(`${kind}_p50`) },
+            { label: "p95", tone: "accent", ranges: column(`${kind}_p95`) },
+            { label: "p99", tone: "warning", ranges: column(`${kind}_p99`) },
+        ];
+        return (
+            <Chart
+                title={title}
+                times={times}
+                series={mean}
+                rangeSeries={percentiles}
+                format={duration}
+            />
+        );
+    };
     const throughput: Series[] = [
         { label: "Done", tone: "success", values: perMinute("done"), filled: true },
         { label: "Failed", tone: "danger", values: perMinute("failed"), filled: true },
@@ -130,7 +147,7 @@ export function MetricsCharts({ overview }: { overview: Overview }) {
         { label: "Failed attempts", tone: "danger", values: points.map(failureRate), filled: true },
     ];
     const backlog: Series[] = [
-        { label: "Jobs", tone: "accent", values: column("backlog"), filled: true },
+        { label: "Peak", tone: "accent", values: column("backlog"), filled: true },
     ];
 
     return (
@@ -142,9 +159,9 @@ export function MetricsCharts({ overview }: { overview: Overview }) {
                 format={compact}
             />
             <Chart title="Backlog" times={times} series={backlog} format={compact} />
+            {timeChart("Wait time", "wait")}
+            {timeChart("Run time", "run")}
             <Chart title="Failure rate" times={times} series={failures} format={percent} />
-            <Chart title="Wait time" times={times} series={percentiles("wait")} format={duration} />
-            <Chart title="Run time" times={times} series={percentiles("run")} format={duration} />
         </div>
     );
 }

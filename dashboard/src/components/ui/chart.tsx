@@ -2,6 +2,7 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import uPlot from "uplot";
 import { clock, NO_VALUE, zonedClock } from "../../lib/format";
+import { durationRange, type Range } from "../../lib/range";
 import { theme } from "../../lib/theme";
 import type { Tone } from "./badge";
 import { Card } from "./page";
@@ -13,11 +14,19 @@ export interface Series {
     filled?: boolean;
 }
 
+/** Durations of which only the bounds are known. Each is drawn as a bar between its bounds. */
+export interface RangeSeries {
+    label: string;
+    tone: Tone;
+    ranges: (Range | null)[];
+}
+
 interface ChartProps {
     title: string;
     /** Seconds since the Unix epoch, one for each value of a series. */
     times: number[];
     series: Series[];
+    rangeSeries?: RangeSeries[];
     format: (value: number) => string;
 }
 
@@ -29,6 +38,9 @@ const HEADROOM = 1.1;
 const GRID_COLOR = "#8791a52e";
 /** Appended to a line's #rrggbb color, this gives the translucent color of the area below it. */
 const FILL_ALPHA = "22";
+const RANGE_ALPHA = "55";
+/** Keeps a range visible that is narrow, or has no end. */
+const MIN_BAR_PX = 2;
 
 /** Reads a series' color from theme.css, because a canvas cannot use CSS variables. */
 function solidColor(container: HTMLElement, tone: Tone): string {
@@ -56,7 +68,41 @@ function axisWidth(labels: string[] | null): number {
     return marginPx + characterPx * Math.max(minCharacters, ...lengths);
 }
 
-function plotOptions(container: HTMLElement, { series, format }: ChartProps): uPlot.Options {
+/** uPlot gets the lines first, and then two columns for each range series: its starts and ends. */
+function plotData({ times, series, rangeSeries = [] }: ChartProps): uPlot.AlignedData {
+    const bounds = rangeSeries.flatMap(({ ranges }, n) => {
+        // Bars on top of each other would mix to a color that the legend does not have.
+        const drawn = ranges.map((range, i) =>
+            range?.from === rangeSeries[n - 1]?.ranges[i]?.from ? null : range,
+        );
+        return [
+            drawn.map((range) => range && range.from),
+            drawn.map((range) => range && (range.to ?? range.from)),
+        ];
+    });
+    return [times, ...series.map(({ values }) => values), ...bounds];
+}
+
+/** Draws the column of ends. uPlot's own bands would leave out a range that has no neighbor. */
+function rangeBars(plot: uPlot, endsIndex: number): uPlot.Series.Paths {
+    const times = plot.data[0];
+    const width = plot.bbox.width / Math.max(1, times.length - 1);
+    const fill = new Path2D();
+    for (let i = 0; i < times.length; i++) {
+        const from = plot.data[endsIndex - 1]?.[i];
+        const to = plot.data[endsIndex]?.[i];
+        if (from == null || to == null) continue;
+        const bottom = plot.valToPos(from, "y", true);
+        const height = Math.max(MIN_BAR_PX, bottom - plot.valToPos(to, "y", true));
+        fill.rect(plot.valToPos(times[i]!, "x", true) - width / 2, bottom - height, width, height);
+    }
+    const clip = new Path2D();
+    clip.rect(plot.bbox.left, plot.bbox.top, plot.bbox.width, plot.bbox.height);
+    return { fill, clip };
+}
+
+function plotOptions(container: HTMLElement, props: ChartProps): uPlot.Options {
+    const { series, rangeSeries = [], format } = props;
     const { color, fontFamily } = getComputedStyle(container);
     const axis = { stroke: color, font: `11px ${fontFamily}`, ticks: { show: false } };
     return {
@@ -94,35 +140,50 @@ function plotOptions(container: HTMLElement, { series, format }: ChartProps): uP
                     points: { show: false, filter: isolatedPoints, size: 5, fill: stroke },
                 };
             }),
+            ...rangeSeries.flatMap(({ tone }) => [
+                { show: false },
+                {
+                    paths: rangeBars,
+                    fill: solidColor(container, tone) + RANGE_ALPHA,
+                    points: { show: false },
+                },
+            ]),
         ],
     };
 }
 
 /** Shows the values at `index`, the point under the pointer, or else the latest values. */
-function Legend({ times, series, format, index }: ChartProps & { index: number | null }) {
+function Legend(props: ChartProps & { index: number | null }) {
+    const { times, series, rangeSeries = [], format, index } = props;
     const time = index === null ? undefined : times[index];
+
+    function entry<T>(label: string, tone: Tone, values: (T | null)[], show: (value: T) => string) {
+        // The last interval may have just begun and have no value yet.
+        const value = index === null ? (values.at(-1) ?? values.at(-2)) : values[index];
+        return (
+            <li key={label} class={`tone-${tone}`}>
+                {label} <strong>{value == null ? NO_VALUE : show(value)}</strong>
+            </li>
+        );
+    }
+
     return (
-        <ul class="row legend">
+        <ul class={`row legend ${rangeSeries.length > 0 ? "with-ranges" : ""}`}>
             {time !== undefined && <li class="legend-time">{zonedClock(time)}</li>}
-            {series.map(({ label, tone, values }) => {
-                // The last interval may have just begun and have no value yet.
-                const value = index === null ? (values.at(-1) ?? values.at(-2)) : values[index];
-                return (
-                    <li key={label} class={`tone-${tone}`}>
-                        {label} <strong>{value == null ? NO_VALUE : format(value)}</strong>
-                    </li>
-                );
-            })}
+            {series.map(({ label, tone, values }) => entry(label, tone, values, format))}
+            {rangeSeries.map(({ label, tone, ranges }) =>
+                entry(label, tone, ranges, durationRange),
+            )}
         </ul>
     );
 }
 
 export function Chart(props: ChartProps) {
-    const { title, times, series, format } = props;
+    const { title, times, series, rangeSeries, format } = props;
     const container = useRef<HTMLDivElement>(null);
     const plot = useRef<uPlot>(null);
     const [index, setIndex] = useState<number | null>(null);
-    const data: uPlot.AlignedData = [times, ...series.map(({ values }) => values)];
+    const data = plotData(props);
     const peak = Math.max(0, ...series.flatMap(({ values }) => values.map((value) => value ?? 0)));
 
     // The colors are drawn into the canvas, so a change of the theme creates the plot again.
@@ -141,7 +202,7 @@ export function Chart(props: ChartProps) {
         };
     }, [theme.value]);
 
-    useEffect(() => plot.current?.setData(data), [times, series]);
+    useEffect(() => plot.current?.setData(data), [times, series, rangeSeries]);
 
     return (
         <Card title={title} aside={<Legend {...props} index={index} />}>
@@ -149,7 +210,7 @@ export function Chart(props: ChartProps) {
                 ref={container}
                 class="chart"
                 role="img"
-                aria-label={`${title} chart. The highest value is ${format(peak)}.`}
+                aria-label={`${title} chart. The highest ${rangeSeries ? "mean" : "value"} is ${format(peak)}.`}
             />
         </Card>
     );
