@@ -1,75 +1,23 @@
-// The screen of one flow: its progress, and its members as a graph and as a table.
-import { Ban, RotateCcw } from "lucide-preact";
+// The screen of one flow: its progress, its callbacks, and its members as a graph and as tables.
+import { FlowActions } from "../components/actions/flow-actions";
 import { FlowGraph } from "../components/jobs/flow-graph";
-import { DialogButton } from "../components/ui/action";
-import { StateBadge } from "../components/ui/badge";
-import { Dialog } from "../components/ui/dialog";
+import { FlowState } from "../components/jobs/flow-state";
+import { Badge, StateBadge } from "../components/ui/badge";
 import { Name } from "../components/ui/name";
-import { Card, PageHeader, Stats, type Stat } from "../components/ui/page";
-import { FlowProgress } from "../components/ui/progress";
+import { Card, CardFooter, PageHeader, Stats, type Stat } from "../components/ui/page";
+import { FlowProgress, percentDone } from "../components/ui/progress";
 import { Loaded, Notice } from "../components/ui/states";
 import { Table, type Column } from "../components/ui/table";
 import { Time } from "../components/ui/time";
-import { post } from "../lib/api";
-import {
-    compact,
-    duration,
-    label,
-    NO_VALUE,
-    number,
-    percent,
-    plural,
-    truncate,
-} from "../lib/format";
+import { compact, duration, label, NO_VALUE, number, plural, truncate } from "../lib/format";
 import { usePoll } from "../lib/poll";
 import { jobLink, link } from "../lib/router";
-import type { ActionResult, Flow, FlowDetails, FlowMember } from "../lib/types";
+import type { Flow, FlowDetails, FlowMember } from "../lib/types";
 import { path } from "../lib/url";
-
-function RetryDialog({ flow }: { flow: Flow }) {
-    async function retry() {
-        const { affected } = await post<ActionResult>(path`flows/${flow.id}/retry`);
-        return `Retried ${plural(affected, "job")}.`;
-    }
-    return (
-        <Dialog
-            title={`Retry ${plural(flow.dead, "dead job")}?`}
-            submitLabel={`Retry ${plural(flow.dead, "job")}`}
-            onSubmit={retry}
-        >
-            <p>
-                The dead jobs of this flow will be enqueued again. Members that are done do not run
-                again.
-            </p>
-        </Dialog>
-    );
-}
-
-function CancelDialog({ flow }: { flow: Flow }) {
-    async function cancel() {
-        const { jobs } = await post<ActionResult>(path`flows/${flow.id}/cancel`);
-        const pending = jobs[0]?.outcome === "requested";
-        return `Cancelled the flow.${pending ? " Its running jobs have been asked to stop." : ""}`;
-    }
-    const jobs = flow.state === "unreadable" ? "all members" : plural(flow.pending, "pending job");
-    return (
-        <Dialog
-            title="Cancel this flow?"
-            submitLabel="Cancel flow"
-            dismissLabel="Keep flow"
-            destructive
-            onSubmit={cancel}
-        >
-            <p>
-                This cancels <strong>{jobs}</strong>. A cancelled flow cannot be resumed.
-            </p>
-        </Dialog>
-    );
-}
 
 function flowStats(flow: Flow): Stat[] {
     return [
-        { label: "Progress", value: percent(flow.total > 0 ? flow.done / flow.total : 1) },
+        { label: "Progress", value: percentDone(flow) },
         { label: "Members", value: compact(flow.total) },
         { label: "Done", value: compact(flow.done) },
         { label: "Pending", value: compact(flow.pending) },
@@ -78,7 +26,13 @@ function flowStats(flow: Flow): Stat[] {
     ];
 }
 
-const COLUMNS: Column<FlowMember>[] = [
+function MemberState({ state }: FlowMember) {
+    if (state === "failed") return <Badge tone="danger">Failed, job deleted</Badge>;
+    if (state === "gone") return <Badge tone="neutral">Finished or deleted</Badge>;
+    return <StateBadge state={state} />;
+}
+
+const COMMON_COLUMNS: Column<FlowMember>[] = [
     { title: "Key", kind: "text", cell: ({ key }) => <strong>{key}</strong> },
     {
         title: "Job",
@@ -92,7 +46,16 @@ const COLUMNS: Column<FlowMember>[] = [
                 (name ?? NO_VALUE)
             ),
     },
-    { title: "State", cell: ({ state }) => <StateBadge state={state} /> },
+    { title: "State", cell: (member) => <MemberState {...member} /> },
+];
+
+const ERROR_COLUMNS: Column<FlowMember>[] = [
+    ...COMMON_COLUMNS,
+    { title: "Error", kind: "text", cell: ({ error_message }) => error_message ?? NO_VALUE },
+];
+
+const MEMBER_COLUMNS: Column<FlowMember>[] = [
+    ...COMMON_COLUMNS,
     { title: "Run time", cell: ({ run_time }) => duration(run_time) },
     {
         title: "Depends on",
@@ -101,8 +64,31 @@ const COLUMNS: Column<FlowMember>[] = [
     },
 ];
 
+const hasFailed = ({ state }: FlowMember) => ["dead", "failed", "cancelled"].includes(state);
+
+interface MemberCardProps {
+    title: string;
+    columns: Column<FlowMember>[];
+    members: FlowMember[];
+    note?: string | false;
+}
+
+function MemberCard({ title, columns, members, note }: MemberCardProps) {
+    if (members.length === 0 && !note) return null;
+    return (
+        <Card title={title}>
+            <Table
+                label={title}
+                columns={columns}
+                rows={members}
+                rowKey={({ position }) => `${position}`}
+            />
+            {note && <CardFooter>{note}</CardFooter>}
+        </Card>
+    );
+}
+
 function Body({ flow }: { flow: FlowDetails }) {
-    const { members } = flow;
     if (flow.state === "unreadable") {
         return (
             <Notice tone="info">
@@ -111,43 +97,54 @@ function Body({ flow }: { flow: FlowDetails }) {
             </Notice>
         );
     }
+    const failed = flow.members.filter(hasFailed);
+    const others = flow.members.filter((member) => !hasFailed(member));
+    const isPartial = !flow.members_complete;
+    const unlisted = isPartial ? flow.failed - failed.length : 0;
+    const hasCancelled = failed.some(({ state }) => state === "cancelled");
     return (
         <>
             <Stats stats={flowStats(flow)} />
-            {flow.failed_job_id && (
-                <Notice tone="info">
-                    Member <strong>{truncate(flow.failed_key ?? "", 60)}</strong> failed:{" "}
-                    {truncate(flow.failed_error ?? "", 300)}{" "}
-                    <a href={jobLink(flow.failed_job_id)}>View its job</a>
+            {flow.retry_refusal && (
+                <Notice tone="info" title="The dead jobs cannot be retried here.">
+                    Reason: {flow.retry_refusal}.
                 </Notice>
             )}
-            {!flow.members_complete && (
+            <MemberCard
+                title={hasCancelled ? "Failed and cancelled members" : "Failed members"}
+                columns={ERROR_COLUMNS}
+                members={failed}
+                note={
+                    unlisted > 0 &&
+                    `Not listed: ${plural(unlisted, "failed member")}. ` +
+                        (others.length > 0
+                            ? "Their jobs were deleted."
+                            : "The screen Dead jobs has those whose jobs still exist.")
+                }
+            />
+            <MemberCard title="Callbacks" columns={ERROR_COLUMNS} members={flow.callbacks} />
+            {isPartial && (
                 <Notice tone="info">
-                    Only {number(members.length)} of {plural(flow.total, "member")} are shown.
+                    Only {number(flow.members.length)} of {plural(flow.total, "member")} are shown.
                 </Notice>
             )}
-            {members.length > 0 && (
-                <>
-                    <Card
-                        title="Graph"
-                        aside={
-                            <div>
-                                <FlowProgress flow={flow} />
-                            </div>
-                        }
-                    >
-                        <FlowGraph members={members} />
-                    </Card>
-                    <Card title="Members">
-                        <Table
-                            label="Members"
-                            columns={COLUMNS}
-                            rows={members}
-                            rowKey={({ key }) => key}
-                        />
-                    </Card>
-                </>
+            {flow.members.length > 0 && (
+                <Card
+                    title="Graph"
+                    aside={
+                        <div>
+                            <FlowProgress flow={flow} />
+                        </div>
+                    }
+                >
+                    <FlowGraph members={[...failed, ...others]} />
+                </Card>
             )}
+            <MemberCard
+                title={failed.length > 0 ? "Other members" : "Members"}
+                columns={MEMBER_COLUMNS}
+                members={others}
+            />
         </>
     );
 }
@@ -160,7 +157,7 @@ export function FlowScreen({ id }: { id: string }) {
             <PageHeader
                 title={flow?.name || "Flow"}
                 back={{ label: "Flows", href: link("flows") }}
-                badge={flow && <StateBadge state={flow.state} />}
+                badge={flow && <FlowState flow={flow} />}
                 subtitle={
                     flow && (
                         <>
@@ -170,22 +167,12 @@ export function FlowScreen({ id }: { id: string }) {
                     )
                 }
             >
-                {flow && flow.dead > 0 && !["cancelled", "abandoned"].includes(flow.state) && (
-                    <DialogButton
-                        label="Retry dead jobs"
-                        icon={RotateCcw}
-                        variant="primary"
-                        dialog={<RetryDialog flow={flow} />}
-                    />
+                {flow?.parent_id && (
+                    <a class="button" href={jobLink(flow.parent_id)}>
+                        View parent job
+                    </a>
                 )}
-                {(flow?.state === "running" || flow?.state === "unreadable") && (
-                    <DialogButton
-                        label="Cancel flow"
-                        icon={Ban}
-                        variant="caution"
-                        dialog={<CancelDialog flow={flow} />}
-                    />
-                )}
+                {flow && <FlowActions flow={flow} />}
             </PageHeader>
             <Loaded resource={resource}>{(data) => <Body flow={data} />}</Loaded>
         </>

@@ -1,6 +1,6 @@
 // The list of flows.
 import { Workflow } from "lucide-preact";
-import { StateBadge } from "../components/ui/badge";
+import { FlowState } from "../components/jobs/flow-state";
 import { ListScreen, type Page } from "../components/ui/list-screen";
 import { Name } from "../components/ui/name";
 import { FlowProgress } from "../components/ui/progress";
@@ -25,7 +25,7 @@ const COLUMNS: Column<Flow>[] = [
             </>
         ),
     },
-    { title: "State", cell: ({ state }) => <StateBadge state={state} /> },
+    { title: "State", cell: (flow) => <FlowState flow={flow} /> },
     { title: "Kind", cell: ({ kind }) => label(kind) },
     { title: "Created", cell: ({ created_at }) => <Time at={created_at} /> },
     { title: "Progress", kind: "text", cell: (flow) => <FlowProgress flow={flow} /> },

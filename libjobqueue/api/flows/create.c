@@ -13,6 +13,7 @@
  * it. A chain or graph stays in memory until the commit, which first validates its dependencies.
  */
 #include "api/flows/chunk_writer.h"
+#include "api/flows/flows.h"
 #include "api/flows/member_job.h"
 #include "config/settings.h"
 #include "core/record/info.h"
@@ -217,16 +218,30 @@ static int prepare_job(jobq_flow *flow, jobq_message *message, const char *key, 
                                 flow->queue->conf->s.max_payload, link, index, push);
 }
 
+/* Records the names and queues of the callbacks, because their nodes are deleted when they run. */
+static void store_callback_outline(jobq_flow *flow, const jobq_push *pushes)
+{
+    jobq__txn *txn = &flow->writer.txn;
+    const jobq_slice key = jobq__outline_key(txn, flow->summary.id, JOBQ__CALLBACK_OUTLINE_INDEX);
+    jobq__buf *page = jobq__txn_encoder(txn);
+
+    for (int which = 0; which < JOBQ_FLOW_CALLBACKS; which++)
+        jobq__outline_encode(
+            page, &(jobq__outline_entry){.name = pushes[which].name, .queue = pushes[which].queue});
+    jobq__txn_put(txn, key, jobq__txn_sealed(txn));
+}
+
 /* Adds the nodes of then, catch and finally to the first chunk. */
 static int add_callbacks(jobq_flow *flow, bool is_last)
 {
     jobq__flow_summary *summary = &flow->summary;
     const bool knows_all_members = is_last || summary->kind != JOBQ_FLOW_BATCH;
+    jobq_push pushes[JOBQ_FLOW_CALLBACKS] = {0};
+    bool has_callbacks = false;
 
     for (int which = 0; which < JOBQ_FLOW_CALLBACKS; which++) {
         const int64_t index = JOBQ__FIRST_CALLBACK_INDEX + which;
         jobq__node node = {0};
-        jobq_push push;
         int rc;
 
         if (!flow->callbacks[which])
@@ -234,14 +249,17 @@ static int add_callbacks(jobq_flow *flow, bool is_last)
         if (knows_all_members)
             flow->callbacks[which]->inherited = (jobq__inherited_tags){
                 jobq__slice(flow->shared_tags, flow->shared_tags_n), .own_kind_wins = true};
-        rc = prepare_job(flow, flow->callbacks[which], NULL, index, &push);
+        rc = prepare_job(flow, flow->callbacks[which], NULL, index, &pushes[which]);
         if (rc < 0)
             return rc;
-        jobq__encode_push(jobq__txn_encoder(&flow->writer.txn), &push);
+        jobq__encode_push(jobq__txn_encoder(&flow->writer.txn), &pushes[which]);
         node.push = jobq__txn_encoded(&flow->writer.txn);
         summary->callback_bytes[which] = (int64_t)node.push.n;
         jobq__node_put(&flow->writer.txn, summary->id, index, node);
+        has_callbacks = true;
     }
+    if (has_callbacks)
+        store_callback_outline(flow, pushes);
     return 0;
 }
 

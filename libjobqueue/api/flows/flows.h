@@ -18,6 +18,27 @@ int jobq__flow_load(jobq__txn *txn, jobq_slice id, jobq__flow_summary *out);
 /* Finds a flow's home queue and reads its status. Returns 0, JOBQ_ENOTFOUND or a store error. */
 int jobq__flow_find(jobq_queue *queue, jobq_slice id, jobq_flow_status *out);
 
+/* ---- child_keys.c ---------------------------------------------------------------------------- */
+
+/* Writes the keys of the child jobs from the index `first` up to summary->started into the outline.
+ * `labels` has those of all child jobs, as in jobq_call. */
+void jobq__flow_store_child_keys(jobq__txn *txn, const jobq__flow_summary *summary, int64_t first,
+                                 jobq_slice labels);
+
+/* ---- members.c ------------------------------------------------------------------------------- */
+
+/* The outline has a page for the callbacks, whose entry `which` is at this index + which. Their own
+ * indexes are in the middle of that page. Flows of version 0.1 lack it. */
+#define JOBQ__CALLBACK_OUTLINE_INDEX \
+    (JOBQ__FIRST_CALLBACK_INDEX - JOBQ__FIRST_CALLBACK_INDEX % JOBQ__OUTLINE_PAGE)
+
+/* These read the lists of a jobq_flow_view, in a transaction on the home queue. The caller frees
+ * *out, also after an error. */
+int jobq__flow_view_members(jobq__txn *txn, const jobq__flow_summary *summary,
+                            const int64_t *positions, size_t count, jobq_flow_members **out);
+int jobq__flow_view_callbacks(jobq__txn *txn, const jobq__flow_summary *summary,
+                              jobq_flow_members **out);
+
 /* ---- result.c -------------------------------------------------------------------------------- */
 
 /* Reads the return value of the member named `key`, in a transaction on the home queue. `out` owns

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Lists the members of a flow with their states, one page at a time.
+ * Lists the members and callbacks of a flow with their states.
  *
  * A member has no job in a queue before it is enqueued, and may have none after it has ended. Its
  * state is therefore derived from whichever of these records exists:
@@ -36,6 +36,7 @@ typedef struct {
     jobq__txn txn;
     const jobq__flow_summary *summary;
     const char *wanted_state; /* the state to list, or NULL for all */
+    bool is_view;             /* the keys and states are those of a jobq_flow_view */
     jobq_flow_members *out;
 } listing;
 
@@ -56,10 +57,14 @@ static const char *copy_temporary(listing *list, jobq_slice text)
     return copy_to(list, &list->txn.batch.arena, text);
 }
 
-/* Returns an empty entry for members of a batch and for added members, which have no outline. */
+/* Returns an empty entry for members of a batch and for added members, which have no outline. That
+ * of child jobs has only their keys, by which no result can be read, so it serves only views. */
 static jobq__outline_entry read_outline(listing *list, int64_t index)
 {
-    if (list->summary->kind == JOBQ_FLOW_BATCH || index >= JOBQ__FIRST_ADDED_INDEX)
+    const bool shows_child_keys = list->is_view && list->summary->parent.p;
+
+    if ((list->summary->kind == JOBQ_FLOW_BATCH && !shows_child_keys) ||
+        index >= JOBQ__FIRST_ADDED_INDEX)
         return (jobq__outline_entry){0};
     return jobq__outline_get(&list->txn, list->summary->id, index);
 }
@@ -117,7 +122,12 @@ static bool fill_from_job_in(listing *list, jobq_flow_member *member, int64_t in
     rc = jobq__store_find_brief(list->txn.store, queue, jobq__slice_text(id), &batch);
     is_found = rc >= 0 && batch.first;
     if (is_found) {
-        member->state = jobq_state_name((jobq_state)batch.first->state);
+        const bool is_cancelled =
+            batch.first->state == JOBQ_DEAD && batch.first->reason == JOBQ_REASON_CANCELLED;
+
+        member->state = list->is_view && is_cancelled
+                            ? "cancelled"
+                            : jobq_state_name((jobq_state)batch.first->state);
         member->name = copy_temporary(list, batch.first->name);
         member->error = copy_temporary(list, jobq__failure_text(&list->txn, batch.first));
         set_queue_and_job_id(list, member, index, queue);
@@ -158,8 +168,9 @@ static bool was_enqueued(const jobq__flow_summary *summary, int64_t position)
 
 static jobq_slice result_key(listing *list, const jobq_flow_member *member, int64_t index)
 {
-    return jobq__member_result_key(&list->txn, list->summary->id, jobq__slice_text(member->key),
-                                   index);
+    const char *label = list->summary->kind == JOBQ_FLOW_BATCH ? NULL : member->key;
+
+    return jobq__member_result_key(&list->txn, list->summary->id, jobq__slice_text(label), index);
 }
 
 static bool selects_failures(const listing *list)
@@ -243,6 +254,12 @@ static void fill_state_and_details(listing *list, jobq_flow_member *member, bool
     if (needs_job(member, result, node) && fill_from_job(list, member, index))
         return;
     member->state = state_without_job(summary, member->position, result, node);
+    if (list->is_view && summary->has_failure &&
+        jobq__member_index(summary->id, summary->failure.job_id) == index) {
+        member->error = copy_temporary(list, summary->failure.error);
+        if (!member->name && summary->failure.name.n > 0)
+            member->name = copy_temporary(list, summary->failure.name);
+    }
 }
 
 static bool is_wanted(const listing *list, const jobq_flow_member *member)
@@ -274,13 +291,13 @@ static void append_member(listing *list, jobq_flow_member member)
 
 /* Examines `count` members, and appends the wanted ones to the output. A result is stored under the
  * member's key, so the outline is read first. All results and nodes then take one round trip. */
-static void read_members(listing *list, int64_t first_position, size_t count)
+static void read_members(listing *list, const int64_t *positions, size_t count)
 {
     jobq_flow_member members[JOBQ__OUTLINE_PAGE] = {0};
     bool is_outline_damaged[JOBQ__OUTLINE_PAGE] = {false};
 
     for (size_t i = 0; i < count; i++) {
-        const int64_t position = first_position + (int64_t)i;
+        const int64_t position = positions[i];
         const int64_t index = jobq__member_index_at(list->summary, position);
         const jobq__outline_entry entry = read_outline(list, index);
 
@@ -301,8 +318,20 @@ static void read_members(listing *list, int64_t first_position, size_t count)
     }
 }
 
-/* Fills list->out with the matching members after the position `cursor`. Results and nodes can be
- * large, so it reads them in groups and frees each group's transaction before the next. */
+/* Examines up to JOBQ__OUTLINE_PAGE members. Results and nodes can be large, so each such group has
+ * a transaction of its own. */
+static int read_group(jobq__txn *flow_txn, listing *list, const int64_t *positions, size_t count)
+{
+    int rc;
+
+    jobq__txn_init(&list->txn, flow_txn->store, flow_txn->queue);
+    read_members(list, positions, count);
+    rc = list->txn.error;
+    jobq__txn_free(&list->txn);
+    return rc;
+}
+
+/* Fills list->out with the matching members after the position `cursor`. */
 static int fill_output(jobq__txn *flow_txn, listing *list, int64_t cursor)
 {
     const int64_t last = list->summary->created + list->summary->added - 1;
@@ -311,15 +340,23 @@ static int fill_output(jobq__txn *flow_txn, listing *list, int64_t cursor)
     if (selects_failures(list) && list->summary->failed == 0)
         return 0;
     while (cursor < last && list->out->count < list->out->limit && rc == 0) {
-        const int64_t count = jobq__min(last - cursor, JOBQ__OUTLINE_PAGE);
+        int64_t positions[JOBQ__OUTLINE_PAGE];
+        size_t count = 0;
 
-        jobq__txn_init(&list->txn, flow_txn->store, flow_txn->queue);
-        read_members(list, cursor + 1, (size_t)count);
-        rc = list->txn.error;
-        jobq__txn_free(&list->txn);
-        cursor += count;
+        while (count < JOBQ__OUTLINE_PAGE && cursor < last)
+            positions[count++] = ++cursor;
+        rc = read_group(flow_txn, list, positions, count);
     }
     return rc;
+}
+
+static jobq_flow_members *allocate_members(size_t limit)
+{
+    jobq_flow_members *members = jobq__zalloc(sizeof(*members) + limit * sizeof(members->items[0]));
+
+    if (members)
+        members->limit = limit;
+    return members;
 }
 
 static int check_state(const char *state)
@@ -363,10 +400,9 @@ int jobq_queue_flow_members(jobq_queue *queue, const char *id, size_t n, const c
     rc = jobq__flow_find(queue, jobq__slice(id, n), &status);
     if (rc < 0)
         return rc;
-    members = jobq__zalloc(sizeof(*members) + limit * sizeof(members->items[0]));
+    members = allocate_members(limit);
     if (!members)
         return jobq__error_nomem();
-    members->limit = limit;
 
     jobq__txn_init(&txn, queue->store, jobq__slice_text(status.queue));
     rc = jobq__flow_load(&txn, jobq__slice(id, n), &summary);
@@ -396,4 +432,65 @@ void jobq_flow_members_free(jobq_flow_members *members)
         return;
     jobq__arena_free(&members->arena);
     jobq__free(members);
+}
+
+/* ---- views ----------------------------------------------------------------------------------- */
+
+int jobq__flow_view_members(jobq__txn *txn, const jobq__flow_summary *summary,
+                            const int64_t *positions, size_t count, jobq_flow_members **out)
+{
+    listing list = {.summary = summary, .is_view = true, .out = allocate_members(count)};
+    int rc = list.out ? 0 : jobq__error_nomem();
+
+    for (size_t i = 0; i < count && rc == 0; i += JOBQ__OUTLINE_PAGE)
+        rc = read_group(txn, &list, positions + i,
+                        (size_t)jobq__min((int64_t)(count - i), JOBQ__OUTLINE_PAGE));
+    *out = list.out;
+    return rc;
+}
+
+/* For a callback that has not been triggered. A stopped flow triggers only `finally`. */
+static bool may_still_run(const jobq__flow_summary *summary, int which)
+{
+    return summary->finished_at_ms == 0 &&
+           (which == JOBQ_FLOW_FINALLY || !jobq__flow_is_stopped(summary));
+}
+
+static void read_callback(listing *list, int which)
+{
+    static const char *const keys[JOBQ_FLOW_CALLBACKS] = {"then", "catch", "finally"};
+    const jobq__flow_summary *summary = list->summary;
+    const int64_t index = JOBQ__FIRST_CALLBACK_INDEX + which;
+    jobq_flow_member callback = {.position = which, .run_ms = -1};
+
+    fill_from_outline(
+        list, &callback, index,
+        jobq__outline_get(&list->txn, summary->id, JOBQ__CALLBACK_OUTLINE_INDEX + which));
+    callback.key = keys[which];
+    if (!(summary->triggered_callbacks & (1 << which)))
+        callback.state = may_still_run(summary, which) ? "waiting" : "skipped";
+    else if (awaits_enqueue(jobq__node_get(&list->txn, summary->id, index)))
+        callback.state = "waiting";
+    else if (!fill_from_job(list, &callback, index))
+        callback.state = "gone";
+    append_member(list, callback);
+}
+
+int jobq__flow_view_callbacks(jobq__txn *txn, const jobq__flow_summary *summary,
+                              jobq_flow_members **out)
+{
+    listing list = {
+        .summary = summary, .is_view = true, .out = allocate_members(JOBQ_FLOW_CALLBACKS)};
+    int rc;
+
+    *out = list.out;
+    if (!list.out)
+        return jobq__error_nomem();
+    jobq__txn_init(&list.txn, txn->store, txn->queue);
+    for (int which = 0; which < JOBQ_FLOW_CALLBACKS; which++)
+        if (summary->callback_bytes[which] != 0)
+            read_callback(&list, which);
+    rc = list.txn.error;
+    jobq__txn_free(&list.txn);
+    return rc;
 }

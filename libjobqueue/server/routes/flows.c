@@ -3,7 +3,10 @@
  * Lists, shows, cancels and retries flows.
  */
 #include <jobqueue/flow.h>
+#include <jobqueue/sys/flow_view.h>
+#include <jobqueue/sys/history.h>
 
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -12,6 +15,25 @@
 
 /* The library retries all dead jobs of a flow in one call, which cannot stop at a deadline. */
 enum { MAX_RETRIED_JOBS = 5000 };
+/* How long the history is searched for each callback whose job is gone. */
+enum { CALLBACK_SEARCH_MS = JOBQ__API_BUDGET_MS / JOBQ_FLOW_CALLBACKS };
+
+static bool is_in_state(const jobq_flow_member *member, const char *state)
+{
+    return strcmp(member->state, state) == 0;
+}
+
+/* A dead callback does not change the state of its flow (rule V4), so they are counted apart. */
+static void write_flow(jobq__json *json, const jobq_flow_status *flow, const jobq_flow_view *view)
+{
+    const jobq_flow_member *callback;
+    int64_t dead = 0;
+
+    for (size_t i = 0; (callback = jobq_flow_members_get(view->callbacks, i)) != NULL; i++)
+        dead += is_in_state(callback, "dead");
+    jobq_flow_fields(flow, JOBQ__JSON_FIELDS(json));
+    jobq__json_int(json, "dead_callbacks", dead);
+}
 
 /* ---- listing --------------------------------------------------------------------------------- */
 
@@ -100,8 +122,22 @@ static int merge_flows_of_all_queues(jobq__request *request, flow_list *list)
     return rc;
 }
 
-static void write_page(jobq__json *json, const flow_list *list, size_t limit)
+static int write_listed_flow(jobq__request *request, const jobq_flow_status *flow)
 {
+    jobq_flow_view view = {0};
+    const int rc =
+        flow->dead > 0 ? jobq_queue_view_flow(request->queue, flow, /* members */ 0, &view) : 0;
+
+    jobq__json_open(request->json, NULL, '{');
+    write_flow(request->json, flow, &view);
+    jobq__json_close(request->json, '}');
+    jobq_flow_view_free(&view);
+    return rc;
+}
+
+static int write_page(jobq__request *request, const flow_list *list, size_t limit)
+{
+    jobq__json *json = request->json;
     const char *next = *list->read_until ? list->read_until : NULL;
 
     if (list->count > limit && strcmp(list->items[limit - 1].id, list->read_until) > 0)
@@ -109,12 +145,14 @@ static void write_page(jobq__json *json, const flow_list *list, size_t limit)
 
     jobq__json_open(json, "flows", '[');
     for (size_t i = 0; i < list->count && (!next || strcmp(list->items[i].id, next) >= 0); i++) {
-        jobq__json_open(json, NULL, '{');
-        jobq_flow_fields(&list->items[i], JOBQ__JSON_FIELDS(json));
-        jobq__json_close(json, '}');
+        const int rc = write_listed_flow(request, &list->items[i]);
+
+        if (rc < 0)
+            return rc;
     }
     jobq__json_close(json, ']');
     jobq__json_string(json, "next", next);
+    return 0;
 }
 
 /* Lists flows, newest first. There are two cursors:
@@ -149,7 +187,8 @@ static int list_flows(jobq__request *request)
         rc = merge_flows_of_all_queues(request, list);
     }
 
-    write_page(request->json, list, limit);
+    if (rc >= 0)
+        rc = write_page(request, list, limit);
     free(list);
     return rc;
 }
@@ -158,19 +197,112 @@ static int list_flows(jobq__request *request)
 
 static void write_member(jobq__json *json, const jobq_flow_member *member)
 {
+    const bool lacks_job = is_in_state(member, "deleted") || is_in_state(member, "waiting") ||
+                           is_in_state(member, "skipped");
+
     jobq__json_open(json, NULL, '{');
+    jobq__json_int(json, "position", member->position);
     jobq__json_string(json, "key", member->key);
     jobq__json_string(json, "name", jobq_display_name(member->name));
     /* The library calls a member "deleted" if it has failed and its job is no longer stored. */
-    jobq__json_string(json, "state",
-                      strcmp(member->state, "deleted") == 0 ? "failed" : member->state);
-    jobq__json_string(json, "job_id", member->job_id);
+    jobq__json_string(json, "state", is_in_state(member, "deleted") ? "failed" : member->state);
+    jobq__json_string(json, "job_id", lacks_job ? NULL : member->job_id);
+    /* Unlike jobq__json_string, this honours the option hide_payloads. */
+    jobq__json_field(json, &(jobq_field){.name = "error_message",
+                                         .type = JOBQ_FIELD_STRING,
+                                         .string = member->error,
+                                         .length = jobq__api_message_length(member->error)});
     jobq__json_seconds(json, "run_time", member->run_ms);
     jobq__json_open(json, "after", '['); /* the keys of the members that it depends on */
     for (size_t i = 0; i < member->after_count; i++)
         jobq__json_string(json, NULL, member->after[i]);
     jobq__json_close(json, ']');
     jobq__json_close(json, '}');
+}
+
+/* Only the history can tell that a callback whose job is gone was done. */
+static void write_callback(jobq__request *request, jobq_flow_member callback)
+{
+    jobq_info *job = NULL;
+
+    if (is_in_state(&callback, "gone") && callback.job_id &&
+        jobq_queue_find_within(request->queue, callback.queue, callback.job_id, CALLBACK_SEARCH_MS,
+                               &job) == 0)
+        callback.state = jobq_state_name((jobq_state)jobq_info_number(job, JOBQ_INFO_STATE));
+    write_member(request->json, &callback);
+    jobq_info_free(job);
+}
+
+static void write_lists(jobq__request *request, const jobq_flow_view *view)
+{
+    jobq__json *json = request->json;
+    const jobq_flow_member *member;
+
+    jobq__json_open(json, "members", '[');
+    for (size_t i = 0; (member = jobq_flow_members_get(view->members, i)) != NULL; i++)
+        write_member(json, member);
+    jobq__json_close(json, ']');
+    jobq__json_open(json, "callbacks", '[');
+    for (size_t i = 0; (member = jobq_flow_members_get(view->callbacks, i)) != NULL; i++)
+        write_callback(request, *member);
+    jobq__json_close(json, ']');
+}
+
+/* Whether a retry of the flow would retry any job, and otherwise why not. */
+typedef struct {
+    bool is_possible;
+    char refusal[JOBQ_SKIP_REASON_SIZE];
+} retry_check;
+
+static bool has_too_many_dead_jobs(const jobq_flow_status *flow, retry_check *check)
+{
+    if (flow->dead <= MAX_RETRIED_JOBS)
+        return false;
+    jobq__format(check->refusal, sizeof(check->refusal),
+                 "cannot retry more than %d dead jobs of a flow at once; retry them as a group of "
+                 "dead jobs, or run \"jobqueue retry %s\"",
+                 MAX_RETRIED_JOBS, flow->id);
+    return true;
+}
+
+/* Makes a dry run for one dead job after the other, until one is accepted or time runs out. */
+static void check_dead_jobs(jobq__request *request, const jobq_flow_members *list,
+                            retry_check *check)
+{
+    const int64_t deadline_ms = jobq__api_deadline();
+    const jobq_flow_member *member;
+
+    for (size_t i = 0; !check->is_possible && (member = jobq_flow_members_get(list, i)); i++) {
+        jobq_action retry = {
+            .kind = JOBQ_ACTION_RETRY, .ids = &member->job_id, .id_count = 1, .dry_run = true};
+
+        if (!is_in_state(member, "dead"))
+            continue;
+        /* If the check itself fails, the retry is offered and gives its own answer. */
+        check->is_possible =
+            jobq_queue_apply(request->queue, /* filter */ NULL, &retry) != JOBQ_EINCOMPLETE;
+        if (!*check->refusal)
+            jobq__format(check->refusal, sizeof(check->refusal), "%s", retry.skip_reason);
+        if (jobq__api_is_past(deadline_ms))
+            return;
+    }
+}
+
+static void write_retry(jobq__request *request, const jobq_flow_status *flow,
+                        const jobq_flow_view *view)
+{
+    retry_check check = {0};
+    char until[24];
+
+    if (!has_too_many_dead_jobs(flow, &check)) {
+        check_dead_jobs(request, view->callbacks, &check);
+        check_dead_jobs(request, view->members, &check);
+    }
+    jobq__json_bool(request->json, "can_retry", check.is_possible);
+    jobq__json_string(request->json, "retry_refusal",
+                      !check.is_possible && *check.refusal ? check.refusal : NULL);
+    jobq__format(until, sizeof(until), "%" PRId64, view->read_at_ms);
+    jobq__json_string(request->json, "until", until);
 }
 
 static int find_flow(jobq__request *request, jobq_flow_status *status_out)
@@ -182,27 +314,21 @@ static int find_flow(jobq__request *request, jobq_flow_status *status_out)
 static int get_flow(jobq__request *request)
 {
     jobq__json *json = request->json;
-    const jobq_flow_member *member;
-    jobq_flow_members *members = NULL;
+    jobq_flow_view view = {0};
     jobq_flow_status status;
     int rc = find_flow(request, &status);
 
-    if (rc < 0)
-        return rc;
-    if (status.state != JOBQ_FLOW_UNREADABLE)
-        rc = jobq_queue_flow_members(request->queue, status.id, strlen(status.id), /* state */ NULL,
-                                     /* after */ -1, JOBQ__API_MAX_ITEMS, &members);
-    if (rc < 0)
-        return rc;
-
-    jobq_flow_fields(&status, JOBQ__JSON_FIELDS(json));
-    jobq__json_open(json, "members", '[');
-    for (size_t i = 0; (member = jobq_flow_members_get(members, i)) != NULL; i++)
-        write_member(json, member);
-    jobq__json_close(json, ']');
-    jobq__json_bool(json, "members_complete", status.total <= JOBQ__API_MAX_ITEMS);
-    jobq_flow_members_free(members);
-    return 0;
+    if (rc == 0)
+        rc = jobq_queue_view_flow(request->queue, &status, JOBQ__API_MAX_ITEMS, &view);
+    if (rc == 0) {
+        write_flow(json, &status, &view);
+        jobq__json_string(json, "parent_id", *status.parent_id ? status.parent_id : NULL);
+        write_lists(request, &view);
+        jobq__json_bool(json, "members_complete", status.total <= JOBQ__API_MAX_ITEMS);
+        write_retry(request, &status, &view);
+    }
+    jobq_flow_view_free(&view);
+    return rc;
 }
 
 static int cancel_flow(jobq__request *request)
@@ -215,16 +341,14 @@ static int cancel_flow(jobq__request *request)
 
 static int retry_flow(jobq__request *request)
 {
+    retry_check check = {0};
     jobq_flow_status status;
     const int rc = find_flow(request, &status);
 
     if (rc < 0)
         return rc;
-    if (status.dead > MAX_RETRIED_JOBS)
-        return jobq__request_fail(request, 409, "conflict",
-                                  "cannot retry more than %d dead jobs of a flow at once; retry "
-                                  "them as a group of dead jobs, or run \"jobqueue retry %s\"",
-                                  MAX_RETRIED_JOBS, status.id);
+    if (has_too_many_dead_jobs(&status, &check))
+        return jobq__request_fail(request, 409, "conflict", "%s", check.refusal);
     return jobq__api_apply_to_id(request, JOBQ_ACTION_RETRY, /* edit */ NULL);
 }
 
@@ -232,6 +356,6 @@ const jobq__route jobq__api_flow_routes[] = {
     {"GET", "/api/flows", .handle = list_flows},
     {"GET", "/api/flows/{id}", .handle = get_flow},
     {"POST", "/api/flows/{id}/cancel", .handle = cancel_flow, .parameters = "dry_run"},
-    {"POST", "/api/flows/{id}/retry", .handle = retry_flow, .parameters = "dry_run"},
+    {"POST", "/api/flows/{id}/retry", .handle = retry_flow, .parameters = "dry_run, until"},
     {0},
 };

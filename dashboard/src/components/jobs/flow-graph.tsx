@@ -169,7 +169,7 @@ export function FlowGraph({ members }: { members: FlowMember[] }) {
                     <path class="edge" d={curve(points)} marker-end="url(#arrow)" />
                 ))}
                 {members.map((member, i) => (
-                    <Member key={member.key} member={member} position={positions[i]!} />
+                    <Member key={member.position} member={member} position={positions[i]!} />
                 ))}
             </svg>
         </div>

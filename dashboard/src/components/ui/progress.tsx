@@ -1,5 +1,5 @@
 // A progress bar with one or more colored parts.
-import { number } from "../../lib/format";
+import { number, percent } from "../../lib/format";
 import type { Flow } from "../../lib/types";
 import type { Tone } from "./badge";
 
@@ -19,7 +19,7 @@ export function Progress({ label, total, parts }: ProgressProps) {
             class="progress"
             role="progressbar"
             aria-label={label}
-            aria-valuenow={Math.round(share(progress))}
+            aria-valuenow={Math.floor(share(progress))}
         >
             {Object.entries(parts).map(([tone, value]) => (
                 <div class={`tone-${tone}`} style={{ width: `${share(value)}%` }} />
@@ -29,6 +29,11 @@ export function Progress({ label, total, parts }: ProgressProps) {
 }
 
 type Counts = Pick<Flow, "total" | "done" | "failed"> & { skipped?: number };
+
+/** 2,499 of 2,500 would be rounded to "100%", which must mean that all are done. */
+export function percentDone({ done, total }: Counts): string {
+    return percent(done >= total ? 1 : Math.min(done / total, 0.999));
+}
 
 /** Also used for a Laravel batch. */
 export function FlowProgress({ flow, noun = "Flow" }: { flow: Counts; noun?: string }) {
