@@ -7,17 +7,27 @@ import { FlowProgress } from "../components/ui/progress";
 import { Empty, Loaded, Notice } from "../components/ui/states";
 import { Pager, Table, type Column } from "../components/ui/table";
 import { Time } from "../components/ui/time";
+import { NO_VALUE, plural } from "../lib/format";
 import { usePoll } from "../lib/poll";
 import { jobLink, link, route } from "../lib/router";
 import type { Flow } from "../lib/types";
 import { path } from "../lib/url";
 
+/** Laravel does not know whether the jobs of an unfinished batch still exist. */
 type Batch = Pick<
     Flow,
-    "id" | "name" | "state" | "total" | "done" | "failed" | "created_at" | "finished_at"
->;
+    "id" | "name" | "total" | "done" | "failed" | "created_at" | "finished_at"
+> & {
+    state: "unfinished" | "done" | "failed" | "cancelled";
+};
 type BatchList = { batches: Batch[]; next: string | null };
-type BatchDetails = Batch & { failed_jobs: FailedJob[]; next: string | null };
+/** `chained` counts the jobs that follow a failed job in a chain, and so were never dispatched. */
+type BatchDetails = Batch & {
+    allows_failures: boolean;
+    chained: number;
+    failed_jobs: FailedJob[];
+    next: string | null;
+};
 /** `is_dead` means that jobqueue has the job, and not only Laravel's table failed_jobs. */
 type FailedJob = { id: string; name: string | null; error: string | null; is_dead: boolean };
 
@@ -37,7 +47,8 @@ const FAILED_COLUMNS: Column<FailedJob>[] = [
     {
         title: "Job",
         kind: "text",
-        cell: ({ id, name, is_dead }) => (is_dead ? <a href={jobLink(id)}>{name}</a> : name),
+        cell: ({ id, name, is_dead }) =>
+            is_dead ? <a href={jobLink(id)}>{name}</a> : (name ?? NO_VALUE),
     },
     { title: "Id", cell: ({ id }) => <code>{id}</code> },
     { title: "Error", kind: "text", cell: ({ error }) => error ?? "Retried or deleted" },
@@ -66,8 +77,45 @@ export function BatchesScreen() {
     );
 }
 
-const canRetry = ({ state, failed_jobs, next }: BatchDetails) =>
-    state !== "cancelled" && (next !== null || failed_jobs.some((job) => job.is_dead));
+/** The jobs on other pages may be dead too. The dialog counts them. */
+const canRetry = ({ state, failed, failed_jobs }: BatchDetails) =>
+    state !== "cancelled" &&
+    (failed > failed_jobs.length || failed_jobs.some((job) => job.is_dead));
+
+function Advice({ batch }: { batch: BatchDetails }) {
+    const command = <code>php artisan queue:retry-batch {batch.id}</code>;
+    if (batch.state === "cancelled") {
+        if (batch.failed === 0) return null;
+        return (
+            <Notice tone="warning" title="The jobs of a cancelled batch cannot be retried here.">
+                {!batch.allows_failures && "Without allowFailures(), a failure cancels the batch. "}
+                A job that checks for the cancellation would count as done without working. Dispatch
+                a new batch or, if the jobs do not check, run {command}.
+            </Notice>
+        );
+    }
+    return (
+        <>
+            {batch.chained > 0 && (
+                <Notice tone="info">
+                    Chains hold back {plural(batch.chained, "job")} until the failed jobs before
+                    them have succeeded.
+                </Notice>
+            )}
+            {batch.failed_jobs.some((job) => job.error && !job.is_dead) && (
+                <Notice tone="info">
+                    To retry the jobs in Laravel's failed_jobs table, run {command}.
+                </Notice>
+            )}
+            {batch.state === "unfinished" && (
+                <Notice tone="info">
+                    Laravel waits for the remaining jobs, even if they were cancelled or deleted.
+                    View jobs shows those that exist.
+                </Notice>
+            )}
+        </>
+    );
+}
 
 export function BatchScreen({ id }: { id: string }) {
     const tag = `batch:${id}`;
@@ -94,19 +142,7 @@ export function BatchScreen({ id }: { id: string }) {
             <Loaded resource={resource}>
                 {(batch) => (
                     <>
-                        {batch.failed_jobs.some((job) => job.error && !job.is_dead) && (
-                            <Notice tone="info">
-                                To retry the jobs in Laravel's failed_jobs table, run
-                                queue:retry-batch.
-                            </Notice>
-                        )}
-                        {batch.state === "cancelled" && (
-                            <Notice tone="warning">
-                                The jobs of a cancelled batch cannot be retried here, because those
-                                that check for the cancellation would do nothing. Dispatch a new
-                                batch, or run queue:retry-batch.
-                            </Notice>
-                        )}
+                        <Advice batch={batch} />
                         <Card title="Progress" padded>
                             <FlowProgress flow={batch} noun="Batch" />
                         </Card>

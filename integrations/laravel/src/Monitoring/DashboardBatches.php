@@ -7,11 +7,13 @@ namespace JobQueue\Laravel\Monitoring;
 
 use Illuminate\Bus\Batch;
 use Illuminate\Bus\BatchRepository;
+use Illuminate\Contracts\Encryption\Encrypter;
 use Illuminate\Contracts\Foundation\Application;
 use Illuminate\Database\QueryException;
 use Illuminate\Http\Response;
 use Illuminate\Support\Str;
 use JobQueue\Laravel\Failure\FailedJobTable;
+use JobQueue\Laravel\Job;
 use JobQueue\Laravel\Payload\Payload;
 use JobQueue\Laravel\Queue;
 use JobQueue\State;
@@ -21,6 +23,7 @@ use JobQueue\State;
  *
  * @internal
  * @phpstan-import-type FailedRow from FailedJobTable
+ * @phpstan-type Failure array{row: FailedRow|null, state: State|null}
  */
 final class DashboardBatches
 {
@@ -64,7 +67,7 @@ final class DashboardBatches
         $found = $this->batches->get(self::PAGE_SIZE + 1, $after);
 
         return [
-            'batches' => array_map(self::summary(...), array_slice($found, 0, self::PAGE_SIZE)),
+            'batches' => array_map($this->summary(...), array_slice($found, 0, self::PAGE_SIZE)),
             'next' => count($found) > self::PAGE_SIZE ? $found[self::PAGE_SIZE - 1]->id : null,
         ];
     }
@@ -72,22 +75,36 @@ final class DashboardBatches
     /** @return array<string, mixed> */
     private function details(Batch $batch, int $offset): array
     {
-        $end = $offset + self::PAGE_SIZE;
         /** @var list<string> $ids */
         $ids = $batch->failedJobIds;
+        // A job that succeeds after a retry leaves the list, so the requested page may no longer exist.
+        $lastPageOffset = intdiv(max(count($ids) - 1, 0), self::PAGE_SIZE) * self::PAGE_SIZE;
+        $offset = max(0, min($offset, $lastPageOffset));
+        $end = $offset + self::PAGE_SIZE;
 
-        return self::summary($batch) + [
+        return $this->summary($batch) + [
+            'allows_failures' => $batch->allowsFailures(),
             'failed_jobs' => array_map($this->failedJob(...), array_slice($ids, $offset, self::PAGE_SIZE)),
             'next' => count($ids) > $end ? (string) $end : null,
+        ];
+    }
+
+    /** @return Failure the job's row in failed_jobs, and its state if the store has the job */
+    private function findFailure(string $id): array
+    {
+        /** @var FailedRow|null $row */
+        $row = $this->app->make('queue.failer')->find($id);
+
+        return [
+            'row' => $row,
+            'state' => $row ? Queue::of($this->app, $row->connection)?->native()->find($id)?->state : null,
         ];
     }
 
     /** @return array<string, mixed> */
     private function failedJob(string $id): array
     {
-        /** @var FailedRow|null $row */
-        $row = $this->app->make('queue.failer')->find($id);
-        $state = $row ? Queue::of($this->app, $row->connection)?->native()->find($id)?->state : null;
+        ['row' => $row, 'state' => $state] = $this->findFailure($id);
         $isDead = $state === State::Dead;
 
         return [
@@ -102,23 +119,67 @@ final class DashboardBatches
         ];
     }
 
-    /** @return array<string, mixed> */
-    private static function summary(Batch $batch): array
+    /** Returns how many jobs follow this one in its chain. It creates none of the application's objects. */
+    private function countChained(string $payload): int
     {
-        $failed = count($batch->failedJobIds); // failedJobs also counts the jobs that have succeeded after a retry.
+        $fields = Payload::decode($payload);
+        $command = $fields['data']['command'] ?? '';
+        $read = function () use ($fields, $command): int {
+            /** @var string $serialized */
+            $serialized = Job::isEncrypted($fields) ? $this->app->make(Encrypter::class)->decrypt($command) : $command;
+
+            return count((array) (((array) unserialize($serialized, ['allowed_classes' => false]))['chained'] ?? []));
+        };
+
+        return rescue($read, 0, report: false);
+    }
+
+    /**
+     * Laravel counts as pending every job that is not done. Of those, this returns how many cannot run without an
+     * operator: [the failed jobs that were not retried, the jobs that follow them in chains].
+     *
+     * Each failed job takes two queries, so more than a page of them are all taken as failed and unchained.
+     *
+     * @return array{int, int}
+     */
+    private function countStuck(Batch $batch): array
+    {
+        /** @var list<string> $ids */
+        $ids = $batch->failedJobIds;
+        if ($batch->cancelled() || count($ids) > self::PAGE_SIZE) {
+            return [count($ids), 0];
+        }
+        $failed = $chained = 0;
+        foreach ($ids as $id) {
+            ['row' => $row, 'state' => $state] = $this->findFailure($id);
+            if ($row && ($state === null || $state === State::Dead)) {
+                $failed++;
+                $chained += $this->countChained($row->payload);
+            }
+        }
+
+        return [$failed, $chained];
+    }
+
+    /** @return array<string, mixed> */
+    private function summary(Batch $batch): array
+    {
+        [$stillFailed, $chained] = $this->countStuck($batch);
 
         return [
             'id' => $batch->id,
             'name' => $batch->name,
-            // Laravel counts a failed job as pending too.
+            // An unfinished batch need not be running, because Laravel also waits for jobs that were deleted.
             'state' => match (true) {
                 $batch->cancelled() => 'cancelled',
-                $batch->pendingJobs > $failed => 'running',
-                default => $failed ? 'failed' : 'done',
+                $batch->pendingJobs > $stillFailed + $chained => 'unfinished',
+                default => $stillFailed ? 'failed' : 'done',
             },
             'total' => $batch->totalJobs,
             'done' => $batch->processedJobs(),
-            'failed' => $failed,
+            // failedJobs also counts the jobs that have succeeded after a retry.
+            'failed' => count($batch->failedJobIds),
+            'chained' => $chained,
             'created_at' => $batch->createdAt->toISOString(),
             'finished_at' => $batch->finishedAt?->toISOString(),
         ];
