@@ -6,6 +6,7 @@ import type { ActionResult, Flow, FlowDetails } from "../../lib/types";
 import { path } from "../../lib/url";
 import { DialogButton } from "../ui/action";
 import { Dialog } from "../ui/dialog";
+import { neutral, type Outcome } from "../ui/toast";
 
 function RetryDialog({ flow }: { flow: FlowDetails }) {
     // With `until`, a job that was retried meanwhile and has died again does not run a third time.
@@ -36,7 +37,7 @@ function describeMembers(flow: Flow): string {
     return counts.length > 0 ? ` Members: ${counts.join(", ")}.` : "";
 }
 
-async function cancelFlow(id: string): Promise<string> {
+async function cancelFlow(id: string): Promise<Outcome> {
     // The outcome is reported even if the flow cannot be read afterwards.
     const readFlow = () => get<Flow>(path`flows/${id}`).catch(() => null);
     let result: ActionResult;
@@ -46,7 +47,7 @@ async function cancelFlow(id: string): Promise<string> {
         const flow = error instanceof ApiError && error.status === 409 && (await readFlow());
         if (!flow) throw error;
         if (flow.state === "cancelled") {
-            return `The flow was already cancelled.${describeMembers(flow)}`;
+            return neutral(`The flow was already cancelled.${describeMembers(flow)}`);
         }
         throw new Error(
             `Nothing was cancelled: the flow had already ended.${describeMembers(flow)}`,
@@ -56,9 +57,9 @@ async function cancelFlow(id: string): Promise<string> {
     const flow = await readFlow();
     const members = flow ? describeMembers(flow) : "";
     const { state: stateBefore, outcome } = result.jobs[0]!;
-    if (stateBefore === "cancelled") return `The flow was already cancelled.${members}`;
+    if (stateBefore === "cancelled") return neutral(`The flow was already cancelled.${members}`);
     return outcome === "requested"
-        ? `Requested the cancellation. Running members may still complete.${members}`
+        ? neutral(`Requested the cancellation. Running members may still complete.${members}`)
         : `Cancelled the flow.${members}`;
 }
 
