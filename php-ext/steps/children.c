@@ -158,7 +158,9 @@ static void call_children(zval *self, const char *name, HashTable *items, zval *
                             .keys_size = ZSTR_LEN(keys),
                             .timeout_ms = ms,
                             .has_undo = ZEND_FCI_INITIALIZED(undo->function.fci),
-                            .undo_options = undo_options};
+                            .undo_options = undo_options,
+                            .labels = ZSTR_VAL(keys),
+                            .labels_size = ZSTR_LEN(keys)};
     const int rc = jobq_job_call(job->job, name, &call, &step, outcomes);
     zend_string_release(keys);
     if (php_jobq_continue_or_end_run(job, name, rc, &step) == SUCCESS) {

@@ -389,7 +389,10 @@ export function JobsScreen() {
             <PageHeader title="Jobs">
                 <SearchBox filter={filter} onRepeat={refresh} />
                 {filter.name && (
-                    <a class="button" href={jobTypeLink(filter.name)}>
+                    <a
+                        class="button"
+                        href={withQuery(jobTypeLink(filter.name), { queue: filter.queue })}
+                    >
                         <ChartLine />
                         Charts
                     </a>

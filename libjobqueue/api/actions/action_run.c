@@ -175,6 +175,13 @@ static void skip_for_state(jobq__action_run *run, const jobq_record *record)
     jobq__action_skip(run, job, JOBQ_SKIP_WRONG_STATE, cause);
 }
 
+/* The cutoff keeps a repeated retry of a flow from running a job that has died again. */
+static bool died_after_cutoff(const jobq__action_run *run, const jobq_record *record)
+{
+    return run->targets_are_members && run->action->until_ms && record->state == JOBQ_DEAD &&
+           record->died_at_ms > run->action->until_ms;
+}
+
 static int visit_target(const id_scan *scan, const jobq_info *job)
 {
     jobq__action_run *run = scan->run;
@@ -184,6 +191,8 @@ static int visit_target(const id_scan *scan, const jobq_info *job)
 
     if (rc < 0)
         return jobq__count_if_failed(run->queue, rc);
+    if (died_after_cutoff(run, job->record))
+        difference = "it has died since the flow was read; see its new error first";
     if (difference)
         jobq__action_skip(run, jobq__action_job_of(job->record), JOBQ_SKIP_WRONG_STATE, difference);
     else if (scan->states & JOBQ_STATE_BIT(job->record->state))

@@ -696,6 +696,7 @@ int jobq__call_continue(jobq_job *job, jobq__begun_step *begun, const jobq_call 
 
     call.children.messages = request->messages;
     call.children.count = request->count;
+    call.children.labels = jobq__slice(request->labels, request->labels_size);
     call.labels_hash = jobq__hash32(request->keys, request->keys_size);
     call.timeout_ms = request->timeout_ms;
     for (size_t i = 0; i < request->count; i++)

@@ -199,6 +199,7 @@ static size_t add_child(jobq__txn *txn, const jobq__children *children, jobq__fl
 /* Adds as many children as fit into one transaction. Returns whether any must be forwarded. */
 static bool add_chunk(jobq__txn *txn, const jobq__children *children, jobq__flow_summary *summary)
 {
+    const int64_t first = summary->started;
     chunk current = {0};
     size_t bytes = 0;
     bool must_forward;
@@ -207,6 +208,7 @@ static bool add_chunk(jobq__txn *txn, const jobq__children *children, jobq__flow
                        summary->started < summary->created;
          n++)
         bytes += add_child(txn, children, summary, &current);
+    jobq__flow_store_child_keys(txn, summary, first, children->labels);
     must_forward = current.to_forward.count > 0;
     jobq__event_list_flush(&current.to_forward, txn);
     jobq__buf_free(&current.to_forward.events);

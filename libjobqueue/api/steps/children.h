@@ -19,6 +19,7 @@ typedef struct {
     jobq_message *const *messages;
     jobq_step *outcomes; /* each child's id and result or error; `parent` owns the strings */
     size_t count;        /* of both arrays */
+    jobq_slice labels;   /* as in jobq_call */
 } jobq__children;
 
 /* Validates messages[index] and encodes it into `push`, but stores nothing. The child inherits its

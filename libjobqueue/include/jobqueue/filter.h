@@ -231,7 +231,8 @@ typedef struct {
      * This retries such jobs too. @since 0.2 */
     bool begin_again;
     /* A cutoff on the store's clock. Jobs that were pushed after it are left alone. If only dead
-     * jobs are selected, the time of death counts instead. 0 is replaced with the current time. */
+     * jobs are selected, the time of death counts instead. 0 is replaced with the current time.
+     * With ids, it applies only to the dead jobs of a flow, and 0 means no cutoff. */
     int64_t until_ms;
     const char *after; /* the `scan.next` of an earlier call that used up its budget */
     /* How long a call without ids may take; 0 = no limit. Two actions can take longer:

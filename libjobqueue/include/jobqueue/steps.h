@@ -166,6 +166,10 @@ typedef struct {
      * one has succeeded. */
     bool has_undo;
     const jobq_conf *undo_options; /* as in jobq_job_step_begin; may be NULL */
+    /* The keys that the dashboard shows for the child jobs, each followed by a NUL. They are
+     * ignored unless there are `count` of them. @since 0.2 */
+    const char *labels;
+    size_t labels_size;
 } jobq_call;
 
 /* Pushes child jobs once, and waits until all have ended. *step_out is SUSPENDED, DONE, or FAILED

@@ -77,7 +77,8 @@ static int apply_and_report(jobq__request *request, const jobq_filter *filter, j
         jobq__request_bool(request, "fresh", &action->fresh) < 0 ||
         jobq__request_bool(request, "begin_again", &action->begin_again) < 0 ||
         jobq__request_bool(request, "hard", &action->hard) < 0 ||
-        jobq__request_bool(request, "without_undo", &action->without_undo) < 0)
+        jobq__request_bool(request, "without_undo", &action->without_undo) < 0 ||
+        jobq__request_int(request, "until", 1, INT64_MAX, &action->until_ms) < 0)
         return JOBQ_EINVAL;
 
     action->on_job = write_job;
@@ -213,8 +214,7 @@ static int apply_to_filter(jobq__request *request, jobq_action_kind kind)
     int rc;
 
     if (read_filter_and_cursor(request, &action, &filter) < 0 ||
-        jobq__request_bool(request, "all", &action.all) < 0 ||
-        jobq__request_int(request, "until", 1, INT64_MAX, &action.until_ms) < 0)
+        jobq__request_bool(request, "all", &action.all) < 0)
         return JOBQ_EINVAL;
 
     rc = apply_and_report(request, &filter, &action);

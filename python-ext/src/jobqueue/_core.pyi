@@ -195,7 +195,15 @@ class Job(JobMethods, StepMethods):
     def _wait_for(self, names: list[str], timeout: Seconds | None, /) -> tuple[Any, ...]: ...
     def _reject_wait(self, name: str, /) -> None: ...
     def _call(
-        self, name: str, jobs: Any, keys: bytes, within: Any, options: Any, undoable: object, /
+        self,
+        name: str,
+        jobs: Any,
+        keys: bytes,
+        labels: bytes,
+        within: Any,
+        options: Any,
+        undoable: object,
+        /,
     ) -> Any: ...
     @property
     def _kind(self) -> str: ...

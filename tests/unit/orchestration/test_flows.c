@@ -566,8 +566,8 @@ static void test_large_batch_stores_only_its_first_members(void **state)
     commit();
     assert_int_equal(run(), 902);
     assert_status("done 0 1400 0 0");
-    /* The additional key is the unused callback. */
-    assert_int_equal(count_keys("default", JOBQ__KEY_FLOW_DATA), JOBQ_FLOW_LISTED_MEMBERS + 1);
+    /* The additional keys are the unused callback and the outline of the callbacks. */
+    assert_int_equal(count_keys("default", JOBQ__KEY_FLOW_DATA), JOBQ_FLOW_LISTED_MEMBERS + 2);
 }
 
 /* Rule V7. */

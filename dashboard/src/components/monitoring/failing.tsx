@@ -6,6 +6,7 @@ import { duration, number, plural } from "../../lib/format";
 import { usePoll, useResource } from "../../lib/poll";
 import { jobLink, jobTypeLink, link } from "../../lib/router";
 import type { Breakdown, FailingList, FailingName, NameSeries } from "../../lib/types";
+import { withQuery } from "../../lib/url";
 import { BulkButton, recentlyFailedJobFilters } from "../actions/bulk-actions";
 import { PauseButton } from "../actions/limits";
 import { errorText } from "../jobs/job-state";
@@ -31,7 +32,11 @@ function Trend({ name, queue }: { name: string; queue: string }) {
     const peak = Math.max(1, ...points.map(({ done, failed }) => done + failed));
     const height = (count: number) => ({ height: `${(100 * count) / peak}%` });
     return (
-        <a class="trend" href={jobTypeLink(name)} aria-label={`Charts of ${name}`}>
+        <a
+            class="trend"
+            href={withQuery(jobTypeLink(name), { queue, minutes: SERIES_MINUTES })}
+            aria-label={`Charts of ${name}`}
+        >
             {points.map(({ done, failed }) => (
                 <span>
                     <span class="tone-danger" style={height(failed)} />

@@ -321,18 +321,20 @@ static PyObject *call_children(core_job *self, const char *name, const jobq_call
     return result;
 }
 
-/* _call(name, tuple of jobs, keys, timeout or None, options of the undo, has_undo) runs child jobs,
- * and returns what call_children() does. `keys` are bytes that identify the jobs, to detect that a
- * later run passes others. The public methods call the timeout `within`. */
+/* _call(name, tuple of jobs, keys, labels, timeout or None, options of the undo, has_undo) runs
+ * child jobs, and returns what call_children() does. `keys` and `labels` are as in jobq_call.
+ * The public methods call the timeout `within`. */
 PyObject *core_job_call(core_job *self, PyObject *args)
 {
     core_str_arg name = {.name = "name"};
     PyObject *items, *timeout, *options;
     int has_undo;
-    const char *keys;
+    const char *keys, *labels;
+    Py_ssize_t labels_size;
     int64_t ms = -1; /* no timeout */
-    if (!PyArg_ParseTuple(args, "O&O!yOO!p", core_str_arg_read, &name, &PyTuple_Type, &items, &keys,
-                          &timeout, &PyDict_Type, &options, &has_undo) ||
+    if (!PyArg_ParseTuple(args, "O&O!yy#OO!p", core_str_arg_read, &name, &PyTuple_Type, &items,
+                          &keys, &labels, &labels_size, &timeout, &PyDict_Type, &options,
+                          &has_undo) ||
         (timeout != Py_None && !core_read_duration(timeout, "within", &ms))) {
         return NULL;
     }
@@ -351,7 +353,9 @@ PyObject *core_job_call(core_job *self, PyObject *args)
                             .keys_size = strlen(keys),
                             .timeout_ms = ms,
                             .has_undo = has_undo,
-                            .undo_options = conf};
+                            .undo_options = conf,
+                            .labels = labels,
+                            .labels_size = (size_t)labels_size};
     PyObject *result = messages ? call_children(self, name.p, &call, children) : NULL;
     core_messages_free(messages);
     jobq_conf_free(conf);

@@ -46,6 +46,8 @@ def call_step(
     jobs_to_push = tuple(messages.values())
     # The library compares these bytes to detect that an earlier run had other keys.
     encoded_keys = ascii([str(key) for key in messages]).encode() if is_mapping else b""
+    labels = "".join(f"{key}\0" for key in messages) if is_mapping else ""
+    encoded_labels = labels.encode(errors="replace")
     options = dict(options)
     within = not_negative(options.pop("within", None))
     # Step knows how to run an undo. Its own function is None, because the children do the work.
@@ -54,7 +56,7 @@ def call_step(
 
     def begin() -> Outcome:
         fields, fields_of_children = job._call(
-            name, jobs_to_push, encoded_keys, within, step._options, undoable
+            name, jobs_to_push, encoded_keys, encoded_labels, within, step._options, undoable
         )
         outcomes = [Outcome(*child) for child in fields_of_children]
         return outcome_or_suspend(name, fields)._replace(has_result=True, result=outcomes)

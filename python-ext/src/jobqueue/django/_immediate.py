@@ -197,7 +197,14 @@ class ImmediateJob(StepMethods):
     raise_if_interrupted = extend = keep_alive = progress  # these do nothing either
 
     def _call(
-        self, name: str, messages: Any, keys: bytes, within: Any, options: Any, undoable: Any
+        self,
+        name: str,
+        messages: Any,
+        keys: bytes,
+        labels: bytes,
+        within: Any,
+        options: Any,
+        undoable: Any,
     ) -> Any:
         """Implements job.call() and call_all(). Each of `messages` describes one child job.
 

@@ -10,7 +10,7 @@
     crash      kill the process
     steps      run a step and a child job, and return the value of the signal "approved"
     child      call a child job with this payload, in `child_queue` if that is given
-    children   call a child job for each of these payloads
+    children   call a child job for each of these payloads, which may have keys
     signal     wait a day for this signal
     sleep      sleep for this many seconds in a step
     record     append the job's id to this file
@@ -132,7 +132,10 @@ def handle(job: Job, payload):
             "label", "print", payload["child"], queue=payload.get("child_queue", job.queue)
         )
     if "children" in payload:
-        return job.call_all("labels", [("print", child) for child in payload["children"]])
+        children = payload["children"]
+        if isinstance(children, dict):
+            return job.call_all("labels", {key: ("print", children[key]) for key in children})
+        return job.call_all("labels", [("print", child) for child in children])
     if "signal" in payload:
         return job.wait_for(payload["signal"], timeout=86400)
     if "sleep" in payload:
