@@ -23,7 +23,7 @@ struct jobq_limits {
 
 typedef enum { LIST_LIMITS, LIST_JOB_PAUSES } list_kind;
 
-/* Hands the list to the caller, or frees it if filling it has failed. `rc` is the store's result. */
+/* Hands the list to the caller, or frees it after a failure. `rc` is the store's result. */
 static int finish_list(jobq_queue *queue, jobq_limits *list, int rc, jobq_limits **list_out)
 {
     if (rc == 0 && list->items.failed)

@@ -37,19 +37,13 @@ const jobq__http_header jobq__security_headers[] = {
 
 /* The route table of every module. assets.c serves the dashboard and /api/openapi.json. */
 static const jobq__route *const tables[] = {
-    jobq__api_status_routes,
-    jobq__api_queue_routes,
-    jobq__api_job_routes,
-    jobq__api_name_routes,
-    jobq__api_dead_routes,
-    jobq__api_schedule_routes,
-    jobq__api_flow_routes,
-    jobq__api_doctor_routes,
-    jobq__overview_routes,
-    jobq__prometheus_routes,
-    jobq__api_step_routes,
-    jobq__api_action_routes,
-    NULL,
+    jobq__api_status_routes,   jobq__api_queue_routes,
+    jobq__api_job_routes,      jobq__api_name_routes,
+    jobq__api_dead_routes,     jobq__api_rerun_routes,
+    jobq__api_schedule_routes, jobq__api_flow_routes,
+    jobq__api_doctor_routes,   jobq__overview_routes,
+    jobq__prometheus_routes,   jobq__api_step_routes,
+    jobq__api_action_routes,   NULL,
 };
 
 typedef struct {

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Cancels, retries, deletes or moves one job, or the jobs that match a filter. Reschedules one job.
+ * Cancels, deletes or moves one job, or the jobs that match a filter. Reschedules one job, and
+ * retries many.
  *
  * With a filter, a request works for a limited time and returns a cursor in `next`. The client
  * repeats it with that cursor as `after`, until the reply says `complete`. It copies `until` from
@@ -18,7 +19,6 @@
 #include "util/str.h"
 
 #define PARAMETERS JOBQ__FILTER_PARAMETERS ", all, dry_run, until, after"
-#define EXPECTATION "expected_state, fence"
 
 typedef struct {
     jobq__json *json;
@@ -152,10 +152,9 @@ static int apply_to_path(jobq__request *request, jobq_action *action)
                                                : action->skip_reason);
 }
 
-int jobq__api_apply_to_id(jobq__request *request, jobq_action_kind kind,
-                          const struct jobq_edit *edit)
+int jobq__api_apply_to_id(jobq__request *request, jobq_action_kind kind)
 {
-    return apply_to_path(request, &(jobq_action){.kind = kind, .edit = edit});
+    return apply_to_path(request, &(jobq_action){.kind = kind});
 }
 
 static int require_unit(jobq__request *request, const char *name)
@@ -227,17 +226,20 @@ static int apply_to_filter(jobq__request *request, jobq_action_kind kind)
 
 /* ---- the routes ------------------------------------------------------------------------------ */
 
-static int apply(jobq__request *request, jobq_action_kind kind)
+int jobq__api_apply_to_job(jobq__request *request, jobq_action_kind kind,
+                           const struct jobq_edit *edit)
 {
     const char *id = request->path_parameter;
 
-    if (!id)
-        return apply_to_filter(request, kind);
     if (jobq_id_is_flow(id, strlen(id))) /* the routes of flows bound their work */
         return jobq__request_fail(request, 404, "not_found", "no job has the id \"%s\"", id);
-    if (kind == JOBQ_ACTION_RETRY && request->body_length > 0)
-        return jobq__api_retry_edited(request);
-    return jobq__api_apply_to_id(request, kind, /* edit */ NULL);
+    return apply_to_path(request, &(jobq_action){.kind = kind, .edit = edit});
+}
+
+static int apply(jobq__request *request, jobq_action_kind kind)
+{
+    return request->path_parameter ? jobq__api_apply_to_job(request, kind, /* edit */ NULL)
+                                   : apply_to_filter(request, kind);
 }
 
 static int cancel_jobs(jobq__request *request)
@@ -283,15 +285,13 @@ static int reschedule_job(jobq__request *request)
 
 const jobq__route jobq__api_action_routes[] = {
     {"POST", "/api/jobs/{id}/cancel", .handle = cancel_jobs,
-     .parameters = EXPECTATION ", intent, final_steps, dry_run, hard"},
-    {"POST", "/api/jobs/{id}/retry", .handle = retry_jobs,
-     .parameters = EXPECTATION ", intent, dry_run, fresh, step"},
+     .parameters = JOBQ__API_EXPECTATION ", intent, final_steps, dry_run, hard"},
     {"POST", "/api/jobs/{id}/delete", .handle = delete_jobs,
-     .parameters = EXPECTATION ", dry_run, without_undo"},
-    {"POST", "/api/jobs/{id}/move", .handle = move_jobs, .parameters = EXPECTATION ", dry_run, to"},
+     .parameters = JOBQ__API_EXPECTATION ", dry_run, without_undo"},
+    {"POST", "/api/jobs/{id}/move", .handle = move_jobs,
+     .parameters = JOBQ__API_EXPECTATION ", dry_run, to"},
     {"POST", "/api/jobs/{id}/reschedule", .handle = reschedule_job,
-     .parameters = EXPECTATION ", priority, delay, at"},
-    {"POST", "/api/jobs/{id}/rerun", .handle = jobq__api_rerun_job, .parameters = "key"},
+     .parameters = JOBQ__API_EXPECTATION ", priority, delay, at"},
     {"POST", "/api/bulk/cancel", .handle = cancel_jobs, .parameters = PARAMETERS ", hard"},
     {"POST", "/api/bulk/retry", .handle = retry_jobs, .parameters = PARAMETERS ", begin_again"},
     {"POST", "/api/bulk/delete", .handle = delete_jobs, .parameters = PARAMETERS ", without_undo"},

@@ -12,9 +12,12 @@
 
 extern const jobq__route jobq__api_action_routes[], jobq__api_dead_routes[],
     jobq__api_doctor_routes[], jobq__api_flow_routes[], jobq__api_job_routes[],
-    jobq__api_name_routes[], jobq__api_queue_routes[], jobq__api_schedule_routes[],
-    jobq__api_status_routes[], jobq__api_step_routes[], jobq__overview_routes[],
-    jobq__prometheus_routes[];
+    jobq__api_name_routes[], jobq__api_queue_routes[], jobq__api_rerun_routes[],
+    jobq__api_schedule_routes[], jobq__api_status_routes[], jobq__api_step_routes[],
+    jobq__overview_routes[], jobq__prometheus_routes[];
+
+/* The parameters with which an action on one job says what its client saw (rule F16). */
+#define JOBQ__API_EXPECTATION "expected_state, fence"
 
 enum {
     JOBQ__API_BUDGET_MS = 100,  /* no further page of jobs is loaded after this time */
@@ -33,10 +36,11 @@ int jobq__api_limit(jobq__request *request);
 int jobq__api_fail_bad_cursor(jobq__request *request);
 /* Returns `rc` if it is an error. Otherwise writes the reply {"ok": true} and returns 0. */
 int jobq__api_reply_ok(jobq__request *request, int rc);
-/* Applies an action to the job or flow whose id is in the path, and writes the reply. `edit` may be
- * NULL. */
-int jobq__api_apply_to_id(jobq__request *request, jobq_action_kind kind,
-                          const struct jobq_edit *edit);
+/* Applies an action to the job or flow whose id is in the path, and writes the reply. */
+int jobq__api_apply_to_id(jobq__request *request, jobq_action_kind kind);
+/* The same for a job only. `edit` may be NULL. */
+int jobq__api_apply_to_job(jobq__request *request, jobq_action_kind kind,
+                           const struct jobq_edit *edit);
 
 /* Returns the JSON fields that hide_payloads hides, separated by spaces, or NULL if it is off. */
 const char *jobq__api_hidden_fields(const jobq__server *server);
@@ -52,9 +56,5 @@ size_t jobq__api_message_length(const char *message);
 
 /* Writes whether the dashboard can offer to rerun the job and to edit its arguments. */
 void jobq__api_write_rerun_fields(jobq__request *request, const jobq_info *job);
-/* Pushes a copy of the finished job whose id is in the path, and replies with the new id. */
-int jobq__api_rerun_job(jobq__request *request);
-/* Retries the job in the path with the arguments in the body. */
-int jobq__api_retry_edited(jobq__request *request);
 
 #endif

@@ -336,7 +336,7 @@ static int cancel_flow(jobq__request *request)
     jobq_flow_status status;
     const int rc = find_flow(request, &status);
 
-    return rc < 0 ? rc : jobq__api_apply_to_id(request, JOBQ_ACTION_CANCEL, /* edit */ NULL);
+    return rc < 0 ? rc : jobq__api_apply_to_id(request, JOBQ_ACTION_CANCEL);
 }
 
 static int retry_flow(jobq__request *request)
@@ -349,7 +349,7 @@ static int retry_flow(jobq__request *request)
         return rc;
     if (has_too_many_dead_jobs(&status, &check))
         return jobq__request_fail(request, 409, "conflict", "%s", check.refusal);
-    return jobq__api_apply_to_id(request, JOBQ_ACTION_RETRY, /* edit */ NULL);
+    return jobq__api_apply_to_id(request, JOBQ_ACTION_RETRY);
 }
 
 const jobq__route jobq__api_flow_routes[] = {

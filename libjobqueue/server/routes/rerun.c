@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reruns a job, or retries it with edited arguments.
+ * Retries or reruns one job, either of which can change its arguments.
  */
 #include <jobqueue/payload.h>
 #include <jobqueue/sys/rerun.h>
@@ -99,7 +99,8 @@ static int finish_edit_request(jobq__request *request, edit_input *input, int rc
     return rc;
 }
 
-int jobq__api_rerun_job(jobq__request *request)
+/* Pushes a copy of the finished job whose id is in the path, and replies with the new id. */
+static int rerun_job(jobq__request *request)
 {
     char id[JOBQ_ID_SIZE];
     edit_input input = {0};
@@ -116,12 +117,19 @@ int jobq__api_rerun_job(jobq__request *request)
     return finish_edit_request(request, &input, rc);
 }
 
-int jobq__api_retry_edited(jobq__request *request)
+static int retry_job(jobq__request *request)
 {
     edit_input input = {0};
     int rc = read_edit(request, &input);
 
     if (rc == 0)
-        rc = jobq__api_apply_to_id(request, JOBQ_ACTION_RETRY, &input.edit);
+        rc = jobq__api_apply_to_job(request, JOBQ_ACTION_RETRY, input.body ? &input.edit : NULL);
     return finish_edit_request(request, &input, rc);
 }
+
+const jobq__route jobq__api_rerun_routes[] = {
+    {"POST", "/api/jobs/{id}/retry", .handle = retry_job,
+     .parameters = JOBQ__API_EXPECTATION ", intent, dry_run, fresh, step"},
+    {"POST", "/api/jobs/{id}/rerun", .handle = rerun_job, .parameters = "key"},
+    {0},
+};
