@@ -233,14 +233,30 @@ static void write_callback(jobq__request *request, jobq_flow_member callback)
     jobq_info_free(job);
 }
 
-static void write_lists(jobq__request *request, const jobq_flow_view *view)
+/* The keys of child jobs are the parent's data, such as its recipients' addresses. */
+static void write_without_key(jobq__json *json, jobq_flow_member child)
 {
+    char position[24];
+
+    jobq__format(position, sizeof(position), "%" PRId64, child.position);
+    child.key = position;
+    write_member(json, &child);
+}
+
+static void write_lists(jobq__request *request, const jobq_flow_status *flow,
+                        const jobq_flow_view *view)
+{
+    const bool hides_keys = *flow->parent_id && request->server->options.hide_payloads;
     jobq__json *json = request->json;
     const jobq_flow_member *member;
 
     jobq__json_open(json, "members", '[');
-    for (size_t i = 0; (member = jobq_flow_members_get(view->members, i)) != NULL; i++)
-        write_member(json, member);
+    for (size_t i = 0; (member = jobq_flow_members_get(view->members, i)) != NULL; i++) {
+        if (hides_keys)
+            write_without_key(json, *member);
+        else
+            write_member(json, member);
+    }
     jobq__json_close(json, ']');
     jobq__json_open(json, "callbacks", '[');
     for (size_t i = 0; (member = jobq_flow_members_get(view->callbacks, i)) != NULL; i++)
@@ -323,7 +339,7 @@ static int get_flow(jobq__request *request)
     if (rc == 0) {
         write_flow(json, &status, &view);
         jobq__json_string(json, "parent_id", *status.parent_id ? status.parent_id : NULL);
-        write_lists(request, &view);
+        write_lists(request, &status, &view);
         jobq__json_bool(json, "members_complete", status.total <= JOBQ__API_MAX_ITEMS);
         write_retry(request, &status, &view);
     }

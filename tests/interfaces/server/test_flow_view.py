@@ -60,6 +60,14 @@ def test_hidden_payloads_hide_the_errors_of_members(serve, queue):
     assert "refused" not in serve("--hide-payloads").request("GET", f"/api/flows/{flow}").text
 
 
+def test_hidden_payloads_hide_the_keys_of_child_jobs(serve, queue):
+    queue.push("parent", ["ada@example.com", "bob@example.com"])
+    run_until(queue, lambda: queue.stats("parts").ready == 2)
+    flow = queue.jobs("parts")[0].flow_id
+    members = Api(serve("--hide-payloads")).get("flows/{id}", flow)["members"]
+    assert states(members) == [("0", "ready"), ("1", "ready")]
+
+
 @every_store
 def test_callbacks_are_listed_in_any_queue(api, queue):
     flow = queue.batch(
