@@ -28,7 +28,7 @@ test("read-only mode shows every screen but offers no action", async ({ ui, site
     const data = await populate(site);
     await site.serve("--read-only");
     const buttons = ui.main
-        .getByRole("button", { name: /^(?!Search$)/ })
+        .getByRole("button", { name: /^(?!(Search|Refresh)$)/ })
         .and(ui.main.locator(":not([title^='Sort by'])"));
     await visitScreens(ui, data, async (screen) => {
         await expect(ui.main).toContainText("Read-only mode");

@@ -1,5 +1,5 @@
 // The dashboard inside Laravel, Symfony and Django in production, behind nginx.
-import type { Page } from "@playwright/test";
+import type { Page, Request } from "@playwright/test";
 import { test as base, Dashboard, expect } from "./support/dashboard";
 import { FRAMEWORKS, LARAVEL, Shop, type Framework } from "./support/web-servers";
 
@@ -32,6 +32,29 @@ async function openAs(user: string, ui: Dashboard, shop: Shop, screen: string) {
 
 const show = (ui: Dashboard, screen: string) =>
     ui.page.evaluate((hash) => (location.hash = hash), `#/${screen}`);
+
+/**
+ * Returns a function that ends the session. It waits until no request is on its way, because each
+ * reply of Laravel sets the session's cookie again.
+ */
+function watchSession(page: Page) {
+    const sent = new Set<Request>();
+    page.on("request", (request) => sent.add(request));
+    page.on("requestfinished", (request) => sent.delete(request));
+    page.on("requestfailed", (request) => sent.delete(request));
+    return async () => {
+        let release!: () => void;
+        const ended = new Promise<void>((resolve) => (release = resolve));
+        await page.route("**/api/**", async (route) => {
+            sent.delete(route.request());
+            await ended;
+            await route.continue();
+        });
+        await expect.poll(() => sent.size).toBe(0);
+        await page.context().clearCookies();
+        release();
+    };
+}
 
 async function csrfHeader(page: Page): Promise<Record<string, string>> {
     const meta = (name: string) => page.locator(`meta[name=${name}]`).getAttribute("content");
@@ -115,10 +138,11 @@ for (const framework of FRAMEWORKS) {
 
         test("an expired session leads to the login and back", async ({ ui, page, site, shop }) => {
             site.push({ name: "send" });
+            const endSession = watchSession(page);
             await openAs("admin", ui, shop, "queues/default");
             await ui.button("Pause").click();
             await expect(ui.dialog).toBeVisible();
-            await page.context().clearCookies();
+            await endSession();
             await ui.button("Pause", ui.dialog).click();
             await expect(ui.dialog).toContainText("Your session has expired");
             await site.expectQueue("default", { paused: false });
