@@ -320,6 +320,8 @@ static int apply_to_matches(jobq__action_run *run)
         jobq__fd_wait(/* only sleep */ -1, 1);
     }
     run->selection.until_ms = action->until_ms;
+    run->selection.includes = action->includes;
+    run->selection.includes_data = action->includes_data;
     return kinds[action->kind].apply(run);
 }
 

@@ -360,6 +360,8 @@ int jobq__selection_matches(const jobq__selection *s, const jobq_info *job, jobq
 {
     if (s->custom_test)
         return s->custom_test(s->context, job);
+    if (s->includes && !s->includes(s->includes_data, job->record->id.p))
+        return 0;
     if (s->until_ms && !matches_age(s, job))
         return 0;
     if (!matches_period(&s->filter, job->record))

@@ -36,6 +36,10 @@ typedef struct {
      * job are also measured at this time. */
     int64_t until_ms;
 
+    /* As in jobq_action. */
+    bool (*includes)(void *includes_data, const char *id);
+    void *includes_data;
+
     /* Lets a scan save time by not loading payloads and errors, unless the filter tests them. */
     bool needs_only_ids;
 

@@ -234,6 +234,10 @@ typedef struct {
      * jobs are selected, the time of death counts instead. 0 is replaced with the current time.
      * With ids, it applies only to the dead jobs of a flow, and 0 means no cutoff. */
     int64_t until_ms;
+    /* NULL, or a further condition on the jobs that a filter selects, such as that a dry run has
+     * counted them. It must not use the queue handle. @since 0.2 */
+    bool (*includes)(void *includes_data, const char *id);
+    void *includes_data;
     const char *after; /* the `scan.next` of an earlier call that used up its budget */
     /* How long a call without ids may take; 0 = no limit. Two actions can take longer:
      * - A retry of jobs with a group or unique key reads all selected jobs first, for their order.

@@ -5,13 +5,15 @@
  *
  * With a filter, a request works for a limited time and returns a cursor in `next`. The client
  * repeats it with that cursor as `after`, until the reply says `complete`. It copies `until` from
- * the reply of its dry run, to omit the jobs that arrived after the user saw the count.
+ * the reply of its dry run, to omit the jobs that were pushed after the user saw the count, and
+ * `counted` (counted.h), to omit those that have only come to match since.
  */
 #include <inttypes.h>
 #include <jobqueue/sys/fields.h>
 #include <string.h>
 
 #include "server/routes/api.h"
+#include "server/routes/counted.h"
 #include "server/routes/scan.h"
 #include "util/buf.h"
 #include "util/duration.h"
@@ -26,6 +28,7 @@ typedef struct {
     int64_t requested, undone; /* the jobs with these outcomes */
     int64_t not_due;           /* the retried jobs that keep their due time */
     bool has_unknown_id;
+    jobq__buf counted;
     jobq__buf ancestors;                           /* each job's ancestor_to_retry, with its NUL */
     char other_skip_reason[JOBQ_SKIP_REASON_SIZE]; /* of the first skipped job without one */
 } job_report;
@@ -40,6 +43,7 @@ static void write_job(void *user_data, const jobq_action_job *job)
     report->requested += job->outcome == JOBQ_JOB_REQUESTED;
     report->undone += job->outcome == JOBQ_SKIP_UNDONE;
     report->not_due += !job->is_skipped && job->kept_due_at_ms;
+    jobq__counted_add(&report->counted, job->id);
     if (job->ancestor_to_retry)
         jobq__buf_add(&report->ancestors, job->ancestor_to_retry,
                       strlen(job->ancestor_to_retry) + 1);
@@ -94,8 +98,11 @@ static int apply_and_report(jobq__request *request, const jobq_filter *filter, j
     jobq__json_string(request->json, "skip_reason", action->skipped ? action->skip_reason : NULL);
     if (!action->ids)
         write_skip_causes(request->json, &report);
-    if (report.ancestors.failed)
+    if (!action->ids && action->dry_run)
+        jobq__counted_write(request->json, &report.counted);
+    if (report.ancestors.failed || report.counted.failed)
         rc = jobq__error_nomem();
+    jobq__buf_free(&report.counted);
     jobq__buf_free(&report.ancestors);
     return report.has_unknown_id
                ? jobq__request_fail(request, 404, "not_found", "%s", action->skip_reason)
@@ -208,15 +215,22 @@ static int apply_to_filter(jobq__request *request, jobq_action_kind kind)
     jobq_action action = {.kind = kind,
                           .after = jobq__request_string(request, "after"),
                           .budget_ms = JOBQ__API_BUDGET_MS};
+    jobq__counted counted = {0};
     jobq_filter filter;
     char until[24];
-    int rc;
+    int rc = 0;
 
     if (read_filter_and_cursor(request, &action, &filter) < 0 ||
         jobq__request_bool(request, "all", &action.all) < 0)
         return JOBQ_EINVAL;
 
-    rc = apply_and_report(request, &filter, &action);
+    if (request->body_length > 0) {
+        rc = jobq__counted_read(request, &counted);
+        action.includes = jobq__counted_has;
+        action.includes_data = &counted;
+    }
+    rc = rc < 0 ? rc : apply_and_report(request, &filter, &action);
+    jobq__buf_free(&counted);
     snprintf(until, sizeof(until), "%" PRId64, action.until_ms);
     jobq__json_string(request->json, "until", until);
     write_progress(request, &action.scan);

@@ -475,13 +475,47 @@ for (const verb of ["Cancel", "Move", "Delete", "Run"]) {
         const later = new Order(site, ["send"], LATER);
 
         await confirmTwice(ui, `${verb} 2 jobs`, () => site.expectQueue("default", { delayed: 1 }));
-        await expect(status(ui)).toContainText("0 jobs. 2 no longer matched.");
+        await expect(status(ui)).toContainText("0 jobs. 2 no longer matched, probably because");
         await site.expectQueue("default", { ready: 0, reserved: 0 });
         expect(mine.effects()).toEqual(verb === "Run" ? ["send"] : []);
         await theirs.expect("done", ["send"]);
         await site.expectJob(later.id, { state: "delayed", queue: "default" });
     });
 }
+
+test("Stop all spares the jobs that start in the freed slots", async ({ ui, site }) => {
+    site.run(["limit", "default", "shop", "--concurrency=1", "--force"]);
+    const [first, next] = [0, 1].map(() => new Order(site, ["send", "hold"], { group: "shop" }));
+    site.startWorker("default");
+    await first.expect("reserved", ["send"]);
+    await ui.open("jobs?state=running");
+    await ui.button("Stop all").click();
+    await expect(ui.dialog).toContainText("Stop 1 job?");
+    cancel(first);
+    await next.expect("reserved", ["send"]);
+    await ui.confirm("Stop 1 job");
+    await expect(status(ui)).toContainText("1 no longer matched.");
+    await site.expectJob(next.id, { state: "reserved" });
+});
+
+test("Delete all spares older jobs that have come to match", async ({ ui, site }) => {
+    const [, later] = site.push({ name: "send" }, { name: "send", ...LATER });
+    await ui.open("jobs?state=ready");
+    await ui.button("Delete all").click();
+    await expect(ui.dialog).toContainText("Only the counted jobs are affected.");
+    site.run(["retry", later]);
+    await ui.confirm("Delete 1 job");
+    await expect(status(ui)).toHaveText("Deleted 1 job.");
+    await site.expectState(later, "ready");
+});
+
+test("a group of undone jobs is marked", async ({ ui, site }) => {
+    const order = new Order(site, ["charge", "give up"]);
+    site.startWorker("default");
+    await order.expect("dead", ["charge", "refund"]);
+    await ui.open("dead");
+    await expect(ui.row("order").locator(".badge")).toHaveText("Undone");
+});
 
 test("an interrupted bulk action says how far it got, and continues", async ({
     ui,

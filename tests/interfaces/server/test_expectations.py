@@ -374,3 +374,40 @@ def test_an_undone_child_is_retried_with_its_parent(queue, shop):
     assert queue.retry(all=True) == 2
     shop.work()
     assert shop.effects == ["charge", "refund"] * 2
+
+
+# ---- the jobs of a dry run
+
+
+@on_all_stores
+@pytest.mark.parametrize("action", ["cancel", "delete", "move"])
+def test_an_action_leaves_out_the_jobs_that_were_not_counted(queue, api, action):
+    queue.push("send")
+    later = queue.push("send", delay=3600)
+    query = {"state": "ready", "to": "other" if action == "move" else None}
+    count = api.post(f"bulk/{action}", **query, dry_run=True)
+    queue.retry(later)
+    body = json.dumps(count["counted"]).encode()
+    pages = api.pages(f"bulk/{action}", "POST", **query, until=count["until"], body=body)
+    assert sum(page["affected"] for page in pages) == 1
+    assert [job.id for job in queue.jobs("default", state="ready")] == [later]
+
+
+def test_an_empty_count_selects_nothing(queue, api):
+    dead_job(queue)
+    assert api.post("bulk/retry", all=True, body=b'""')["affected"] == 0
+
+
+def test_the_longest_count_fits_into_a_request(queue, api):
+    queue.push_many([("send", None)] * 4000)
+    pages = api.pages("bulk/delete", "POST", state="ready", dry_run=True)
+    body = json.dumps("".join(page["counted"] for page in pages)).encode()
+    api.pages("bulk/delete", "POST", state="ready", body=body)
+    assert queue.stats("default").ready == 0
+
+
+@pytest.mark.parametrize("body", [b"{}", b'"abc"', b"0123456789"])
+def test_another_body_changes_nothing(queue, api, body):
+    job_id = dead_job(queue)
+    assert api.request("POST", "bulk/delete", all=True, body=body).status == 400
+    assert queue.find(job_id)

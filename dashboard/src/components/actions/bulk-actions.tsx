@@ -1,8 +1,8 @@
 // Buttons such as "Retry all", which act on all jobs that match a filter. Each opens a dialog:
 //
-// 1. A dry run counts the jobs. Its reply has the cutoff time `until`.
+// 1. A dry run counts the jobs. Its reply identifies them, and has the cutoff time `until`.
 // 2. The user confirms that count.
-// 3. The action runs with the same `until`, so it spares the jobs that have arrived since.
+// 3. The action runs with both, so it spares the jobs that have arrived since.
 //
 // A retry skips the child jobs whose parents have failed, so the dialog retries those parents.
 import type { ComponentChildren } from "preact";
@@ -224,6 +224,7 @@ function BulkDialog({ label, verb, filter, before, children }: BulkProps) {
     // The changed jobs, including those of attempts that an error has interrupted.
     const [changed, setChanged] = useState<number>();
     const changedSoFar = useRef(0);
+    const wasInterrupted = useRef(false);
     const [error, setError] = useState<Error>();
     // The filters are handled in order, so a run is complete once the last one is.
     const isComplete = (totals: BulkResult[]) => !!totals[filters.length - 1]?.complete;
@@ -256,20 +257,17 @@ function BulkDialog({ label, verb, filter, before, children }: BulkProps) {
 
     async function apply(closed: AbortSignal) {
         const earlier = changedSoFar.current;
-        const requests = filters.map((each, i) => ({
-            ...each,
-            ...options,
-            until: counted[i]?.until,
-        }));
+        const requests = filters.map((each) => ({ ...each, ...options }));
         function showProgress(totals: BulkResult[]) {
             changedSoFar.current = earlier + sum(totals).affected;
             setChanged(changedSoFar.current);
         }
         try {
-            const totals = await runRequests(route, requests, closed, showProgress);
+            const totals = await runRequests(route, requests, closed, showProgress, counted);
             showProgress(totals);
             return totals;
         } catch (failure) {
+            wasInterrupted.current = true;
             const progress = `at least ${number(changedSoFar.current)} of ${plural(count, "job")}`;
             throw new Error(
                 `${resultVerb} ${progress} before an error. Confirm again to continue. ${(failure as Error).message}`,
@@ -299,7 +297,7 @@ function BulkDialog({ label, verb, filter, before, children }: BulkProps) {
             isComplete(totals) &&
                 problems.length === 0 &&
                 missing > 0 &&
-                `${number(missing)} no longer matched.`,
+                `${number(missing)} no longer matched${wasInterrupted.current ? ", probably because the interrupted request had changed them" : ""}.`,
         ].filter(Boolean);
         const done = `${resultVerb} ${describeCounts(changedSoFar.current, retried)}.`;
         const message = [done + describeRemainder(result), ...notes, ...problems].join(" ");
@@ -332,8 +330,11 @@ function BulkDialog({ label, verb, filter, before, children }: BulkProps) {
                 </p>
             ))}
             <p class="muted">
-                {effect} Jobs that arrive after this count are not affected, and neither are members
-                of chains and graphs that are in no queue yet.
+                {effect}{" "}
+                {counted.some((each) => each.counted === null)
+                    ? "Jobs that are pushed after this count are not affected, but older ones that come to match meanwhile are."
+                    : "Only the counted jobs are affected."}{" "}
+                This leaves out members of chains and graphs that are in no queue yet.
             </p>
             <SideEffects verb={verb} />
             {childJobs > 0 && (
