@@ -55,6 +55,26 @@ test("Edit keeps what a colleague has changed in other fields", async ({ ui, sit
     await expect(toast(ui)).toContainText("concurrency 2, rate 3 per 1 min");
 });
 
+test("a new rate is not combined with a colleague's period", async ({ ui, site }) => {
+    setLimit(site, "mail", "--rate=5", "--per=60");
+    await openForm(ui, "Edit");
+    await expect(field(ui, "Period")).toHaveValue("60");
+    setLimit(site, "mail", "--rate=5", "--per=1");
+    await field(ui, "Rate").fill("100");
+    await ui.button("Save limit", ui.dialog).click();
+    await expect(ui.dialog).toContainText("has changed the period meanwhile");
+    await expect(field(ui, "Period")).toHaveValue("1");
+    await site.expectOnly("limits", { rate: 5, per: 1 });
+});
+
+test("a phone shows the buttons of a long form", async ({ ui, site, page }) => {
+    setLimit(site, "mail", "--rate=5", "--per=60");
+    await page.setViewportSize({ width: 375, height: 667 });
+    await openForm(ui, "Edit");
+    await expect(ui.dialog).toContainText("A limit exists.");
+    await expect(ui.button("Save limit", ui.dialog)).toBeInViewport({ ratio: 1 });
+});
+
 test("a rate keeps the period that was shown if a colleague removes it", async ({ ui, site }) => {
     setLimit(site, "mail", "--rate=20", "--per=3600");
     await openForm(ui, "Edit");

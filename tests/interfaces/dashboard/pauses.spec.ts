@@ -37,7 +37,9 @@ test.describe("a pause form after a colleague's pause", () => {
 
     test.beforeEach(async ({ ui, site }) => {
         await ui.open("queues/mail");
+        const loaded = ui.page.waitForResponse(/\/rules/);
         await ui.button("Pause").click();
+        await loaded;
         site.run(["pause", "mail", "--ttl=2h", "--note=relay down", "--force"]);
         until = pauseOf(site, "mail").paused_until;
     });
@@ -48,8 +50,12 @@ test.describe("a pause form after a colleague's pause", () => {
         await site.expectQueue("mail", { paused_until: until, pause: { note: "relay down" } });
     });
 
-    test("keeps the note with a new duration", async ({ ui, site }) => {
+    test("asks before it changes the end, and keeps the note", async ({ ui, site }) => {
         await ui.dialog.getByLabel("Duration").fill("1d");
+        await ui.button("Pause", ui.dialog).click();
+        await expect(ui.dialog).toContainText("meanwhile. Check that pause");
+        await expect(ui.dialog).toContainText("relay down");
+        await site.expectQueue("mail", { paused_until: until });
         await ui.confirm("Pause");
         await site.expectQueue("mail", { pause: { note: "relay down" } });
         await expect(ui.main).toContainText(/Resumes in (1 d|23 h)/);

@@ -90,6 +90,16 @@ function changesTo(limits: (Limit | null)[], values: Record<string, string>) {
     };
 }
 
+/** A new rate or quota was chosen for the period that the form showed. */
+async function requireSamePeriod(queue: string, target: Target, seen?: Limit | null) {
+    const current = (await loadRules(queue, target)).limit;
+    if (current?.per && current.per !== seen?.per) {
+        throw new Error(
+            `${current.set_by} has changed the period meanwhile. Check it, and try again.`,
+        );
+    }
+}
+
 function ExistingLimits({ limits }: { limits: (Limit | null)[] }) {
     const existing = limits.filter((limit) => limit !== null);
     if (existing.length === 0) return null;
@@ -169,7 +179,9 @@ export function LimitDialog({ queues, limit }: { queues: string[]; limit?: Parti
 
     function save(values: Record<string, string>) {
         const changes = changesTo(limits, values);
+        const needsPeriod = ("rate" in changes || "quota" in changes) && !("per" in changes);
         return changeEach(queues, async (queue) => {
+            if (needsPeriod) await requireSamePeriod(queue, target, limits[queues.indexOf(queue)]);
             const { changed, limit: saved } = await post<components["schemas"]["EditedLimit"]>(
                 path`queues/${queue}/edit-limit`,
                 { ...target, ...changes },

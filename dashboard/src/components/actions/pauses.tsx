@@ -72,6 +72,7 @@ export function PauseFields({ subjects }: { subjects: Pausable[] }) {
                         </Notice>
                     ),
             )}
+            <input type="hidden" name="seen" value={existing.map((each) => each?.set_at).join()} />
             <InputField
                 label="Duration"
                 hint={`Such as 30m, 2h or 1d. ${ifEmpty}`}
@@ -92,6 +93,12 @@ export async function pause(subject: Pausable, values: Record<string, string>): 
     if (existing && !values.ttl && !values.note) {
         const end = until ? `Resumes ${relative(until, serverNow())}.` : "";
         return { changed: false, text: `Already paused: ${subject.title}. ${end}`.trim() };
+    }
+    // A duration could end a pause that a colleague has set since the form was opened.
+    if (existing?.set_at && values.ttl && !values.seen?.includes(existing.set_at)) {
+        throw new Error(
+            `${existing.set_by} has paused ${subject.title} meanwhile. Check that pause, and try again.`,
+        );
     }
     const secondsLeft = until && Math.max(1, Math.ceil((Date.parse(until) - serverNow()) / 1000));
     await subject
