@@ -79,7 +79,8 @@ const COLUMNS: Column<DeadGroup>[] = [
                     </>
                 ) : (
                     <>
-                        {group.undos_pending && <StateBadge state="undos_pending" />}{" "}
+                        {group.undos_pending && <StateBadge state="undos_pending" />}
+                        {group.undone && <StateBadge state="undone" />}{" "}
                         <Name>{group.error_class || reasonLabel(group.reason ?? "unknown")}</Name>
                     </>
                 )}

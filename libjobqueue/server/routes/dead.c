@@ -18,7 +18,7 @@ typedef struct {
     char id[JOBQ_ID_SIZE], name[NAME_SIZE], queue[JOBQ_SCAN_QUEUE_SIZE], reason[REASON_SIZE];
     char error_class[NAME_SIZE], error_message[JOBQ__API_MAX_MESSAGE + 1];
     int64_t died_at_ms, count;
-    bool has_undos;
+    jobq_undo_state undo_state;
     jobq__buf queues; /* the distinct queues of its jobs, each with its NUL */
 } dead_group;
 
@@ -41,7 +41,8 @@ static void init_group(dead_group *group, const char *key, jobq_queue *queue, co
     copy_string(group->name, sizeof(group->name), jobq_info_text(job, JOBQ_INFO_NAME, NULL));
     copy_string(group->queue, sizeof(group->queue), jobq_info_text(job, JOBQ_INFO_QUEUE, NULL));
     copy_string(group->reason, sizeof(group->reason), jobq_info_text(job, JOBQ_INFO_REASON, NULL));
-    group->has_undos = jobq_queue_has_left_undos(queue, job) > 0;
+    if (jobq_queue_dead_undo_state(queue, job, &group->undo_state) < 0)
+        group->undo_state = JOBQ_UNDO_STATE_NONE; /* the group is still shown */
     group->died_at_ms = jobq_info_number(job, JOBQ_INFO_DIED_AT_MS);
     if (jobq_info_error(job, &class_name, &message, NULL, NULL)) {
         const size_t truncated_size = jobq__api_message_length(message) + 1; /* with the NUL */
@@ -109,7 +110,9 @@ static void write_group(jobq__json *json, const dead_group *group)
     write_optional(json, "error_class", group->error_class);
     write_optional(json, "error_message", group->error_message);
     write_optional(json, "reason", group->reason);
-    if (group->has_undos)
+    if (group->undo_state == JOBQ_UNDO_STATE_UNDONE)
+        jobq__json_bool(json, "undone", true);
+    else if (group->undo_state != JOBQ_UNDO_STATE_NONE)
         jobq__json_bool(json, "undos_pending", true);
     jobq__json_string(json, "queue", group->queue);
     jobq__json_open(json, "queues", '[');

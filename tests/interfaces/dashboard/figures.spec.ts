@@ -148,6 +148,22 @@ for (const view of VIEWS) {
     });
 }
 
+test("a minute that has just begun is not extrapolated", async ({ ui, site, page }) => {
+    seedDay(site);
+    await page.route("**/api/overview?*", async (route) => {
+        const json = await (await route.fetch()).json();
+        const [previous, last] = json.series.slice(-2);
+        if (last) {
+            Object.assign(previous, { at: "2027-01-01T09:59:00Z", done: 7 });
+            Object.assign(last, { at: "2027-01-01T10:00:00Z", done: 19 });
+        }
+        await route.fulfill({ json: { ...json, series_end: "2027-01-01T10:00:15Z" } });
+    });
+    await ui.open("?minutes=60");
+    await expect(ui.card("Throughput per minute")).toContainText(/09:59 UTC\s*Done 7/);
+    await page.unrouteAll({ behavior: "ignoreErrors" });
+});
+
 test("a job type's charts keep the queue and period of its row", async ({ ui, site }) => {
     const day = seedDay(site);
     await ui.open("metrics?minutes=1440");

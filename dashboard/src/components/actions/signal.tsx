@@ -20,7 +20,7 @@ export function SignalDialog({ job, steps }: { job: Job; steps: StepList }) {
     return (
         <Dialog title="Send a signal" submitLabel="Send signal" onSubmit={send}>
             <p>
-                This answers the wait <strong>{titles}</strong>, and no later one.
+                This answers the wait of the step <strong>{titles}</strong>, and no later one.
             </p>
             <Field label="Name">
                 {(field) => (

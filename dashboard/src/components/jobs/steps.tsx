@@ -37,7 +37,7 @@ const KINDS = {
 
 /** Says what a suspended job is waiting for. `signals` has the names that a wait accepts. */
 export function explainWaiting({ name, kind, signals, due_at }: Waiting): ComponentChildren {
-    const subject = <strong>{signals || name}</strong>;
+    const subject = <strong>{signals.replaceAll(", ", " or ") || name}</strong>;
     if (kind === "call") return <>Waiting for the child jobs of {subject}.</>;
     if (kind === "sleep") {
         return (

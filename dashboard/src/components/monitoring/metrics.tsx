@@ -17,8 +17,8 @@ const PERIODS = [
     { value: "1440", label: "24 hours" },
 ];
 
-/** A rate over fewer seconds than this varies too much to be drawn. */
-const MIN_RATE_SECONDS = 10;
+/** A rate per minute over less time than this would show more jobs than have run. */
+const MIN_RATE_SECONDS = 60;
 /** A chart keeps this many intervals even if the first ones have no data. */
 const MIN_POINTS = 10;
 const STALE_AFTER_MS = 60_000;

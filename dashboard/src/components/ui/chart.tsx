@@ -152,14 +152,20 @@ function plotOptions(container: HTMLElement, props: ChartProps): uPlot.Options {
     };
 }
 
-/** Shows the values at `index`, the point under the pointer, or else the latest values. */
+/** The last interval may have just begun and have no value yet. */
+function latestIndex({ times, series }: ChartProps) {
+    const hasValue = series.some(({ values }) => values.at(-1) != null);
+    return times.length - (hasValue ? 1 : 2);
+}
+
+/** Shows the interval at `index`, which is under the pointer, or else the latest one. */
 function Legend(props: ChartProps & { index: number | null }) {
-    const { times, series, rangeSeries = [], format, index } = props;
-    const time = index === null ? undefined : times[index];
+    const { times, series, rangeSeries = [], format } = props;
+    const index = props.index ?? latestIndex(props);
+    const time = times[index];
 
     function entry<T>(label: string, tone: Tone, values: (T | null)[], show: (value: T) => string) {
-        // The last interval may have just begun and have no value yet.
-        const value = index === null ? (values.at(-1) ?? values.at(-2)) : values[index];
+        const value = values[index];
         return (
             <li key={label} class={`tone-${tone}`}>
                 {label} <strong>{value == null ? NO_VALUE : show(value)}</strong>
