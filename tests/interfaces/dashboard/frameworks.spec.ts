@@ -160,9 +160,12 @@ for (const framework of FRAMEWORKS) {
             await site.expectQueue("default", { paused: true });
         });
 
-        test("a signal's value reaches the handler", async ({ ui, shop }) => {
+        test("a signal's value reaches the handler", async ({ ui, site, shop }) => {
             shop.dispatch("ShipOrder", 42);
             shop.startWorker();
+            // A search is not polled, so the job must already wait.
+            const waiting = () => JSON.parse(site.run(["jobs", "--signal=approved", "--json"])).jobs;
+            await expect.poll(waiting).toHaveLength(1);
             await openAs("admin", ui, shop, "jobs?signal=approved");
             await ui.main.getByRole("link", { name: /^Open job/ }).click();
             await ui.button("Send signal").click();
