@@ -165,7 +165,7 @@ for (const framework of FRAMEWORKS) {
             shop.startWorker();
             // A search is not polled, so the job must already wait.
             const waiting = () => JSON.parse(site.run(["jobs", "--signal=approved", "--json"])).jobs;
-            await expect.poll(waiting).toHaveLength(1);
+            await expect(() => expect(waiting()).toHaveLength(1)).toPass();
             await openAs("admin", ui, shop, "jobs?signal=approved");
             await ui.main.getByRole("link", { name: /^Open job/ }).click();
             await ui.button("Send signal").click();

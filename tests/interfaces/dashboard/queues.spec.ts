@@ -208,7 +208,7 @@ test("an event that is still to come is never said to be in the past", async ({ 
     await expect(ui.row("nightly").locator("summary time")).toHaveText("now");
     await ui.open(`jobs/${id}`);
     await expect(ui.main).toContainText("The wait times out now.");
-    await expect(ui.card("Details")).toContainText(/Unblocked\s*now\s*Expires\s*now/);
+    await expect(ui.card("Details")).toContainText(/Unblocked\s*now · .*Expires\s*now · /);
 });
 
 // rule U2
