@@ -34,12 +34,18 @@ def priority(history, run):
     return changed[-1] if changed else run.spec["options"].get("priority", 0)
 
 
+def kept_due_time(job):
+    """Such a retried job joins its group only when its delay ends (rule F4)."""
+    return job["reason"] == "cancelled" and (job["after"] or {}).get("state") == "delayed"
+
+
 def joined_at(history, push, before):
     """Returns when the job last joined the back of its group, or None if that is unknown."""
     joined = push["began"]
     for action in history.actions("retry", "cancel", after=push["at"], before=before):
-        if any(job["id"] == push["id"] and was_revived(job) for job in action["jobs"]):
-            joined = action["began"]
+        revived = [job for job in action["jobs"] if job["id"] == push["id"] and was_revived(job)]
+        if revived:
+            joined = None if kept_due_time(revived[0]) else action["began"]
         elif action["verb"] == "cancel" and action["filter"] is not None:
             continue  # only a cancellation by id revives a job (rule S19)
         elif history.hooks[push["id"]] and history.may_select(action, push["token"]):
