@@ -246,6 +246,13 @@ static bool load_or_begin_flow(jobq__txn *txn, const jobq__children *children,
     return false;
 }
 
+static void prefetch_summary(jobq__txn *txn, void *user_data)
+{
+    const push_state *progress = user_data;
+
+    jobq__txn_prefetch(txn, jobq__flow_summary_key(txn, progress->children->flow));
+}
+
 static void store_chunk(jobq__txn *txn, void *user_data)
 {
     push_state *progress = user_data;
@@ -276,7 +283,8 @@ int jobq__children_push(jobq__store *store, const jobq__children *children)
     int rc = jobq__index_add_queue(store, JOBQ__KEY_FLOW, parent_queue);
 
     while (rc == 0 && !progress.is_finished) {
-        rc = jobq__txn_run(store, parent_queue, store_chunk, &progress);
+        rc = jobq__txn_prefetch_and_run(store, parent_queue, prefetch_summary, store_chunk,
+                                        &progress);
         if (rc == 0 && progress.must_forward)
             jobq__coordinator_catch_up(store, parent_queue, /* timeout_ms */ 0);
     }

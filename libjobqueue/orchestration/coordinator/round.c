@@ -324,6 +324,7 @@ int jobq__coordinator_run_round(jobq__store *store, jobq__round_params *params)
 
     jobq__txn_init(txn, store, params->queue);
     prefetch_keys(&self);
+    jobq__flows_prefetch(txn, &params->done_member);
     claimed = jobq__inputs_read(txn, claim_length(params->duration_ms), &self.inputs);
     params->now_ms = self.inputs.read.now_ms;
     rc = claimed < 0 ? claimed : 0;

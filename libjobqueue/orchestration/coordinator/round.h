@@ -7,6 +7,7 @@
 
 #include "driver/driver.h"
 #include "orchestration/coordinator/txn/round_data.h"
+#include "orchestration/flows/advance.h"
 #include "orchestration/schedules/fire.h"
 
 /* The arguments and results of a round. Only `queue` is required; the rest may start as zero. */
@@ -20,6 +21,8 @@ typedef struct jobq__round_params {
     uint8_t min_priority;
     jobq__skip_listener on_skip; /* called when a schedule skips a run; may be NULL */
     void *user_data;             /* for on_skip */
+    /* A member that the caller has just settled, if any. Knowing it saves up to two reads. */
+    jobq__done_member done_member;
 
     /* ---- input and output: pass these on to the queue's next round ---- */
 

@@ -15,6 +15,7 @@
 
 #include "orchestration/flows/apply.h"
 #include "orchestration/flows/cancel_members.h"
+#include "orchestration/flows/parent.h"
 #include "orchestration/flows/tasks.h"
 #include "payload/header.h"
 #include "util/str.h"
@@ -28,6 +29,38 @@ typedef struct pending_event {
     /* NULL unless this queue is the flow's home and must apply the event. */
     jobq__loaded_flow *flow;
 } pending_event;
+
+/* ---- reading ahead --------------------------------------------------------------------------- */
+
+void jobq__flows_note_done_member(const jobq_record *job, jobq__arena *arena,
+                                  jobq__done_member *out)
+{
+    jobq__header header = {0};
+    int64_t index;
+
+    if (!job->journaled || jobq__header_read(job->header, arena, &header) < 0)
+        return;
+    index = jobq__member_index(header.flow.id, job->id);
+    if (index < 0 || !jobq__slice_equal(header.flow.home, job->queue))
+        return;
+    jobq__format(out->flow, sizeof(out->flow), "%.*s", (int)header.flow.id.n,
+                 (const char *)header.flow.id.p);
+    out->index = index;
+}
+
+/* In a chain, the next node has the job to push. */
+void jobq__flows_prefetch(jobq__txn *txn, const jobq__done_member *member)
+{
+    const jobq_slice flow = jobq__slice_text(member->flow);
+
+    if (flow.n == 0)
+        return;
+    jobq__txn_prefetch(txn, jobq__flow_summary_key(txn, flow));
+    jobq__txn_prefetch(txn, jobq__flow_unfinished_key(txn, flow));
+    jobq__txn_prefetch(txn, jobq__member_node_key(txn, flow, member->index));
+    if (member->index < JOBQ__FIRST_ADDED_INDEX)
+        jobq__txn_prefetch(txn, jobq__member_node_key(txn, flow, member->index + 1));
+}
 
 /* ---- collecting the events ------------------------------------------------------------------- */
 
@@ -232,11 +265,9 @@ static void update_state(jobq__flow_updater *updater, jobq__loaded_flow *flow)
     }
 
     if (summary->finished_at_ms == 0) { /* it has finished in this round */
-        /* Reporting to the parent cannot be undone, so it waits for the commit of this round. */
-        if (summary->parent.p)
-            jobq__task_defer(updater, &(jobq__task){.type = JOBQ__TASK_REPORT, .flow = flow},
-                             updater->txn->now_ms);
         summary->finished_at_ms = updater->txn->now_ms;
+        if (summary->parent.p)
+            jobq__parent_schedule_report(updater, flow);
     }
     /* A callback that was triggered before does not run again. */
     if (summary->state == JOBQ_FLOW_DONE)
@@ -311,7 +342,7 @@ size_t jobq__flows_run(const jobq__round *round, jobq__outbox *outbox, char *war
     for (jobq__loaded_flow *flow = updater.flows; flow; flow = flow->next)
         if (flow->exists)
             update_state(&updater, flow);
-    jobq__tasks_run(&updater); /* the callbacks of the flows that have just finished */
+    jobq__tasks_run(&updater); /* the callbacks and reports of the flows that have just finished */
 
     for (jobq__loaded_flow *flow = updater.flows; flow; flow = flow->next)
         store_flow(&updater, flow);

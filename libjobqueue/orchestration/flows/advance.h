@@ -8,6 +8,20 @@
 #include "orchestration/coordinator/txn/outbox.h"
 #include "orchestration/flows/updater.h"
 
+/* A member that is done, and whose event is probably in the journal. */
+typedef struct {
+    char flow[JOBQ_FLOW_ID_SIZE]; /* "" = none */
+    int64_t index;
+} jobq__done_member;
+
+/* Fills *out if `job` is a member of a flow whose home is the job's own queue. */
+void jobq__flows_note_done_member(const jobq_record *job, jobq__arena *arena,
+                                  jobq__done_member *out);
+
+/* Requests the keys that the member's event needs, so that the read which takes the claim returns
+ * them. The round is correct without this, and if another round has handled the event. */
+void jobq__flows_prefetch(jobq__txn *txn, const jobq__done_member *member);
+
 /* Keeps a round's transaction small. One entry can contain many events, so a round has a maximum
  * number of events and of bytes.
  *

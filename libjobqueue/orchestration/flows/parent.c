@@ -195,11 +195,16 @@ static jobq_step read_outcome(jobq__txn *txn, const jobq__flow_summary *summary,
                        .value = {result.body.p, result.body.n, result.format}};
 }
 
-/* The records are prefetched to avoid a round trip per child. */
-void jobq__call_report_encode(jobq__txn *txn, const jobq__flow_summary *summary, jobq__buf *out)
+/* Avoids a round trip per child. */
+static void prefetch_results(jobq__txn *txn, const jobq__flow_summary *summary)
 {
     for (int64_t i = 0; i < summary->created; i++)
         jobq__txn_prefetch(txn, result_key(txn, summary->id, i));
+}
+
+void jobq__call_report_encode(jobq__txn *txn, const jobq__flow_summary *summary, jobq__buf *out)
+{
+    prefetch_results(txn, summary);
     for (int64_t i = 0; i < summary->created; i++)
         if (is_marker(result_of(txn, summary->id, i), JOBQ__RESULT_OF_FAILED))
             jobq__txn_prefetch(txn, jobq__member_failure_key(txn, summary->id, i));
@@ -266,16 +271,30 @@ static int has_marker(jobq__store *store, jobq_slice home, const jobq__flow_summ
     return rc < 0 ? rc : probe.result == JOBQ_EEXISTS;
 }
 
+/* Whether the parent's record shows that it has the marker, which saves a store call. A parent
+ * without the marker awaits the report only after it has stopped the flow. */
+static bool awaits_report(const jobq_record *parent, const jobq__flow_summary *summary)
+{
+    jobq__step_key key;
+    const jobq_slice report =
+        jobq__call_key_make(&key, JOBQ__KEY_REPORT, summary->id, summary->generation);
+
+    return !jobq__flow_is_stopped(summary) && jobq__slice_equal(parent->awaited, report);
+}
+
 int jobq__parent_is_waiting(jobq__store *store, jobq_slice home, const jobq__flow_summary *summary)
 {
     jobq_batch found = {0};
     const int rc = jobq__store_find(store, home, summary->parent, &found);
     const bool is_alive =
         rc >= 0 && found.first && found.first->state != JOBQ_DEAD && !found.first->cancel;
+    const bool is_known_to_wait = is_alive && awaits_report(found.first, summary);
 
     jobq__batch_free(&found);
     if (rc < 0 && rc != JOBQ_ENOTFOUND)
         return rc;
+    if (is_known_to_wait)
+        return 1;
     return is_alive ? has_marker(store, home, summary) : 0;
 }
 
@@ -325,6 +344,31 @@ static void retry_report_later(jobq__flow_updater *updater, const jobq__task *ta
                      (int)parent.n, (const char *)parent.p, jobq_error_message(jobq_error_last()));
     jobq__error_clear();
     jobq__task_defer(updater, task, updater->txn->now_ms + delay_ms);
+}
+
+/* The counters do not prove this. A round that has lost its claim can read a summary in which its
+ * own events are counted already, and count them again. */
+static bool have_all_succeeded(jobq__txn *txn, const jobq__flow_summary *summary)
+{
+    prefetch_results(txn, summary);
+    for (int64_t i = 0; i < summary->created; i++)
+        if (read_outcome(txn, summary, i).state != JOBQ_STEP_DONE)
+            return false;
+    return true;
+}
+
+/* A report cannot be undone, and this round may never be committed. A success is final, so a
+ * repeated round would report the same. Any other outcome can still change, for example by a retry,
+ * and is left to the next round. */
+void jobq__parent_schedule_report(jobq__flow_updater *updater, jobq__loaded_flow *flow)
+{
+    const jobq__task task = {.type = JOBQ__TASK_REPORT, .flow = flow};
+
+    if (flow->summary.state == JOBQ_FLOW_DONE && jobq__updater_has_time(updater) &&
+        have_all_succeeded(updater->txn, &flow->summary))
+        jobq__task_add(updater, task);
+    else
+        jobq__task_defer(updater, &task, updater->txn->now_ms);
 }
 
 bool jobq__parent_report(jobq__flow_updater *updater, const jobq__task *task)

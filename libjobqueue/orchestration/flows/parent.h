@@ -46,6 +46,8 @@ void jobq__call_report_encode(jobq__txn *txn, const jobq__flow_summary *summary,
 jobq_slice jobq__call_key_make(jobq__step_key *out, char key_type, jobq_slice flow,
                                int64_t generation);
 
+/* Adds the task that writes the report of a flow which has finished in this round. */
+void jobq__parent_schedule_report(jobq__flow_updater *updater, jobq__loaded_flow *flow);
 /* Writes the report of a finished flow, or sets a timer to try again after an error. Returns false
  * if the round has used up its time, so that a later one must repeat the call. */
 bool jobq__parent_report(jobq__flow_updater *updater, const jobq__task *task);

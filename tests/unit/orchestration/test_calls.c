@@ -38,6 +38,7 @@ static const jobq_driver *real;
 static int store_calls;
 static int crash_at; /* the reply to this call is lost, and later calls fail; 0 = never */
 static void (*before_attachments)(void); /* runs once, as another process would at that moment */
+static void (*after_claim)(void);        /* likewise */
 
 static bool has_crashed(void)
 {
@@ -53,7 +54,14 @@ static int reply(int rc)
 
 static int kv_read(void *store, jobq_kv_read *read)
 {
-    return reply(has_crashed() ? 0 : real->kv_read(store, read));
+    void (*const concurrent_action)(void) = after_claim;
+    const int rc = reply(has_crashed() ? 0 : real->kv_read(store, read));
+
+    if (read->claim && concurrent_action) {
+        after_claim = NULL;
+        concurrent_action();
+    }
+    return rc;
 }
 
 static int kv_commit(void *store, jobq_kv_commit *commit)
@@ -367,6 +375,69 @@ static void test_children_may_end_together_before_the_parent_has_suspended(void 
     assert_null(reserve("default"));
     done(parent);
     done(resume(JOBQ_STEP_DONE));
+}
+
+static void run_round_after_claim_expires(void)
+{
+    advance(11000);
+    jobq__coordinator_catch_up(queue->store, jobq__slice_text("default"), /* timeout_ms */ 0);
+}
+
+/* The frozen round counts the first child twice, and takes the flow for finished. Rule S11. */
+static void test_round_that_has_lost_its_claim_does_not_wake_the_parent_early(void **state)
+{
+    jobq_job *first, *second;
+
+    (void)state;
+    add("x", 2);
+    suspend(push_parent());
+    first = reserve("default");
+    second = reserve("default");
+    after_claim = run_round_after_claim_expires;
+    run_child(first);
+    assert_null(after_claim);
+    assert_null(reserve("default"));
+    run_child(second);
+    done(resume(JOBQ_STEP_DONE));
+}
+
+static bool is_parent_suspended(void)
+{
+    int64_t stats[JOBQ_STATS];
+
+    assert_ok(jobq_queue_stats(queue, "default", 7, stats));
+    return stats[JOBQ_STAT_DELAYED] > 0;
+}
+
+/* The parent may be gone before the flow has counted its child. Rule S11. */
+static void test_flow_is_done_after_a_crash_at_any_store_call_of_its_last_round(void **state)
+{
+    bool crashed = true;
+
+    (void)state;
+    for (int call_number = 1; crashed; call_number++) {
+        char flow[JOBQ_FLOW_ID_SIZE];
+        jobq_flow_status status;
+        jobq_job *job;
+
+        tear_down(NULL);
+        set_up(NULL);
+        add("x", 1);
+        suspend(push_parent());
+        job = reserve("default");
+        strcpy(flow, job->header.flow.id.p);
+        crash_at = store_calls + call_number;
+        run_child(job);
+        crashed = has_crashed();
+        crash_at = 0;
+        if (is_parent_suspended())
+            advance(11000); /* until the claim has expired */
+        done(resume(JOBQ_STEP_DONE));
+        advance(11000);
+        assert_null(reserve("default"));
+        assert_ok(jobq_queue_find_flow(queue, flow, strlen(flow), &status));
+        assert_int_equal(status.state, JOBQ_FLOW_DONE);
+    }
 }
 
 static int count_store_calls(int count)
@@ -1018,6 +1089,8 @@ int main(void)
         TEST(test_flow_has_the_name_and_queue_of_the_parent),
         TEST(test_call_without_children_is_done_at_once),
         TEST(test_children_may_end_together_before_the_parent_has_suspended),
+        TEST(test_round_that_has_lost_its_claim_does_not_wake_the_parent_early),
+        TEST(test_flow_is_done_after_a_crash_at_any_store_call_of_its_last_round),
         TEST(test_cost_is_linear_in_the_number_of_children),
         TEST(test_paused_parent_outlasts_the_flow),
         TEST(test_crash_at_any_store_call_neither_loses_nor_repeats_children),

@@ -551,6 +551,13 @@ static void back_off(int64_t waited_ms)
 int jobq__txn_run(jobq__store *store, jobq_slice queue,
                   void (*change)(jobq__txn *txn, void *user_data), void *user_data)
 {
+    return jobq__txn_prefetch_and_run(store, queue, /* prefetch */ NULL, change, user_data);
+}
+
+int jobq__txn_prefetch_and_run(jobq__store *store, jobq_slice queue,
+                               void (*prefetch)(jobq__txn *txn, void *user_data),
+                               void (*change)(jobq__txn *txn, void *user_data), void *user_data)
+{
     const int64_t started_ms = jobq__clock_mono_ms();
     int64_t force_at_ms = started_ms + WAIT_MS;
 
@@ -561,6 +568,8 @@ int jobq__txn_run(jobq__store *store, jobq_slice queue,
         int rc;
 
         jobq__txn_init(&txn, store, queue);
+        if (prefetch)
+            prefetch(&txn, user_data);
         rc = run_once(&txn, force, change, user_data);
         jobq__txn_free(&txn);
         if (rc != CONFLICT)

@@ -168,6 +168,10 @@ int jobq__txn_try_claim(jobq__txn *txn, jobq_kv_read *read);
  * failure with jobq__txn_fail, in which case nothing is written. Returns 0 or an error code. */
 int jobq__txn_run(jobq__store *store, jobq_slice queue,
                   void (*change)(jobq__txn *txn, void *user_data), void *user_data);
+/* The same, but first calls `prefetch`, whose keys are then read together with the claim. */
+int jobq__txn_prefetch_and_run(jobq__store *store, jobq_slice queue,
+                               void (*prefetch)(jobq__txn *txn, void *user_data),
+                               void (*change)(jobq__txn *txn, void *user_data), void *user_data);
 
 /* ---- writing --------------------------------------------------------------------------------- */
 

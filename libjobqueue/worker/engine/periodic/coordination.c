@@ -187,6 +187,8 @@ void jobq__coordination_record_settlement(jobq__engine *engine, const jobq__infl
      * therefore run the next round, even if the exchange did not report the queue's status. */
     jobq__active_add(engine, (size_t)(queue - engine->coordination->queues));
     request_round(engine, queue);
+    if (settlement->op == JOBQ_OP_DONE && inflight->record && !queue->done_member.flow[0])
+        jobq__flows_note_done_member(inflight->record, &engine->arena, &queue->done_member);
     if (may_unblock_urgent_job(queue, inflight->record))
         engine->coordination->expects_urgent_job = true;
 }

@@ -15,6 +15,7 @@
 #define JOBQ_WORKER_ENGINE_PERIODIC_COORDINATION_H
 
 #include "orchestration/coordinator/demand.h"
+#include "orchestration/flows/advance.h"
 #include "worker/engine/jobs/inflight.h"
 #include "worker/engine/state.h"
 
@@ -29,6 +30,8 @@ typedef struct {
     bool has_ordinary_jobs;  /* as in jobq__queue_demand */
     bool has_capped_demand;  /* as reported by the last round that had a demand */
     uint8_t min_priority;    /* a less urgent job would only wait behind the ready ones */
+
+    jobq__done_member done_member; /* the first that this worker has settled since its last round */
 
     /* The last round, by which a busy worker limits the time that it spends on rounds. */
     int64_t round_duration_ms, round_ended_mono_ms;

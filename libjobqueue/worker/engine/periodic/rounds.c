@@ -277,6 +277,10 @@ static void prepare_next_fetch(jobq__engine *engine, jobq__coordinated_queue *qu
      * runnable, or to serve the queues that were left out, such as "low" above. */
     if (made_jobs_ready || has_runnable || had_runnable)
         jobq__engine_request_fetch(engine);
+    /* Another process may have pushed the next job of the chain since the last fetch. A worker that
+     * exits on empty queues has no wait that would report that job. */
+    if (round->done_member.flow[0] && jobq__policy_exits_when_empty(&engine->input))
+        jobq__engine_request_fetch(engine);
     /* Do not base another round on the same fetch. If jobs of priority 5 filled that fetch, it has
      * set min_priority to 5, so that no less urgent job is admitted only to wait behind them. */
     if (made_jobs_ready || has_runnable || round->min_priority > 0)
@@ -321,9 +325,11 @@ static bool run_round(jobq__engine *engine, size_t i, size_t demand)
                                 .duration_ms = queue->round_duration_ms,
                                 .failures = is_outage ? 0 : queue->failures,
                                 .on_skip = log_skipped_runs,
-                                .user_data = engine};
+                                .user_data = engine,
+                                .done_member = queue->done_member};
     int rc;
 
+    queue->done_member = (jobq__done_member){0};
     jobq__engine_extend_watchdog(engine, /* wait_ms */ 0);
     rc = jobq__coordinator_meet_demand(engine->store, &round);
     queue->round_duration_ms = round.duration_ms;
