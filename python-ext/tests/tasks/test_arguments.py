@@ -2,6 +2,7 @@
 """A task's arguments arrive as the types that it declares, or are rejected (rule A3)."""
 from __future__ import annotations
 
+import sys
 from collections import OrderedDict, deque
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import InitVar, dataclass, field
@@ -250,6 +251,8 @@ def endless_tree() -> Tree:
         (Line, SpecialLine(Decimal(1)), "", "expects Line, got SpecialLine"),
         (list[Box[int]] | None, [Box("1")], ".0.item", "expects int, got str"),
         (list[int], [1, True], ".1", "expects int, got bool"),
+        (dict[str, int], {"a": 1, "b": True}, ".b", "expects int, got bool"),
+        (dict[str, int], {"a": 1, 2: 1}, ".2", "expects str, got int"),
         (Sequence[str], "abc", "", "expects Sequence[str], got str"),
         (Iterable[int], iter([1]), "", "pass a list"),
         (tuple[int, int], (1,), "", "length 1"),
@@ -341,6 +344,22 @@ def test_unknown_argument_is_ignored_and_logged(
     queue.push("t", {"value": 1, "new": 2})
     run(queue, handler)
     assert received == [1] and caplog.messages == ['task "t": ignoring unknown arguments: new']
+
+
+@pytest.mark.parametrize("annotation", [Any, dict, dict[str, int], dict[str, Any]])
+def test_large_map_takes_no_call_per_entry(annotation: Any) -> None:
+    """Rule A3. The message still has a copy, which later changes to the dict do not reach."""
+    handler, _ = declaring(annotation)
+    value = {f"key{i}": i for i in range(1000)}
+    handler.message({})  # builds the converter
+    events: list[str] = []
+    sys.setprofile(lambda frame, event, argument: events.append(event))
+    try:
+        (stored,) = handler.message(value)[1].values()
+    finally:
+        sys.setprofile(None)
+    assert stored == value and stored is not value
+    assert events.count("call") < 100
 
 
 def test_union_prefers_the_member_that_has_every_field(queue: Queue) -> None:

@@ -57,6 +57,9 @@ class Converter:
     # The class, or tuple of classes, of the stored form. For a UUID, it is str. A Union uses this
     # to decide which of its members should try to decode a value first.
     stored_cls: Any = object
+    # The exact classes whose values encode() and decode() return unchanged. A container skips the
+    # calls for such elements, which would take ten times as long as encoding them.
+    plain_classes: frozenset[type] = frozenset()
 
     def encode(self, value: Any) -> Any:
         """Returns the stored form of a value, or raises Mismatch."""
@@ -65,6 +68,18 @@ class Converter:
     def decode(self, value: Any) -> Any:
         """Returns the value for a stored form, or raises Mismatch."""
         return value
+
+    def convert_list(self, convert: Callable[[Any], Any], items: Iterable[Any]) -> list[Any]:
+        """Converts elements of this type. `convert` is self.encode or self.decode."""
+        plain = self.plain_classes
+        return [v if type(v) in plain else convert_at(i, convert, v) for i, v in enumerate(items)]
+
+    def convert_values(
+        self, convert: Callable[[Any], Any], items: dict[Any, Any]
+    ) -> dict[Any, Any]:
+        """Like convert_list(), for the values of a dict."""
+        plain = self.plain_classes
+        return {k: v if type(v) in plain else convert_at(k, convert, v) for k, v in items.items()}
 
     def is_map(self) -> bool:
         """Whether every value other than None is a mapping."""

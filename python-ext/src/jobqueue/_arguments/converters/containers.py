@@ -14,7 +14,6 @@ from enum import Enum
 from typing import Any
 
 from .base import Converter, Mismatch, convert_at, note_ignored_fields, sorted_elements, type_name
-from .scalars import Native
 
 
 class Collection(Converter):
@@ -38,10 +37,10 @@ class Collection(Converter):
         return self._concrete(self._convert(self._item.decode, value))
 
     def _convert(self, convert: Callable[[Any], Any], items: Any) -> list[Any]:
-        # Native types, such as int, are stored as they are, so checking their class is enough.
-        if type(self._item) is Native and set(map(type, items)) == {self._item.cls}:
-            return list(items)  # avoids two calls for each element of a long list of ids
-        return [convert_at(index, convert, item) for index, item in enumerate(items)]
+        elements = list(items)
+        if self._item.plain_classes.issuperset(map(type, elements)):
+            return elements  # faster still, for a long list of ids
+        return self._item.convert_list(convert, elements)
 
 
 class FixedTuple(Converter):
@@ -75,9 +74,12 @@ class Mapping(Converter):
         self, name: str, cls: type, concrete: type, key: Converter, item: Converter
     ) -> None:
         self.name, self.cls, self._concrete, self._key, self._item = name, cls, concrete, key, item
+        self._plain_keys = key.plain_classes & {str, int}
 
     def encode(self, value: Any) -> Any:
         self.require(value, self.cls)
+        if type(value) is dict and self._plain_keys.issuperset(map(type, value)):
+            return self._item.convert_values(self._item.encode, value)
         result = {
             convert_at(k, self._encode_key, k): convert_at(k, self._item.encode, v)
             for k, v in value.items()
@@ -91,6 +93,8 @@ class Mapping(Converter):
         if isinstance(value, list) and (not value or self._key.cls is int):
             value = dict(enumerate(value))
         self.require(value, dict)
+        if self._concrete is dict and self._plain_keys.issuperset(map(type, value)):
+            return self._item.convert_values(self._item.decode, value)
         result = self._concrete(
             (convert_at(k, self._decode_key, k), convert_at(k, self._item.decode, v))
             for k, v in value.items()

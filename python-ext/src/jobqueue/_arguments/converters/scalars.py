@@ -22,6 +22,7 @@ class Native(Converter):
     def __init__(self, cls: type) -> None:
         self.name = "None" if cls is NoneType else cls.__name__
         self.cls = self.stored_cls = cls
+        self.plain_classes = frozenset([cls])
 
     def encode(self, value: Any) -> Any:
         if type(value) is self.cls:

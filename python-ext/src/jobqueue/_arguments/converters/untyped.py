@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Any
 from uuid import UUID
 
-from .base import Converter, NoneType, convert_at, sorted_elements
+from .base import Converter, NoneType, sorted_elements
 from .scalars import STANDARD
 
 # The converter for each tag. datetime precedes its base class date.
@@ -51,9 +51,20 @@ def is_tagged(value: Any) -> bool:
 class Untyped(Converter):
     """A value without a declared type. The payload's encoder rejects classes that are unknown."""
 
+    plain_classes = _SCALARS
+
     def encode(self, value: Any) -> Any:
-        if type(value) in _SCALARS:
+        cls = type(value)
+        if cls in _SCALARS:
             return value
+        # The common containers skip the slow tests of _encode_other().
+        if cls is list or (cls is tuple and not keeps_types.get()):
+            return self.convert_list(self.encode, value)
+        if cls is dict and len(value) != 1 and not keeps_types.get():  # a tag has one key
+            return self.convert_values(self.encode, value)
+        return self._encode_other(value)
+
+    def _encode_other(self, value: Any) -> Any:
         if isinstance(value, datetime) and value.utcoffset() is not None:
             return value  # a payload has a type for timestamps
         if keeps_types.get():
@@ -75,12 +86,15 @@ class Untyped(Converter):
 
     def _reject_type_loss(self, value: Any) -> None:
         """Raises Mismatch if the value, or a key of a dict, would be decoded as another type."""
-        parts = list(value) if isinstance(value, dict) else [value]
-        for part in parts:
+        for part in value if isinstance(value, dict) else [value]:
+            if type(part) in _SCALARS:
+                continue
             if isinstance(part, (Enum, tuple)) or dataclasses.is_dataclass(part):
                 raise self.mismatch(part, "it would lose its type; declare the return type")
 
     def decode(self, value: Any) -> Any:
+        if type(value) is dict and len(value) != 1:
+            return self.convert_values(self.decode, value)
         if not is_tagged(value):
             return self._convert(self.decode, value) if isinstance(value, (dict, list)) else value
         ((tag, stored),) = value.items()
@@ -93,15 +107,10 @@ class Untyped(Converter):
             return {stored[0]: self.decode(stored[1])}
         raise self.mismatch(value, f"{_ESCAPED} requires a key and a value")
 
-    @staticmethod
-    def _convert(convert: Callable[[Any], Any], items: Any) -> Any:
+    def _convert(self, convert: Callable[[Any], Any], items: Any) -> Any:
         if isinstance(items, dict):
-            return {
-                k: v if type(v) in _SCALARS else convert_at(k, convert, v) for k, v in items.items()
-            }
-        return [
-            v if type(v) in _SCALARS else convert_at(i, convert, v) for i, v in enumerate(items)
-        ]
+            return self.convert_values(convert, items)
+        return self.convert_list(convert, items)
 
 
 ANY = Untyped()
