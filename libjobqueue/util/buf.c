@@ -49,15 +49,16 @@ bool jobq__buf_reserve(jobq__buf *b, size_t more)
 
 void jobq__buf_add(jobq__buf *b, const void *p, size_t n)
 {
-    if (n == 0 || !jobq__buf_reserve(b, n))
+    if (n == 0 || b->failed || (n > b->cap - b->n && !jobq__buf_reserve(b, n)))
         return;
-    memcpy(b->p + b->n, p, n);
     b->n += n;
+    memcpy(b->p + b->n - n, p, n);
 }
 
 void jobq__buf_addc(jobq__buf *b, char c)
 {
-    jobq__buf_add(b, &c, 1);
+    if (!b->failed && (b->n < b->cap || jobq__buf_reserve(b, 1)))
+        b->p[b->n++] = c;
 }
 
 void jobq__buf_adds(jobq__buf *b, const char *s)
@@ -126,7 +127,7 @@ static jobq__arena_chunk *add_chunk(jobq__arena *a, size_t n)
     return chunk;
 }
 
-void *jobq__arena_alloc(jobq__arena *a, size_t n)
+static inline void *take_uninitialized(jobq__arena *a, size_t n)
 {
     size_t rounded = (n + ARENA_RED_ZONE + ARENA_ALIGNMENT - 1) & ~(size_t)(ARENA_ALIGNMENT - 1);
     jobq__arena_chunk *chunk = a->chunks;
@@ -141,8 +142,14 @@ void *jobq__arena_alloc(jobq__arena *a, size_t n)
     p = chunk->bytes + chunk->used;
     chunk->used += rounded;
     ASAN_UNPOISON_MEMORY_REGION(p, n);
-    memset(p, 0, n);
     return p;
+}
+
+void *jobq__arena_alloc(jobq__arena *a, size_t n)
+{
+    void *p = take_uninitialized(a, n);
+
+    return p ? memset(p, 0, n) : NULL;
 }
 
 /* The capacity is not stored: it doubles from 1, so the array is full exactly when `count` is 0 or
@@ -159,11 +166,12 @@ void *jobq__arena_grow(jobq__arena *a, void *array, size_t count, size_t size)
 
 void *jobq__arena_copy(jobq__arena *a, const void *p, size_t n)
 {
-    char *copy = jobq__arena_alloc(a, n + 1); /* the extra byte is a terminating NUL */
+    char *copy = take_uninitialized(a, n + 1);
 
-    if (copy && n)
-        memcpy(copy, p, n);
-    return copy;
+    if (!copy)
+        return NULL;
+    copy[n] = '\0';
+    return n ? memcpy(copy, p, n) : copy;
 }
 
 jobq_slice jobq__arena_slice(jobq__arena *a, const void *p, size_t n)

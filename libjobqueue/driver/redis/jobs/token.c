@@ -6,11 +6,13 @@
 
 static bool read_entry_number(const char **p, const char *end, uint64_t *out)
 {
-    const char *start = *p;
+    const char *start = *p, *at = start;
+    uint64_t number = 0; /* *out could alias the text, and would be stored for each digit */
 
-    *out = 0;
-    for (; *p < end && **p >= '0' && **p <= '9'; (*p)++)
-        *out = *out * 10 + (uint64_t)(**p - '0');
+    for (; at < end && *at >= '0' && *at <= '9'; at++)
+        number = number * 10 + (uint64_t)(*at - '0');
+    *out = number;
+    *p = at;
     return *p > start;
 }
 
