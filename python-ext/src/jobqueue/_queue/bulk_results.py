@@ -41,7 +41,8 @@ class BulkResults:
 
     def ids(self) -> list[str]:
         """Returns the ids, or raises PushIncomplete if a job was rejected."""
-        if failed := self._failed_indexes():
+        if set(map(type, self._results)) - {str}:  # several times faster than the loop below
+            failed = self._failed_indexes()
             count, cause = len(self._results), cast(Exception, self._results[failed[0]])
             summary = f"{len(failed)} of {count} pushes failed, the first at index {failed[0]}"
             raise self._incomplete(summary, cause) from cause
