@@ -82,22 +82,31 @@ static bool visit_nested(const jobq__entry_iterator *parent, jobq__argument_visi
     return true;
 }
 
-/* Nested arguments come last, so that one large map cannot displace the others from a listing. */
+static inline bool visit_if_argument(const jobq__entry_iterator *entries,
+                                     jobq__argument_visitor visit, void *context)
+{
+    return !is_argument(&entries->value) ||
+           visit(context, &(jobq__argument){entries->name, &entries->value});
+}
+
+/* Nested arguments come last, so that one large map cannot displace the others from a listing. An
+ * iterator waits at the first map, because reaching the end of a large one again would be slow. */
 static void visit_entries(const jobq__entry_iterator *start, jobq__argument_visitor visit,
                           void *context)
 {
     jobq__entry_iterator entries = *start;
-    bool has_maps = false;
 
-    while (next_visible_entry(&entries)) {
-        has_maps |= entries.value.token.kind == JOBQ_MAP;
-        if (is_argument(&entries.value) &&
-            !visit(context, &(jobq__argument){entries.name, &entries.value}))
+    do {
+        if (!next_visible_entry(&entries) || !visit_if_argument(&entries, visit, context))
             return;
-    }
-    for (entries = *start; has_maps && next_visible_entry(&entries);)
+    } while (entries.value.token.kind != JOBQ_MAP);
+    for (jobq__entry_iterator rest = entries; next_visible_entry(&rest);)
+        if (!visit_if_argument(&rest, visit, context))
+            return;
+    do {
         if (entries.value.token.kind == JOBQ_MAP && !visit_nested(&entries, visit, context))
             return;
+    } while (next_visible_entry(&entries));
 }
 
 int jobq__arguments_visit(const jobq__header *header, jobq_slice body, jobq__argument_visitor visit,
@@ -277,6 +286,7 @@ bool jobq__arguments_normalize(jobq_slice body, jobq__buf *out)
     jobq_token root;
     jobq__value given;
     size_t start;
+    int rc;
 
     if (!jobq__msgpack_take(&rest, &root) || root.kind != JOBQ_MAP ||
         !jobq__take_arguments_key(&rest) ||
@@ -292,9 +302,10 @@ bool jobq__arguments_normalize(jobq_slice body, jobq__buf *out)
     jobq__buf_add(out, body.p, start);
     jobq__map_finish(&copy.map, out);
     /* The names in {"a.b": 1, "a": {"b": 2}} collide, which must not fail the push. */
-    if (!out->failed &&
-        jobq_payload_check(JOBQ_FORMAT_MSGPACK, out->p + start, out->n - start) == JOBQ_EPAYLOAD)
+    rc = out->failed ? 0 : jobq_payload_check(JOBQ_FORMAT_MSGPACK, out->p + start, out->n - start);
+    if (rc == JOBQ_EPAYLOAD)
         return false;
+    out->failed |= rc < 0;
     jobq__buf_add(out, rest.p, rest.n);
     return true;
 }

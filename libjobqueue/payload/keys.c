@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The key stack, and open-addressing hash tables with SipHash-2-4. Memory grows with the keys
+ * The key stack, and open-addressing hash tables with SipHash-1-3. Memory grows with the keys
  * actually read, not with a declared count.
  */
 #include "payload/keys.h"
@@ -11,10 +11,9 @@
 #include "util/alloc.h"
 #include "util/rng.h"
 
-/* A jobq__key is {value, tag}. The low TAG_BITS of the tag hold one of the types below:
- *
- *     an integer    {its value, type}
- *     a string      {its offset, length << TAG_BITS | type} */
+/* The low TAG_BITS of a jobq__key's tag hold one of the types below. The other bits are a hash, so
+ * that most different keys are told apart without reading their text. It is a SipHash in a map with
+ * a hash table, and otherwise only a few of the string's bytes. */
 enum {
     TAG_INPUT = JOBQ__KEY_INPUT,     /* 0: a string in the input */
     TAG_DECODED = JOBQ__KEY_DECODED, /* 1: a string in the buffer of unescaped JSON keys */
@@ -23,6 +22,7 @@ enum {
 };
 enum {
     TAG_BITS = 2,
+    TAG_TYPE_MASK = (1 << TAG_BITS) - 1,
     TAG_INTEGER_BIT = 2, /* set in both integer types */
     TAG_BASE_BIT = 1     /* selects a string's buffer */
 };
@@ -70,6 +70,13 @@ static bool parse_integer_key(const char *p, size_t n, jobq_token *out)
     return jobq__json_integer(p, n, out);
 }
 
+static uint32_t sample_bytes(const char *text, size_t n)
+{
+    const unsigned char *p = (const unsigned char *)text;
+
+    return n == 0 ? 0 : (uint32_t)(p[0] << 16 | p[(n - 1) / 2] << 8 | p[n - 1]);
+}
+
 static jobq__key make_key(const jobq_token *token, int base, size_t offset)
 {
     jobq_token parsed;
@@ -77,10 +84,12 @@ static jobq__key make_key(const jobq_token *token, int base, size_t offset)
     if (token->kind == JOBQ_STR && parse_integer_key(token->as.text.p, token->as.text.n, &parsed))
         token = &parsed;
     if (token->kind == JOBQ_INT)
-        return (jobq__key){(uint64_t)token->as.integer, TAG_INT};
+        return (jobq__key){.value = (uint64_t)token->as.integer, .tag = TAG_INT};
     if (token->kind == JOBQ_UINT)
-        return (jobq__key){token->as.unsigned_integer, TAG_UINT};
-    return (jobq__key){offset, (uint64_t)token->as.text.n << TAG_BITS | (uint64_t)base};
+        return (jobq__key){.value = token->as.unsigned_integer, .tag = TAG_UINT};
+    return (jobq__key){offset, (uint32_t)token->as.text.n,
+                       sample_bytes(token->as.text.p, token->as.text.n) << TAG_BITS |
+                           (uint32_t)base};
 }
 
 static bool is_string(jobq__key key)
@@ -93,22 +102,22 @@ static const char *key_string(const jobq__keys *keys, jobq__key key)
     return keys->bases[key.tag & TAG_BASE_BIT] + key.value;
 }
 
-static bool same_key(const jobq__keys *keys, jobq__key a, jobq__key b)
+static inline bool same_key(const jobq__keys *keys, const jobq__key *a, jobq__key b)
 {
-    if (!is_string(a) || !is_string(b))
-        return a.tag == b.tag && a.value == b.value;
-    return a.tag >> TAG_BITS == b.tag >> TAG_BITS &&
-           !memcmp(key_string(keys, a), key_string(keys, b), a.tag >> TAG_BITS);
+    if (!is_string(b))
+        return a->value == b.value && a->tag == b.tag;
+    return (a->tag | TAG_BASE_BIT) == (b.tag | TAG_BASE_BIT) && a->length == b.length &&
+           !memcmp(key_string(keys, *a), key_string(keys, b), b.length);
 }
 
-/* ---- SipHash-2-4 ----------------------------------------------------------------------------- */
+/* ---- SipHash-1-3, which also protects Python's dictionaries ---------------------------------- */
 
 static uint64_t rotate(uint64_t x, int by)
 {
     return x << by | x >> (64 - by);
 }
 
-static void sip_round(uint64_t v[4])
+static inline void sip_round(uint64_t v[4])
 {
     v[0] += v[1];
     v[1] = rotate(v[1], 13) ^ v[0];
@@ -122,10 +131,9 @@ static void sip_round(uint64_t v[4])
     v[2] = rotate(v[2], 32);
 }
 
-static void sip_word(uint64_t v[4], uint64_t word)
+static inline void sip_word(uint64_t v[4], uint64_t word)
 {
     v[3] ^= word;
-    sip_round(v);
     sip_round(v);
     v[0] ^= word;
 }
@@ -145,38 +153,45 @@ static uint64_t sip_hash(const uint64_t seed[2], const char *p, size_t n)
         last |= (uint64_t)(unsigned char)p[i] << 8 * (i - aligned_n);
     sip_word(v, last);
     v[2] ^= 0xff;
-    for (int i = 0; i < 4; i++)
-        sip_round(v);
+    sip_round(v);
+    sip_round(v);
+    sip_round(v);
     return v[0] ^ v[1] ^ v[2] ^ v[3];
 }
 
-static uint64_t hash_key(const jobq__keys *keys, jobq__key key)
+/* Returns the key with its SipHash in its tag. */
+static jobq__key with_hash(const jobq__keys *keys, jobq__key key)
 {
-    if (is_string(key))
-        return sip_hash(keys->seed, key_string(keys, key), key.tag >> TAG_BITS);
-    return sip_hash(keys->seed, (const char *)&key, sizeof(key));
+    const uint64_t hash = is_string(key)
+                              ? sip_hash(keys->seed, key_string(keys, key), key.length)
+                              : sip_hash(keys->seed, (const char *)&key.value, sizeof(key.value));
+
+    key.tag = (uint32_t)hash << TAG_BITS | (key.tag & TAG_TYPE_MASK);
+    return key;
 }
 
 /* ---- the hash table of a large map ----------------------------------------------------------- */
 
 /* Returns the slot of the map's hash table that holds an equal key, or the free one where the key
  * belongs. */
-static uint32_t *find_slot(jobq__keys *keys, const jobq__map_keys *map, jobq__key key)
+static inline uint32_t *find_slot(jobq__keys *keys, const jobq__map_keys *map, jobq__key key)
 {
     size_t mask = map->table_size - 1;
     uint32_t *slots = (void *)(keys->slots.p + map->table_offset);
-    size_t i = hash_key(keys, key) & mask;
+    size_t i = key.tag >> TAG_BITS & mask;
 
-    while (slots[i] && !same_key(keys, keys->keys[map->first + slots[i] - 1], key))
+    while (slots[i] && !same_key(keys, &keys->keys[map->first + slots[i] - 1], key))
         i = (i + 1) & mask;
     return &slots[i];
 }
 
-/* Creates the innermost map's hash table or doubles its size, and inserts all of the map's keys.
- * Returns false if out of memory. */
+/* Creates the innermost map's hash table or enlarges it, and inserts all of the map's keys. Returns
+ * false if out of memory. */
 static bool grow_hash_table(jobq__keys *keys, jobq__map_keys *map)
 {
-    size_t size = map->table_size ? map->table_size * 2 : (size_t)4 * JOBQ__KEYS_LINEAR;
+    enum { SLOTS_PER_KEY = 8 };
+    const size_t size = (keys->count - map->first) * SLOTS_PER_KEY; /* a power of two */
+    const bool has_hashes = map->table_size > 0;
 
     keys->slots.n = map->table_offset;
     if (!jobq__buf_reserve(&keys->slots, size * sizeof(uint32_t)))
@@ -187,8 +202,11 @@ static bool grow_hash_table(jobq__keys *keys, jobq__map_keys *map)
     map->table_size = size;
     keys->slots.n += size * sizeof(uint32_t);
     memset(keys->slots.p + map->table_offset, 0, size * sizeof(uint32_t));
-    for (size_t i = map->first; i < keys->count; i++)
+    for (size_t i = map->first; i < keys->count; i++) {
+        if (!has_hashes)
+            keys->keys[i] = with_hash(keys, keys->keys[i]);
         *find_slot(keys, map, keys->keys[i]) = (uint32_t)(i - map->first + 1);
+    }
     return true;
 }
 
@@ -212,16 +230,9 @@ static bool reserve_key(jobq__keys *keys)
 static bool contains_linear(const jobq__keys *keys, const jobq__map_keys *map, jobq__key key)
 {
     for (size_t i = map->first; i < keys->count; i++)
-        if (same_key(keys, keys->keys[i], key))
+        if (same_key(keys, &keys->keys[i], key))
             return true;
     return false;
-}
-
-void jobq__keys_begin(jobq__keys *keys, jobq__map_keys *map)
-{
-    map->first = keys->count;
-    map->table_offset = keys->slots.n;
-    map->table_size = 0;
 }
 
 int jobq__keys_add(jobq__keys *keys, jobq__map_keys *map, const jobq_token *token, int base,
@@ -237,8 +248,10 @@ int jobq__keys_add(jobq__keys *keys, jobq__map_keys *map, const jobq_token *toke
         return JOBQ_ENOMEM;
 
     if (map->table_size) {
-        uint32_t *slot = find_slot(keys, map, key);
+        uint32_t *slot;
 
+        key = with_hash(keys, key);
+        slot = find_slot(keys, map, key);
         if (*slot != 0)
             return 1;
         *slot = (uint32_t)(n + 1);
@@ -247,10 +260,4 @@ int jobq__keys_add(jobq__keys *keys, jobq__map_keys *map, const jobq_token *toke
     }
     keys->keys[keys->count++] = key;
     return 0;
-}
-
-void jobq__keys_end(jobq__keys *keys, const jobq__map_keys *map)
-{
-    keys->count = map->first;
-    keys->slots.n = map->table_offset;
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Detects duplicate keys in the maps of a payload while it is read. As in PHP arrays, 1 and "1" are
- * the same key.
+ * Detects duplicate keys in the maps of a payload while it is read or written. As in PHP arrays, 1
+ * and "1" are the same key.
  *
  * Maps nest, so the keys are kept on a stack. After reading {"a": 1, "b": {"c": 2, it holds a, b
  * and c. The next key is compared only with c, and the end of the inner map pops c.
@@ -21,13 +21,14 @@
 enum { JOBQ__KEYS_INLINE = 32, JOBQ__KEYS_LINEAR = 16 };
 
 /* A string key is not copied. It is stored as an offset into one of two buffers (jobq__keys.bases):
- * the input, or the buffer for JSON keys that had to be unescaped. A parameter named `base` is one
- * of these values. */
+ * the encoded payload, or the buffer for JSON keys that had to be unescaped. A parameter named
+ * `base` is one of these values. */
 enum { JOBQ__KEY_INPUT = 0, JOBQ__KEY_DECODED = 1 };
 
 typedef struct {
-    uint64_t value; /* integer value or string offset */
-    uint64_t tag;   /* 2 low bits for the integer type or the string's base, then its length */
+    uint64_t value;  /* integer value or string offset */
+    uint32_t length; /* of a string */
+    uint32_t tag;    /* 2 low bits for the integer type or the string's base, then a hash */
 } jobq__key;
 
 /* One open map's part of the stacks. */
@@ -37,13 +38,13 @@ typedef struct {
     size_t table_size;   /* the number of slots in that table; 0 during linear search */
 } jobq__map_keys;
 
-/* The two stacks of one reader. */
+/* The two stacks of one reader or writer. */
 typedef struct {
     jobq__key *keys; /* inline_keys or a heap array */
     size_t count, cap;
     /* The hash tables. A slot is a uint32_t: a key's position in its map, from 1, or 0 if free. */
     jobq__buf slots;
-    const char *bases[2]; /* the two buffers; the reader sets them before it adds a key */
+    const char *bases[2]; /* the two buffers; the owner sets them before it adds a key */
     uint64_t seed[2];     /* random, so that an attacker cannot choose colliding keys */
     bool seeded;
     jobq__key inline_keys[JOBQ__KEYS_INLINE];
@@ -55,7 +56,10 @@ void jobq__keys_init(jobq__keys *keys);
 void jobq__keys_reset(jobq__keys *keys);
 void jobq__keys_free(jobq__keys *keys);
 
-void jobq__keys_begin(jobq__keys *keys, jobq__map_keys *map);
+static inline void jobq__keys_begin(const jobq__keys *keys, jobq__map_keys *map)
+{
+    *map = (jobq__map_keys){.first = keys->count, .table_offset = keys->slots.n};
+}
 
 /* Adds a key to `map`, which must be the innermost one. A string key's text must be at
  * keys->bases[base] + offset. Returns 0 if it was added, 1 if it is a duplicate, or JOBQ_ENOMEM,
@@ -63,6 +67,10 @@ void jobq__keys_begin(jobq__keys *keys, jobq__map_keys *map);
 int jobq__keys_add(jobq__keys *keys, jobq__map_keys *map, const jobq_token *key, int base,
                    size_t offset);
 
-void jobq__keys_end(jobq__keys *keys, const jobq__map_keys *map);
+static inline void jobq__keys_end(jobq__keys *keys, const jobq__map_keys *map)
+{
+    keys->count = map->first;
+    keys->slots.n = map->table_offset;
+}
 
 #endif

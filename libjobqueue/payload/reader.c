@@ -233,6 +233,18 @@ bool jobq__msgpack_take(jobq_slice *input, jobq_token *token)
     return true;
 }
 
+bool jobq__msgpack_skip(jobq_slice *input, uint64_t count)
+{
+    size_t size = 0;
+    jobq_token token;
+
+    for (; count > 0 && unpack_token(input->p, input->n, &size, &token) == UNPACK_OK; count--)
+        count += jobq__token_children(&token);
+    if (count == 0)
+        *input = (jobq_slice){(const char *)input->p + size, input->n - size};
+    return count == 0;
+}
+
 static int unpack_value(jobq_reader *reader, jobq_token *token)
 {
     const size_t value_at = reader->at;
@@ -775,8 +787,7 @@ int jobq_reader_next(jobq_reader *reader, jobq_token *token)
     return jobq__reader_step(reader, token);
 }
 
-/* Every push calls this, so that workers can decode every accepted job. MessagePack bodies with
- * small maps need no allocation. */
+/* MessagePack bodies with small maps need no allocation. */
 int jobq_payload_check(int format, const void *p, size_t n)
 {
     jobq_reader reader;

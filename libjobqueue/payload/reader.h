@@ -79,5 +79,7 @@ static inline size_t jobq__token_children(const jobq_token *t)
 /* Takes one MessagePack token off *input, and returns false if there is none. This is safe for any
  * input and faster than a reader, because it checks neither UTF-8 nor the structure. */
 bool jobq__msgpack_take(jobq_slice *input, jobq_token *token);
+/* Likewise takes `count` values, with everything nested in them. */
+bool jobq__msgpack_skip(jobq_slice *input, uint64_t count);
 
 #endif

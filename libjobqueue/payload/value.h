@@ -72,16 +72,14 @@ static inline bool jobq__is_python_tag(const jobq_token *key)
  * end of the input, or if it is damaged. */
 static inline bool jobq__value_take(jobq_slice *input, jobq__value *out)
 {
-    jobq_token child;
+    size_t children;
 
     out->encoded = *input;
     if (!jobq__msgpack_take(input, &out->token))
         return false;
-    for (uint64_t left = jobq__token_children(&out->token); left > 0; left--) {
-        if (!jobq__msgpack_take(input, &child))
-            return false;
-        left += jobq__token_children(&child);
-    }
+    children = jobq__token_children(&out->token);
+    if (children > 0 && !jobq__msgpack_skip(input, children))
+        return false;
     out->encoded.n -= input->n;
     return true;
 }

@@ -5,12 +5,17 @@
  *
  * A list or map is written as its length followed by its contents, and closes when it is full.
  * After the first error, every call returns that error again.
+ *
+ * A duplicate key is no error here, but is noted. The reader accepts any other output, so a push
+ * need not read it back.
  */
 
+#include <jobqueue/sys/binding.h>
 #include <msgpack.h>
 #include <string.h>
 
 #include "payload/json_text.h"
+#include "payload/keys.h"
 #include "payload/writer.h"
 #include "util/alloc.h"
 #include "util/buf.h"
@@ -19,7 +24,9 @@
 
 typedef struct {
     uint64_t left; /* remaining values and keys; in a map, even means a key is next */
+    jobq__map_keys keys;
     bool map;
+    bool notes_keys; /* it is a map whose keys may repeat */
 } open_container;
 
 struct jobq_writer {
@@ -28,7 +35,8 @@ struct jobq_writer {
     int code;   /* first error, returned by all later calls */
     int depth;
     bool begun; /* the top-level value has been started */
-    msgpack_packer packer;
+    bool has_duplicate_key;
+    jobq__keys keys;
     open_container open[JOBQ_MAX_DEPTH];
     struct jobq_error error; /* details of the first error */
 };
@@ -52,7 +60,7 @@ static int fail_size(jobq_writer *w)
 
 /* msgpack-c's output callback. It stores a failure in w->code, so the callers of msgpack_pack_*
  * need not check their result. */
-static int append(void *data, const char *p, size_t n)
+static inline int append(void *data, const char *p, size_t n)
 {
     jobq_writer *w = data;
 
@@ -62,11 +70,15 @@ static int append(void *data, const char *p, size_t n)
         fail_size(w);
         return -1;
     }
-    jobq__buf_add(&w->out, p, n);
-    if (w->out.failed)
-        save_error(w, jobq__error_nomem());
-    return w->code ? -1 : 0;
+    if (n > w->out.cap - w->out.n && !jobq__buf_reserve(&w->out, n))
+        return save_error(w, jobq__error_nomem());
+    memcpy(w->out.p + w->out.n, p, n);
+    w->out.n += n;
+    return 0;
 }
+
+/* A temporary packer lets the compiler inline its callback, which a stored one would not. */
+#define PACKER(w) (&(msgpack_packer){.data = (w), .callback = append})
 
 jobq_writer *jobq_writer_new(size_t max)
 {
@@ -78,9 +90,9 @@ jobq_writer *jobq_writer_new(size_t max)
         jobq__error_nomem();
         return NULL;
     }
-    memset(w, 0, offsetof(jobq_writer, open)); /* the rest is large, and is written before use */
+    memset(w, 0, offsetof(jobq_writer, keys)); /* the rest is large, and is written before use */
     w->max = max;
-    msgpack_packer_init(&w->packer, w, append);
+    jobq__keys_init(&w->keys);
     return w;
 }
 
@@ -89,27 +101,29 @@ void jobq_writer_free(jobq_writer *w)
     if (!w)
         return;
     jobq__buf_free(&w->out);
+    jobq__keys_free(&w->keys);
     jobq__free(w);
 }
 
 void jobq_writer_reset(jobq_writer *w)
 {
     jobq__buf_reset(&w->out);
+    jobq__keys_reset(&w->keys);
     w->code = w->depth = 0;
-    w->begun = false;
+    w->begun = w->has_duplicate_key = false;
 }
 
-static void close_completed(jobq_writer *w)
+static inline void close_completed(jobq_writer *w)
 {
     while (w->depth && w->open[w->depth - 1].left == 0)
-        w->depth--;
+        jobq__keys_end(&w->keys, &w->open[--w->depth].keys);
 }
 
 /* Whether a type may be the key of a map. */
 enum { KEY_OR_VALUE, VALUE_ONLY };
 
 /* Checks that a value is allowed here and counts it towards the innermost container. */
-static int begin_value(jobq_writer *w, int allowed_as)
+static inline int begin_value(jobq_writer *w, int allowed_as)
 {
     open_container *top;
 
@@ -130,10 +144,31 @@ static int begin_value(jobq_writer *w, int allowed_as)
     return 0;
 }
 
+/* Whether the value that was begun last is a key that may be a duplicate. */
+static bool is_key_to_note(const jobq_writer *w)
+{
+    return w->depth > 0 && w->open[w->depth - 1].notes_keys && (w->open[w->depth - 1].left & 1);
+}
+
+/* Looks for an earlier use of the key that has just been written. */
+static void note_key(jobq_writer *w, const jobq_token *key)
+{
+    const size_t offset = w->out.n - (key->kind == JOBQ_STR ? key->as.text.n : 0);
+    int rc;
+
+    if (w->code)
+        return;
+    w->keys.bases[JOBQ__KEY_INPUT] = w->out.p;
+    rc = jobq__keys_add(&w->keys, &w->open[w->depth - 1].keys, key, JOBQ__KEY_INPUT, offset);
+    if (rc < 0)
+        save_error(w, jobq__error_nomem());
+    w->has_duplicate_key |= rc > 0;
+}
+
 int jobq_writer_nil(jobq_writer *w)
 {
     if (begin_value(w, VALUE_ONLY) == 0)
-        msgpack_pack_nil(&w->packer);
+        msgpack_pack_nil(PACKER(w));
     return w->code;
 }
 
@@ -142,30 +177,38 @@ int jobq_writer_bool(jobq_writer *w, bool value)
     if (begin_value(w, VALUE_ONLY) != 0)
         return w->code;
     if (value)
-        msgpack_pack_true(&w->packer);
+        msgpack_pack_true(PACKER(w));
     else
-        msgpack_pack_false(&w->packer);
+        msgpack_pack_false(PACKER(w));
     return w->code;
 }
 
 int jobq_writer_int(jobq_writer *w, int64_t value)
 {
-    if (begin_value(w, KEY_OR_VALUE) == 0)
-        msgpack_pack_int64(&w->packer, value);
+    if (begin_value(w, KEY_OR_VALUE) != 0)
+        return w->code;
+    msgpack_pack_int64(PACKER(w), value);
+    if (is_key_to_note(w))
+        note_key(w, &(jobq_token){.kind = JOBQ_INT, .as.integer = value});
     return w->code;
 }
 
 int jobq_writer_uint(jobq_writer *w, uint64_t value)
 {
-    if (begin_value(w, KEY_OR_VALUE) == 0)
-        msgpack_pack_uint64(&w->packer, value);
+    if (value <= INT64_MAX)
+        return jobq_writer_int(w, (int64_t)value);
+    if (begin_value(w, KEY_OR_VALUE) != 0)
+        return w->code;
+    msgpack_pack_uint64(PACKER(w), value);
+    if (is_key_to_note(w))
+        note_key(w, &(jobq_token){.kind = JOBQ_UINT, .as.unsigned_integer = value});
     return w->code;
 }
 
 int jobq_writer_double(jobq_writer *w, double value)
 {
     if (begin_value(w, VALUE_ONLY) == 0)
-        msgpack_pack_double(&w->packer, value);
+        msgpack_pack_double(PACKER(w), value);
     return w->code;
 }
 
@@ -184,9 +227,11 @@ int jobq_writer_str(jobq_writer *w, const char *p, size_t n)
         return fail_size(w);
     if (!jobq__utf8_valid(p, n))
         return fail_payload(w, "a string is not valid UTF-8");
-    msgpack_pack_str(&w->packer, n);
+    msgpack_pack_str(PACKER(w), n);
     if (n)
-        msgpack_pack_str_body(&w->packer, p, n);
+        msgpack_pack_str_body(PACKER(w), p, n);
+    if (is_key_to_note(w))
+        note_key(w, &(jobq_token){.kind = JOBQ_STR, .as.text = {p, n}});
     return w->code;
 }
 
@@ -198,9 +243,9 @@ int jobq_writer_bytes(jobq_writer *w, const void *p, size_t n)
         return rc;
     if (too_long(w, n))
         return fail_size(w);
-    msgpack_pack_bin(&w->packer, n);
+    msgpack_pack_bin(PACKER(w), n);
     if (n)
-        msgpack_pack_bin_body(&w->packer, p, n);
+        msgpack_pack_bin_body(PACKER(w), p, n);
     return w->code;
 }
 
@@ -215,7 +260,8 @@ static int begin_container(jobq_writer *w, size_t n, bool map)
     if (w->depth == JOBQ_MAX_DEPTH)
         return fail_payload(w, "more than 64 levels of nested lists and maps");
     w->open[w->depth].left = map ? (uint64_t)n * 2 : n;
-    w->open[w->depth].map = map;
+    w->open[w->depth].map = w->open[w->depth].notes_keys = map;
+    jobq__keys_begin(&w->keys, &w->open[w->depth].keys);
     w->depth++;
     return 0;
 }
@@ -223,14 +269,21 @@ static int begin_container(jobq_writer *w, size_t n, bool map)
 int jobq_writer_list(jobq_writer *w, size_t n)
 {
     if (begin_container(w, n, /* map */ false) == 0)
-        msgpack_pack_array(&w->packer, n);
+        msgpack_pack_array(PACKER(w), n);
     return w->code;
 }
 
 int jobq_writer_map(jobq_writer *w, size_t n)
 {
     if (begin_container(w, n, /* map */ true) == 0)
-        msgpack_pack_map(&w->packer, n);
+        msgpack_pack_map(PACKER(w), n);
+    return w->code;
+}
+
+int jobq_writer_distinct_map(jobq_writer *w, size_t n)
+{
+    if (jobq_writer_map(w, n) == 0)
+        w->open[w->depth - 1].notes_keys = false;
     return w->code;
 }
 
@@ -246,8 +299,8 @@ static void write_zoned_time(jobq_writer *w, const jobq_timestamp *time)
         save_error(w, jobq__error_nomem());
     else if (!jobq__rfc3339_parse(text.p, text.n, &parsed))
         fail_payload(w, "a timestamp has an invalid UTC offset or time zone name");
-    else if (msgpack_pack_ext(&w->packer, text.n, JOBQ__EXT_ZONED_TIME) == 0)
-        msgpack_pack_ext_body(&w->packer, text.p, text.n);
+    else if (msgpack_pack_ext(PACKER(w), text.n, JOBQ__EXT_ZONED_TIME) == 0)
+        msgpack_pack_ext_body(PACKER(w), text.p, text.n);
     jobq__buf_free(&text);
 }
 
@@ -263,7 +316,7 @@ int jobq_writer_time(jobq_writer *w, const jobq_timestamp *time)
     if (time->offset || time->zone_n)
         write_zoned_time(w, time);
     else
-        msgpack_pack_timestamp(&w->packer, &utc);
+        msgpack_pack_timestamp(PACKER(w), &utc);
     return w->code;
 }
 
@@ -287,4 +340,9 @@ int jobq_writer_finish(jobq_writer *w, const void **p_out, size_t *n_out)
 bool jobq__writer_is_untouched(const jobq_writer *w)
 {
     return !w->begun && !w->code;
+}
+
+bool jobq__writer_has_duplicate_key(const jobq_writer *w)
+{
+    return w->has_duplicate_key;
 }

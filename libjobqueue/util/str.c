@@ -261,7 +261,7 @@ static bool is_continuation(unsigned char c)
     return (c & 0xc0) == 0x80;
 }
 
-static void second_byte_range(unsigned char lead, unsigned char *low, unsigned char *high)
+static inline void second_byte_range(unsigned char lead, unsigned char *low, unsigned char *high)
 {
     *low = 0x80;
     *high = 0xbf;
@@ -276,7 +276,7 @@ static void second_byte_range(unsigned char lead, unsigned char *low, unsigned c
 }
 
 /* Follows Unicode 15, section 3.9. */
-size_t jobq__utf8_step(const char *p, size_t n)
+static inline size_t measure_character(const char *p, size_t n)
 {
     const unsigned char *s = (const unsigned char *)p;
     unsigned char low, high;
@@ -303,6 +303,11 @@ size_t jobq__utf8_step(const char *p, size_t n)
     return len;
 }
 
+size_t jobq__utf8_step(const char *p, size_t n)
+{
+    return measure_character(p, n);
+}
+
 static bool next_8_are_ascii(const char *p, size_t n)
 {
     uint64_t eight;
@@ -313,21 +318,37 @@ static bool next_8_are_ascii(const char *p, size_t n)
     return !(eight & UINT64_C(0x8080808080808080));
 }
 
+/* Most text is ASCII and short. The last load overlaps the earlier ones, which saves a loop. */
+static bool is_ascii(const char *p, size_t n)
+{
+    uint32_t first, last;
+
+    if (n >= 8) {
+        for (size_t i = 0; i < n - 8; i += 8)
+            if (!next_8_are_ascii(p + i, 8))
+                return false;
+        return next_8_are_ascii(p + n - 8, 8);
+    }
+    if (n < 4)
+        return n == 0 || !((p[0] | p[n / 2] | p[n - 1]) & 0x80);
+    memcpy(&first, p, sizeof(first));
+    memcpy(&last, p + n - 4, sizeof(last));
+    return !((first | last) & 0x80808080);
+}
+
 bool jobq__utf8_valid(const char *p, size_t n)
 {
-    size_t i = 0;
+    size_t step;
 
-    /* Most text is all ASCII, so skip that first: eight bytes at a time, and then one by one. */
-    while (i < n && next_8_are_ascii(p + i, n - i))
-        i += 8;
-    while (i < n && (unsigned char)p[i] < 0x80)
-        i++;
-    while (i < n) {
-        size_t step = next_8_are_ascii(p + i, n - i) ? 8 : jobq__utf8_step(p + i, n - i);
-
+    if (is_ascii(p, n))
+        return true;
+    for (size_t i = 0; i < n; i += step) {
+        if ((unsigned char)p[i] < 0x80)
+            step = next_8_are_ascii(p + i, n - i) ? 8 : 1;
+        else
+            step = measure_character(p + i, n - i);
         if (step == 0)
             return false;
-        i += step;
     }
     return true;
 }

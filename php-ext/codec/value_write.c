@@ -89,10 +89,11 @@ static zend_result write_key(jobq_writer *writer, zend_string *key, zend_ulong i
     if (!key) {
         return check_written(jobq_writer_int(writer, (zend_long)index), location);
     }
-    if (!jobq_is_utf8(ZSTR_VAL(key), ZSTR_LEN(key))) {
+    const int rc = jobq_writer_str(writer, ZSTR_VAL(key), ZSTR_LEN(key));
+    if (rc < 0 && !jobq_is_utf8(ZSTR_VAL(key), ZSTR_LEN(key))) {
         return php_jobq_reject_value(location, "cannot serialize a key that is not valid UTF-8");
     }
-    return check_written(jobq_writer_str(writer, ZSTR_VAL(key), ZSTR_LEN(key)), location);
+    return check_written(rc, location);
 }
 
 static zend_result write_items(jobq_writer *writer, HashTable *table, bool is_list,
@@ -102,7 +103,8 @@ static zend_result write_items(jobq_writer *writer, HashTable *table, bool is_li
     zend_string *key;
     zend_ulong index;
     const uint32_t n = zend_array_count(table);
-    if (check_written(is_list ? jobq_writer_list(writer, n) : jobq_writer_map(writer, n),
+    /* The keys are distinct, because an array stores "1" as 1, and an object stores 1 as "1". */
+    if (check_written(is_list ? jobq_writer_list(writer, n) : jobq_writer_distinct_map(writer, n),
                       location) == FAILURE) {
         return FAILURE;
     }

@@ -2,7 +2,7 @@
  *
  * Fuzzes payload decoding. The first byte selects the format. An accepted payload must survive a
  * round trip through the writer and JSON. A rejected payload must be rejected by every decoding
- * function.
+ * function. A push trusts the writer, which must therefore find every flaw that the reader would.
  */
 #include <jobqueue/payload.h>
 
@@ -12,6 +12,8 @@
 #include <string.h>
 
 #include "fuzz.h"
+#include "payload/reader.h"
+#include "payload/writer.h"
 
 static int write_token(jobq_writer *w, const jobq_token *t)
 {
@@ -71,6 +73,25 @@ static void check_accepted(int format, const uint8_t *body, size_t n, jobq_write
     jobq_writer_free(again);
 }
 
+/* Passes tokens to the writer that no reader has validated. */
+static void check_writer(const uint8_t *body, size_t n)
+{
+    jobq_writer *w = jobq_writer_new(256 << 20);
+    jobq_slice rest = {body, n}, skipped = rest, output;
+    jobq_token t;
+
+    for (uint64_t left = 1; left > 0 && jobq__msgpack_take(&rest, &t); left--) {
+        left += jobq__token_children(&t);
+        write_token(w, &t);
+    }
+    if (jobq_writer_finish(w, &output.p, &output.n) == 0) {
+        require(jobq__msgpack_skip(&skipped, 1) && skipped.n == rest.n);
+        require(jobq__writer_has_duplicate_key(w) ==
+                (jobq_payload_check(JOBQ_FORMAT_MSGPACK, output.p, output.n) < 0));
+    }
+    jobq_writer_free(w);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     int format = size && (data[0] & 1) ? JOBQ_FORMAT_JSON : JOBQ_FORMAT_MSGPACK, rc, has_nan = 0;
@@ -92,6 +113,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         check_rejected(format, body, n, r);
     else
         check_accepted(format, body, n, w, has_nan);
+    if (format == JOBQ_FORMAT_MSGPACK)
+        check_writer(body, n);
     jobq_reader_free(r);
     jobq_writer_free(w);
     return 0;

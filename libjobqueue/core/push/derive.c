@@ -59,14 +59,26 @@ static void replace_with_digest(jobq__buf *text, size_t start)
 
 typedef struct {
     jobq_slice key, value; /* encoded */
+    uint64_t key_start;    /* its first bytes, which decide most comparisons */
 } map_entry;
+
+static uint64_t read_key_start(jobq_slice key)
+{
+    uint64_t start = 0;
+
+    for (size_t i = 0; i < sizeof(start); i++)
+        start = start << 8 | (i < key.n ? ((const unsigned char *)key.p)[i] : 0);
+    return start;
+}
 
 /* No encoded key is the start of another, so the shorter one's bytes decide. */
 static int compare_keys(const void *left, const void *right)
 {
-    const jobq_slice a = ((const map_entry *)left)->key, b = ((const map_entry *)right)->key;
+    const map_entry *a = left, *b = right;
 
-    return memcmp(a.p, b.p, a.n < b.n ? a.n : b.n);
+    if (a->key_start != b->key_start)
+        return (a->key_start > b->key_start) - (a->key_start < b->key_start);
+    return memcmp(a->key.p, b->key.p, a->key.n < b->key.n ? a->key.n : b->key.n);
 }
 
 static int add_sorted(jobq__buf *out, jobq_slice *input);
@@ -81,7 +93,7 @@ static int add_sorted_entries(jobq__buf *out, jobq_slice *input, size_t count)
     if (!entries)
         return jobq__error_nomem();
     while (n < count && jobq__value_take(input, &key) && jobq__value_take(input, &value))
-        entries[n++] = (map_entry){key.encoded, value.encoded};
+        entries[n++] = (map_entry){key.encoded, value.encoded, read_key_start(key.encoded)};
     qsort(entries, n, sizeof(*entries), compare_keys);
     for (size_t i = 0; i < n && rc == 0; i++) {
         jobq__buf_add(out, entries[i].key.p, entries[i].key.n);

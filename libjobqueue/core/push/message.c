@@ -313,13 +313,16 @@ static int normalize_arguments(jobq_message *m, jobq_slice *body)
     return m->normalized_body.failed ? jobq__error_nomem() : 0;
 }
 
-static int check_body(int format, const void *p, size_t n, int64_t max)
+static int check_body(const jobq_message *m, int format, const void *p, size_t n, int64_t max)
 {
     if (n > (size_t)max)
         return jobq__error_set_subject(JOBQ_EPAYLOAD, "payload", strlen("payload"),
                                        "the payload has %zu byte%s, max_payload allows %lld; "
                                        "store the data elsewhere and pass a reference to it",
                                        n, jobq__plural((int64_t)n), (long long)max);
+    /* Reading a writer's output back would take longer than writing it did. */
+    if (!m->has_body && !(m->writer && jobq__writer_has_duplicate_key(m->writer)))
+        return 0;
     return jobq_payload_check(format, p, n);
 }
 
@@ -384,7 +387,7 @@ static int encode_body_and_header(jobq_message *m, int64_t max_payload, jobq_pus
     if (rc == 0 && format == JOBQ_FORMAT_MSGPACK)
         rc = normalize_arguments(m, &item->body);
     if (rc == 0)
-        rc = check_body(format, item->body.p, item->body.n, max_payload);
+        rc = check_body(m, format, item->body.p, item->body.n, max_payload);
     if (rc < 0)
         return rc;
     fill_header(m, format, &header);

@@ -185,6 +185,18 @@ def test_unsupported_value_is_reported_with_its_path(
     assert queue.queues() == [] or queue.stats("default").backlog == 0
 
 
+@pytest.mark.parametrize("others", [0, 5000])
+def test_keys_with_the_same_stored_form_are_rejected(queue: Queue, others: int) -> None:
+    """Rule A2: a dict can have both keys, but a payload cannot."""
+
+    class Side(Enum):
+        LEFT = "left"
+
+    payload = {"left": 1, **{f"key{i}": i for i in range(others)}, Side.LEFT: 2}
+    with pytest.raises(PayloadError, match="a map has a duplicate key"):
+        queue.push("bad", payload)
+
+
 def test_key_whose_enum_value_is_another_enum(queue: Queue) -> None:
     class Theme(Enum):
         ALARM = Colour.RED

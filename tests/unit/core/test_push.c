@@ -11,6 +11,7 @@
 
 #include "core/queue.h"
 #include "driver/store/store.h"
+#include "payload/writer.h"
 #include "store.h"
 #include "util/alloc.h"
 #include "util/error.h"
@@ -149,6 +150,58 @@ static void rejects_invalid_bodies(void **state)
     assert_int_equal(stat(queue, JOBQ_STAT_BACKLOG), 0);
     jobq_message_free(m);
     free(big);
+}
+
+/* Writes a map whose keys count from 0. Each value is a map with the same key, which is allowed. If
+ * `last_key` is not NULL, one more entry follows. */
+static void write_counting_map(jobq_writer *w, int count, const char *prefix, const char *last_key)
+{
+    jobq_writer_map(w, (size_t)count + (last_key != NULL));
+    for (int i = 0; i < count; i++) {
+        char key[32];
+        const size_t n = (size_t)snprintf(key, sizeof(key), "%s%d", prefix, i);
+
+        if (*prefix)
+            jobq_writer_str(w, key, n);
+        else if (i % 2)
+            jobq_writer_int(w, i);
+        else
+            jobq_writer_uint(w, (uint64_t)i);
+        jobq_writer_map(w, 1);
+        jobq_writer_str(w, key, n);
+        jobq_writer_nil(w);
+    }
+    if (last_key) {
+        jobq_writer_str(w, last_key, strlen(last_key));
+        jobq_writer_nil(w);
+    }
+}
+
+/* Covers rule A2. The sizes are around those at which the table of keys is created and grows. */
+static void rejects_written_duplicate_keys(void **state)
+{
+    static const int counts[] = {2, 15, 16, 17, 64, 65, 256, 5000};
+    static const struct {
+        const char *prefix, *duplicate;
+    } keys[] = {{"key", "key1"}, {"", "0"}, {"", "1"}};
+    jobq_queue *queue = *state;
+    jobq_message *m = message("n", NULL, NULL);
+    jobq_writer *w = jobq_message_payload(m);
+
+    for (size_t i = 0; i < sizeof(counts) / sizeof(counts[0]); i++) {
+        for (size_t k = 0; k < sizeof(keys) / sizeof(keys[0]); k++) {
+            jobq_writer_reset(w);
+            write_counting_map(w, counts[i], keys[k].prefix, keys[k].duplicate);
+            assert_code(jobq_queue_push(queue, m), JOBQ_EPAYLOAD);
+            assert_error_contains("a map has a duplicate key");
+
+            jobq_writer_reset(w);
+            write_counting_map(w, counts[i], keys[k].prefix, "01");
+            assert_false(jobq__writer_has_duplicate_key(w));
+            assert_ok(jobq_queue_push(queue, m));
+        }
+    }
+    jobq_message_free(m);
 }
 
 /* ---- push ------------------------------------------------------------------------------------ */
@@ -395,6 +448,7 @@ int main(void)
         cmocka_unit_test(validates_connection_options),
         on_both(rejects_invalid_messages),
         on_both(rejects_invalid_bodies),
+        on_both(rejects_written_duplicate_keys),
         on_both(stores_job_with_its_options),
         on_both(deduplicates_by_unique_key),
         on_both(pushes_many),

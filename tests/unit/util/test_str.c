@@ -49,6 +49,22 @@ static void validates_utf8(void **state)
             fail_msg("row %zu", i);
 }
 
+/* Rule A2. Texts of different lengths are read in different steps. */
+static void finds_invalid_byte_at_any_position(void **state)
+{
+    char text[40];
+
+    (void)state;
+    for (size_t n = 1; n <= sizeof(text); n++) {
+        for (size_t at = 0; at < n; at++) {
+            memset(text, 'a', n);
+            assert_true(jobq__utf8_valid(text, n));
+            text[at] = '\x80';
+            assert_false(jobq__utf8_valid(text, n));
+        }
+    }
+}
+
 static void truncates_at_character_boundary(void **state)
 {
     static const char text[] = "a\xc3\xa9\xe2\x82\xac\xf0\x9f\x98\x80";
@@ -262,9 +278,13 @@ static void suggests_nearest_name(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(validates_utf8),      cmocka_unit_test(truncates_at_character_boundary),
-        cmocka_unit_test(escapes_for_display), cmocka_unit_test(reads_numbers),
-        cmocka_unit_test(writes_doubles),      cmocka_unit_test(suggests_nearest_name),
+        cmocka_unit_test(validates_utf8),
+        cmocka_unit_test(finds_invalid_byte_at_any_position),
+        cmocka_unit_test(truncates_at_character_boundary),
+        cmocka_unit_test(escapes_for_display),
+        cmocka_unit_test(reads_numbers),
+        cmocka_unit_test(writes_doubles),
+        cmocka_unit_test(suggests_nearest_name),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -148,6 +148,9 @@ JOBQ_API jobq_slice jobq_job_mask_message(jobq_job *job, jobq_slice message);
 JOBQ_API int jobq_seconds_to_ms(double seconds, const char *name, int64_t *ms_out);
 /* Returns whether the bytes are valid UTF-8, which jobq_writer_str requires. @since 0.1 */
 JOBQ_API bool jobq_is_utf8(const char *p, size_t n);
+/* Like jobq_writer_map, but faster, because the map is not searched for duplicate keys. The caller
+ * guarantees that it has none, not even 1 and "1" (rule A2). @since 0.2 */
+JOBQ_API int jobq_writer_distinct_map(jobq_writer *w, size_t n);
 /* Returns a number that is constant within a process and different in each forked child. Unlike
  * getpid(), it makes no system call. @since 0.1 */
 JOBQ_API int64_t jobq_fork_generation(void);

@@ -105,7 +105,8 @@ static bool write_int(encoder *enc, PyObject *value, const value_path *path)
     int overflow = 0;
     const long long number = PyLong_AsLongLongAndOverflow(value, &overflow);
     if (!overflow) {
-        return !PyErr_Occurred() && check_write(enc, jobq_writer_int(enc->writer, number), path);
+        return (number != -1 || !PyErr_Occurred()) &&
+               check_write(enc, jobq_writer_int(enc->writer, number), path);
     }
     if (overflow < 0) {
         return reject_int(enc, path, /* negative */ true);
@@ -196,8 +197,11 @@ static bool write_sequence(encoder *enc, PyObject *value, const value_path *path
 
 static bool write_key(encoder *enc, PyObject *key, const value_path *path)
 {
-    if (PyUnicode_CheckExact(key)) { /* the common case skips the slower test for Enum */
+    if (PyUnicode_CheckExact(key)) { /* the common cases skip the slower test for Enum */
         return write_str(enc, key, path);
+    }
+    if (PyLong_CheckExact(key)) {
+        return write_int(enc, key, path);
     }
     if (is_enum(enc, key)) {
         PyObject *inner = PyObject_GetAttrString(key, "value");
@@ -226,13 +230,26 @@ static bool has_colliding_key(PyObject *map, PyObject *key)
     return found == 1;
 }
 
+static bool has_only_integer_keys(PyObject *dict)
+{
+    Py_ssize_t position = 0;
+    PyObject *key;
+    while (PyDict_Next(dict, &position, &key, NULL)) {
+        if (!PyLong_CheckExact(key)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* `map` is NULL if its keys cannot collide. */
 static bool write_pair(encoder *enc, PyObject *map, PyObject *key, PyObject *value,
                        const value_path *path)
 {
     Py_INCREF(key);
     Py_INCREF(value);
     bool ok = false;
-    if (!PyUnicode_CheckExact(key) && has_colliding_key(map, key)) {
+    if (map && !PyUnicode_CheckExact(key) && has_colliding_key(map, key)) {
         reject_value(enc, path,
                      "cannot serialize an integer key and a string key with the same digits");
     } else if (write_key(enc, key, path)) {
@@ -250,6 +267,7 @@ static bool write_dict(encoder *enc, PyObject *dict, PyObject *source, const val
     const Py_ssize_t n = PyDict_Size(dict);
     Py_ssize_t position = 0, written = 0;
     PyObject *key, *item;
+    bool may_collide = true;
     if (n < 0 || !check_nesting(enc, source, path) ||
         !check_write(enc, jobq_writer_map(enc->writer, (size_t)n), path)) {
         return false;
@@ -258,7 +276,10 @@ static bool write_dict(encoder *enc, PyObject *dict, PyObject *source, const val
     while (written < n && PyDict_Next(dict, &position, &key, &item)) {
         const value_path inner = {
             .parent = path, .container = source, .key = key, .depth = path->depth + 1};
-        if (!write_pair(enc, dict, key, item, &inner)) {
+        if (written == 0 && PyLong_CheckExact(key)) { /* formatting each key would be slow */
+            may_collide = !has_only_integer_keys(dict);
+        }
+        if (!write_pair(enc, may_collide ? dict : NULL, key, item, &inner)) {
             return false;
         }
         written++;
@@ -271,7 +292,7 @@ static bool write_dict(encoder *enc, PyObject *dict, PyObject *source, const val
 
 /* ---- any value ------------------------------------------------------------------------------- */
 
-/* Writes a tuple, a datetime, a dataclass, or a subclass of list or dict. Rejects anything else. */
+/* Writes a datetime, a dataclass, or a subclass of tuple, list or dict. Rejects anything else. */
 static bool write_uncommon_type(encoder *enc, PyObject *value, const value_path *path)
 {
     if (PyTuple_Check(value) || PyList_Check(value)) {
@@ -312,7 +333,7 @@ static bool write_value(encoder *enc, PyObject *value, const value_path *path)
     if (PyDict_CheckExact(value)) {
         return write_dict(enc, value, value, path);
     }
-    if (PyList_CheckExact(value)) {
+    if (PyList_CheckExact(value) || PyTuple_CheckExact(value)) {
         return write_sequence(enc, value, path);
     }
     if (is_enum(enc, value)) {
