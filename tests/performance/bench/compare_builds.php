@@ -97,11 +97,11 @@ function changes(array $results): string
         }
         $ratio = ratio($results, "this $name", "other $name");
         $text .= sprintf(
-            "%-44s %14s %14s %12.2f\n",
+            "%-44s %14s %14s %12s\n",
             $description,
             number(median($results["other $name"]), $unit),
             number(median($results["this $name"]), $unit),
-            $ratio,
+            $ratio === null ? 'invalid' : sprintf('%.2f', $ratio),
         );
     }
     return $text;

@@ -241,6 +241,8 @@ def compare(recorded, current):
         before, now = recorded["counts"].get(name, 0), current["counts"].get(name, 0)
         if not before or not now:
             result = "FAILED: not " + ("recorded" if now else "measured")
+        elif min(before, now) < 0:
+            result = "FAILED: negative"
         else:
             change = now / before - 1
             result = f"{change:+7.1%}" + ("  FAILED" if change > TOLERANCE else "")

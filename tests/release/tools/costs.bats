@@ -25,3 +25,9 @@ END
     [ "$status" = 0 ]
     [[ $output == *'+5.0%'* && $output != *libpq* ]]
 }
+
+@test "a negative count fails" {
+    run compare -5 15.1
+    [ "$status" = 1 ]
+    [[ $output == *FAILED* ]]
+}
