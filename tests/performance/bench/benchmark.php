@@ -308,6 +308,14 @@ abstract class Benchmark
         return $subprocess;
     }
 
+    /* Returns the millions of instructions of a script's request for /nothing. $environment is a command that sets
+     * variables. */
+    protected function countInstructions(string $script, array $environment, bool $extension): float
+    {
+        $php = $this->php($script, opcache: true, extension: $extension);
+        return $this->execute([...$environment, ...$this->python('request_instructions.py'), ...$php]) / 1e6;
+    }
+
     /* Starts a worker and waits until all its processes are idle. */
     protected function serve(string $dsn, int $processes = 1): Subprocess
     {

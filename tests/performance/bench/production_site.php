@@ -5,8 +5,9 @@
  * A Laravel application with default settings, with its php-fpm, its workers and a server of its own, whose memory
  * therefore shows nothing of other measurements. Requests and workers have separate proxies that count round trips.
  */
-final class ProductionSite extends Benchmark
+class ProductionSite extends Benchmark
 {
+    protected const BOOT_FILE = 'laravel_production.php';
     private const REQUESTS_PER_SECOND = 20;
     /* kind of job => arguments of Queue::limit(). Dispatches are too rare to reach these limits. */
     private const LIMITS = [
@@ -14,38 +15,27 @@ final class ProductionSite extends Benchmark
         'limited' => ["name: 'TimedJob'", 'concurrency: 100'],
     ];
 
-    private string $app;
-    private string $storage;
+    protected string $app;
+    protected string $storage;
     private Proxy $webProxy;
     private Proxy $workerProxy;
     /* Takes the cache reads of jobqueue's workers, so that their calls to the store can be counted alone. */
     private Proxy $cacheProxy;
-    private Subprocess $fpm;
+    protected Subprocess $fpm;
     private array $workers = [];
     private int $processes = 0;
     private int $dispatched = 0;
     private int $verified = 0;
 
     /* $side is "stock" or "jobqueue". The new server is of the same kind as $model. */
-    public function __construct(string $build, Server $model, bool $quick, private string $side)
+    public function __construct(string $build, Server $model, bool $quick, protected string $side)
     {
         parent::__construct($build, new $model($model->name, $model->driver, $build), $quick);
         $this->webProxy = new Proxy($build, $this->store, 0);
         $this->workerProxy = new Proxy($build, $this->store, 0);
         $this->cacheProxy = new Proxy($build, $this->store, 0);
         $this->install();
-        $this->fpm = new Subprocess(
-            [
-                ...$this->environment($this->webProxy->port),
-                'TEST_PHP_EXECUTABLE=' . PHP_BINARY,
-                'JOBQUEUE_EXTENSION=' . ($side === 'stock' ? '' : "$build/bench/lib/jobqueue.so"),
-                ...$this->python('fpm_requests.py'),
-                "$this->app/public/index.php",
-            ],
-            interactive: true,
-        );
-        $this->request('none'); /* fills OPcache */
-        $this->response();
+        $this->startWebServer($this->environment($this->webProxy->port));
     }
 
     public function close(): void
@@ -197,13 +187,34 @@ final class ProductionSite extends Benchmark
         return $times;
     }
 
+    protected function startWebServer(array $environment): void
+    {
+        $this->startFpm("$this->app/public/index.php", $environment);
+        $this->request('none'); /* fills OPcache */
+        $this->response();
+    }
+
+    protected function startFpm(string $script, array $environment): void
+    {
+        $this->fpm = new Subprocess(
+            [
+                ...$environment,
+                'TEST_PHP_EXECUTABLE=' . PHP_BINARY,
+                'JOBQUEUE_EXTENSION=' . ($this->side === 'stock' ? '' : "$this->build/bench/lib/jobqueue.so"),
+                ...$this->python('fpm_requests.py'),
+                $script,
+            ],
+            interactive: true,
+        );
+    }
+
     private function request(string $kind, ?int $serverPid = null): void
     {
         $number = $kind === 'none' ? 0 : ++$this->dispatched;
         $this->fpm->send("/dispatch/$kind/$number/$serverPid");
     }
 
-    private function response(): array
+    protected function response(): array
     {
         $body = $this->fpm->line();
         return json_decode($body, true) ?? throw new RuntimeException("a request failed; see $this->storage/logs");
@@ -220,7 +231,7 @@ final class ProductionSite extends Benchmark
         mkdir("$this->storage/framework/views", recursive: true);
         touch("$this->storage/app.db");
         touch($this->ledger); /* PHP's stat cache may remember that of an earlier site */
-        symlink(__DIR__ . '/applications/laravel_production.php', "$this->storage/boot.php");
+        symlink(__DIR__ . '/applications/' . static::BOOT_FILE, "$this->storage/boot.php");
         if ($this->side === 'jobqueue') {
             /* jobqueue:install would change the skeleton, which the tests share. */
             $defaults = "require base_path('vendor/jobqueue/laravel/config/jobqueue.php')";
@@ -231,24 +242,29 @@ final class ProductionSite extends Benchmark
         $this->execute($this->artisan('migrate', '--force'));
     }
 
-    private function evaluate(string $code): string
+    protected function evaluate(string $code): string
     {
         file_put_contents("$this->storage/script.php", "<?php $code");
         return $this->execute($this->artisan('script', "$this->storage/script.php"));
     }
 
-    private function artisan(string ...$arguments): array
+    /* queue:work gets OPcache, because jobqueue:work has it by default. */
+    protected function artisan(string ...$arguments): array
     {
         return [
             ...$this->environment($this->workerProxy->port),
             ...$arguments[0] === 'jobqueue:work' ? ["BENCH_CACHE_PORT={$this->cacheProxy->port}"] : [],
-            ...$this->php("$this->app/artisan", extension: $this->side !== 'stock'),
+            ...$this->php(
+                "$this->app/artisan",
+                opcache: $arguments[0] === 'queue:work',
+                extension: $this->side !== 'stock',
+            ),
             ...$arguments,
         ];
     }
 
     /* The server holds the queue and the cache, which workers read. Beside Redis, the database is SQLite. */
-    private function environment(int $port): array
+    protected function environment(int $port): array
     {
         $store = $this->store->name === 'redis' ? 'redis' : 'database';
         return [

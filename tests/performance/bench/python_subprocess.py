@@ -11,7 +11,8 @@ import os
 import sys
 import uuid
 from collections.abc import Iterator
-from time import monotonic_ns, sleep
+from functools import partial
+from time import monotonic_ns, process_time, sleep
 from typing import Any
 
 from jobqueue import Event, Job, Queue, Worker
@@ -110,6 +111,19 @@ def push_to_groups(dsn: str, prefix: str, groups: str, n: str, cost: str) -> dic
         for i, (name, data, options) in enumerate(jobs(int(n)))
     )
     return {"code": 0}
+
+
+def time_encoding(keys: str) -> dict[str, float]:
+    """Like time_encoding() in everyday_subprocess.php."""
+    value = {f"sku-{i * 7919 % 100_003}": i for i in range(int(keys))}
+    times = {}
+    push_map = partial(Queue("memory:").push, "noop")
+    for side, encode in (("stock", json.dumps), ("jobqueue", push_map)):
+        start = process_time()
+        for _ in range(100):
+            encode(value)
+        times[side] = (process_time() - start) * 1000 / 100
+    return times
 
 
 def fail_once(job: Job, _payload: Any) -> None:

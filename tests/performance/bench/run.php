@@ -27,6 +27,8 @@ require __DIR__ . '/groups/celery.php';
 require __DIR__ . '/groups/peers.php';
 require __DIR__ . '/production_site.php';
 require __DIR__ . '/groups/production.php';
+require __DIR__ . '/everyday_site.php';
+require __DIR__ . '/groups/everyday.php';
 require __DIR__ . '/groups/commits.php';
 require __DIR__ . '/groups/features.php';
 require __DIR__ . '/groups/limits.php';
@@ -48,6 +50,7 @@ const GROUPS = [
     'peers' => Peers::class,
     'celery' => Celery::class,
     'production' => Production::class,
+    'everyday' => Everyday::class,
     'commits' => Commits::class,
     'throughput' => Throughput::class,
     'scheduling' => Scheduling::class,
@@ -164,6 +167,22 @@ const TARGETS = [
         '<= ratio',
         2,
     ],
+    'jobqueue_growth' => ['growth of a Laravel child, payloads of 100 kB', 'MB', 'stock_growth', '<=', 1],
+    'jobqueue_alone' => ['memory of a single Laravel worker', 'MB', 'stock_alone', null, null],
+    'jobqueue_batch' => ['Bus::batch() of 1,000: server CPU', 'ms', 'stock_batch', '<= ratio', [null, null, 2.5, 2.5]],
+    'jobqueue_delayed' => ['the same with delayed jobs', 'ms', 'stock_delayed', '<= ratio', [null, null, 2.5, 2.5]],
+    'jobqueue_laravel' => ['idle Laravel request: instructions', 'million', 'stock_laravel', '<= ratio', 1.08],
+    'jobqueue_symfony' => ['idle Symfony request: instructions', 'million', 'stock_symfony', '<= ratio', 1.08],
+    'jobqueue_size' => ['request, Queue::size(): server CPU', 'ms', 'stock_size', '<= ratio', [null, null, 2.5, 2.5]],
+    'jobqueue_size_read' => ['the read alone', 'ms', 'stock_size_read', '<= ratio', [null, null, 2.5, 2.5]],
+    'jobqueue_result' => ['request, get_result(): server CPU', 'ms', 'stock_result', '<= ratio', 2.5],
+    'jobqueue_result_read' => ['the read alone', 'ms', 'stock_result_read', '<= ratio', 2.5],
+    'jobqueue_unique' => ['first unique dispatch: server CPU', 'ms', 'stock_unique', '<= ratio', [null, null, 4, null]],
+    'jobqueue_debounced' => ['the same, debounced', 'ms', 'stock_debounced', '<= ratio', [null, null, 4, null]],
+    'jobqueue_php_map' => ['PHP: push of 5,000 keys, against JSON', 'ms', 'stock_php_map', '<= ratio', 3],
+    'jobqueue_python_map' => ['Python: push of 5,000 keys, against JSON', 'ms', 'stock_python_map', '<= ratio', 3],
+    'lone_link' => ['round trips per link of a lone chain', '', null, '<=', [null, 5, 5, null]],
+    'lone_call' => ['round trips per lone call()', '', null, '<=', [null, 14, 14, null]],
     'listening_commits' => [
         '10 ms commits with a push, against listen=false',
         '/s',

@@ -11,6 +11,7 @@ use JobQueue\{Bytes, Event, Job, Queue, Worker};
 require __DIR__ . '/aged.php';
 require __DIR__ . '/commits_subprocess.php';
 require __DIR__ . '/dashboard_client.php';
+require __DIR__ . '/everyday_subprocess.php';
 require __DIR__ . '/steps_subprocess.php';
 
 $startedAt = hrtime(true); /* when the interpreter started this script */
