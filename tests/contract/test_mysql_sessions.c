@@ -112,6 +112,44 @@ static void test_grace_period_after_restart(void **state)
     assert_int_equal(maintain_all().handled, 1);
 }
 
+/* rule C5: lookups and counts report a lease as valid for as long as its job cannot be rescued. */
+static void test_reads_report_the_grace_period_after_restart(void **state)
+{
+    (void)state;
+    begin_worker("w", 20000);
+    push_job("a", "q");
+    reserve_one("w", "q", "a");
+    server_stop(mariadb);
+    shift(60000);
+    server_restart(mariadb);
+    assert_int_equal(find_job("a")->state, JOB_RESERVED);
+    assert_int_equal(count_jobs("q").reserved, 1);
+    shift(21000);
+    jobq__store_disconnect(store);
+    assert_int_equal(find_job("a")->state, JOB_READY);
+    assert_int_equal(count_jobs("q").ready, 1);
+    assert_int_equal(count_jobs("q").oldest_ready_at_ms, find_job("a")->available_at_ms);
+}
+
+/* rule K9: a new connection needs two statements for its setup, and then one for each read. */
+static void test_statements_of_the_first_reads(void **state)
+{
+    MYSQL *client = connect_client(database);
+    jobq__store *reader = open_other("jobqueue", database, "read_timeout=20");
+    jobq_counts counts;
+    int64_t before;
+
+    (void)state;
+    push_job("a", "q");
+    before = count_statements(client);
+    assert_ok(jobq__store_find(reader, TEXT("q"), TEXT("a"), &got));
+    assert_ok(jobq__store_counts(reader, TEXT("q"), &counts));
+    assert_int_equal(count_statements(client) - before - 1, 4); /* minus SHOW STATUS */
+    assert_int_equal(counts.ready, 1);
+    jobq__store_free(reader);
+    mysql_close(client);
+}
+
 /* rule B5: calls time out when the server stops responding. */
 static void test_calls_to_a_frozen_server_time_out(void **state)
 {
@@ -647,6 +685,8 @@ int main(void)
         cmocka_unit_test(test_reconnects_after_idle_disconnect),
         cmocka_unit_test(test_calls_recover_after_a_server_restart),
         cmocka_unit_test(test_grace_period_after_restart),
+        cmocka_unit_test(test_reads_report_the_grace_period_after_restart),
+        cmocka_unit_test(test_statements_of_the_first_reads),
         cmocka_unit_test(test_calls_to_a_frozen_server_time_out),
         cmocka_unit_test(test_uncommitted_push_does_not_block),
         cmocka_unit_test(test_locked_rows_are_skipped),

@@ -35,9 +35,12 @@ struct mysql_store {
     int64_t session;         /* CONNECTION_ID(); 0 = unknown */
     int64_t server_id;       /* distinguishes servers behind the same address */
     int64_t server_start_ms; /* on the server's clock; 0 = not read yet */
-    int64_t max_packet;      /* the server's max_allowed_packet */
-    bool supports_compound;  /* MariaDB's compound statements (BEGIN ... END) */
-    bool supports_bulk;      /* MariaDB's execution of one statement for many rows of arguments */
+    /* The same time, known from connecting. Calls that only report leases use it, because the
+     * uptime costs the server as much as their own query. */
+    int64_t estimated_start_ms;
+    int64_t max_packet;     /* the server's max_allowed_packet */
+    bool supports_compound; /* MariaDB's compound statements (BEGIN ... END) */
+    bool supports_bulk;     /* MariaDB's execution of one statement for many rows of arguments */
 
     /* What the database is known to contain (schema.c, tx_statement.c). */
     jobq__schema schema; /* the version of the tables; valid if schema_is_cached */

@@ -48,7 +48,7 @@ static int find(mysql_store *store, void *context)
     jobq__sql_rows *rows;
     const int rc = jobq__mysql_select(
         store, params->omits_large ? SQL_JOBS_FIND_WITHOUT_LARGE : SQL_JOBS_FIND,
-        ARGS(int_arg(store->server_start_ms), bytes_list_arg(params->ids, params->count),
+        ARGS(int_arg(store->estimated_start_ms), bytes_list_arg(params->ids, params->count),
              bytes_arg(params->queue)),
         &rows);
 
@@ -57,7 +57,7 @@ static int find(mysql_store *store, void *context)
 
 int jobq__mysql_find(void *handle, jobq_find_params *params)
 {
-    return jobq__mysql_run_operation(handle, MYSQL_NEEDS_SERVER_START, find, params);
+    return jobq__mysql_run_operation(handle, MYSQL_AUTOCOMMIT, find, params);
 }
 
 static int choose_listing(const jobq_list_params *params)
@@ -85,7 +85,7 @@ static int list(mysql_store *store, void *context)
     jobq__sql_rows *rows;
     int rc = jobq__sql_begin_page(params, &after);
     const mysql_arg *args =
-        ARGS(int_arg(store->server_start_ms), bytes_arg(params->queue),
+        ARGS(int_arg(store->estimated_start_ms), bytes_arg(params->queue),
              int_arg((int64_t)params->limit + 1 /* reveals a next page */), int_arg(after.rank),
              int_arg(after.time), int_arg(after.seq), int_arg(params->reason),
              int_arg(jobq__max(params->older_than_ms, 0)), bytes_arg(after.lane),
@@ -97,5 +97,5 @@ static int list(mysql_store *store, void *context)
 
 int jobq__mysql_list(void *handle, jobq_list_params *params)
 {
-    return jobq__mysql_run_operation(handle, MYSQL_NEEDS_SERVER_START, list, params);
+    return jobq__mysql_run_operation(handle, MYSQL_AUTOCOMMIT, list, params);
 }

@@ -20,20 +20,16 @@ typedef struct {
 static int count_jobs(mysql_store *store, void *context)
 {
     const count_call *call = context;
-    const mysql_arg *args = ARGS(int_arg(store->server_start_ms), bytes_arg(call->queue));
     jobq__sql_rows *rows;
-    int rc = jobq__mysql_select(store, SQL_COUNTS, args, &rows);
+    const int rc = jobq__mysql_select(
+        store, SQL_COUNTS, ARGS(int_arg(store->estimated_start_ms), bytes_arg(call->queue)), &rows);
 
-    rc = rc ? rc : jobq__sql_read_counts(rows, call->counts);
-    if (rc < 0 || call->counts->ready == 0)
-        return rc;
-    return jobq__mysql_select_ints(store, SQL_OLDEST_READY, args, &call->counts->oldest_ready_at_ms,
-                                   1);
+    return rc ? rc : jobq__sql_read_counts(rows, call->counts);
 }
 
 int jobq__mysql_counts(void *handle, jobq_slice queue, jobq_counts *counts_out)
 {
-    return jobq__mysql_run_operation(handle, MYSQL_NEEDS_SERVER_START, count_jobs,
+    return jobq__mysql_run_operation(handle, MYSQL_AUTOCOMMIT, count_jobs,
                                      &(count_call){queue, counts_out});
 }
 

@@ -142,7 +142,7 @@ int jobq__mysql_check_server_version(const char *version)
 
 int jobq__mysql_read_server_info(mysql_store *store)
 {
-    enum { MAX_PACKET, SESSION, SERVER_ID, VERSION, COMPATIBLE_VERSION, COLUMNS };
+    enum { MAX_PACKET, SESSION, SERVER_ID, ESTIMATED_START, VERSION, COMPATIBLE_VERSION, COLUMNS };
     int64_t info[COLUMNS] = {0};
     const int rc = jobq__mysql_query_ints(store, SQL_SERVER_INFO, info, COLUMNS);
 
@@ -151,6 +151,7 @@ int jobq__mysql_read_server_info(mysql_store *store)
     store->max_packet = info[MAX_PACKET];
     store->session = info[SESSION];
     store->server_id = info[SERVER_ID];
+    store->estimated_start_ms = info[ESTIMATED_START];
     store->schema = (jobq__schema){info[VERSION], info[COMPATIBLE_VERSION]};
     store->schema_is_cached = true;
     return 0;

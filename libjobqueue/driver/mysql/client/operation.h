@@ -50,7 +50,8 @@ int jobq__mysql_lock_timeout_s(const mysql_store *store);
 
 /* Fails unless the server is at least MariaDB 10.6 or MySQL 8. */
 int jobq__mysql_check_server_version(const char *version);
-/* Reads max_allowed_packet, the connection and server ids, and the schema version. */
+/* Reads max_allowed_packet, the connection and server ids, the server's estimated start, and the
+ * schema version. */
 int jobq__mysql_read_server_info(mysql_store *store);
 int jobq__mysql_check_schema(mysql_store *store); /* fails unless the schema is usable */
 /* Sets store->server_start_ms, unless it is known. */

@@ -9,9 +9,13 @@ ALTER TABLE jobqueue_control COMMENT = 'jobqueue schema_version=%d compatible_ve
 -- name: server_info
 -- schema_version has trailing text, as in "3 compatible_version=2", so the driver reads only the
 -- leading number. MAX() makes the query return a row even if the table does not exist yet.
+--
+-- UUID_SHORT() has the second of the server's start in its bits 24 to 55. Every 16 million calls
+-- make that a second later (https://mariadb.com/kb/en/uuid_short/).
 SELECT @@max_allowed_packet AS max_packet,
     CONNECTION_ID() AS session_id,
     CRC32(CONCAT_WS(':', @@hostname, @@port, @@server_id)) AS server_id,
+    LEAST(((UUID_SHORT() >> 24) & 4294967295) * 1000, {now}) AS estimated_start,
     SUBSTRING_INDEX(MAX(table_comment), 'schema_version=', -1) AS schema_version,
     SUBSTRING_INDEX(MAX(table_comment), 'compatible_version=', -1) AS compatible_version
 FROM information_schema.tables
